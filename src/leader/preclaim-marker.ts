@@ -2,7 +2,7 @@ import { PRECLAIM_POLL_INTERVAL_MS } from '../delivery/limits.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
-import type { RunRef } from '../store/state/projection.ts';
+import type { RunRef } from '../store/state/positions.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import { decidePreclaimDue } from '../tasks/runs/claim.ts';
 import { PRECLAIM_MARK_DUE_AFTER_MS } from './limits.ts';

@@ -5,7 +5,7 @@ import type { ServiceRunner } from '../leader/service-runner.ts';
 import type { SuccessMonitor } from '../leader/success-monitor.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
-import { lastDuePositionAt } from '../store/state/projection.ts';
+import { lastDuePositionAt } from '../store/state/positions.ts';
 
 interface IdleWaiterOptions extends Pick<NodeContext, 'projection' | 'replica' | 'leadership' | 'clock'> {
   readonly scheduler: Scheduler;

@@ -1,4 +1,4 @@
-import type { DuePosition } from '../store/state/projection.ts';
+import type { DuePosition } from '../store/state/positions.ts';
 import type { Execution } from '../tasks/execution.ts';
 import { isAwaitingRetry } from '../tasks/retries/retry-policy.ts';
 import { lastPausedAtMs } from '../tasks/runs/preclaim.ts';

@@ -1,19 +1,11 @@
 import { type Clock, createPeriodicYield } from '../base/clock.ts';
 import type { ReadOutcome } from '../rpc/outcomes.ts';
 import { countFiresByMinute } from '../schedule/fires-by-minute.ts';
-import type {
-  DeadLetter,
-  DueCountByMinute,
-  DuePosition,
-  DueScheduleGroup,
-  FailingTask,
-  Projection,
-  ProjectionPage,
-  RunFailure,
-  RunRef,
-  TaskFilter,
-} from '../store/state/projection.ts';
-import { createTaskPredicate } from '../store/state/projection-reads.ts';
+import type { DuePosition, ProjectionPage, RunRef } from '../store/state/positions.ts';
+import type { Projection } from '../store/state/projection.ts';
+import type { DueCountByMinute, DueScheduleGroup } from '../store/state/queries/due.ts';
+import type { DeadLetter, FailingTask, RunFailure } from '../store/state/queries/failures.ts';
+import { createTaskPredicate, type TaskFilter } from '../store/state/task-filter.ts';
 import { findQuota, type Quota } from '../tasks/cluster/quotas.ts';
 import { type Execution, hasOpenAttempt } from '../tasks/execution.ts';
 import { excludeNotifications } from '../tasks/notifications/notification.ts';

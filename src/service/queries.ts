@@ -4,16 +4,12 @@ import { READ_DEADLINE_MS } from '../replication/limits.ts';
 import type { Replica } from '../replication/replica.ts';
 import { findKeyOwner } from '../replication/task-by-key.ts';
 import type { ReadOutcome, UnavailableReason } from '../rpc/outcomes.ts';
-import {
-  type DeadLetter,
-  type ExecutionPosition,
-  type MissedDueTimes,
-  type MissedRunsCursor,
-  type Projection,
-  type ProjectionPage,
-  type TaskFilter,
-  toExecutionPosition,
-} from '../store/state/projection.ts';
+import type { ProjectionPage } from '../store/state/positions.ts';
+import type { Projection } from '../store/state/projection.ts';
+import type { MissedDueTimes } from '../store/state/projection-protocol.ts';
+import { type ExecutionPosition, toExecutionPosition } from '../store/state/queries/executions.ts';
+import type { DeadLetter, MissedRunsCursor } from '../store/state/queries/failures.ts';
+import type { TaskFilter } from '../store/state/task-filter.ts';
 import type { Execution } from '../tasks/execution.ts';
 import type { TaskHealth } from '../tasks/health/health.ts';
 import type { EntityRef } from '../tasks/log/entry.ts';

@@ -1,7 +1,8 @@
 import { type Clock, resolveWithin } from '../base/clock.ts';
 import type { ReadOutcome } from '../rpc/outcomes.ts';
-import { compareTaskIds, type Projection, type ProjectionPage, type TaskFilter } from '../store/state/projection.ts';
-import { createTaskPredicate, getTaskComparator } from '../store/state/projection-reads.ts';
+import { compareTaskIds, type ProjectionPage } from '../store/state/positions.ts';
+import type { Projection } from '../store/state/projection.ts';
+import { createTaskPredicate, getTaskComparator, type TaskFilter } from '../store/state/task-filter.ts';
 import type { AccessScope } from '../tasks/decide/command.ts';
 import type { Execution } from '../tasks/execution.ts';
 import { assessHealth, type HealthFacts, listLateRuns, type TaskHealth } from '../tasks/health/health.ts';

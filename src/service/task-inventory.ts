@@ -1,6 +1,7 @@
 import type { Clock } from '../base/clock.ts';
-import type { Projection, TaskFilter } from '../store/state/projection.ts';
+import type { Projection } from '../store/state/projection.ts';
 import { toTaskLabels } from '../store/state/row-columns.ts';
+import type { TaskFilter } from '../store/state/task-filter.ts';
 import { resolveCallbackUrl } from '../tasks/callbacks/receiver.ts';
 import { NOTIFICATION_TAG } from '../tasks/notifications/notification.ts';
 import { parseTargetKeys } from '../tasks/retries/outage.ts';

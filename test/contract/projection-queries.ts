@@ -1,17 +1,12 @@
-import type {
-  DeadLetter,
-  DuePosition,
-  ExecutionPosition,
-  MissedDueTimes,
-  MissedRunsCursor,
-  Projection,
-  RunFailure,
-  RunRef,
-  TaskFilter,
-} from '../../src/store/state/projection.ts';
+import type { DuePosition, RunRef } from '../../src/store/state/positions.ts';
+import type { Projection } from '../../src/store/state/projection.ts';
+import type { MissedDueTimes } from '../../src/store/state/projection-protocol.ts';
+import type { ExecutionPosition } from '../../src/store/state/queries/executions.ts';
+import type { DeadLetter, MissedRunsCursor, RunFailure } from '../../src/store/state/queries/failures.ts';
+import type { TaskFilter } from '../../src/store/state/task-filter.ts';
 import type { ExecutionFilter } from '../../src/tasks/runs/execution-filter.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
-import { createMemoryQueries } from '../sim/memory/memory-projection-queries.ts';
+import { createMemoryQueries, toAsyncQueries } from '../sim/memory/memory-projection-queries.ts';
 import type { InMemoryEntities } from '../tasks/in-memory-entities.ts';
 import { START_MS } from '../tasks/scenario.ts';
 
@@ -20,21 +15,7 @@ export const FAR_FUTURE_MS = START_MS + 10 * 365 * 86_400_000;
 /** The read methods of a projection that `queryEverything` calls. */
 export type ProjectionReadMethods = Pick<
   Projection,
-  | 'listTasks'
-  | 'listExecutions'
-  | 'scanExecutions'
-  | 'dueAfter'
-  | 'openClaims'
-  | 'listPrunable'
-  | 'newestDeadLetters'
-  | 'newestFailures'
-  | 'newestMissed'
-  | 'deadLettersBefore'
-  | 'finishedTasksBefore'
-  | 'keysExpiredBefore'
-  | 'readTask'
-  | 'readExecution'
-  | 'readKey'
+  keyof ReturnType<typeof toAsyncQueries> | 'readTask' | 'readExecution' | 'readKey'
 >;
 
 /** Creates the reference implementation of the reads, computed from plain maps. */
@@ -44,23 +25,8 @@ export function createReadOracle(state: InMemoryEntities): ProjectionReadMethods
     executions: state.executions,
     keys: state.keys,
   });
-  const toAsync =
-    <Q extends unknown[], A>(read: (...args: Q) => A) =>
-    async (...args: Q): Promise<A> =>
-      read(...args);
   return {
-    listTasks: toAsync(reads.listTasks),
-    listExecutions: toAsync(reads.listExecutions),
-    scanExecutions: toAsync(reads.scanExecutions),
-    dueAfter: toAsync(reads.dueAfter),
-    openClaims: toAsync(reads.openClaims),
-    listPrunable: toAsync(reads.listPrunable),
-    newestDeadLetters: toAsync(reads.newestDeadLetters),
-    newestFailures: toAsync(reads.newestFailures),
-    newestMissed: toAsync(reads.newestMissed),
-    deadLettersBefore: toAsync(reads.deadLettersBefore),
-    finishedTasksBefore: toAsync(reads.finishedTasksBefore),
-    keysExpiredBefore: toAsync(reads.keysExpiredBefore),
+    ...toAsyncQueries(reads, async (read) => read()),
     readTask: async (taskId) => state.task(taskId),
     readExecution: async (taskId, run) => state.execution(taskId, run),
     readKey: async (key) => state.key(key),

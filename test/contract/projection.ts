@@ -4,13 +4,10 @@ import fc from 'fast-check';
 import { InvariantBroken } from '../../src/base/invariant.ts';
 import type { Configuration } from '../../src/raft/types.ts';
 import type { LastIncludedSource } from '../../src/store/log/log-store.ts';
-import type {
-  DeadLetter,
-  DuePosition,
-  Projection,
-  ProjectionStart,
-  PruneCriteria,
-} from '../../src/store/state/projection.ts';
+import type { DuePosition } from '../../src/store/state/positions.ts';
+import type { Projection, ProjectionStart } from '../../src/store/state/projection.ts';
+import type { DeadLetter } from '../../src/store/state/queries/failures.ts';
+import type { PruneCriteria } from '../../src/store/state/queries/retention.ts';
 import {
   applyEntry,
   collectEntityRefs,

@@ -127,14 +127,17 @@ export const IMPORT_EXCEPTIONS: Readonly<Record<string, string>> = {
   'src/store/state/* → src/tasks/occurrences/due-times.ts': 'the due index orders tasks by their next due time',
   'src/store/state/* → src/tasks/callbacks/target-filter.ts':
     'the file and the overlay match targets with one predicate',
-  'src/store/state/* → src/tasks/runs/execution-filter.ts': 'the file and the overlay match runs with one predicate',
+  'src/store/state/queries/* → src/tasks/runs/execution-filter.ts':
+    'the file and the overlay match runs with one predicate',
   'src/store/state/row-columns.ts → src/tasks/health/failing-run.ts':
     'the table of failing tasks agrees with their health',
-  'src/store/state/health-queries.ts → src/tasks/notifications/notification.ts':
+  'src/store/state/queries/task-counts.ts → src/tasks/notifications/notification.ts':
     'the counts omit tasks with the notification tag',
-  'src/store/state/* → src/tasks/retention/retention-policy.ts':
-    'rows store retention limits, and a query applies them',
-  'src/store/state/prunable-runs.ts → src/tasks/occurrences/clock-jumps.ts':
+  'src/store/state/* → src/tasks/retention/retention-policy.ts': 'rows store retention limits',
+  'src/store/state/queries/* → src/tasks/retention/retention-policy.ts': 'a query applies the retention limits',
+  'src/store/state/queries/* → src/tasks/occurrences/due-times.ts': 'unflushed tasks are merged by their due time',
+  'src/store/state/queries/* → src/tasks/callbacks/target-filter.ts': 'the task search calls the predicate from SQL',
+  'src/store/state/queries/retention.ts → src/tasks/occurrences/clock-jumps.ts':
     'the age of a run excludes forward clock steps',
   'src/store/state/compact-run.ts → src/tasks/execution.ts': 'a compact run omits the id that its due time implies',
   'src/store/state/projection-flush.ts → src/tasks/retention/run-conversion.ts':

@@ -1,4 +1,4 @@
-import type { DuePosition } from '../../src/store/state/projection.ts';
+import type { DuePosition } from '../../src/store/state/positions.ts';
 import { getExecutionDueAtMs } from '../../src/store/state/row-columns.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import { nextPollAtMs } from '../../src/tasks/occurrences/due-times.ts';

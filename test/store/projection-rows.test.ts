@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { formatHash, hashRow, sumHashes } from '../../src/store/state/entity-hash.ts';
-import { compareByCodePoint, compareTaskIds } from '../../src/store/state/projection.ts';
+import { compareByCodePoint, compareTaskIds } from '../../src/store/state/positions.ts';
 import {
   decodeExecution,
   decodeIdempotencyRecord,

@@ -7,7 +7,8 @@ import type { Replica } from '../../src/replication/replica.ts';
 import type { CallbackRequest } from '../../src/rpc/callback-request.ts';
 import type { AttemptReport } from '../../src/rpc/messages.ts';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
-import type { Projection, RunRef } from '../../src/store/state/projection.ts';
+import type { RunRef } from '../../src/store/state/positions.ts';
+import type { Projection } from '../../src/store/state/projection.ts';
 import { type Scenario, START_MS } from '../tasks/scenario.ts';
 import { createHealthyTargetDeps } from './healthy-targets.ts';
 

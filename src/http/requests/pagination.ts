@@ -1,12 +1,8 @@
 import { type TSchema, Type } from 'typebox';
 import { ok, type Result, refused } from '../../base/result.ts';
-import type {
-  DeadLetter,
-  DuePosition,
-  ExecutionPosition,
-  FailingTask,
-  MissedRunsCursor,
-} from '../../store/state/projection.ts';
+import type { DuePosition } from '../../store/state/positions.ts';
+import type { ExecutionPosition } from '../../store/state/queries/executions.ts';
+import type { DeadLetter, FailingTask, MissedRunsCursor } from '../../store/state/queries/failures.ts';
 import { parseTaskId, type TaskId } from '../../tasks/task.ts';
 import {
   CURSOR_CHARS_MAX,

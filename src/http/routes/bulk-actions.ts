@@ -1,7 +1,8 @@
 import { type Static, Type } from 'typebox';
 import type { SchedulerNode } from '../../node/api.ts';
 import type { ReadOutcome, SubmitOutcome } from '../../rpc/outcomes.ts';
-import type { ProjectionPage, TaskFilter } from '../../store/state/projection.ts';
+import type { ProjectionPage } from '../../store/state/positions.ts';
+import type { TaskFilter } from '../../store/state/task-filter.ts';
 import type { CancelTask, PauseTask, ResumeTask, RetryWaitingRuns, RunTask } from '../../tasks/decide/command.ts';
 import { HEALTH_STATES, type HealthState } from '../../tasks/health/health-states.ts';
 import { isLaterTaskId, parseTaskId, type Task, type TaskId, type TaskState } from '../../tasks/task.ts';

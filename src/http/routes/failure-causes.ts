@@ -1,4 +1,4 @@
-import type { RunFailure } from '../../store/state/projection.ts';
+import type { RunFailure } from '../../store/state/queries/failures.ts';
 import { DELIVERY_GUARANTEES, type DeliveryGuarantee } from '../../tasks/fields/choices.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { FAILURES_GROUPED_MAX } from '../limits.ts';

@@ -2,7 +2,7 @@ import { Type } from 'typebox';
 import { ok, type Result, refused } from '../../base/result.ts';
 import type { SchedulerNode } from '../../node/api.ts';
 import type { Consistency } from '../../service/queries.ts';
-import type { DeadLetter, RunFailure } from '../../store/state/projection.ts';
+import type { DeadLetter, RunFailure } from '../../store/state/queries/failures.ts';
 import { resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
 import { DELIVERY_GUARANTEES } from '../../tasks/fields/choices.ts';
 import { matchesTagFilter } from '../../tasks/notifications/notification.ts';

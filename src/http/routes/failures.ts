@@ -1,7 +1,7 @@
 import { type Static, Type } from 'typebox';
 import type { SchedulerNode } from '../../node/api.ts';
 import type { ExecutionWithTask } from '../../service/queries.ts';
-import type { DeadLetter, RunFailure } from '../../store/state/projection.ts';
+import type { DeadLetter, RunFailure } from '../../store/state/queries/failures.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task } from '../../tasks/task.ts';
 import { BULK_ACTION_BATCH_SIZE, BULK_TASKS_MAX, CURSOR_CHARS_MAX, FAILURES_GROUPED_MAX } from '../limits.ts';

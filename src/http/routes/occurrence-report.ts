@@ -1,7 +1,7 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { Type } from 'typebox';
 import type { TaskOccurrences } from '../../service/occurrence-reads.ts';
-import type { TaskFilter } from '../../store/state/projection.ts';
+import type { TaskFilter } from '../../store/state/task-filter.ts';
 import { getScheduleTimeZone } from '../../tasks/decide/decide.ts';
 import { OUTCOME_CATEGORIES } from '../../tasks/ledger/ledger-history.ts';
 import { buildTaskReport, type OccurrenceCounts, REPORT_EXCEPTIONS_MAX } from '../../tasks/ledger/report.ts';

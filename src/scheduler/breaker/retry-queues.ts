@@ -1,4 +1,4 @@
-import type { DuePosition } from '../../store/state/projection.ts';
+import type { DuePosition } from '../../store/state/positions.ts';
 import { countAttempts, type Execution } from '../../tasks/execution.ts';
 import { type BacklogAlert, getBacklogAlert } from '../../tasks/notifications/notification.ts';
 import type { SchedulePlanner } from '../../tasks/occurrences/due-times.ts';

@@ -1,4 +1,4 @@
-import type { DuePosition } from '../../store/state/projection.ts';
+import type { DuePosition } from '../../store/state/positions.ts';
 import type { TaskId } from '../../tasks/task.ts';
 
 /**

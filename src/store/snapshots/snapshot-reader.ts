@@ -4,7 +4,7 @@ import type { Execution } from '../../tasks/execution.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { formatHash } from '../state/entity-hash.ts';
 import { openStateFileReadOnly, readStateFileMetadata } from '../state/projection-file.ts';
-import { createRowVerifier } from '../state/projection-queries.ts';
+import { createRowVerifier } from '../state/row-reader.ts';
 import { decodeExecution, decodeIdempotencyRecord, decodeMeta, decodeTask, formatRunKey } from '../state/rows.ts';
 
 /** The metadata of a copy of the projection (see `Projection.copyTo`), or of the state.db of a stopped node. */

@@ -5,8 +5,7 @@ import type { Execution } from '../../tasks/execution.ts';
 import type { EntityRef } from '../../tasks/log/entry.ts';
 import { decodeCreatedTasks } from '../../tasks/log/entry-codec.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
-import type { ProjectionCounts } from './projection.ts';
-import { formatRunKey } from './rows.ts';
+import { formatRunKey, type ProjectionCounts } from './rows.ts';
 import { UnfinishedTaskCounter } from './task-usage.ts';
 
 interface ExecutionChangeInfo {

@@ -7,10 +7,9 @@ import { newerFormatError } from '../store-format.ts';
 import { DERIVED_TABLES, rebuildStaleDerivedTables } from './derived-tables.ts';
 import { formatHash, hashRow } from './entity-hash.ts';
 import { EXECUTION_INDEX_MARKER } from './execution-index.ts';
-import { EMPTY_COUNTS, INITIAL_STATE_META, type ProjectionCounts } from './projection.ts';
 import { SQLITE_CACHE_KIB, WAL_RETAINED_BYTES_MAX } from './projection-limits.ts';
-import { updatePrunableIndex } from './prunable-runs.ts';
-import { decodeMeta, encodeMeta } from './rows.ts';
+import { updatePrunableIndex } from './queries/retention.ts';
+import { decodeMeta, EMPTY_COUNTS, encodeMeta, INITIAL_STATE_META, type ProjectionCounts } from './rows.ts';
 
 /** The format version of state.db. It is raised when older xcron versions cannot read what a newer one writes. */
 export const PROJECTION_FORMAT_VERSION = 1;

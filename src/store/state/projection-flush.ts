@@ -11,7 +11,6 @@ import {
   StorageFailed,
 } from '../log/log-store.ts';
 import type { FrozenOverlay, Overlay } from './overlay.ts';
-import type { ProjectionCounts } from './projection.ts';
 import type { ProjectionClient } from './projection-client.ts';
 import {
   ENTITIES_PER_CLOCK_CHECK,
@@ -24,7 +23,7 @@ import {
 } from './projection-limits.ts';
 import type { FlushSlice, OpenedStateMetadata } from './projection-protocol.ts';
 import { toExecutionRow, toTaskRow } from './row-columns.ts';
-import { encodeIdempotencyRecord, encodeMeta, parseRunKey } from './rows.ts';
+import { encodeIdempotencyRecord, encodeMeta, type ProjectionCounts, parseRunKey } from './rows.ts';
 
 /**
  * Write-behind flushing of the projection: overlay → flushing → file.

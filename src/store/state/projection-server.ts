@@ -21,8 +21,9 @@ import type {
   WorkerRequestMessage,
   WorkerResponse,
 } from './projection-protocol.ts';
-import { createProjectionQueries } from './projection-queries.ts';
 import { createProjectionWrites } from './projection-writes.ts';
+import { prepareQueries } from './queries/catalog.ts';
+import { prepareFetch } from './row-reader.ts';
 
 /**
  * The RPC server in the projection worker, which is the only thread that opens state.db. It responds to requests in
@@ -115,7 +116,8 @@ function openState(path: string): StateFile {
   void backfillInBackground();
 
   const handlers: StateFile['handlers'] = {
-    ...createProjectionQueries(database, path),
+    fetch: prepareFetch(database),
+    query: prepareQueries(database),
     slice(slice) {
       write(() => writes.apply(slice));
       return null;

@@ -12,7 +12,6 @@ import { MISSED_RUNS_TABLE } from './derived-tables.ts';
 import { formatHash, hashRow, type RowKind, sumHashes } from './entity-hash.ts';
 import { isExecutionIndexIntact } from './execution-index.ts';
 import { hasKey, prepareKeyLookupCheck } from './key-tags.ts';
-import type { ProjectionCounts } from './projection.ts';
 import { PROJECTION_WORKER_URL } from './projection-client.ts';
 import { corruptProjectionError, openStateFileReadOnly, readStateFileMetadata } from './projection-file.ts';
 import {
@@ -26,7 +25,7 @@ import {
   toStateColumn,
   toTaskLabels,
 } from './row-columns.ts';
-import { decodeExecution, decodeIdempotencyRecord, decodeTask, parseRunKey } from './rows.ts';
+import { decodeExecution, decodeIdempotencyRecord, decodeTask, type ProjectionCounts, parseRunKey } from './rows.ts';
 
 interface StateVerification {
   readonly appliedIndex: LogIndex;

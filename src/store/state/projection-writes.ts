@@ -6,7 +6,7 @@ import { createFailingTasksWriter, createMissedDeadlinesWriter, createMissedRuns
 import { hashRow, sumHashes } from './entity-hash.ts';
 import { type ExecutionIndex, SCHEDULED_AT_SQL } from './execution-index.ts';
 import { KeyTagWriter, REPLACES_TAG_SQL } from './key-tags.ts';
-import { compareTaskIds, INITIAL_STATE_META, type ProjectionCounts, type RunRef } from './projection.ts';
+import { compareTaskIds, type RunRef } from './positions.ts';
 import { type StateFileMetadata, writeStateFileMetadata } from './projection-file.ts';
 import type {
   CreatedTasks,
@@ -17,11 +17,19 @@ import type {
   TaskRow,
   WorkerRequest,
 } from './projection-protocol.ts';
-import { createRowVerifier } from './projection-queries.ts';
-import { updatePrunableIndex } from './prunable-runs.ts';
+import { updatePrunableIndex } from './queries/retention.ts';
 import { createRowBatch } from './row-batch.ts';
 import { buildIndexTags, caseFoldName, getSearchableName, hasLabels, toTaskLabels, toTaskRow } from './row-columns.ts';
-import { countsAsHistory, decodeIdempotencyRecord, decodeMeta, encodeTaskDefinition, formatRunKey } from './rows.ts';
+import { createRowVerifier } from './row-reader.ts';
+import {
+  countsAsHistory,
+  decodeIdempotencyRecord,
+  decodeMeta,
+  encodeTaskDefinition,
+  formatRunKey,
+  INITIAL_STATE_META,
+  type ProjectionCounts,
+} from './rows.ts';
 import { prepareRunConversion } from './run-conversion.ts';
 
 /** Writes to the state file. A flush is one transaction that consists of several slices. */

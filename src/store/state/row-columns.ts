@@ -3,8 +3,7 @@ import { failingSinceMs } from '../../tasks/health/failing-run.ts';
 import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
 import type { Task, TaskDefinition } from '../../tasks/task.ts';
 import type { TaskKeyRef } from '../../tasks/task-name.ts';
-import type { MissedDueTimes } from './projection.ts';
-import type { ExecutionRow, TaskLabels, TaskRow } from './projection-protocol.ts';
+import type { ExecutionRow, MissedDueTimes, TaskLabels, TaskRow } from './projection-protocol.ts';
 import { encodeExecution, encodeTaskDefinition, encodeTaskStatus } from './rows.ts';
 
 /**

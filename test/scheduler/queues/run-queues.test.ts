@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { type QueueKey, SHARED_QUEUE_KEY } from '../../../src/scheduler/queues/queue-key.ts';
 import { type QueuePolicy, RunQueues } from '../../../src/scheduler/queues/run-queues.ts';
 import { createRandom } from '../../../src/sim/random.ts';
-import { compareDuePositions, type DuePosition } from '../../../src/store/state/projection.ts';
+import { compareDuePositions, type DuePosition } from '../../../src/store/state/positions.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 
 const key = (target: string, more: Partial<QueueKey> = {}): QueueKey => ({

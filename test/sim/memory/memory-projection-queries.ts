@@ -1,27 +1,19 @@
 import {
   compareByCodePoint,
-  compareDeadLetters,
   compareDuePositions,
-  compareFailingTasks,
-  compareMissedRuns,
   compareRuns,
   compareTaskIds,
-  type DeadLetter,
   type DuePosition,
-  getExecutionComparator,
-  type Projection,
-  toExecutionPosition,
-} from '../../../src/store/state/projection.ts';
+} from '../../../src/store/state/positions.ts';
 import { RUNS_PER_RESPONSE_MAX } from '../../../src/store/state/projection-limits.ts';
-import { createTaskPredicate, getTaskComparator, toRunFailure } from '../../../src/store/state/projection-reads.ts';
-import { resolveRunLimits, selectPrunableRuns } from '../../../src/store/state/prunable-runs.ts';
-import {
-  findOpenAttempt,
-  getExecutionDueAtMs,
-  lastMissedDeadlineMs,
-  listMissedDueTimes,
-} from '../../../src/store/state/row-columns.ts';
+import { type ProjectionQueries, QUERIES } from '../../../src/store/state/queries/catalog.ts';
+import { getExecutionComparator, toExecutionPosition } from '../../../src/store/state/queries/executions.ts';
+import type { DeadLetter, FailingTask } from '../../../src/store/state/queries/failures.ts';
+import type { defineList } from '../../../src/store/state/queries/keyset.ts';
+import { resolveRunLimits, selectPrunableRuns } from '../../../src/store/state/queries/retention.ts';
+import { findOpenAttempt, getExecutionDueAtMs, lastMissedDeadlineMs } from '../../../src/store/state/row-columns.ts';
 import { countsAsHistory } from '../../../src/store/state/rows.ts';
+import { createTaskPredicate, getTaskComparator } from '../../../src/store/state/task-filter.ts';
 import { isInScope } from '../../../src/tasks/access/access-scope.ts';
 import type { IdempotencyRecord } from '../../../src/tasks/entities.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
@@ -32,34 +24,49 @@ import { matchesExecution, matchesExecutionTask } from '../../../src/tasks/runs/
 import type { Task } from '../../../src/tasks/task.ts';
 
 type Synchronous<F> = F extends (...args: infer Q) => Promise<infer A> ? (...args: Q) => A : never;
-type MemoryQueries = {
-  readonly [Name in
-    | 'listTasks'
-    | 'listExecutions'
-    | 'scanExecutions'
-    | 'dueAfter'
-    | 'scanDue'
-    | 'openClaims'
-    | 'listPrunable'
-    | 'newestDeadLetters'
-    | 'newestFailures'
-    | 'newestFailing'
-    | 'failingOf'
-    | 'missedDeadlines'
-    | 'countTasks'
-    | 'dueSchedules'
-    | 'dueMinutes'
-    | 'listNamespaces'
-    | 'newestMissed'
-    | 'deadLettersBefore'
-    | 'finishedTasksBefore'
-    | 'keysExpiredBefore']: Synchronous<Projection[Name]>;
-} & { countUnfinishedTasks(namespace: string): number };
+type QueryMethods = Omit<ProjectionQueries, 'findRunBatchEnd'>;
+type MemoryQueries = { readonly [Name in keyof QueryMethods]: Synchronous<QueryMethods[Name]> } & {
+  countUnfinishedTasks(namespace: string): number;
+};
 
 interface MemoryState {
   readonly tasks: ReadonlyMap<string, Task>;
   readonly executions: ReadonlyMap<string, Execution>;
   readonly keys: ReadonlyMap<string, IdempotencyRecord>;
+}
+
+const compareDeadLetters = (a: DeadLetter, b: DeadLetter): number => a.endedAtMs - b.endedAtMs || compareRuns(a, b);
+
+const compareFailingTasks = (a: FailingTask, b: FailingTask): number =>
+  a.sinceMs - b.sinceMs || compareTaskIds(a.taskId, b.taskId);
+
+type ListName = {
+  [Name in keyof QueryMethods]: (typeof QUERIES)[Name] extends { rowsOf: unknown } ? Name : never;
+}[keyof QueryMethods];
+type List = ReturnType<typeof defineList<unknown, object, never, unknown>>;
+
+/** Implements each `defineList` query by a scan of all entities, so that a new list needs no code here. */
+function deriveLists(state: MemoryState): Pick<MemoryQueries, ListName> {
+  const lists = Object.entries<object>(QUERIES).filter((entry): entry is [string, List] => 'rowsOf' in entry[1]);
+  const methods = lists.map(([name, { source, rowsOf, compare }]) => [
+    name,
+    (after: object | null, limit: number, filter: unknown) =>
+      [...state[source.collection].values()]
+        .flatMap((entity) => rowsOf(entity, filter))
+        .filter((row) => after === null || compare(row, after) > 0)
+        .sort(compare)
+        .slice(0, limit),
+  ]);
+  return Object.fromEntries(methods);
+}
+
+/** Turns the queries into methods of a projection. `schedule` decides when each one runs. */
+export function toAsyncQueries(queries: MemoryQueries, schedule: <T>(read: () => T) => Promise<T>): QueryMethods {
+  const methods = Object.entries(queries).map(([name, query]) => [
+    name,
+    (...args: unknown[]) => schedule(() => Reflect.apply(query, queries, args)),
+  ]);
+  return Object.fromEntries(methods);
 }
 
 /**
@@ -89,6 +96,7 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
     });
 
   return {
+    ...deriveLists({ tasks, executions, keys }),
     listTasks: (filter, after, limit) =>
       [...tasks.values()]
         .filter(createTaskPredicate(filter))
@@ -151,13 +159,6 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
         .filter(({ state }) => state === 'failed')
         .map(({ taskId, run, endedAtMs }): DeadLetter => ({ taskId, run, endedAtMs: endedAtMs ?? 0 }))
         .filter((letter) => below === null || compareDeadLetters(letter, below) < 0)
-        .sort((a, b) => compareDeadLetters(b, a))
-        .slice(0, limit),
-    newestFailures: (below, limit) =>
-      [...executions.values()]
-        .map(toRunFailure)
-        .filter((failure) => failure !== undefined)
-        .filter((failure) => below === null || compareDeadLetters(failure, below) < 0)
         .sort((a, b) => compareDeadLetters(b, a))
         .slice(0, limit),
     newestFailing(below, limit) {
@@ -231,12 +232,6 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
       const last = rows[limit - 1];
       return { rows, through: last === undefined ? null : toExecutionPosition(last.execution) };
     },
-    newestMissed: (below, limit) =>
-      [...tasks.values()]
-        .flatMap(listMissedDueTimes)
-        .filter((missed) => below === null || compareMissedRuns(missed, below) < 0)
-        .sort((a, b) => compareMissedRuns(b, a))
-        .slice(0, limit),
     deadLettersBefore: (endedBeforeMs, limit) =>
       refs(
         [...executions.values()]

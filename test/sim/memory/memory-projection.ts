@@ -9,28 +9,25 @@ import {
 } from '../../../src/store/log/log-store.ts';
 import { createRejectedDecisions } from '../../../src/store/log/rejected-decisions.ts';
 import { formatHash, hashRow, sumHashes } from '../../../src/store/state/entity-hash.ts';
+import { compareTaskIds } from '../../../src/store/state/positions.ts';
+import type { Projection, ProjectionStart } from '../../../src/store/state/projection.ts';
 import {
-  compareTaskIds,
   EMPTY_COUNTS,
-  INITIAL_STATE_META,
-  type Projection,
-  type ProjectionCounts,
-  type ProjectionStart,
-} from '../../../src/store/state/projection.ts';
-import {
   encodeExecution,
   encodeIdempotencyRecord,
   encodeMeta,
   encodeTaskDefinition,
   encodeTaskStatus,
   formatRunKey,
+  INITIAL_STATE_META,
+  type ProjectionCounts,
 } from '../../../src/store/state/rows.ts';
 import type { EntityStore, IdempotencyRecord, StateMeta } from '../../../src/tasks/entities.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import type { EntityRef } from '../../../src/tasks/log/entry.ts';
 import { hasCompactRuns } from '../../../src/tasks/retention/run-conversion.ts';
 import { isLaterTaskId, type Task, type TaskState } from '../../../src/tasks/task.ts';
-import { createMemoryQueries } from './memory-projection-queries.ts';
+import { createMemoryQueries, toAsyncQueries } from './memory-projection-queries.ts';
 
 /**
  * An in-memory substitute for state.db. It outlives the projection that wrote it, so a simulated crash loses only
@@ -220,9 +217,7 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
     readTask: (taskId) => afterDelay(() => tasks.all.get(taskId)),
     readExecution: (taskId, run) => afterDelay(() => executions.all.get(formatRunKey(taskId, run))),
     readKey: (key) => afterDelay(() => keys.all.get(key)),
-    listTasks: (filter, after, limit) => afterDelay(() => reads.listTasks(filter, after, limit)),
-    listExecutions: (...args) => afterDelay(() => reads.listExecutions(...args)),
-    scanDue: (...range) => afterDelay(() => reads.scanDue(...range)),
+    ...toAsyncQueries(reads, afterDelay),
     dueAfter: (...args) =>
       afterDelay(() => {
         const due = reads.dueAfter(...args);
@@ -233,8 +228,6 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
           ]);
         return due;
       }),
-    openClaims: (...args) => afterDelay(() => reads.openClaims(...args)),
-    listPrunable: (...args) => afterDelay(() => reads.listPrunable(...args)),
     findRunBatchEnd: (after, runs) =>
       afterDelay(() => {
         const owners = [...disk.executions.values()].map(({ taskId }) => taskId);
@@ -243,21 +236,7 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
           null
         );
       }),
-    newestDeadLetters: (...args) => afterDelay(() => reads.newestDeadLetters(...args)),
-    newestFailures: (...args) => afterDelay(() => reads.newestFailures(...args)),
-    failingOf: (...args) => afterDelay(() => reads.failingOf(...args)),
-    missedDeadlines: (...args) => afterDelay(() => reads.missedDeadlines(...args)),
     taskUsage: { get: (namespace) => reads.countUnfinishedTasks(namespace), load: async () => {} },
-    countTasks: (...args) => afterDelay(() => reads.countTasks(...args)),
-    newestFailing: (...args) => afterDelay(() => reads.newestFailing(...args)),
-    dueSchedules: (...args) => afterDelay(() => reads.dueSchedules(...args)),
-    dueMinutes: (...args) => afterDelay(() => reads.dueMinutes(...args)),
-    listNamespaces: (...args) => afterDelay(() => reads.listNamespaces(...args)),
-    scanExecutions: (...args) => afterDelay(() => reads.scanExecutions(...args)),
-    newestMissed: (...args) => afterDelay(() => reads.newestMissed(...args)),
-    deadLettersBefore: (...args) => afterDelay(() => reads.deadLettersBefore(...args)),
-    finishedTasksBefore: (...args) => afterDelay(() => reads.finishedTasksBefore(...args)),
-    keysExpiredBefore: (...args) => afterDelay(() => reads.keysExpiredBefore(...args)),
     async stateHash() {
       await flush();
       return { index: disk.index, hash: formatHash(disk.hash) };

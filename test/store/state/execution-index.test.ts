@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import { ExecutionIndex, isExecutionIndexIntact } from '../../../src/store/state/execution-index.ts';
-import { prepareExecutionScan } from '../../../src/store/state/execution-scan.ts';
 import { openStateFile } from '../../../src/store/state/projection-file.ts';
 import { INDEX_BACKFILL_STEP_ROWS, INDEX_BACKFILL_STEPS_AT_OPEN } from '../../../src/store/state/projection-limits.ts';
+import { EXECUTION_QUERIES } from '../../../src/store/state/queries/executions.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import { removeDirectory, temporaryDirectory } from '../projection-directory.ts';
 
@@ -34,8 +34,8 @@ function createUnindexedFile(t: TestContext) {
 
 test('the backfill continues after the file is open, and includes the changes that arrive meanwhile', (t) => {
   const { database, index, sortFile } = createUnindexedFile(t)();
-  const scan = prepareExecutionScan(database, (_kind, _key, text) => text);
-  assert.equal(scan({ filter: {}, below: null, limit: 1, nowMs: 0, changedTasks: [] }), null);
+  const scan = EXECUTION_QUERIES.scanExecutions.prepare(database);
+  assert.equal(scan({ filter: {}, below: null, limit: 1, nowMs: 0 }, []), null);
   let steps = 0;
   for (; !index.isComplete; steps += 1) {
     // The first of these rows has been sorted already, and the second is sorted last.

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Projection } from '../../../src/store/state/projection.ts';
 import { openStateFileReadOnly } from '../../../src/store/state/projection-file.ts';
-import { createTaskSearch } from '../../../src/store/state/projection-queries.ts';
+import { createTaskSearch } from '../../../src/store/state/queries/tasks.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { applyToProjection } from '../../contract/projection.ts';
@@ -38,12 +38,12 @@ test('the task search returns the same tasks for any scan limit and page size', 
   for (const filter of TASK_FILTERS) {
     const expected = (await createReadOracle(given.state).listTasks(filter, null, 100)).map(({ taskId }) => taskId);
     for (const rowsMax of [1, 3, 7, 1_000]) {
-      const search = createTaskSearch(file, 'the file', rowsMax);
+      const search = createTaskSearch(file, rowsMax);
       for (const limit of [1, 2, 100]) {
         const found: TaskId[] = [];
         let steps = 0;
         for (let after: TaskId | null = null; ; steps += 1) {
-          const step = search({ filter, after, limit });
+          const step = search(after, limit, filter);
           assert.ok(step.rows.length <= limit);
           found.push(...step.rows.map(([taskId]) => taskId));
           after = step.through;

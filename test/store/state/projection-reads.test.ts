@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { TaskFilter } from '../../../src/store/state/projection.ts';
+import type { TaskFilter } from '../../../src/store/state/task-filter.ts';
 import { applyToProjection } from '../../contract/projection.ts';
 import { draft, Scenario } from '../../tasks/scenario.ts';
 import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';

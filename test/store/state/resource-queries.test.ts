@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { TaskFilter } from '../../../src/store/state/projection.ts';
+import type { TaskFilter } from '../../../src/store/state/task-filter.ts';
 import { createTaskOn, withNode } from '../../support/running-node.ts';
 import { draft } from '../../tasks/scenario.ts';
 

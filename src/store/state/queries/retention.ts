@@ -1,0 +1,283 @@
+import type Database from 'better-sqlite3';
+import type { IdempotencyRecord, StateMeta } from '../../../tasks/entities.ts';
+import type { Execution } from '../../../tasks/execution.ts';
+import { ageCutoffMs } from '../../../tasks/occurrences/clock-jumps.ts';
+import { computePruneMargin, type RunRetention, resolveRetention } from '../../../tasks/retention/retention-policy.ts';
+import type { Task, TaskId } from '../../../tasks/task.ts';
+import type { Overlay } from '../overlay.ts';
+import { compareTaskIds, type ProjectionPage, type RunRef } from '../positions.ts';
+import { PRUNE_SCAN_TASKS_MAX, RUNS_PER_RESPONSE_MAX, SEARCH_ROWS_MAX } from '../projection-limits.ts';
+import { OWN_RETENTION_TAG } from '../row-columns.ts';
+import { parseRunKey } from '../rows.ts';
+import { DEAD_LETTERS } from './failures.ts';
+import { defineList, FROM_KEYS, FROM_UPDATED_TASKS } from './keyset.ts';
+import { defineQuery } from './query.ts';
+
+/** The retention limits of tasks that have none of their own, and the time from which ages are measured. */
+export interface PruneCriteria {
+  readonly runs: number;
+  readonly ageMs: number | null;
+  readonly nowMs: number;
+  readonly leaps: StateMeta['leaps'];
+}
+
+export interface PrunableTask {
+  readonly taskId: TaskId;
+  readonly throughRun: number;
+  readonly runs: readonly number[];
+}
+
+interface FinishedTaskRuns {
+  readonly taskId: TaskId;
+  readonly runs: readonly number[];
+  /**
+   * False if the task has more executions than one log entry should remove. The caller then removes these runs first
+   * and queries again.
+   */
+  readonly complete: boolean;
+}
+
+type PrunablePage = ProjectionPage<PrunableTask, TaskId>;
+type Cutoff = { readonly beforeMs: number };
+
+const oldDeadLetters = defineList({
+  ...DEAD_LETTERS,
+  where: `${DEAD_LETTERS.where} AND ended_at < @beforeMs`,
+  rowsOf: (execution: Execution, { beforeMs }: Cutoff) =>
+    DEAD_LETTERS.rowsOf(execution).filter(({ endedAtMs }) => endedAtMs < beforeMs),
+});
+
+const finishedTasks = defineList({
+  from: 'tasks',
+  where: 'finished_at < @beforeMs',
+  keys: { finishedAtMs: 'finished_at', taskId: 'id' },
+  source: FROM_UPDATED_TASKS,
+  rowsOf: ({ taskId, finishedAtMs }: Task, { beforeMs }: Cutoff) =>
+    finishedAtMs !== null && finishedAtMs < beforeMs ? [{ taskId, finishedAtMs }] : [],
+});
+
+const expiredKeys = defineList({
+  from: 'keys',
+  where: 'expires_at < @beforeMs',
+  keys: { expiresAtMs: 'expires_at', key: 'key' },
+  source: FROM_KEYS,
+  rowsOf: ({ key, expiresAtMs }: IdempotencyRecord, { beforeMs }: Cutoff) =>
+    expiresAtMs < beforeMs ? [{ key, expiresAtMs }] : [],
+});
+
+/** The queries that find what retention may remove. */
+export const RETENTION_QUERIES = {
+  /**
+   * Lists the tasks after `after` that have runs beyond their retention limits, not counting dead letters. Each task
+   * comes with a limited number of removable runs, oldest first. One call examines a limited number of tasks, so a page
+   * can be empty although it is not the last. The call flushes first and reads from the file.
+   */
+  listPrunable: defineQuery({
+    prepare: preparePrunableQuery,
+    async read({ overlay, flush, request }, criteria: PruneCriteria, after: TaskId | null, limit: number) {
+      await flush();
+      return request([criteria, after, limit], ({ rows, through }): PrunablePage => {
+        const changed = changedRuns(overlay, new Set(rows.map(({ taskId }) => taskId)));
+        const current = rows
+          // A run that has changed since the flush was removed or retried.
+          .map((row) => ({ ...row, runs: row.runs.filter((run) => changed.get(row.taskId)?.has(run) !== true) }))
+          .filter(({ taskId, runs }) => runs.length > 0 && !isRemoved(overlay, taskId));
+        return { rows: current, through };
+      });
+    },
+  }),
+
+  /** Lists the failed executions that ended before `beforeMs`. */
+  deadLettersBefore: defineQuery({
+    prepare: oldDeadLetters.prepare,
+    read: async (context, beforeMs: number, limit: number): Promise<readonly RunRef[]> =>
+      (await oldDeadLetters.read(context, null, limit, { beforeMs })).map(({ taskId, run }) => ({ taskId, run })),
+  }),
+
+  finishedTasksBefore: defineQuery({
+    prepare: finishedTasks.prepare,
+    async read(context, beforeMs: number, limit: number) {
+      const taskIds = (await finishedTasks.read(context, null, limit, { beforeMs })).map(({ taskId }) => taskId);
+      return context.run(listFirstRuns, taskIds);
+    },
+  }),
+
+  /** Lists the idempotency keys that expire between `fromMs` and `beforeMs`, earliest first. */
+  keysExpiredBefore: defineQuery({
+    prepare: expiredKeys.prepare,
+    async read(context, beforeMs: number, limit: number, fromMs?: number): Promise<readonly string[]> {
+      const start = fromMs === undefined ? null : { expiresAtMs: fromMs, key: '' };
+      return (await expiredKeys.read(context, start, limit, { beforeMs })).map(({ key }) => key);
+    },
+  }),
+};
+
+export const listFirstRuns = defineQuery({
+  prepare(database: Database.Database) {
+    const runs = database
+      .prepare<[bigint, number], number>('SELECT run FROM executions WHERE task_id = ? ORDER BY run LIMIT ?')
+      .pluck();
+    return (tasks: readonly { taskId: TaskId; limit: number }[]) =>
+      tasks.map(({ taskId, limit }) => runs.all(BigInt(taskId), limit));
+  },
+  read({ overlay, request }, taskIds: readonly TaskId[]): Promise<readonly FinishedTaskRuns[]> {
+    // Requests one extra run to detect whether there are more, plus one for each run that may have been removed in
+    // memory.
+    const changedBefore = changedRuns(overlay, new Set(taskIds));
+    const wanted = taskIds.map((taskId) => ({
+      taskId,
+      limit: RUNS_PER_RESPONSE_MAX + 1 + (changedBefore.get(taskId)?.size ?? 0),
+    }));
+    return request([wanted], (runsInFile) => {
+      const changed = changedRuns(overlay, new Set(taskIds));
+      return wanted.map(({ taskId, limit }, position) => {
+        const ofTask = changed.get(taskId) ?? new Map<number, boolean>();
+        const inFile = runsInFile[position] ?? [];
+        const runs = inFile.filter((run) => !ofTask.has(run));
+        for (const [run, present] of ofTask) if (present) runs.push(run);
+        runs.sort((a, b) => a - b);
+        const complete = runs.length <= RUNS_PER_RESPONSE_MAX && inFile.length < limit;
+        return { taskId, runs: runs.slice(0, RUNS_PER_RESPONSE_MAX), complete };
+      });
+    });
+  },
+});
+
+/**
+ * Returns the runs of these tasks that have unflushed changes: true if the execution exists, false if it was removed.
+ */
+function changedRuns(
+  { executions }: Overlay,
+  taskIds: ReadonlySet<TaskId>,
+): ReadonlyMap<TaskId, ReadonlyMap<number, boolean>> {
+  const changed = new Map<TaskId, Map<number, boolean>>();
+  executions.forEachUnflushed((key, { value }) => {
+    const { taskId, run } = parseRunKey(key);
+    if (!taskIds.has(taskId)) return;
+    const runs = changed.get(taskId) ?? new Map<number, boolean>();
+    changed.set(taskId, runs.set(run, value !== undefined));
+  });
+  return changed;
+}
+
+function isRemoved({ tasks }: Overlay, taskId: TaskId): boolean {
+  const change = tasks.unflushedChange(taskId);
+  return change !== undefined && change.value === undefined;
+}
+
+/** A run that has ended and is not a dead letter. */
+type EndedRun = readonly [run: number, endedAtMs: number];
+
+interface RunLimits {
+  /** The number of oldest runs that exceed the count. It is zero until there are enough for one deletion. */
+  readonly surplus: number;
+  /** Runs that ended before this time exceed the age. Null if there is no age limit. */
+  readonly endedBeforeMs: number | null;
+}
+
+/** Combines a task's own limits with the defaults. `count` is the task's number of ended runs. */
+export function resolveRunLimits(criteria: PruneCriteria, own: RunRetention | undefined, count: number): RunLimits {
+  const { runs, ageMs } = { runs: criteria.runs, ageMs: criteria.ageMs, ...own };
+  return {
+    surplus: count - runs >= computePruneMargin(runs) ? count - runs : 0,
+    endedBeforeMs: ageMs === null ? null : ageCutoffMs(criteria.nowMs, ageMs, criteria.leaps),
+  };
+}
+
+/**
+ * Returns the runs that exceed a limit, oldest first. `throughRun` stays below the oldest run that is open or retained,
+ * so that this run is considered again later.
+ */
+export function selectPrunableRuns(
+  { taskId, openRuns, prunedThroughRun }: Pick<Task, 'taskId' | 'openRuns' | 'prunedThroughRun'>,
+  oldestRuns: readonly EndedRun[],
+  { surplus, endedBeforeMs }: RunLimits,
+): PrunableTask | undefined {
+  const isPrunable = ([, endedAtMs]: EndedRun, at: number): boolean =>
+    at < surplus || (endedBeforeMs !== null && endedAtMs < endedBeforeMs);
+  const runs = oldestRuns.filter(isPrunable).map(([run]) => run);
+  const newest = runs.at(-1);
+  if (newest === undefined) return undefined;
+  const [oldestRetained = Number.POSITIVE_INFINITY] = oldestRuns.find((run, at) => !isPrunable(run, at)) ?? [];
+  const throughRun = Math.min(newest, Math.min(oldestRetained, ...openRuns) - 1);
+  return { taskId, throughRun: Math.max(prunedThroughRun, throughRun), runs };
+}
+
+/** The number of ended runs at which a task has enough surplus for one deletion. */
+const computePruneThreshold = (retainedRuns: number): number => retainedRuns + computePruneMargin(retainedRuns);
+
+/**
+ * Makes the partial index `tasks_prunable` match the cluster's retention settings. It contains only the tasks over the
+ * default count, so it is nearly empty. A rebuild reads the table `tasks` once.
+ */
+export function updatePrunableIndex(database: Database.Database, { retention }: StateMeta): void {
+  const threshold = computePruneThreshold(resolveRetention(retention).runs);
+  const schema = `CREATE INDEX tasks_prunable ON tasks (id) WHERE history >= ${threshold}`;
+  if (database.prepare('SELECT 1 FROM sqlite_schema WHERE sql = ?').get(schema) !== undefined) return;
+  // Older xcron versions created `tasks_with_history`, and also work without it.
+  database.exec(`DROP INDEX IF EXISTS tasks_with_history; DROP INDEX IF EXISTS tasks_prunable; ${schema}`);
+}
+
+/**
+ * Prepares the query for one page of prunable runs. Its candidates are the tasks with their own limits, and the tasks
+ * over the default count. Only a default age makes every task a candidate.
+ */
+function preparePrunableQuery(database: Database.Database) {
+  const ids = <P extends unknown[]>(sql: string) => database.prepare<P, TaskId>(sql).pluck();
+  const allTasks = ids<[bigint, number]>('SELECT CAST(id AS TEXT) FROM tasks WHERE id > ? ORDER BY id LIMIT ?');
+  // The threshold is a literal, so that SQLite matches it with the condition of `tasks_prunable`.
+  const overCount = (threshold: number) =>
+    ids<[bigint, number]>(
+      `SELECT CAST(id AS TEXT) FROM tasks WHERE history >= ${threshold} AND id > ? ORDER BY id LIMIT ?`,
+    );
+  const tagged = ids<[string, bigint, number]>(
+    'SELECT CAST(task_id AS TEXT) FROM tags WHERE tag = ? AND task_id > ? ORDER BY task_id LIMIT ?',
+  );
+  const countOf = database.prepare<[bigint], number>('SELECT history FROM tasks WHERE id = ?').pluck();
+  const statusOf = database.prepare<[bigint], string>('SELECT status FROM tasks WHERE id = ?').pluck();
+  const ownLimitsOf = database
+    .prepare<[bigint], string | null>(
+      `SELECT iif(json_valid(definition), definition ->> '$.definition.history', NULL) FROM definitions WHERE id = ?`,
+    )
+    .pluck();
+  const endedRuns = database
+    .prepare<[bigint, number, number], EndedRun>(
+      `SELECT run, ended_at FROM executions WHERE task_id = ? AND run > ? AND ended_at IS NOT NULL AND state <> 'failed'
+       ORDER BY run LIMIT ?`,
+    )
+    .raw();
+
+  function readOldestRuns(id: bigint, count: number, prunedThroughRun: number): readonly EndedRun[] {
+    // Most runs up to `prunedThroughRun` are already deleted, so the query starts after it. It restarts from the
+    // beginning only if the count shows that some remain.
+    const newer = endedRuns.all(id, prunedThroughRun, RUNS_PER_RESPONSE_MAX);
+    const isComplete = newer.length === count || newer.length === RUNS_PER_RESPONSE_MAX;
+    return isComplete ? newer : endedRuns.all(id, 0, RUNS_PER_RESPONSE_MAX);
+  }
+
+  return (criteria: PruneCriteria, after: TaskId | null, limit: number): PrunablePage => {
+    const afterId = BigInt(after ?? 0);
+    const withOwnLimits = new Set(tagged.all(OWN_RETENTION_TAG, afterId, PRUNE_SCAN_TASKS_MAX));
+    const source = criteria.ageMs === null ? overCount(computePruneThreshold(criteria.runs)) : allTasks;
+    const byDefaults = source.all(afterId, PRUNE_SCAN_TASKS_MAX);
+    const candidates = [...new Set([...byDefaults, ...withOwnLimits])].sort(compareTaskIds);
+    const rows: PrunableTask[] = [];
+    let scannedRuns = 0;
+    for (const [at, taskId] of candidates.entries()) {
+      const id = BigInt(taskId);
+      const count = countOf.get(id) ?? 0;
+      const own = count > 0 && withOwnLimits.has(taskId) ? ownLimitsOf.get(id) : null;
+      const limits = resolveRunLimits(criteria, JSON.parse(own ?? '{}') as RunRetention, count);
+      if (count > 0 && (limits.surplus > 0 || limits.endedBeforeMs !== null)) {
+        const status = JSON.parse(statusOf.get(id) ?? '') as Task;
+        const oldestRuns = readOldestRuns(id, count, status.prunedThroughRun);
+        scannedRuns += oldestRuns.length;
+        const prunable = selectPrunableRuns({ ...status, taskId }, oldestRuns, limits);
+        if (prunable !== undefined) rows.push(prunable);
+      }
+      if (rows.length >= limit || scannedRuns >= SEARCH_ROWS_MAX || at + 1 >= PRUNE_SCAN_TASKS_MAX)
+        return { rows, through: taskId };
+    }
+    return { rows, through: null };
+  };
+}

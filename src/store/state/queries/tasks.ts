@@ -1,0 +1,261 @@
+import type Database from 'better-sqlite3';
+import { matchesTarget } from '../../../tasks/callbacks/target-filter.ts';
+import type { Task, TaskId } from '../../../tasks/task.ts';
+import { TASKS_WITH_KEY_SQL, toKeyParameters } from '../key-tags.ts';
+import { estimateTaskBytes, type Overlay } from '../overlay.ts';
+import type { ProjectionPage } from '../positions.ts';
+import {
+  READ_RESPONSE_CHARS_MAX,
+  SEARCH_DEFINITIONS_MAX,
+  SEARCH_ROWS_MAX,
+  UNFLUSHED_TASKS_SCAN_MAX,
+} from '../projection-limits.ts';
+import { caseFoldName, encodeCalendarAsTag, encodeNamespaceAsTag } from '../row-columns.ts';
+import { prepareEntityReader } from '../row-reader.ts';
+import { decodeTask } from '../rows.ts';
+import { createTaskPredicate, getTaskComparator, type TaskFilter } from '../task-filter.ts';
+import { defineQuery, type PageRequest, type PartialRange, readMerged } from './query.ts';
+
+type SerializedTask = readonly [taskId: TaskId, status: string, definition: string];
+
+export const TASK_QUERIES = {
+  /** A search may scan all tasks. If `signal` aborts, the scan rejects with its reason before the next step. */
+  listTasks: defineQuery({
+    prepare: createTaskSearch,
+    read(context, filter: TaskFilter, after: TaskId | null, limit: number, signal?: AbortSignal) {
+      const { tasks } = context.overlay;
+      return readMerged(
+        context,
+        [after, limit, filter],
+        {
+          fromFile([taskId, status, definition]) {
+            if (tasks.unflushedChange(taskId) !== undefined) return undefined;
+            const task = decodeTask(taskId, status, definition);
+            if (filter.forChange === true)
+              tasks.cacheLoaded(taskId, { value: task, weight: estimateTaskBytes(task) }, false);
+            return task;
+          },
+          inMemory: (from, through, wanted) => changedTasks(context.overlay, filter, from, through, wanted),
+          position: ({ taskId }) => taskId,
+          compare: getTaskComparator(filter),
+        },
+        signal,
+      );
+    },
+  }),
+};
+
+/**
+ * Lists the unflushed tasks in a range. Most imported tasks exist only as text until they are read, so a small page
+ * materializes only the tasks that it returns. A search through many tasks takes several steps, between which the
+ * event loop can do other work (invariant I10).
+ */
+function changedTasks(
+  { tasks }: Overlay,
+  filter: TaskFilter,
+  after: TaskId | null,
+  through: TaskId | null,
+  wanted: number,
+): PartialRange<Task, TaskId> {
+  const matches = createTaskPredicate(filter);
+  const compare = getTaskComparator(filter);
+  const taskIds: TaskId[] = [];
+  tasks.forEachUnflushed((key) => {
+    const taskId = key as TaskId;
+    if ((after === null || compare(taskId, after) > 0) && (through === null || compare(taskId, through) <= 0)) {
+      taskIds.push(taskId);
+    }
+  });
+  taskIds.sort(compare);
+  const items: Task[] = [];
+  for (const [at, taskId] of taskIds.entries()) {
+    const before = taskIds[at - 1];
+    if (before !== undefined && (items.length === wanted || at === UNFLUSHED_TASKS_SCAN_MAX)) {
+      return { items, through: before };
+    }
+    const task = tasks.unflushedChange(taskId)?.value;
+    if (task !== undefined && matches(task)) items.push(task);
+  }
+  return { items, through };
+}
+
+/**
+ * Creates the task search, which returns tasks from the file in id order. It scans the most selective index that
+ * matches the filter (key, then tag, name, state), at most `SEARCH_ROWS_MAX` rows per page, and SQLite evaluates the
+ * rest of the filter for each row. Filtering in JavaScript would take ten times as long for a million names.
+ *
+ * Names are compared as lowercase text, which needs no escaping and, unlike LIKE, works for non-ASCII letters. A
+ * trigram index would not be much faster, and would slow down task creation.
+ *
+ * URLs have no column. A URL search scans the definition texts, in smaller pages.
+ */
+export function createTaskSearch(
+  database: Database.Database,
+  rowsMax = SEARCH_ROWS_MAX,
+): (...request: PageRequest<TaskId, TaskFilter>) => ProjectionPage<SerializedTask, TaskId> {
+  const readEntity = prepareEntityReader(database);
+  const prepared = new Map<string, IndexScan>();
+  database.function(
+    'matches_target',
+    { deterministic: true },
+    (target: string, namespace: string | null, url: string) =>
+      Number(matchesTarget(target, { ...(namespace === null ? {} : { namespace }), callback: { url } })),
+  );
+
+  function scanFor(filter: TaskFilter): IndexScan {
+    const shape = scanCacheKey(filter);
+    const existing = prepared.get(shape);
+    if (existing !== undefined) return existing;
+    const created = prepareScan(database, filter);
+    prepared.set(shape, created);
+    return created;
+  }
+
+  return (after, limit, filter) => {
+    const scan = scanFor(filter);
+    const parameters = {
+      tag: filter.tag ?? null,
+      ...(filter.key === undefined ? {} : toKeyParameters(filter.key)),
+      namespace: filter.namespace === undefined ? null : encodeNamespaceAsTag(filter.namespace),
+      calendar: filter.calendar === undefined ? null : encodeCalendarAsTag(filter.calendar),
+      within: filter.within === undefined ? null : JSON.stringify(filter.within),
+      without: filter.without ?? null,
+      state: filter.state ?? null,
+      name: filter.name === undefined ? null : caseFoldName(filter.name),
+      search: filter.search === undefined ? null : toContainsPattern(filter.search),
+      searchInJson: filter.search === undefined ? null : toContainsPattern(JSON.stringify(filter.search).slice(1, -1)),
+      target: filter.target ?? null,
+      limitName: filter.limit ?? null,
+      after: after === null ? initialCursor(filter) : BigInt(after),
+      rows:
+        (filter.search ?? filter.target ?? filter.limit) === undefined
+          ? rowsMax
+          : Math.min(rowsMax, SEARCH_DEFINITIONS_MAX),
+    };
+    const found = scan.matching.all({ ...parameters, limit });
+    const rows: SerializedTask[] = [];
+    let characters = 0;
+    for (const taskId of found) {
+      const [status, definition] = readEntity({ kind: 'task', taskId }) ?? [];
+      if (status === undefined || definition === undefined) continue;
+      rows.push([taskId, status, definition]);
+      characters += status.length + definition.length;
+      if (characters > READ_RESPONSE_CHARS_MAX) return { rows, through: taskId };
+    }
+    // If the page is full, the scan stopped at its last row. Otherwise the scan reached its row limit or the end of the
+    // index.
+    const last = found.at(-1);
+    return { rows, through: found.length >= limit && last !== undefined ? last : (scan.end.get(parameters) ?? null) };
+  };
+}
+
+interface SearchParameters {
+  readonly tag: string | null;
+  readonly keyRow?: string;
+  /** The key, namespace and calendar, encoded as they appear in the `tags` table. */
+  readonly keyTag?: string;
+  readonly namespace: string | null;
+  readonly calendar: string | null;
+  /** A JSON array of tags. */
+  readonly within: string | null;
+  readonly without: string | null;
+  readonly state: string | null;
+  readonly name: string | null;
+  /** LIKE patterns: one for the plain text, and one for its JSON-escaped form. */
+  readonly search: string | null;
+  readonly searchInJson: string | null;
+  readonly target: string | null;
+  readonly limitName: string | null;
+  readonly after: bigint;
+  readonly rows: number;
+}
+
+const toContainsPattern = (text: string): string => `%${text.replaceAll(/[\\%_]/g, '\\$&')}%`;
+
+/** The two statements that scan one index. */
+interface IndexScan {
+  /** Selects the rows of the next scan window that match the whole filter. */
+  readonly matching: Database.Statement<[SearchParameters & { readonly limit: number }], TaskId>;
+  /** Selects the last row of the scan window, or nothing if the index ends before the window is full. */
+  readonly end: Database.Statement<[SearchParameters], TaskId>;
+}
+
+function scanCacheKey({ newestFirst = false, ...filter }: TaskFilter): string {
+  const { key, tag, calendar, namespace, within, without, state, name, search } = filter;
+  const fields = [key, tag, calendar, namespace, within, without, state, name, search, filter.target, filter.limit];
+  return fields.map((part) => Number(part !== undefined)).join('') + Number(newestFirst);
+}
+
+function prepareScan(database: Database.Database, filter: TaskFilter): IndexScan {
+  const { within, without, state, name, search, newestFirst = false } = filter;
+  const [comparison, order] = newestFirst ? ['<', 'DESC'] : ['>', 'ASC'];
+  const scanClause = (table: string, id: string, rest: string): string =>
+    `FROM ${table} WHERE ${rest} ${id} ${comparison} @after ORDER BY ${id} ${order}`;
+  const nameCondition = 'instr(folded, @name) > 0';
+  const conditions: string[] = [];
+  let [column, source] = ['id', scanClause('tasks', 'id', '')];
+  // The labels are ordered by selectivity, so the first one yields the fewest tasks.
+  const [first, ...others] = (['key', 'calendar', 'tag', 'namespace'] as const).filter(
+    (label) => filter[label] !== undefined,
+  );
+  const isTagged = first !== undefined;
+  if (isTagged) {
+    column = 'task_id';
+    source =
+      first === 'key'
+        ? scanClause(`(${TASKS_WITH_KEY_SQL})`, column, '')
+        : scanClause('tags', column, `tag = @${first} AND`);
+    for (const other of others)
+      conditions.push(`EXISTS (SELECT 1 FROM tags WHERE tags.tag = @${other} AND tags.task_id = walk.id)`);
+    if (name !== undefined)
+      conditions.push(`EXISTS (SELECT 1 FROM names WHERE names.task_id = walk.id AND ${nameCondition})`);
+  } else if (name !== undefined) {
+    [column, source] = ['task_id', scanClause('names', 'task_id', '')];
+    conditions.push(nameCondition);
+  } else if (state !== undefined) source = scanClause('tasks', 'id', 'state = @state AND');
+  // Uses the narrow state index. The table rows are wide and would require many random reads.
+  if (state !== undefined && (isTagged || name !== undefined))
+    conditions.push(
+      'EXISTS (SELECT 1 FROM tasks INDEXED BY tasks_by_state WHERE tasks.state = @state AND tasks.id = walk.id)',
+    );
+  if (within !== undefined)
+    conditions.push(
+      'EXISTS (SELECT 1 FROM json_each(@within) AS one JOIN tags ON tags.tag = one.value AND tags.task_id = walk.id)',
+    );
+  if (without !== undefined)
+    conditions.push('NOT EXISTS (SELECT 1 FROM tags WHERE tags.tag = @without AND tags.task_id = walk.id)');
+  if (search !== undefined) {
+    const searched = ['callback.url', 'key', 'name'].map(
+      (member) => `definition ->> '$.definition.${member}' LIKE @search ESCAPE '\\'`,
+    );
+    // Only the few definitions that contain the text somewhere are parsed.
+    conditions.push(
+      `EXISTS (SELECT 1 FROM definitions WHERE definitions.id = walk.id
+       AND definition LIKE @searchInJson ESCAPE '\\' AND (${searched.join(' OR ')}))`,
+    );
+  }
+  const definitionMatches = (condition: string): string =>
+    `EXISTS (SELECT 1 FROM definitions WHERE definitions.id = walk.id AND iif(json_valid(definition), ${condition}, 0))`;
+  if (filter.limit !== undefined)
+    conditions.push(definitionMatches(`definition ->> '$.definition.limit' = @limitName`));
+  if (filter.target !== undefined)
+    conditions.push(
+      definitionMatches(
+        `matches_target(@target, definition ->> '$.definition.namespace', definition ->> '$.definition.callback.url')`,
+      ),
+    );
+  const columns = `${column} AS id${!isTagged && name !== undefined ? ', folded' : ''}`;
+  const only = conditions.length === 0 ? '' : `WHERE ${conditions.join(' AND ')}`;
+  const prepare = <P>(sql: string) => database.prepare<[P], TaskId>(sql).pluck();
+  return {
+    matching: prepare(
+      `SELECT CAST(id AS TEXT) FROM (SELECT ${columns} ${source} LIMIT @rows) AS walk ${only} LIMIT @limit`,
+    ),
+    end: prepare(`SELECT CAST(${column} AS TEXT) ${source} LIMIT 1 OFFSET @rows - 1`),
+  };
+}
+
+/** Higher than any task id, because ids are 63-bit numbers. */
+const TASK_ID_UPPER_BOUND = 2n ** 63n - 1n;
+
+const initialCursor = ({ newestFirst }: TaskFilter): bigint => (newestFirst === true ? TASK_ID_UPPER_BOUND : 0n);

@@ -1,0 +1,71 @@
+import type Database from 'better-sqlite3';
+import { unreachable } from '../../base/invariant.ts';
+import { hashRow } from './entity-hash.ts';
+import { corruptProjectionError } from './projection-file.ts';
+import { READ_RESPONSE_CHARS_MAX } from './projection-limits.ts';
+import type { FetchedEntity, FetchRef } from './projection-protocol.ts';
+import { formatRunKey } from './rows.ts';
+
+/**
+ * Returns a function that verifies the text of a row against its hash. SQLite pages have no checksums, and corruption
+ * could make the states of the nodes diverge (invariant I4).
+ */
+export function createRowVerifier(path: string) {
+  return (kind: 'task' | 'definition' | 'execution' | 'key', key: string, text: string, hash: bigint): string => {
+    if (hashRow(kind, key, text) !== hash) throw corruptProjectionError(path, `${kind} ${key} does not match its hash`);
+    return text;
+  };
+}
+
+/** Prepares the lookup of one entity by its primary key. The texts that it returns are verified. */
+export function prepareEntityReader(database: Database.Database): (ref: FetchRef) => FetchedEntity {
+  const verifyRow = createRowVerifier(database.name);
+  /** Prepares a statement that returns `hash`, which needs a BigInt. */
+  const exact = <P extends unknown[], R>(sql: string) => database.prepare<P, R>(sql).raw().safeIntegers();
+  const statements = {
+    task: exact<[bigint], readonly [string, bigint, string, bigint]>(
+      `SELECT status, tasks.hash, definition, definitions.hash FROM tasks JOIN definitions USING (id) WHERE id = ?`,
+    ),
+    execution: exact<[bigint, number], readonly [string, bigint]>(
+      'SELECT document, hash FROM executions WHERE task_id = ? AND run = ?',
+    ),
+    key: exact<[string], readonly [string, bigint]>('SELECT document, hash FROM keys WHERE key = ?'),
+  };
+  return (ref) => {
+    switch (ref.kind) {
+      case 'task': {
+        const row = statements.task.get(BigInt(ref.taskId));
+        if (row === undefined) return null;
+        const [status, statusHash, definition, definitionHash] = row;
+        verifyRow('task', ref.taskId, status, statusHash);
+        verifyRow('definition', ref.taskId, definition, definitionHash);
+        return [status, definition];
+      }
+      case 'execution': {
+        const row = statements.execution.get(BigInt(ref.taskId), ref.run);
+        return row === undefined ? null : [verifyRow('execution', formatRunKey(ref.taskId, ref.run), ...row)];
+      }
+      case 'key': {
+        const row = statements.key.get(ref.key);
+        return row === undefined ? null : [verifyRow('key', ref.key, ...row)];
+      }
+      default:
+        return unreachable(ref);
+    }
+  };
+}
+
+export function prepareFetch(database: Database.Database): (refs: readonly FetchRef[]) => FetchedEntity[] {
+  const readEntity = prepareEntityReader(database);
+  return (refs) => {
+    const response: FetchedEntity[] = [];
+    let characters = 0;
+    for (const ref of refs) {
+      const texts = readEntity(ref);
+      response.push(texts);
+      for (const text of texts ?? []) characters += text.length;
+      if (characters > READ_RESPONSE_CHARS_MAX) break;
+    }
+    return response;
+  };
+}

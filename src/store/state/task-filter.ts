@@ -1,0 +1,81 @@
+import { matchesTarget } from '../../tasks/callbacks/target-filter.ts';
+import type { Task, TaskState } from '../../tasks/task.ts';
+import type { TaskKeyRef } from '../../tasks/task-name.ts';
+import { compareTaskIds } from './positions.ts';
+import {
+  buildIndexTags,
+  caseFoldAscii,
+  caseFoldName,
+  encodeCalendarAsTag,
+  getSearchableName,
+  toTaskLabels,
+} from './row-columns.ts';
+
+export interface TaskFilter {
+  readonly state?: TaskState;
+  readonly tag?: string;
+  /** Matches tasks with at least one of these tags. */
+  readonly within?: readonly string[];
+  /** Excludes tasks with this tag. */
+  readonly without?: string;
+  readonly key?: TaskKeyRef;
+  readonly namespace?: string;
+  /**
+   * Matches tasks that reference this calendar, including tasks whose namespace overrides it with a calendar of the
+   * same name.
+   */
+  readonly calendar?: string;
+  /** Matches tasks that call this origin, route or URL prefix (`matchesTarget`). */
+  readonly target?: string;
+  /** Matches tasks that use this named limit. */
+  readonly limit?: string;
+  /** Matches names that contain this text, case-insensitively. A task without a name is matched by its key. */
+  readonly name?: string;
+  /**
+   * Matches tasks whose name, key or callback URL contains this text. The match is case-insensitive for ASCII letters
+   * only.
+   */
+  readonly search?: string;
+  /** If true, the newest tasks come first. Otherwise tasks are listed in the order of their creation. */
+  readonly newestFirst?: boolean;
+  /**
+   * Caches the listed tasks, because the caller is about to change them. Other lists bypass the cache, so that they do
+   * not evict tasks that are due soon.
+   */
+  readonly forChange?: true;
+}
+
+/** Returns the comparator for the order in which a filter lists tasks. */
+export const getTaskComparator = ({ newestFirst }: TaskFilter): typeof compareTaskIds =>
+  newestFirst === true ? (a, b) => compareTaskIds(b, a) : compareTaskIds;
+
+/**
+ * Returns a predicate that applies a filter to tasks in memory. `createTaskSearch` in `queries/tasks.ts` is the
+ * equivalent for the file.
+ */
+export function createTaskPredicate(filter: TaskFilter): (task: Task) => boolean {
+  const { state, tag, name, key, calendar, namespace, within, without } = filter;
+  const folded = name === undefined ? undefined : caseFoldName(name);
+  const search = filter.search === undefined ? undefined : caseFoldAscii(filter.search);
+  return (task) => {
+    if (state !== undefined && task.state !== state) return false;
+    if (key !== undefined && (task.definition.key !== key.key || task.definition.namespace !== key.namespace))
+      return false;
+    if (namespace !== undefined && task.definition.namespace !== namespace) return false;
+    if (tag !== undefined && !task.definition.tags.includes(tag)) return false;
+    if (
+      calendar !== undefined &&
+      !buildIndexTags(toTaskLabels(task.definition)).includes(encodeCalendarAsTag(calendar))
+    )
+      return false;
+    if (within !== undefined && !task.definition.tags.some((one) => within.includes(one))) return false;
+    if (without !== undefined && task.definition.tags.includes(without)) return false;
+    if (filter.limit !== undefined && task.definition.limit !== filter.limit) return false;
+    if (filter.target !== undefined && !matchesTarget(filter.target, task.definition)) return false;
+    const { callback, ...named } = task.definition;
+    const texts = [callback.url, named.key, named.name];
+    if (search !== undefined && !texts.some((text) => caseFoldAscii(text ?? '').includes(search))) return false;
+    const searched = getSearchableName(task.definition);
+    return folded === undefined || (searched !== null && caseFoldName(searched).includes(folded));
+  };
+}
