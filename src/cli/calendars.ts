@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from './action.ts';
 import type { ApiRequest } from './client/api-client.ts';
-import { addTaskServerOptions, openClient, printFailure, type ServerOptions } from './client/server-options.ts';
+import { addTaskServerOptions, type OutputOptions, openClient, printFailure } from './client/server-options.ts';
 import { formatTaskReference, getArrayField, getJsonField, getStringField, readPage } from './client/task-responses.ts';
 import { printWriteEffects } from './client/write-effects.ts';
 import { readTextFileWithLimit } from './read-text-file.ts';
@@ -35,17 +35,17 @@ export function addCalendarCommands(program: Command, run: ActionRunner): void {
     .action((name: string, file: string, options: SetOptions) =>
       run((context) => setCalendar(name, file, options, context)),
     );
-  addSubcommand('list', 'list the calendars').action((options: CalendarOptions) =>
+  addSubcommand('list', 'list the calendars').action((options: OutputOptions) =>
     run((context) => listCalendars(options, context)),
   );
   addSubcommand('show', 'print the days of a calendar with their names, and the omitted events')
     .argument('<NAME>', 'name of the calendar')
-    .action((name: string, options: CalendarOptions) =>
+    .action((name: string, options: OutputOptions) =>
       run((context) => sendAndPrint({ method: 'GET', path: calendarPath(name) }, options, context, formatCalendar)),
     );
   addSubcommand('remove', 'remove a calendar that no task references')
     .argument('<NAME>', 'name of the calendar')
-    .action((name: string, options: CalendarOptions) =>
+    .action((name: string, options: OutputOptions) =>
       run((context) =>
         sendAndPrint({ method: 'DELETE', path: calendarPath(name) }, options, context, () => [
           `removed ${escapeControlCharacters(name)}`,
@@ -54,11 +54,7 @@ export function addCalendarCommands(program: Command, run: ActionRunner): void {
     );
 }
 
-interface CalendarOptions extends ServerOptions {
-  readonly json?: true;
-}
-
-interface SetOptions extends CalendarOptions {
+interface SetOptions extends OutputOptions {
   readonly include?: readonly string[];
   readonly exclude?: readonly string[];
   readonly dryRun?: true;
@@ -172,7 +168,7 @@ async function setCalendar(
   ]);
 }
 
-const listCalendars = (options: CalendarOptions, context: CommandContext): Promise<ExitCode> =>
+const listCalendars = (options: OutputOptions, context: CommandContext): Promise<ExitCode> =>
   sendAndPrint({ method: 'GET', path: '/v1/calendars' }, options, context, (json) => {
     const rows = readPage(json).items.map((item) => [
       escapeControlCharacters(getStringField(item, 'name')),

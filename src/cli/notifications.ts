@@ -2,17 +2,16 @@ import { type Command, Option } from 'commander';
 import { NOTIFICATION_FORMATS } from '../tasks/fields/choices.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from './action.ts';
 import { type ApiClient, type ApiResponse, sendWithRetries } from './client/api-client.ts';
-import { addTaskServerOptions, openClient, printFailure, type ServerOptions } from './client/server-options.ts';
+import { addTaskServerOptions, type OutputOptions, openClient, printFailure } from './client/server-options.ts';
 import { buildTaskPath } from './client/task-requests.ts';
 import { getJsonField, getStringField, readPage } from './client/task-responses.ts';
 import { escapeControlCharacters } from './terminal.ts';
 
-interface TestOptions extends ServerOptions {
+interface TestOptions extends OutputOptions {
   readonly url?: string;
   readonly task?: string;
   readonly on?: string;
   readonly format?: string;
-  readonly json?: true;
 }
 
 export function addNotificationCommands(program: Command, run: ActionRunner): void {

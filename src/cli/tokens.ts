@@ -3,7 +3,7 @@ import { ROLES } from '../tasks/access/grant.ts';
 import { parseDuration } from '../text/duration.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from './action.ts';
 import type { ApiRequest, ApiResponse } from './client/api-client.ts';
-import { addServerOptions, openClient, printFailure, type ServerOptions } from './client/server-options.ts';
+import { addServerOptions, type OutputOptions, openClient, printFailure } from './client/server-options.ts';
 import { getJsonField, getStringField } from './client/task-responses.ts';
 import { escapeControlCharacters, formatTable } from './terminal.ts';
 
@@ -31,27 +31,23 @@ export function addTokenCommands(program: Command, run: ActionRunner): void {
   addServerOptions(token.command('list'))
     .description('list all tokens, without their values')
     .option('--json', "print the API's JSON")
-    .action((options: TokenOptions) => run((context) => listTokens(options, context)));
+    .action((options: OutputOptions) => run((context) => listTokens(options, context)));
 
   addServerOptions(token.command('revoke'))
     .description('revoke tokens; once the command returns, no node accepts them')
     .argument('<NAME...>', 'names of the tokens')
     .option('--json', "print the API's JSON, one token per line")
-    .action((names: readonly string[], options: TokenOptions) =>
+    .action((names: readonly string[], options: OutputOptions) =>
       run((context) => revokeTokens(names, options, context)),
     );
 
   addServerOptions(token.command('whoami'))
     .description('show the permissions of the current token')
     .option('--json', "print the API's JSON")
-    .action((options: TokenOptions) => run((context) => showOwnToken(options, context)));
+    .action((options: OutputOptions) => run((context) => showOwnToken(options, context)));
 }
 
-interface TokenOptions extends ServerOptions {
-  readonly json?: true;
-}
-
-interface CreateTokenOptions extends TokenOptions {
+interface CreateTokenOptions extends OutputOptions {
   readonly role: string;
   readonly tag?: readonly string[];
   readonly namespace?: string;
@@ -86,7 +82,7 @@ async function createToken(name: string, options: CreateTokenOptions, context: C
   return code;
 }
 
-const listTokens = (options: TokenOptions, context: CommandContext): Promise<ExitCode> =>
+const listTokens = (options: OutputOptions, context: CommandContext): Promise<ExitCode> =>
   sendAndPrint({ method: 'GET', path: '/v1/tokens' }, options, context, (json) => {
     const items = getJsonField(json, 'items');
     const rows = (Array.isArray(items) ? items : []).map((item) => [
@@ -104,7 +100,7 @@ const listTokens = (options: TokenOptions, context: CommandContext): Promise<Exi
 
 async function revokeTokens(
   names: readonly string[],
-  options: TokenOptions,
+  options: OutputOptions,
   context: CommandContext,
 ): Promise<ExitCode> {
   let code: ExitCode = EXIT_CODES.done;
@@ -118,7 +114,7 @@ async function revokeTokens(
   return code;
 }
 
-const showOwnToken = (options: TokenOptions, context: CommandContext): Promise<ExitCode> =>
+const showOwnToken = (options: OutputOptions, context: CommandContext): Promise<ExitCode> =>
   sendAndPrint({ method: 'GET', path: '/v1/whoami' }, options, context, (json) =>
     formatTable(
       ['NAME', ...GRANT_COLUMNS],
@@ -144,7 +140,7 @@ function formatGrantCells(json: unknown): readonly string[] {
 
 async function sendAndPrint(
   request: ApiRequest,
-  options: TokenOptions,
+  options: OutputOptions,
   context: CommandContext,
   formatLines: (json: unknown) => readonly string[],
 ): Promise<ExitCode> {

@@ -11,6 +11,7 @@ import {
   type TraceHeader,
   type TransitionRecord,
 } from '../trace/format.ts';
+import { RAFT_ROLES } from '../trace/line-schema.ts';
 import { sanitizeTraceRecord, stripEntryData } from '../trace/sanitize-line.ts';
 import { isIdleStep, type ObservedStep, toStepRecord } from '../trace/step-line.ts';
 
@@ -130,13 +131,7 @@ const COVERED_BY_STEP_LINES: ReadonlySet<string> = new Set([
   'read-index',
   'read-index-answer',
   'batch',
-  'recovering',
-  'learner',
-  'follower',
-  'preCandidate',
-  'candidate',
-  'leader',
-  'removed',
+  ...RAFT_ROLES,
   'dropped',
   'configuration-changed',
   'durable',

@@ -22,7 +22,7 @@ export function describeTraceRecord(line: TraceRecord): string {
  * These events are sent in every role, but only a leader accepts them. Showing that other roles ignore them would be
  * noise.
  */
-const ROUTINE_EVENTS: ReadonlySet<string> = new Set(['PROPOSED', 'READ_ASKED']);
+export const ROUTINE_EVENTS: ReadonlySet<string> = new Set(['PROPOSED', 'READ_ASKED']);
 
 function describeStep(line: StepRecord): string {
   const parts: string[] = [];

@@ -24,16 +24,8 @@ const objectWith =
   (value) =>
     isRecord(value) && Object.entries(checks).every(([name, check]) => check(value[name]));
 
-const ROLES: ReadonlySet<unknown> = new Set([
-  'recovering',
-  'learner',
-  'follower',
-  'preCandidate',
-  'candidate',
-  'leader',
-  'removed',
-]);
-const isRole: Check = (value) => ROLES.has(value);
+export const RAFT_ROLES = ['recovering', 'learner', 'follower', 'preCandidate', 'candidate', 'leader', 'removed'];
+const isRole: Check = (value) => RAFT_ROLES.includes(value as string);
 
 const role = { role: isRole, term: isCount, vote: isTextOrNull, leader: isTextOrNull };
 const message = objectWith({ kind: isText, peer: isText, term: isCount, says: isRecord });

@@ -8,7 +8,7 @@ import { useSelectedNamespace } from './components/namespace.tsx';
 import { RequireEditor, RoleProvider } from './components/permission.tsx';
 import { handleUrlChange, restoreScrollPosition, trackScrollPositions } from './components/scroll-position.ts';
 import type { NavSection } from './components/sidebar.tsx';
-import { restoreDisplayZone, useDisplayZone } from './components/time-zone.ts';
+import { useDisplayZone } from './components/time-zone.ts';
 import { useTitle } from './components/title.ts';
 import { FailureCauses } from './failed/failure-causes.tsx';
 import { MissedRunsList } from './failed/missed-list.tsx';
@@ -145,7 +145,6 @@ function Content({ page, route }: { readonly page: PageContext; readonly route: 
   }
 }
 
-restoreDisplayZone();
 trackScrollPositions();
 const root = document.getElementById('page');
 if (root !== null) render(<Dashboard page={createPageContext(location.href)} />, root);

@@ -1,12 +1,10 @@
 import { render } from 'preact';
 import { RoleProvider } from './components/permission.tsx';
-import { restoreDisplayZone } from './components/time-zone.ts';
 import { DebuggerPage } from './debug/debugger-page.tsx';
 import { Inspector } from './inspector/inspector.tsx';
 import { createPageContext, isStandaloneFile } from './page.ts';
 import { GlobalSearch } from './search/search.tsx';
 
-restoreDisplayZone();
 const root = document.getElementById('page');
 const page = createPageContext(location.href);
 if (root !== null)

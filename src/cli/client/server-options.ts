@@ -16,6 +16,11 @@ export interface ServerOptions {
   readonly namespace?: string | null;
 }
 
+/** The options of a command that can print the API's response instead of text. */
+export interface OutputOptions extends ServerOptions {
+  readonly json?: true;
+}
+
 /** Adds the options shared by all commands that connect to a node. */
 export function addServerOptions(command: Command): Command {
   return command
@@ -119,6 +124,12 @@ function readToken(options: ServerOptions, environment: CommandContext['environm
       problem: `the token file cannot be read: ${error instanceof Error ? escapeControlCharacters(error.message) : 'unknown'}`,
     };
   }
+}
+
+/** Prints a response for `--json`. */
+export function printJson(terminal: Terminal, response: { readonly text: string }): ExitCode {
+  terminal.out(response.text.trimEnd());
+  return EXIT_CODES.done;
 }
 
 /** Prints the message of a failure and returns its exit code. */

@@ -4,7 +4,7 @@ import { resolve } from 'node:path';
 import { TAG_CHARS_MAX } from '../../http/limits.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
-import { openClient, printSelectedNode, printUsageError, type ServerOptions } from '../client/server-options.ts';
+import { type OutputOptions, openClient, printSelectedNode, printUsageError } from '../client/server-options.ts';
 import { formatSetTag } from '../client/sets.ts';
 import { escapeControlCharacters, formatNameList, type Terminal, truncateText } from '../terminal.ts';
 import type { ImportEntry, ImportFile, RejectedEntry } from './import-entry.ts';
@@ -16,14 +16,13 @@ import { findScheduleDifferences } from './schedule-differences.ts';
 import { getSystemTimeZone } from './system-time-zone.ts';
 import { addTasksToSet, createImportedTasks, pruneRemovedTasks } from './write-tasks.ts';
 
-export interface ImportOptions extends ServerOptions, Omit<ImportTaskSettings, 'set' | 'url'> {
+export interface ImportOptions extends OutputOptions, Omit<ImportTaskSettings, 'set' | 'url'> {
   readonly url?: string;
   readonly set?: string;
   readonly users?: boolean;
   readonly prune?: true;
   readonly dryRun?: true;
   readonly repeat?: true;
-  readonly json?: true;
 }
 
 export async function importTasks(

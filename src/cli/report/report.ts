@@ -2,20 +2,19 @@ import type { TaskReport } from '../../client/responses.ts';
 import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound } from '../../http/requests/time-bound.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { sendWithRetries } from '../client/api-client.ts';
-import { openClient, printFailure, printUsageError, type ServerOptions } from '../client/server-options.ts';
+import { type OutputOptions, openClient, printFailure, printUsageError } from '../client/server-options.ts';
 import { toQueryString } from '../client/task-requests.ts';
 import { readPage } from '../client/task-responses.ts';
 import { CSV_HEADER, formatCsvRows } from './report-csv.ts';
 import { formatDayTable, formatSummary } from './report-table.ts';
 
-export interface ReportOptions extends ServerOptions {
+export interface ReportOptions extends OutputOptions {
   readonly since: string;
   readonly until?: string;
   readonly timezone?: string;
   readonly key?: string;
   readonly tag?: string;
   readonly days?: true;
-  readonly json?: true;
   readonly csv?: true;
 }
 

@@ -2,7 +2,7 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import type { AddressInfo } from 'node:net';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import { addTaskServerOptions, openClient, printUsageError, type ServerOptions } from '../client/server-options.ts';
+import { addTaskServerOptions, type OutputOptions, openClient, printUsageError } from '../client/server-options.ts';
 import { exitImmediately, waitForStopOrClosedPipe } from '../process-exit.ts';
 import { describeListenError, formatHttpUrl } from '../serve/listen-address.ts';
 import { escapeControlCharacters, type Terminal, truncateText } from '../terminal.ts';
@@ -43,13 +43,12 @@ const integerInRange =
     throw new InvalidArgumentError(`Allowed: ${min} to ${max}.`);
   };
 
-interface ListenOptions extends ServerOptions {
+interface ListenOptions extends OutputOptions {
   readonly port: number;
   readonly host: string;
   readonly as?: string;
   readonly forward?: string;
   readonly status: number;
-  readonly json?: true;
 }
 
 interface ReceivedCallback {

@@ -1,12 +1,18 @@
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, sendWithRetries } from '../client/api-client.ts';
-import { openClient, printFailure, printUsageError, type ServerOptions } from '../client/server-options.ts';
+import {
+  type OutputOptions,
+  openClient,
+  printFailure,
+  printJson,
+  printUsageError,
+  type ServerOptions,
+} from '../client/server-options.ts';
 import { buildTaskPath } from '../client/task-requests.ts';
 import { getJsonField, getStringField } from '../client/task-responses.ts';
 import { escapeControlCharacters } from '../terminal.ts';
-import type { ShowOptions } from './task-show.ts';
 
-export interface SkipOptions extends ShowOptions {
+export interface SkipOptions extends OutputOptions {
   readonly at?: string;
 }
 
@@ -18,10 +24,7 @@ export async function skipRun(id: string, options: SkipOptions, context: Command
   const request = { method: 'POST', path: `${buildTaskPath(id)}/skip`, body: JSON.stringify({ at }) } as const;
   const { response } = await sendWithRetries(client, request, at !== undefined);
   if (!response.ok) return printFailure(terminal, response);
-  if (options.json === true) {
-    terminal.out(response.text.trimEnd());
-    return EXIT_CODES.done;
-  }
+  if (options.json === true) return printJson(terminal, response);
   const nextAt = getStringField(response.json, 'next_at');
   const next = nextAt === '' ? 'that was its last run' : `next at ${escapeControlCharacters(nextAt)}`;
   terminal.out(

@@ -1,12 +1,11 @@
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient, ApiRequest } from '../client/api-client.ts';
-import { openClient, printFailure, printUsageError } from '../client/server-options.ts';
+import { type OutputOptions, openClient, printFailure, printUsageError } from '../client/server-options.ts';
 import { buildTaskPath } from '../client/task-requests.ts';
 import { getStringField, readTask } from '../client/task-responses.ts';
 import { escapeControlCharacters } from '../terminal.ts';
 import { getCountField, hasTaskFilter, runBulkAction, type TaskFilterOptions } from './bulk-change.ts';
 import { readBodyOption } from './task-request.ts';
-import type { ShowOptions } from './task-show.ts';
 
 type TaskAction = 'pause' | 'resume' | 'run' | 'cancel';
 
@@ -23,7 +22,7 @@ function buildActionRequest(action: TaskAction, id: string, body: string | null)
   return { method: 'POST', path: `${path}/${action}`, ...(body === null ? {} : { body: `{"body":${body}}` }) };
 }
 
-interface ChangeOptions extends ShowOptions, TaskFilterOptions {
+interface ChangeOptions extends OutputOptions, TaskFilterOptions {
   /** The callback body for a manual run. Only used by `run`. */
   readonly body?: string;
 }

@@ -1,19 +1,19 @@
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import {
   formatNamespaceFlag,
+  type OutputOptions,
   openClient,
   printFailure,
+  printJson,
   printUsageError,
-  type ServerOptions,
 } from '../client/server-options.ts';
 import { readTask } from '../client/task-responses.ts';
 import { printWriteEffects } from '../client/write-effects.ts';
 import { escapeControlCharacters } from '../terminal.ts';
 import { buildTaskRequestBody, type TaskFieldOptions } from './task-request.ts';
 
-export interface CreateOptions extends ServerOptions, TaskFieldOptions {
+export interface CreateOptions extends OutputOptions, TaskFieldOptions {
   readonly idempotencyKey?: string;
-  readonly json?: true;
 }
 
 export async function createTask(options: CreateOptions, context: CommandContext): Promise<ExitCode> {
@@ -39,10 +39,7 @@ export async function createTask(options: CreateOptions, context: CommandContext
     return exit;
   }
   printWriteEffects(terminal, response.json, client.namespace);
-  if (options.json === true) {
-    terminal.out(response.text.trimEnd());
-    return EXIT_CODES.done;
-  }
+  if (options.json === true) return printJson(terminal, response);
   const task = readTask(response.json);
   const next = task.nextAt === '' ? 'no upcoming run' : `next at ${task.nextAt}`;
   const replayNote = response.replayed ? ' (created by an earlier request with this key)' : '';

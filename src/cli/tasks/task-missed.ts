@@ -2,13 +2,12 @@ import { EXECUTION_PAGE_ITEMS_MAX } from '../../http/limits.ts';
 import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound } from '../../http/requests/time-bound.ts';
 import type { SkipReason } from '../../tasks/task.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import { openClient, printFailure, printUsageError } from '../client/server-options.ts';
+import { type OutputOptions, openClient, printFailure, printUsageError } from '../client/server-options.ts';
 import { toQueryString } from '../client/task-requests.ts';
 import { formatTaskReference, getJsonField, getStringField, readPage } from '../client/task-responses.ts';
 import { escapeControlCharacters, formatTable } from '../terminal.ts';
-import type { ShowOptions } from './task-show.ts';
 
-export interface MissedOptions extends ShowOptions {
+export interface MissedOptions extends OutputOptions {
   readonly key?: string;
   readonly tag?: string;
   readonly reason?: string;

@@ -1,13 +1,12 @@
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import { openClient, printFailure, printUsageError } from '../client/server-options.ts';
+import { type OutputOptions, openClient, printFailure, printJson, printUsageError } from '../client/server-options.ts';
 import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
 import { getJsonField, getStringField } from '../client/task-responses.ts';
 import { escapeControlCharacters, formatTable } from '../terminal.ts';
 import { readFieldOptions } from './field-options.ts';
 import type { TaskFieldOptions } from './task-request.ts';
-import type { ShowOptions } from './task-show.ts';
 
-export interface PreviewOptions extends ShowOptions, Pick<TaskFieldOptions, 'timezone' | 'dst'> {
+export interface PreviewOptions extends OutputOptions, Pick<TaskFieldOptions, 'timezone' | 'dst'> {
   readonly count?: number;
   readonly from?: string;
 }
@@ -34,10 +33,7 @@ export async function previewSchedule(
     : `/v1/schedule/preview${toQueryString({ format: line, timezone, count, ...extraParams })}`;
   const response = await client.send({ method: 'GET', path });
   if (!response.ok) return printFailure(terminal, response);
-  if (options.json === true) {
-    terminal.out(response.text.trimEnd());
-    return EXIT_CODES.done;
-  }
+  if (options.json === true) return printJson(terminal, response);
   const description = getStringField(response.json, 'text');
   if (description !== '') terminal.out(escapeControlCharacters(description));
   const next = getJsonField(response.json, 'next');

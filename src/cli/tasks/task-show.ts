@@ -4,7 +4,7 @@ import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { isPathOfOrigin, parseTargetKeys, targetCoversUrl } from '../../tasks/retries/outage.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
-import { openClient, printFailure, printUsageError, type ServerOptions } from '../client/server-options.ts';
+import { type OutputOptions, openClient, printFailure, printJson, printUsageError } from '../client/server-options.ts';
 import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
 import {
   type ExecutionView,
@@ -18,11 +18,7 @@ import {
 import { escapeControlCharacters, formatTable, type Terminal, truncateText } from '../terminal.ts';
 import { describeQueued, describeRunDelays } from './run-delays.ts';
 
-export interface ShowOptions extends ServerOptions {
-  readonly json?: true;
-}
-
-export interface ListOptions extends ShowOptions {
+export interface ListOptions extends OutputOptions {
   readonly state?: string;
   readonly health?: string;
   readonly tag?: string;
@@ -101,15 +97,12 @@ function formatTaskTable(tasks: readonly TaskView[], selectedNamespace: string |
   return formatTable(['ID', 'STATE', 'NEXT', 'SCHEDULE', 'NAME', 'HEALTH', 'LAST RUN'], rows);
 }
 
-export async function showTask(id: string, options: ShowOptions, context: CommandContext): Promise<ExitCode> {
+export async function showTask(id: string, options: OutputOptions, context: CommandContext): Promise<ExitCode> {
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
   const response = await client.send({ method: 'GET', path: buildTaskPath(id) });
   if (!response.ok) return printFailure(context.terminal, response);
-  if (options.json === true) {
-    context.terminal.out(response.text.trimEnd());
-    return EXIT_CODES.done;
-  }
+  if (options.json === true) return printJson(context.terminal, response);
   const task = readTask(response.json);
   const downTarget = task.state === 'scheduled' ? await findDownTarget(task, client) : undefined;
   printTask(context.terminal, task, downTarget, formatFieldRows(response.json));
@@ -185,7 +178,7 @@ function printTask(terminal: Terminal, task: TaskView, downTarget: unknown, fiel
 
 export async function showHistory(
   id: string,
-  options: ShowOptions & { readonly limit: number },
+  options: OutputOptions & { readonly limit: number },
   context: CommandContext,
 ): Promise<ExitCode> {
   const { terminal } = context;
@@ -197,10 +190,7 @@ export async function showHistory(
   const path = `${buildTaskPath(id)}/executions${toQueryString({ limit: String(options.limit) })}`;
   const response = await client.send({ method: 'GET', path });
   if (!response.ok) return printFailure(terminal, response);
-  if (options.json === true) {
-    terminal.out(response.text.trimEnd());
-    return EXIT_CODES.done;
-  }
+  if (options.json === true) return printJson(terminal, response);
   const page = readPage(response.json);
   const executions = page.items.map(readExecution);
   const lines = formatTable(

@@ -1,14 +1,12 @@
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import { openClient, printFailure, printUsageError, type ServerOptions } from '../client/server-options.ts';
+import { type OutputOptions, openClient, printFailure, printUsageError } from '../client/server-options.ts';
 import { buildTaskPath } from '../client/task-requests.ts';
 import { readTask } from '../client/task-responses.ts';
 import { printWriteEffects } from '../client/write-effects.ts';
 import { escapeControlCharacters } from '../terminal.ts';
 import { buildTaskRequestBody, type TaskFieldOptions } from './task-request.ts';
 
-export interface UpdateOptions extends ServerOptions, TaskFieldOptions {
-  readonly json?: true;
-}
+export interface UpdateOptions extends OutputOptions, TaskFieldOptions {}
 
 /** `xcron task update`: changes only the given fields of a task. */
 export async function updateTask(id: string, options: UpdateOptions, context: CommandContext): Promise<ExitCode> {

@@ -61,11 +61,9 @@ export function ClusterPage({ page }: { readonly page: PageContext }) {
           </Button>
         ) : null}
       </PageHeader>
-      {problem === null ? null : <ProblemAlert problem={problem} />}
+      <ProblemAlert problem={problem} />
       {value === null ? (
-        problem === null ? (
-          <Skeleton lines={6} />
-        ) : null
+        problem === null && <Skeleton lines={6} />
       ) : (
         <>
           {problem === null ? <ClusterAlerts cluster={value} onOperation={setOperation} /> : null}

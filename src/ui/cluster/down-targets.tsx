@@ -94,7 +94,7 @@ function RetryTargetButton({ client, target, onDone }: RetryTargetButtonProps) {
       <Button onClick={() => void retry()} label={`Retry now: ${formatTargetName(target)}`}>
         Retry now
       </Button>
-      {problem === null ? null : <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />}
+      <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />
     </span>
   );
 }

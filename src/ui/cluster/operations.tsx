@@ -62,7 +62,7 @@ export function OperationDialog({ client, operation, onClose, onDone }: Operatio
           {warning}
         </Alert>
       )}
-      {problem === null ? null : <ProblemAlert problem={problem} />}
+      <ProblemAlert problem={problem} />
       {canForce ? (
         <label class="check">
           <input type="checkbox" checked={isForced} onChange={(event) => setForced(event.currentTarget.checked)} />

@@ -31,11 +31,12 @@ export function Alert({ kind, title, children, onDismiss }: AlertProps) {
 }
 
 interface ProblemAlertProps {
-  readonly problem: RequestProblem;
+  readonly problem: RequestProblem | null;
   readonly onDismiss?: () => void;
 }
 
 export function ProblemAlert({ problem, onDismiss }: ProblemAlertProps) {
+  if (problem === null) return null;
   return (
     <Alert kind="bad" title={problem.title} {...(onDismiss === undefined ? {} : { onDismiss })}>
       {problem.kind === 'unreachable' && onDismiss === undefined ? (

@@ -33,3 +33,13 @@ export function useDebouncedFilter<Filter>(
   };
   return [typed, type];
 }
+
+/** Returns the value once its JSON has not changed for `delayMs`. */
+export function useDebounced<Value>(value: Value, delayMs: number): Value {
+  const [debounced, setDebounced] = useState(value);
+  useEffect(() => {
+    const timer = setTimeout(() => setDebounced(value), delayMs);
+    return () => clearTimeout(timer);
+  }, [JSON.stringify(value)]);
+  return debounced;
+}

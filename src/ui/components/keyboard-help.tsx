@@ -2,18 +2,13 @@ import { Keyboard } from 'lucide-preact';
 import { useEffect, useState } from 'preact/hooks';
 import { Button } from './button.tsx';
 import { Dialog } from './dialog.tsx';
+import { loadPreference, savePreference } from './preferences.ts';
 import { createShortcutMatcher, SHORTCUTS } from './shortcuts.ts';
 import { getDisplayZone, setDisplayZone } from './time-zone.ts';
 
 const STORAGE_KEY = 'xcron-shortcuts';
 
-export const areShortcutsOn = (): boolean => {
-  try {
-    return localStorage.getItem(STORAGE_KEY) !== 'off';
-  } catch {
-    return true;
-  }
-};
+export const areShortcutsOn = (): boolean => loadPreference(STORAGE_KEY) !== 'off';
 
 /** Handles the keyboard shortcuts, and offers a dialog that lists them. */
 export function KeyboardHelp() {
@@ -37,11 +32,7 @@ export function KeyboardHelp() {
     return () => document.removeEventListener('keydown', onKeyDown);
   }, [isOn]);
   const setEnabled = (on: boolean): void => {
-    try {
-      localStorage.setItem(STORAGE_KEY, on ? 'on' : 'off');
-    } catch {
-      // If the browser blocks storage, the setting lasts only while the page is open.
-    }
+    savePreference(STORAGE_KEY, on ? 'on' : 'off');
     setOn(on);
   };
   return (

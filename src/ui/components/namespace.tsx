@@ -1,41 +1,15 @@
-import { useEffect, useState } from 'preact/hooks';
 import type { ApiClient } from '../api/client.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { useUser } from './permission.tsx';
+import { createSharedPreference } from './preferences.ts';
 
 /** The namespace that all pages are filtered by. The choice is stored per tab, and the empty string means all. */
-const STORAGE_KEY = 'xcron-namespace';
+const selected = createSharedPreference('xcron-namespace', (text) => text ?? '', 'sessionStorage');
 const REFRESH_INTERVAL_MS = 60_000;
-const listeners = new Set<(namespace: string) => void>();
-let selected = readStoredNamespace();
-
-function readStoredNamespace(): string {
-  try {
-    return sessionStorage.getItem(STORAGE_KEY) ?? '';
-  } catch {
-    return '';
-  }
-}
-
-function selectNamespace(namespace: string): void {
-  selected = namespace;
-  try {
-    sessionStorage.setItem(STORAGE_KEY, namespace);
-  } catch {
-    // If the browser blocks storage, the choice lasts only while the page is open.
-  }
-  for (const listener of listeners) listener(namespace);
-}
 
 /** Returns the selected namespace, and re-renders the component when it changes. */
 export function useSelectedNamespace(): string {
-  const [namespace, setNamespace] = useState(selected);
-  useEffect(() => {
-    listeners.add(setNamespace);
-    return () => {
-      listeners.delete(setNamespace);
-    };
-  }, []);
+  const namespace = selected.use();
   // A choice that was made with another token does not apply to a token that belongs to a namespace.
   return (useUser()?.namespace ?? null) === null ? namespace : '';
 }
@@ -65,7 +39,7 @@ export function NamespaceSwitcher({ client }: { readonly client: ApiClient }) {
       class="input namespace-switcher"
       aria-label="Show namespace"
       value={namespace}
-      onChange={(event) => selectNamespace(event.currentTarget.value)}
+      onChange={(event) => selected.set(event.currentTarget.value)}
     >
       <option value="">All namespaces</option>
       {[...names].map((name) => (

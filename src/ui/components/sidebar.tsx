@@ -25,6 +25,7 @@ import { Button } from './button.tsx';
 import { KeyboardHelp } from './keyboard-help.tsx';
 import { NamespaceSwitcher } from './namespace.tsx';
 import { useUser } from './permission.tsx';
+import { savePreference } from './preferences.ts';
 import { nextTheme, parseTheme, type Theme } from './theme.ts';
 import { formatDisplayZoneName, setDisplayZone, useDisplayZone } from './time-zone.ts';
 
@@ -139,12 +140,7 @@ function ThemeSwitch() {
     const next = nextTheme(theme);
     if (next === 'system') delete document.documentElement.dataset.theme;
     else document.documentElement.dataset.theme = next;
-    try {
-      if (next === 'system') localStorage.removeItem(THEME_KEY);
-      else localStorage.setItem(THEME_KEY, next);
-    } catch {
-      // If the browser blocks storage, the theme lasts only while the page is open.
-    }
+    savePreference(THEME_KEY, next === 'system' ? null : next);
     setTheme(next);
   };
   return (

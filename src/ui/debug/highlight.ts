@@ -1,4 +1,5 @@
 import { matchesTarget } from '../../tasks/callbacks/target-filter.ts';
+import { ROUTINE_EVENTS } from '../../trace/describe.ts';
 import type { StepRecord, TraceHeader, TransitionRecord } from '../../trace/format.ts';
 import { replayRoleMachine } from '../../trace/role-replay.ts';
 import type { TraceIndex } from '../../trace/trace-index.ts';
@@ -73,8 +74,6 @@ function highlightRole(trace: TraceIndex, node: string | null, lineIndex: number
   const entering = before?.what === 'step' ? lastTransitionOf(before) : null;
   return { state: step.role, move: entering?.move ?? null, refused: false, key: `${step.node} ${since?.from}` };
 }
-
-const ROUTINE_EVENTS: ReadonlySet<string> = new Set(['PROPOSED', 'READ_ASKED']);
 
 function lastTransitionOf(step: StepRecord): Pick<StatechartHighlight, 'move' | 'refused'> | null {
   const moves = replayRoleMachine(step);

@@ -70,11 +70,9 @@ export function FailureCauses({ page, filter, cursors }: FailureCausesProps) {
       </PageHeader>
       <FailureTabs current="failed" />
       <FailureFilters filter={filter} />
-      {problem === null ? null : <ProblemAlert problem={problem} />}
+      <ProblemAlert problem={problem} />
       {value === null ? (
-        problem === null ? (
-          <Skeleton lines={6} />
-        ) : null
+        problem === null && <Skeleton lines={6} />
       ) : (
         <Panel title="Dead letters by cause" icon={CircleX} note={formatCauseTotals(value)}>
           <div aria-busy={!current}>

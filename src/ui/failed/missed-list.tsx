@@ -44,11 +44,9 @@ export function MissedRunsList({ page, cursors }: { readonly page: PageContext; 
     <>
       <PageHeader title="Failures" status={<LiveBadge events={events} />} />
       <FailureTabs current="missed" />
-      {problem === null ? null : <ProblemAlert problem={problem} />}
+      <ProblemAlert problem={problem} />
       {value === null ? (
-        problem === null ? (
-          <Skeleton lines={6} />
-        ) : null
+        problem === null && <Skeleton lines={6} />
       ) : (
         <Panel title="Skipped runs" icon={SkipForward} note="from the last 50 history records of each task">
           <div aria-busy={!current}>
@@ -129,7 +127,7 @@ function RunNowButton({ task, client }: { readonly task: NamedTask; readonly cli
       <Button disabled={busy} onClick={() => void run()} label={`Run now: ${isolateBidi(formatTaskLabel(task))}`}>
         Run now
       </Button>
-      {problem === null ? null : <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />}
+      <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />
     </div>
   );
 }

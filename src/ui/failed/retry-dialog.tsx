@@ -89,8 +89,8 @@ export function RetryDialog({ client, selection: { filter, description }, onClos
       onClose={onClose}
     >
       {description === null ? null : <p class="strong">{description}</p>}
-      {loadError === null ? null : <ProblemAlert problem={loadError} />}
-      {problem === null ? null : <ProblemAlert problem={problem} />}
+      <ProblemAlert problem={loadError} />
+      <ProblemAlert problem={problem} />
       {state !== 'asking' ? (
         <p role="status">{state === 'busy' && statusText === '' ? 'Retrying …' : statusText}</p>
       ) : confirmation === null ? (

@@ -1,8 +1,9 @@
 import { CalendarClock, Globe, type LucideIcon, Play, Server } from 'lucide-preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import type { RequestProblem } from '../api/problem.ts';
 import type { Execution, NamedTask, PaginatedResponse, Task, TaskWithRuns } from '../api/responses.ts';
 import { type FetchState, useFetch } from '../api/use-fetch.ts';
+import { useDebounced } from '../components/debounced-filter.ts';
 import { escapeBidiOverrides, formatTaskLabel } from '../components/names.ts';
 import { useNamespacedPath } from '../components/namespace.tsx';
 import { type LiveEvent, useReloadOnEvent } from '../live/live-events.ts';
@@ -42,7 +43,7 @@ interface ActorListProps {
 /** The searchable list of actors. The node searches the tasks, so the page never loads more than a few of them. */
 export function ActorList({ page, selected, members, targets }: ActorListProps) {
   const [typed, setTyped] = useState('');
-  const text = useDebounced(typed.trim());
+  const text = useDebounced(typed.trim(), DEBOUNCE_MS);
   const found = useTaskSearch(page, text);
   const matches = (name: string): boolean => name.toLowerCase().includes(text.toLowerCase());
   const nodes = (members.value?.items ?? [])
@@ -101,15 +102,6 @@ export function ActorList({ page, selected, members, targets }: ActorListProps) 
       </div>
     </nav>
   );
-}
-
-function useDebounced(text: string): string {
-  const [debounced, setDebounced] = useState(text);
-  useEffect(() => {
-    const timer = setTimeout(() => setDebounced(text), DEBOUNCE_MS);
-    return () => clearTimeout(timer);
-  }, [text]);
-  return debounced;
 }
 
 /** Finds tasks by name, key, URL or ID, with their newest runs. A run ID finds that run. */

@@ -74,7 +74,7 @@ export function ResourceTasks({ page, namespace, filter, isUser = () => true }: 
   const next = value?.next_cursor ?? null;
   return (
     <Panel title="Tasks" icon={CalendarClock} actions={stateButtons}>
-      {problem === null ? null : <ProblemAlert problem={problem} />}
+      <ProblemAlert problem={problem} />
       {tasks === undefined && problem === null ? <SkeletonLines lines={3} /> : null}
       {tasks === undefined ? null : tasks.length === 0 ? (
         <p class="card-body quiet">

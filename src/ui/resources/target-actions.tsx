@@ -60,7 +60,7 @@ function RetryButton({ client, usage, onDone }: TargetActionProps) {
         )}
       </span>
       <Button onClick={() => void retry()}>Retry now</Button>
-      {problem === null ? null : <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />}
+      <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />
     </>
   );
 }
@@ -95,7 +95,7 @@ function ConcurrencyDialog({ client, usage, onDone, onClose }: TargetActionProps
             />
           )}
         </FormField>
-        {problem === null ? null : <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />}
+        <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />
         <div class="buttons">
           <Button kind="plain" onClick={() => void save(null)}>
             Restore the default

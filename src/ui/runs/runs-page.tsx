@@ -65,7 +65,7 @@ export function RunsPage({ page, filter, cursors }: RunsPageProps) {
         ) : undefined}
       </PageHeader>
       <RunFilters client={page.client} filter={filter} targets={targets} />
-      {shownProblem === null ? null : <ProblemAlert problem={shownProblem} />}
+      <ProblemAlert problem={shownProblem} />
       {isLoading ? <Skeleton lines={8} /> : null}
       {occurrences.hasMore ? (
         <Alert kind="quiet" title={`${pluralize(unstarted.length, 'queued run', 'queued runs')} and more`}>

@@ -120,7 +120,7 @@ function SearchDialog({ page, initialText, onSelect, onClose }: SearchDialogProp
         }}
         onKeyDown={onKeyDown}
       />
-      {problem === null ? null : <ProblemAlert problem={problem} />}
+      <ProblemAlert problem={problem} />
       {results.length === 0 ? null : (
         <div id={list} class="finds" role="listbox" aria-label="Results">
           {results.map((result, index) => (

@@ -61,7 +61,7 @@ export function useBulkActions(client: ApiClient, onDone: () => void): BulkActio
           {/* During a leader election, the first response takes a few seconds. */}
           {busy && statusText === '' ? 'One moment …' : statusText}
         </div>
-        {problem === null ? null : <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />}
+        <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />
         {pending === null ? null : (
           <Dialog title={`${title}?`} onClose={() => setPending(null)}>
             <p>

@@ -1,4 +1,5 @@
 import { matchesTagFilter, NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
+import { tryParseJson } from '../../text/try-parse-json.ts';
 import type { QueryParams } from '../api/client.ts';
 import type { LiveEvent } from '../live/live-events.ts';
 import { type TaskListFilter, taskListUrl } from '../route.ts';
@@ -21,10 +22,10 @@ const ORDER_LABELS: Readonly<Record<string, string>> = { next: 'by next run', ol
 
 /** Parses the saved views from browser storage, ignoring items that this page did not write. */
 export function parseSavedViews(text: string | null): readonly SavedView[] {
-  const parsed: unknown = text === null ? [] : JSON.parse(text);
+  const parsed = tryParseJson(text ?? '[]');
   if (!Array.isArray(parsed)) return [];
   return parsed
-    .filter(({ name, address }) => typeof name === 'string' && typeof address === 'string')
+    .filter((view) => typeof view?.name === 'string' && typeof view.address === 'string')
     .filter(({ address }: SavedView) => address.startsWith('#/tasks'))
     .slice(0, SAVED_VIEWS_MAX)
     .map(({ name, address }: SavedView) => ({ name, address }));

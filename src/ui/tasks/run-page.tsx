@@ -106,7 +106,7 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
       >
         <RunActions client={client} execution={execution} onDone={reload} />
       </PageHeader>
-      {problem === null ? null : <ProblemAlert problem={problem} />}
+      <ProblemAlert problem={problem} />
       {isOpen && isSchedulingPaused ? <SchedulingPausedAlert /> : null}
       <div class="run-columns">
         <div class="stack">
@@ -162,7 +162,7 @@ function RunActions({ client, execution: { task_id, run, state }, onDone }: RunA
           Inspect
         </a>
       </div>
-      {problem === null ? null : <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />}
+      <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />
     </div>
   );
 }

@@ -106,7 +106,7 @@ export function TaskActions({ client, task, onDone }: TaskActionsProps) {
       <div class="small quiet said" role="status">
         {statusText}
       </div>
-      {problem === null ? null : <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />}
+      <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />
       {dialog === 'run' ? (
         <RunDialog
           client={client}

@@ -1,4 +1,4 @@
-import { useEffect, useId, useRef, useState } from 'preact/hooks';
+import { useId, useRef, useState } from 'preact/hooks';
 import { type ApiClient, randomIdempotencyKey } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
 import { type Preview, parseTaskResponse, type Task, type TaskWithBody } from '../api/responses.ts';
@@ -6,6 +6,7 @@ import { type FetchState, useFetch } from '../api/use-fetch.ts';
 import { Alert, ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
 import { CopyButton } from '../components/copy-button.tsx';
+import { useDebounced } from '../components/debounced-filter.ts';
 import { FormField } from '../components/field.tsx';
 import { formatTaskLabel, isolateBidi } from '../components/names.ts';
 import { scopePath, useSelectedNamespace } from '../components/namespace.tsx';
@@ -219,7 +220,7 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
           {changes.length === 0 ? null : (
             <ConcurrentChanges changes={changes} onAccept={(field, is) => change({ [field]: is })} form={form} />
           )}
-          {problem === null ? null : <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />}
+          <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />
           <div class="buttons">
             <Button kind="main" submits disabled={sending || (task !== null && !isChanged)}>
               {sending ? 'Sending …' : task === null ? 'Create the task' : 'Save the changes'}
@@ -405,13 +406,7 @@ interface PreviewState {
 }
 
 function usePreview(client: ApiClient, form: TaskForm, taskId: string | null): PreviewState {
-  const request = buildPreviewRequest(form, taskId);
-  const text = JSON.stringify(request);
-  const [debounced, setDebounced] = useState(request);
-  useEffect(() => {
-    const timer = setTimeout(() => setDebounced(request), DEBOUNCE_MS);
-    return () => clearTimeout(timer);
-  }, [text]);
+  const debounced = useDebounced(buildPreviewRequest(form, taskId), DEBOUNCE_MS);
   const { value, problem, current } = useFetch<Preview>(client, debounced.path, debounced.query, 0);
   if (debounced.path === null) return { response: null, problem: null };
   return { response: problem === null && current ? value : null, problem };

@@ -15,6 +15,7 @@ import { PageHeader } from '../components/page-header.tsx';
 import { getPagePosition, Pagination } from '../components/pagination.tsx';
 import { NewTaskLink, useHasRole } from '../components/permission.tsx';
 import { EmptyState, NoTasksPlaceholder, Skeleton } from '../components/placeholders.tsx';
+import { loadPreference, savePreference } from '../components/preferences.ts';
 import { type Column, Table } from '../components/table.tsx';
 import { TaskName } from '../components/task-name.tsx';
 import { LiveBadge } from '../live/live-badge.tsx';
@@ -90,14 +91,12 @@ export function TaskList({ page, filter, cursors }: TaskListProps) {
       </PageHeader>
       <SavedViews filter={filter} health={health.problem === null ? health.value : null} />
       <FilterBar filter={filter} />
-      {problem === null ? null : <ProblemAlert problem={problem} />}
+      <ProblemAlert problem={problem} />
       {isSchedulingPaused ? <SchedulingPausedAlert /> : null}
       <SelectionBar bulk={bulk} selection={selection} filter={filter} hasMore={hasMore} />
       {bulk.feedback}
       {value === null ? (
-        problem === null ? (
-          <Skeleton lines={8} />
-        ) : null
+        problem === null && <Skeleton lines={8} />
       ) : (
         <div class="card" aria-busy={!current}>
           {value.items.length === 0 ? (
@@ -243,14 +242,10 @@ const VIEWS_STORAGE_KEY = 'xcron-views';
 
 /** Links to the built-in filters and to the filters that the user has saved in this browser. */
 function SavedViews({ filter, health }: { readonly filter: TaskListFilter; readonly health: HealthReport | null }) {
-  const [views, setViews] = useState<readonly SavedView[]>(loadSavedViews);
+  const [views, setViews] = useState(() => parseSavedViews(loadPreference(VIEWS_STORAGE_KEY)));
   const address = taskListUrl(filter);
   const saveViews = (next: readonly SavedView[]): void => {
-    try {
-      localStorage.setItem(VIEWS_STORAGE_KEY, JSON.stringify(next));
-    } catch {
-      // If the browser blocks storage, the views last only while the page is open.
-    }
+    savePreference(VIEWS_STORAGE_KEY, JSON.stringify(next));
     setViews(next);
   };
   const builtIn = listBuiltInViews(health);
@@ -295,14 +290,6 @@ function listBuiltInViews(health: HealthReport | null): readonly SavedView[] {
       address: taskListUrl({ health: state }),
     })),
   ];
-}
-
-function loadSavedViews(): readonly SavedView[] {
-  try {
-    return parseSavedViews(localStorage.getItem(VIEWS_STORAGE_KEY));
-  } catch {
-    return [];
-  }
 }
 
 /** `failing` is offered only while the URL has it, because the health state has replaced it. */

@@ -89,7 +89,7 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
       >
         <TaskActions client={client} task={task} onDone={reload} />
       </PageHeader>
-      {problem === null ? null : <ProblemAlert problem={problem} />}
+      <ProblemAlert problem={problem} />
       <TaskStatus task={task} runs={runs.value?.items ?? []} />
       {isSchedulingPaused && task.health_cause?.kind !== 'scheduling_paused' ? <SchedulingPausedAlert /> : null}
       {downTarget === undefined ? null : (
