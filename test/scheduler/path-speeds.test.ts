@@ -27,6 +27,20 @@ test('runs for a URL path use the slow queue until the path responds quickly, an
   assert.deepEqual(lanesAt(61_000), ['other paths', 'other paths', undefined], 'it may hang by now');
 });
 
+test('a new path is slow if paths that differ only in ids, or its siblings, were slow', () => {
+  for (const [slow, related, unrelated] of [
+    ['/users/7#/sync', '/users/8/sync', '/users/8/ping'],
+    [`/${'x'.repeat(30)}#/sync`, `/${'y'.repeat(30)}/sync`, '/short/sync'],
+    ['/v1/reports/#', '/v1/reports/new', '/v1/users/new'],
+  ] as const) {
+    const speeds = new PathLatencyTracker();
+    for (const letter of 'abcdefghijklmnopqrstuvwxyz')
+      speeds.record('http://a', `http://a${slow.replace('#', letter)}`, SLOW_REQUEST_THRESHOLD_MS, 0);
+    const lanes = [related, unrelated].map((path) => speeds.laneOf('http://a', `http://a${path}`, 0));
+    assert.deepEqual(lanes, ['slow paths', undefined], slow);
+  }
+});
+
 test('path speed tracking keeps the most recently used paths and evicts the oldest', () => {
   for (const [tookMs, expectedLane] of [
     [0, undefined],
