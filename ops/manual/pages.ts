@@ -2,7 +2,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { machines } from '../../machines/all.ts';
 import { renderMachinesPage, updateDiagrams } from '../../machines/mermaid.ts';
-import { CRONTAB_SETTINGS } from '../../src/cli/import/crontab-settings.ts';
+import { CRONTAB_SETTINGS } from '../../src/cli/import/import-file.ts';
 import { KUBERNETES_SETTINGS } from '../../src/cli/import/kubernetes-settings.ts';
 import { SYSTEMD_SETTINGS } from '../../src/cli/import/systemd-settings.ts';
 import { renderCommandSections } from './commands.ts';

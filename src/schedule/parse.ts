@@ -8,6 +8,7 @@ import {
   type ScheduleToken,
   tokenize,
 } from './cron-expression.ts';
+import { WEEKDAY_ABBREVIATIONS } from './cron-fields.ts';
 import { isWrittenInDays } from './day-interval.ts';
 import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.ts';
 import { looksLikeInstant, parseInstant, parseIsoUtcFast } from './instant.ts';
@@ -21,7 +22,6 @@ import { previewFires } from './preview.ts';
 import { isRelativeSchedule, parseRelativeSchedule } from './relative.ts';
 import { applyRestrictions } from './restrict.ts';
 import { findZone, type Zone } from './time-zone.ts';
-import { findTrailingZone } from './trailing-zone.ts';
 import {
   type CronSchedule,
   DST_POLICIES,
@@ -434,4 +434,39 @@ function tokensInParentheses(
     return index === 0 ? { text: closed.slice(opening), start: start + opening } : { text: closed, start };
   });
   return ok(inner.filter(({ text }) => text !== ''));
+}
+
+/** The maximum number of words in a zone name, as in `Turks and Caicos Standard Time`. */
+const ZONE_WORDS_MAX = 5;
+
+/** Matches text that looks like a zone name, such as `Europe/Nowhere` and `CLT`. */
+const LIKE_ZONE = /^(?:[A-Z][a-z]+\/[A-Z]\w*|(?:africa|america|asia|australia|europe|pacific)\/\S+|[A-Z]{3,5})$/;
+
+const resemblesZoneName = (name: string): boolean =>
+  LIKE_ZONE.test(name) && !WEEKDAY_ABBREVIATIONS.includes(name.slice(0, 3));
+
+interface TrailingZone {
+  /** The schedule text before the zone. */
+  readonly rest: string;
+  readonly name: string;
+  readonly start: number;
+  /** Null if the name is not a valid zone name. */
+  readonly zone: Zone | null;
+}
+
+/** Finds a time zone after a schedule, as in `0 9 * * 1-5 Europe/Berlin`, also in parentheses or as a comment. */
+function findTrailingZone(text: string): TrailingZone | null {
+  const words = tokenize(text);
+  for (let count = Math.min(ZONE_WORDS_MAX, words.length - 1); count > 0; count -= 1) {
+    const at = words.at(-count)?.start ?? 0;
+    const [, before = '', name = ''] =
+      /^([#(]*(?:(?:CRON_)?TZ=)?)((?:[a-z]|[+-]\d).*)$/is.exec(text.slice(at).trimEnd()) ?? [];
+    const inner = before.includes('(') ? name.replace(/\)$/, '') : name;
+    if (inner === '') continue;
+    const zone = parseZoneName(inner);
+    if (zone === null && suggestZone(inner) === null && !resemblesZoneName(inner)) continue;
+    const rest = text.slice(0, at).replace(/[\s#]+$/, '');
+    return { rest, name: inner, start: at + before.length, zone };
+  }
+  return null;
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Compile } from 'typebox/compile';
-import { formatCsvRows } from '../../src/cli/report/report-csv.ts';
+import { formatCsvRows } from '../../src/cli/report/report.ts';
 import { connect, type ReportFilter, receive } from '../../src/client/client.ts';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 import { occurrenceReportRoute } from '../../src/http/routes/occurrence-report.ts';

@@ -10,10 +10,10 @@ import { parseSchedule } from '../../schedule/parse.ts';
 import { isRelativeSchedule } from '../../schedule/relative.ts';
 import { normalizeLineEndings, UNDECODABLE_MARKER } from '../../text/text-encoding.ts';
 import { formatSetTag } from '../client/sets.ts';
+import { getJsonField } from '../client/task-responses.ts';
 import { normalizeToml, suggestTomlFix } from '../did-you-mean.ts';
-import { escapeControlCharacters } from '../terminal.ts';
+import { escapeControlCharacters, truncateText } from '../terminal.ts';
 import { describeJsonError, documentToValue, parseYamlText } from '../yaml-parser.ts';
-import { describeKubernetesManifest } from './kubernetes.ts';
 import { stripCodeFences } from './pasted-yaml.ts';
 import { SETTING_SECTIONS } from './section-names.ts';
 
@@ -344,4 +344,18 @@ function bodyTextOf(task: unknown, text: string): string | null {
   if (!isNode(body) || !body.range) return null;
   const written = text.slice(body.range[0], body.range[1]);
   return describeJsonError(written) === null ? written : null;
+}
+
+const KIND_SHOWN_CHARS_MAX = 200;
+
+/**
+ * Returns an error message that names the kind of a Kubernetes manifest and suggests what to do with it. Returns null
+ * if the value is not a manifest.
+ */
+function describeKubernetesManifest(manifest: unknown): string | null {
+  const kind = getJsonField(manifest, 'kind');
+  if (typeof getJsonField(manifest, 'apiVersion') !== 'string' || typeof kind !== 'string') return null;
+  return kind === 'CronJob'
+    ? 'this is a Kubernetes CronJob: "xcron task import" converts it to a task'
+    : `this is a Kubernetes ${escapeControlCharacters(truncateText(kind, KIND_SHOWN_CHARS_MAX))}, not a task: remove it from the file`;
 }

@@ -2,17 +2,18 @@ import { hash, randomUUID } from 'node:crypto';
 import { hostname, userInfo } from 'node:os';
 import { resolve } from 'node:path';
 import { TAG_CHARS_MAX } from '../../http/limits.ts';
+import { createDstComparer, type SchedulerDialect } from '../../schedule/dialect-differences.ts';
+import { parseSchedule } from '../../schedule/parse.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { type OutputOptions, openClient, printSelectedNode, printUsageError } from '../client/server-options.ts';
 import { formatSetTag } from '../client/sets.ts';
 import { escapeControlCharacters, formatNameList, type Terminal, truncateText } from '../terminal.ts';
-import type { ImportEntry, ImportFile, RejectedEntry } from './import-entry.ts';
+import type { ImportEntry, ImportFile, LineDiagnostic, RejectedEntry } from './import-entry.ts';
 import { type ImportOutcome, printImportOutcome, toImportOutcomeJson } from './import-outcome.ts';
 import { type ImportPlan, planImport, toRemovedTasks } from './import-plan.ts';
 import { buildImportLines, type ImportLine, type ImportTaskSettings } from './import-requests.ts';
 import { type ImportSource, readImportSources } from './import-sources.ts';
-import { findScheduleDifferences } from './schedule-differences.ts';
 import { getSystemTimeZone } from './system-time-zone.ts';
 import { addTasksToSet, createImportedTasks, pruneRemovedTasks } from './write-tasks.ts';
 
@@ -199,4 +200,22 @@ function defaultSetName(file: string, kind: ImportFile['kind'] = 'crontab'): str
   if (source.length <= SET_CHARS_MAX) return source;
   const end = source.slice(HASH_CHARS + 1 - SET_CHARS_MAX).toWellFormed();
   return `${hash('sha256', source, 'hex').slice(0, HASH_CHARS)}…${end}`;
+}
+
+/**
+ * Returns the lines that fire at different times in xcron than in their source scheduler, each with the first day on
+ * which they differ.
+ */
+function findScheduleDifferences(
+  lines: readonly ImportLine[],
+  system: SchedulerDialect | null,
+): readonly LineDiagnostic[] {
+  if (system === null) return [];
+  const nowMs = Date.now();
+  const compare = createDstComparer(system, nowMs);
+  return lines.flatMap(({ line, job, timezone = 'UTC', dst, key }) => {
+    const parsed = parseSchedule(job.schedule, { timezone, dst, nowMs, seed: key });
+    const reason = parsed.ok ? compare(parsed.value) : null;
+    return reason === null ? [] : [{ line, reason }];
+  });
 }

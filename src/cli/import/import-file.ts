@@ -2,13 +2,22 @@ import { ok, type Result, refused } from '../../base/result.ts';
 import { type SchedulerDialect, translateDayFields } from '../../schedule/dialect-differences.ts';
 import { normalizeLineEndings } from '../../text/text-encoding.ts';
 import { type CrontabTask, parseCrontabFile } from './crontab-parser.ts';
-import { CRONTAB_SETTINGS } from './crontab-settings.ts';
 import type { ImportEntry, ImportFile } from './import-entry.ts';
 import { parseCronJobs } from './kubernetes-cronjobs.ts';
-import { convertSettings, type SourceSetting, type TaskFields } from './setting-table.ts';
+import {
+  AT_MOST_ONCE,
+  convertRandomDelay,
+  convertSettings,
+  drop,
+  JITTER_MAX,
+  NO_CATCH_UP,
+  NO_TIME_LIMIT,
+  type SettingTable,
+  type SourceSetting,
+  type TaskFields,
+} from './setting-table.ts';
 import { parseSystemdTimers } from './systemd-timers.ts';
 import type { SystemdUnit } from './systemd-units.ts';
-import { describeUnsupportedFile, describeUnsupportedSyntax } from './unsupported-files.ts';
 
 interface ImportFileOptions {
   /** The path of the file, or an empty string for standard input. */
@@ -74,4 +83,90 @@ function toImportEntry(task: CrontabTask, system: SchedulerDialect | null, field
     job: { schedule: system === null ? schedule : translateDayFields(system, schedule), command, stdin },
     earlierJob: { schedule, command: written },
   };
+}
+
+/** Source: crontab(5) and cron(8) of cronie, Debian and OpenBSD. Catching up is left to anacron(8). */
+export const CRONTAB_SETTINGS: SettingTable = {
+  settings: [
+    { scope: '', names: ['CRON_TZ'], handling: 'mapped', effect: '`timezone` of the lines below it' },
+    {
+      ...{ scope: '', names: ['RANDOM_DELAY'], handling: 'approximated' },
+      effect: `\`jitter\`, up to ${JITTER_MAX}. Every run of a task has the same delay`,
+      convert: (minutes) =>
+        typeof minutes === 'number' ? convertRandomDelay(minutes * 60_000) : drop('it is not a number of minutes'),
+    },
+    { scope: '', names: ['%'], handling: 'mapped', effect: 'the text after it is sent as `stdin`' },
+    {
+      ...{ scope: '', names: ['-s'], handling: 'mapped', effect: '`overlap: skip`' },
+      convert: () => ({ fields: { overlap: 'skip' } }),
+    },
+    { scope: '', names: ['-n', '-q'], ...drop('xcron sends no mail, and records every run') },
+    { scope: '', names: ['MAILTO', 'MAILFROM'], ...drop('xcron sends no mail; use `on_failure` for notifications') },
+    { scope: '', names: ['TZ'], ...drop('it does not affect fire times; use CRON_TZ= for that') },
+    { scope: '', names: ['*'], ...drop('xcron does not run the command') },
+  ],
+  defaults: [
+    NO_TIME_LIMIT,
+    { name: 'No retry', unless: 'delivery', ...AT_MOST_ONCE },
+    NO_CATCH_UP,
+    { name: 'Runs may overlap', unless: 'overlap', handling: 'mapped', effect: '`overlap: allow`' },
+  ],
+};
+
+const USE_APPLY = 'write its schedules as tasks in a file for "xcron apply"';
+
+/** A file is of a format if it matches all patterns. */
+const FORMATS: readonly { readonly patterns: readonly RegExp[]; readonly message: string }[] = [
+  {
+    patterns: [/^["']?on["']? *:/m, /^["']?jobs["']? *:/m],
+    message: `this is a GitHub Actions workflow, which cannot be imported: ${USE_APPLY}, with timezone UTC`,
+  },
+  {
+    patterns: [
+      /^[ \t]*\[(?:env\.[\w-]+\.)?triggers\]|^(?:triggers[ .]|compatibility_date *=)|"(?:triggers|compatibility_date)"\s*:/m,
+      /\bcrons["']?\s*[:=]|compatibility_date/,
+    ],
+    message: `this is a Cloudflare Wrangler configuration, which cannot be imported: ${USE_APPLY}, with timezone UTC and weekday names, because Cloudflare counts Sunday as 1`,
+  },
+  {
+    patterns: [/^\s*\{/, /"crons"\s*:|vercel\.(?:sh|json)/],
+    message: `this is a Vercel configuration, which cannot be imported: ${USE_APPLY}, with timezone UTC, method GET and the URL of each path`,
+  },
+  {
+    patterns: [/^(?:tasks *:|[ \t]*- +key *:|\[\[tasks\]\])|^\{\s*"tasks"\s*:/m],
+    message: 'this is a task file, not a crontab: use "xcron apply"',
+  },
+  {
+    patterns: [/^[ \t]*\[Service\]/m],
+    message: 'this is a systemd service, which has no schedule: import it together with its .timer file',
+  },
+];
+
+/** If the text is the configuration of a known tool, returns one line that names it and says what to do. */
+function describeUnsupportedFile(text: string): string | null {
+  // A manifest or a crontab can embed the configuration of another tool.
+  if (/^apiVersion *:|"apiVersion"\s*:/m.test(text) || CRONTAB_LINE_AT_START.test(firstContentLine(text))) return null;
+  return FORMATS.find(({ patterns }) => patterns.every((pattern) => pattern.test(text)))?.message ?? null;
+}
+
+const CRONTAB_LINE_AT_START = /^[ \t]*(?:@[a-z]+[ \t]+\S|(?:[\d*~]\S*[ \t]+){3})/;
+const CRONTAB_LINE = new RegExp(CRONTAB_LINE_AT_START, 'm');
+
+const firstContentLine = (text: string): string => /^[ \t]*(?!#|\/\/|```|---)(\S.*)/m.exec(text)?.[1] ?? '';
+
+/** If the text has no crontab line and is in a structured format, returns one line that names the format. */
+function describeUnsupportedSyntax(text: string): string | null {
+  if (CRONTAB_LINE.test(text)) return null;
+  const syntax = detectSyntax(text);
+  return syntax === null
+    ? null
+    : `this is ${syntax}, but not a crontab, a Kubernetes CronJob or a systemd timer: ${USE_APPLY}`;
+}
+
+function detectSyntax(text: string): string | null {
+  const first = firstContentLine(text);
+  if (/^(?:\{|\[\s*(?:$|[{"\]]))/.test(first)) return 'JSON';
+  if (first.startsWith('<')) return 'XML';
+  if (/^(?:- +)?["':]?[\w.$-][\w .$-]*["']?:(?:\s|$)/.test(first)) return 'YAML';
+  return /^[ \t]*\[\[?[\w."' -]+\]|^[\w.-]+ *= *\[/m.test(text) ? 'TOML or INI' : null;
 }

@@ -5,8 +5,8 @@ import { sendWithRetries } from '../client/api-client.ts';
 import { type OutputOptions, openClient, printFailure, printUsageError } from '../client/server-options.ts';
 import { toQueryString } from '../client/task-requests.ts';
 import { readPage } from '../client/task-responses.ts';
-import { CSV_HEADER, formatCsvRows } from './report-csv.ts';
-import { formatDayTable, formatSummary } from './report-table.ts';
+import { escapeControlCharacters } from '../terminal.ts';
+import { COUNT_COLUMNS, formatDayTable, formatOutcomes, formatSummary, formatUnknownPeriod } from './report-table.ts';
 
 export interface ReportOptions extends OutputOptions {
   readonly since: string;
@@ -59,4 +59,38 @@ export async function printReport(options: ReportOptions, context: CommandContex
   if (isTable) for (const line of [...formatSummary(reports, client.namespace), COVERAGE_NOTE]) terminal.out(line);
   else terminal.err(COVERAGE_NOTE);
   return reports.some(({ total }) => total.failed + total.missed > 0) ? EXIT_CODES.runsMissing : EXIT_CODES.done;
+}
+
+/** The byte order mark makes Excel read the file as UTF-8. */
+const CSV_HEADER = `\uFEFFtask_id,namespace,key,name,timezone,date,${COUNT_COLUMNS.join()},outcomes,note`;
+
+/** Formats one row for each day with occurrences, after a row without a date for the period that is unknown. */
+export function formatCsvRows(report: TaskReport): readonly string[] {
+  const { task, timezone, days = [] } = report;
+  const prefix = [task.id, task.namespace, task.key, task.name, timezone].map(toTextCell).join();
+  const rows = days.map((day) => [
+    day.date,
+    ...COUNT_COLUMNS.map((column) => day[column]),
+    toTextCell(formatOutcomes(day)),
+    toTextCell(day.counts_only ? 'counts only' : null),
+  ]);
+  const unknown = formatUnknownPeriod(report);
+  if (unknown !== '') rows.unshift(['', ...COUNT_COLUMNS.map(() => ''), '', toTextCell(unknown)]);
+  return rows.map((row) => `${prefix},${row.join()}`);
+}
+
+/**
+ * Matches text that a spreadsheet may evaluate or convert: anything that does not start with a letter (formulas,
+ * numbers, 18-digit ids), booleans, and dates such as `mar-1`.
+ */
+const CONVERTIBLE_TEXT =
+  /^(?:\P{L}|(?:true|false)\s*$|(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)\p{L}*\W*\d)/iu;
+/** Control characters other than tabs and line breaks, which a terminal could interpret. */
+const UNSAFE_CONTROL_CHARACTERS = /[^\P{Cc}\t\r\n]/gu;
+
+/** Quotes a text as in RFC 4180. A leading apostrophe keeps it text in a spreadsheet. */
+function toTextCell(text: string | null): string {
+  if (text === null || text === '') return '';
+  const safe = text.replace(UNSAFE_CONTROL_CHARACTERS, escapeControlCharacters);
+  return `"${CONVERTIBLE_TEXT.test(safe) ? "'" : ''}${safe.replaceAll('"', '""')}"`;
 }

@@ -1,12 +1,12 @@
-import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
+import type { IncomingMessage, OutgoingHttpHeaders, RequestListener, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { pipeline } from 'node:stream/promises';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { addTaskServerOptions, type OutputOptions, openClient, printUsageError } from '../client/server-options.ts';
 import { exitImmediately, waitForStopOrClosedPipe } from '../process-exit.ts';
 import { describeListenError, formatHttpUrl } from '../serve/listen-address.ts';
 import { escapeControlCharacters, type Terminal, truncateText } from '../terminal.ts';
-import { forwardCallback } from './forward-callback.ts';
 
 export function addListenCommand(program: Command, run: ActionRunner): void {
   addTaskServerOptions(program.command('listen'))
@@ -264,4 +264,58 @@ function createCallbackStats() {
       terminal.err(`${callbacks} callbacks · ${repeated} duplicates${latest}`);
     },
   };
+}
+
+/** Hop-by-hop headers. They apply to a single connection, so they are not forwarded. */
+const HOP_BY_HOP_HEADERS = new Set([
+  'connection',
+  'content-length',
+  'host',
+  'keep-alive',
+  'transfer-encoding',
+  'upgrade',
+]);
+
+const stripHopByHopHeaders = (headers: OutgoingHttpHeaders) =>
+  Object.fromEntries(
+    Object.entries(headers).flatMap(([name, value]) =>
+      value === undefined || HOP_BY_HOP_HEADERS.has(name)
+        ? []
+        : [[name, typeof value === 'number' ? `${value}` : value]],
+    ),
+  );
+
+/**
+ * Proxies a callback to the server at `url`, and streams its response back. Returns the reason if that fails, otherwise
+ * null.
+ */
+async function forwardCallback(
+  url: string,
+  request: IncomingMessage,
+  body: Buffer,
+  response: ServerResponse,
+): Promise<string | null> {
+  const clientClosed = new AbortController();
+  response.once('close', () => clientClosed.abort());
+  try {
+    const { request: call } = await import('undici');
+    const upstream = await call(`${url.replace(/\/+$/, '')}${request.url}`, {
+      method: (request.method ?? 'POST') as 'POST',
+      headers: stripHopByHopHeaders(request.headers),
+      body: body.length === 0 ? null : body,
+      signal: clientClosed.signal,
+      // No timeouts here: the node enforces the callback timeout.
+      headersTimeout: 0,
+      bodyTimeout: 0,
+    });
+    response.writeHead(upstream.statusCode, stripHopByHopHeaders(upstream.headers));
+    await pipeline(upstream.body, response);
+    return null;
+  } catch (error) {
+    const { name, message } = error as Error;
+    const reason = name === 'AbortError' ? 'the attempt was cancelled before the response arrived' : message;
+    if (response.headersSent) response.destroy();
+    else response.writeHead(502, { 'content-type': 'text/plain; charset=utf-8' }).end(reason);
+    return reason;
+  }
 }

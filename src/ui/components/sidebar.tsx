@@ -26,7 +26,6 @@ import { KeyboardHelp } from './keyboard-help.tsx';
 import { NamespaceSwitcher } from './namespace.tsx';
 import { useUser } from './permission.tsx';
 import { savePreference } from './preferences.ts';
-import { nextTheme, parseTheme, type Theme } from './theme.ts';
 import { formatDisplayZoneName, setDisplayZone, useDisplayZone } from './time-zone.ts';
 
 const LINK_GROUPS = [
@@ -149,3 +148,15 @@ function ThemeSwitch() {
     </Button>
   );
 }
+
+/**
+ * The theme that the user selected in this browser; `system` means no selection. public/theme.js applies it before the
+ * first paint.
+ */
+type Theme = 'system' | 'light' | 'dark';
+
+const THEMES: readonly Theme[] = ['system', 'light', 'dark'];
+
+const nextTheme = (theme: Theme): Theme => THEMES[(THEMES.indexOf(theme) + 1) % THEMES.length] ?? 'system';
+
+const parseTheme = (text: string | null | undefined): Theme => (text === 'light' || text === 'dark' ? text : 'system');

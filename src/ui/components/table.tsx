@@ -1,7 +1,6 @@
 import { ArrowDown, ArrowUp, ChevronsUpDown } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { type SortDirection, type SortValue, sortRows } from './sort-rows.ts';
 
 export interface Column<Row> {
   readonly title: string;
@@ -78,4 +77,19 @@ export function Table<Row>({ label, columns, rows, keyOf }: TableProps<Row>) {
       </table>
     </div>
   );
+}
+
+type SortValue = string | number | null;
+type SortDirection = 'ascending' | 'descending';
+
+const collator = new Intl.Collator(undefined, { numeric: true });
+
+/** Sorts rows stably. Rows without a value come last in both directions. */
+function sortRows<Row>(rows: readonly Row[], sortBy: (row: Row) => SortValue, direction: SortDirection): Row[] {
+  const sign = direction === 'ascending' ? 1 : -1;
+  return rows.toSorted((one, other) => {
+    const [a, b] = [sortBy(one), sortBy(other)];
+    if (a === null || b === null) return Number(a === null) - Number(b === null);
+    return sign * (typeof a === 'number' && typeof b === 'number' ? a - b : collator.compare(`${a}`, `${b}`));
+  });
 }

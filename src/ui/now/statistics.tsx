@@ -2,7 +2,6 @@ import { ChartColumn, Timer, TriangleAlert } from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import type { CountsResponse, StatisticsResponse } from '../api/responses.ts';
 import type { TimeRange } from '../charts/chart-data.ts';
-import { TimeRangePicker } from '../charts/time-range-picker.tsx';
 import { TimeSeriesChart } from '../charts/time-series-chart.tsx';
 import { findLastActivityMs, isLeaderless, useLastKnownStatus } from '../components/last-known-status.ts';
 import { useSelectedNamespace } from '../components/namespace.tsx';
@@ -109,5 +108,24 @@ export function StatisticsCharts({ stats, range, onRange }: StatisticsChartsProp
         </Panel>
       </div>
     </section>
+  );
+}
+
+interface TimeRangePickerProps<Range extends string> {
+  readonly ranges: readonly Range[];
+  readonly selected: Range;
+  readonly onSelect: (range: Range) => void;
+}
+
+/** A segmented control that selects the time range of the charts next to it. */
+function TimeRangePicker<Range extends string>({ ranges, selected, onSelect }: TimeRangePickerProps<Range>) {
+  return (
+    <fieldset class="range-picker" aria-label="Time range">
+      {ranges.map((range) => (
+        <button key={range} type="button" aria-pressed={range === selected} onClick={() => onSelect(range)}>
+          {range}
+        </button>
+      ))}
+    </fieldset>
   );
 }

@@ -14,8 +14,8 @@ import type { Sandbox } from './sandbox.ts';
 import { emptyScenario, encodeScenarioLink } from './scenario.ts';
 import { ScenarioPlayer } from './scenario-player.ts';
 import type { ScenarioTrace } from './scenario-trace.tsx';
+import type { Delivery } from './simulated-target.ts';
 import { formatSimulatedTime } from './summaries.ts';
-import { TargetCard } from './target-card.tsx';
 
 export function SandboxPage({ page }: { readonly page: PageContext }) {
   const [, redraw] = useState(0);
@@ -128,5 +128,36 @@ function EmbeddedDebugger({ sandbox }: { readonly sandbox: Sandbox }) {
       <summary>Details: state machines and all messages</summary>
       {isOpen ? content : null}
     </details>
+  );
+}
+
+const VISIBLE_DELIVERIES_MAX = 2;
+
+/** Shows the server that receives the callbacks, with the number of requests per `webhook-id`. */
+function TargetCard({ deliveries }: { readonly deliveries: readonly Delivery[] }) {
+  const total = deliveries.reduce((sum, { count }) => sum + count, 0);
+  const duplicates = total - deliveries.length;
+  return (
+    <section class="node sandbox-target look-target" aria-labelledby="sandbox-target">
+      <div class="node-head">
+        <h2 id="sandbox-target">Target</h2>
+        <span class="quiet">your server</span>
+      </div>
+      <p class="received">
+        <strong class="received-count">{total}</strong> {total === 1 ? 'request' : 'requests'} received
+        {duplicates === 0 ? null : (
+          <span class="received-duplicates">
+            , {duplicates} {duplicates === 1 ? 'duplicate' : 'duplicates'}
+          </span>
+        )}
+      </p>
+      <div class="received-ids small quiet">
+        {deliveries.slice(-VISIBLE_DELIVERIES_MAX).map(({ task, webhookId, count }) => (
+          <p key={webhookId}>
+            {task} · <code>webhook-id: {webhookId}</code> × {count}
+          </p>
+        ))}
+      </div>
+    </section>
   );
 }

@@ -2,16 +2,16 @@ import { type RaftRole, roleOf } from '../../raft/role.ts';
 import type { Host } from '../../sim/host.ts';
 import { createTraceFile } from '../../sim/trace-file.ts';
 import { World } from '../../sim/world.ts';
-import type { TraceHeader, TraceRecord } from '../../trace/format.ts';
-import { CallbackArrows } from './callback-arrows.ts';
+import type { Task } from '../../tasks/task.ts';
+import type { NoteRecord, TraceHeader, TraceRecord } from '../../trace/format.ts';
 import { EntryDescriber, type EntryDescription } from './entry-describer.ts';
 import { type MessageArrow, MessageArrowMatcher } from './message-arrows.ts';
 import { extractMemberNodeId, Narrator } from './narrator.ts';
 import type { PresetAction, PresetScenario } from './preset-scenarios.ts';
 import type { SandboxAction, SandboxActionKind, SandboxScenario } from './scenario.ts';
 import { SimulatedClients } from './simulated-clients.ts';
-import { SimulatedCluster } from './simulated-cluster.ts';
-import { type Delivery, TARGET_LANE } from './simulated-target.ts';
+import { canReach, SimulatedNode } from './simulated-node.ts';
+import { type Delivery, SimulatedTarget, TARGET_LANE } from './simulated-target.ts';
 import { describeIdleCluster, describeOpening } from './summaries.ts';
 
 /**
@@ -291,6 +291,95 @@ export class Sandbox {
       case 'task':
       case 'schedule':
         this.#requests.createTask(host, DUE_IN_MS[what]);
+    }
+  }
+}
+
+/** Builds the arrows of callback requests and their responses, between the nodes and the target. */
+class CallbackArrows {
+  readonly all: MessageArrow[] = [];
+  /** The request or the response that is in flight, by attempt. */
+  readonly #inFlight = new Map<string, MessageArrow>();
+
+  /** Handles a note that was narrated as `moment`. */
+  track({ kind, node, atMs, says = {} }: NoteRecord, moment: number, isReachable: (node: string) => boolean): void {
+    const key = `${says.webhookId}/${says.attempt}`;
+    const sender = String(says.sender);
+    const add = (from: string, to: string): void => {
+      const arrow: MessageArrow = {
+        from,
+        to,
+        category: 'task',
+        sentAt: moment,
+        sentMs: atMs,
+        arrivedAt: null,
+        isLost: !isReachable(sender),
+      };
+      this.all.push(arrow);
+      this.#inFlight.set(key, arrow);
+    };
+    const arrow = this.#inFlight.get(key);
+    this.#inFlight.delete(key);
+    if (arrow !== undefined && kind === 'callback timed out') arrow.isLost = true;
+    else if (arrow !== undefined) Object.assign(arrow, { arrivedAt: moment, isLost: false });
+    if (kind === 'callback sent') add(sender, TARGET_LANE);
+    if (kind === 'callback received') add(TARGET_LANE, sender);
+    if (kind === 'stopped')
+      for (const response of this.#inFlight.values()) if (response.to === node) response.isLost = true;
+  }
+}
+
+const POLL_INTERVAL_MS = 1;
+
+/** Runs a `SimulatedNode` on top of each Raft process of a world. */
+class SimulatedCluster {
+  readonly target: SimulatedTarget;
+  readonly #world: World;
+  readonly #nodes = new Map<Host, SimulatedNode>();
+  /** The ids of the tasks whose due time has been recorded in the trace. */
+  readonly #dueTaskIds = new Set<string>();
+  #nextPollMs = 0;
+
+  constructor(world: World) {
+    this.#world = world;
+    this.target = new SimulatedTarget(world);
+  }
+
+  /** The committed tasks that some running node considers unfinished. */
+  get unfinishedTasks(): readonly Task[] {
+    const tasks = [...this.#nodes.values()].flatMap((node) => node.unfinishedTasks);
+    return [...new Map(tasks.map((task) => [task.taskId, task])).values()];
+  }
+
+  /** Runs the next event of the world, and lets the nodes react to it. */
+  step(): void {
+    const world = this.#world;
+    world.step();
+    let hasApplied = false;
+    for (const host of world.hosts) {
+      const { process } = host;
+      if (process === null) this.#nodes.delete(host);
+      else if (this.#nodes.get(host)?.process !== process)
+        this.#nodes.set(host, new SimulatedNode(world, host, process, this.target));
+      if (this.#nodes.get(host)?.applyCommitted() === true) hasApplied = true;
+    }
+    if (!hasApplied && world.queue.nowMs < this.#nextPollMs) return;
+    this.#nextPollMs = world.queue.nowMs + POLL_INTERVAL_MS;
+    this.#recordDueTasks();
+    for (const [host, node] of this.#nodes) node.poll(this.#findLeader(host, node));
+  }
+
+  #findLeader(host: Host, { process }: SimulatedNode): SimulatedNode | undefined {
+    const leader = this.#world.hosts.find(({ member }) => member === process.core.role.context.leader);
+    return leader !== undefined && canReach(this.#world, host, leader) ? this.#nodes.get(leader) : undefined;
+  }
+
+  #recordDueTasks(): void {
+    const world = this.#world;
+    for (const { taskId, nextAtMs, definition } of this.unfinishedTasks) {
+      if (nextAtMs === null || nextAtMs > world.queue.nowMs || this.#dueTaskIds.has(taskId)) continue;
+      this.#dueTaskIds.add(taskId);
+      world.note(null, 'task is due', 0, 0, () => ({ task: definition.name, hasLeader: world.leader !== null }));
     }
   }
 }

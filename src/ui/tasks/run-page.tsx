@@ -14,16 +14,16 @@ import { escapeBidiOverrides, formatTaskLabel, isolateBidi } from '../components
 import { PageHeader } from '../components/page-header.tsx';
 import { Panel } from '../components/panel.tsx';
 import { useHasRole } from '../components/permission.tsx';
-import { LoadingPage } from '../components/placeholders.tsx';
+import { LoadingPage, SkeletonLines } from '../components/placeholders.tsx';
 import { useNow } from '../components/timestamp.tsx';
 import { useTitle } from '../components/title.ts';
 import { LiveBadge } from '../live/live-badge.tsx';
 import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { inspectorUrl, runUrl } from '../route.ts';
+import { deriveRunPath } from '../statechart/run-path.ts';
 import { AttemptList, NextAttempt, TriggerBadges } from './executions.tsx';
 import { describeRunStart } from './run-delays.ts';
-import { RunStatechart } from './run-statechart.tsx';
 import { buildRunTimeline, getRunStartMs } from './run-timeline.ts';
 import { RunWaterfall, WithResourceLinks } from './run-waterfall.tsx';
 
@@ -227,4 +227,23 @@ function SentRequest({ run }: { readonly run: RunWithBody }) {
       </dl>
     </Panel>
   );
+}
+
+type StatechartModule = typeof import('../statechart/statechart.tsx');
+
+interface RunStatechartProps {
+  readonly run: Execution;
+  readonly completion: string | null | undefined;
+}
+
+/** Shows the path of a run through the execution machine. The charts are loaded on demand, because of their size. */
+function RunStatechart({ run, completion }: RunStatechartProps) {
+  const [module, setModule] = useState<StatechartModule | 'loading' | 'failed'>('loading');
+  useEffect(() => {
+    import('../statechart/statechart.tsx').then(setModule, () => setModule('failed'));
+  }, []);
+  if (module === 'loading') return <SkeletonLines lines={6} />;
+  if (module === 'failed') return <p class="card-body quiet">The statechart could not be loaded. Reload the page.</p>;
+  const { current, path } = deriveRunPath(run, completion);
+  return <module.Statechart machine="execution" current={current} path={path} />;
 }

@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
-import { HEALTH_STATES } from '../../tasks/health/health-states.ts';
-import type { HealthReport, PaginatedResponse, TaskWithRuns } from '../api/responses.ts';
+import { type CauseKind, HEALTH_STATES } from '../../tasks/health/health-states.ts';
+import type { HealthReport, PaginatedResponse, Task, TaskWithRuns } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { SchedulingPausedAlert, useSchedulingPaused } from '../cluster/scheduling-paused.tsx';
 import { ProblemAlert } from '../components/alert.tsx';
@@ -21,11 +21,10 @@ import { TaskName } from '../components/task-name.tsx';
 import { LiveBadge } from '../live/live-badge.tsx';
 import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
-import { type PageCursors, type TaskListFilter, taskListUrl } from '../route.ts';
+import { limitUrl, type PageCursors, type TaskListFilter, targetUrl, taskListUrl } from '../route.ts';
 import { openSearch } from '../search/open-search.ts';
 import { type TaskSelection, useSelection } from './bulk.ts';
 import { RowMenu, SelectionBar, useBulkActions } from './bulk-actions.tsx';
-import { HealthCause } from './health-cause.tsx';
 import {
   addSavedView,
   matchesNewTask,
@@ -365,4 +364,29 @@ function FilterBar({ filter }: { readonly filter: TaskListFilter }) {
       </FormField>
     </search>
   );
+}
+
+const CAUSE_LABELS: Readonly<Record<CauseKind, string>> = {
+  missed_deadline: 'missed its deadline',
+  target_down: 'target down',
+  no_worker: 'no worker',
+  failed_runs: 'last run failed',
+  notification_failed: 'notification failed',
+  scheduling_paused: 'scheduling paused',
+  no_leader: 'no leader',
+  no_sender: 'no node can send',
+  limit: 'limit',
+  target_concurrency: 'no slot at target',
+  node_concurrency: 'no slot on a node',
+  namespace_quota: 'in-flight quota reached',
+  queued: 'queued, reason not known',
+};
+
+/** Names the cause of a task's health state, and links to the limit or target behind it. */
+function HealthCause({ cause }: { readonly cause: Task['health_cause'] | undefined }) {
+  if (cause == null) return null;
+  const { kind, name } = cause;
+  const label = CAUSE_LABELS[kind];
+  if (name === null) return <>{label}</>;
+  return kind === 'limit' ? <a href={limitUrl(name)}>{`${label} ${name}`}</a> : <a href={targetUrl(name)}>{label}</a>;
 }
