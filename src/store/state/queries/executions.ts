@@ -18,7 +18,7 @@ import {
   READ_RESPONSE_CHARS_MAX,
 } from '../projection-limits.ts';
 import { findOpenAttempt, toStateColumn } from '../row-columns.ts';
-import { createRowVerifier } from '../row-reader.ts';
+import { createRowVerifier, prepareEntityReader } from '../row-reader.ts';
 import { decodeExecution, formatRunKey } from '../rows.ts';
 import { defineList, FROM_EXECUTIONS, RUN_KEYS } from './keyset.ts';
 import { defineFileQuery, defineQuery, readMerged } from './query.ts';
@@ -179,12 +179,11 @@ function mergeUnflushed(
 function prepareExecutionScan(database: Database.Database) {
   const verifyRow = createRowVerifier(database.name);
   const readIndex = prepareIndexReader(database);
-  const prepareText = <P extends unknown[]>(sql: string) =>
-    database.prepare<P, readonly [text: string, hash: bigint]>(sql).raw().safeIntegers();
-  const definitionOf = prepareText<[bigint]>('SELECT definition, hash FROM definitions WHERE id = ?');
-  const documentOf = prepareText<[bigint, number]>(
-    'SELECT document, hash FROM executions WHERE task_id = ? AND run = ?',
-  );
+  const readEntity = prepareEntityReader(database);
+  const definitionOf = database
+    .prepare<[bigint], readonly [text: string, hash: bigint]>('SELECT definition, hash FROM definitions WHERE id = ?')
+    .raw()
+    .safeIntegers();
 
   return (query: ExecutionQuery, changedTasks: readonly TaskId[]): ScannedPage | null => {
     const { filter, limit, nowMs } = query;
@@ -194,17 +193,13 @@ function prepareExecutionScan(database: Database.Database) {
     const taskMatches = new Map(changedTasks.map((taskId) => [taskId, true]));
     const used = { rows: 0, tasks: 0, chars: 0, responseChars: 0 };
 
-    function verify(kind: 'definition' | 'execution', key: string, [text, hash]: readonly [string, bigint]): string {
-      used.chars += text.length;
-      return verifyRow(kind, key, text, hash);
-    }
-
     function matchesTask(taskId: TaskId): boolean {
       const cached = taskMatches.get(taskId);
       if (cached !== undefined) return cached;
       used.tasks += 1;
       const row = definitionOf.get(BigInt(taskId));
-      const task = row && (JSON.parse(verify('definition', taskId, row)) as Pick<Task, 'definition'>);
+      used.chars += row?.[0].length ?? 0;
+      const task = row && (JSON.parse(verifyRow('definition', taskId, ...row)) as Pick<Task, 'definition'>);
       const matches = task !== undefined && matchesExecutionTask(task, filter);
       taskMatches.set(taskId, matches);
       return matches;
@@ -213,9 +208,9 @@ function prepareExecutionScan(database: Database.Database) {
     function readIfMatching([scheduledAtMs, taskId, run, state]: IndexRow): string | null {
       if (stateColumns?.includes(state) === false || !isInDueRange(scheduledAtMs, filter)) return null;
       if (dependsOnTask(filter) && !matchesTask(taskId)) return null;
-      const row = documentOf.get(BigInt(taskId), run);
-      if (row === undefined) return null;
-      const document = verify('execution', formatRunKey(taskId, run), row);
+      const [document] = readEntity({ kind: 'execution', taskId, run }) ?? [];
+      if (document === undefined) return null;
+      used.chars += document.length;
       return matchesExecution(decodeExecution(taskId, run, document), filter, nowMs) ? document : null;
     }
 

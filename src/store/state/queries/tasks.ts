@@ -94,7 +94,7 @@ export function createTaskSearch(
   rowsMax = SEARCH_ROWS_MAX,
 ): (...request: PageRequest<TaskId, TaskFilter>) => ProjectionPage<SerializedTask, TaskId> {
   const readEntity = prepareEntityReader(database);
-  const prepared = new Map<string, IndexScan>();
+  const prepared = new Map<string, Database.Statement<[object], TaskId>>();
   database.function(
     'matches_target',
     { deterministic: true },
@@ -102,17 +102,16 @@ export function createTaskSearch(
       Number(matchesTarget(target, { ...(namespace === null ? {} : { namespace }), callback: { url } })),
   );
 
-  function scanFor(filter: TaskFilter): IndexScan {
-    const shape = scanCacheKey(filter);
-    const existing = prepared.get(shape);
-    if (existing !== undefined) return existing;
-    const created = prepareScan(database, filter);
-    prepared.set(shape, created);
-    return created;
+  /** The SQL depends only on which fields a filter has, so the number of statements is bounded. */
+  function select(sql: string, parameters: object): TaskId[] {
+    const statement = prepared.get(sql) ?? database.prepare<[object], TaskId>(sql).pluck();
+    prepared.set(sql, statement);
+    return statement.all(parameters);
   }
 
   return (after, limit, filter) => {
-    const scan = scanFor(filter);
+    const scan = buildScan(filter);
+    const start = filter.newestFirst === true ? TASK_ID_UPPER_BOUND : 0n;
     const parameters = {
       tag: filter.tag ?? null,
       ...(filter.key === undefined ? {} : toKeyParameters(filter.key)),
@@ -126,13 +125,13 @@ export function createTaskSearch(
       searchInJson: filter.search === undefined ? null : toContainsPattern(JSON.stringify(filter.search).slice(1, -1)),
       target: filter.target ?? null,
       limitName: filter.limit ?? null,
-      after: after === null ? initialCursor(filter) : BigInt(after),
+      after: BigInt(after ?? start),
       rows:
         (filter.search ?? filter.target ?? filter.limit) === undefined
           ? rowsMax
           : Math.min(rowsMax, SEARCH_DEFINITIONS_MAX),
     };
-    const found = scan.matching.all({ ...parameters, limit });
+    const found = select(scan.matching, { ...parameters, limit });
     const rows: SerializedTask[] = [];
     let characters = 0;
     for (const taskId of found) {
@@ -144,30 +143,8 @@ export function createTaskSearch(
     }
     // If the page is full, the scan stopped at its last row. Otherwise the scan reached its row limit or the end of the
     // index.
-    const last = found.at(-1);
-    return { rows, through: found.length >= limit && last !== undefined ? last : (scan.end.get(parameters) ?? null) };
+    return { rows, through: found[limit - 1] ?? select(scan.end, parameters)[0] ?? null };
   };
-}
-
-interface SearchParameters {
-  readonly tag: string | null;
-  readonly keyRow?: string;
-  /** The key, namespace and calendar, encoded as they appear in the `tags` table. */
-  readonly keyTag?: string;
-  readonly namespace: string | null;
-  readonly calendar: string | null;
-  /** A JSON array of tags. */
-  readonly within: string | null;
-  readonly without: string | null;
-  readonly state: string | null;
-  readonly name: string | null;
-  /** LIKE patterns: one for the plain text, and one for its JSON-escaped form. */
-  readonly search: string | null;
-  readonly searchInJson: string | null;
-  readonly target: string | null;
-  readonly limitName: string | null;
-  readonly after: bigint;
-  readonly rows: number;
 }
 
 const toContainsPattern = (text: string): string => `%${text.replaceAll(/[\\%_]/g, '\\$&')}%`;
@@ -175,18 +152,12 @@ const toContainsPattern = (text: string): string => `%${text.replaceAll(/[\\%_]/
 /** The two statements that scan one index. */
 interface IndexScan {
   /** Selects the rows of the next scan window that match the whole filter. */
-  readonly matching: Database.Statement<[SearchParameters & { readonly limit: number }], TaskId>;
+  readonly matching: string;
   /** Selects the last row of the scan window, or nothing if the index ends before the window is full. */
-  readonly end: Database.Statement<[SearchParameters], TaskId>;
+  readonly end: string;
 }
 
-function scanCacheKey({ newestFirst = false, ...filter }: TaskFilter): string {
-  const { key, tag, calendar, namespace, within, without, state, name, search } = filter;
-  const fields = [key, tag, calendar, namespace, within, without, state, name, search, filter.target, filter.limit];
-  return fields.map((part) => Number(part !== undefined)).join('') + Number(newestFirst);
-}
-
-function prepareScan(database: Database.Database, filter: TaskFilter): IndexScan {
+function buildScan(filter: TaskFilter): IndexScan {
   const { within, without, state, name, search, newestFirst = false } = filter;
   const [comparison, order] = newestFirst ? ['<', 'DESC'] : ['>', 'ASC'];
   const scanClause = (table: string, id: string, rest: string): string =>
@@ -246,16 +217,11 @@ function prepareScan(database: Database.Database, filter: TaskFilter): IndexScan
     );
   const columns = `${column} AS id${!isTagged && name !== undefined ? ', folded' : ''}`;
   const only = conditions.length === 0 ? '' : `WHERE ${conditions.join(' AND ')}`;
-  const prepare = <P>(sql: string) => database.prepare<[P], TaskId>(sql).pluck();
   return {
-    matching: prepare(
-      `SELECT CAST(id AS TEXT) FROM (SELECT ${columns} ${source} LIMIT @rows) AS walk ${only} LIMIT @limit`,
-    ),
-    end: prepare(`SELECT CAST(${column} AS TEXT) ${source} LIMIT 1 OFFSET @rows - 1`),
+    matching: `SELECT CAST(id AS TEXT) FROM (SELECT ${columns} ${source} LIMIT @rows) AS walk ${only} LIMIT @limit`,
+    end: `SELECT CAST(${column} AS TEXT) ${source} LIMIT 1 OFFSET @rows - 1`,
   };
 }
 
 /** Higher than any task id, because ids are 63-bit numbers. */
 const TASK_ID_UPPER_BOUND = 2n ** 63n - 1n;
-
-const initialCursor = ({ newestFirst }: TaskFilter): bigint => (newestFirst === true ? TASK_ID_UPPER_BOUND : 0n);

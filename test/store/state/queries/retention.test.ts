@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import Database from 'better-sqlite3';
-import { RunPruner } from '../../../src/leader/retention.ts';
-import { PRUNE_SCAN_TASKS_MAX, RUNS_PER_RESPONSE_MAX } from '../../../src/store/state/projection-limits.ts';
-import { verifyStateFile } from '../../../src/store/state/projection-verify.ts';
-import { groupPaths } from '../../../src/store/store-layout.ts';
-import { applyToProjection } from '../../contract/projection.ts';
-import { responseOutcome, Scenario, START_MS } from '../../tasks/scenario.ts';
-import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
+import { RunPruner } from '../../../../src/leader/retention.ts';
+import { PRUNE_SCAN_TASKS_MAX, RUNS_PER_RESPONSE_MAX } from '../../../../src/store/state/projection-limits.ts';
+import { verifyStateFile } from '../../../../src/store/state/projection-verify.ts';
+import { groupPaths } from '../../../../src/store/store-layout.ts';
+import { applyToProjection } from '../../../contract/projection.ts';
+import { responseOutcome, Scenario, START_MS } from '../../../tasks/scenario.ts';
+import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../../projection-directory.ts';
 
 const DEFAULTS = { runs: 50, ageMs: null, nowMs: START_MS, leaps: undefined };
 

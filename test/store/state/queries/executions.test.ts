@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, test } from 'node:test';
 import Database from 'better-sqlite3';
-import { EXECUTION_INDEX_MARKER } from '../../../src/store/state/execution-index.ts';
-import type { Projection } from '../../../src/store/state/projection.ts';
-import { EXECUTION_SCAN_ROWS_MAX } from '../../../src/store/state/projection-limits.ts';
-import type { ExecutionPosition } from '../../../src/store/state/queries/executions.ts';
-import { groupPaths } from '../../../src/store/store-layout.ts';
-import type { ExecutionFilter } from '../../../src/tasks/runs/execution-filter.ts';
-import { applyToProjection } from '../../contract/projection.ts';
-import { responseOutcome, Scenario } from '../../tasks/scenario.ts';
-import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
+import { EXECUTION_INDEX_MARKER } from '../../../../src/store/state/execution-index.ts';
+import type { Projection } from '../../../../src/store/state/projection.ts';
+import { EXECUTION_SCAN_ROWS_MAX } from '../../../../src/store/state/projection-limits.ts';
+import type { ExecutionPosition } from '../../../../src/store/state/queries/executions.ts';
+import { groupPaths } from '../../../../src/store/store-layout.ts';
+import type { ExecutionFilter } from '../../../../src/tasks/runs/execution-filter.ts';
+import { applyToProjection } from '../../../contract/projection.ts';
+import { responseOutcome, Scenario } from '../../../tasks/scenario.ts';
+import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../../projection-directory.ts';
 
 let directory: string;
 beforeEach(() => {
