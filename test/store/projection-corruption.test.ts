@@ -5,11 +5,7 @@ import { afterEach, beforeEach, describe, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import Database from 'better-sqlite3';
 import { StorageRefused } from '../../src/store/log/log-store.ts';
-import {
-  readSnapshotEntities,
-  readSnapshotMetadata,
-  type SnapshotMetadata,
-} from '../../src/store/snapshots/snapshot-reader.ts';
+import { readSnapshotMetadata, type SnapshotMetadata } from '../../src/store/snapshots/snapshot-reader.ts';
 import { PROJECTION_FORMAT_VERSION } from '../../src/store/state/projection-file.ts';
 import { rebuildProjection, restoreProjection, snapshotPath } from '../../src/store/state/projection-repair.ts';
 import { recomputeStateHash } from '../../src/store/state/projection-verify.ts';
@@ -21,6 +17,7 @@ import { createMemoryStateDisk, openMemoryProjection } from '../sim/memory/memor
 import { Scenario } from '../tasks/scenario.ts';
 import { bulkEntry, bulkHashes, TASKS_PER_ENTRY } from './projection-bulk.ts';
 import { openManualFlushProjection, removeDirectory, temporaryDirectory } from './projection-directory.ts';
+import { readSnapshotEntities } from './snapshot-entities.ts';
 
 const isStorageError =
   (code: StorageRefused['code'], ...words: string[]) =>

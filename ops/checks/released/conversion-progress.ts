@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
-import { readSnapshotEntities, readSnapshotMetadata } from '../../../src/store/snapshots/snapshot-reader.ts';
+import { readSnapshotMetadata } from '../../../src/store/snapshots/snapshot-reader.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import { hasCompactRuns, isRunConversionComplete } from '../../../src/tasks/retention/run-conversion.ts';
 import { isLaterTaskId, type TaskId } from '../../../src/tasks/task.ts';
+import { readSnapshotEntities } from '../../../test/store/snapshot-entities.ts';
 import { call } from '../../faults/call.ts';
 import type { NodeProcess } from '../../faults/node-process.ts';
 import { until } from '../../faults/wait.ts';

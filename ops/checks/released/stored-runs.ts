@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
-import { readSnapshotEntities } from '../../../src/store/snapshots/snapshot-reader.ts';
 import { openStateFileReadOnly } from '../../../src/store/state/projection-file.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
+import { readSnapshotEntities } from '../../../test/store/snapshot-entities.ts';
 import { call } from '../../faults/call.ts';
 import type { NodeProcess } from '../../faults/node-process.ts';
 import { until } from '../../faults/wait.ts';

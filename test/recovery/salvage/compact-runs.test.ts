@@ -6,7 +6,6 @@ import { rescueStore } from '../../../src/recovery/salvage/rescue-command.ts';
 import { salvageState } from '../../../src/recovery/salvage/salvage-state.ts';
 import { openDataDirectory } from '../../../src/store/data-directory.ts';
 import { openLogStore } from '../../../src/store/log/sqlite-log-store.ts';
-import { readSnapshotEntities } from '../../../src/store/snapshots/snapshot-reader.ts';
 import { openStateFileReadOnly } from '../../../src/store/state/projection-file.ts';
 import { verifyStateFile } from '../../../src/store/state/projection-verify.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
@@ -14,6 +13,7 @@ import { LAST_POSSIBLE_TASK_ID } from '../../../src/tasks/retention/run-conversi
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { createTemporaryDirectory } from '../../cli/cli-harness.ts';
 import { testNode } from '../../store/log-directory.ts';
+import { readSnapshotEntities } from '../../store/snapshot-entities.ts';
 import { Scenario } from '../../tasks/scenario.ts';
 import { createSourceStore } from './salvage-fixture.ts';
 

@@ -7,13 +7,13 @@ import { type RescueReport, rescueStore } from '../../../src/recovery/salvage/re
 import { openDataDirectory } from '../../../src/store/data-directory.ts';
 import { StorageRefused } from '../../../src/store/log/log-store.ts';
 import { restoreStore } from '../../../src/store/repair/store-restore.ts';
-import { readSnapshotEntities } from '../../../src/store/snapshots/snapshot-reader.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import type { Task } from '../../../src/tasks/task.ts';
 import { encodeTaskKeyRowKey } from '../../../src/tasks/task-key.ts';
 import { logEntry } from '../../contract/log-store.ts';
 import { replayEntries } from '../../contract/projection.ts';
 import { removeDirectory, temporaryDirectory, testNode } from '../../store/log-directory.ts';
+import { readSnapshotEntities } from '../../store/snapshot-entities.ts';
 import { openSnapshotNode } from '../../store/snapshot-node.ts';
 import { responseOutcome, Scenario } from '../../tasks/scenario.ts';
 

@@ -1,6 +1,7 @@
 import type { RescueReport } from '../../../src/recovery/salvage/rescue-command.ts';
-import { readSnapshotEntities, readSnapshotMetadata } from '../../../src/store/snapshots/snapshot-reader.ts';
+import { readSnapshotMetadata } from '../../../src/store/snapshots/snapshot-reader.ts';
 import type { Task } from '../../../src/tasks/task.ts';
+import { readSnapshotEntities } from '../../store/snapshot-entities.ts';
 import { type ExpectedState, settingsFingerprintOf, type TaskVersion, taskFingerprintOf } from './salvage-fixture.ts';
 
 /**

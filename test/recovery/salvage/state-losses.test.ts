@@ -5,12 +5,13 @@ import { after, before, describe, test } from 'node:test';
 import Database from 'better-sqlite3';
 import { toChecksummedJson } from '../../../src/store/checksummed-json.ts';
 import { verifyBackup } from '../../../src/store/repair/backup-file.ts';
-import { readSnapshotEntities, readSnapshotMetadata } from '../../../src/store/snapshots/snapshot-reader.ts';
+import { readSnapshotMetadata } from '../../../src/store/snapshots/snapshot-reader.ts';
 import { encodeIdempotencyRecord } from '../../../src/store/state/rows.ts';
 import { findKeyKind, STATE_KINDS, type StateKind, type StateKindName } from '../../../src/tasks/state-kinds.ts';
 import { NEVER_MS } from '../../../src/tasks/task-key.ts';
 import { runCliInProcess, spawnCli } from '../../cli/cli-harness.ts';
 import { removeDirectory, temporaryDirectory } from '../../store/log-directory.ts';
+import { readSnapshotEntities } from '../../store/snapshot-entities.ts';
 import { createCompleteBackup, readStateKind } from '../state-kinds-fixture.ts';
 
 const readKeys = (file: string) => [...readSnapshotEntities(file)].flatMap(({ keys }) => keys);
