@@ -10,10 +10,8 @@ const COUNTS = { any: 0 };
 const STUB_NODE = {
   health: () => ({}),
   status: () => ({}),
-  taskHealth: { count: async () => ({ healthy: 0 }) },
-  calendarMetrics: async () => [{ name: '' }],
-  queueMetrics: () => [{}],
-  workerMetrics: () => [{}],
+  read: async () => ({ ok: true, value: { healthy: 0 } }),
+  view: () => [{ name: '' }],
   metrics: () => ({
     attempts: COUNTS,
     targets: [{ results: COUNTS }],

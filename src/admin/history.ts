@@ -92,7 +92,7 @@ const fromOperationRecord = (record: OperationRecord): HistoryEvent => ({
  * else.
  */
 function buildHistory(node: SchedulerNode): readonly HistoryItem[] {
-  const all = [...node.operations().map(fromOperationRecord), ...node.history().map(fromClusterRecord)];
+  const all = [...node.view('operations').map(fromOperationRecord), ...node.view('history').map(fromClusterRecord)];
   const items: HistoryItem[] = [];
   for (const item of all.sort((a, b) => Date.parse(a.at) - Date.parse(b.at))) {
     const last = items.at(-1);

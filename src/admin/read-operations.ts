@@ -180,7 +180,7 @@ const auditOperation: AdminOperation = {
     noAdditionalProperties,
   ),
   errors: [],
-  run: async (_input, { node }) => adminSuccess({ items: node.operations().map(toAuditRecordJson).toReversed() }),
+  run: async (_input, { node }) => adminSuccess({ items: node.view('operations').map(toAuditRecordJson).toReversed() }),
 };
 
 function toAuditRecordJson({

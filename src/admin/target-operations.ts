@@ -184,9 +184,9 @@ export const listTargetsOperation: AdminOperation = {
   async run(_input, { node }) {
     // The task read serves as a read barrier, so that a follower lists every health check that was acknowledged
     // earlier. If only the barrier fails, a possibly stale list is more useful than an error.
-    const [read] = await Promise.all([node.targets(), node.readTask({ key: 'none' })]);
+    const [read] = await Promise.all([node.view('targets'), node.read('barrier')]);
     if (!read.ok) return adminUnavailable(read);
-    const checks = Object.entries(node.healthChecks()).map(([prefix, url]) => ({ prefix, url }));
+    const checks = Object.entries(node.view('healthChecks')).map(([prefix, url]) => ({ prefix, url }));
     return adminSuccess({ ...toTargetListJson(read.value), ...(checks.length === 0 ? {} : { health_checks: checks }) });
   },
 };

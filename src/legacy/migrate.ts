@@ -17,7 +17,7 @@ import { classifyLegacyTask, createLegacyScan, type LegacyScan, type MigrationSt
  * once, even if several nodes have a copy of the log.
  */
 export interface MigrationOptions {
-  readonly node: Pick<SchedulerNode, 'readTask' | 'submit'>;
+  readonly node: Pick<SchedulerNode, 'read' | 'submit'>;
   readonly directory: string;
   readonly clock: Clock;
   /** Builds a task draft from the original xcron's JSON and a schedule. An error explains why the task is rejected. */
@@ -180,7 +180,7 @@ async function createMigratedTask(
 ): Promise<CreateResult> {
   const { taskId: key, dueAtMs, text } = task;
   for (;;) {
-    const existing = await node.readTask({ key });
+    const existing = await node.read('task', { key });
     // When the log is read again, this node may already have fired the task. It must not be created a second time.
     if (existing.ok && existing.value !== undefined) return 'existing';
     if (existing.ok) {

@@ -4,7 +4,7 @@ import { roleOf } from '../raft/role.ts';
 import { extractNodeId } from '../raft/types.ts';
 import type { LeadershipTracker } from '../replication/leadership.ts';
 import type { UnavailableReason } from '../rpc/outcomes.ts';
-import type { Consistency } from '../service/queries.ts';
+import type { Consistency } from '../service/reads/dispatcher.ts';
 
 export interface NodeHealth {
   /** A state of machines/node.ts. */

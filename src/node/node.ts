@@ -1,14 +1,9 @@
 import { buildClusterStatus, type ClusterStatus } from '../cluster/status.ts';
 import type { EventFeed } from '../observability/events/event-feed.ts';
 import { collectMetrics, type NodeMetrics } from '../observability/metrics.ts';
-import { type QueueMetrics, selectQueueMetrics } from '../observability/queue-metrics.ts';
 import type { Tracer } from '../observability/tracer.ts';
-import { selectWorkerMetrics, sumWorkerBacklogs, type WorkerMetrics } from '../observability/worker-backlog.ts';
 import type { ChangeOutcome, MembershipChange, TransferOutcome } from '../raft/ports.ts';
 import type { NodeId } from '../raft/types.ts';
-import type { OverviewService } from '../service/overview.ts';
-import { createResourceStatsService } from '../service/resource-stats.ts';
-import type { TaskHealthService } from '../service/task-health.ts';
 import type { TokenVerifier } from '../service/token-authenticator.ts';
 import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
 import type { SchedulerNode } from './api.ts';
@@ -73,68 +68,23 @@ export class Node implements SchedulerNode {
   poll: SchedulerNode['poll'] = (...args) => this.#node.pollRelay.poll(...args);
   report: SchedulerNode['report'] = (...args) => this.#node.requests.jobReports.handleReport(...args);
   dryRun: SchedulerNode['dryRun'] = (commands, { by }, assumed) => this.#node.requests.dryRun(commands, by, assumed);
-  readTask: SchedulerNode['readTask'] = (...args) => this.#node.requests.queries.readTask(...args);
-  listTasks: SchedulerNode['listTasks'] = (...args) => this.#node.requests.queries.listTasks(...args);
-  listExecutions: SchedulerNode['listExecutions'] = (...args) => this.#node.requests.queries.listExecutions(...args);
-  listVisibleExecutions: SchedulerNode['listVisibleExecutions'] = (...args) =>
-    this.#node.requests.queries.listVisibleExecutions(...args);
-  listDeadLetters: SchedulerNode['listDeadLetters'] = (...args) => this.#node.requests.queries.deadLetters(...args);
-  listAllExecutions: SchedulerNode['listAllExecutions'] = (...args) =>
-    this.#node.requests.queries.listAllExecutions(...args);
-  listMissed: SchedulerNode['listMissed'] = (...args) => this.#node.requests.queries.listMissed(...args);
-  readExecution: SchedulerNode['readExecution'] = (...args) => this.#node.requests.queries.readExecution(...args);
-  readOccurrences: SchedulerNode['readOccurrences'] = (taskId, ...args) =>
-    this.#node.requests.queries.readOccurrences(taskId, this.planner, ...args);
-  readTaskViews: SchedulerNode['readTaskViews'] = (...args) => this.#node.requests.readTaskViews(...args);
+  read: SchedulerNode['read'] = (...args) => this.#node.requests.reader.read(...args);
+  view: SchedulerNode['view'] = (...args) => this.#node.requests.reader.view(...args);
   operate: SchedulerNode['operate'] = (operation, { by }, requestId) =>
     this.#node.requests.adminService.operate(operation, by, requestId ?? this.#node.nextRpcId());
   operateLocally: SchedulerNode['operateLocally'] = (operation, { by }, requestId, work) =>
     this.#node.requests.adminService.operateLocally(operation, by, requestId ?? this.#node.nextRpcId(), work);
-  targets: SchedulerNode['targets'] = () => this.#node.requests.targets.query(null);
   retryTarget: SchedulerNode['retryTarget'] = (url) => this.#node.requests.targets.query(url);
-  calendars: SchedulerNode['calendars'] = () => {
-    const { calendars = {}, calendarsChanged = {} } = this.#node.meta();
-    return { days: calendars, changing: Object.keys(calendarsChanged) };
-  };
-  calendarMetrics: SchedulerNode['calendarMetrics'] = () => this.#node.observability.calendarUsage.listUsed();
-  healthChecks: SchedulerNode['healthChecks'] = () => this.#node.meta().healthChecks ?? {};
-  history: SchedulerNode['history'] = () => this.#node.meta().history ?? [];
-  operations: SchedulerNode['operations'] = () => this.#node.meta().operations ?? [];
   compactLog: SchedulerNode['compactLog'] = () => this.#node.compaction.compact(true);
   backUp: SchedulerNode['backUp'] = () => this.#deps.backUp();
   stageBackup: SchedulerNode['stageBackup'] = async () =>
     this.#deps.stageBackup?.() ?? { ok: false, error: 'a state in memory is not backed up' };
   changeMembers = (change: MembershipChange): Promise<ChangeOutcome> => this.#node.replica.changeMembers(change);
   transferTo = (nodeId: NodeId): Promise<TransferOutcome> => this.#node.replica.transferTo(nodeId);
-  statistics: SchedulerNode['statistics'] = (window, withNotifications) =>
-    this.#node.observability.statistics.read(window, this.#node.clock.nowMs(), withNotifications);
-  readActors: SchedulerNode['readActors'] = (...args) => this.#node.actorReader.read(...args);
   watchTask: SchedulerNode['watchTask'] = (...args) => this.#node.observability.taskWatchers.watch(...args);
-  readTrace: SchedulerNode['readTrace'] = (...args) => this.#node.observability.traces.read(...args);
 
   get feed(): EventFeed {
     return this.#node.observability.feed;
-  }
-  get queueStatus(): SchedulerNode['queueStatus'] {
-    return this.#node.requests.queueStatus;
-  }
-  get overview(): OverviewService {
-    return this.#node.requests.overview;
-  }
-  get taskHealth(): TaskHealthService {
-    return this.#node.requests.taskHealth;
-  }
-  get resources(): SchedulerNode['resources'] {
-    const { requests, observability, clock, meta } = this.#node;
-    return createResourceStatsService({
-      overview: requests.overview,
-      meta,
-      queryLeader: async (scope) => {
-        const read = this.status().leaderId === null ? null : await requests.targets.query(null, scope);
-        return read?.ok === true ? read.value : null;
-      },
-      readLatency: (window) => observability.pathLatency.read(window, clock.nowMs()),
-    });
   }
   get tracer(): Tracer {
     return this.#node.tracer;
@@ -191,15 +141,5 @@ export class Node implements SchedulerNode {
       scheduler,
       dispatcher,
     });
-  }
-
-  workerMetrics(): readonly WorkerMetrics[] {
-    const { core, scheduler, clock } = this.#node;
-    if (core.leading === null) return [];
-    return selectWorkerMetrics(sumWorkerBacklogs(scheduler.queueStats(), scheduler.connectedWorkers), clock.nowMs());
-  }
-
-  queueMetrics(): readonly QueueMetrics[] {
-    return selectQueueMetrics(this.#node.scheduler.queueStats(), this.#node.clock.nowMs());
   }
 }

@@ -4,6 +4,7 @@ import { AdminService } from '../cluster/admin/admin-service.ts';
 import type { Dispatcher } from '../delivery/dispatcher.ts';
 import type { ResultHandler } from '../delivery/result-reporter.ts';
 import type { Leader } from '../leader/leader.ts';
+import type { MemberActorReader } from '../observability/member-actors.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import type { MemberId } from '../raft/types.ts';
@@ -21,11 +22,13 @@ import { BulkCommandRouter, CommandRouter, findCreationOutcome } from '../servic
 import { type AssumedSettings, assumeSettings, type DryRunResult, dryRunWrite } from '../service/dry-run.ts';
 import { JobReportHandler } from '../service/job-reports.ts';
 import { HEALTH_LEADER_WAIT_MS } from '../service/limits.ts';
-import { createOverviewService, type OverviewService } from '../service/overview.ts';
-import { type Consistency, QueryService } from '../service/queries.ts';
 import { QueueQueries } from '../service/queue-queries.ts';
+import type { ReadSources } from '../service/reads/definition.ts';
+import { type Consistency, createReadDispatcher, type Reader } from '../service/reads/dispatcher.ts';
+import { createForecastCache } from '../service/reads/forecast.ts';
+import { TaskHealthReader } from '../service/reads/task-health.ts';
+import { TaskInventoryCache } from '../service/reads/task-inventory.ts';
 import { TargetQueries } from '../service/target-queries.ts';
-import { TaskHealthReader } from '../service/task-health.ts';
 import { TaskQuotaGuard } from '../service/task-quota.ts';
 import type { CommandId, CreateTask, PutTask } from '../tasks/decide/command.ts';
 import type { DecisionContext } from '../tasks/decide/decide.ts';
@@ -33,8 +36,8 @@ import { planPut } from '../tasks/decide/put.ts';
 import type { StateMeta } from '../tasks/entities.ts';
 import { getNamespacedKey } from '../tasks/namespaced-key.ts';
 import type { TaskId } from '../tasks/task.ts';
-import type { SchedulerNode } from './api.ts';
 import type { NodeDeps } from './dependencies.ts';
+import type { Observability } from './observability.ts';
 
 /** The services that handle a node's requests: writes, reads, admin operations, and RPCs from other nodes. */
 interface RequestServicesOptions
@@ -54,23 +57,20 @@ interface RequestServicesOptions
   readonly dispatcher: Dispatcher;
   readonly leader: Leader;
   readonly resultHandler: ResultHandler;
+  readonly observability: Observability;
+  readonly actorReader: MemberActorReader;
   /** Returns why writes are unavailable, or null if they are accepted. */
   readonly writeUnavailableReason: () => UnavailableReason | null;
   /** Returns why reads are unavailable, or null if they are served. */
   readonly readUnavailableReason: (consistency: Consistency) => UnavailableReason | null;
 }
 
-/** No task has this id. Reading it acts as a read barrier. */
-const NO_TASK = '1' as TaskId;
-
 export class RequestServices {
   readonly changeBarrier: ChangeBarrier;
   readonly commandRouter: CommandRouter;
   readonly bulkCommandRouter: BulkCommandRouter;
   readonly adminService: AdminService;
-  readonly queries: QueryService;
-  readonly overview: OverviewService;
-  readonly taskHealth: TaskHealthReader;
+  readonly reader: Reader;
   readonly rpcServer: LeaderRpcServer;
   readonly jobReports: JobReportHandler;
   readonly targets: TargetQueries;
@@ -153,15 +153,9 @@ export class RequestServices {
       nodeId: identity.nodeId,
       waitForSenders: (index) => changeBarrier.waitForSenders(index, null),
     });
-    this.queries = new QueryService({
-      projection,
-      replica,
-      clock,
-      leadership,
-      isSingleNode,
-      onClosed: options.readUnavailableReason,
-    });
-    this.overview = createOverviewService((...args) => this.queries.list(...args), projection, clock, planner);
+    this.targets = new TargetQueries({ scheduler, meta, core, health, nextRpcId, leaderForwarder });
+    this.queueStatus = new QueueQueries(options);
+    this.reader = createReadDispatcher({ ...options, sources: this.#createReadSources() });
     this.jobReports = new JobReportHandler({
       resultHandler,
       clock,
@@ -169,22 +163,8 @@ export class RequestServices {
       secrets,
       signature,
       meta,
-      queries: this.queries,
+      reader: this.reader,
       onClosed: options.writeUnavailableReason,
-    });
-    this.targets = new TargetQueries({ scheduler, meta, core, health, nextRpcId, leaderForwarder });
-    this.queueStatus = new QueueQueries(options);
-    this.taskHealth = new TaskHealthReader({
-      queues: this.queueStatus,
-      projection,
-      clock,
-      planner,
-      read: async (read, consistency) => {
-        const confirmed = await this.queries.list(async () => null, consistency);
-        return confirmed.ok ? ok(await read()) : confirmed;
-      },
-      hasLeader: () => this.#hasLeader(),
-      readOutages: () => this.#queryLeaderBriefly(() => this.targets.listOutages()),
     });
     this.rpcServer = new LeaderRpcServer({
       leadership,
@@ -200,15 +180,26 @@ export class RequestServices {
     this.adminService.results.onTermStarted();
   }
 
-  readTaskViews: SchedulerNode['readTaskViews'] = async (...args) => {
-    const read = await this.queries.readTaskViews(...args);
-    if (!read.ok) return read;
-    const [views, queued] = await Promise.all([
-      this.taskHealth.addHealth(read.value),
-      this.queueStatus.statusOf(read.value.map(({ task }) => task)),
-    ]);
-    return ok(views.map((view, index) => ({ ...view, queued: queued[index] ?? null })));
-  };
+  #createReadSources(): ReadSources {
+    const { core, leadership, projection, clock, planner, scheduler, observability, actorReader } = this.#options;
+    const { statistics, pathLatency, calendarUsage, traces } = observability;
+    const state = { projection, clock, planner, queues: this.queueStatus };
+    return {
+      ...state,
+      ...{ scheduler, statistics, pathLatency, calendarUsage, traces },
+      taskHealth: new TaskHealthReader({
+        ...state,
+        hasLeader: () => this.#hasLeader(),
+        readOutages: () => this.#queryLeaderBriefly(() => this.targets.listOutages()),
+      }),
+      inventory: new TaskInventoryCache(projection, clock),
+      forecast: createForecastCache(projection, clock, planner),
+      targets: this.targets,
+      actors: actorReader,
+      isLeader: () => core.leading !== null,
+      hasLeader: () => this.#hasLeader() || leadership.isStartingTerm,
+    };
+  }
 
   /** Resolves to null if the leader is unknown or slow, because a stale read must work without it. */
   async #queryLeaderBriefly<T>(query: () => Promise<T | null>): Promise<T | null> {
@@ -230,7 +221,7 @@ export class RequestServices {
   }
 
   async #findUnchangedOutcome(command: PutTask, by: string) {
-    const read = await this.queries.readTask(command.draft);
+    const read = await this.reader.read('task', command.draft);
     if (!read.ok || read.value === undefined) return null;
     const verdict = planPut(command, read.value, this.#contextOf(by));
     return verdict.ok && verdict.value.kind === 'unchanged' ? unchangedOutcome(read.value) : null;
@@ -242,7 +233,7 @@ export class RequestServices {
     by: string,
     assumed?: AssumedSettings,
   ): Promise<ReadOutcome<readonly DryRunResult[]>> {
-    const confirmed = await this.queries.readTask(NO_TASK);
+    const confirmed = await this.reader.read('barrier');
     if (!confirmed.ok) return confirmed;
     const results: DryRunResult[] = [];
     const proposed = assumed && assumeSettings(this.#options.projection.entities.meta(), assumed);

@@ -15,7 +15,7 @@ import { JOB_MESSAGE_CHARS_MAX } from '../tasks/limits.ts';
 import { classifyReport, type JobReport } from '../tasks/runs/job.ts';
 import type { TaskId } from '../tasks/task.ts';
 import { UNAVAILABLE_RETRY_AFTER_MS } from './limits.ts';
-import type { QueryService } from './queries.ts';
+import type { Reader } from './reads/dispatcher.ts';
 
 export type ReportOutcome =
   /** The report was accepted, now or earlier. `execution` may not reflect the report yet. */
@@ -30,7 +30,7 @@ export type ReportOutcome =
  * Reports are idempotent, because earlier ones are recorded in the state.
  */
 interface JobReportHandlerOptions {
-  readonly queries: QueryService;
+  readonly reader: Reader;
   readonly resultHandler: ResultHandler;
   readonly clock: Clock;
   readonly projection: Pick<Projection, 'readTask' | 'readExecution'>;
@@ -41,8 +41,6 @@ interface JobReportHandlerOptions {
   readonly onClosed: () => UnavailableReason | null;
 }
 
-/** No task has this id. Reading it acts as a read barrier. */
-const NO_TASK = '1' as TaskId;
 const RETRY_DELAY_MS = 50;
 
 const unavailable = (reason: UnavailableReason): ReportOutcome => ({
@@ -59,10 +57,10 @@ export class JobReportHandler {
   }
 
   async handleReport(executionId: string, token: string, report: Omit<JobReport, 'kind'>): Promise<ReportOutcome> {
-    const { queries, resultHandler, clock, onClosed, meta } = this.#options;
+    const { reader, resultHandler, clock, onClosed, meta } = this.#options;
     const untilMs = clock.monotonicMs() + SUBMIT_DEADLINE_MS;
     // A node that has just started may not have the key yet. A linearizable read makes it catch up.
-    const catchUp = meta().reportKey === undefined ? await queries.readTask(NO_TASK) : null;
+    const catchUp = meta().reportKey === undefined ? await reader.read('barrier') : null;
     const subject = verifyReportToken(meta().reportKey, executionId, token);
     if (subject === null) return catchUp?.ok === false ? unavailable(catchUp.reason) : { outcome: 'forged' };
     const { taskId, run, attempt } = subject;
@@ -71,7 +69,7 @@ export class JobReportHandler {
       if (!isAccepted || attempts > 1) await new Promise<void>((resolve) => clock.setTimer(RETRY_DELAY_MS, resolve));
       const reason = onClosed();
       if (reason !== null) return unavailable(reason);
-      const read = await queries.readExecution(taskId, run);
+      const read = await reader.read('execution', { taskId, run });
       if (!read.ok) return { outcome: 'unavailable', reason: read.reason, retryAfterMs: read.retryAfterMs };
       const execution = read.value?.executionId === executionId ? read.value : undefined;
       const verdict = classifyReport(execution, attempt, report.status);
@@ -82,7 +80,7 @@ export class JobReportHandler {
       isAccepted = await resultHandler.report({ taskId, run, attempt, outcome: { kind: 'job', ...report, message } });
       if (isAccepted && report.status === 'running' && execution !== undefined) {
         // Progress may be written slightly later, batched with the next report.
-        const latest = await queries.readExecution(taskId, run);
+        const latest = await reader.read('execution', { taskId, run });
         return { outcome: 'taken', execution: (latest.ok ? latest.value : undefined) ?? execution };
       }
       if (clock.monotonicMs() >= untilMs) return { outcome: 'unknown', taskId };

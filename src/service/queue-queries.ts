@@ -13,14 +13,6 @@ import { nextPollAtMs } from '../tasks/occurrences/due-times.ts';
 import { type QueuedStatus, RECORDED_WAIT_MIN_MS } from '../tasks/runs/waits.ts';
 import type { Task } from '../tasks/task.ts';
 
-/** The live status of due runs, from the leader. These reads never fail: without a leader, reasons are not known. */
-export interface QueueService {
-  /** Returns, for each task's next occurrence and for each run, why it is queued. Null if it is not due, or in flight. */
-  statusOf(subjects: readonly (Task | Execution)[]): Promise<readonly (QueuedStatus | null)[]>;
-  /** Counts the due runs in the leader's queues, which have no claim yet. Null if the number is not known. */
-  depth(namespace?: string): Promise<number | null>;
-}
-
 /** The maximum number of runs in one RPC, so that the response fits into one message. */
 const RUNS_PER_QUERY_MAX = 250;
 /** A read continues without the leader's response after this time. */
@@ -37,7 +29,7 @@ interface QueueQueriesOptions {
 }
 
 /** Reads the live status of due runs from the leader, which alone has the queues. */
-export class QueueQueries implements QueueService {
+export class QueueQueries {
   readonly #options: QueueQueriesOptions;
   /** After a timeout, the batches of a list do not each wait for the leader again. */
   #skipsLeaderUntilMs = 0;

@@ -66,7 +66,7 @@ test('a NATS admin broadcast that is repeated with the same request id is not ex
         [true, true, true],
       );
     }
-    for (const { node } of nodes) assert.equal(node.operations().length, 1);
+    for (const { node } of nodes) assert.equal(node.view('operations').length, 1);
   }));
 
 test('an invalid admin request over NATS is rejected with the reason and changes nothing', () =>
@@ -86,7 +86,7 @@ test('an invalid admin request over NATS is rejected with the reason and changes
       assert.deepEqual([ok, error?.code, header], [false, 'validation_failed', '400'], operation);
       assert.match(error?.detail ?? '', detail);
     }
-    assert.deepEqual(first?.node.operations(), []);
+    assert.deepEqual(first?.node.view('operations'), []);
     // Cluster-wide write operations cannot be broadcast to all nodes.
     const all = await requestAll('xcron.bad.ops.admin.all.pause', 3);
     assert.ok(all.every(({ ok }) => ok === false));
@@ -169,7 +169,7 @@ test('the set-target admin operation rejects a health check URL that the SSRF gu
     const set = (url: string) => operator.request('xcron.checked.ops.admin.set-target', { url, health_check: '/up' });
     assert.equal((await set('http://127.0.0.1:9')).error?.code, 'callback_url_refused');
     assert.equal((await set('https://api.example')).ok, true);
-    assert.deepEqual(node.healthChecks(), { 'https://api.example': 'https://api.example/up' });
+    assert.deepEqual(node.view('healthChecks'), { 'https://api.example': 'https://api.example/up' });
   } finally {
     await operator.connection.close();
     await service.close();

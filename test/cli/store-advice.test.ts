@@ -80,7 +80,7 @@ describe('recovery advice for a corrupt data directory', () => {
   async function startupError(directory: string): Promise<string | null> {
     try {
       const node = await startReadyNode(directory);
-      const tasks = await node.listTasks({}, null, 10, 'stale');
+      const tasks = await node.read('tasks', { filter: {}, after: null, limit: 10 }, { consistency: 'stale' });
       await node.stop();
       assert.ok(tasks.ok);
       assert.deepEqual(

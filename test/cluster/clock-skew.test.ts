@@ -67,7 +67,7 @@ test('a node with a skewed clock uses cluster time for the webhook timestamp', a
       // The run must also have ended in the log. A stopping node waits for that, and it requires two nodes.
       await until(
         async () => {
-          const task = await node.readTask(taskId);
+          const task = await node.read('task', taskId);
           return task.ok && task.value?.state === 'completed';
         },
         () => `callbacks came from ${[...timestamps.keys()].join(', ')}`,

@@ -23,7 +23,7 @@ test('a task created on a follower is readable on every node and is sent exactly
     const atMs = Date.now() + 300;
     const taskId = committedTaskIdOf(await submitCreateTask(followerOf(cluster), new Date(atMs).toISOString()));
     for (const { node } of cluster.nodes()) {
-      const read = await node.readTask(taskId);
+      const read = await node.read('task', taskId);
       assert.ok(read.ok && read.value?.taskId === taskId);
     }
     await until(
@@ -32,7 +32,7 @@ test('a task created on a follower is readable on every node and is sent exactly
     );
     await until(
       async () => {
-        const read = await followerOf(cluster).node.readTask(taskId);
+        const read = await followerOf(cluster).node.read('task', taskId);
         return read.ok && read.value?.state === 'completed';
       },
       () => 'the task does not complete',
@@ -110,7 +110,7 @@ test('a voter whose data directory was wiped rejoins from a snapshot and replace
     );
     assert.ok(again.logBaseIndex() > ids.length / 2, 'compacted entries can only have arrived as a snapshot');
     for (const taskId of ids) {
-      const read = await again.node.readTask(taskId);
+      const read = await again.node.read('task', taskId);
       assert.ok(read.ok && read.value !== undefined, taskId);
     }
     // Creates two tasks, because a configuration takes effect before it is committed, and a joint configuration still
@@ -149,7 +149,7 @@ test('a member that lost the last entries of its log does not vote until it has 
       () => recovering.isLogComplete() && recovering.node.status().role === 'follower',
       () => JSON.stringify(recovering.node.status()),
     );
-    const read = await recovering.node.readTask(ids.at(-1) as TaskId);
+    const read = await recovering.node.read('task', ids.at(-1) as TaskId);
     assert.ok(read.ok && read.value !== undefined);
   }));
 
@@ -186,7 +186,7 @@ test('a restarted node does not send runs that it claimed before the restart, an
     for (const taskId of once) {
       await until(
         async () => {
-          const read = await leaderOf(cluster).node.readExecution(taskId, 1);
+          const read = await leaderOf(cluster).node.read('execution', { taskId, run: 1 });
           return read.ok && read.value?.state === 'unknown';
         },
         () => `${taskId} does not end as unknown`,
@@ -299,7 +299,9 @@ test('every node records the leadership history with causes, and keeps it across
     const other = cluster.nodes().find(({ nodeId }) => nodeId !== second.nodeId);
     await second.node.operate({ type: 'transfer-leadership', to: other?.nodeId ?? '' }, by, null);
     const leaders = ({ node }: typeof first) =>
-      node.history().flatMap((one) => (one.type === 'leader' ? [`${one.before} ${one.cause} ${one.nodeId}`] : []));
+      node
+        .view('history')
+        .flatMap((one) => (one.type === 'leader' ? [`${one.before} ${one.cause} ${one.nodeId}`] : []));
     await until(
       () => cluster.nodes().every((one) => leaders(one).length >= 3),
       () => leaders(second).join(', '),
@@ -325,7 +327,7 @@ test('every node records membership changes and who requested them', () =>
     const { node } = leaderOf(cluster);
     const changesOf = (nodeId: string) => (one: ClusterNode) =>
       one.node
-        .history()
+        .view('history')
         .flatMap((record) =>
           record.type === 'member' && record.nodeId === nodeId ? [`${record.change} ${record.kind} ${record.by}`] : [],
         );

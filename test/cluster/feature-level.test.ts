@@ -78,7 +78,7 @@ test('a follower rejects operations that need a higher cluster feature level, wi
     } as const;
     assert.equal((await follower.node.submit(put, by)).outcome, 'refused');
     // No run waits for a target yet.
-    assert.deepEqual(await follower.node.targets(), { ok: true, value: { targets: [], isCut: false } });
+    assert.deepEqual(await follower.node.view('targets'), { ok: true, value: { targets: [], isCut: false } });
     cluster.network.heal();
   }));
 
@@ -127,7 +127,7 @@ test('a follower of a new cluster accepts a health check as soon as the feature 
       () => 'there is no leader',
     );
     assert.equal((await followerOf(cluster).node.operate(SET_HEALTH_CHECK, by, null)).outcome, 'done');
-    assert.deepEqual(leaderOf(cluster).node.healthChecks(), { 'http://a/b': 'http://a/up' });
+    assert.deepEqual(leaderOf(cluster).node.view('healthChecks'), { 'http://a/b': 'http://a/up' });
   } finally {
     await cluster.stop();
   }
@@ -158,6 +158,6 @@ test('during an upgrade, a calendar is stored without event names, and workdays 
       assert.partialDeepStrictEqual(await set({ daysOff: [], workdays: days, events }), {
         code: 'feature_level_too_low',
       });
-      assert.equal(leaderOf(cluster).node.calendars().days.office, '2027-07-01');
+      assert.equal(leaderOf(cluster).node.view('calendars').days.office, '2027-07-01');
     }
   }));

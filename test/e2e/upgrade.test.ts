@@ -47,7 +47,11 @@ async function assertVersion10Content(node: SchedulerNode, read: <T>(url: string
     items: [{ task: { id: items[0]?.id } }],
   });
   // The report covers only the last year, so the ledger is read from the task.
-  const tasks = await node.listTasks({ key: { key: 'jittered' } }, null, 1, 'stale');
+  const tasks = await node.read(
+    'tasks',
+    { filter: { key: { key: 'jittered' } }, after: null, limit: 1 },
+    { consistency: 'stale' },
+  );
   assert.equal(tasks.ok && tasks.value[0]?.ledger?.spans.length, 1);
 }
 
@@ -110,7 +114,7 @@ describe('upgrading the data of an earlier version', () => {
         if (version >= FEATURE_LEVELS.namespaces) {
           const namespaced = await read<{ readonly except: unknown }>('/v1/namespaces/shop/tasks/key:report');
           assert.deepEqual(namespaced.except, ['holidays']);
-          assert.equal(node.calendars().days.holidays, '2099-12-24/2099-12-26');
+          assert.equal(node.view('calendars').days.holidays, '2099-12-24/2099-12-26');
           const targets = await read<TargetList>('/v1/targets');
           assert.equal(targets.items.find(({ target }) => target === 'https://api.example')?.concurrency, 400);
         }

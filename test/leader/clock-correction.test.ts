@@ -15,7 +15,7 @@ const HOUR_MS = 3_600_000;
 const TEN_YEARS_MS = 3_652 * 24 * HOUR_MS;
 
 const readTask = async (node: SchedulerNode, taskId: TaskId) => {
-  const outcome = await node.readTask(taskId);
+  const outcome = await node.read('task', taskId);
   assert.ok(outcome.ok);
   return outcome.value;
 };

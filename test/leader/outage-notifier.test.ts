@@ -305,7 +305,7 @@ test('a node sends one notification each for an outage (after 30 s), its waiting
       assert.deepEqual([waiting.type, waiting.target], ['execution.waiting', target]);
       // Some of the seven may be in flight.
       assert.ok(waiting.waiting > 0 && waiting.waiting <= 7);
-      const stored = await node.listTasks({ tag: 'xcron:notice' }, null, 10);
+      const stored = await node.read('tasks', { filter: { tag: 'xcron:notice' }, after: null, limit: 10 });
       assert.ok(stored.ok);
       // A notification has the tags that its waiting runs share, and a single run shares all of its tags.
       assert.deepEqual(
@@ -355,7 +355,7 @@ test('an outage ends without a recovery notification once its target has no task
         assert.deepEqual([notified()[count - 1].down.length, notified()[count - 1].back], [1, []]);
         for (const taskId of taskIds) await node.submit({ type: 'CancelTask', taskId, version: null }, by);
         await passUntil(async () => {
-          const result = await node.targets();
+          const result = await node.view('targets');
           return result.ok && result.value.targets.length === 0;
         });
       }

@@ -17,13 +17,13 @@ import { by, createShiftableClock, createTaskOn, withFastHousekeeping, withNode 
 const HOUR_MS = 3_600_000;
 
 async function readTask(node: SchedulerNode, taskId: TaskId): Promise<Task | undefined> {
-  const outcome = await node.readTask(taskId);
+  const outcome = await node.read('task', taskId);
   assert.ok(outcome.ok);
   return outcome.value;
 }
 
 async function runsOf(node: SchedulerNode, taskId: TaskId): Promise<readonly Execution[]> {
-  const outcome = await node.listExecutions(taskId, null, 100);
+  const outcome = await node.read('executions', { taskId, after: null, limit: 100, withPreclaimed: true });
   assert.ok(outcome.ok && outcome.value !== undefined);
   return outcome.value;
 }

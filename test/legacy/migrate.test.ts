@@ -19,7 +19,7 @@ const HOUR = 3_600_000;
 
 /** Runs the migration of one directory on a node. Resolves to null if the log was already migrated. */
 async function migrate(
-  node: Pick<SchedulerNode, 'readTask' | 'submit'>,
+  node: Pick<SchedulerNode, 'read' | 'submit'>,
   directory: string,
 ): Promise<MigrationReport | string | null> {
   let result: MigrationReport | string | null = null;
@@ -98,19 +98,19 @@ test('migrating three copies of one legacy log creates each task once and fires 
       () => target.received.length === 1,
       () => `${target.received.length} calls`,
     );
-    const waiting = await node.readTask({ key: '11' });
+    const waiting = await node.read('task', { key: '11' });
     assert.ok(waiting.ok && waiting.value?.nextAtMs === Math.floor((now + HOUR) / 1_000) * 1_000);
     // A task that was cancelled since is not recreated, and one that has fired does not fire again.
     await node.submit({ type: 'CancelTask', taskId: waiting.value.taskId, version: null }, { by: 'test' });
     const third = others[1] ?? '';
     // A node that migrates concurrently does not see the task yet.
-    const readTask: SchedulerNode['readTask'] = async () => ok(undefined);
-    assert.deepEqual(countsOf(await migrate({ readTask, submit: node.submit.bind(node) }, third)), [0, 2, 2]);
+    const read: SchedulerNode['read'] = async () => ok(undefined);
+    assert.deepEqual(countsOf(await migrate({ read, submit: node.submit.bind(node) }, third)), [0, 2, 2]);
     resetReport(third);
     // After a day, the idempotency keys have expired.
     const submit: SchedulerNode['submit'] = (command, requestContext) =>
       node.submit(command.type === 'CreateTask' ? { ...command, idempotency: null } : command, requestContext);
-    assert.deepEqual(countsOf(await migrate({ readTask: node.readTask.bind(node), submit }, third)), [0, 2, 2]);
+    assert.deepEqual(countsOf(await migrate({ read: node.read, submit }, third)), [0, 2, 2]);
     assert.equal(await migrate(node, first), null);
     assert.equal(target.received.length, 1);
   });
@@ -160,10 +160,7 @@ test('the migration retries until the node has a leader', async (t) => {
       const outcome = await node.submit(command, by);
       return submitCount === 2 ? { outcome: 'unknown', taskId: null } : outcome;
     };
-    assert.deepEqual(
-      countsOf(await migrate({ readTask: (name) => node.readTask(name), submit }, directory)),
-      [0, 1, 0],
-    );
+    assert.deepEqual(countsOf(await migrate({ read: node.read, submit }, directory)), [0, 1, 0]);
   });
 });
 

@@ -13,13 +13,13 @@ import { by, createShiftableClock, createTaskOn, withFastHousekeeping, withNode 
 const MINUTE_MS = 60_000;
 
 async function read(node: SchedulerNode, taskId: TaskId): Promise<Task | undefined> {
-  const outcome = await node.readTask(taskId);
+  const outcome = await node.read('task', taskId);
   assert.ok(outcome.ok);
   return outcome.value;
 }
 
 async function runOf(node: SchedulerNode, taskId: TaskId, run: number): Promise<Execution | undefined> {
-  const outcome = await node.readExecution(taskId, run);
+  const outcome = await node.read('execution', { taskId, run });
   assert.ok(outcome.ok);
   return outcome.value;
 }

@@ -57,7 +57,7 @@ test('a follower whose disk has failed rejects reads instead of serving stale st
     const failing = followerOf(cluster);
     failing.node.fail(new Error('no space left on device'));
     committedTaskIdOf(await leaderOf(cluster).node.submit({ type: 'PauseTask', taskId, version: null }, by));
-    const read = await failing.node.readTask(taskId);
+    const read = await failing.node.read('task', taskId);
     assert.deepEqual(read.ok ? read.value?.state : read.reason, 'storage_failed');
     assert.equal(cluster.failures.length, 1);
   } finally {
@@ -86,7 +86,7 @@ test('a single node whose disk fails before it becomes leader again rejects read
     cluster.hangDisks();
     const { node } = cluster.restart('n1');
     node.fail(new Error('no space left on device'));
-    const read = await node.readTask(taskId);
+    const read = await node.read('task', taskId);
     assert.deepEqual(read.ok ? read.value?.state : read.reason, 'storage_failed');
   } finally {
     await cluster.stop();
@@ -100,7 +100,7 @@ test('a single node whose disk fails while it is leader still serves acknowledge
     const { node } = leaderOf(cluster);
     const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '0 0 1 1 *'));
     node.fail(new Error('no space left on device'));
-    const read = await node.readTask(taskId);
+    const read = await node.read('task', taskId);
     assert.deepEqual(read.ok ? read.value?.state : read.reason, 'scheduled');
   } finally {
     await cluster.stop();

@@ -71,7 +71,7 @@ test('a node restarted after a tzdata change schedules at the new local time', a
   const before = await startReadyNode(join(directory, 'data'), failures);
   const taskId = await createTaskOn(before, { schedule: '0 9 1 1 *', timezone: 'Europe/Berlin' });
   const hourOfNext = async (node: typeof before): Promise<number> => {
-    const task = await node.readTask(taskId);
+    const task = await node.read('task', taskId);
     return new Date((task.ok && task.value?.nextAtMs) || 0).getUTCHours();
   };
   assert.equal(await hourOfNext(before), 8);

@@ -64,7 +64,7 @@ test('a corrupt log row ends the event subscriptions that read it, but the node 
   await node.stop();
 
   node = await startReadyNode(directory);
-  const found = await node.readTask(taskId);
+  const found = await node.read('task', taskId);
   assert.ok(found.ok && found.value !== undefined);
   const subscription = subscribe(node, 'oldest');
   await createTaskOn(node, {});

@@ -12,7 +12,7 @@ import { followerOf, leaderOf, waitUntilClusterReady, withCluster } from '../sup
 import { type ClusterNode, startMemoryCluster } from '../support/memory-cluster.ts';
 
 async function readStates(from: ClusterNode, of: ClusterNode): Promise<string> {
-  const member = await from.node.readActors(of.nodeId, null);
+  const member = await from.node.view('actors', { nodeId: of.nodeId, attemptKey: null });
   return member.status === 'ok'
     ? member.actors.map(({ machine, state }) => `${machine}=${state}`).join(' ')
     : member.status;
@@ -48,7 +48,7 @@ test('the shutdown of another member is reported even if it ends between two rea
     const [leader, follower] = [leaderOf(cluster), followerOf(cluster)];
     await readStates(leader, follower);
     await follower.node.stop();
-    const { status, actors } = await leader.node.readActors(follower.nodeId, null);
+    const { status, actors } = await leader.node.view('actors', { nodeId: follower.nodeId, attemptKey: null });
     assert.equal(status, 'unreachable');
     const steps = actors?.find(({ machine }) => machine === 'shutdown')?.transitions.map(({ to }) => to);
     assert.ok(steps?.includes('drainingCallbacks'), JSON.stringify(steps));

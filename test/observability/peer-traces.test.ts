@@ -9,13 +9,20 @@ test('any node can page through the trace of another member, and gets null if it
   withCluster(async (cluster) => {
     const [local, other] = cluster.nodes();
     assert.ok(local !== undefined && other !== undefined);
-    const past = await local.node.readTrace(other.nodeId, null, { fromMs: 0, untilMs: Number.MAX_SAFE_INTEGER });
+    const past = await local.node.view('trace', {
+      nodeId: other.nodeId,
+      cursor: null,
+      span: { fromMs: 0, untilMs: Number.MAX_SAFE_INTEGER },
+    });
     assert.ok(past?.lines.some((line) => line.what === 'step' && (line.moves?.length ?? 0) > 0));
     assert.equal(other.node.tracer.isOn, false);
     const fetchPage = async (page: TracePage | null): Promise<TracePage> => {
       const line = page?.lines.at(-1)?.line ?? 0;
       return (
-        (await local.node.readTrace(other.nodeId, page === null ? null : { epoch: page.epoch, line })) ?? assert.fail()
+        (await local.node.view('trace', {
+          nodeId: other.nodeId,
+          cursor: page === null ? null : { epoch: page.epoch, line },
+        })) ?? assert.fail()
       );
     };
     let page = await fetchPage(null);
@@ -33,12 +40,15 @@ test('any node can page through the trace of another member, and gets null if it
       () => JSON.stringify(page),
     );
     // This cursor is from another incarnation of that node, so its record number is meaningless.
-    const restarted = await local.node.readTrace(other.nodeId, { epoch: page.epoch + 1, line: 1_000_000 });
+    const restarted = await local.node.view('trace', {
+      nodeId: other.nodeId,
+      cursor: { epoch: page.epoch + 1, line: 1_000_000 },
+    });
     assert.equal(restarted?.epoch, page.epoch);
     assert.ok((restarted?.lines.length ?? 0) > 0);
-    assert.equal(await local.node.readTrace('n9', null), null);
+    assert.equal(await local.node.view('trace', { nodeId: 'n9', cursor: null }), null);
     other.kill();
-    assert.equal(await local.node.readTrace(other.nodeId, null), null);
+    assert.equal(await local.node.view('trace', { nodeId: other.nodeId, cursor: null }), null);
   }));
 
 test('malformed trace RPC messages are rejected', () => {

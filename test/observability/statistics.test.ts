@@ -19,21 +19,21 @@ test('node statistics count created tasks and runs, and reset after a restart', 
     const { callback } = draft({});
     const taskId = await createTaskOn(node, { callback: { ...callback, url: sink.url } });
     for (let run = 0; run < 3; run += 1) await node.submit({ type: 'RunTask', taskId, version: null }, by);
-    const total = () => node.statistics('hour').total;
+    const total = () => node.view('statistics', { window: 'hour' }).total;
     await until(
       () => total().succeeded === 3,
       () => JSON.stringify(total()),
     );
     assert.deepEqual([total().created, total().fires], [1, 3]);
     assert.notEqual(total().lateness, null);
-    assert.deepEqual(node.statistics('hour').slowTargets, []);
-    const { sinceMs } = node.statistics('day');
+    assert.deepEqual(node.view('statistics', { window: 'hour' }).slowTargets, []);
+    const { sinceMs } = node.view('statistics', { window: 'day' });
     await node.stop();
 
     node = await startReadyNode(directory);
     await createTaskOn(node, {});
     assert.deepEqual([total().created, total().fires], [1, 0]);
-    assert.ok(node.statistics('day').sinceMs > sinceMs);
+    assert.ok(node.view('statistics', { window: 'day' }).sinceMs > sinceMs);
   } finally {
     await node.stop();
     await sink.close();

@@ -41,12 +41,12 @@ async function createTask(url: string): Promise<TaskId> {
 /** Reads the leader's trace through a follower. */
 const readPeer = async (query?: TraceQuery, cursor?: TraceCursor | null): Promise<TracePage> =>
   (await settle(
-    followerOf(cluster).node.readTrace(
-      leaderOf(cluster).nodeId,
-      cursor ?? null,
-      cursor === undefined ? ALL_TIME : undefined,
+    followerOf(cluster).node.view('trace', {
+      nodeId: leaderOf(cluster).nodeId,
+      cursor: cursor ?? null,
+      span: cursor === undefined ? ALL_TIME : undefined,
       query,
-    ),
+    }),
   )) ?? assert.fail('the peer responds');
 
 const eventsOf = (lines: TracePage['lines']): readonly TaskEvent[] =>
@@ -144,7 +144,12 @@ test('the target filter does not read a task that is not in memory (I4)', async 
   const { node, nodeId, state } = leaderOf(cluster);
   t.mock.method(state, 'findMissing', (refs: readonly EntityRef[]) => refs);
   t.mock.method(state.entities, 'task', () => assert.fail('the task is used before it was loaded'));
-  const reading = node.readTrace(nodeId, null, ALL_TIME, { target: 'http://mail.example' });
+  const reading = node.view('trace', {
+    nodeId,
+    cursor: null,
+    span: ALL_TIME,
+    query: { target: 'http://mail.example' },
+  });
   t.mock.restoreAll();
   assert.ok(describeEvents((await reading)?.lines ?? []).includes(`TaskCreated ${mail}/`));
 });

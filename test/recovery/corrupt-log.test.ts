@@ -16,7 +16,7 @@ const TASKS = 12;
 const OVERFLOW_MARKER = 'only once';
 
 async function listTaskNames(node: SchedulerNode): Promise<readonly (string | null)[]> {
-  const listed = await node.listTasks({}, null, 100);
+  const listed = await node.read('tasks', { filter: {}, after: null, limit: 100 });
   return listed.ok ? listed.value.map(({ definition }) => definition.name) : [];
 }
 

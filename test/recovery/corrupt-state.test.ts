@@ -211,8 +211,8 @@ describe('startup with one corrupt byte in the state', () => {
       const warningsText = (): string => (node.health().warnings ?? []).join();
       assert.ok(node.health().ready);
       assert.match(warningsText(), new RegExp(`${lost}.*task 3.*${lostTasks}`));
-      assert.deepEqual(await node.readTask(lost), { ok: true, value: undefined });
-      const listed = await node.listTasks({}, null, 100);
+      assert.deepEqual(await node.read('task', lost), { ok: true, value: undefined });
+      const listed = await node.read('tasks', { filter: {}, after: null, limit: 100 });
       assert.equal(listed.ok && listed.value.length, TASKS - 1);
       // All operations that copy the state still work.
       assert.equal(await node.compactLog(), null);

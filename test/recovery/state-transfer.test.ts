@@ -70,7 +70,7 @@ describe('state transfer to a member with no intact copy of its state', () => {
     }
   }
   async function listTaskNames(node: SchedulerNode): Promise<readonly (string | null)[]> {
-    const listed = await node.listTasks({}, null, 100);
+    const listed = await node.read('tasks', { filter: {}, after: null, limit: 100 });
     return listed.ok ? listed.value.map(({ definition }) => definition.name) : [];
   }
 
@@ -127,13 +127,13 @@ describe('state transfer to a member with no intact copy of its state', () => {
   async function assertRecovered(node: SchedulerNode): Promise<void> {
     await until(
       async () => {
-        const read = await node.readTask(first);
+        const read = await node.read('task', first);
         return read.ok && read.value?.state === 'paused' && read.value.definition.callback.url === callback.url;
       },
       () => JSON.stringify(node.health()),
     );
     const later = await createTaskOn(node, { name: 'later', schedule: '0 0 1 1 *', callback });
-    assert.ok((await node.readTask(later)).ok);
+    assert.ok((await node.read('task', later)).ok);
     assert.deepEqual(fetched, ['n2']);
     assert.deepEqual(node.health(), { state: 'serving', ready: true, reason: null });
     await stop('n2');

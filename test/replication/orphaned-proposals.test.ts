@@ -121,6 +121,6 @@ test('a write that only the deposed leader had is retried with the next leader a
       () => cluster.nodes().every((node) => countCreations(node) === 1),
       () => JSON.stringify(cluster.nodes().map(countCreations)),
     );
-    const read = await oldLeader.node.readTask(taskId);
+    const read = await oldLeader.node.read('task', taskId);
     assert.ok(read.ok && read.value?.taskId === taskId);
   }));

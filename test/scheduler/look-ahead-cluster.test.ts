@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { FeedEvent } from '../../src/observability/events/feed-event.ts';
 import { LOOK_AHEAD_MAX_MS } from '../../src/scheduler/limits.ts';
-import type { TaskView } from '../../src/service/queries.ts';
+import type { TaskView } from '../../src/service/reads/task-views.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import {
@@ -179,14 +179,14 @@ test('a stopping node immediately releases the runs that it claimed in advance, 
 /** Returns a client's view through a follower: the task, its runs, and the runs in progress. */
 async function readClientView(cluster: MemoryCluster, taskId: TaskId) {
   const { node } = followerOf(cluster);
-  const task = await node.readTask(taskId);
+  const task = await node.read('task', taskId);
   assert.ok(task.ok && task.value !== undefined);
   const [tasks, listed, one, running, soonest] = await Promise.all([
-    node.readTaskViews([task.value], 5),
-    node.listVisibleExecutions(taskId, null, 5),
-    node.readExecution(taskId, 1),
-    node.overview.running(5),
-    node.overview.soonest({}, null, 5),
+    node.read('taskViews', { tasks: [task.value], runs: 5 }),
+    node.read('executions', { taskId, after: null, limit: 5 }),
+    node.read('execution', { taskId, run: 1 }),
+    node.read('running'),
+    node.read('soonestTasks', { filter: {}, after: null, limit: 5 }),
   ]);
   assert.ok(tasks.ok && listed.ok && one.ok && running.ok && soonest.ok);
   const [{ task: shown, runs }] = tasks.value as [TaskView];

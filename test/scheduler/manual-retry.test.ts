@@ -115,7 +115,7 @@ test('a running node sends a waiting run as soon as a client retries it', async 
     for (let at = 0; at < 12; at += 1) taskIds.push(await createDueTask());
     await until(
       async () => {
-        const result = await node.targets();
+        const result = await node.view('targets');
         return result.ok && result.value.targets.length > 0;
       },
       () => `${sink.received.length} attempts`,

@@ -42,7 +42,7 @@ async function getBulkReadyFollower(cluster: MemoryCluster): Promise<ClusterNode
 
 /** Lists the task names in id order, without the task that `getBulkReadyFollower` created. */
 async function namesOn({ node }: ClusterNode): Promise<readonly string[]> {
-  const read = await node.listTasks({}, null, 1_000);
+  const read = await node.read('tasks', { filter: {}, after: null, limit: 1_000 });
   assert.ok(read.ok);
   return read.value.flatMap(({ definition: { name } }) => (name === null ? [] : [name]));
 }
@@ -50,7 +50,7 @@ async function namesOn({ node }: ClusterNode): Promise<readonly string[]> {
 async function namesOf({ node }: ClusterNode, outcomes: readonly BulkItemOutcome[]): Promise<readonly unknown[]> {
   const names = outcomes.map(async (one) => {
     if (one.outcome !== 'committed') return one.outcome;
-    const read = await node.readTask(one.taskId);
+    const read = await node.read('task', one.taskId);
     return read.ok ? read.value?.definition.name : read;
   });
   return Promise.all(names);

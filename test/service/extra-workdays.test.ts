@@ -36,7 +36,7 @@ async function startNode(t: TestContext) {
     async setCalendar(name: string, content: CalendarContent) {
       const operation = { type: 'set-calendar', name, days: encodeCalendar(content) } as const;
       assert.equal((await settle(node.operate(operation, { by: 'test' }, null))).outcome, 'done');
-      while (node.calendars().changing.length > 0) await clock.advance(1);
+      while (node.view('calendars').changing.length > 0) await clock.advance(1);
     },
   };
 }
@@ -80,7 +80,7 @@ test('when the space for event names is used up, a calendar is stored with its d
   const content = { daysOff, workdays: parseCalendarDays('2027-02-06'), events };
   const fitting = Math.floor(CALENDARS_EVENTS_CHARS_MAX / encodeCalendar(content).length);
   for (let at = 0; at <= fitting; at += 1) await setCalendar(`c${at}`, content);
-  const read = (at: number) => decodeCalendar(node.calendars().days[`c${at}`] ?? '');
+  const read = (at: number) => decodeCalendar(node.view('calendars').days[`c${at}`] ?? '');
   assert.deepEqual(read(fitting - 1), content);
   assert.deepEqual(read(fitting), { ...content, events: [] });
 });

@@ -28,7 +28,7 @@ const report = (node: Node, { request }: MemoryCluster['sent'][number], status: 
   node.report(request.executionId, request.report?.token ?? '', { status, progress: null, message: null });
 
 const stateOf = async (cluster: MemoryCluster, taskId: TaskId): Promise<string | undefined> => {
-  const read = await leaderOf(cluster).node.readExecution(taskId, 1);
+  const read = await leaderOf(cluster).node.read('execution', { taskId, run: 1 });
   return read.ok ? read.value?.state : read.reason;
 };
 

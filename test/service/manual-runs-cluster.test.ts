@@ -22,7 +22,7 @@ async function readTask(cluster: MemoryCluster, taskId: TaskId, waitUntil = unti
   let task: Task | undefined;
   await waitUntil(
     async () => {
-      const result = await followerOf(cluster).node.readTask(taskId);
+      const result = await followerOf(cluster).node.read('task', taskId);
       task = result.ok ? result.value : undefined;
       return task !== undefined;
     },

@@ -13,7 +13,7 @@ test('the forecast drops a run soon after it has been delivered', async (t) => {
     const inTwoMinutes = new Date(clock.nowMs() + 120_000).toISOString();
     await createTaskOn(node, { schedule: inTwoMinutes, callback });
     const forecast = async (): Promise<number> => {
-      const read = await node.overview.forecast();
+      const read = await node.read('forecast');
       assert.ok(read.ok);
       return read.value.minutes.reduce((sum, runs) => sum + runs, 0);
     };

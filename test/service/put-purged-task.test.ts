@@ -48,7 +48,7 @@ test('a put does not restart a purged task that used up maxRuns, unless maxRuns 
     await withNode(async (node) => {
       assert.deepEqual(((await put(node, task)) as { result: string }).result, 'created');
       const taskOf = async (key: string) => {
-        const read = await node.readTask({ key });
+        const read = await node.read('task', { key });
         assert.ok(read.ok);
         return read.value;
       };

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ReadQueue } from '../../src/service/queries.ts';
+import { ReadQueue } from '../../src/service/reads/dispatcher.ts';
 
 test('the read queue runs two reads at a time, in order, and yields to the event loop between them', async () => {
   const later: (() => void)[] = [];

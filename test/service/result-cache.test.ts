@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ResultCache } from '../../src/service/result-cache.ts';
+import { ResultCache } from '../../src/service/reads/result-cache.ts';
 
 /** Creates a cache whose computations take one step, which the test finishes. The nth computation returns n. */
 function setUp() {

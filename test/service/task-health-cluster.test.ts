@@ -41,12 +41,9 @@ async function setUp(t: TestContext) {
     assert.equal(outcome.outcome, 'committed', JSON.stringify(outcome));
   }
   const listIncidents = async (node: SchedulerNode) =>
-    (await read(node.taskHealth.summarize({}, 'stale'))).incidents.map(({ cause, state, taskCount }) => [
-      cause.kind,
-      cause.limit ?? cause.target,
-      state,
-      taskCount,
-    ]);
+    (await read(node.read('healthSummary', {}, { consistency: 'stale' }))).incidents.map(
+      ({ cause, state, taskCount }) => [cause.kind, cause.limit ?? cause.target, state, taskCount],
+    );
   return { cluster, pass, waitUntilAllReady, settle, read, create, listIncidents };
 }
 
@@ -61,7 +58,7 @@ for (const [age, downForMs] of [
     for (let count = 0; count < 3; count += 1) await create('https://api.example/sync');
     await pass(downForMs);
     const listOutages = async () =>
-      (await read(followerOf(cluster).node.targets())).targets
+      (await read(followerOf(cluster).node.view('targets'))).targets
         .filter(({ state }) => state === 'down')
         .map(({ target, sinceMs }) => `${target} ${sinceMs}`)
         .sort();

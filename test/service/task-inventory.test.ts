@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { INVENTORY_TASKS_MAX, TaskInventoryCache } from '../../src/service/task-inventory.ts';
+import { INVENTORY_TASKS_MAX, TaskInventoryCache } from '../../src/service/reads/task-inventory.ts';
 import { Scenario } from '../tasks/scenario.ts';
 
 test('a scan of very many tasks stops at its limit, and its result is cached in proportion to its cost', async () => {

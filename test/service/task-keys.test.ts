@@ -25,7 +25,7 @@ const resultOf = (outcome: SubmitOutcome) =>
   outcome.outcome === 'committed' ? outcome.put?.result : JSON.stringify(outcome);
 
 async function tasksOf({ node }: ClusterNode) {
-  const read = await node.listTasks({ key: { key: 'k' } }, null, 100);
+  const read = await node.read('tasks', { filter: { key: { key: 'k' } }, after: null, limit: 100 });
   assert.ok(read.ok);
   return read.value;
 }
@@ -90,9 +90,9 @@ test('creating or renaming a task with a key in use is rejected with the holderâ
     }
     await node.submit({ type: 'CancelTask', taskId: keyed, version: null }, by);
     assert.equal((await node.submit(change, by)).outcome, 'committed');
-    const found = await node.readTask({ key: 'k' });
+    const found = await node.read('task', { key: 'k' });
     assert.ok(found.ok && found.value?.taskId === other);
-    const former = await node.readTask({ key: 'other' });
+    const former = await node.read('task', { key: 'other' });
     assert.ok(former.ok && former.value === undefined);
   }));
 

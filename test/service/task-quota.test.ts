@@ -70,7 +70,7 @@ for (const seed of [1, 2, 3])
         by,
       ),
     );
-    const listed = await settle(node.listTasks({ namespace: 'mail' }, null, 200));
+    const listed = await settle(node.read('tasks', { filter: { namespace: 'mail' }, after: null, limit: 200 }));
     assert.equal(listed.ok && listed.value.length, 25);
     assert.deepEqual(cluster.failures, []);
   });
@@ -131,7 +131,7 @@ test('the usage counts flushed and unflushed tasks over several pages, and follo
     const cancel = (taskId: ReturnType<typeof committedTaskIdOf>) =>
       node.submit({ type: 'CancelTask', taskId, version: null }, by);
     const usage = async () => {
-      const read = await node.overview.quota('mail');
+      const read = await node.read('quota', 'mail');
       return read.ok && read.value.unfinishedTasks;
     };
     const first = committedTaskIdOf(await node.submit(creation(), by));
@@ -139,7 +139,7 @@ test('the usage counts flushed and unflushed tasks over several pages, and follo
     await node.submit(creation({ namespace: 'shop' }), by);
     for (let batch = 0; batch < 6; batch += 1) await create(850);
     // Listing the namespaces flushes the state to the file.
-    await node.overview.namespaces(1);
+    await node.read('namespaces', 1);
     await cancel(first);
     await create(9);
     await setTaskQuota(node, 5_115);

@@ -64,7 +64,7 @@ for (const [level, tenant] of [
     }
     for (const { node } of cluster.nodes())
       assert.deepEqual(
-        node.operations().map((record) => record.tenant),
+        node.view('operations').map((record) => record.tenant),
         [undefined, tenant],
       );
     for (const node of cluster.nodes()) node.kill();

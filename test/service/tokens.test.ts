@@ -1,11 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { SchedulerNode } from '../../src/node/api.ts';
 import { createScopedNode } from '../../src/node/scoped-node.ts';
+import { READS } from '../../src/service/reads/dispatcher.ts';
 import type { TokenCheckResult } from '../../src/service/token-authenticator.ts';
 import type { DeadLetter } from '../../src/store/state/queries/failures.ts';
 import type { TaskFilter } from '../../src/store/state/task-filter.ts';
-import type { Execution } from '../../src/tasks/execution.ts';
 import { NOTIFICATION_TAG } from '../../src/tasks/notifications/notification.ts';
 import { until } from '../e2e/node-process.ts';
 import { by, committedTaskIdOf, followerOf, leaderOf, withCluster } from '../support/cluster-actions.ts';
@@ -90,28 +89,26 @@ test('a dead letter list for a scoped token scans a bounded number of inaccessib
   const FAILED = 10_000;
   let reads = 0;
   /** Only the very last dead letter has the tag that is in the token's scope. */
-  const listDeadLetters: SchedulerNode['listDeadLetters'] = async (below, limit) => {
+  const listDeadLetters = async ({ after: below, limit }) => {
     reads += 1;
     const from = below === null ? FAILED : below.run - 1;
     const runs = Array.from({ length: Math.min(limit, from) }, (_, at) => from - at);
     const rows = runs.map((run) => {
       const at = run === 1 ? own : task;
-      return { task: at, execution: { taskId: at.taskId, run, endedAtMs: run } as Execution };
+      return { task: at, row: { taskId: at.taskId, run, endedAtMs: run } };
     });
-    const last = rows.at(-1)?.execution;
+    const last = rows.at(-1)?.row;
     const through = rows.length < limit || last === undefined ? null : { ...last, endedAtMs: last.run };
-    return { ok: true, value: { rows, through } };
+    return { rows, through };
   };
-  const scoped = createScopedNode({ listDeadLetters } as SchedulerNode, { within: ['mail'] });
   const found: number[] = [];
   let pages = 0;
   for (let below: DeadLetter | null = null; ; pages += 1) {
     const before = reads;
-    const read = await scoped.listDeadLetters(below, 2);
-    assert.ok(read.ok);
+    const read = await READS.deadLetters.scope({ after: below, limit: 2 }, { within: ['mail'] }, listDeadLetters);
     assert.ok(reads - before <= 40, `${reads - before} reads for one page`);
-    found.push(...read.value.rows.map(({ execution }) => execution.run));
-    below = read.value.through;
+    found.push(...read.rows.map(({ row }) => row.run));
+    below = read.through;
     if (below === null) break;
   }
   assert.deepEqual(found, [1]);
@@ -123,8 +120,8 @@ test('a tag-scoped client cannot see token operations in the audit log', () =>
     const { node } = leaderOf(cluster);
     await createToken(leaderOf(cluster), 'ci');
     await revokeToken(leaderOf(cluster), 'ci');
-    assert.equal(node.operations().length, 2);
-    assert.deepEqual(createScopedNode(node, { within: ['mail'] }).operations(), []);
+    assert.equal(node.view('operations').length, 2);
+    assert.deepEqual(createScopedNode(node, { within: ['mail'] }).view('operations'), []);
   }));
 
 test('a tag-scoped token can read the notifications of its tasks and list them by the notification tag', () =>
@@ -135,11 +132,11 @@ test('a tag-scoped token can read the notifications of its tasks and list them b
     for (const tags of [['mail'], ['mail', 'shop']]) {
       const scoped = createScopedNode(node, { within: tags });
       const listed = async (filter: TaskFilter) => {
-        const read = await scoped.listTasks(filter, null, 10);
+        const read = await scoped.read('tasks', { filter, after: null, limit: 10 });
         return read.ok && read.value.map(({ taskId }) => taskId);
       };
       assert.deepEqual([await listed({}), await listed({ tag: NOTIFICATION_TAG })], [[own], [notification]]);
-      const read = await scoped.readTask(notification);
+      const read = await scoped.read('task', notification);
       assert.ok(read.ok && read.value !== undefined);
     }
   }));

@@ -7,7 +7,7 @@ import { by, followerOf, leaderOf, withCluster } from '../support/cluster-action
 import { draft } from '../tasks/scenario.ts';
 
 const listTargets = async (node: SchedulerNode): Promise<TargetStatusList> => {
-  const read = await node.targets();
+  const read = await node.view('targets');
   assert.ok(read.ok, JSON.stringify(read));
   return read.value;
 };

@@ -31,7 +31,7 @@ test('a delayed response to a task update contains the version that this update 
     const taskId = committedTaskIdOf(await submitCreateTask(leader, '0 0 1 1 *'));
     const rename = (name: string) => ({ type: 'UpdateTask', taskId, version: null, changes: { name } }) as const;
     const leaderVersion = async () => {
-      const read = await leader.node.readTask(taskId);
+      const read = await leader.node.read('task', taskId);
       return read.ok ? read.value?.version : undefined;
     };
     // The follower's request reaches the leader, but the response is lost.
@@ -70,7 +70,7 @@ test('a task creation with an unknown outcome still returns the task id, even wh
     const pending = follower.node.submit({ type: 'PauseTask', taskId, version: null }, by);
     await until(
       async () => {
-        const read = await leader.node.readTask(taskId);
+        const read = await leader.node.read('task', taskId);
         return read.ok && read.value?.state === 'paused';
       },
       () => 'it is not paused',

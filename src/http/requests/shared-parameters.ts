@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { type TSchema, Type } from 'typebox';
 import { ok, type Result, refused } from '../../base/result.ts';
-import type { Consistency } from '../../service/queries.ts';
+import type { Consistency } from '../../service/reads/dispatcher.ts';
 import { parseTraceContext, type TraceContext } from '../../tasks/callbacks/trace-context.ts';
 import type { CreateTask } from '../../tasks/decide/command.ts';
 import { IDEMPOTENCY_KEY_CHARS_MAX } from '../limits.ts';

@@ -1,5 +1,4 @@
-import type { SchedulerNode } from '../../node/api.ts';
-import type { Consistency } from '../../service/queries.ts';
+import type { Consistency, Reader } from '../../service/reads/dispatcher.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { describeTaskName, parseTaskName, type TaskName } from '../../tasks/task-name.ts';
 import { type ApiError, apiError, unavailableError } from '../responses/api-error.ts';
@@ -16,28 +15,22 @@ export const requestedTaskNotFoundError = (request: ApiRequest): ApiError =>
 export const taskNotFoundError = (name: TaskName | null): ApiError =>
   apiError('task_not_found', `no task has ${describeTaskName(name)}`);
 
-export const findTask = (
-  request: ApiRequest,
-  node: Pick<SchedulerNode, 'readTask'>,
-  consistency?: Consistency,
-): Promise<Task | ApiError> => findTaskByName(parseTaskPathParameter(request), node, consistency);
+export const findTask = (request: ApiRequest, node: Reader, consistency?: Consistency): Promise<Task | ApiError> =>
+  findTaskByName(parseTaskPathParameter(request), node, consistency);
 
 export async function findTaskByName(
   name: TaskName | null,
-  node: Pick<SchedulerNode, 'readTask'>,
+  node: Reader,
   consistency?: Consistency,
 ): Promise<Task | ApiError> {
   if (name === null) return taskNotFoundError(name);
-  const read = await node.readTask(name, consistency);
+  const read = await node.read('task', name, { consistency });
   if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
   return read.value ?? taskNotFoundError(name);
 }
 
-export const findTaskId = (
-  request: ApiRequest,
-  node: Pick<SchedulerNode, 'readTask'>,
-  consistency?: Consistency,
-): Promise<TaskId | ApiError> => resolveTaskId(parseTaskPathParameter(request), node, consistency);
+export const findTaskId = (request: ApiRequest, node: Reader, consistency?: Consistency): Promise<TaskId | ApiError> =>
+  resolveTaskId(parseTaskPathParameter(request), node, consistency);
 
 /**
  * Resolves a task name to an ID. An ID is returned without a lookup; the command that uses it checks that the task
@@ -45,7 +38,7 @@ export const findTaskId = (
  */
 export async function resolveTaskId(
   name: TaskName | null,
-  node: Pick<SchedulerNode, 'readTask'>,
+  node: Reader,
   consistency?: Consistency,
 ): Promise<TaskId | ApiError> {
   if (typeof name === 'string') return name;
@@ -54,7 +47,7 @@ export async function resolveTaskId(
 }
 
 /** Returns the client's view of the task, in which a preclaimed run has not started yet. */
-export async function toClientView(task: Task, node: Pick<SchedulerNode, 'readTaskViews'>): Promise<Task> {
-  const views = await node.readTaskViews([task], 1, 'stale');
+export async function toClientView(task: Task, node: Reader): Promise<Task> {
+  const views = await node.read('taskViews', { tasks: [task], runs: 1 }, { consistency: 'stale' });
   return (views.ok ? views.value[0]?.task : undefined) ?? task;
 }

@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import type { Consistency } from '../../service/queries.ts';
+import type { Consistency } from '../../service/reads/dispatcher.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { DURATION_CHARS_MAX, DURATION_PATTERN, parseDuration } from '../../text/duration.ts';
 import { type ApiError, apiError, fieldError } from '../responses/api-error.ts';

@@ -72,7 +72,9 @@ const listNodeActors: ApiRoute = {
   async handle(_request, { node }) {
     const { nodeId, members } = node.status();
     const nodeIds = [...new Set([nodeId, ...members.map((member) => member.nodeId)])].slice(0, NODES_MAX).sort();
-    const items = await Promise.all(nodeIds.map(async (id) => toMemberJson(id, await node.readActors(id, null))));
+    const items = await Promise.all(
+      nodeIds.map(async (id) => toMemberJson(id, await node.view('actors', { nodeId: id, attemptKey: null }))),
+    );
     return { status: 200, body: JSON.stringify({ items }) };
   },
 };
@@ -94,14 +96,16 @@ const readAttemptActor: ApiRoute = {
     const taskId = await findTaskId(request, node, 'stale');
     if (typeof taskId !== 'string') return taskId.code === 'task_not_found' ? UNKNOWN_RUN : taskId;
     if (!/^[1-9][0-9]{0,14}$/.test(request.params.run ?? '')) return UNKNOWN_RUN;
-    const read = await node.readExecution(taskId, Number(request.params.run), 'stale');
+    const read = await node.read('execution', { taskId, run: Number(request.params.run) }, { consistency: 'stale' });
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const execution = read.value;
     if (execution === undefined) return UNKNOWN_RUN;
     const attempt = hasOpenAttempt(execution) ? execution.attempts.at(-1) : undefined;
     if (attempt === undefined) return { status: 200, body: '{"items":[]}' };
     const key = formatAttemptKey({ taskId, run: execution.run, attempt: attempt.number });
-    const items = [toMemberJson(attempt.nodeId, await node.readActors(attempt.nodeId, key))];
+    const items = [
+      toMemberJson(attempt.nodeId, await node.view('actors', { nodeId: attempt.nodeId, attemptKey: key })),
+    ];
     return { status: 200, body: JSON.stringify({ items }) };
   },
 };

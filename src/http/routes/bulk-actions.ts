@@ -255,9 +255,10 @@ async function readBatch(
   count: number,
   signal: AbortSignal | undefined,
 ): Promise<ReadOutcome<ProjectionPage<Task, TaskId>>> {
-  if (health !== undefined) return node.taskHealth.list(health, criteria, after, count, 'linearizable', signal);
+  if (health !== undefined)
+    return node.read('tasksByHealth', { state: health, filter: criteria, after, limit: count }, { signal });
   const read = await (ids === undefined
-    ? node.listTasks({ ...criteria, forChange: true }, after, count, 'linearizable', signal)
+    ? node.read('tasks', { filter: { ...criteria, forChange: true }, after, limit: count }, { signal })
     : readTasksById(node, ids, after, count));
   return read.ok ? { ok: true, value: { rows: read.value, through: read.value[count - 1]?.taskId ?? null } } : read;
 }
@@ -275,7 +276,7 @@ async function readTasksById(
   const rest = sorted.filter((taskId) => after === null || isLaterTaskId(taskId, after));
   const tasks: Task[] = [];
   for (let at = 0; at < rest.length && tasks.length < count; at += count) {
-    const read = await Promise.all(rest.slice(at, at + count).map((taskId) => node.readTask(taskId)));
+    const read = await Promise.all(rest.slice(at, at + count).map((taskId) => node.read('task', taskId)));
     for (const one of read) {
       if (!one.ok) return one;
       if (one.value !== undefined) tasks.push(one.value);

@@ -50,11 +50,15 @@ function listMoves(
 
 /** Returns the `moved_runs` field for a calendar in its stored form, or nothing if no run moves. */
 export async function findMovedRuns(name: string, stored: string, { node, clock }: ApiContext, signal?: AbortSignal) {
-  const current = node.calendars().days;
+  const current = node.view('calendars').days;
   const proposed = { ...current, [name]: stored };
   const before = createCalendarPlanner(schedulePlanner, () => current);
   const after = createCalendarPlanner(schedulePlanner, () => proposed);
-  const read = await node.listTasks({ calendar: name, state: 'scheduled' }, null, TASKS_MAX, 'stale', signal);
+  const read = await node.read(
+    'tasks',
+    { filter: { calendar: name, state: 'scheduled' }, after: null, limit: TASKS_MAX },
+    { consistency: 'stale', signal },
+  );
   const tasks = read.ok ? read.value : [];
   const bySchedule = new Map<string, readonly Move[]>();
   let isIncomplete = !read.ok || tasks.length === TASKS_MAX;

@@ -74,8 +74,8 @@ const patternsSchema = (description: string) =>
 
 /** Reads the calendars after a read barrier, so that a lagging node also returns every acknowledged change. */
 async function readCalendars(node: SchedulerNode): Promise<Calendars | ApiError> {
-  const read = await node.readTask({ key: 'none' });
-  return read.ok ? node.calendars().days : unavailableError(read.reason, read.retryAfterMs);
+  const read = await node.read('barrier');
+  return read.ok ? node.view('calendars').days : unavailableError(read.reason, read.retryAfterMs);
 }
 
 const isError = (read: Calendars | ApiError): read is ApiError => 'failed' in read && typeof read.failed === 'boolean';
@@ -96,7 +96,7 @@ const RESCHEDULE_TIMEOUT_MS = 2_000;
  */
 async function waitForReschedule(node: SchedulerNode, clock: Clock, qualifiedName: string): Promise<void> {
   const deadlineMs = clock.monotonicMs() + RESCHEDULE_TIMEOUT_MS;
-  while (node.calendars().changing.includes(qualifiedName) && clock.monotonicMs() < deadlineMs)
+  while (node.view('calendars').changing.includes(qualifiedName) && clock.monotonicMs() < deadlineMs)
     await new Promise<void>((resolve) => clock.setTimer(RESCHEDULE_POLL_INTERVAL_MS, resolve));
 }
 
@@ -287,7 +287,8 @@ const listCalendars: ApiRoute = {
   async handle({ params, query, signal }, { node, caller }) {
     const calendars = await readCalendars(node);
     if (isError(calendars)) return calendars;
-    const inventory = query.usage === undefined ? null : await node.overview.inventory({}, 'stale', signal);
+    const inventory =
+      query.usage === undefined ? null : await node.read('inventory', { filter: {} }, { consistency: 'stale', signal });
     if (inventory?.ok === false) return unavailableError(inventory.reason, inventory.retryAfterMs);
     const namespace = params.namespace ?? (inventory === null ? null : caller.namespace);
     const listsAll = inventory !== null && namespace === null && caller.tags === null;
@@ -395,11 +396,11 @@ async function checkNotInUse(
   node: SchedulerNode,
 ): Promise<ApiError | null> {
   for (let after: TaskId | null = null; ; ) {
-    const read: ReadOutcome<readonly Task[]> = await node.listTasks(
-      { calendar: qualifiedName },
+    const read: ReadOutcome<readonly Task[]> = await node.read('tasks', {
+      filter: { calendar: qualifiedName },
       after,
-      SCAN_BATCH_SIZE,
-    );
+      limit: SCAN_BATCH_SIZE,
+    });
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const referencingTask = read.value.find(({ finishedAtMs, definition: { schedule } }) => {
       const named = schedule.kind === 'once' ? undefined : schedule.within?.except?.calendars;

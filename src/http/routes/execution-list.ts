@@ -1,5 +1,6 @@
 import { Type } from 'typebox';
 import { ok, type Result, refused } from '../../base/result.ts';
+import { UNAVAILABLE_RETRY_AFTER_MS } from '../../service/limits.ts';
 import type { ExecutionState } from '../../tasks/execution.ts';
 import { originOf } from '../../tasks/health/health.ts';
 import { parseTargetKeys } from '../../tasks/retries/outage.ts';
@@ -72,16 +73,18 @@ export const listAllExecutionsRoute: ApiRoute = {
     if (!page.ok) return page.error;
     const filter = parseFilter(query, clock.nowMs());
     if (!filter.ok) return filter.error;
-    const read = await node.listAllExecutions(
-      filter.value,
-      page.value.after,
-      page.value.limit,
-      parseConsistency(query),
-      signal,
+    const read = await node.read(
+      'allExecutions',
+      { filter: filter.value, after: page.value.after, limit: page.value.limit },
+      { consistency: parseConsistency(query), signal },
     );
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+    if (read.value === null) return unavailableError('starting', UNAVAILABLE_RETRY_AFTER_MS);
     const { rows, through } = read.value;
-    const queued = await node.queueStatus.statusOf(rows.map(({ execution }) => execution));
+    const queued = await node.view(
+      'queueStatus',
+      rows.map(({ execution }) => execution),
+    );
     const items = rows.map(({ task, execution }, index) => ({
       ...toExecutionJson(execution, queued[index]),
       task: toTaskReference(task),

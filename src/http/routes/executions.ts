@@ -1,4 +1,4 @@
-import type { Consistency } from '../../service/queries.ts';
+import type { Consistency } from '../../service/reads/dispatcher.ts';
 import { buildTaskHistory } from '../../tasks/evolve/evolve.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import { parseTaskId, type TaskId } from '../../tasks/task.ts';
@@ -36,10 +36,14 @@ const listExecutions: ApiRoute = {
     const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeExecutionCursor);
     if (!page.ok) return page.error;
     const { limit, after } = page.value;
-    const read = await node.listVisibleExecutions(taskId, after, limit + 1, parseConsistency(query), signal);
+    const read = await node.read(
+      'executions',
+      { taskId, after, limit: limit + 1 },
+      { consistency: parseConsistency(query), signal },
+    );
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     if (read.value === undefined) return requestedTaskNotFoundError(request);
-    const queued = await node.queueStatus.statusOf(read.value);
+    const queued = await node.view('queueStatus', read.value);
     return buildPageResponse(
       [...read.value.entries()],
       limit,
@@ -93,7 +97,7 @@ async function findRun(
   run: number,
   consistency: Consistency,
 ): Promise<Execution | ApiError> {
-  const read = await node.readExecution(taskId, run, consistency);
+  const read = await node.read('execution', { taskId, run }, { consistency });
   return read.ok ? (read.value ?? UNKNOWN_RUN) : unavailableError(read.reason, read.retryAfterMs);
 }
 
@@ -104,12 +108,10 @@ async function findRunById({ node }: ApiContext, { params, query, signal }: ApiR
   if (taskId === null) return UNKNOWN_ID;
   let beforeRun: number | null = null;
   for (let scanned = 0; scanned < EXECUTION_ID_SCAN_MAX; scanned += EXECUTION_PAGE_LIMITS.max) {
-    const read = await node.listVisibleExecutions(
-      taskId,
-      beforeRun,
-      EXECUTION_PAGE_LIMITS.max,
-      parseConsistency(query),
-      signal,
+    const read = await node.read(
+      'executions',
+      { taskId, after: beforeRun, limit: EXECUTION_PAGE_LIMITS.max },
+      { consistency: parseConsistency(query), signal },
     );
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const runs: readonly Execution[] = read.value ?? [];
@@ -133,8 +135,8 @@ async function buildExecutionResponse(
     isFinished: ({ endedAtMs }) => endedAtMs !== null,
   });
   if ('failed' in execution) return execution;
-  const task = await context.node.readTask(taskId, 'stale');
-  const [queued = null] = await context.node.queueStatus.statusOf([execution]);
+  const task = await context.node.read('task', taskId, { consistency: 'stale' });
+  const [queued = null] = await context.node.view('queueStatus', [execution]);
   return { status: 200, body: serializeExecutionDetail(execution, task.ok ? task.value : undefined, queued) };
 }
 

@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
 import { ok, type Result, refused } from '../../base/result.ts';
 import type { SchedulerNode } from '../../node/api.ts';
-import type { Consistency } from '../../service/queries.ts';
+import type { Consistency } from '../../service/reads/dispatcher.ts';
 import type { DeadLetter, RunFailure } from '../../store/state/queries/failures.ts';
 import { resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
 import { DELIVERY_GUARANTEES } from '../../tasks/fields/choices.ts';
@@ -121,36 +121,19 @@ export async function scanFailures(
   node: SchedulerNode,
   { filter, range, after, consistency, signal, visit }: FailureScanOptions,
 ): Promise<Result<DeadLetter | null, ApiError>> {
-  const tasks = new Map<TaskId, Task | null>();
   let below = after ?? range.below;
   for (let scanned = 0; scanned < FAILURES_GROUPED_MAX; scanned += FAILURES_BATCH_SIZE) {
-    const read = await node.overview.failures(below, FAILURES_BATCH_SIZE, consistency, signal);
+    const read = await node.read('failures', { after: below, limit: FAILURES_BATCH_SIZE }, { consistency, signal });
     if (!read.ok) return refused(unavailableError(read.reason, read.retryAfterMs));
-    await loadTasks(node, read.value, tasks);
-    for (const failure of read.value) {
+    const { rows, through } = read.value;
+    for (const { row: failure, task } of rows) {
       if (failure.endedAtMs < range.fromMs) return ok(null);
-      const task = tasks.get(failure.taskId) ?? null;
       const matchesReason = filter.reason === undefined || filter.reason === formatFailureReason(failure);
-      if (matchesReason && task !== null && matchesFailureFilter(task, filter) && !visit(failure, task))
-        return ok(below);
+      if (matchesReason && matchesFailureFilter(task, filter) && !visit(failure, task)) return ok(below);
       below = failure;
     }
-    if (read.value.length < FAILURES_BATCH_SIZE) return ok(null);
+    if (through === null || through.endedAtMs < range.fromMs) return ok(null);
+    below = through;
   }
   return ok(below);
-}
-
-/** Loads the tasks of the failures into the cache. Each task is read only once. */
-async function loadTasks(
-  node: SchedulerNode,
-  failures: readonly RunFailure[],
-  cache: Map<TaskId, Task | null>,
-): Promise<void> {
-  const uncached = new Set(failures.map(({ taskId }) => taskId).filter((taskId) => !cache.has(taskId)));
-  await Promise.all(
-    [...uncached].map(async (taskId) => {
-      const read = await node.readTask(taskId, 'stale');
-      cache.set(taskId, read.ok ? (read.value ?? null) : null);
-    }),
-  );
 }

@@ -1,6 +1,6 @@
 import { type Static, Type } from 'typebox';
 import type { SchedulerNode } from '../../node/api.ts';
-import type { ExecutionWithTask } from '../../service/queries.ts';
+import type { ExecutionWithTask } from '../../service/reads/run-reads.ts';
 import type { DeadLetter, RunFailure } from '../../store/state/queries/failures.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { Task } from '../../tasks/task.ts';
@@ -55,7 +55,11 @@ const listDeadLetters: ApiRoute = {
     const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeDeadLetterCursor);
     if (!page.ok) return page.error;
     const { limit, after } = page.value;
-    const read = await node.listDeadLetters(after, limit + 1, parseConsistency(query), signal);
+    const read = await node.read(
+      'deadLetters',
+      { after, limit: limit + 1 },
+      { consistency: parseConsistency(query), signal },
+    );
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { rows, through } = read.value;
     return buildPageResponse(
@@ -120,7 +124,7 @@ const listFailureGroups: ApiRoute = {
 };
 
 async function groupJson(node: SchedulerNode, { task, newest, count, firstAtMs }: FailureGroup): Promise<object> {
-  const run = await node.readExecution(newest.taskId, newest.run, 'stale');
+  const run = await node.read('execution', { taskId: newest.taskId, run: newest.run }, { consistency: 'stale' });
   return {
     task: toTaskReference(task),
     target: getCallbackOrigin(task),
@@ -244,7 +248,7 @@ const retryDeadLetters: ApiRoute = {
     let [scanned, matched, done] = [0, 0, 0];
     for (;;) {
       const batchSize = Math.min(BULK_ACTION_BATCH_SIZE, limit - scanned);
-      const listed = await context.node.listDeadLetters(below, batchSize, 'linearizable', signal);
+      const listed = await context.node.read('deadLetters', { after: below, limit: batchSize }, { signal });
       const respond = (at: DeadLetter | null): PageResponse => ({
         page: { matched, done },
         nextCursor: at && encodeDeadLetterCursor(at),

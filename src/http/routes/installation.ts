@@ -44,14 +44,14 @@ const readInstallation: ApiRoute = {
   errors: [],
   async handle(_request, { node }) {
     // After this read barrier, a lagging node also has every acknowledged change.
-    const barrier = await node.readTask({ key: 'none' });
+    const barrier = await node.read('barrier');
     if (!barrier.ok) return unavailableError(barrier.reason, barrier.retryAfterMs);
     const { limits = {}, targets = {}, quotas = {}, retention, schedulingPaused } = node.status();
     const body = {
-      calendars: Object.entries(node.calendars().days).map(([name, stored]) => toCalendarJson(name, stored)),
+      calendars: Object.entries(node.view('calendars').days).map(([name, stored]) => toCalendarJson(name, stored)),
       limits: Object.entries(limits).map(([name, limit]) => ({ name, ...toLimitJson(limit) })),
       targets: Object.entries(targets).map(([url, { concurrency }]) => ({ url, concurrency })),
-      health_checks: Object.entries(node.healthChecks()).map(([url, check]) => ({ url, health_check: check })),
+      health_checks: Object.entries(node.view('healthChecks')).map(([url, check]) => ({ url, health_check: check })),
       quotas: Object.entries(quotas).map(([namespace, { tasks = null, inFlight = null }]) => ({
         namespace,
         tasks,
@@ -103,7 +103,7 @@ const listInstallationTasks: ApiRoute = {
     if (cursor !== undefined && after === null)
       return fieldError('cursor_refused', '/cursor', 'must be the next_cursor of the previous page');
     // One scan covers all states, so that it cannot miss a task that is paused or resumed between two pages.
-    const read = await node.listTasks({}, after, TASKS_SCANNED_PER_PAGE, 'linearizable', signal);
+    const read = await node.read('tasks', { filter: {}, after, limit: TASKS_SCANNED_PER_PAGE }, { signal });
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const items = read.value
       .filter(({ finishedAtMs, definition }) => finishedAtMs === null && !definition.tags.includes(NOTIFICATION_TAG))

@@ -3,7 +3,8 @@ import { type Static, Type } from 'typebox';
 import { ok, type Result, refused } from '../../base/result.ts';
 import type { SchedulerNode } from '../../node/api.ts';
 import { findZone, UTC_ZONE } from '../../schedule/time-zone.ts';
-import type { TaskOccurrences } from '../../service/occurrence-reads.ts';
+import type { Reader } from '../../service/reads/dispatcher.ts';
+import type { TaskOccurrences } from '../../service/reads/occurrences.ts';
 import { checkConditions } from '../../tasks/decide/conditions.ts';
 import { getScheduleTimeZone } from '../../tasks/decide/decide.ts';
 import type { Execution } from '../../tasks/execution.ts';
@@ -204,12 +205,13 @@ const skipRun: ApiRoute = {
  * Reads the newest runs, including any that a node has claimed before their due time. Skips the read if the task has
  * never run.
  */
-async function readRecentExecutions(
-  task: Task,
-  node: Pick<SchedulerNode, 'listExecutions'>,
-): Promise<readonly Execution[] | ApiError> {
+async function readRecentExecutions(task: Task, node: Reader): Promise<readonly Execution[] | ApiError> {
   if (task.runCount === 0) return [];
-  const read = await node.listExecutions(task.taskId, null, EXECUTION_PAGE_ITEMS_MAX, 'stale');
+  const read = await node.read(
+    'executions',
+    { taskId: task.taskId, after: null, limit: EXECUTION_PAGE_ITEMS_MAX, withPreclaimed: true },
+    { consistency: 'stale' },
+  );
   return read.ok ? (read.value ?? []) : unavailableError(read.reason, read.retryAfterMs);
 }
 
@@ -341,7 +343,7 @@ async function findOccurrences(request: ApiRequest, node: SchedulerNode): Promis
   const task = await findTask(request, node);
   if ('failed' in task) return task;
   // The task was just read on this node, so a stale read of its ledger is current enough.
-  const read = await node.readOccurrences(task.taskId, 'stale');
+  const read = await node.read('occurrences', { taskId: task.taskId }, { consistency: 'stale' });
   if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
   return read.value ?? apiError('task_not_found', `task ${task.taskId} has been removed`);
 }

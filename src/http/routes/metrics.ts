@@ -206,7 +206,7 @@ export function createMetricsRegistry(
 ): Registry {
   const registry = new Registry();
   const readNode = cachePerScrape(() => node.metrics());
-  const readQueues = cachePerScrape(() => node.queueMetrics());
+  const readQueues = cachePerScrape(() => node.view('queueMetrics'));
   registerProcessMetrics(registry);
   registerMetric(registry, 'xcron_info', 'gauge', 'The running version.', () => [{ value: 1, labels: { version } }]);
   registerMetric(registry, 'xcron_ready', 'gauge', '1 if the node accepts requests.', () =>
@@ -270,7 +270,10 @@ export function createMetricsRegistry(
     'xcron_task_health',
     'gauge',
     'Tasks by health state, without notification tasks.',
-    async () => labelled('health', (await node.taskHealth.count()) ?? {}),
+    async () => {
+      const counts = await node.read('healthCounts', undefined, { consistency: 'stale' });
+      return labelled('health', (counts.ok ? counts.value : null) ?? {});
+    },
   );
   registerMetric(
     registry,
@@ -278,7 +281,7 @@ export function createMetricsRegistry(
     'gauge',
     'The last day of each holiday calendar that an unfinished task uses, as the Unix time of its start in UTC.',
     async () =>
-      (await node.calendarMetrics()).map(({ name, lastDayMs }) => ({
+      (await node.view('calendarMetrics')).map(({ name, lastDayMs }) => ({
         value: lastDayMs / 1_000,
         labels: {
           calendar: stripCalendarNamespace(name),
@@ -286,7 +289,7 @@ export function createMetricsRegistry(
         },
       })),
   );
-  const readWorkers = cachePerScrape(() => node.workerMetrics());
+  const readWorkers = cachePerScrape(() => node.view('workerMetrics'));
   for (const [name, help, read] of WORKER_GAUGES)
     registerMetric(registry, name, 'gauge', `${help} Only the leader exports it.`, () =>
       readWorkers().map((worker) => ({

@@ -1,5 +1,6 @@
 import { Type } from 'typebox';
-import type { MissedTimesWithTask } from '../../service/queries.ts';
+import type { WithTask } from '../../service/reads/definition.ts';
+import type { MissedDueTimes } from '../../store/state/projection-protocol.ts';
 import { matchesTagFilter } from '../../tasks/notifications/notification.ts';
 import type { TaskRecord } from '../../tasks/task.ts';
 import { TASK_KEY_CHARS_MAX } from '../../tasks/task-name.ts';
@@ -53,10 +54,14 @@ export const listMissedRoute: ApiRoute = {
     const since = query.since === undefined ? undefined : parseTimeBound(query.since, clock.nowMs());
     if (since === null) return fieldError('validation_failed', '/since', INVALID_TIME_BOUND_MESSAGE);
     const scanned = (key ?? tag ?? reason) === undefined ? limit : EXECUTION_PAGE_ITEMS_MAX;
-    const read = await node.listMissed(after, scanned + 1, parseConsistency(query), signal);
+    const read = await node.read(
+      'missed',
+      { after, limit: scanned + 1 },
+      { consistency: parseConsistency(query), signal },
+    );
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { rows, through } = read.value;
-    const recent = rows.filter(({ missed }) => since === undefined || missed.atMs >= toUtcMs(since));
+    const recent = rows.filter(({ row }) => since === undefined || row.atMs >= toUtcMs(since));
     const matching = recent.filter(
       (row) =>
         (key === undefined || row.task.definition.key === key) &&
@@ -64,15 +69,15 @@ export const listMissedRoute: ApiRoute = {
         (reason === undefined || findRecord(row)?.reason === reason),
     );
     const resumeCursor = through === null || recent.length < rows.length ? null : encodeMissedRunsCursor(through);
-    return buildPageResponse(matching, limit, missedJson, ({ missed }) => encodeMissedRunsCursor(missed), resumeCursor);
+    return buildPageResponse(matching, limit, missedJson, ({ row }) => encodeMissedRunsCursor(row), resumeCursor);
   },
 };
 
-const findRecord = ({ task, missed }: MissedTimesWithTask): TaskRecord | undefined =>
+const findRecord = ({ task, row: missed }: WithTask<MissedDueTimes>): TaskRecord | undefined =>
   task.records.find(({ atMs, fromMs }) => atMs === missed.atMs && fromMs === missed.fromMs);
 
-function missedJson(row: MissedTimesWithTask): object {
-  const { task, missed } = row;
+function missedJson(row: WithTask<MissedDueTimes>): object {
+  const { task, row: missed } = row;
   const { reason, nominalMs } = findRecord(row) ?? {};
   return {
     task: toTaskReference(task),

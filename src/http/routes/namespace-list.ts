@@ -37,9 +37,9 @@ export const listNamespacesRoute: ApiRoute = {
   errors: [],
   async handle({ query, signal }, { node, caller }) {
     const consistency = parseConsistency(query);
-    const inventory = await node.overview.inventory({}, consistency, signal);
+    const inventory = await node.read('inventory', { filter: {} }, { consistency, signal });
     if (!inventory.ok) return unavailableError(inventory.reason, inventory.retryAfterMs);
-    const indexed = await node.overview.namespaces(NAMESPACE_LIST_MAX + 1, 'stale');
+    const indexed = await node.read('namespaces', NAMESPACE_LIST_MAX + 1, { consistency: 'stale' });
     if (!indexed.ok) return unavailableError(indexed.reason, indexed.retryAfterMs);
     const { namespaces: counts, isComplete } = inventory.value;
     const own = caller.namespace === null ? [] : [caller.namespace];

@@ -1,6 +1,6 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { Type } from 'typebox';
-import type { TaskOccurrences } from '../../service/occurrence-reads.ts';
+import type { TaskOccurrences } from '../../service/reads/occurrences.ts';
 import type { TaskFilter } from '../../store/state/task-filter.ts';
 import { getScheduleTimeZone } from '../../tasks/decide/decide.ts';
 import { OUTCOME_CATEGORIES } from '../../tasks/ledger/ledger-history.ts';
@@ -150,7 +150,7 @@ export const occurrenceReportRoute: ApiRoute = {
       return { text: taskReportJson(occurrences, zoned, query.days !== 'false'), days: zoned.dates.length };
     };
     if (onlyId !== undefined) {
-      const read = await node.readOccurrences(onlyId, parseConsistency(query), signal);
+      const read = await node.read('occurrences', { taskId: onlyId }, { consistency: parseConsistency(query), signal });
       if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
       const items = read.value === undefined ? [] : [new RawJson(serialize(read.value).text)];
       return { page: { items }, nextCursor: null };
@@ -167,13 +167,17 @@ export const occurrenceReportRoute: ApiRoute = {
       for (;;) {
         // Read one extra task to detect whether another page follows.
         const batchSize = Math.min(limit - items.length + 1, PAGE_READ_BATCH_SIZE);
-        const tasks = await node.listTasks(filter, after, batchSize, parseConsistency(query), signal);
+        const tasks = await node.read(
+          'tasks',
+          { filter, after, limit: batchSize },
+          { consistency: parseConsistency(query), signal },
+        );
         if (!tasks.ok) return unavailableError(tasks.reason, tasks.retryAfterMs);
         for (const { taskId } of tasks.value) {
           if (after !== null && (items.length === limit || chars >= PAGE_CHARS_MAX || spans >= REPORT_PAGE_SPANS_MAX))
             return { page: { items }, nextCursor: encodeReportCursor({ nowMs, taskId: after }) };
           // The task was just read on this node, so a stale read of its ledger is current enough.
-          const read = await node.readOccurrences(taskId, 'stale', signal);
+          const read = await node.read('occurrences', { taskId }, { consistency: 'stale', signal });
           if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
           after = taskId;
           if (read.value === undefined) continue;

@@ -118,7 +118,7 @@ const deleteTask: ApiRoute = {
     const cancel = (id: TaskId) => node.submit({ type: 'CancelTask', taskId: id, version: null }, requestContext);
     let outcome = await cancel(taskId.value);
     if (outcome.outcome === 'refused' && outcome.refusal.code === 'task_not_found') {
-      const migrated = await node.readTask(migratedTaskName(taskId.value));
+      const migrated = await node.read('task', migratedTaskName(taskId.value));
       if (!migrated.ok) return unavailableError(migrated.reason, migrated.retryAfterMs);
       if (migrated.value !== undefined) outcome = await cancel(migrated.value.taskId);
     }
@@ -170,8 +170,8 @@ const queryTask: ApiRoute = {
     if (taskId === null) {
       return apiError('task_not_found', 'a task id is a whole number from 1 to 2^63 - 1, in decimal digits');
     }
-    let read = await node.readTask(taskId);
-    if (read.ok && read.value === undefined) read = await node.readTask(migratedTaskName(taskId));
+    let read = await node.read('task', taskId);
+    if (read.ok && read.value === undefined) read = await node.read('task', migratedTaskName(taskId));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     // The response has no state field, so a cancelled task would appear to be active.
     if (read.value === undefined || read.value.state === 'cancelled') {

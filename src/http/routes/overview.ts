@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import type { ExecutionWithTask } from '../../service/queries.ts';
+import type { ExecutionWithTask } from '../../service/reads/run-reads.ts';
 import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
 import type { QueuedStatus } from '../../tasks/runs/waits.ts';
 import { buildCountParameterSchema, EXECUTION_PAGE_LIMITS } from '../requests/pagination.ts';
@@ -61,7 +61,7 @@ const listRunning: ApiRoute = {
   errors: [],
   async handle({ query, signal }, { node }) {
     const limit = Number(query.limit ?? EXECUTION_PAGE_LIMITS.defaultSize);
-    const read = await node.overview.running(Number.MAX_SAFE_INTEGER, parseConsistency(query), signal);
+    const read = await node.read('running', undefined, { consistency: parseConsistency(query), signal });
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { namespace, notifications } = query;
     const runs = read.value.runs.filter(
@@ -70,8 +70,11 @@ const listRunning: ApiRoute = {
         !(notifications === 'false' && definition.tags.includes(NOTIFICATION_TAG)),
     );
     const [queued, depth] = await Promise.all([
-      node.queueStatus.statusOf(runs.map(({ execution }) => execution)),
-      node.queueStatus.depth(namespace),
+      node.view(
+        'queueStatus',
+        runs.map(({ execution }) => execution),
+      ),
+      node.view('queueDepth', namespace),
     ]);
     const running = queued.filter((status) => status === null).length;
     const items = runs.slice(0, limit).map((run, index) => toRunWithTaskJson(run, queued[index]));
@@ -115,7 +118,7 @@ const readForecast: ApiRoute = {
   },
   errors: [],
   async handle({ query, signal }, { node }) {
-    const read = await node.overview.forecast(parseConsistency(query), signal);
+    const read = await node.read('forecast', undefined, { consistency: parseConsistency(query), signal });
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { fromMs, minutes, isComplete } = read.value;
     return {

@@ -38,11 +38,11 @@ export const readQuotaRoute: ApiRoute = {
   async handle({ params: { namespace = '' }, query, signal }, { node, caller }) {
     if (caller.tags !== null)
       return apiError('forbidden', 'this request covers a whole namespace, but your token is scoped to tags');
-    const read = await node.overview.quota(namespace, parseConsistency(query));
+    const read = await node.read('quota', namespace, { consistency: parseConsistency(query) });
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { tasks = null, inFlight = null, unfinishedTasks } = read.value;
     // The node is scoped to the namespace in the path.
-    const running = inFlight === null ? null : await node.overview.running(Number.MAX_SAFE_INTEGER, 'stale', signal);
+    const running = inFlight === null ? null : await node.read('running', undefined, { consistency: 'stale', signal });
     if (running?.ok === false) return unavailableError(running.reason, running.retryAfterMs);
     const requests = running?.value.runs.filter(({ execution }) => execution.state !== 'running').length ?? null;
     const body = { tasks: { quota: tasks, used: unfinishedTasks }, in_flight: { quota: inFlight, used: requests } };

@@ -3,7 +3,6 @@ import { ok, type Result, refused } from '../../base/result.ts';
 import { PATHS_PER_TARGET_MAX } from '../../observability/path-latency.ts';
 import type { RequestSummary } from '../../observability/request-histogram.ts';
 import type { UsageScope } from '../../rpc/target-status.ts';
-import type { ExecutionWithTask } from '../../service/queries.ts';
 import {
   DETAILS_IN_LIST_MAX,
   HOLDERS_LISTED_MAX,
@@ -14,7 +13,8 @@ import {
   SLOW_PATHS_MAX,
   TARGET_STATS_MAX,
   type TargetStats,
-} from '../../service/resource-stats.ts';
+} from '../../service/reads/resource-stats.ts';
+import type { ExecutionWithTask } from '../../service/reads/run-reads.ts';
 import { toLimitJson } from '../../tasks/cluster/named-limits.ts';
 import { WAIT_REASONS } from '../../tasks/runs/queue-kinds.ts';
 import { RESOURCE_NAME_CHARS_MAX, TARGET_NAME_CHARS_MAX } from '../limits.ts';
@@ -205,10 +205,10 @@ const readTargetStats: ApiRoute = {
   async handle({ query: { namespace, target, window }, signal }, context) {
     const scope = resolveScope(context, namespace);
     if (!scope.ok) return scope.error;
-    const read = await context.node.resources.targets(
-      { ...scope.value, ...(target === undefined ? {} : { target }) },
-      window === 'day' ? 'day' : 'hour',
-      signal,
+    const read = await context.node.read(
+      'targetStats',
+      { ...scope.value, ...(target === undefined ? {} : { target }), window: window === 'day' ? 'day' : 'hour' },
+      { consistency: 'stale', signal },
     );
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { targets, slowPaths, sinceMs, isComplete } = read.value;
@@ -286,12 +286,13 @@ const listLimits: ApiRoute = {
   async handle({ query: { namespace, name }, signal }, context) {
     const scope = resolveScope(context, namespace);
     if (!scope.ok) return scope.error;
-    const read = await context.node.resources.limits(
+    const read = await context.node.read(
+      'limitStats',
       {
         ...scope.value,
         ...(name === undefined ? {} : { limit: name }),
       },
-      signal,
+      { consistency: 'stale', signal },
     );
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { limits, isComplete } = read.value;

@@ -84,7 +84,10 @@ export const statisticsRoute: ApiRoute = {
   errors: [],
   handle({ query }, { node }) {
     const window = query.window === 'day' ? 'day' : 'hour';
-    const { bucketMs, sinceMs, total, buckets, slowTargets } = node.statistics(window, query.notifications !== 'false');
+    const { bucketMs, sinceMs, total, buckets, slowTargets } = node.view('statistics', {
+      window,
+      withNotifications: query.notifications !== 'false',
+    });
     const body = {
       window,
       bucket: serializeDuration(bucketMs),

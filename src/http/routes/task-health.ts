@@ -80,11 +80,10 @@ export const taskHealthRoute: ApiRoute = {
         'forbidden',
         `this request covers the namespace ${namespace}, but your token is scoped to tasks in the namespace ${caller.namespace}`,
       );
-    const read = await node.taskHealth.summarize(
-      namespace === undefined ? {} : { namespace },
-      parseConsistency(query),
+    const read = await node.read('healthSummary', namespace === undefined ? {} : { namespace }, {
+      consistency: parseConsistency(query),
       signal,
-    );
+    });
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { counts, incidents, isTruncated } = read.value;
     const total = Object.values(counts).reduce((sum, tasks) => sum + tasks);

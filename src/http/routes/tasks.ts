@@ -1,9 +1,9 @@
 import { Type } from 'typebox';
 import { scopeCallbackRules } from '../../delivery/validate-callback.ts';
-import type { SchedulerNode } from '../../node/api.ts';
 import type { ReadOutcome } from '../../rpc/outcomes.ts';
 import { describeSchedule } from '../../schedule/describe.ts';
-import type { Consistency, TaskView } from '../../service/queries.ts';
+import type { Consistency, Reader } from '../../service/reads/dispatcher.ts';
+import type { TaskView } from '../../service/reads/task-views.ts';
 import type { DuePosition, ProjectionPage } from '../../store/state/positions.ts';
 import type { FailingTask } from '../../store/state/queries/failures.ts';
 import type { TaskFilter } from '../../store/state/task-filter.ts';
@@ -97,7 +97,7 @@ type Headers = Readonly<Record<string, string>>;
 
 /** Builds the response for a task after a write or a linearizable read. */
 export async function buildTaskResponse(
-  node: Pick<SchedulerNode, 'readTaskViews'>,
+  node: Reader,
   task: Task,
   status = 200,
   headers: Headers = {},
@@ -105,8 +105,12 @@ export async function buildTaskResponse(
   if (task.runCount === 0 && status === 201 && task.version === 1)
     return toTaskResponse(toNewTaskView(task), status, headers);
   // Another node may have made the change, and this node may not have applied the newest run yet.
-  const read = await node.readTaskViews([task], 1, task.runCount === 0 ? 'stale' : 'linearizable');
-  const available = read.ok ? read : await node.readTaskViews([task], 1, 'stale');
+  const read = await node.read(
+    'taskViews',
+    { tasks: [task], runs: 1 },
+    { consistency: task.runCount === 0 ? 'stale' : 'linearizable' },
+  );
+  const available = read.ok ? read : await node.read('taskViews', { tasks: [task], runs: 1 }, { consistency: 'stale' });
   return toTaskResponse((available.ok ? available.value[0] : undefined) ?? toFallbackView(task), status, headers);
 }
 
@@ -299,7 +303,7 @@ const readTask: ApiRoute = {
     });
     if ('failed' in task) return task;
     // The task was just read on this node, so a stale read of its runs is current enough.
-    const view = await node.readTaskViews([task], 1, 'stale');
+    const view = await node.read('taskViews', { tasks: [task], runs: 1 }, { consistency: 'stale' });
     return toTaskResponse((view.ok ? view.value[0] : undefined) ?? toFallbackView(task), 200, {});
   },
 };
@@ -443,10 +447,14 @@ async function listPage(
     for (;;) {
       // Read one extra task to detect whether another page follows.
       const batchSize = Math.min(limit - items.length + 1, PAGE_READ_BATCH_SIZE);
-      const read = await node.listTasks(filter, after, batchSize, consistency, signal);
+      const read = await node.read('tasks', { filter, after, limit: batchSize }, { consistency, signal });
       if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
       // The tasks were just read on this node, so a stale read of their runs is current enough.
-      const views = await node.readTaskViews(read.value, Math.max(1, runs), 'stale');
+      const views = await node.read(
+        'taskViews',
+        { tasks: read.value, runs: Math.max(1, runs) },
+        { consistency: 'stale' },
+      );
       if (!views.ok) return unavailableError(views.reason, views.retryAfterMs);
       for (const one of views.value) {
         if (items.length === limit || chars >= PAGE_CHARS_MAX) {
@@ -498,21 +506,24 @@ async function listFailing(
   options: ListOptions,
   after: FailingTask | null,
 ): Promise<PageResponse | ApiError> {
-  const { overview } = context.node;
   const read: BatchReader<FailingTask> = async (below, limit) => {
-    const found = await overview.failing(options.filter, below, limit, options.consistency, options.signal);
+    const found = await context.node.read(
+      'failingTasks',
+      { filter: options.filter, after: below, limit },
+      { consistency: options.consistency, signal: options.signal },
+    );
     if (!found.ok) return found;
-    const rows = found.value.rows.map(({ task, taskId, sinceMs }) => ({
-      task,
-      position: { taskId, sinceMs },
-      failingSinceMs: sinceMs,
-    }));
+    const rows = found.value.rows.map(({ task, row }) => ({ task, position: row, failingSinceMs: row.sinceMs }));
     return { ok: true, value: { rows, through: found.value.through } };
   };
   const [listed, totals] = await Promise.all([
     listInBatches(context, options, after, read, encodeFailingTaskCursor),
     after === null && options.health === undefined
-      ? overview.failing(options.filter, null, FAILING_TASKS_SCAN_MAX, options.consistency, options.signal)
+      ? context.node.read(
+          'failingTasks',
+          { filter: options.filter, after: null, limit: FAILING_TASKS_SCAN_MAX },
+          { consistency: options.consistency, signal: options.signal },
+        )
       : null,
   ]);
   if ('failed' in listed || totals?.ok !== true) return listed;
@@ -527,7 +538,11 @@ function listByHealth(
 ) {
   const { health, filter, consistency, signal } = options;
   const read: BatchReader<TaskId> = async (from, limit) => {
-    const found = await context.node.taskHealth.list(health, filter, from, limit, consistency, signal);
+    const found = await context.node.read(
+      'tasksByHealth',
+      { state: health, filter, after: from, limit },
+      { consistency, signal },
+    );
     if (!found.ok) return found;
     const rows = found.value.rows.map((task) => ({ task, position: task.taskId }));
     return { ok: true, value: { rows, through: found.value.through, isAtScanLimit: rows.length < limit } };
@@ -536,9 +551,12 @@ function listByHealth(
 }
 
 function listByNextRun(context: ApiContext, options: ListOptions, after: DuePosition | null) {
-  const { overview } = context.node;
   const read: BatchReader<DuePosition> = async (from, limit) => {
-    const found = await overview.soonest(options.filter, from, limit, options.consistency, options.signal);
+    const found = await context.node.read(
+      'soonestTasks',
+      { filter: options.filter, after: from, limit },
+      { consistency: options.consistency, signal: options.signal },
+    );
     if (!found.ok) return found;
     const rows = found.value.rows.map((task) => ({
       task,
@@ -567,7 +585,7 @@ async function listInBatches<Position>(
       const { rows, through } = batch.value;
       const tasks = rows.map(({ task }) => task);
       // The tasks were just read on this node, so a stale read of their runs is current enough.
-      const views = await node.readTaskViews(tasks, Math.max(1, runs), 'stale');
+      const views = await node.read('taskViews', { tasks, runs: Math.max(1, runs) }, { consistency: 'stale' });
       if (!views.ok) return unavailableError(views.reason, views.retryAfterMs);
       for (const [at, one] of views.value.entries()) {
         if (health !== undefined && one.health.state !== health) continue;

@@ -121,7 +121,7 @@ const tokenJson = (token: ClusterToken, nowMs: number) => ({
  * A read barrier, so that a lagging node also lists every acknowledged change. Returns an error if the barrier fails.
  */
 async function awaitReadBarrier(node: SchedulerNode): Promise<ApiError | null> {
-  const read = await node.readTask({ key: 'none' });
+  const read = await node.read('barrier');
   return read.ok ? null : unavailableError(read.reason, read.retryAfterMs);
 }
 

@@ -116,7 +116,9 @@ export const clusterTraceRoute: ApiRoute = {
     const status = node.status();
     const nodeIds = [...new Set([status.nodeId, ...status.members.map(({ nodeId }) => nodeId)])].slice(0, NODES_MAX);
     const pages = await Promise.all(
-      nodeIds.map((nodeId) => node.readTrace(nodeId, positions.get(nodeId) ?? null, span?.value, filters)),
+      nodeIds.map((nodeId) =>
+        node.view('trace', { nodeId, cursor: positions.get(nodeId) ?? null, span: span?.value, query: filters }),
+      ),
     );
     const nodes = nodeIds.map((nodeId, at) => {
       const page = pages[at] ?? null;

@@ -54,7 +54,7 @@ export function findDraftWarnings(draft: TaskDraft, taskId: TaskId | null, conte
 
 /** Reads the task that an upsert is about to change. The read is local, so that it adds no round trip to the leader. */
 export async function readTaskBeforePut(key: string, { node }: ApiContext): Promise<Task | undefined> {
-  const read = await node.readTask({ key }, 'stale');
+  const read = await node.read('task', { key }, { consistency: 'stale' });
   return read.ok ? read.value : undefined;
 }
 
@@ -72,13 +72,17 @@ export async function findRunsDroppedByCalendar(
   { node, clock }: ApiContext,
   signal?: AbortSignal,
 ): Promise<WriteEffects> {
-  const calendars = { ...node.calendars().days, [name]: days };
+  const calendars = { ...node.view('calendars').days, [name]: days };
   const newPlanner = createCalendarPlanner(schedulePlanner, () => calendars);
   const dropped: DroppedRunJson[] = [];
   let after: TaskId | null = null;
   for (let scanned = 0; scanned <= DROPPED_RUNS_SCAN_MAX; scanned += SCAN_BATCH_SIZE) {
     const filter = { calendar: name, state: 'scheduled' } as const;
-    const read: ReadOutcome<readonly Task[]> = await node.listTasks(filter, after, SCAN_BATCH_SIZE, 'stale', signal);
+    const read: ReadOutcome<readonly Task[]> = await node.read(
+      'tasks',
+      { filter, after, limit: SCAN_BATCH_SIZE },
+      { consistency: 'stale', signal },
+    );
     if (!read.ok) break;
     for (const task of read.value)
       for (const run of listDroppedRuns(task, task.definition.schedule, clock.nowMs(), node.planner, newPlanner))

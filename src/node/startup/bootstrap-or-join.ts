@@ -2,11 +2,9 @@ import { createHash } from 'node:crypto';
 import { discoverCluster } from '../../cluster/discovery.ts';
 import { createInitialStatus } from '../../cluster/status.ts';
 import { createEmptyMetrics } from '../../observability/metrics.ts';
-import { StatisticsCollector } from '../../observability/statistics.ts';
 import { Tracer } from '../../observability/tracer.ts';
 import type { JoinIntent } from '../../raft/bootstrap.ts';
 import type { ClusterId, NodeId } from '../../raft/types.ts';
-import { schedulePlanner } from '../../scheduler/schedule-planner.ts';
 import { getMaxPayloadWarning } from '../../transport/counts.ts';
 import type { NatsConnectionConfig } from '../../transport/nats-access.ts';
 import type { NatsConnectionEvents } from '../../transport/nats-transport.ts';
@@ -72,9 +70,8 @@ export function bootstrapOrJoin({ opened, peering, events, connect, start }: Boo
     describeWait: () => describeDiscoveryWait(peering, awaited, transport),
     metrics: () => createEmptyMetrics(transport.counts()),
     status: () => createInitialStatus(directory.identity),
-    statistics: (window) => new StatisticsCollector(projection.entities).read(window, clock.nowMs()),
     tracer: new Tracer(directory.identity.nodeId, clock),
-    planner: schedulePlanner,
+    clock,
     failed: (error) => events.failed('storage', error),
     async close() {
       await transport.close();

@@ -2,14 +2,12 @@ import { rmSync } from 'node:fs';
 import { type Clock, toActorClock } from '../../base/clock.ts';
 import { createInitialStatus } from '../../cluster/status.ts';
 import { createEmptyMetrics } from '../../observability/metrics.ts';
-import { StatisticsCollector } from '../../observability/statistics.ts';
 import { Tracer } from '../../observability/tracer.ts';
 import { allMemberIds } from '../../raft/membership.ts';
 import type { SnapshotMetadata } from '../../raft/messages.ts';
 import { extractNodeId, type LogIndex, type MemberId, memberId } from '../../raft/types.ts';
 import { StateFetcher } from '../../recovery/state-transfer.ts';
 import { parseRpcMessage, RPC_KINDS } from '../../rpc/messages.ts';
-import { schedulePlanner } from '../../scheduler/schedule-planner.ts';
 import type { DataDirectory } from '../../store/data-directory.ts';
 import { readLastIncludedAt, StorageRefused } from '../../store/log/log-store.ts';
 import { openLogStore } from '../../store/log/sqlite-log-store.ts';
@@ -111,17 +109,14 @@ export async function fetchStateBeforeStart(
       `${why.message}, and this disk has no intact copy: waiting for a state transfer from ${names}${formatTransportProblem(transport)}`,
     metrics: () => createEmptyMetrics(transport.counts()),
     status: () => createInitialStatus(directory.identity),
-    statistics: (window) => new StatisticsCollector(EMPTY_ENTITIES).read(window, clock.nowMs()),
     tracer,
-    planner: schedulePlanner,
+    clock,
     failed: (error) => events.failed('storage', error),
     close,
   });
   events.healthChanged(node.health());
   return node;
 }
-
-const EMPTY_ENTITIES = { meta: () => INITIAL_STATE_META, task: () => undefined, execution: () => undefined };
 
 function formatTransportProblem(transport: Transport): string {
   const problem = transport.connectionProblem();

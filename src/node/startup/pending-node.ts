@@ -1,12 +1,13 @@
+import type { Clock } from '../../base/clock.ts';
 import { refused } from '../../base/result.ts';
 import type { ClusterStatus } from '../../cluster/status.ts';
 import { type EventFeed, UNAVAILABLE_FEED } from '../../observability/events/event-feed.ts';
 import type { NodeMetrics } from '../../observability/metrics.ts';
-import type { StatisticsReport, StatisticsWindow } from '../../observability/statistics.ts';
 import type { Tracer } from '../../observability/tracer.ts';
-import type { ReadOutcome } from '../../rpc/outcomes.ts';
+import { schedulePlanner } from '../../scheduler/schedule-planner.ts';
 import { UNAVAILABLE_RETRY_AFTER_MS } from '../../service/limits.ts';
-import type { OverviewService } from '../../service/overview.ts';
+import { createStartingReader, type Reader } from '../../service/reads/dispatcher.ts';
+import { STARTING_READ } from '../../service/reads/views.ts';
 import { type TokenVerifier, UNAVAILABLE_TOKEN_VERIFIER } from '../../service/token-authenticator.ts';
 import type { SchedulePlanner } from '../../tasks/occurrences/due-times.ts';
 import type { SchedulerNode } from '../api.ts';
@@ -21,10 +22,9 @@ interface PendingNodeOptions {
   /** Returns the metrics of a node that has done nothing yet. */
   metrics(): NodeMetrics;
   status(): ClusterStatus;
-  statistics(window: StatisticsWindow): StatisticsReport;
   /** A placeholder tracer, which stays empty. */
   readonly tracer: Tracer;
-  readonly planner: SchedulePlanner;
+  readonly clock: Clock;
   failed(error: Error): void;
   /** Closes the resources if the real node never took them over. */
   close(): Promise<void>;
@@ -38,12 +38,14 @@ interface PendingNodeOptions {
 export class PendingNode implements SchedulerNode {
   readonly #options: PendingNodeOptions;
   readonly #started: Promise<void>;
+  readonly #reader: Reader;
   #node: SchedulerNode | null = null;
   #ended: { readonly state: 'storageFailed' | 'draining' | 'stopped'; readonly reason: string } | null = null;
   #stopping: Promise<void> | null = null;
 
   constructor(options: PendingNodeOptions) {
     this.#options = options;
+    this.#reader = createStartingReader(options.clock);
     this.#started = options.startedNode.then(
       (node) => {
         this.#node = node;
@@ -58,23 +60,10 @@ export class PendingNode implements SchedulerNode {
     this.#node?.submitMany(commands, context) ?? Promise.resolve(commands.map(() => STARTING_OUTCOME));
   poll: SchedulerNode['poll'] = (...args) => this.#node?.poll(...args) ?? Promise.resolve(STARTING_OUTCOME);
   report: SchedulerNode['report'] = (...args) => this.#node?.report(...args) ?? Promise.resolve(STARTING_OUTCOME);
-  dryRun: SchedulerNode['dryRun'] = (...args) => this.#node?.dryRun(...args) ?? unavailableRead();
-  readTask: SchedulerNode['readTask'] = (...args) => this.#node?.readTask(...args) ?? unavailableRead();
-  listTasks: SchedulerNode['listTasks'] = (...args) => this.#node?.listTasks(...args) ?? unavailableRead();
-  listExecutions: SchedulerNode['listExecutions'] = (...args) =>
-    this.#node?.listExecutions(...args) ?? unavailableRead();
-  listVisibleExecutions: SchedulerNode['listVisibleExecutions'] = (...args) =>
-    this.#node?.listVisibleExecutions(...args) ?? unavailableRead();
-  listDeadLetters: SchedulerNode['listDeadLetters'] = (...args) =>
-    this.#node?.listDeadLetters(...args) ?? unavailableRead();
-  listAllExecutions: SchedulerNode['listAllExecutions'] = (...args) =>
-    this.#node?.listAllExecutions(...args) ?? unavailableRead();
-  listMissed: SchedulerNode['listMissed'] = (...args) => this.#node?.listMissed(...args) ?? unavailableRead();
-  readOccurrences: SchedulerNode['readOccurrences'] = (...args) =>
-    this.#node?.readOccurrences(...args) ?? unavailableRead();
-  readExecution: SchedulerNode['readExecution'] = (...args) => this.#node?.readExecution(...args) ?? unavailableRead();
+  dryRun: SchedulerNode['dryRun'] = (...args) => this.#node?.dryRun(...args) ?? Promise.resolve(STARTING_READ);
   watchTask: SchedulerNode['watchTask'] = (...args) => this.#node?.watchTask(...args) ?? (() => {});
-  readTaskViews: SchedulerNode['readTaskViews'] = (...args) => this.#node?.readTaskViews(...args) ?? unavailableRead();
+  read: SchedulerNode['read'] = (...args) => (this.#node ?? this.#reader).read(...args);
+  view: SchedulerNode['view'] = (...args) => (this.#node ?? this.#reader).view(...args);
   operate: SchedulerNode['operate'] = (operation, context, requestId) =>
     this.#node?.operate(operation, context, requestId) ?? Promise.resolve(STARTING_OUTCOME);
   operateLocally: SchedulerNode['operateLocally'] = async (operation, context, requestId, work) =>
@@ -82,53 +71,24 @@ export class PendingNode implements SchedulerNode {
       audited: false,
       result: (await work()).result,
     };
-  targets: SchedulerNode['targets'] = () => this.#node?.targets() ?? unavailableRead();
-  retryTarget: SchedulerNode['retryTarget'] = (url) => this.#node?.retryTarget(url) ?? unavailableRead();
-  healthChecks: SchedulerNode['healthChecks'] = () => this.#node?.healthChecks() ?? {};
-  calendars: SchedulerNode['calendars'] = () => this.#node?.calendars() ?? { days: {}, changing: [] };
-  history: SchedulerNode['history'] = () => this.#node?.history() ?? [];
-  operations: SchedulerNode['operations'] = () => this.#node?.operations() ?? [];
+  retryTarget: SchedulerNode['retryTarget'] = (url) => this.#node?.retryTarget(url) ?? Promise.resolve(STARTING_READ);
   compactLog: SchedulerNode['compactLog'] = () => this.#node?.compactLog() ?? Promise.resolve(NOT_STARTED_MESSAGE);
-  readActors: SchedulerNode['readActors'] = (...args) =>
-    this.#node?.readActors(...args) ?? Promise.resolve({ status: 'unreachable' });
   stageBackup: SchedulerNode['stageBackup'] = () =>
     this.#node?.stageBackup() ?? Promise.resolve(refused(NOT_STARTED_MESSAGE));
   backUp: SchedulerNode['backUp'] = () => this.#node?.backUp() ?? Promise.resolve(refused(NOT_STARTED_MESSAGE));
-  readTrace: SchedulerNode['readTrace'] = (...args) => this.#node?.readTrace(...args) ?? Promise.resolve(null);
   waitUntilIdle: SchedulerNode['waitUntilIdle'] = (untilMs) =>
     this.#node?.waitUntilIdle(untilMs) ?? Promise.resolve(null);
   status = (): ClusterStatus => this.#node?.status() ?? this.#options.status();
   metrics = (): NodeMetrics => this.#node?.metrics() ?? this.#options.metrics();
-  workerMetrics: SchedulerNode['workerMetrics'] = () => this.#node?.workerMetrics() ?? [];
-  calendarMetrics: SchedulerNode['calendarMetrics'] = async () => this.#node?.calendarMetrics() ?? [];
-  queueMetrics: SchedulerNode['queueMetrics'] = () => this.#node?.queueMetrics() ?? [];
-
-  statistics: SchedulerNode['statistics'] = (window, withNotifications) =>
-    this.#node?.statistics(window, withNotifications) ?? this.#options.statistics(window);
 
   get planner(): SchedulePlanner {
-    return this.#node?.planner ?? this.#options.planner;
+    return this.#node?.planner ?? schedulePlanner;
   }
   get tokens(): TokenVerifier {
     return this.#node?.tokens ?? UNAVAILABLE_TOKEN_VERIFIER;
   }
   get feed(): EventFeed {
     return this.#node?.feed ?? UNAVAILABLE_FEED;
-  }
-
-  get queueStatus(): SchedulerNode['queueStatus'] {
-    return this.#node?.queueStatus ?? UNKNOWN_QUEUES;
-  }
-  get overview(): OverviewService {
-    return this.#node?.overview ?? UNAVAILABLE_OVERVIEW;
-  }
-
-  get taskHealth(): SchedulerNode['taskHealth'] {
-    return this.#node?.taskHealth ?? { summarize: unavailableRead, count: async () => null, list: unavailableRead };
-  }
-
-  get resources(): SchedulerNode['resources'] {
-    return this.#node?.resources ?? { targets: unavailableRead, limits: unavailableRead };
   }
 
   get tracer(): Tracer {
@@ -168,22 +128,3 @@ const STARTING_OUTCOME = {
   reason: 'starting',
   retryAfterMs: UNAVAILABLE_RETRY_AFTER_MS,
 } as const;
-
-const unavailableRead = <T>(): Promise<ReadOutcome<T>> =>
-  Promise.resolve({ ok: false, reason: 'starting', retryAfterMs: UNAVAILABLE_RETRY_AFTER_MS });
-
-const UNKNOWN_QUEUES: SchedulerNode['queueStatus'] = {
-  statusOf: async (subjects) => subjects.map(() => null),
-  depth: async () => null,
-};
-
-const UNAVAILABLE_OVERVIEW: OverviewService = {
-  failing: unavailableRead,
-  soonest: unavailableRead,
-  failures: unavailableRead,
-  running: unavailableRead,
-  forecast: unavailableRead,
-  inventory: unavailableRead,
-  namespaces: unavailableRead,
-  quota: unavailableRead,
-};

@@ -36,7 +36,7 @@ describe('xcron store backup, restore, force-new-cluster', () => {
     assert.equal(notABackup.code, 74, notABackup.err);
 
     const another = await startReadyNode(at('e'), [], undefined, { nodeId: 'n2' });
-    const tasks = await another.listTasks({}, null, 10, 'stale');
+    const tasks = await another.read('tasks', { filter: {}, after: null, limit: 10 }, { consistency: 'stale' });
     await another.stop();
     assert.deepEqual(tasks.ok && tasks.value.map(({ definition }) => definition.name), ['kept']);
   });

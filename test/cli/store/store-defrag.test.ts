@@ -60,7 +60,11 @@ describe('xcron store defrag', () => {
     const failures: Error[] = [];
     const restarted = await startReadyNode(directory, failures);
     const added = await createTaskOn(restarted, { schedule: '0 0 1 1 *' });
-    const tasks = await restarted.listTasks({}, null, TASKS + 2, 'stale');
+    const tasks = await restarted.read(
+      'tasks',
+      { filter: {}, after: null, limit: TASKS + 2 },
+      { consistency: 'stale' },
+    );
     await restarted.stop();
     assert.deepEqual(tasks.ok && tasks.value.map(({ taskId }) => taskId), [...taskIds, added]);
     assert.deepEqual(failures, []);

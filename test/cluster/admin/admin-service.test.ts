@@ -181,11 +181,11 @@ test('every node’s audit log records an operation with its caller, once per re
     assert.equal(leaderOf(cluster).node.status().schedulingPaused, false);
     for (const one of cluster.nodes()) {
       await until(
-        () => one.node.operations().length === 2,
-        () => JSON.stringify(one.node.operations()),
+        () => one.node.view('operations').length === 2,
+        () => JSON.stringify(one.node.view('operations')),
       );
       assert.deepEqual(
-        one.node.operations().map((record) => [record.requestId, record.operation.type, record.by]),
+        one.node.view('operations').map((record) => [record.requestId, record.operation.type, record.by]),
         [
           ['a', 'pause-scheduling', 'token'],
           ['b', 'resume-scheduling', 'token'],
@@ -203,11 +203,11 @@ test('RunTask runs a task once per request id, whichever nodes receive the reque
     for (const outcome of await Promise.all(run)) assert.equal(outcome.outcome, 'committed', JSON.stringify(outcome));
     const { node } = leaderOf(cluster);
     assert.equal((await node.submit({ type: 'RunTask', taskId, version: null }, by)).outcome, 'committed');
-    const read = await node.readTask(taskId);
+    const read = await node.read('task', taskId);
     assert.equal(read.ok && read.value?.runCount, 2);
     // Wait for all results. The nodes stop together, so one with an unreported result would retry until its timeout.
     const open = async (): Promise<number> => {
-      const found = await node.readTask(taskId);
+      const found = await node.read('task', taskId);
       return found.ok ? (found.value?.openRuns.length ?? 0) : Number.NaN;
     };
     await until(

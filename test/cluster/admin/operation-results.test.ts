@@ -18,9 +18,9 @@ const requestId = (id: string): CommandId => id as CommandId;
 
 /** Lists each operation with its result, oldest first. The result is `open` if it is not known yet. */
 const readAudit = ({ node }: ClusterNode): readonly string[] =>
-  node.operations().map(({ operation, ended }) => `${operation.type} ${ended?.end.kind ?? 'open'}`);
+  node.view('operations').map(({ operation, ended }) => `${operation.type} ${ended?.end.kind ?? 'open'}`);
 const endOf = ({ node }: ClusterNode, type: string): AdminOperationOutcome | undefined =>
-  node.operations().findLast(({ operation }) => operation.type === type)?.ended?.end;
+  node.view('operations').findLast(({ operation }) => operation.type === type)?.ended?.end;
 
 const waitForAudit = (cluster: MemoryCluster, expected: readonly string[]): Promise<void> =>
   until(

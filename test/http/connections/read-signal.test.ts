@@ -142,10 +142,10 @@ test('a read stops when its client disconnects', (t) => {
       // This route takes `dry_run` from its body, so the query does not make the request a read.
       const request = 'POST /v1/tasks/bulk/pause?dry_run=true';
       const { end, steps } = await abandon({ request, body: { filter: { tag: 'many' } }, during: 'tasks' });
-      const paused = await node.listTasks({ state: 'paused' }, null, TASKS);
+      const paused = await node.read('tasks', { filter: { state: 'paused' }, after: null, limit: TASKS });
       assert.deepEqual([end, steps > 1, paused.ok && paused.value.length], ['completed', true, 1_000]);
       await abandon({ request: 'PUT /v1/calendars/days', route: '/v1/calendars/{name}', body: ['2099-01-01'] });
-      assert.deepEqual(Object.keys(node.calendars().days), ['days']);
+      assert.deepEqual(Object.keys(node.view('calendars').days), ['days']);
     });
 
     await t.test('aborted reads are not logged, and do not affect later reads', async () => {

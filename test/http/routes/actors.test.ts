@@ -10,7 +10,7 @@ test('/v1/debug/actors matches its schema', async () => {
   const { inject, node } = createTestServer();
   const transitions = [{ atMs: 0, event: 'READY', from: 'recovering', to: 'serving' }];
   const actors = [{ machine: 'node', state: 'serving', isActive: true, context: {}, transitions }];
-  node.readActors = async () => ({ status: 'ok', actors });
+  node.view = async () => ({ status: 'ok', actors });
   const response = await inject('GET', '/v1/debug/actors');
   assert.ok(Compile(actorRoutes[0]?.success.schema ?? assert.fail()).Check(response.json), response.text);
   assert.match(response.text, /"state":"serving","active":true.*"at":"1970-01-01T00:00:00.000Z"/);

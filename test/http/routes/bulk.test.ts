@@ -240,11 +240,11 @@ describe('bulk actions on tasks that match a filter', () => {
   test('a bulk action reports its progress and a cursor when the node becomes unavailable midway', async () => {
     const server = createTestServer();
     await write(server, { tasks: Array.from({ length: BULK_ACTION_BATCH_SIZE + 10 }, () => task()) });
-    const { listTasks } = server.node;
+    const { read } = server.node;
     let lists = 0;
     Object.assign(server.node, {
-      listTasks: (...args: Parameters<typeof listTasks>) =>
-        ++lists === 2 ? { ok: false, reason: 'no_leader', retryAfterMs: 1 } : listTasks(...args),
+      read: (...args: Parameters<typeof read>) =>
+        args[0] === 'tasks' && ++lists === 2 ? { ok: false, reason: 'no_leader', retryAfterMs: 1 } : read(...args),
     });
     const filter = { all: true };
     const first = await runAction(server, 'pause', { filter });

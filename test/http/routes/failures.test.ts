@@ -45,11 +45,11 @@ test('a bulk retry reports its progress and a cursor when the node becomes unava
   const server = createTestServer();
   for (let task = 0; task <= BULK_ACTION_BATCH_SIZE; task += 1)
     await createFailedTask(server, 'a', 'http://127.0.0.1:9000/x');
-  const { listDeadLetters } = server.node;
+  const { read } = server.node;
   let lists = 0;
   Object.assign(server.node, {
-    listDeadLetters: (...args: Parameters<typeof listDeadLetters>) =>
-      ++lists === 2 ? { ok: false, reason: 'no_leader', retryAfterMs: 1 } : listDeadLetters(...args),
+    read: (...args: Parameters<typeof read>) =>
+      args[0] === 'deadLetters' && ++lists === 2 ? { ok: false, reason: 'no_leader', retryAfterMs: 1 } : read(...args),
   });
   const retry = async (json: object) => jsonBodyOf(await server.inject('POST', '/v1/dead-letters/retry', { json }));
   const first = await retry({ filter: { all: true } });

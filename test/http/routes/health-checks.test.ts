@@ -57,7 +57,7 @@ test('health check prefixes and URLs are normalized', async () => {
   ] as const) {
     const { set, node } = createApi();
     assert.equal((await set(prefix, { health_check: url })).status, 200, prefix);
-    assert.deepEqual(node.healthChecks(), expected);
+    assert.deepEqual(node.view('healthChecks'), expected);
   }
 });
 
@@ -88,7 +88,7 @@ test('an invalid health check prefix or URL is rejected with the cause, and noth
     assert.match(String(jsonBodyOf(response).detail), cause);
     assert.doesNotMatch(response.text, /hunter2/);
   }
-  assert.deepEqual(node.operations(), []);
+  assert.deepEqual(node.view('operations'), []);
 });
 
 test('at the maximum number of health checks, existing ones can still be changed and removed', async () => {

@@ -10,7 +10,7 @@ const scrape = async ({ inject }: TestServer, prefix: string): Promise<readonly 
 test('a metrics scrape reads the queues once and exports their depth and age with escaped labels', async (t) => {
   const server = createTestServer();
   const { node, clock } = server;
-  const queueMetrics = t.mock.method(node, 'queueMetrics');
+  const view = t.mock.method(node, 'view');
   assert.deepEqual(await scrape(server, 'xcron_queue_'), []);
   node.queues.push(
     createQueueStats({ namespace: 'shop', limit: 'a"b\\c\nd', depth: 7, oldestDueAtMs: clock.nowMs() - 1_500 }),
@@ -24,7 +24,7 @@ test('a metrics scrape reads the queues once and exports their depth and age wit
     `xcron_queue_oldest_age_seconds{${shop},blocked_by="target_concurrency"} 1.5`,
     `xcron_queue_oldest_age_seconds{${overflow},blocked_by="none"} 0`,
   ]);
-  assert.equal(queueMetrics.mock.callCount(), 2);
+  assert.equal(view.mock.calls.filter((call) => call.arguments[0] === 'queueMetrics').length, 2);
 });
 
 test('a scrape exports the largest queues and the oldest queue for each wait reason', async () => {

@@ -125,7 +125,7 @@ test('with 20,000 queues, /v1/targets is truncated, but has correct totals and s
   assert.deepEqual([items[0]?.queued, items[0]?.queues?.length], [20_000, QUEUES_LISTED_MAX]);
   assert.deepEqual([items.at(-2)?.queued, items.at(-2)?.queues], [901 * 20, []]);
   // The budget does not count the commas between the values.
-  assert.ok(estimateJsonBytes(await server.node.targets()) < TARGET_LIST_BYTES_MAX * 1.01);
+  assert.ok(estimateJsonBytes(await server.node.view('targets')) < TARGET_LIST_BYTES_MAX * 1.01);
 });
 
 test('a truncated /v1/targets response does not report an omitted down target as up, even if that target has a queue', async () => {
@@ -140,7 +140,8 @@ test('/v1/targets omits the queue fields if the leader’s version does not repo
   const server = createTestServer();
   const target = { target: 'https://api.example', state: 'up', reason: null, waiting: 0, concurrency: 5 } as const;
   const targets = [{ ...target, sinceMs: null, oldestDueAtMs: null }];
-  server.node.targets = async () => ({ ok: true, value: { targets, isCut: false } });
+  const { view } = server.node;
+  server.node.view = (name) => (name === 'targets' ? { ok: true, value: { targets, isCut: false } } : view(name));
   const items = [{ ...target, since: null, oldest_scheduled_at: null }];
   assert.deepEqual(await readTargets(server), { items, more: false });
 });
@@ -200,7 +201,7 @@ test('a target’s concurrency applies to the entire origin, and a URL with a pa
   assert.deepEqual((await set('https://API.example:443/')).json, { changed: true });
   const { json } = await set('https://api.example/billing?a=b', null);
   assert.match(JSON.stringify(json), /this applies to all of https:\/\/api\.example, /);
-  const operations = node.operations().map(({ operation }) => operation);
+  const operations = node.view('operations').map(({ operation }) => operation);
   const operation = { type: 'set-target', target: 'https://api.example' };
   assert.deepEqual(operations, [
     { ...operation, concurrency: 400 },

@@ -18,7 +18,7 @@ test('/v1/debug/trace matches its schema and marks a member that does not respon
 test('a historical trace query reports skipped records and leaves the live cursor unchanged', async () => {
   const { inject, node } = createTestServer();
   const spans: unknown[] = [];
-  node.readTrace = async (_nodeId, _position, span) => {
+  node.view = async (_name, { span }) => {
     spans.push(span);
     const move = { atMs: 1, node: 'n1', machine: 'node', of: 'n1', event: 'start', from: 'a', to: 'b' } as const;
     return { epoch: 2, skipped: 3, lines: [{ what: 'move', line: 900, ...move }] };
@@ -39,7 +39,7 @@ test('a historical trace query reports skipped records and leaves the live curso
 test('/v1/debug/trace passes its filters to the members, and its cursor advances past omitted records', async () => {
   const { inject, node } = createTestServer();
   let received: unknown;
-  node.readTrace = async (_nodeId, _position, _span, query) => {
+  node.view = async (_name, { query }) => {
     received = query;
     return { epoch: 2, skipped: 0, lines: [], filteredThrough: 40 };
   };

@@ -353,7 +353,7 @@ export class ClientWorkload {
     const { version, taskId } = tracked;
     this.counts.reads += 1;
     const recorded = this.histories.addToTask(taskId, this.histories.recordCall({ kind: 'read' }));
-    process.node.readTask(taskId).then(
+    process.node.read('task', taskId).then(
       (outcome) => {
         if (incarnation !== host.incarnation) return;
         this.histories.recordRead(recorded, outcome);

@@ -140,7 +140,7 @@ export class KeyedTaskWorkload {
   #read({ process }: NodeHost, key: string): void {
     const newest = this.#newest.get(key);
     if (newest === undefined) return;
-    process?.node.readTask({ key }).then(
+    process?.node.read('task', { key }).then(
       (read) =>
         this.#world.check(() => {
           if (!read.ok) return;

@@ -105,7 +105,7 @@ export async function simulateNodes(options: SimulationOptions): Promise<Simulat
     for (const phase of [checkNodesRecover, checkQuiescence])
       for (const _ of phase(world, clients, operator)) await step();
     histories = clients.histories.check();
-    checkAudit(operator.responses, world.leader?.process?.node.operations() ?? []);
+    checkAudit(operator.responses, world.leader?.process?.node.view('operations') ?? []);
   } catch (error) {
     failure = toSimulationFailure(error, steps, world.queue.nowMs);
     file?.note(world.queue.nowMs, null, 'failed', { rule: failure.rule, message: failure.message });

@@ -91,7 +91,7 @@ export class EditedCluster {
     });
     const node = this.#cluster.leader()?.node;
     const pending = node?.operate({ type: 'set-calendar', name, days: stored }, { by: 'owner' }, null);
-    const result = await this.#settle(pending, () => node?.calendars().changing.length === 0);
+    const result = await this.#settle(pending, () => node?.view('calendars').changing.length === 0);
     if (result?.outcome !== 'done') this.#errors.push(`the upload of ${name} was rejected`);
   }
 

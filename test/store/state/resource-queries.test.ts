@@ -31,13 +31,13 @@ test('the filters by target and limit give the same tasks before and after a flu
     ];
     const assertCases = async (): Promise<void> => {
       for (const [filter, names] of cases) {
-        const read = await node.listTasks(filter, null, 10);
+        const read = await node.read('tasks', { filter, after: null, limit: 10 });
         assert.deepEqual(read.ok && read.value.map(({ definition }) => definition.name), names, JSON.stringify(filter));
       }
     };
     await assertCases();
     // Listing the namespaces flushes the state to the file.
-    assert.deepEqual(await node.overview.namespaces(10), { ok: true, value: ['mail', 'mail.shop'] });
-    assert.deepEqual(await node.overview.namespaces(1), { ok: true, value: ['mail'] });
+    assert.deepEqual(await node.read('namespaces', 10), { ok: true, value: ['mail', 'mail.shop'] });
+    assert.deepEqual(await node.read('namespaces', 1), { ok: true, value: ['mail'] });
     await assertCases();
   }));

@@ -1,28 +1,26 @@
-import { type Clock, resolveWithin } from '../base/clock.ts';
-import type { ReadOutcome } from '../rpc/outcomes.ts';
-import { compareTaskIds, type ProjectionPage } from '../store/state/positions.ts';
-import type { Projection } from '../store/state/projection.ts';
-import { createTaskPredicate, getTaskComparator, type TaskFilter } from '../store/state/task-filter.ts';
-import type { AccessScope } from '../tasks/decide/command.ts';
-import type { Execution } from '../tasks/execution.ts';
-import { assessHealth, type HealthFacts, listLateRuns, type TaskHealth } from '../tasks/health/health.ts';
-import type { HealthState } from '../tasks/health/health-states.ts';
+import { type Clock, resolveWithin } from '../../base/clock.ts';
+import { compareTaskIds, type ProjectionPage } from '../../store/state/positions.ts';
+import type { Projection } from '../../store/state/projection.ts';
+import { createTaskPredicate, getTaskComparator, type TaskFilter } from '../../store/state/task-filter.ts';
+import type { AccessScope } from '../../tasks/decide/command.ts';
+import type { Execution } from '../../tasks/execution.ts';
+import { assessHealth, type HealthFacts, listLateRuns, type TaskHealth } from '../../tasks/health/health.ts';
+import type { HealthState } from '../../tasks/health/health-states.ts';
 import {
   type AssessedTask,
   type HealthCounts,
   type HealthSummary,
   summarizeHealth,
   type TaskTotals,
-} from '../tasks/health/incidents.ts';
-import { BLOCKED_AFTER_MS, NO_FREE_SLOT_RETRY_MS } from '../tasks/limits.ts';
-import type { EntityRef } from '../tasks/log/entry.ts';
-import { NOTIFICATION_TAG } from '../tasks/notifications/notification.ts';
-import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
-import type { Outage } from '../tasks/retries/outage.ts';
-import type { Task, TaskId } from '../tasks/task.ts';
-import { HEALTH_CANDIDATES_MAX, HEALTH_SCAN_MAX, INCIDENTS_MAX } from './limits.ts';
-import type { Consistency, TaskView } from './queries.ts';
-import type { QueueService } from './queue-queries.ts';
+} from '../../tasks/health/incidents.ts';
+import { BLOCKED_AFTER_MS, NO_FREE_SLOT_RETRY_MS } from '../../tasks/limits.ts';
+import type { EntityRef } from '../../tasks/log/entry.ts';
+import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
+import type { SchedulePlanner } from '../../tasks/occurrences/due-times.ts';
+import type { Outage } from '../../tasks/retries/outage.ts';
+import type { Task, TaskId } from '../../tasks/task.ts';
+import { HEALTH_CANDIDATES_MAX, HEALTH_SCAN_MAX, INCIDENTS_MAX } from '../limits.ts';
+import type { QueueQueries } from '../queue-queries.ts';
 import { ResultCache } from './result-cache.ts';
 
 export interface HealthReport extends HealthSummary {
@@ -30,31 +28,18 @@ export interface HealthReport extends HealthSummary {
   readonly isTruncated: boolean;
 }
 
-export interface TaskHealthService {
-  summarize(scope: AccessScope, consistency?: Consistency, signal?: AbortSignal): Promise<ReadOutcome<HealthReport>>;
-  /** Returns cached counts of all tasks for the metrics, or null if they cannot be read promptly. */
-  count(): Promise<HealthCounts | null>;
-  /**
-   * Lists the tasks in a health state, in id order. It omits notifications, unless the filter has their tag. A page may
-   * be shorter than `limit` although it is not the last.
-   */
-  list(
-    state: HealthState,
-    filter: TaskFilter,
-    after: TaskId | null,
-    limit: number,
-    consistency?: Consistency,
-    signal?: AbortSignal,
-  ): Promise<ReadOutcome<ProjectionPage<Task, TaskId>>>;
+export interface HealthListParams {
+  readonly state: HealthState;
+  readonly filter: TaskFilter;
+  readonly after: TaskId | null;
+  readonly limit: number;
 }
 
 interface TaskHealthOptions {
   readonly projection: Projection;
   readonly clock: Clock;
   readonly planner: SchedulePlanner;
-  readonly queues: Pick<QueueService, 'statusOf'>;
-  /** Runs a read after the read barrier. */
-  readonly read: <T>(read: () => Promise<T>, consistency?: Consistency) => Promise<ReadOutcome<T>>;
+  readonly queues: Pick<QueueQueries, 'statusOf'>;
   readonly hasLeader: () => boolean;
   /** Returns the targets that the leader sees as down, or null if no leader responds. */
   readonly readOutages: () => Promise<readonly Outage[] | null>;
@@ -85,10 +70,10 @@ const METRIC_WAIT_MS = 2_000;
  * Reads the facts that determine task health. Indexes supply the tasks that may be unhealthy, and the others are
  * only counted. All work happens on request: there is no timer.
  */
-export class TaskHealthReader implements TaskHealthService {
+export class TaskHealthReader {
   readonly #options: TaskHealthOptions;
   readonly #unhealthy: ResultCache<UnhealthyTasks>;
-  readonly #counts: ResultCache<HealthCounts | null>;
+  readonly #counts: ResultCache<HealthCounts>;
   readonly #totals = new Map<string, ResultCache<TaskTotals>>();
 
   constructor(options: TaskHealthOptions) {
@@ -100,56 +85,55 @@ export class TaskHealthReader implements TaskHealthService {
     );
     this.#counts = new ResultCache(
       options.clock,
-      () => this.summarize({}, 'stale').then((read) => (read.ok ? read.value.counts : null)),
-      (counts) => (counts === null ? 0 : METRIC_CACHE_MS),
+      async () => (await this.summarize({})).counts,
+      () => METRIC_CACHE_MS,
     );
   }
 
-  /** Adds the health to views that were just read. */
-  async addHealth(views: readonly Omit<TaskView, 'health'>[]): Promise<readonly TaskView[]> {
-    const healths = await this.#assess(views.map(({ task }) => task));
-    return views.map((view, at) => ({ ...view, health: healths[at] as TaskHealth }));
+  async summarize(scope: AccessScope, signal?: AbortSignal): Promise<HealthReport> {
+    const [{ tasks, isTruncated }, totals] = await Promise.all([
+      this.#unhealthy.read(signal),
+      this.#readTotals(scope, signal),
+    ]);
+    const { counts, incidents } = summarizeHealth(tasks, scope, totals);
+    return {
+      counts,
+      incidents: incidents.slice(0, INCIDENTS_MAX),
+      isTruncated: isTruncated || incidents.length > INCIDENTS_MAX,
+    };
   }
 
-  summarize(scope: AccessScope, consistency?: Consistency, signal?: AbortSignal): Promise<ReadOutcome<HealthReport>> {
-    return this.#options.read(async () => {
-      const [{ tasks, isTruncated }, totals] = await Promise.all([
-        this.#unhealthy.read(signal),
-        this.#readTotals(scope, signal),
-      ]);
-      const { counts, incidents } = summarizeHealth(tasks, scope, totals);
-      return {
-        counts,
-        incidents: incidents.slice(0, INCIDENTS_MAX),
-        isTruncated: isTruncated || incidents.length > INCIDENTS_MAX,
-      };
-    }, consistency);
-  }
-
+  /** Returns cached counts of all tasks for the metrics, or null if they cannot be read promptly. */
   count(): Promise<HealthCounts | null> {
     return resolveWithin(this.#options.clock, METRIC_WAIT_MS, this.#counts.read()).catch(() => null);
   }
 
-  list: TaskHealthService['list'] = (state, filter, after, limit, consistency, signal) =>
-    this.#options.read(async () => {
-      const rows: Task[] = [];
-      const readPage = await this.#selectSource(
-        state,
-        filter.tag === NOTIFICATION_TAG ? filter : { ...filter, without: NOTIFICATION_TAG },
-        signal,
-      );
-      for (let [cursor, scanned] = [after, 0]; ; scanned += BATCH_SIZE) {
-        signal?.throwIfAborted();
-        const page = await readPage(cursor);
-        const healths = await this.#assess(page.tasks);
-        rows.push(...page.tasks.filter((_, at) => healths[at]?.state === state));
-        const last = rows[limit - 1];
-        if (last !== undefined && (rows.length > limit || page.through !== null))
-          return { rows: rows.slice(0, limit), through: last.taskId };
-        if (page.through === null || scanned >= HEALTH_SCAN_MAX) return { rows, through: page.through };
-        cursor = page.through;
-      }
-    }, consistency);
+  /**
+   * Lists the tasks in a health state, in id order. It omits notifications, unless the filter has their tag. A page may
+   * be shorter than `limit` although it is not the last.
+   */
+  async list(
+    { state, filter, after, limit }: HealthListParams,
+    signal?: AbortSignal,
+  ): Promise<ProjectionPage<Task, TaskId>> {
+    const rows: Task[] = [];
+    const readPage = await this.#selectSource(
+      state,
+      filter.tag === NOTIFICATION_TAG ? filter : { ...filter, without: NOTIFICATION_TAG },
+      signal,
+    );
+    for (let [cursor, scanned] = [after, 0]; ; scanned += BATCH_SIZE) {
+      signal?.throwIfAborted();
+      const page = await readPage(cursor);
+      const healths = await this.assess(page.tasks);
+      rows.push(...page.tasks.filter((_, at) => healths[at]?.state === state));
+      const last = rows[limit - 1];
+      if (last !== undefined && (rows.length > limit || page.through !== null))
+        return { rows: rows.slice(0, limit), through: last.taskId };
+      if (page.through === null || scanned >= HEALTH_SCAN_MAX) return { rows, through: page.through };
+      cursor = page.through;
+    }
+  }
 
   /** Returns a function that reads the next tasks that match the filter and may have this state. */
   async #selectSource(state: HealthState, filter: TaskFilter, signal?: AbortSignal) {
@@ -205,7 +189,7 @@ export class TaskHealthReader implements TaskHealthService {
     for (let at = 0; at < ids.length; at += BATCH_SIZE) {
       signal.throwIfAborted();
       const batch = await this.#readTasks(ids.slice(at, at + BATCH_SIZE));
-      const healths = await this.#assess(batch, () => (outages ??= readOutages()));
+      const healths = await this.assess(batch, () => (outages ??= readOutages()));
       for (const [index, health] of healths.entries())
         if (health.problems.length > 0) tasks.push({ task: stripTask(batch[index] as Task), health });
     }
@@ -225,7 +209,7 @@ export class TaskHealthReader implements TaskHealthService {
   }
 
   /** Assesses tasks from the local state. The leader is only needed for the cause of a problem. */
-  async #assess(tasks: readonly Task[], readOutages = this.#options.readOutages): Promise<readonly TaskHealth[]> {
+  async assess(tasks: readonly Task[], readOutages = this.#options.readOutages): Promise<readonly TaskHealth[]> {
     const { projection, clock, planner } = this.#options;
     const stored = await readRuns(projection, tasks);
     const { outages: recorded = [], healthChecks = {}, schedulingPaused } = projection.entities.meta();

@@ -1,5 +1,5 @@
-import { type ClusterRecord, UNNAMED_OPERATOR } from '../tasks/cluster/cluster-history.ts';
-import type { ClusterOperation, OperationRecord } from '../tasks/cluster/operation.ts';
+import { type ClusterRecord, UNNAMED_OPERATOR } from '../../tasks/cluster/cluster-history.ts';
+import type { ClusterOperation, OperationRecord } from '../../tasks/cluster/operation.ts';
 
 /** The parts of the audit log and of the cluster history that a scoped token can read. */
 

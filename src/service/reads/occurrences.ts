@@ -1,12 +1,11 @@
-import type { Clock } from '../base/clock.ts';
-import type { Projection } from '../store/state/projection.ts';
-import type { IdempotencyRecord } from '../tasks/entities.ts';
-import { isEnded } from '../tasks/evolve/evolve-execution.ts';
-import type { Execution } from '../tasks/execution.ts';
-import { listLedgerPageKeys } from '../tasks/ledger/ledger.ts';
-import { buildOccurrenceHistory, type OccurrenceHistory } from '../tasks/ledger/ledger-history.ts';
-import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
-import type { Task, TaskId } from '../tasks/task.ts';
+import type { Projection } from '../../store/state/projection.ts';
+import type { IdempotencyRecord } from '../../tasks/entities.ts';
+import { isEnded } from '../../tasks/evolve/evolve-execution.ts';
+import type { Execution } from '../../tasks/execution.ts';
+import { listLedgerPageKeys } from '../../tasks/ledger/ledger.ts';
+import { buildOccurrenceHistory, type OccurrenceHistory } from '../../tasks/ledger/ledger-history.ts';
+import type { Task, TaskId } from '../../tasks/task.ts';
+import type { ReadSources } from './definition.ts';
 
 export interface TaskOccurrences {
   readonly task: Task;
@@ -21,10 +20,8 @@ const ONE_TIME_RUNS_MAX = 100;
 
 /** Reads a task with its ledger and its open runs. Returns undefined if the task does not exist. */
 export async function readOccurrences(
-  projection: Projection,
-  taskId: TaskId,
-  clock: Pick<Clock, 'nowMs'>,
-  planner: SchedulePlanner,
+  { taskId }: { readonly taskId: TaskId },
+  { projection, clock, planner }: ReadSources,
 ): Promise<TaskOccurrences | undefined> {
   const task = await projection.readTask(taskId);
   if (task === undefined) return undefined;

@@ -1,11 +1,11 @@
-import type { Clock } from '../base/clock.ts';
-import type { Projection } from '../store/state/projection.ts';
-import { toTaskLabels } from '../store/state/row-columns.ts';
-import type { TaskFilter } from '../store/state/task-filter.ts';
-import { resolveCallbackUrl } from '../tasks/callbacks/receiver.ts';
-import { NOTIFICATION_TAG } from '../tasks/notifications/notification.ts';
-import { parseTargetKeys } from '../tasks/retries/outage.ts';
-import type { Task, TaskDefinition, TaskId } from '../tasks/task.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { Projection } from '../../store/state/projection.ts';
+import { toTaskLabels } from '../../store/state/row-columns.ts';
+import type { TaskFilter } from '../../store/state/task-filter.ts';
+import { resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
+import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
+import { parseTargetKeys } from '../../tasks/retries/outage.ts';
+import type { Task, TaskDefinition, TaskId } from '../../tasks/task.ts';
 import { ResultCache } from './result-cache.ts';
 
 /** The number of unfinished tasks that use each namespace, target, limit and calendar, without notifications. */

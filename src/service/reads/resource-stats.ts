@@ -1,30 +1,24 @@
-import type { PathLatencyReport, PathSeries } from '../observability/path-latency.ts';
-import { RequestHistogram, type RequestSummary } from '../observability/request-histogram.ts';
-import { SLOW_RESPONSE_THRESHOLD_MS } from '../observability/slow-responses.ts';
-import type { StatisticsWindow } from '../observability/statistics.ts';
-import type { ReadOutcome } from '../rpc/outcomes.ts';
-import type { QueueStats, TargetStatus, TargetStatusList, UsageScope } from '../rpc/target-status.ts';
-import { DEFAULT_TARGET_CONCURRENCY } from '../scheduler/limits.ts';
-import { resolveTaskTarget } from '../scheduler/queues/queue-key.ts';
-import { isReceiverUrl } from '../tasks/callbacks/receiver.ts';
-import { getTargetOrigin, getWorkerNamespace, targetMatchesUrl } from '../tasks/callbacks/target-filter.ts';
-import type { NamedLimit } from '../tasks/cluster/operation.ts';
-import type { StateMeta } from '../tasks/entities.ts';
-import type { OverviewService } from './overview.ts';
-import type { ExecutionWithTask } from './queries.ts';
-import { QUEUES_LISTED_MAX } from './target-queries.ts';
+import type { PathLatencyReport, PathSeries } from '../../observability/path-latency.ts';
+import { RequestHistogram, type RequestSummary } from '../../observability/request-histogram.ts';
+import { SLOW_RESPONSE_THRESHOLD_MS } from '../../observability/slow-responses.ts';
+import type { StatisticsWindow } from '../../observability/statistics.ts';
+import type { QueueStats, TargetStatus, TargetStatusList, UsageScope } from '../../rpc/target-status.ts';
+import { DEFAULT_TARGET_CONCURRENCY } from '../../scheduler/limits.ts';
+import { resolveTaskTarget } from '../../scheduler/queues/queue-key.ts';
+import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { getTargetOrigin, getWorkerNamespace, targetMatchesUrl } from '../../tasks/callbacks/target-filter.ts';
+import type { NamedLimit } from '../../tasks/cluster/operation.ts';
+import type { StateMeta } from '../../tasks/entities.ts';
+import { QUEUES_LISTED_MAX } from '../target-queries.ts';
+import { type CallerScope, defineRead, type ReadContext } from './definition.ts';
+import { type ExecutionWithTask, RUN_READS } from './run-reads.ts';
+import { namespaceField } from './scope-rules.ts';
 import type { TaskInventory } from './task-inventory.ts';
 
 /**
  * Statistics of targets and named limits. They combine the tasks and open runs in this node's state, the latencies
  * from the log, and the leader's queues and circuit breakers.
  */
-
-/** Statistics of targets and named limits. Whatever only the leader knows is null without a leader. */
-export interface ResourceStatsService {
-  targets(scope: UsageScope, window: StatisticsWindow, signal?: AbortSignal): Promise<ReadOutcome<TargetStatsList>>;
-  limits(scope: UsageScope, signal?: AbortSignal): Promise<ReadOutcome<LimitStatsList>>;
-}
 
 export interface ResourceBacklog {
   readonly queued: number;
@@ -91,41 +85,40 @@ export interface ResourceSnapshot {
   readonly leader: TargetStatusList | null;
 }
 
-interface ResourceStatsOptions {
-  readonly overview: Pick<OverviewService, 'inventory' | 'running'>;
-  readonly meta: () => StateMeta;
-  /** Resolves to null if no leader responds. */
-  readonly queryLeader: (scope: UsageScope) => Promise<TargetStatusList | null>;
-  readonly readLatency: (window: StatisticsWindow) => PathLatencyReport;
+/** These statistics know no tags, so their routes refuse a caller that is scoped to tags. */
+function narrowToNamespace<Params extends UsageScope, Value>(
+  params: Params,
+  { namespace, within }: CallerScope,
+  query: (params: Params) => Value,
+): Value {
+  if (within !== undefined) throw new Error('a route that covers all tags has admitted a caller with a scope');
+  return query({ ...params, ...namespaceField(namespace) });
 }
 
-export function createResourceStatsService({
-  overview,
-  meta,
-  queryLeader,
-  readLatency,
-}: ResourceStatsOptions): ResourceStatsService {
-  async function readSnapshot(scope: UsageScope, signal?: AbortSignal): Promise<ReadOutcome<ResourceSnapshot>> {
-    const leader = await queryLeader(scope);
-    const { namespace } = scope;
-    const filter = namespace === undefined ? {} : { namespace };
-    const current = leader === null ? null : await overview.inventory(filter, 'linearizable', signal);
-    const inventory = current?.ok === true ? current : await overview.inventory(filter, 'stale', signal);
-    if (!inventory.ok) return inventory;
-    const running = await overview.running(Number.MAX_SAFE_INTEGER, 'stale', signal);
-    if (!running.ok) return running;
-    return { ok: true, value: { meta: meta(), inventory: inventory.value, running: running.value, leader } };
-  }
-  return {
-    async targets(scope, window, signal) {
-      const read = await readSnapshot(scope, signal);
-      return read.ok ? { ok: true, value: buildTargetStats(read.value, readLatency(window), scope) } : read;
+/** Even a stale read is current if there is a leader. Without one, whatever only the leader knows is null. */
+export const RESOURCE_READS = {
+  targetStats: defineRead({
+    async query({ window, ...scope }: UsageScope & { readonly window: StatisticsWindow }, context: ReadContext) {
+      const snapshot = await readSnapshot(scope, context);
+      return buildTargetStats(snapshot, context.pathLatency.read(window, context.clock.nowMs()), scope);
     },
-    async limits(scope, signal) {
-      const read = await readSnapshot(scope, signal);
-      return read.ok ? { ok: true, value: buildLimitStats(read.value, scope) } : read;
-    },
-  };
+    scope: narrowToNamespace,
+  }),
+  limitStats: defineRead({
+    query: async (scope: UsageScope, context: ReadContext) =>
+      buildLimitStats(await readSnapshot(scope, context), scope),
+    scope: narrowToNamespace,
+  }),
+};
+
+async function readSnapshot(scope: UsageScope, context: ReadContext): Promise<ResourceSnapshot> {
+  const { projection, targets, hasLeader, catchUp, throttle, signal } = context;
+  const response = hasLeader() ? await targets.query(null, scope) : null;
+  const leader = response?.ok === true ? response.value : null;
+  if (leader !== null) await catchUp();
+  const inventory = await throttle(() => context.inventory.read(namespaceField(scope.namespace), signal));
+  const running = await throttle(() => RUN_READS.running.query(undefined, context));
+  return { meta: projection.entities.meta(), inventory, running, leader };
 }
 
 const isInNamespace = ({ namespace }: UsageScope, actual: string | null | undefined): boolean =>

@@ -1,0 +1,112 @@
+import type { Clock } from '../../base/clock.ts';
+import type { CalendarUsageTracker } from '../../observability/calendar-usage.ts';
+import type { MemberActorReader } from '../../observability/member-actors.ts';
+import type { PathLatencyCollector } from '../../observability/path-latency.ts';
+import type { PeerTraces } from '../../observability/peer-traces.ts';
+import type { StatisticsCollector } from '../../observability/statistics.ts';
+import type { Scheduler } from '../../scheduler/scheduler.ts';
+import type { ProjectionPage } from '../../store/state/positions.ts';
+import type { Projection } from '../../store/state/projection.ts';
+import type { AccessScope } from '../../tasks/decide/command.ts';
+import type { SchedulePlanner } from '../../tasks/occurrences/due-times.ts';
+import type { Task, TaskId } from '../../tasks/task.ts';
+import type { QueueQueries } from '../queue-queries.ts';
+import type { TargetQueries } from '../target-queries.ts';
+import type { ForecastCache } from './forecast.ts';
+import type { TaskHealthReader } from './task-health.ts';
+import type { TaskInventoryCache } from './task-inventory.ts';
+
+/**
+ * The form of a read. Its parameters and its result are those of its query.
+ *
+ * - A read returns replicated state, and is unavailable if the node cannot provide the wanted consistency.
+ * - A view returns what a node has in memory, or what a peer tells it. It waits for no read barrier.
+ */
+
+/** What queries read from. */
+export interface ReadSources {
+  readonly projection: Projection;
+  readonly clock: Clock;
+  readonly planner: SchedulePlanner;
+  readonly taskHealth: TaskHealthReader;
+  readonly inventory: TaskInventoryCache;
+  readonly forecast: ForecastCache;
+  readonly queues: Pick<QueueQueries, 'statusOf' | 'depth'>;
+  readonly targets: Pick<TargetQueries, 'query'>;
+  readonly scheduler: Pick<Scheduler, 'queueStats' | 'connectedWorkers'>;
+  readonly statistics: StatisticsCollector;
+  readonly pathLatency: PathLatencyCollector;
+  readonly calendarUsage: Pick<CalendarUsageTracker, 'listUsed'>;
+  readonly traces: Pick<PeerTraces, 'read'>;
+  readonly actors: Pick<MemberActorReader, 'read'>;
+  readonly isLeader: () => boolean;
+  readonly hasLeader: () => boolean;
+}
+
+export interface ReadContext extends ReadSources {
+  readonly signal: AbortSignal | undefined;
+  /** Runs one chunk of a list under the concurrency limit of all lists. */
+  throttle<T>(readChunk: () => Promise<T>): Promise<T>;
+  /** Waits until this node has every acknowledged write. Resolves to false if no leader confirms that. */
+  catchUp(): Promise<boolean>;
+}
+
+/** The tasks that a caller may see. */
+export interface CallerScope extends AccessScope {
+  /** The namespace in the request path, in which keys are resolved. */
+  readonly pathNamespace?: string | undefined;
+}
+
+/**
+ * What a caller with a scope gets.
+ *
+ * - A function narrows the parameters, or filters the result of `query`.
+ * - `shared`: the same result as every other caller, because it reveals no task that the caller has not read.
+ * - `all-tasks`: nothing. Its route must refuse such callers (`coversAllTasks`).
+ */
+export type ScopeRule<Params, Value> =
+  | ((params: Params, scope: CallerScope, query: (params: Params) => Value, sources: ReadSources) => Value)
+  | 'shared'
+  | 'all-tasks';
+
+export interface Read<Params, Value> {
+  readonly query: (params: Params, context: ReadContext) => Promise<Value>;
+  readonly scope: NoInfer<ScopeRule<Params, Promise<Value>>>;
+  /** The query reads many rows, so each call of it is throttled. */
+  readonly isList?: true;
+}
+
+export interface View<Params, Value> {
+  readonly query: (params: Params, sources: ReadSources) => Value;
+  readonly scope: NoInfer<ScopeRule<Params, Value>>;
+  /** The result on a node that has not found its cluster or its state yet. */
+  readonly beforeStart: NoInfer<(params: Params, clock: Clock) => Value>;
+}
+
+export const defineRead = <Params, Value>(read: Read<Params, Value>): Read<Params, Value> => read;
+export const defineView = <Params, Value>(view: View<Params, Value>): View<Params, Value> => view;
+
+export interface PageParams<Position> {
+  readonly after: Position | null;
+  readonly limit: number;
+}
+
+export interface WithTask<Row> {
+  readonly row: Row;
+  readonly task: Task;
+}
+
+/** Adds their tasks to a page of index rows, and omits the rows whose task was removed in the meantime. */
+export async function joinTasks<Row extends { readonly taskId: TaskId }>(
+  projection: Projection,
+  found: readonly Row[],
+  limit: number,
+): Promise<ProjectionPage<WithTask<Row>, Row>> {
+  const taskIds = [...new Set(found.map(({ taskId }) => taskId))];
+  const tasks = new Map(await Promise.all(taskIds.map(async (id) => [id, await projection.readTask(id)] as const)));
+  const rows = found.flatMap((row) => {
+    const task = tasks.get(row.taskId);
+    return task === undefined ? [] : [{ row, task }];
+  });
+  return { rows, through: found[limit - 1] ?? null };
+}

@@ -1,0 +1,130 @@
+import { findKeyOwner } from '../../replication/task-by-key.ts';
+import type { DuePosition } from '../../store/state/positions.ts';
+import type { FailingTask } from '../../store/state/queries/failures.ts';
+import { createTaskPredicate, type TaskFilter } from '../../store/state/task-filter.ts';
+import { isInScope, pickAccessScope } from '../../tasks/access/access-scope.ts';
+import { findQuota } from '../../tasks/cluster/quotas.ts';
+import type { AccessScope } from '../../tasks/decide/command.ts';
+import { toNamespacedKey } from '../../tasks/namespaced-key.ts';
+import { excludeNotifications } from '../../tasks/notifications/notification.ts';
+import type { Task, TaskId } from '../../tasks/task.ts';
+import type { TaskName } from '../../tasks/task-name.ts';
+import { defineRead, joinTasks, type PageParams, type ReadContext } from './definition.ts';
+import { readOccurrences } from './occurrences.ts';
+import { scanOpenRuns } from './run-reads.ts';
+import { namespaceField, narrowFilter, requireTaskInScope } from './scope-rules.ts';
+import type { HealthListParams } from './task-health.ts';
+import type { InventoryScope } from './task-inventory.ts';
+import { readTaskViews } from './task-views.ts';
+
+interface TaskPageParams<Position> extends PageParams<Position> {
+  readonly filter: TaskFilter;
+}
+
+const START_POSITION = { dueAtMs: 0, taskId: '1' as TaskId, run: 0 };
+
+/** Reads of tasks. Every result is bounded, regardless of the number of tasks. */
+export const TASK_READS = {
+  task: defineRead({
+    query: async (name: TaskName, { projection }: ReadContext): Promise<Task | undefined> =>
+      typeof name === 'string'
+        ? projection.readTask(name)
+        : (await findKeyOwner(projection, toNamespacedKey(name.namespace, name.key)))?.task,
+    async scope(name, scope, query) {
+      const task = await query(typeof name === 'string' ? name : { ...name, ...namespaceField(scope.pathNamespace) });
+      return task !== undefined && isInScope(task, scope) ? task : undefined;
+    },
+  }),
+
+  tasks: defineRead({
+    query: ({ filter, after, limit }: TaskPageParams<TaskId>, { projection, signal }: ReadContext) =>
+      projection.listTasks(excludeNotifications(filter), after, limit, signal),
+    scope: narrowFilter,
+    isList: true,
+  }),
+
+  /** The view of each task that the caller has read, in the same order, with up to `runs` of its newest runs. */
+  taskViews: defineRead({ query: readTaskViews, scope: 'shared' }),
+
+  occurrences: defineRead({ query: readOccurrences, scope: requireTaskInScope, isList: true }),
+
+  /** Scans `limit` failing tasks, starting with the one that began to fail last, and returns those that match. */
+  failingTasks: defineRead({
+    async query({ filter, after, limit }: TaskPageParams<FailingTask>, { projection }: ReadContext) {
+      const { rows, through } = await joinTasks(projection, await projection.newestFailing(after, limit), limit);
+      const matches = createTaskPredicate(excludeNotifications(filter));
+      return { rows: rows.filter(({ task }) => matches(task)), through };
+    },
+    scope: narrowFilter,
+    isList: true,
+  }),
+
+  /** Scans `limit` scheduled tasks in the order of their next due times, and returns those that match. */
+  soonestTasks: defineRead({
+    async query({ filter, after, limit }: TaskPageParams<DuePosition>, context: ReadContext) {
+      const { projection } = context;
+      // Preclaimed runs are due first. In the due index, their tasks have a later position, or none.
+      const preclaimed = after === null ? (await scanOpenRuns(context)).preclaimed : [];
+      preclaimed.sort((one, other) => one.scheduledAtMs - other.scheduledAtMs);
+      const first = [...new Set(preclaimed.map(({ taskId }) => taskId))].slice(0, limit);
+      const rest = limit - first.length;
+      const due = rest === 0 ? [] : await projection.dueAfter(after, Number.MAX_SAFE_INTEGER, rest);
+      // The due index also holds the attempts of started runs. Those are listed with their runs instead.
+      const ids = new Set([...first, ...due.filter(({ run }) => run === 0).map(({ taskId }) => taskId)]);
+      const read = await Promise.all([...ids].map((taskId) => projection.readTask(taskId)));
+      const rows = read.filter((task) => task !== undefined).filter(createTaskPredicate(excludeNotifications(filter)));
+      return { rows, through: due.length < rest ? null : (due.at(-1) ?? START_POSITION) };
+    },
+    scope: narrowFilter,
+    isList: true,
+  }),
+
+  tasksByHealth: defineRead({
+    query: (params: HealthListParams, { taskHealth, signal }: ReadContext) => taskHealth.list(params, signal),
+    scope: narrowFilter,
+  }),
+
+  healthSummary: defineRead({
+    query: (wanted: AccessScope, { taskHealth, signal }: ReadContext) => taskHealth.summarize(wanted, signal),
+    scope: (wanted, scope, query) => query({ ...wanted, ...pickAccessScope(scope) }),
+  }),
+
+  healthCounts: defineRead({
+    query: (_: undefined, { taskHealth }: ReadContext) => taskHealth.count(),
+    scope: 'all-tasks',
+  }),
+
+  forecast: defineRead({
+    query: async (_: undefined, { forecast, signal }: ReadContext) => (await forecast.read(signal)).forecast,
+    scope: 'all-tasks',
+  }),
+
+  inventory: defineRead({
+    query: ({ filter }: { readonly filter: InventoryScope }, { inventory, signal }: ReadContext) =>
+      inventory.read(filter, signal),
+    scope: narrowFilter,
+    isList: true,
+  }),
+
+  /** The namespaces that have tasks in any state, sorted by name. */
+  namespaces: defineRead({
+    query: (limit: number, { projection }: ReadContext) => projection.listNamespaces(limit),
+    // The index covers all tasks. A scoped caller finds its namespaces in the inventory.
+    scope: async () => [],
+    isList: true,
+  }),
+
+  /** The quotas of a namespace. `unfinishedTasks` is null if it has no task quota. */
+  quota: defineRead({
+    async query(namespace: string, { projection: { entities, taskUsage } }: ReadContext) {
+      for (;;) {
+        const quota = findQuota(entities.meta().quotas, namespace);
+        const unfinishedTasks = quota?.tasks === undefined ? null : taskUsage.get(namespace);
+        if (quota?.tasks === undefined || unfinishedTasks !== null) return { ...quota, unfinishedTasks };
+        await taskUsage.load(namespace);
+      }
+    },
+    scope: (wanted, { namespace }, query) => query(namespace ?? wanted),
+    isList: true,
+  }),
+};

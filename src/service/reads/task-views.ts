@@ -1,0 +1,88 @@
+import type { Projection } from '../../store/state/projection.ts';
+import type { Execution } from '../../tasks/execution.ts';
+import type { TaskHealth } from '../../tasks/health/health.ts';
+import type { EntityRef } from '../../tasks/log/entry.ts';
+import { isVisibleToClients } from '../../tasks/runs/preclaim.ts';
+import type { QueuedStatus } from '../../tasks/runs/waits.ts';
+import type { Task } from '../../tasks/task.ts';
+import type { ReadSources } from './definition.ts';
+
+/** A task as clients see it: runs that were claimed ahead of their due time are hidden until they are due. */
+export interface TaskView {
+  readonly task: Task;
+  /** The retained runs, newest first. */
+  readonly runs: readonly Execution[];
+  readonly health: TaskHealth;
+  /** Why the next occurrence is queued, if it is due. */
+  readonly queued?: QueuedStatus | null;
+}
+
+type StoredTaskView = Pick<TaskView, 'task' | 'runs'>;
+
+/**
+ * How many of a task's newest open runs are scanned for preclaimed runs. Only manual runs can be newer than a
+ * preclaimed run.
+ */
+const OPEN_RUNS_SCAN_MAX = 10;
+
+/**
+ * Returns each task with up to `count` of its newest runs. A run is in the state as soon as it is claimed, which may be
+ * seconds before its due time. Clients see it only from its due time on.
+ */
+export async function readTaskViews(
+  { tasks, runs: count }: { readonly tasks: readonly Task[]; readonly runs: number },
+  { projection, clock, taskHealth, queues }: ReadSources,
+): Promise<readonly TaskView[]> {
+  const nowMs = clock.nowMs();
+  // Load all rows by key in one request. This needs no extra write when a task fires, and a list reads only what it
+  // shows.
+  const refs = tasks.flatMap((task): readonly EntityRef[] =>
+    [...new Set([...newestRunsOf(task, count), ...newestOpenRunsOf(task)])].map((run) => ({
+      kind: 'execution',
+      taskId: task.taskId,
+      run,
+    })),
+  );
+  if (refs.length > 0) await projection.load(refs, false);
+  const views = await Promise.all(tasks.map((task) => readTaskView(projection, task, count, nowMs)));
+  const visible = views.map(({ task }) => task);
+  const [healths, queued] = await Promise.all([taskHealth.assess(visible), queues.statusOf(visible)]);
+  return views.map((view, at) => ({ ...view, health: healths[at] as TaskHealth, queued: queued[at] ?? null }));
+}
+
+const newestRunsOf = ({ runCount }: Task, count: number): readonly number[] =>
+  Array.from({ length: Math.min(count, runCount) }, (_, at) => runCount - at);
+
+const newestOpenRunsOf = ({ openRuns }: Task): readonly number[] => openRuns.slice(-OPEN_RUNS_SCAN_MAX);
+
+async function readTaskView(projection: Projection, task: Task, count: number, nowMs: number): Promise<StoredTaskView> {
+  const { taskId, runCount } = task;
+  const runs: Execution[] = [];
+  let hidden = 0;
+  let newest = 0;
+  for (let run = runCount; run > 0 && run > runCount - count - hidden; run -= 1) {
+    const execution = await projection.readExecution(taskId, run);
+    if (execution !== undefined && !isVisibleToClients(execution, nowMs)) hidden += 1;
+    else {
+      newest = Math.max(newest, run);
+      if (execution !== undefined) runs.push(execution);
+    }
+  }
+  const open = await Promise.all(newestOpenRunsOf(task).map((run) => projection.readExecution(taskId, run)));
+  const preclaimed = open
+    .filter((execution) => execution !== undefined)
+    .filter((one) => !isVisibleToClients(one, nowMs));
+  if (hidden === 0 && preclaimed.length === 0) return { task, runs };
+  const last = await projection.listExecutions(taskId, newest + 1, OPEN_RUNS_SCAN_MAX);
+  const isLast = (execution: Execution): boolean =>
+    execution.trigger === 'schedule' && isVisibleToClients(execution, nowMs);
+  const nextAtMs = Math.min(task.nextAtMs ?? Number.POSITIVE_INFINITY, ...preclaimed.map((one) => one.scheduledAtMs));
+  const visible: Task = {
+    ...task,
+    runCount: newest,
+    openRuns: task.openRuns.filter((run) => !preclaimed.some((one) => one.run === run)),
+    nextAtMs: Number.isFinite(nextAtMs) ? nextAtMs : null,
+    lastScheduledAtMs: last.find(isLast)?.scheduledAtMs ?? null,
+  };
+  return { task: visible, runs };
+}
