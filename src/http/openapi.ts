@@ -1,4 +1,5 @@
 import { type TSchema, Type } from 'typebox';
+import { closedObject } from '../admin/schema-builders.ts';
 import { TASK_NAME_PATTERN } from '../tasks/task-name.ts';
 import { getRequiredRole } from './auth/authorize.ts';
 import { buildNamedSchemas } from './named-schemas.ts';
@@ -87,15 +88,12 @@ export function buildOpenApiDocument(routes: readonly ApiRoute[], version: strin
   };
 }
 
-const originalErrorSchema = Type.Object(
-  {
-    uuid: Type.String(),
-    code: Type.Integer({ description: 'The `number` of the error in x-error-codes.' }),
-    message: Type.String(),
-    data: Type.Optional(Type.Object({ task_id: Type.String() })),
-  },
-  { additionalProperties: false },
-);
+const originalErrorSchema = closedObject({
+  uuid: Type.String(),
+  code: Type.Integer({ description: 'The `number` of the error in x-error-codes.' }),
+  message: Type.String(),
+  data: Type.Optional(Type.Object({ task_id: Type.String() })),
+});
 
 function operationObject(route: ApiRoute) {
   const { id, summary, body, bodyOptional, isPublic, usesReportToken } = route;

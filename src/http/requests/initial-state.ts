@@ -1,4 +1,5 @@
 import { type Static, Type } from 'typebox';
+import { closedObject } from '../../admin/schema-builders.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
 import type { InitialState } from '../../tasks/decide/initial-state.ts';
 import { MAX_RUNS_UPPER_BOUND } from '../../tasks/limits.ts';
@@ -8,7 +9,7 @@ import { instantSchema } from './task-schema.ts';
 
 /** The `initial` field of a task in a bulk write and in an export. */
 
-export const initialStateSchema = Type.Object(
+export const initialStateSchema = closedObject(
   {
     paused: Type.Optional(Type.Boolean({ description: 'Whether the task is created paused.' })),
     anchor: Type.Optional(instantSchema('The time from which an interval without `starts_at` counts.')),
@@ -26,7 +27,7 @@ export const initialStateSchema = Type.Object(
       }),
     ),
   },
-  { additionalProperties: false, description: 'State that applies only if the request creates the task.' },
+  { description: 'State that applies only if the request creates the task.' },
 );
 
 export type InitialStateJson = Static<typeof initialStateSchema>;

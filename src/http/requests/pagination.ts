@@ -1,4 +1,5 @@
 import { type TSchema, Type } from 'typebox';
+import { closedObject } from '../../admin/schema-builders.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
 import type { DuePosition } from '../../store/state/positions.ts';
 import type { ExecutionPosition } from '../../store/state/queries/executions.ts';
@@ -49,17 +50,14 @@ export const buildPageQuerySchema = (
   { defaultSize, max }: PageLimits,
   filters: Record<string, TSchema> = {},
 ): TSchema =>
-  Type.Object(
-    {
-      limit: buildCountParameterSchema(max, `the maximum number of items per page; the default is ${defaultSize}`),
-      cursor: Type.Optional(
-        Type.String({ maxLength: CURSOR_CHARS_MAX, description: '`next_cursor` of the previous page.' }),
-      ),
-      ...CONSISTENCY_PARAMETER,
-      ...filters,
-    },
-    { additionalProperties: false },
-  );
+  closedObject({
+    limit: buildCountParameterSchema(max, `the maximum number of items per page; the default is ${defaultSize}`),
+    cursor: Type.Optional(
+      Type.String({ maxLength: CURSOR_CHARS_MAX, description: '`next_cursor` of the previous page.' }),
+    ),
+    ...CONSISTENCY_PARAMETER,
+    ...filters,
+  });
 
 /** Parses `limit` and `cursor`. `after` is null for the first page. */
 export function parsePageQuery<Position>(

@@ -1,4 +1,4 @@
-import { Type } from 'typebox';
+import { optionalText } from '../../admin/schema-builders.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
 import { formatEpochDay } from '../../schedule/calendar-content.ts';
 import { startOfDayMs, toLocalEpochDay } from '../../schedule/days-off.ts';
@@ -10,9 +10,6 @@ import { type ApiError, fieldError } from '../responses/api-error.ts';
 import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound, TIME_BOUND_CHARS_MAX, type TimeBound } from './time-bound.ts';
 
 const DEFAULT_SINCE = '30d';
-
-const optionalText = (maxLength: number, description: string) =>
-  Type.Optional(Type.String({ minLength: 1, maxLength, description }));
 
 export const REPORT_PERIOD_PARAMETERS = {
   since: optionalText(

@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import { type TSchema, Type } from 'typebox';
+import { closedObject } from '../../admin/schema-builders.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
 import type { Consistency } from '../../service/reads/dispatcher.ts';
 import { parseTraceContext, type TraceContext } from '../../tasks/callbacks/trace-context.ts';
@@ -89,7 +90,7 @@ export const CONSISTENCY_PARAMETER: Readonly<Record<'consistency', TSchema>> = {
   ),
 };
 
-export const consistencyQuerySchema = Type.Object(CONSISTENCY_PARAMETER, { additionalProperties: false });
+export const consistencyQuerySchema = closedObject(CONSISTENCY_PARAMETER);
 
 /** Returns the consistency level that the query requests. The schema has already validated the value. */
 export const parseConsistency = (query: Readonly<Record<string, string>>): Consistency =>

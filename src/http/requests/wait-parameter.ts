@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { closedObject } from '../../admin/schema-builders.ts';
 import type { Consistency } from '../../service/reads/dispatcher.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { DURATION_CHARS_MAX, DURATION_PATTERN, parseDuration } from '../../text/duration.ts';
@@ -11,20 +12,17 @@ import { CONSISTENCY_PARAMETER, parseConsistency } from './shared-parameters.ts'
 /** At most 25 seconds, which is below the idle timeout of common proxies and load balancers. */
 const WAIT_MS_MAX = 25_000;
 
-export const waitQuerySchema = Type.Object(
-  {
-    ...CONSISTENCY_PARAMETER,
-    wait: Type.Optional(
-      Type.String({
-        pattern: DURATION_PATTERN,
-        maxLength: DURATION_CHARS_MAX,
-        description:
-          'a duration of at most 25s, such as 10s or 500ms. The response is delayed until the task or run has finished or the time is over, and has the state at that time.',
-      }),
-    ),
-  },
-  { additionalProperties: false },
-);
+export const waitQuerySchema = closedObject({
+  ...CONSISTENCY_PARAMETER,
+  wait: Type.Optional(
+    Type.String({
+      pattern: DURATION_PATTERN,
+      maxLength: DURATION_CHARS_MAX,
+      description:
+        'a duration of at most 25s, such as 10s or 500ms. The response is delayed until the task or run has finished or the time is over, and has the state at that time.',
+    }),
+  ),
+});
 
 interface Awaited<T> {
   /** The result of the request's first read. */

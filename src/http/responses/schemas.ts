@@ -1,4 +1,5 @@
 import { type TSchema, Type } from 'typebox';
+import { closedObject, countSchema, timestampSchema } from '../../admin/schema-builders.ts';
 import { DST_POLICIES } from '../../schedule/types.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { CAUSE_KINDS, HEALTH_STATES } from '../../tasks/health/health-states.ts';
@@ -10,11 +11,7 @@ import { ERROR_CODES } from './error-catalogue.ts';
 
 /** Response schemas for /openapi.json and the generated response types. Tests verify that real responses match them. */
 
-const noAdditionalProperties = { additionalProperties: false } as const;
 const id = Type.String({ pattern: '^[1-9][0-9]{0,18}$', description: 'The id of the task.' });
-const count = (description: string) => Type.Integer({ minimum: 0, description });
-/** All instants are RFC 3339, in UTC, with milliseconds. */
-const timestampSchema = (description: string) => Type.String({ format: 'date-time', description });
 const orNull = <T extends TSchema>(schema: T) => ({ ...schema, type: [(schema as { type?: string }).type, 'null'] });
 const enumOrNull = (values: readonly string[]) => ({ type: ['string', 'null'], enum: [...values, null] }) as TSchema;
 export const EXECUTION_STATES = [
@@ -31,14 +28,11 @@ const toSchema = (schema: TSchema | object): TSchema => Type.Unsafe(schema as TS
 
 const waitName = toSchema({ ...orNull(Type.String()), description: 'The limit or the target, if the reason has one.' });
 
-export const waitSchema = Type.Object(
-  {
-    reason: enumSchema(RUN_WAIT_REASONS, 'What the run waited for.'),
-    name: waitName,
-    duration_ms: count('How long the run waited.'),
-  },
-  noAdditionalProperties,
-);
+export const waitSchema = closedObject({
+  reason: enumSchema(RUN_WAIT_REASONS, 'What the run waited for.'),
+  name: waitName,
+  duration_ms: countSchema('How long the run waited.'),
+});
 
 const queuedSchema = (description: string) =>
   toSchema({
@@ -63,7 +57,7 @@ const runSummary = {
     ),
     status: toSchema({ ...orNull(Type.Integer()), description: 'The HTTP status of the last response.' }),
     error: toSchema({ ...orNull(Type.String()), description: 'The error, if no response was received.' }),
-    attempts: count('The number of attempts.'),
+    attempts: countSchema('The number of attempts.'),
   },
   required: ['id', 'state', 'scheduled_at', 'ended_at', 'status', 'error', 'attempts'],
   additionalProperties: false,
@@ -103,29 +97,23 @@ const callbackFields = {
 
 const taskState = enumSchema(['scheduled', 'paused', 'completed', 'cancelled']);
 
-export const taskReferenceSchema = Type.Object(
-  {
-    id,
-    namespace,
-    key: toSchema({ ...orNull(Type.String()), description: 'The key of the task.' }),
-    name: toSchema({ ...orNull(Type.String()), description: 'The name of the task.' }),
-    state: taskState,
-  },
-  noAdditionalProperties,
-);
+export const taskReferenceSchema = closedObject({
+  id,
+  namespace,
+  key: toSchema({ ...orNull(Type.String()), description: 'The key of the task.' }),
+  name: toSchema({ ...orNull(Type.String()), description: 'The name of the task.' }),
+  state: taskState,
+});
 
-export const droppedRunsSchema = Type.Object(
+export const droppedRunsSchema = closedObject(
   {
-    count: count('The number of dropped runs.'),
+    count: countSchema('The number of dropped runs.'),
     items: Type.Array(
-      Type.Object(
-        {
-          task: taskReferenceSchema,
-          nominal_at: timestampSchema('The nominal time of the run.'),
-          scheduled_at: timestampSchema('When the run would have been due.'),
-        },
-        noAdditionalProperties,
-      ),
+      closedObject({
+        task: taskReferenceSchema,
+        nominal_at: timestampSchema('The nominal time of the run.'),
+        scheduled_at: timestampSchema('When the run would have been due.'),
+      }),
       { description: `The first ${DROPPED_RUNS_LISTED_MAX} of them.` },
     ),
     incomplete: Type.Optional(
@@ -134,10 +122,7 @@ export const droppedRunsSchema = Type.Object(
       }),
     ),
   },
-  {
-    ...noAdditionalProperties,
-    description: 'The pending runs that this change has dropped. Absent if there are none.',
-  },
+  { description: 'The pending runs that this change has dropped. Absent if there are none.' },
 );
 
 /** The fields that only the response to a write has. */
@@ -151,296 +136,262 @@ export const writeEffectFields = {
   dropped_runs: Type.Optional(droppedRunsSchema),
 };
 
-export const taskSchema = Type.Object(
-  {
-    id,
-    namespace,
-    key: toSchema({
-      ...orNull(Type.String()),
-      description: 'A client-chosen key that is unique among the scheduled and paused tasks of the namespace.',
-    }),
-    name: toSchema(orNull(Type.String())),
-    tags: Type.Array(Type.String()),
-    schedule: Type.String(),
-    timezone: toSchema({ ...orNull(Type.String()), description: 'Null if the schedule needs no time zone.' }),
-    dst: toSchema(enumOrNull(DST_POLICIES)),
-    callback: Type.Object(callbackFields, noAdditionalProperties),
-    retry: Type.Object(
-      { attempts: count('The maximum number of attempts.'), backoff: Type.String(), backoff_max: Type.String() },
-      noAdditionalProperties,
+export const taskSchema = closedObject({
+  id,
+  namespace,
+  key: toSchema({
+    ...orNull(Type.String()),
+    description: 'A client-chosen key that is unique among the scheduled and paused tasks of the namespace.',
+  }),
+  name: toSchema(orNull(Type.String())),
+  tags: Type.Array(Type.String()),
+  schedule: Type.String(),
+  timezone: toSchema({ ...orNull(Type.String()), description: 'Null if the schedule needs no time zone.' }),
+  dst: toSchema(enumOrNull(DST_POLICIES)),
+  callback: closedObject(callbackFields),
+  retry: closedObject({
+    attempts: countSchema('The maximum number of attempts.'),
+    backoff: Type.String(),
+    backoff_max: Type.String(),
+  }),
+  ...tableFields,
+  state: taskState,
+  health: Type.Optional(
+    enumSchema(
+      HEALTH_STATES,
+      'The first of these states that applies to the task. A list includes `health`, `health_since`, `health_cause` and `queued` only if `runs` or `health` was given.',
     ),
-    ...tableFields,
-    state: taskState,
-    health: Type.Optional(
-      enumSchema(
-        HEALTH_STATES,
-        'The first of these states that applies to the task. A list includes `health`, `health_since`, `health_cause` and `queued` only if `runs` or `health` was given.',
-      ),
-    ),
-    health_since: Type.Optional(
-      toSchema(orNull(timestampSchema('When the task entered its health state. Null if it is healthy.'))),
-    ),
-    health_cause: Type.Optional(
-      toSchema({
-        type: ['object', 'null'],
-        description: 'Why the task is overdue, failing or blocked. Null in the other states.',
-        properties: {
-          kind: enumSchema(CAUSE_KINDS, 'The kind of cause, such as `target_down`, `limit` or `namespace_quota`.'),
-          name: toSchema({ ...orNull(Type.String()), description: 'The limit, the target or the worker.' }),
-        },
-        required: ['kind', 'name'],
-        additionalProperties: false,
-      }),
-    ),
-    version: Type.Integer({
-      minimum: 1,
-      description: 'Increases each time a client changes the task. It is part of the ETag.',
-    }),
-    next_at: toSchema(
-      orNull(
-        timestampSchema('The time of the next run. Null while the task is paused, and after its schedule has ended.'),
-      ),
-    ),
-    last_scheduled_at: toSchema(orNull(timestampSchema('The due time of the newest run.'))),
-    run_count: count('Number of runs that were started.'),
-    open_executions: count('Number of runs that have not finished.'),
-    backfills: Type.Array(
-      Type.Object(
-        { next: timestampSchema('The due time that runs next.'), through: timestampSchema('The last due time.') },
-        noAdditionalProperties,
-      ),
-      { description: 'The remaining ranges of unfinished backfills.' },
-    ),
-    last_run: lastRunSchema,
-    queued: Type.Optional(
-      queuedSchema('Set while an occurrence is due and has no run yet. Null in the response to a creation.'),
-    ),
-    created_at: timestampSchema('When the task was created.'),
-    updated_at: timestampSchema('When a client last changed the task.'),
-    finished_at: toSchema(orNull(timestampSchema('When the task was completed or cancelled.'))),
-    over: Type.Optional(
-      Type.Literal(true, {
-        description:
-          'True in the response to a `PUT` if the task finished so long ago that it has been purged. Nothing was created.',
-      }),
-    ),
-    ...writeEffectFields,
-  },
-  noAdditionalProperties,
-);
-
-/** A task as a list item, with optional extra fields. */
-export const listedTaskSchema = Type.Object(
-  {
-    ...taskSchema.properties,
-    schedule_text: Type.Optional(Type.String({ description: 'The schedule in words. Present if `runs` was given.' })),
-    recent_runs: Type.Optional(
-      Type.Array(
-        toSchema({
-          type: 'object',
-          properties: { run: count('The run number within the task.'), ...runSummary.properties },
-          required: ['run', ...runSummary.required],
-          additionalProperties: false,
-        }),
-        { description: 'Newest first. Present if `runs` was given.' },
-      ),
-    ),
-    failing_since: Type.Optional(
-      Type.String({ format: 'date-time', description: 'Present in the list of failing tasks.' }),
-    ),
-  },
-  noAdditionalProperties,
-);
-
-export const taskPageSchema = Type.Object(
-  {
-    items: Type.Array(listedTaskSchema),
-    total: Type.Optional(
-      count(
-        `The number of failing tasks, out of at most ${FAILING_TASKS_SCAN_MAX} scanned. Present on the first page of the list of failing tasks.`,
-      ),
-    ),
-    more: Type.Optional(
-      Type.Boolean({
-        description:
-          'Whether the scan for `total` stopped at its limit, so more tasks may be failing. Present together with `total`.',
-      }),
-    ),
-    next_cursor: toSchema({ ...orNull(Type.String()), description: 'Null on the last page.' }),
-  },
-  noAdditionalProperties,
-);
-
-const attemptSchema = Type.Object(
-  {
-    number: count('The attempt number, starting at 1.'),
-    node_id: Type.String({ description: 'The node that the attempt was assigned to.' }),
-    incarnation: count('How many times that node had been started at the time of the attempt.'),
-    task_version: count('The version of the task that was sent.'),
-    result: enumSchema(['open', 'succeeded', 'failed', 'lost', 'withheld']),
-    claimed_at: timestampSchema('When the attempt was assigned to the node.'),
-    started_at: toSchema(orNull(timestampSchema('When the request was sent.'))),
-    ended_at: toSchema(orNull(timestampSchema('When the response was fully received, or the attempt was abandoned.'))),
-    status: toSchema({ ...orNull(Type.Integer()), description: 'The HTTP status of the response.' }),
-    error: toSchema({ ...orNull(Type.String()), description: 'The error, if no response was received.' }),
-    excerpt: toSchema({
-      ...orNull(Type.String()),
-      description:
-        'The beginning of the response (200 bytes of a successful one, 1,024 of others), or the message of the final report from the target.',
-    }),
-    report: toSchema({
+  ),
+  health_since: Type.Optional(
+    toSchema(orNull(timestampSchema('When the task entered its health state. Null if it is healthy.'))),
+  ),
+  health_cause: Type.Optional(
+    toSchema({
       type: ['object', 'null'],
-      description: 'The last progress report from the target.',
+      description: 'Why the task is overdue, failing or blocked. Null in the other states.',
       properties: {
-        at: timestampSchema('When the report was received.'),
-        progress: { ...orNull(Type.Number()), description: 'In percent.' },
-        message: { ...orNull(Type.String()), description: 'The progress message from the target.' },
+        kind: enumSchema(CAUSE_KINDS, 'The kind of cause, such as `target_down`, `limit` or `namespace_quota`.'),
+        name: toSchema({ ...orNull(Type.String()), description: 'The limit, the target or the worker.' }),
       },
-      required: ['at', 'progress', 'message'],
+      required: ['kind', 'name'],
       additionalProperties: false,
     }),
-    waits: Type.Array(waitSchema, {
-      description: 'What the attempt waited for before it was sent, summed per reason. Empty if nothing was recorded.',
+  ),
+  version: Type.Integer({
+    minimum: 1,
+    description: 'Increases each time a client changes the task. It is part of the ETag.',
+  }),
+  next_at: toSchema(
+    orNull(
+      timestampSchema('The time of the next run. Null while the task is paused, and after its schedule has ended.'),
+    ),
+  ),
+  last_scheduled_at: toSchema(orNull(timestampSchema('The due time of the newest run.'))),
+  run_count: countSchema('Number of runs that were started.'),
+  open_executions: countSchema('Number of runs that have not finished.'),
+  backfills: Type.Array(
+    closedObject({
+      next: timestampSchema('The due time that runs next.'),
+      through: timestampSchema('The last due time.'),
     }),
-    withheld_reason: toSchema({
-      ...enumOrNull(WITHHELD_CAUSES),
-      description: 'Why a `withheld` attempt was not sent. Null for other results, and if no reason was recorded.',
+    { description: 'The remaining ranges of unfinished backfills.' },
+  ),
+  last_run: lastRunSchema,
+  queued: Type.Optional(
+    queuedSchema('Set while an occurrence is due and has no run yet. Null in the response to a creation.'),
+  ),
+  created_at: timestampSchema('When the task was created.'),
+  updated_at: timestampSchema('When a client last changed the task.'),
+  finished_at: toSchema(orNull(timestampSchema('When the task was completed or cancelled.'))),
+  over: Type.Optional(
+    Type.Literal(true, {
+      description:
+        'True in the response to a `PUT` if the task finished so long ago that it has been purged. Nothing was created.',
     }),
-  },
-  noAdditionalProperties,
-);
+  ),
+  ...writeEffectFields,
+});
 
-export const executionSchema = Type.Object(
-  {
-    id: Type.String({ description: 'Sent to the target as webhook-id; the same for all attempts.' }),
-    task_id: id,
-    run: count('The run number within the task.'),
-    trigger: enumSchema(
-      ['schedule', 'manual', 'backfill'],
-      'What triggered the run: `schedule`, `manual` for a manual run, or `backfill` for a requested run with a due time in the past.',
-    ),
-    scheduled_at: timestampSchema('When the run was due.'),
-    nominal_at: timestampSchema('The time that the schedule names, before a move to a workday and `jitter`.'),
-    late: Type.Boolean({ description: 'Whether the run started more than a second after its due time.' }),
-    state: enumSchema(EXECUTION_STATES),
-    failures: count('How many attempts have failed.'),
-    next_attempt_at: toSchema(orNull(timestampSchema('When the next attempt is due.'))),
-    deadline_at: toSchema(
-      orNull(
-        timestampSchema(
-          'While the target is processing the run: the deadline for its next report. The attempt fails if the deadline is missed.',
-        ),
-      ),
-    ),
-    created_at: timestampSchema('When the run was created.'),
-    ended_at: toSchema(
-      orNull(timestampSchema('When the run ended. Null while it is running or waiting for its next attempt.')),
-    ),
-    manual_retry: Type.Optional(
-      Type.Object(
-        {
-          at: toSchema(timestampSchema('When the run was last retried manually.')),
-          was_dead_letter: Type.Boolean({
-            description: 'Whether the run had failed permanently before a manual retry.',
-          }),
-        },
-        { additionalProperties: false, description: 'Absent unless the run has been retried manually.' },
-      ),
-    ),
-    queued: queuedSchema('Set while the run is due and its request is not in flight.'),
-    waits: Type.Array(waitSchema, { description: 'The waits of the listed attempts, summed per reason.' }),
-    attempts: Type.Array(attemptSchema),
-    result: Type.Optional(
-      Type.Unknown({ description: 'The JSON value that a succeeded run returned. Absent if it returned none.' }),
-    ),
-    body: Type.Optional(
-      Type.Unknown({
-        description: 'The body of this run, if it overrides the body of the task. Omitted in lists.',
-      }),
-    ),
-    sent: Type.Optional(
+/** A task as a list item, with optional extra fields. */
+export const listedTaskSchema = closedObject({
+  ...taskSchema.properties,
+  schedule_text: Type.Optional(Type.String({ description: 'The schedule in words. Present if `runs` was given.' })),
+  recent_runs: Type.Optional(
+    Type.Array(
       toSchema({
-        ...orNull(
-          Type.Object({ task_version: count('The version of the task.'), ...callbackFields }, noAdditionalProperties),
-        ),
-        description:
-          'The callback that the latest attempt sent, with secrets shown by name. Null if the task has changed since and that callback was not retained. Absent before the first attempt, and in lists.',
+        type: 'object',
+        properties: { run: countSchema('The run number within the task.'), ...runSummary.properties },
+        required: ['run', ...runSummary.required],
+        additionalProperties: false,
       }),
+      { description: 'Newest first. Present if `runs` was given.' },
     ),
-  },
-  noAdditionalProperties,
-);
+  ),
+  failing_since: Type.Optional(timestampSchema('Present in the list of failing tasks.')),
+});
 
-export const reportResponseSchema = Type.Object(
-  {
-    id: Type.String({ description: 'The id of the run.' }),
-    state: enumSchema(EXECUTION_STATES),
-    deadline_at: toSchema(
-      orNull(timestampSchema('The deadline for the next report from the target. Null once the run has ended.')),
+export const taskPageSchema = closedObject({
+  items: Type.Array(listedTaskSchema),
+  total: Type.Optional(
+    countSchema(
+      `The number of failing tasks, out of at most ${FAILING_TASKS_SCAN_MAX} scanned. Present on the first page of the list of failing tasks.`,
     ),
-  },
-  noAdditionalProperties,
-);
-
-export const deadLetterSchema = Type.Object(
-  { task: taskReferenceSchema, execution: executionSchema },
-  noAdditionalProperties,
-);
-
-export const failureGroupSchema = Type.Object(
-  {
-    task: taskReferenceSchema,
-    target: Type.String({ description: 'Scheme, host and port of the callback.' }),
-    reason: Type.String({ description: 'The HTTP status or the error of the last attempt.' }),
-    count: count('How many runs failed for this reason, among those that this page covers.'),
-    first_at: timestampSchema('When the first of them failed.'),
-    last_at: timestampSchema('When the last of them failed.'),
-    newest: toSchema({
-      ...orNull(executionSchema),
-      description: 'The newest of these runs, or null if it was just deleted.',
+  ),
+  more: Type.Optional(
+    Type.Boolean({
+      description:
+        'Whether the scan for `total` stopped at its limit, so more tasks may be failing. Present together with `total`.',
     }),
-  },
-  noAdditionalProperties,
-);
+  ),
+  next_cursor: toSchema({ ...orNull(Type.String()), description: 'Null on the last page.' }),
+});
+
+const attemptSchema = closedObject({
+  number: countSchema('The attempt number, starting at 1.'),
+  node_id: Type.String({ description: 'The node that the attempt was assigned to.' }),
+  incarnation: countSchema('How many times that node had been started at the time of the attempt.'),
+  task_version: countSchema('The version of the task that was sent.'),
+  result: enumSchema(['open', 'succeeded', 'failed', 'lost', 'withheld']),
+  claimed_at: timestampSchema('When the attempt was assigned to the node.'),
+  started_at: toSchema(orNull(timestampSchema('When the request was sent.'))),
+  ended_at: toSchema(orNull(timestampSchema('When the response was fully received, or the attempt was abandoned.'))),
+  status: toSchema({ ...orNull(Type.Integer()), description: 'The HTTP status of the response.' }),
+  error: toSchema({ ...orNull(Type.String()), description: 'The error, if no response was received.' }),
+  excerpt: toSchema({
+    ...orNull(Type.String()),
+    description:
+      'The beginning of the response (200 bytes of a successful one, 1,024 of others), or the message of the final report from the target.',
+  }),
+  report: toSchema({
+    type: ['object', 'null'],
+    description: 'The last progress report from the target.',
+    properties: {
+      at: timestampSchema('When the report was received.'),
+      progress: { ...orNull(Type.Number()), description: 'In percent.' },
+      message: { ...orNull(Type.String()), description: 'The progress message from the target.' },
+    },
+    required: ['at', 'progress', 'message'],
+    additionalProperties: false,
+  }),
+  waits: Type.Array(waitSchema, {
+    description: 'What the attempt waited for before it was sent, summed per reason. Empty if nothing was recorded.',
+  }),
+  withheld_reason: toSchema({
+    ...enumOrNull(WITHHELD_CAUSES),
+    description: 'Why a `withheld` attempt was not sent. Null for other results, and if no reason was recorded.',
+  }),
+});
+
+export const executionSchema = closedObject({
+  id: Type.String({ description: 'Sent to the target as webhook-id; the same for all attempts.' }),
+  task_id: id,
+  run: countSchema('The run number within the task.'),
+  trigger: enumSchema(
+    ['schedule', 'manual', 'backfill'],
+    'What triggered the run: `schedule`, `manual` for a manual run, or `backfill` for a requested run with a due time in the past.',
+  ),
+  scheduled_at: timestampSchema('When the run was due.'),
+  nominal_at: timestampSchema('The time that the schedule names, before a move to a workday and `jitter`.'),
+  late: Type.Boolean({ description: 'Whether the run started more than a second after its due time.' }),
+  state: enumSchema(EXECUTION_STATES),
+  failures: countSchema('How many attempts have failed.'),
+  next_attempt_at: toSchema(orNull(timestampSchema('When the next attempt is due.'))),
+  deadline_at: toSchema(
+    orNull(
+      timestampSchema(
+        'While the target is processing the run: the deadline for its next report. The attempt fails if the deadline is missed.',
+      ),
+    ),
+  ),
+  created_at: timestampSchema('When the run was created.'),
+  ended_at: toSchema(
+    orNull(timestampSchema('When the run ended. Null while it is running or waiting for its next attempt.')),
+  ),
+  manual_retry: Type.Optional(
+    closedObject(
+      {
+        at: toSchema(timestampSchema('When the run was last retried manually.')),
+        was_dead_letter: Type.Boolean({
+          description: 'Whether the run had failed permanently before a manual retry.',
+        }),
+      },
+      { description: 'Absent unless the run has been retried manually.' },
+    ),
+  ),
+  queued: queuedSchema('Set while the run is due and its request is not in flight.'),
+  waits: Type.Array(waitSchema, { description: 'The waits of the listed attempts, summed per reason.' }),
+  attempts: Type.Array(attemptSchema),
+  result: Type.Optional(
+    Type.Unknown({ description: 'The JSON value that a succeeded run returned. Absent if it returned none.' }),
+  ),
+  body: Type.Optional(
+    Type.Unknown({
+      description: 'The body of this run, if it overrides the body of the task. Omitted in lists.',
+    }),
+  ),
+  sent: Type.Optional(
+    toSchema({
+      ...orNull(closedObject({ task_version: countSchema('The version of the task.'), ...callbackFields })),
+      description:
+        'The callback that the latest attempt sent, with secrets shown by name. Null if the task has changed since and that callback was not retained. Absent before the first attempt, and in lists.',
+    }),
+  ),
+});
+
+export const reportResponseSchema = closedObject({
+  id: Type.String({ description: 'The id of the run.' }),
+  state: enumSchema(EXECUTION_STATES),
+  deadline_at: toSchema(
+    orNull(timestampSchema('The deadline for the next report from the target. Null once the run has ended.')),
+  ),
+});
+
+export const deadLetterSchema = closedObject({ task: taskReferenceSchema, execution: executionSchema });
+
+export const failureGroupSchema = closedObject({
+  task: taskReferenceSchema,
+  target: Type.String({ description: 'Scheme, host and port of the callback.' }),
+  reason: Type.String({ description: 'The HTTP status or the error of the last attempt.' }),
+  count: countSchema('How many runs failed for this reason, among those that this page covers.'),
+  first_at: timestampSchema('When the first of them failed.'),
+  last_at: timestampSchema('When the last of them failed.'),
+  newest: toSchema({
+    ...orNull(executionSchema),
+    description: 'The newest of these runs, or null if it was just deleted.',
+  }),
+});
 
 const runsAndTasks = (description: string) =>
-  Type.Object(
-    { runs: count('The number of runs.'), tasks: count('The number of tasks that these runs belong to.') },
-    { ...noAdditionalProperties, description },
+  closedObject(
+    { runs: countSchema('The number of runs.'), tasks: countSchema('The number of tasks that these runs belong to.') },
+    { description },
   );
 
-export const failureCausesSchema = Type.Object(
-  {
-    items: Type.Array(
-      Type.Object(
-        {
-          target: Type.String({
-            description: 'Scheme, host and port of the callbacks. Can be passed to the `origin` filter.',
-          }),
-          reason: Type.String({ description: 'The HTTP status or the error of the last attempt.' }),
-          runs: count('How many runs failed for this reason, among those that this page covers.'),
-          tasks: count('The number of tasks that these runs belong to.'),
-          first_at: timestampSchema('When the first of them failed.'),
-          last_at: timestampSchema('When the last of them failed.'),
-        },
-        noAdditionalProperties,
-      ),
-    ),
-    retriable: Type.Object(
-      {
-        at_least_once: runsAndTasks('Runs of tasks with at-least-once delivery, which may be sent again.'),
-        at_most_once: runsAndTasks('Runs of tasks with at-most-once delivery, which must not be sent twice.'),
-      },
-      {
-        ...noAdditionalProperties,
-        description:
-          'The runs that can be retried, grouped by the `delivery` of their tasks. Runs of paused and cancelled tasks are excluded.',
-      },
-    ),
-    next_cursor: toSchema({ ...orNull(Type.String()), description: 'Null on the last page.' }),
-  },
-  noAdditionalProperties,
-);
+export const failureCausesSchema = closedObject({
+  items: Type.Array(
+    closedObject({
+      target: Type.String({
+        description: 'Scheme, host and port of the callbacks. Can be passed to the `origin` filter.',
+      }),
+      reason: Type.String({ description: 'The HTTP status or the error of the last attempt.' }),
+      runs: countSchema('How many runs failed for this reason, among those that this page covers.'),
+      tasks: countSchema('The number of tasks that these runs belong to.'),
+      first_at: timestampSchema('When the first of them failed.'),
+      last_at: timestampSchema('When the last of them failed.'),
+    }),
+  ),
+  retriable: closedObject(
+    {
+      at_least_once: runsAndTasks('Runs of tasks with at-least-once delivery, which may be sent again.'),
+      at_most_once: runsAndTasks('Runs of tasks with at-most-once delivery, which must not be sent twice.'),
+    },
+    {
+      description:
+        'The runs that can be retried, grouped by the `delivery` of their tasks. Runs of paused and cancelled tasks are excluded.',
+    },
+  ),
+  next_cursor: toSchema({ ...orNull(Type.String()), description: 'Null on the last page.' }),
+});
 
 const skippedReason = Type.String({
   description:
@@ -449,102 +400,78 @@ const skippedReason = Type.String({
     'nodes were lost, so it may have been sent. `changed`, `calendar_changed`: the task or a calendar was changed. Absent if it was not recorded.',
 });
 
-export const missedRunsSchema = Type.Object(
-  {
-    task: taskReferenceSchema,
-    at: timestampSchema('When these due times were skipped.'),
-    from: timestampSchema('The first skipped due time.'),
-    through: timestampSchema('The end of the skipped range, just before the due time that was sent.'),
-    nominal_at: Type.Optional(timestampSchema('The nominal time of a run that a change has dropped.')),
-    reason: Type.Optional(skippedReason),
-  },
-  noAdditionalProperties,
-);
+export const missedRunsSchema = closedObject({
+  task: taskReferenceSchema,
+  at: timestampSchema('When these due times were skipped.'),
+  from: timestampSchema('The first skipped due time.'),
+  through: timestampSchema('The end of the skipped range, just before the due time that was sent.'),
+  nominal_at: Type.Optional(timestampSchema('The nominal time of a run that a change has dropped.')),
+  reason: Type.Optional(skippedReason),
+});
 
-export const taskRecordSchema = Type.Object(
-  {
-    at: timestampSchema('When the event occurred.'),
-    type: Type.String({ description: 'What happened, such as `TaskUpdated`.' }),
-    by: Type.String({ description: 'Who caused the event, such as `token:ci` or `schedule`.' }),
-    from: Type.Optional(timestampSchema('The first due time that was skipped.')),
-    through: Type.Optional(timestampSchema('The end of the skipped range.')),
-    reason: Type.Optional(skippedReason),
-    changed: Type.Optional(Type.Array(Type.String(), { description: 'The fields that a change has set.' })),
-    before: Type.Optional(
-      Type.Object(
-        {
-          schedule: Type.Optional(Type.String({ description: 'The previous schedule.' })),
-          timezone: Type.Optional(Type.String({ description: 'The previous time zone.' })),
-        },
-        { ...noAdditionalProperties, description: 'The schedule and time zone that a change has replaced.' },
-      ),
+export const taskRecordSchema = closedObject({
+  at: timestampSchema('When the event occurred.'),
+  type: Type.String({ description: 'What happened, such as `TaskUpdated`.' }),
+  by: Type.String({ description: 'Who caused the event, such as `token:ci` or `schedule`.' }),
+  from: Type.Optional(timestampSchema('The first due time that was skipped.')),
+  through: Type.Optional(timestampSchema('The end of the skipped range.')),
+  reason: Type.Optional(skippedReason),
+  changed: Type.Optional(Type.Array(Type.String(), { description: 'The fields that a change has set.' })),
+  before: Type.Optional(
+    closedObject(
+      {
+        schedule: Type.Optional(Type.String({ description: 'The previous schedule.' })),
+        timezone: Type.Optional(Type.String({ description: 'The previous time zone.' })),
+      },
+      { description: 'The schedule and time zone that a change has replaced.' },
     ),
-  },
-  noAdditionalProperties,
-);
+  ),
+});
 
 export const pageSchema = (item: TSchema): TSchema =>
-  Type.Object(
-    {
-      items: Type.Array(item),
-      next_cursor: toSchema({ ...orNull(Type.String()), description: 'Null on the last page.' }),
-    },
-    noAdditionalProperties,
-  );
+  closedObject({
+    items: Type.Array(item),
+    next_cursor: toSchema({ ...orNull(Type.String()), description: 'Null on the last page.' }),
+  });
 
-export const previewSchema = Type.Object(
-  {
-    next: Type.Array(
-      Type.Object(
-        {
-          at: timestampSchema('The due time.'),
-          local: Type.String({ description: 'The due time in the time zone of the schedule, with its offset.' }),
-          note: Type.Optional(
-            Type.String({ description: 'How a DST transition or a policy of the task moved this time.' }),
-          ),
-        },
-        noAdditionalProperties,
+export const previewSchema = closedObject({
+  next: Type.Array(
+    closedObject({
+      at: timestampSchema('The due time.'),
+      local: Type.String({ description: 'The due time in the time zone of the schedule, with its offset.' }),
+      note: Type.Optional(
+        Type.String({ description: 'How a DST transition or a policy of the task moved this time.' }),
       ),
-    ),
-    text: Type.String({ description: 'A human-readable description of the schedule.' }),
-    note: Type.Optional(
-      Type.String({ description: 'A note that applies to all of these times, or the reason why there are none.' }),
-    ),
-  },
-  noAdditionalProperties,
-);
+    }),
+  ),
+  text: Type.String({ description: 'A human-readable description of the schedule.' }),
+  note: Type.Optional(
+    Type.String({ description: 'A note that applies to all of these times, or the reason why there are none.' }),
+  ),
+});
 
-export const healthSchema = Type.Object(
-  {
-    ready: Type.Boolean({ description: 'Whether the node accepts requests.' }),
-    state: Type.String({ description: 'The state of the node, such as `recovering` or `serving`.' }),
-    reason: toSchema({ ...orNull(Type.String()), description: 'Why the node does not accept requests.' }),
-    warnings: Type.Optional(
-      Type.Array(Type.String(), {
-        description: 'Problems that an operator should know about, although the node works.',
-      }),
-    ),
-  },
-  noAdditionalProperties,
-);
+export const healthSchema = closedObject({
+  ready: Type.Boolean({ description: 'Whether the node accepts requests.' }),
+  state: Type.String({ description: 'The state of the node, such as `recovering` or `serving`.' }),
+  reason: toSchema({ ...orNull(Type.String()), description: 'Why the node does not accept requests.' }),
+  warnings: Type.Optional(
+    Type.Array(Type.String(), {
+      description: 'Problems that an operator should know about, although the node works.',
+    }),
+  ),
+});
 
-export const problemSchema = Type.Object(
-  {
-    type: Type.String({ description: 'The code as a URN, such as `urn:xcron:error:task_not_found`.' }),
-    title: Type.String({ description: 'A human-readable summary of the error code.' }),
-    status: Type.Integer({ description: 'The HTTP status.' }),
-    code: enumSchema(ERROR_CODES, 'A stable, machine-readable error code.'),
-    detail: Type.String({ description: 'A human-readable explanation of the error.' }),
-    errors: Type.Array(
-      Type.Object(
-        {
-          path: Type.String({ description: 'Which field is wrong, as a JSON Pointer such as `/callback/url`.' }),
-          message: Type.String({ description: 'What is wrong with the field.' }),
-        },
-        noAdditionalProperties,
-      ),
-    ),
-    task_id: Type.Optional(id),
-  },
-  noAdditionalProperties,
-);
+export const problemSchema = closedObject({
+  type: Type.String({ description: 'The code as a URN, such as `urn:xcron:error:task_not_found`.' }),
+  title: Type.String({ description: 'A human-readable summary of the error code.' }),
+  status: Type.Integer({ description: 'The HTTP status.' }),
+  code: enumSchema(ERROR_CODES, 'A stable, machine-readable error code.'),
+  detail: Type.String({ description: 'A human-readable explanation of the error.' }),
+  errors: Type.Array(
+    closedObject({
+      path: Type.String({ description: 'Which field is wrong, as a JSON Pointer such as `/callback/url`.' }),
+      message: Type.String({ description: 'What is wrong with the field.' }),
+    }),
+  ),
+  task_id: Type.Optional(id),
+});

@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { nullable, timestampSchema } from '../../admin/schema-builders.ts';
 import { formatAttemptKey } from '../../delivery/in-flight-attempts.ts';
 import { hasOpenAttempt } from '../../tasks/execution.ts';
 import type { MemberActors } from '../../trace/actor-snapshot.ts';
@@ -12,12 +13,9 @@ import type { ApiRoute } from '../route.ts';
 const NODES_MAX = 64;
 
 const transitionSchema = Type.Object({
-  at: Type.String({ format: 'date-time', description: 'When the transition occurred.' }),
+  at: timestampSchema('When the transition occurred.'),
   event: Type.String({ description: 'The event that caused it.' }),
-  from: Type.Unsafe<string | null>({
-    type: ['string', 'null'],
-    description: 'The previous state. Null if the actor started with this transition.',
-  }),
+  from: nullable('string', 'The previous state. Null if the actor started with this transition.'),
   to: Type.String({ description: 'The new state.' }),
 });
 

@@ -1,4 +1,5 @@
 import { type Static, Type } from 'typebox';
+import { closedObject } from '../../admin/schema-builders.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
 import { encodeCalendar } from '../../schedule/calendar-content.ts';
 import { qualifyCalendarName } from '../../schedule/calendars.ts';
@@ -13,18 +14,15 @@ import { type ApiError, fieldError } from '../responses/api-error.ts';
 
 const days = (description: string) => Type.Array(Type.String({ maxLength: 21 }), { maxItems: 1_000, description });
 
-export const assumeSchema = Type.Object(
+export const assumeSchema = closedObject(
   {
     calendars: Type.Array(
-      Type.Object(
-        {
-          name: Type.String({ pattern: CALENDAR_NAME_PATTERN, description: 'the name of a calendar' }),
-          namespace: Type.Optional(Type.String({ pattern: NAMESPACE_PATTERN, description: 'the name of a namespace' })),
-          days: days('The days off.'),
-          workdays: days('The extra workdays.'),
-        },
-        { additionalProperties: false },
-      ),
+      closedObject({
+        name: Type.String({ pattern: CALENDAR_NAME_PATTERN, description: 'the name of a calendar' }),
+        namespace: Type.Optional(Type.String({ pattern: NAMESPACE_PATTERN, description: 'the name of a namespace' })),
+        days: days('The days off.'),
+        workdays: days('The extra workdays.'),
+      }),
       // A task can use the calendars of its namespace and the global ones.
       { maxItems: 2 * CALENDARS_MAX, description: 'Calendars that are new or replace the stored ones.' },
     ),
@@ -34,7 +32,6 @@ export const assumeSchema = Type.Object(
     }),
   },
   {
-    additionalProperties: false,
     description:
       'Only with `dry_run`: checks the tasks as if these settings were stored, and adds `next_runs`. If a setting is invalid, every task is refused.',
   },

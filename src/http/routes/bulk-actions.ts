@@ -1,4 +1,5 @@
 import { type Static, Type } from 'typebox';
+import { closedObject, countSchema, nullable, optionalText } from '../../admin/schema-builders.ts';
 import type { SchedulerNode } from '../../node/api.ts';
 import type { ReadOutcome, SubmitOutcome } from '../../rpc/outcomes.ts';
 import type { ProjectionPage } from '../../store/state/positions.ts';
@@ -37,81 +38,63 @@ import type { ApiContext, ApiRoute } from '../route.ts';
  * for the next request.
  */
 
-const bulkActionBody = Type.Object(
-  {
-    filter: Type.Object(
-      {
-        tag: Type.Optional(
-          Type.String({ minLength: 1, maxLength: TAG_CHARS_MAX, description: 'Tasks with this tag.' }),
-        ),
-        name: Type.Optional(
-          Type.String({
-            minLength: 1,
-            maxLength: TASK_NAME_CHARS_MAX,
-            description:
-              'Tasks whose name contains this text, ignoring case. For a task without a name, the key is matched instead.',
-          }),
-        ),
-        state: Type.Optional(enumSchema<TaskState>(['scheduled', 'paused', 'completed'], 'Tasks in this state.')),
-        health: Type.Optional(enumSchema<HealthState>(HEALTH_STATES, 'Tasks in this health state.')),
-        ids: Type.Optional(
-          Type.Array(Type.String({ pattern: '^[1-9][0-9]{0,18}$' }), {
-            minItems: 1,
-            maxItems: BULK_TASKS_MAX,
-            description:
-              'Tasks with these ids. Unknown ids are ignored. This filter cannot be combined with another filter.',
-          }),
-        ),
-        all: Type.Optional(Type.Boolean({ description: 'Must be true if there is no other filter.' })),
-      },
-      {
-        ...NON_EMPTY_FILTER,
-        dependentSchemas: {
-          ...NON_EMPTY_FILTER.dependentSchemas,
-          ids: { properties: { tag: false, name: false, state: false, health: false, all: { const: false } } },
-        },
-      },
-    ),
-    limit: Type.Optional(
-      Type.Integer({
-        minimum: 1,
-        maximum: BULK_TASKS_MAX,
-        description: `The maximum number of tasks to scan in this request; the default is ${BULK_TASKS_MAX}.`,
-      }),
-    ),
-    cursor: Type.Optional(
-      Type.Unsafe<string | null>({
-        type: ['string', 'null'],
-        maxLength: CURSOR_CHARS_MAX,
-        description: '`next_cursor` of the previous response.',
-      }),
-    ),
-    dry_run: Type.Optional(Type.Boolean({ description: 'Only count the tasks, without changing them.' })),
-  },
-  { additionalProperties: false },
-);
-
-const bulkActionResponse = Type.Object(
-  {
-    matched: Type.Integer({ minimum: 0, description: 'Number of tasks that match.' }),
-    done: Type.Integer({ minimum: 0, description: 'Number of tasks that the action was applied to.' }),
-    failed: Type.Array(
-      Type.Object(
-        { task_id: Type.String({ description: 'The id of the task.' }), error: problemSchema },
-        { additionalProperties: false },
+const bulkActionBody = closedObject({
+  filter: Type.Object(
+    {
+      tag: optionalText(TAG_CHARS_MAX, 'Tasks with this tag.'),
+      name: optionalText(
+        TASK_NAME_CHARS_MAX,
+        'Tasks whose name contains this text, ignoring case. For a task without a name, the key is matched instead.',
       ),
-      {
-        description:
-          'Tasks for which the action failed or its outcome is unknown. The request stops there; `next_cursor` continues after them.',
+      state: Type.Optional(enumSchema<TaskState>(['scheduled', 'paused', 'completed'], 'Tasks in this state.')),
+      health: Type.Optional(enumSchema<HealthState>(HEALTH_STATES, 'Tasks in this health state.')),
+      ids: Type.Optional(
+        Type.Array(Type.String({ pattern: '^[1-9][0-9]{0,18}$' }), {
+          minItems: 1,
+          maxItems: BULK_TASKS_MAX,
+          description:
+            'Tasks with these ids. Unknown ids are ignored. This filter cannot be combined with another filter.',
+        }),
+      ),
+      all: Type.Optional(Type.Boolean({ description: 'Must be true if there is no other filter.' })),
+    },
+    {
+      ...NON_EMPTY_FILTER,
+      dependentSchemas: {
+        ...NON_EMPTY_FILTER.dependentSchemas,
+        ids: { properties: { tag: false, name: false, state: false, health: false, all: { const: false } } },
       },
-    ),
-    next_cursor: Type.Unsafe<string | null>({
-      type: ['string', 'null'],
-      description: 'Send it with the same filter to continue; null after the last task.',
+    },
+  ),
+  limit: Type.Optional(
+    Type.Integer({
+      minimum: 1,
+      maximum: BULK_TASKS_MAX,
+      description: `The maximum number of tasks to scan in this request; the default is ${BULK_TASKS_MAX}.`,
     }),
-  },
-  { additionalProperties: false },
-);
+  ),
+  cursor: Type.Optional(
+    Type.Unsafe<string | null>({
+      type: ['string', 'null'],
+      maxLength: CURSOR_CHARS_MAX,
+      description: '`next_cursor` of the previous response.',
+    }),
+  ),
+  dry_run: Type.Optional(Type.Boolean({ description: 'Only count the tasks, without changing them.' })),
+});
+
+const bulkActionResponse = closedObject({
+  matched: countSchema('Number of tasks that match.'),
+  done: countSchema('Number of tasks that the action was applied to.'),
+  failed: Type.Array(
+    closedObject({ task_id: Type.String({ description: 'The id of the task.' }), error: problemSchema }),
+    {
+      description:
+        'Tasks for which the action failed or its outcome is unknown. The request stops there; `next_cursor` continues after them.',
+    },
+  ),
+  next_cursor: nullable('string', 'Send it with the same filter to continue; null after the last task.'),
+});
 
 /** The largest possible task ID, used to compute the maximum length of derived idempotency keys. */
 const LARGEST_TASK_ID = '9223372036854775807';

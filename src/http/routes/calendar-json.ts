@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { closedObject, countSchema, nullable } from '../../admin/schema-builders.ts';
 import {
   type CalendarContent,
   decodeCalendar,
@@ -12,51 +13,42 @@ import { MOVED_RUNS_DAYS, MOVED_RUNS_LISTED_MAX } from './calendar-moved-runs.ts
 
 /** The JSON form of a calendar, and its schemas. */
 
-const noAdditionalProperties = { additionalProperties: false } as const;
 const dayList = (description: string) => Type.Array(Type.String(), { description });
-const nullableString = (description: string) => Type.Unsafe<string | null>({ type: ['string', 'null'], description });
 
 export const calendarFields = {
   name: Type.String({ description: 'The name of the calendar.' }),
-  namespace: nullableString('The namespace whose tasks can use the calendar. Null if all tasks can use it.'),
+  namespace: nullable('string', 'The namespace whose tasks can use the calendar. Null if all tasks can use it.'),
   days: dayList('Days off such as `2027-01-01`, and ranges such as `2027-12-24/2027-12-26`.'),
   workdays: Type.Optional(dayList('Extra workdays, such as a working Saturday. Absent if there are none.')),
   events: Type.Optional(
     Type.Array(
-      Type.Object(
-        {
-          name: Type.String({ description: 'The name in the uploaded file.' }),
-          kind: enumSchema(['day_off', 'workday', 'omitted'], 'An omitted event does not affect any task.'),
-          reason: Type.Optional(Type.String({ description: 'Why the event was omitted.' })),
-          days: dayList('The days of all events with this name.'),
-        },
-        noAdditionalProperties,
-      ),
+      closedObject({
+        name: Type.String({ description: 'The name in the uploaded file.' }),
+        kind: enumSchema(['day_off', 'workday', 'omitted'], 'An omitted event does not affect any task.'),
+        reason: Type.Optional(Type.String({ description: 'Why the event was omitted.' })),
+        days: dayList('The days of all events with this name.'),
+      }),
       { description: 'The named and the omitted events. Absent if there are none.' },
     ),
   ),
   last_day: Type.String({ description: 'The last day off or extra workday in the calendar.' }),
 };
 
-export const movedRunsSchema = Type.Object(
+export const movedRunsSchema = closedObject(
   {
-    count: Type.Integer({ minimum: 0, description: 'The runs of one task on one day count as one.' }),
+    count: countSchema('The runs of one task on one day count as one.'),
     items: Type.Array(
-      Type.Object(
-        {
-          task: taskReferenceSchema,
-          nominal_at: Type.String({ description: 'The nominal time of the first run of that day.' }),
-          from: nullableString('The due time before the change. Null if the run was skipped.'),
-          to: nullableString('The due time after the change. Null if the run is skipped.'),
-        },
-        noAdditionalProperties,
-      ),
+      closedObject({
+        task: taskReferenceSchema,
+        nominal_at: Type.String({ description: 'The nominal time of the first run of that day.' }),
+        from: nullable('string', 'The due time before the change. Null if the run was skipped.'),
+        to: nullable('string', 'The due time after the change. Null if the run is skipped.'),
+      }),
       { description: `The earliest ${MOVED_RUNS_LISTED_MAX} of them.` },
     ),
     incomplete: Type.Optional(Type.Literal(true, { description: 'True if not all tasks could be checked.' })),
   },
   {
-    ...noAdditionalProperties,
     description: `The runs of the next ${MOVED_RUNS_DAYS} days that the change moves, skips or restores. Absent if there are none.`,
   },
 );

@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { closedObject, countSchema } from '../../admin/schema-builders.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { SchedulerNode } from '../../node/api.ts';
 import { createMissingNamespaceRefusal } from '../../node/scoped-node.ts';
@@ -39,7 +40,6 @@ import { findRunsDroppedByCalendar } from './write-effects.ts';
 
 /** /v1/calendars: calendars of excluded days that tasks can reference. */
 
-const noAdditionalProperties = { additionalProperties: false } as const;
 const params = {
   name: Type.String({
     pattern: CALENDAR_NAME_PATTERN,
@@ -131,18 +131,15 @@ const setCalendar: ApiRoute = {
     status: 200,
     description: 'The stored calendar. Days before last year are dropped.',
     headers: ETAG_HEADER,
-    schema: Type.Object(
-      {
-        ...calendar,
-        changed: Type.Boolean({ description: 'False if the calendar already had these days and events.' }),
-        warnings: Type.Optional(
-          Type.Array(Type.String(), { description: 'Patterns that match no event, and content that was not stored.' }),
-        ),
-        moved_runs: Type.Optional(movedRunsSchema),
-        dropped_runs: Type.Optional(droppedRunsSchema),
-      },
-      noAdditionalProperties,
-    ),
+    schema: closedObject({
+      ...calendar,
+      changed: Type.Boolean({ description: 'False if the calendar already had these days and events.' }),
+      warnings: Type.Optional(
+        Type.Array(Type.String(), { description: 'Patterns that match no event, and content that was not stored.' }),
+      ),
+      moved_runs: Type.Optional(movedRunsSchema),
+      dropped_runs: Type.Optional(droppedRunsSchema),
+    }),
   },
   errors: [...PRECONDITION_ERRORS, 'operation_refused', 'feature_level_too_low', 'outcome_unknown'],
   async handle(request, context) {
@@ -263,25 +260,17 @@ const listCalendars: ApiRoute = {
   success: {
     status: 200,
     description: 'All calendars that tasks in this namespace can reference, sorted by name.',
-    schema: Type.Object(
-      {
-        items: Type.Array(
-          Type.Object(
-            {
-              ...calendar,
-              tasks: Type.Optional(
-                Type.Integer({ minimum: 0, description: 'The number of scheduled and paused tasks that use it.' }),
-              ),
-            },
-            noAdditionalProperties,
-          ),
-        ),
-        complete: Type.Optional(
-          Type.Boolean({ description: 'False if there are too many tasks to count. `tasks` is then a lower bound.' }),
-        ),
-      },
-      noAdditionalProperties,
-    ),
+    schema: closedObject({
+      items: Type.Array(
+        closedObject({
+          ...calendar,
+          tasks: Type.Optional(countSchema('The number of scheduled and paused tasks that use it.')),
+        }),
+      ),
+      complete: Type.Optional(
+        Type.Boolean({ description: 'False if there are too many tasks to count. `tasks` is then a lower bound.' }),
+      ),
+    }),
   },
   errors: ['validation_failed'],
   async handle({ params, query, signal }, { node, caller }) {
@@ -319,7 +308,7 @@ const readOneCalendar: ApiRoute = {
     status: 200,
     description: 'The calendar.',
     headers: ETAG_HEADER,
-    schema: Type.Object(calendar, noAdditionalProperties),
+    schema: closedObject(calendar),
   },
   errors: ['calendar_not_found', 'validation_failed'],
   async handle({ params: { name: localName = '', namespace } }, { node }) {
@@ -347,10 +336,7 @@ const removeCalendar: ApiRoute = {
   success: {
     status: 200,
     description: 'The calendar was removed.',
-    schema: Type.Object(
-      { name: calendar.name, removed: Type.Boolean({ description: 'Always true.' }) },
-      noAdditionalProperties,
-    ),
+    schema: closedObject({ name: calendar.name, removed: Type.Boolean({ description: 'Always true.' }) }),
   },
   errors: [
     ...PRECONDITION_ERRORS,

@@ -2,6 +2,7 @@ import { type TObject, type TSchema, Type } from 'typebox';
 import type { AdminError, AdminInput, AdminOperation } from '../../admin/operation.ts';
 import { ADMIN_OPERATIONS } from '../../admin/operations.ts';
 import { clusterStatusSchema, toClusterStatusJson } from '../../admin/read-operations.ts';
+import { closedObject } from '../../admin/schema-builders.ts';
 import { ok, type Result } from '../../base/result.ts';
 import type { CommandId } from '../../tasks/decide/command.ts';
 import { COMMAND_RESULT_RETENTION_MS } from '../../tasks/limits.ts';
@@ -97,7 +98,7 @@ function toQuerySchema(input: TObject): TSchema {
     const text = Type.String({ pattern: '^[0-9]{1,15}$', description: `a whole number${meaning}` });
     return [name, Type.Optional(text)] as const;
   });
-  return Type.Object(Object.fromEntries(texts), { additionalProperties: false });
+  return closedObject(Object.fromEntries(texts));
 }
 
 function parseQueryInput(query: Readonly<Record<string, string>>, input: TObject): AdminInput {

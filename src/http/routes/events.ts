@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { closedObject } from '../../admin/schema-builders.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
 import type { SchedulerNode } from '../../node/api.ts';
@@ -27,29 +28,26 @@ const readEvents: ApiRoute = {
   method: 'GET',
   path: '/v1/events',
   summary: 'Stream the events of the cluster as Server-Sent Events',
-  query: Type.Object(
-    {
-      after: Type.Optional(
-        Type.String({
-          description:
-            'Continue after the event with this id; it works at every node of the cluster. `oldest` starts with the oldest event in the log. By default, only new events are sent.',
-        }),
-      ),
-      kind: Type.Optional(
-        Type.String({
-          pattern: `^\\s*${EVENT_KIND_PATTERN}(\\s*,\\s*${EVENT_KIND_PATTERN})*\\s*$`,
-          description: `the kinds of events to send, separated by commas. The kinds are ${EVENT_KINDS.join(', ')}`,
-        }),
-      ),
-      task_id: Type.Optional(
-        Type.String({
-          pattern: TASK_NAME_PATTERN,
-          description: 'the id of a task, or `key:` and its key: only its events are sent',
-        }),
-      ),
-    },
-    { additionalProperties: false },
-  ),
+  query: closedObject({
+    after: Type.Optional(
+      Type.String({
+        description:
+          'Continue after the event with this id; it works at every node of the cluster. `oldest` starts with the oldest event in the log. By default, only new events are sent.',
+      }),
+    ),
+    kind: Type.Optional(
+      Type.String({
+        pattern: `^\\s*${EVENT_KIND_PATTERN}(\\s*,\\s*${EVENT_KIND_PATTERN})*\\s*$`,
+        description: `the kinds of events to send, separated by commas. The kinds are ${EVENT_KINDS.join(', ')}`,
+      }),
+    ),
+    task_id: Type.Optional(
+      Type.String({
+        pattern: TASK_NAME_PATTERN,
+        description: 'the id of a task, or `key:` and its key: only its events are sent',
+      }),
+    ),
+  }),
   headers: [
     {
       name: 'Last-Event-ID',

@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { closedObject, optionalText } from '../../admin/schema-builders.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
 import { UNAVAILABLE_RETRY_AFTER_MS } from '../../service/limits.ts';
 import type { ExecutionState } from '../../tasks/execution.ts';
@@ -25,19 +26,13 @@ import type { ApiRequest, ApiRoute } from '../route.ts';
 
 /** /v1/executions: the runs of all tasks. */
 
-const optionalText = (maxLength: number, description: string, pattern?: string) =>
-  Type.Optional(Type.String({ minLength: 1, maxLength, description, ...(pattern === undefined ? {} : { pattern }) }));
-
 const STATE_PATTERN = `(${EXECUTION_STATES.join('|')})`;
 
-const listedExecutionSchema = Type.Object(
-  {
-    ...executionSchema.properties,
-    task: taskReferenceSchema,
-    target: Type.String({ description: 'Scheme, host and port of the current callback of the task.' }),
-  },
-  { additionalProperties: false },
-);
+const listedExecutionSchema = closedObject({
+  ...executionSchema.properties,
+  task: taskReferenceSchema,
+  target: Type.String({ description: 'Scheme, host and port of the current callback of the task.' }),
+});
 
 export const listAllExecutionsRoute: ApiRoute = {
   id: 'listAllExecutions',

@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { optionalText } from '../../admin/schema-builders.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
 import type { SchedulerNode } from '../../node/api.ts';
 import type { Consistency } from '../../service/reads/dispatcher.ts';
@@ -17,33 +18,19 @@ import { type ApiError, fieldError, unavailableError } from '../responses/api-er
 
 export const FAILURE_FILTER_PARAMETERS = {
   task_id: Type.Optional(Type.String({ maxLength: 19, description: 'Runs of this task.' })),
-  tag: Type.Optional(
-    Type.String({ minLength: 1, maxLength: TAG_CHARS_MAX, description: 'Runs of tasks with this tag.' }),
+  tag: optionalText(TAG_CHARS_MAX, 'Runs of tasks with this tag.'),
+  name: optionalText(
+    TASK_NAME_CHARS_MAX,
+    'Runs of tasks whose name contains this text, ignoring case. For a task without a name, the key is matched instead.',
   ),
-  name: Type.Optional(
-    Type.String({
-      minLength: 1,
-      maxLength: TASK_NAME_CHARS_MAX,
-      description:
-        'Runs of tasks whose name contains this text, ignoring case. For a task without a name, the key is matched instead.',
-    }),
+  target: optionalText(200, 'Runs whose callback URL begins with this text.'),
+  reason: optionalText(
+    100,
+    'Runs whose last attempt ended with this HTTP status or error, such as `500` or `timeout`.',
   ),
-  target: Type.Optional(
-    Type.String({ minLength: 1, maxLength: 200, description: 'Runs whose callback URL begins with this text.' }),
-  ),
-  reason: Type.Optional(
-    Type.String({
-      minLength: 1,
-      maxLength: 100,
-      description: 'Runs whose last attempt ended with this HTTP status or error, such as `500` or `timeout`.',
-    }),
-  ),
-  origin: Type.Optional(
-    Type.String({
-      minLength: 1,
-      maxLength: 300,
-      description: 'Runs of exactly this target, in the format of the `target` field in lists: scheme, host and port.',
-    }),
+  origin: optionalText(
+    300,
+    'Runs of exactly this target, in the format of the `target` field in lists: scheme, host and port.',
   ),
   delivery: Type.Optional(
     enumSchema(

@@ -1,4 +1,5 @@
 import { type Static, Type } from 'typebox';
+import { closedObject, countSchema, nullable } from '../../admin/schema-builders.ts';
 import type { SchedulerNode } from '../../node/api.ts';
 import type { ExecutionWithTask } from '../../service/reads/run-reads.ts';
 import type { DeadLetter, RunFailure } from '../../store/state/queries/failures.ts';
@@ -179,45 +180,36 @@ const retryRun: ApiRoute = {
   },
 };
 
-const retryAllBody = Type.Object(
-  {
-    filter: Type.Object(
-      {
-        all: Type.Optional(Type.Boolean({ description: 'Must be true if there is no other filter.' })),
-        ...FAILURE_FILTER_PARAMETERS,
-      },
-      NON_EMPTY_FILTER,
-    ),
-    limit: Type.Optional(
-      Type.Integer({
-        minimum: 1,
-        maximum: BULK_TASKS_MAX,
-        description: `The maximum number of runs to scan in this request; the default is ${BULK_TASKS_MAX}.`,
-      }),
-    ),
-    cursor: Type.Optional(
-      Type.Unsafe<string | null>({
-        type: ['string', 'null'],
-        maxLength: CURSOR_CHARS_MAX,
-        description: '`next_cursor` of the previous response.',
-      }),
-    ),
-    dry_run: Type.Optional(Type.Boolean({ description: 'Only count the runs, without retrying them.' })),
-  },
-  { additionalProperties: false },
-);
-
-const retryAllResponse = Type.Object(
-  {
-    matched: Type.Integer({ minimum: 0, description: 'Number of runs that match.' }),
-    done: Type.Integer({ minimum: 0, description: 'Number of runs that were retried.' }),
-    next_cursor: Type.Unsafe<string | null>({
-      type: ['string', 'null'],
-      description: 'Send it with the same filter to continue; null after the last run.',
+const retryAllBody = closedObject({
+  filter: Type.Object(
+    {
+      all: Type.Optional(Type.Boolean({ description: 'Must be true if there is no other filter.' })),
+      ...FAILURE_FILTER_PARAMETERS,
+    },
+    NON_EMPTY_FILTER,
+  ),
+  limit: Type.Optional(
+    Type.Integer({
+      minimum: 1,
+      maximum: BULK_TASKS_MAX,
+      description: `The maximum number of runs to scan in this request; the default is ${BULK_TASKS_MAX}.`,
     }),
-  },
-  { additionalProperties: false },
-);
+  ),
+  cursor: Type.Optional(
+    Type.Unsafe<string | null>({
+      type: ['string', 'null'],
+      maxLength: CURSOR_CHARS_MAX,
+      description: '`next_cursor` of the previous response.',
+    }),
+  ),
+  dry_run: Type.Optional(Type.Boolean({ description: 'Only count the runs, without retrying them.' })),
+});
+
+const retryAllResponse = closedObject({
+  matched: countSchema('Number of runs that match.'),
+  done: countSchema('Number of runs that were retried.'),
+  next_cursor: nullable('string', 'Send it with the same filter to continue; null after the last run.'),
+});
 
 /** Whether the last attempt failed for this reason, in the form that the grouped list shows. */
 const hasFailureReason = ({ attempts }: Execution, reason: string | undefined): boolean =>

@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { closedObject, nullable } from '../../admin/schema-builders.ts';
 import { dependsOnTaskId } from '../../schedule/preview.ts';
 import { toLimitJson } from '../../tasks/cluster/named-limits.ts';
 import { getImplicitAnchorMs, getSeed, listUnexportedState } from '../../tasks/decide/initial-state.ts';
@@ -15,7 +16,6 @@ import { calendarFields, toCalendarJson } from './calendar-json.ts';
 
 /** /v1/installation: the settings and tasks of all namespaces, for `xcron export --all` and `xcron apply`. */
 
-const noAdditionalProperties = { additionalProperties: false } as const;
 const inputOf = (operation: string) =>
   Type.Unsafe<object>({ type: 'object', description: `The input of \`POST /v1/cluster/${operation}\`.` });
 
@@ -28,18 +28,15 @@ const readInstallation: ApiRoute = {
   success: {
     status: 200,
     description: 'The settings. Each list is sorted.',
-    schema: Type.Object(
-      {
-        calendars: Type.Array(Type.Object(calendarFields, noAdditionalProperties), { description: 'All calendars.' }),
-        limits: Type.Array(inputOf('set-limit'), { description: 'The named limits.' }),
-        targets: Type.Array(inputOf('set-target'), { description: 'The concurrency of targets.' }),
-        health_checks: Type.Array(inputOf('set-target'), { description: 'The health checks of URL prefixes.' }),
-        quotas: Type.Array(inputOf('set-quota'), { description: 'The quotas of namespaces.' }),
-        retention: inputOf('set-retention'),
-        scheduling_paused: Type.Boolean({ description: 'Whether all scheduling is paused.' }),
-      },
-      noAdditionalProperties,
-    ),
+    schema: closedObject({
+      calendars: Type.Array(closedObject(calendarFields), { description: 'All calendars.' }),
+      limits: Type.Array(inputOf('set-limit'), { description: 'The named limits.' }),
+      targets: Type.Array(inputOf('set-target'), { description: 'The concurrency of targets.' }),
+      health_checks: Type.Array(inputOf('set-target'), { description: 'The health checks of URL prefixes.' }),
+      quotas: Type.Array(inputOf('set-quota'), { description: 'The quotas of namespaces.' }),
+      retention: inputOf('set-retention'),
+      scheduling_paused: Type.Boolean({ description: 'Whether all scheduling is paused.' }),
+    }),
   },
   errors: [],
   async handle(_request, { node }) {
@@ -72,30 +69,23 @@ const listInstallationTasks: ApiRoute = {
   path: '/v1/installation/tasks',
   summary: 'List the scheduled and paused tasks of all namespaces, with the state that recreates them',
   coversAllTasks: true,
-  query: Type.Object(
-    { cursor: Type.Optional(Type.String({ maxLength: 19, description: 'The `next_cursor` of the previous page.' })) },
-    noAdditionalProperties,
-  ),
+  query: closedObject({
+    cursor: Type.Optional(Type.String({ maxLength: 19, description: 'The `next_cursor` of the previous page.' })),
+  }),
   success: {
     status: 200,
     description: 'One page, without notification tasks. A page can be empty even if more tasks follow.',
-    schema: Type.Object(
-      {
-        items: Type.Array(
-          Type.Object(
-            {
-              task: taskSchema,
-              initial: initialStateSchema,
-              has_next_run: Type.Boolean({ description: 'False if the last run of the task has started.' }),
-              not_exported: Type.Array(Type.String(), { description: 'Pending state that `initial` does not hold.' }),
-            },
-            noAdditionalProperties,
-          ),
-        ),
-        next_cursor: Type.Unsafe<string | null>({ type: ['string', 'null'], description: 'Null on the last page.' }),
-      },
-      noAdditionalProperties,
-    ),
+    schema: closedObject({
+      items: Type.Array(
+        closedObject({
+          task: taskSchema,
+          initial: initialStateSchema,
+          has_next_run: Type.Boolean({ description: 'False if the last run of the task has started.' }),
+          not_exported: Type.Array(Type.String(), { description: 'Pending state that `initial` does not hold.' }),
+        }),
+      ),
+      next_cursor: nullable('string', 'Null on the last page.'),
+    }),
   },
   errors: ['cursor_refused'],
   async handle({ query: { cursor }, signal }, { node, clock }) {

@@ -1,5 +1,6 @@
 import { setImmediate as othersTurn } from 'node:timers/promises';
 import { type Static, Type } from 'typebox';
+import { closedObject, countSchema, timestampSchema } from '../../admin/schema-builders.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
 import type { SchedulerNode } from '../../node/api.ts';
 import { findZone, UTC_ZONE } from '../../schedule/time-zone.ts';
@@ -47,16 +48,13 @@ import { buildTaskResponse } from './tasks.ts';
 
 /** Routes for manual runs: run now, skip the next run, and backfill. */
 
-const runBody = Type.Object(
-  {
-    body: Type.Optional(
-      Type.Unknown({
-        description: 'A body for this run alone, in the same form as `callback.body` of a task.',
-      }),
-    ),
-  },
-  { additionalProperties: false },
-);
+const runBody = closedObject({
+  body: Type.Optional(
+    Type.Unknown({
+      description: 'A body for this run alone, in the same form as `callback.body` of a task.',
+    }),
+  ),
+});
 
 const runTask: ApiRoute = {
   id: 'runTask',
@@ -121,28 +119,22 @@ const runTask: ApiRoute = {
   },
 };
 
-const skipBody = Type.Object(
-  {
-    at: Type.Optional(
-      instantSchema(
-        'The due time to skip, as `next_at` of the task shows it. It prevents a retried request from skipping another run.',
-      ),
+const skipBody = closedObject({
+  at: Type.Optional(
+    instantSchema(
+      'The due time to skip, as `next_at` of the task shows it. It prevents a retried request from skipping another run.',
     ),
-  },
-  { additionalProperties: false },
-);
+  ),
+});
 
-const skipResponseSchema = Type.Object(
-  {
-    skipped_at: Type.String({ format: 'date-time', description: 'The due time of the run that is skipped.' }),
-    next_at: Type.Unsafe<string | null>({
-      type: ['string', 'null'],
-      format: 'date-time',
-      description: 'When the task is due after that. Null if this was its last run.',
-    }),
-  },
-  { additionalProperties: false },
-);
+const skipResponseSchema = closedObject({
+  skipped_at: timestampSchema('The due time of the run that is skipped.'),
+  next_at: Type.Unsafe<string | null>({
+    type: ['string', 'null'],
+    format: 'date-time',
+    description: 'When the task is due after that. Null if this was its last run.',
+  }),
+});
 
 const skipRun: ApiRoute = {
   id: 'skipRun',
@@ -235,57 +227,48 @@ const skipResponse = (task: Task, atMs: number) => ({
  * from.
  */
 
-const backfillBody = Type.Object(
-  {
-    from: Type.String({
+const backfillBody = closedObject({
+  from: Type.String({
+    maxLength: TIME_BOUND_CHARS_MAX,
+    examples: ['7d'],
+    description:
+      "The beginning of the range: a timestamp, a duration before now such as `7d`, or a date in the task's time zone.",
+  }),
+  to: Type.Optional(
+    Type.String({
       maxLength: TIME_BOUND_CHARS_MAX,
-      examples: ['7d'],
+      examples: ['1d'],
       description:
-        "The beginning of the range: a timestamp, a duration before now such as `7d`, or a date in the task's time zone.",
+        'The end of the range, in the same formats. A date is included, and a timestamp is not. Defaults to now. Future due times are ignored.',
     }),
-    to: Type.Optional(
-      Type.String({
-        maxLength: TIME_BOUND_CHARS_MAX,
-        examples: ['1d'],
-        description:
-          'The end of the range, in the same formats. A date is included, and a timestamp is not. Defaults to now. Future due times are ignored.',
-      }),
-    ),
-    again: Type.Optional(
-      Type.Boolean({
-        description:
-          'Also run due times that have run already. A repeated request then runs them again. Required for a range before a change of the schedule.',
-      }),
-    ),
-    limit: Type.Optional(
-      Type.Integer({
-        minimum: 1,
-        maximum: BACKFILL_DUE_TIMES_MAX,
-        description: `The maximum number of due times to scan in this request; the default is ${BACKFILL_DUE_TIMES_MAX}.`,
-      }),
-    ),
-    dry_run: Type.Optional(Type.Boolean({ description: 'Only count the due times, without running them.' })),
-  },
-  { additionalProperties: false },
-);
+  ),
+  again: Type.Optional(
+    Type.Boolean({
+      description:
+        'Also run due times that have run already. A repeated request then runs them again. Required for a range before a change of the schedule.',
+    }),
+  ),
+  limit: Type.Optional(
+    Type.Integer({
+      minimum: 1,
+      maximum: BACKFILL_DUE_TIMES_MAX,
+      description: `The maximum number of due times to scan in this request; the default is ${BACKFILL_DUE_TIMES_MAX}.`,
+    }),
+  ),
+  dry_run: Type.Optional(Type.Boolean({ description: 'Only count the due times, without running them.' })),
+});
 
 const instantOrNull = (description: string) =>
   Type.Unsafe<string | null>({ type: ['string', 'null'], format: 'date-time', description });
 
-const backfillResponseSchema = Type.Object(
-  {
-    matched: Type.Integer({ minimum: 0, description: 'Number of due times that have not run yet.' }),
-    done: Type.Integer({ minimum: 0, description: 'Number of runs that were requested; 0 with `dry_run`.' }),
-    ran_already: Type.Integer({
-      minimum: 0,
-      description: 'Number of due times that are skipped because they have already run.',
-    }),
-    first: instantOrNull('The first due time to run.'),
-    last: instantOrNull('The last due time to run.'),
-    next_from: instantOrNull('Send it as `from` to continue. Null if the entire range was covered.'),
-  },
-  { additionalProperties: false },
-);
+const backfillResponseSchema = closedObject({
+  matched: countSchema('Number of due times that have not run yet.'),
+  done: countSchema('Number of runs that were requested; 0 with `dry_run`.'),
+  ran_already: countSchema('Number of due times that are skipped because they have already run.'),
+  first: instantOrNull('The first due time to run.'),
+  last: instantOrNull('The last due time to run.'),
+  next_from: instantOrNull('Send it as `from` to continue. Null if the entire range was covered.'),
+});
 
 const backfillTask: ApiRoute = {
   id: 'backfillTask',

@@ -1,4 +1,4 @@
-import { Type } from 'typebox';
+import { optionalText } from '../../admin/schema-builders.ts';
 import type { WithTask } from '../../service/reads/definition.ts';
 import type { MissedDueTimes } from '../../store/state/projection-protocol.ts';
 import { matchesTagFilter } from '../../tasks/notifications/notification.ts';
@@ -21,9 +21,6 @@ import { toTaskReference, toTimestamp } from '../responses/task-json.ts';
 import type { ApiRoute } from '../route.ts';
 
 /** /v1/missed: the due times of all tasks that were skipped, so that a user can backfill some of them. */
-
-const optionalText = (maxLength: number, description: string) =>
-  Type.Optional(Type.String({ minLength: 1, maxLength, description }));
 
 export const listMissedRoute: ApiRoute = {
   id: 'listMissed',

@@ -1,10 +1,9 @@
 import { Type } from 'typebox';
+import { closedObject, countSchema } from '../../admin/schema-builders.ts';
 import { NAMESPACE_LIST_MAX } from '../limits.ts';
 import { consistencyQuerySchema, parseConsistency } from '../requests/shared-parameters.ts';
 import { unavailableError } from '../responses/api-error.ts';
 import type { ApiRoute } from '../route.ts';
-
-const noAdditionalProperties = { additionalProperties: false } as const;
 
 export const listNamespacesRoute: ApiRoute = {
   id: 'listNamespaces',
@@ -15,24 +14,17 @@ export const listNamespacesRoute: ApiRoute = {
   success: {
     status: 200,
     description: `Up to ${NAMESPACE_LIST_MAX} namespaces, sorted by name.`,
-    schema: Type.Object(
-      {
-        items: Type.Array(
-          Type.Object(
-            {
-              name: Type.String({ description: 'The name of the namespace.' }),
-              tasks: Type.Integer({ minimum: 0, description: 'The number of its scheduled and paused tasks.' }),
-            },
-            noAdditionalProperties,
-          ),
-        ),
-        complete: Type.Boolean({
-          description:
-            'False if there are too many namespaces to list or tasks to count. `tasks` is then a lower bound.',
+    schema: closedObject({
+      items: Type.Array(
+        closedObject({
+          name: Type.String({ description: 'The name of the namespace.' }),
+          tasks: countSchema('The number of its scheduled and paused tasks.'),
         }),
-      },
-      noAdditionalProperties,
-    ),
+      ),
+      complete: Type.Boolean({
+        description: 'False if there are too many namespaces to list or tasks to count. `tasks` is then a lower bound.',
+      }),
+    }),
   },
   errors: [],
   async handle({ query, signal }, { node, caller }) {

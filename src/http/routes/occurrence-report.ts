@@ -1,5 +1,6 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { Type } from 'typebox';
+import { closedObject, countSchema, optionalText, timestampSchema } from '../../admin/schema-builders.ts';
 import type { TaskOccurrences } from '../../service/reads/occurrences.ts';
 import type { TaskFilter } from '../../store/state/task-filter.ts';
 import { getScheduleTimeZone } from '../../tasks/decide/decide.ts';
@@ -27,76 +28,61 @@ import type { ApiRoute } from '../route.ts';
 
 /** /v1/report: the outcomes of all occurrences in a period, for each task and day. */
 
-const closed = { additionalProperties: false } as const;
-const count = (description: string) => Type.Integer({ minimum: 0, description });
-const timestamp = (description: string) => Type.String({ format: 'date-time', description });
 const countsOnly = Type.Boolean({
   description:
     'True if the ledger kept only counts for some of these occurrences. Their times, and their distribution over days, are approximate.',
 });
 
-export const occurrenceCountsSchema = Type.Object(
-  {
-    due: count('The number of occurrences: the sum of the next five fields.'),
-    succeeded: count('Occurrences whose run succeeded.'),
-    failed: count('Occurrences whose run failed permanently or has an unknown result.'),
-    skipped: count('Occurrences that a user or a rule of the task skipped.'),
-    missed: count('Occurrences that should have run, but did not.'),
-    pending: count('Occurrences that are waiting or in flight.'),
-    outcomes: Type.Unsafe<Record<string, number>>({
-      type: 'object',
-      additionalProperties: { type: 'integer' },
-      description: 'The counts by outcome, such as `paused` or `no_sender`. New outcomes may be added.',
-    }),
-    counts_only: countsOnly,
-  },
-  closed,
-);
+export const occurrenceCountsSchema = closedObject({
+  due: countSchema('The number of occurrences: the sum of the next five fields.'),
+  succeeded: countSchema('Occurrences whose run succeeded.'),
+  failed: countSchema('Occurrences whose run failed permanently or has an unknown result.'),
+  skipped: countSchema('Occurrences that a user or a rule of the task skipped.'),
+  missed: countSchema('Occurrences that should have run, but did not.'),
+  pending: countSchema('Occurrences that are waiting or in flight.'),
+  outcomes: Type.Unsafe<Record<string, number>>({
+    type: 'object',
+    additionalProperties: { type: 'integer' },
+    description: 'The counts by outcome, such as `paused` or `no_sender`. New outcomes may be added.',
+  }),
+  counts_only: countsOnly,
+});
 
-const exceptionSchema = Type.Object(
-  {
-    category: enumSchema(['failed', 'missed'], 'The count that includes these occurrences.'),
-    outcome: Type.String({ description: 'The outcome, such as `failed` or `no_sender`.' }),
-    from: timestamp('The first nominal time.'),
-    through: timestamp('The last nominal time.'),
-    count: count('The number of occurrences.'),
-    counts_only: countsOnly,
-  },
-  closed,
-);
+const exceptionSchema = closedObject({
+  category: enumSchema(['failed', 'missed'], 'The count that includes these occurrences.'),
+  outcome: Type.String({ description: 'The outcome, such as `failed` or `no_sender`.' }),
+  from: timestampSchema('The first nominal time.'),
+  through: timestampSchema('The last nominal time.'),
+  count: countSchema('The number of occurrences.'),
+  counts_only: countsOnly,
+});
 
-const taskReportSchema = Type.Object(
-  {
-    task: taskReferenceSchema,
-    timezone: Type.String({ description: 'The time zone of the days.' }),
-    from: timestamp('The start of the period.'),
-    to: timestamp('The end of the period (exclusive).'),
-    unknown_period: Type.Unsafe({
-      ...Type.Object({ from: timestamp('Its start.'), to: timestamp('Its end (exclusive).') }, closed),
-      type: ['object', 'null'],
-      description:
-        'The part of the period in which the task existed, but that its ledger does not cover. It is not counted.',
-    }),
-    total: occurrenceCountsSchema,
-    days: Type.Optional(
-      Type.Array(
-        Type.Object(
-          {
-            date: Type.String({ description: 'The day, such as `2027-03-14`.' }),
-            ...occurrenceCountsSchema.properties,
-          },
-          closed,
-        ),
-        { description: 'The days that have occurrences, oldest first. Absent with `days=false`.' },
-      ),
+const taskReportSchema = closedObject({
+  task: taskReferenceSchema,
+  timezone: Type.String({ description: 'The time zone of the days.' }),
+  from: timestampSchema('The start of the period.'),
+  to: timestampSchema('The end of the period (exclusive).'),
+  unknown_period: Type.Unsafe({
+    ...closedObject({ from: timestampSchema('Its start.'), to: timestampSchema('Its end (exclusive).') }),
+    type: ['object', 'null'],
+    description:
+      'The part of the period in which the task existed, but that its ledger does not cover. It is not counted.',
+  }),
+  total: occurrenceCountsSchema,
+  days: Type.Optional(
+    Type.Array(
+      closedObject({
+        date: Type.String({ description: 'The day, such as `2027-03-14`.' }),
+        ...occurrenceCountsSchema.properties,
+      }),
+      { description: 'The days that have occurrences, oldest first. Absent with `days=false`.' },
     ),
-    exceptions: Type.Array(exceptionSchema, {
-      description: `The newest ${REPORT_EXCEPTIONS_MAX} ranges of failed and missed occurrences, newest first.`,
-    }),
-    more_exceptions: count('The number of ranges that are not listed.'),
-  },
-  closed,
-);
+  ),
+  exceptions: Type.Array(exceptionSchema, {
+    description: `The newest ${REPORT_EXCEPTIONS_MAX} ranges of failed and missed occurrences, newest first.`,
+  }),
+  more_exceptions: countSchema('The number of ranges that are not listed.'),
+});
 
 export const occurrenceReportRoute: ApiRoute = {
   id: 'readReport',
@@ -105,20 +91,8 @@ export const occurrenceReportRoute: ApiRoute = {
   summary: 'Count the outcomes of all occurrences for each task and day; tasks that were removed are not covered',
   query: buildPageQuerySchema(TASK_PAGE_LIMITS, {
     ...REPORT_PERIOD_PARAMETERS,
-    task_id: Type.Optional(
-      Type.String({
-        minLength: 1,
-        maxLength: 19,
-        description: 'The id of a task to report alone, without `key`, `tag` and `cursor`.',
-      }),
-    ),
-    key: Type.Optional(
-      Type.String({
-        minLength: 1,
-        maxLength: TASK_KEY_CHARS_MAX,
-        description: 'Tasks that have this key, or had it when they finished.',
-      }),
-    ),
+    task_id: optionalText(19, 'The id of a task to report alone, without `key`, `tag` and `cursor`.'),
+    key: optionalText(TASK_KEY_CHARS_MAX, 'Tasks that have this key, or had it when they finished.'),
     tag: Type.Optional(
       Type.String({
         minLength: 1,

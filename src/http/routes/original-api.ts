@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { Type } from 'typebox';
+import { closedObject } from '../../admin/schema-builders.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
 import { parseTaskId, type TaskId } from '../../tasks/task.ts';
 import { extractRawJson, type JsonBody } from '../requests/json-body.ts';
@@ -144,10 +145,7 @@ const queryTask: ApiRoute = {
   method: 'GET',
   path: '/xcron/queryTask',
   summary: 'Read a task (createTask API)',
-  query: Type.Object(
-    { task_id: Type.String({ description: 'The id that createTask returned.' }) },
-    { additionalProperties: false },
-  ),
+  query: closedObject({ task_id: Type.String({ description: 'The id that createTask returned.' }) }),
   success: {
     status: 200,
     description: 'The task.',

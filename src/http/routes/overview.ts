@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { closedObject, countSchema, optionalText, timestampSchema } from '../../admin/schema-builders.ts';
 import type { ExecutionWithTask } from '../../service/reads/run-reads.ts';
 import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
 import type { QueuedStatus } from '../../tasks/runs/waits.ts';
@@ -13,50 +14,39 @@ import type { ApiRoute } from '../route.ts';
 
 /** Routes for the overview: running executions, and the forecast for the next 24 hours. */
 
-const noAdditionalProperties = { additionalProperties: false } as const;
-const count = (description: string) => Type.Integer({ minimum: 0, description });
-
 const listRunning: ApiRoute = {
   id: 'listRunning',
   method: 'GET',
   path: '/v1/running',
   summary: 'List the in-progress runs of all tasks, longest-running first',
-  query: Type.Object(
-    {
-      limit: buildCountParameterSchema(
-        EXECUTION_PAGE_LIMITS.max,
-        `the maximum number of runs to list; the default is ${EXECUTION_PAGE_LIMITS.defaultSize}`,
+  query: closedObject({
+    limit: buildCountParameterSchema(
+      EXECUTION_PAGE_LIMITS.max,
+      `the maximum number of runs to list; the default is ${EXECUTION_PAGE_LIMITS.defaultSize}`,
+    ),
+    namespace: optionalText(64, 'Only the runs of this namespace.'),
+    notifications: Type.Optional(
+      enumSchema(
+        ['true', 'false'],
+        '`false` omits the runs of notification tasks, except from the count of runs that are queued on the leader.',
       ),
-      namespace: Type.Optional(
-        Type.String({ minLength: 1, maxLength: 64, description: 'Only the runs of this namespace.' }),
-      ),
-      notifications: Type.Optional(
-        enumSchema(
-          ['true', 'false'],
-          '`false` omits the runs of notification tasks, except from the count of runs that are queued on the leader.',
-        ),
-      ),
-      ...CONSISTENCY_PARAMETER,
-    },
-    noAdditionalProperties,
-  ),
+    ),
+    ...CONSISTENCY_PARAMETER,
+  }),
   success: {
     status: 200,
     description: 'Runs that are in progress, oldest first.',
-    schema: Type.Object(
-      {
-        items: Type.Array(deadLetterSchema),
-        more: Type.Boolean({ description: 'Whether more runs than these are in progress.' }),
-        running_count: count('How many runs are in flight or executing at their target. Covers all scanned runs.'),
-        queued_count: Type.Unsafe<number | null>({
-          type: ['integer', 'null'],
-          minimum: 0,
-          description:
-            'How many due runs are queued, on a node or on the leader. Only those on a node are listed. Null if the leader cannot be reached, and for a token that is restricted to tags.',
-        }),
-      },
-      noAdditionalProperties,
-    ),
+    schema: closedObject({
+      items: Type.Array(deadLetterSchema),
+      more: Type.Boolean({ description: 'Whether more runs than these are in progress.' }),
+      running_count: countSchema('How many runs are in flight or executing at their target. Covers all scanned runs.'),
+      queued_count: Type.Unsafe<number | null>({
+        type: ['integer', 'null'],
+        minimum: 0,
+        description:
+          'How many due runs are queued, on a node or on the leader. Only those on a node are listed. Null if the leader cannot be reached, and for a token that is restricted to tags.',
+      }),
+    }),
   },
   errors: [],
   async handle({ query, signal }, { node }) {
@@ -102,19 +92,16 @@ const readForecast: ApiRoute = {
   success: {
     status: 200,
     description: 'Numbers of runs. They are recomputed at most every 2 seconds.',
-    schema: Type.Object(
-      {
-        from: Type.String({ format: 'date-time', description: 'The first minute.' }),
-        minutes: Type.Array(count('Runs in this minute.'), {
-          description: 'One number for each minute of the next 24 hours; the first one includes overdue runs.',
-        }),
-        complete: Type.Boolean({
-          description:
-            'False if there are too many tasks: for the tasks that are due later, only the next run is then counted.',
-        }),
-      },
-      noAdditionalProperties,
-    ),
+    schema: closedObject({
+      from: timestampSchema('The first minute.'),
+      minutes: Type.Array(countSchema('Runs in this minute.'), {
+        description: 'One number for each minute of the next 24 hours; the first one includes overdue runs.',
+      }),
+      complete: Type.Boolean({
+        description:
+          'False if there are too many tasks: for the tasks that are due later, only the next run is then counted.',
+      }),
+    }),
   },
   errors: [],
   async handle({ query, signal }, { node }) {

@@ -1,24 +1,13 @@
-import { Type } from 'typebox';
+import { closedObject, nullable } from '../../admin/schema-builders.ts';
 import { consistencyQuerySchema, parseConsistency } from '../requests/shared-parameters.ts';
 import { apiError, unavailableError } from '../responses/api-error.ts';
 import type { ApiRoute } from '../route.ts';
 
-const noAdditionalProperties = { additionalProperties: false } as const;
-
 const usageSchema = (subject: string) =>
-  Type.Object(
-    {
-      quota: Type.Unsafe<number | null>({
-        type: ['integer', 'null'],
-        description: `The maximum number of ${subject}. Null is unlimited.`,
-      }),
-      used: Type.Unsafe<number | null>({
-        type: ['integer', 'null'],
-        description: `The current number of ${subject}. Null if there is no quota.`,
-      }),
-    },
-    noAdditionalProperties,
-  );
+  closedObject({
+    quota: nullable('integer', `The maximum number of ${subject}. Null is unlimited.`),
+    used: nullable('integer', `The current number of ${subject}. Null if there is no quota.`),
+  });
 
 export const readQuotaRoute: ApiRoute = {
   id: 'readQuota',
@@ -29,10 +18,7 @@ export const readQuotaRoute: ApiRoute = {
   success: {
     status: 200,
     description: 'The quotas. Only an operator can change them, with `POST /v1/cluster/set-quota`.',
-    schema: Type.Object(
-      { tasks: usageSchema('unfinished tasks'), in_flight: usageSchema('requests in flight') },
-      noAdditionalProperties,
-    ),
+    schema: closedObject({ tasks: usageSchema('unfinished tasks'), in_flight: usageSchema('requests in flight') }),
   },
   errors: [],
   async handle({ params: { namespace = '' }, query, signal }, { node, caller }) {

@@ -1,4 +1,5 @@
 import { type Static, Type } from 'typebox';
+import { closedObject } from '../../admin/schema-builders.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import { JOB_MESSAGE_CHARS_MAX } from '../../tasks/limits.ts';
 import { parseBearerToken } from '../auth/authenticate.ts';
@@ -9,32 +10,29 @@ import type { ApiRoute } from '../route.ts';
 
 const STATUSES = ['running', 'succeeded', 'failed'] as const;
 
-const reportBody = Type.Object(
-  {
-    status: Type.Unsafe<(typeof STATUSES)[number]>({
-      type: 'string',
-      enum: [...STATUSES],
-      description:
-        '`running` resets the deadline. `succeeded` ends the run. After `failed`, the run is retried according to the `retry` policy of the task.',
+const reportBody = closedObject({
+  status: Type.Unsafe<(typeof STATUSES)[number]>({
+    type: 'string',
+    enum: [...STATUSES],
+    description:
+      '`running` resets the deadline. `succeeded` ends the run. After `failed`, the run is retried according to the `retry` policy of the task.',
+  }),
+  progress: Type.Optional(
+    Type.Unsafe<number | null>({
+      type: ['number', 'null'],
+      minimum: 0,
+      maximum: 100,
+      description: 'How much is done, in percent.',
     }),
-    progress: Type.Optional(
-      Type.Unsafe<number | null>({
-        type: ['number', 'null'],
-        minimum: 0,
-        maximum: 100,
-        description: 'How much is done, in percent.',
-      }),
-    ),
-    message: Type.Optional(
-      Type.Unsafe<string | null>({
-        type: ['string', 'null'],
-        maxLength: JOB_MESSAGE_CHARS_MAX,
-        description: 'A human-readable message: the current step, or why the run failed.',
-      }),
-    ),
-  },
-  { additionalProperties: false },
-);
+  ),
+  message: Type.Optional(
+    Type.Unsafe<string | null>({
+      type: ['string', 'null'],
+      maxLength: JOB_MESSAGE_CHARS_MAX,
+      description: 'A human-readable message: the current step, or why the run failed.',
+    }),
+  ),
+});
 
 /**
  * Lets a target report the progress or result of a run. The callback's report token authenticates the request; targets

@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { closedObject, countSchema, nullable, optionalText } from '../../admin/schema-builders.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
 import { PATHS_PER_TARGET_MAX } from '../../observability/path-latency.ts';
 import type { RequestSummary } from '../../observability/request-histogram.ts';
@@ -27,11 +28,7 @@ import type { ApiContext, ApiRoute } from '../route.ts';
 
 /** The statistics of targets and named limits. */
 
-const noAdditionalProperties = { additionalProperties: false } as const;
 const text = (description: string) => Type.String({ description });
-const count = (description: string) => Type.Integer({ minimum: 0, description });
-const nullable = (type: 'string' | 'integer', description: string) =>
-  Type.Unsafe({ type: [type, 'null'], description });
 const toIsoOrNull = (atMs: number | null): string | null => (atMs === null ? null : new Date(atMs).toISOString());
 
 const namespaceParameter = Type.Optional(
@@ -43,27 +40,24 @@ const namespaceParameter = Type.Optional(
 const completeField = Type.Boolean({
   description: 'False if there is too much to list or count. The numbers are then lower bounds.',
 });
-const tasksField = count('The number of scheduled and paused tasks that use it.');
+const tasksField = countSchema('The number of scheduled and paused tasks that use it.');
 
 const backlogFields = {
   queued: nullable('integer', 'The number of due runs that wait for it. Null if the leader has not reported it.'),
   oldest_scheduled_at: nullable('string', 'When the oldest of these runs was due.'),
   queues: Type.Array(
-    Type.Object(
-      {
-        namespace: nullable('string', 'The namespace of its tasks.'),
-        target: nullable('string', 'The target of its tasks. Null for an overflow queue.'),
-        limit: nullable('string', 'The limit of its tasks.'),
-        depth: count('The number of due runs in it.'),
-        oldest_scheduled_at: text('When its oldest run was due.'),
-        blocked_by: Type.Unsafe({
-          type: ['string', 'null'],
-          enum: [...WAIT_REASONS, null],
-          description: 'What blocks the queue, as in `GET /v1/targets`.',
-        }),
-      },
-      noAdditionalProperties,
-    ),
+    closedObject({
+      namespace: nullable('string', 'The namespace of its tasks.'),
+      target: nullable('string', 'The target of its tasks. Null for an overflow queue.'),
+      limit: nullable('string', 'The limit of its tasks.'),
+      depth: countSchema('The number of due runs in it.'),
+      oldest_scheduled_at: text('When its oldest run was due.'),
+      blocked_by: Type.Unsafe({
+        type: ['string', 'null'],
+        enum: [...WAIT_REASONS, null],
+        description: 'What blocks the queue, as in `GET /v1/targets`.',
+      }),
+    }),
     { description: 'The largest queues, largest first.' },
   ),
 };
@@ -82,8 +76,8 @@ const toBacklogJson = (backlog: ResourceBacklog | null) => ({
 });
 
 const requestFields = {
-  requests: count('The number of attempts that ended in the window, on all nodes.'),
-  failures: count('How many of them failed.'),
+  requests: countSchema('The number of attempts that ended in the window, on all nodes.'),
+  failures: countSchema('How many of them failed.'),
   p50_ms: nullable(
     'integer',
     'The median latency, at most 9 % too high. Timeouts count, but failed connections and tasks with completion `report` do not.',
@@ -117,38 +111,32 @@ function resolveScope({ caller }: ApiContext, namespace: string | undefined): Re
   return ok(namespace === undefined ? {} : { namespace });
 }
 
-const targetStatsSchema = Type.Object(
-  {
-    target: text('An origin, or a worker: `xcron://NAME`, or `xcron://NAME.NAMESPACE` in a namespace.'),
-    state: Type.Unsafe({
-      type: ['string', 'null'],
-      enum: ['up', 'down', 'returning', null],
-      description: 'The state as in `GET /v1/targets`. Null if the leader has not reported it.',
+const targetStatsSchema = closedObject({
+  target: text('An origin, or a worker: `xcron://NAME`, or `xcron://NAME.NAMESPACE` in a namespace.'),
+  state: Type.Unsafe({
+    type: ['string', 'null'],
+    enum: ['up', 'down', 'returning', null],
+    description: 'The state as in `GET /v1/targets`. Null if the leader has not reported it.',
+  }),
+  outages: Type.Array(
+    closedObject({
+      target: text('The target itself, or one of its routes or URL prefixes.'),
+      state: enumSchema(['down', 'returning']),
+      since: nullable('string', 'When the outage began.'),
+      reason: nullable('string', 'The last status or error.'),
     }),
-    outages: Type.Array(
-      Type.Object(
-        {
-          target: text('The target itself, or one of its routes or URL prefixes.'),
-          state: enumSchema(['down', 'returning']),
-          since: nullable('string', 'When the outage began.'),
-          reason: nullable('string', 'The last status or error.'),
-        },
-        noAdditionalProperties,
-      ),
-      { description: 'The parts of the target that are not up.' },
-    ),
-    tasks: tasksField,
-    ...backlogFields,
-    in_flight: nullable('integer', 'The number of requests in flight. Null if the leader has not reported its queues.'),
-    concurrency: nullable('integer', 'The concurrency of the target, or the total of its connected workers.'),
-    connected_since: nullable('string', 'Since when a worker has been connected. Null if none is.'),
-    ...requestFields,
-    paths: Type.Array(Type.Object(pathFields, noAdditionalProperties), {
-      description: `The slowest paths by p99: up to ${DETAILS_IN_LIST_MAX}, or ${PATHS_LISTED_MAX} with \`target\`.`,
-    }),
-  },
-  noAdditionalProperties,
-);
+    { description: 'The parts of the target that are not up.' },
+  ),
+  tasks: tasksField,
+  ...backlogFields,
+  in_flight: nullable('integer', 'The number of requests in flight. Null if the leader has not reported its queues.'),
+  concurrency: nullable('integer', 'The concurrency of the target, or the total of its connected workers.'),
+  connected_since: nullable('string', 'Since when a worker has been connected. Null if none is.'),
+  ...requestFields,
+  paths: Type.Array(closedObject(pathFields), {
+    description: `The slowest paths by p99: up to ${DETAILS_IN_LIST_MAX}, or ${PATHS_LISTED_MAX} with \`target\`.`,
+  }),
+});
 
 const toTargetJson = (stats: TargetStats) => ({
   target: stats.target,
@@ -173,33 +161,24 @@ const readTargetStats: ApiRoute = {
   method: 'GET',
   path: '/v1/targets/stats',
   summary: 'List all targets and workers in use, with their state, queues and latency by path',
-  query: Type.Object(
-    {
-      namespace: namespaceParameter,
-      target: Type.Optional(
-        Type.String({ minLength: 1, maxLength: TARGET_NAME_CHARS_MAX, description: 'Only this origin or worker.' }),
-      ),
-      window: Type.Optional(enumSchema(['hour', 'day'], 'The period of the latencies: `hour` (the default) or `day`.')),
-    },
-    noAdditionalProperties,
-  ),
+  query: closedObject({
+    namespace: namespaceParameter,
+    target: optionalText(TARGET_NAME_CHARS_MAX, 'Only this origin or worker.'),
+    window: Type.Optional(enumSchema(['hour', 'day'], 'The period of the latencies: `hour` (the default) or `day`.')),
+  }),
   success: {
     status: 200,
     description: 'The statistics. A node responds even without a leader. A token that is scoped to tags gets 403.',
-    schema: Type.Object(
-      {
-        items: Type.Array(targetStatsSchema, {
-          description: `Up to ${TARGET_STATS_MAX} targets: first those with outages, then by \`queued\` and \`tasks\`.`,
-        }),
-        slow_paths: Type.Array(
-          Type.Object({ target: text('The origin or worker.'), ...pathFields }, noAdditionalProperties),
-          { description: `Up to ${SLOW_PATHS_MAX} paths with a p99 of a second or more, slowest first.` },
-        ),
-        since: text('Since when requests are counted. A node starts from zero after a restart.'),
-        complete: completeField,
-      },
-      noAdditionalProperties,
-    ),
+    schema: closedObject({
+      items: Type.Array(targetStatsSchema, {
+        description: `Up to ${TARGET_STATS_MAX} targets: first those with outages, then by \`queued\` and \`tasks\`.`,
+      }),
+      slow_paths: Type.Array(closedObject({ target: text('The origin or worker.'), ...pathFields }), {
+        description: `Up to ${SLOW_PATHS_MAX} paths with a p99 of a second or more, slowest first.`,
+      }),
+      since: text('Since when requests are counted. A node starts from zero after a restart.'),
+      complete: completeField,
+    }),
   },
   errors: [],
   async handle({ query: { namespace, target, window }, signal }, context) {
@@ -222,30 +201,24 @@ const readTargetStats: ApiRoute = {
   },
 };
 
-const limitStatsSchema = Type.Object(
-  {
-    name: text('The name of the limit.'),
-    concurrency: nullable('integer', 'The maximum number of concurrent runs.'),
-    rate: nullable('string', 'The maximum rate, such as `10/s`.'),
-    in_use: count('The number of runs that hold a slot, in all namespaces.'),
-    tasks: tasksField,
-    ...backlogFields,
-    holders: Type.Array(
-      Type.Object(
-        {
-          task: deadLetterSchema.properties.task,
-          run: count('The number of the run.'),
-          since: text('When the run took the slot.'),
-        },
-        noAdditionalProperties,
-      ),
-      {
-        description: `The runs that hold a slot, longest-running first: up to ${DETAILS_IN_LIST_MAX}, or ${HOLDERS_LISTED_MAX} with \`name\`.`,
-      },
-    ),
-  },
-  noAdditionalProperties,
-);
+const limitStatsSchema = closedObject({
+  name: text('The name of the limit.'),
+  concurrency: nullable('integer', 'The maximum number of concurrent runs.'),
+  rate: nullable('string', 'The maximum rate, such as `10/s`.'),
+  in_use: countSchema('The number of runs that hold a slot, in all namespaces.'),
+  tasks: tasksField,
+  ...backlogFields,
+  holders: Type.Array(
+    closedObject({
+      task: deadLetterSchema.properties.task,
+      run: countSchema('The number of the run.'),
+      since: text('When the run took the slot.'),
+    }),
+    {
+      description: `The runs that hold a slot, longest-running first: up to ${DETAILS_IN_LIST_MAX}, or ${HOLDERS_LISTED_MAX} with \`name\`.`,
+    },
+  ),
+});
 
 const toHolderJson = ({ task, execution: { run, attempts, scheduledAtMs } }: ExecutionWithTask) => ({
   task: toTaskReference(task),
@@ -267,20 +240,15 @@ const listLimits: ApiRoute = {
   method: 'GET',
   path: '/v1/limits',
   summary: 'List the shared limits, with their usage, queues and the runs that hold their slots',
-  query: Type.Object(
-    {
-      namespace: namespaceParameter,
-      name: Type.Optional(
-        Type.String({ minLength: 1, maxLength: RESOURCE_NAME_CHARS_MAX, description: 'Only this limit.' }),
-      ),
-    },
-    noAdditionalProperties,
-  ),
+  query: closedObject({
+    namespace: namespaceParameter,
+    name: optionalText(RESOURCE_NAME_CHARS_MAX, 'Only this limit.'),
+  }),
   success: {
     status: 200,
     description:
       'The limits, sorted by name. A node responds even without a leader. A token that is scoped to tags gets 403.',
-    schema: Type.Object({ items: Type.Array(limitStatsSchema), complete: completeField }, noAdditionalProperties),
+    schema: closedObject({ items: Type.Array(limitStatsSchema), complete: completeField }),
   },
   errors: [],
   async handle({ query: { namespace, name }, signal }, context) {

@@ -1,4 +1,5 @@
 import { type Static, Type } from 'typebox';
+import { closedObject } from '../../admin/schema-builders.ts';
 import { invariant } from '../../base/invariant.ts';
 import { ok, type Result } from '../../base/result.ts';
 import { describeSchedule } from '../../schedule/describe.ts';
@@ -64,10 +65,7 @@ const previewSchedule: ApiRoute = {
   method: 'GET',
   path: '/v1/schedule/preview',
   summary: 'Show when a schedule would fire, with a human-readable description',
-  query: Type.Object(
-    { ...previewQuerySchemas, from: FROM_PARAMETER, count: COUNT_PARAMETER },
-    { additionalProperties: false },
-  ),
+  query: closedObject({ ...previewQuerySchemas, from: FROM_PARAMETER, count: COUNT_PARAMETER }),
   success: PREVIEW_SUCCESS,
   errors: ['schedule_refused', 'timezone_refused'],
   handle: (request, context) => renameScheduleErrors(previewDraft(parseTimingQuery(request.query), request, context)),
@@ -86,7 +84,7 @@ const previewNewTask: ApiRoute = {
   role: 'viewer',
   path: '/v1/schedule/preview',
   summary: 'Show when a new task would fire; takes the same body as a create request',
-  query: Type.Object({ from: FROM_PARAMETER, count: COUNT_PARAMETER }, { additionalProperties: false }),
+  query: closedObject({ from: FROM_PARAMETER, count: COUNT_PARAMETER }),
   body: previewBodySchema,
   success: PREVIEW_SUCCESS,
   errors: ['schedule_refused', 'timezone_refused'],
@@ -148,10 +146,7 @@ const previewTask: ApiRoute = {
   method: 'GET',
   path: '/v1/tasks/{task_id}/preview',
   summary: 'Show when a task fires next, or would fire after a change of its schedule',
-  query: Type.Object(
-    { ...previewQuerySchemas, format: NEW_SCHEDULE_PARAMETER, count: COUNT_PARAMETER },
-    { additionalProperties: false },
-  ),
+  query: closedObject({ ...previewQuerySchemas, format: NEW_SCHEDULE_PARAMETER, count: COUNT_PARAMETER }),
   success: PREVIEW_SUCCESS,
   errors: ['task_not_found', 'schedule_refused', 'timezone_refused'],
   async handle(request, { node, clock, defaults }) {

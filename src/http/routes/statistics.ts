@@ -1,24 +1,23 @@
 import { Type } from 'typebox';
+import { closedObject, countSchema, timestampSchema } from '../../admin/schema-builders.ts';
 import { STATISTICS_WINDOWS, type StatisticsCounts, type StatisticsWindow } from '../../observability/statistics.ts';
 import { serializeDuration } from '../../text/duration.ts';
 import { enumSchema } from '../requests/task-schema.ts';
 import type { ApiRoute } from '../route.ts';
 
-const noAdditionalProperties = { additionalProperties: false } as const;
-const instant = Type.String({ format: 'date-time', description: 'When the bucket begins.' });
-const count = (description: string) => Type.Integer({ minimum: 0, description });
+const instant = timestampSchema('When the bucket begins.');
 const milliseconds = (description: string) => Type.Number({ minimum: 0, description });
 const WINDOWS = Object.keys(STATISTICS_WINDOWS) as readonly StatisticsWindow[];
 
 const counts = {
-  created: count('Tasks created.'),
-  fires: count('Claimed due times and manual runs.'),
-  succeeded: count('Runs that succeeded.'),
-  failed_attempts: count('Attempts that failed.'),
-  dead_letters: count('Runs that failed permanently.'),
-  unknown: count('At-most-once runs with an unknown outcome.'),
-  lost_attempts: count('Attempts that were lost because their node failed.'),
-  skips: count('How often the misfire policy skipped due times.'),
+  created: countSchema('Tasks created.'),
+  fires: countSchema('Claimed due times and manual runs.'),
+  succeeded: countSchema('Runs that succeeded.'),
+  failed_attempts: countSchema('Attempts that failed.'),
+  dead_letters: countSchema('Runs that failed permanently.'),
+  unknown: countSchema('At-most-once runs with an unknown outcome.'),
+  lost_attempts: countSchema('Attempts that were lost because their node failed.'),
+  skips: countSchema('How often the misfire policy skipped due times.'),
   lateness: Type.Unsafe<unknown>({
     type: ['object', 'null'],
     description:
@@ -34,38 +33,31 @@ const counts = {
   }),
 };
 
-export const statisticsCountsSchema = Type.Object(counts, noAdditionalProperties);
+export const statisticsCountsSchema = closedObject(counts);
 
-const statisticsSchema = Type.Object(
-  {
-    window: enumSchema(WINDOWS),
-    bucket: Type.String({ description: 'The length of a bucket.' }),
-    since: Type.String({
-      format: 'date-time',
-      description: 'Log time since which this node has counted: its start, or the last snapshot that it received.',
+const statisticsSchema = closedObject({
+  window: enumSchema(WINDOWS),
+  bucket: Type.String({ description: 'The length of a bucket.' }),
+  since: timestampSchema(
+    'Log time since which this node has counted: its start, or the last snapshot that it received.',
+  ),
+  total: statisticsCountsSchema,
+  buckets: Type.Array(closedObject({ at: instant, ...counts }), {
+    description: 'Oldest first; the last bucket is not complete.',
+  }),
+  slow_targets: Type.Array(
+    closedObject({
+      target: Type.String({ description: 'The origin of the callback URLs.' }),
+      answers: countSchema('The number of attempts that took a second or more, or timed out.'),
+      mean_ms: milliseconds('The mean duration of these slow attempts.'),
+      max_ms: milliseconds('The duration of the slowest attempt.'),
     }),
-    total: statisticsCountsSchema,
-    buckets: Type.Array(Type.Object({ at: instant, ...counts }, noAdditionalProperties), {
-      description: 'Oldest first; the last bucket is not complete.',
-    }),
-    slow_targets: Type.Array(
-      Type.Object(
-        {
-          target: Type.String({ description: 'The origin of the callback URLs.' }),
-          answers: count('The number of attempts that took a second or more, or timed out.'),
-          mean_ms: milliseconds('The mean duration of these slow attempts.'),
-          max_ms: milliseconds('The duration of the slowest attempt.'),
-        },
-        noAdditionalProperties,
-      ),
-      {
-        description:
-          'The targets with slow responses, sorted by total duration, longest first. Tasks with completion `report` are not counted.',
-      },
-    ),
-  },
-  noAdditionalProperties,
-);
+    {
+      description:
+        'The targets with slow responses, sorted by total duration, longest first. Tasks with completion `report` are not counted.',
+    },
+  ),
+});
 
 export const statisticsRoute: ApiRoute = {
   id: 'readStatistics',
@@ -73,13 +65,10 @@ export const statisticsRoute: ApiRoute = {
   path: '/v1/stats',
   coversAllTasks: true,
   summary: 'Read recent statistics of the whole cluster, up to the last log entry that this node has applied',
-  query: Type.Object(
-    {
-      window: Type.Optional(enumSchema(WINDOWS, '`hour` (the default) or `day`.')),
-      notifications: Type.Optional(enumSchema(['true', 'false'], '`false` omits the runs of notification tasks.')),
-    },
-    noAdditionalProperties,
-  ),
+  query: closedObject({
+    window: Type.Optional(enumSchema(WINDOWS, '`hour` (the default) or `day`.')),
+    notifications: Type.Optional(enumSchema(['true', 'false'], '`false` omits the runs of notification tasks.')),
+  }),
   success: { status: 200, description: 'Counts, by log time.', schema: statisticsSchema },
   errors: [],
   handle({ query }, { node }) {

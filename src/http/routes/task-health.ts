@@ -1,4 +1,5 @@
-import { type TSchema, Type } from 'typebox';
+import { Type } from 'typebox';
+import { closedObject, countSchema, nullable, timestampSchema } from '../../admin/schema-builders.ts';
 import { HEALTH_CANDIDATES_MAX, INCIDENTS_MAX } from '../../service/limits.ts';
 import { CAUSE_KINDS } from '../../tasks/health/health-states.ts';
 import type { Incident } from '../../tasks/health/incidents.ts';
@@ -11,62 +12,46 @@ import { taskReferenceSchema } from '../responses/schemas.ts';
 import { toTaskReference, toTimestamp } from '../responses/task-json.ts';
 import type { ApiRoute } from '../route.ts';
 
-const noAdditionalProperties = { additionalProperties: false } as const;
-const count = (description: string) => Type.Integer({ minimum: 0, description });
-const textOrNull = (description: string): TSchema => Type.Unsafe({ type: ['string', 'null'], description });
+export const incidentSchema = closedObject({
+  kind: enumSchema(CAUSE_KINDS, 'The cause that the tasks have in common.'),
+  health: enumSchema(['overdue', 'failing', 'blocked'], 'The worst state that the cause has led to.'),
+  target: nullable('string', 'The target or the worker. For a notification, only the origin of its URL.'),
+  limit: nullable('string', 'The name of the limit.'),
+  cause: nullable('string', 'The status or the error, such as `HTTP 503` or `timeout`.'),
+  since: timestampSchema('When the outage began, or the first task was affected.'),
+  task_count: countSchema('The number of affected tasks.'),
+  queued: countSchema('The number of their runs that are held back. At most 11 are counted for one task.'),
+  tasks: Type.Array(taskReferenceSchema, { description: `The first ${INCIDENT_TASKS_MAX} affected tasks.` }),
+});
 
-export const incidentSchema = Type.Object(
-  {
-    kind: enumSchema(CAUSE_KINDS, 'The cause that the tasks have in common.'),
-    health: enumSchema(['overdue', 'failing', 'blocked'], 'The worst state that the cause has led to.'),
-    target: textOrNull('The target or the worker. For a notification, only the origin of its URL.'),
-    limit: textOrNull('The name of the limit.'),
-    cause: textOrNull('The status or the error, such as `HTTP 503` or `timeout`.'),
-    since: Type.String({ format: 'date-time', description: 'When the outage began, or the first task was affected.' }),
-    task_count: count('The number of affected tasks.'),
-    queued: count('The number of their runs that are held back. At most 11 are counted for one task.'),
-    tasks: Type.Array(taskReferenceSchema, { description: `The first ${INCIDENT_TASKS_MAX} affected tasks.` }),
-  },
-  noAdditionalProperties,
-);
-
-export const healthReportSchema = Type.Object(
-  {
-    tasks: Type.Object(
-      {
-        total: count('All tasks, including finished ones, but without notification tasks.'),
-        overdue: count('Tasks that have not succeeded since they missed a success deadline.'),
-        failing: count('Tasks whose newest result is a failure.'),
-        blocked: count('Tasks with a due run that is held back.'),
-        paused: count('Paused tasks that are neither overdue nor failing.'),
-        healthy: count('All other tasks.'),
-      },
-      noAdditionalProperties,
-    ),
-    incidents: Type.Array(incidentSchema, {
-      description: 'Worst first. An overdue task that is also failing or blocked is part of two incidents.',
-    }),
-    truncated: Type.Boolean({
-      description: `True if there are more than ${INCIDENTS_MAX} incidents, or if the cluster has more than ${HEALTH_CANDIDATES_MAX} tasks in one of the first three states. Their counts are then lower bounds.`,
-    }),
-  },
-  noAdditionalProperties,
-);
+export const healthReportSchema = closedObject({
+  tasks: closedObject({
+    total: countSchema('All tasks, including finished ones, but without notification tasks.'),
+    overdue: countSchema('Tasks that have not succeeded since they missed a success deadline.'),
+    failing: countSchema('Tasks whose newest result is a failure.'),
+    blocked: countSchema('Tasks with a due run that is held back.'),
+    paused: countSchema('Paused tasks that are neither overdue nor failing.'),
+    healthy: countSchema('All other tasks.'),
+  }),
+  incidents: Type.Array(incidentSchema, {
+    description: 'Worst first. An overdue task that is also failing or blocked is part of two incidents.',
+  }),
+  truncated: Type.Boolean({
+    description: `True if there are more than ${INCIDENTS_MAX} incidents, or if the cluster has more than ${HEALTH_CANDIDATES_MAX} tasks in one of the first three states. Their counts are then lower bounds.`,
+  }),
+});
 
 export const taskHealthRoute: ApiRoute = {
   id: 'readHealth',
   method: 'GET',
   path: '/v1/health',
   summary: 'Count the tasks by health state, and list the incidents by cause',
-  query: Type.Object(
-    {
-      namespace: Type.Optional(
-        Type.String({ pattern: NAMESPACE_PATTERN, description: 'Only the tasks of this namespace.' }),
-      ),
-      ...CONSISTENCY_PARAMETER,
-    },
-    noAdditionalProperties,
-  ),
+  query: closedObject({
+    namespace: Type.Optional(
+      Type.String({ pattern: NAMESPACE_PATTERN, description: 'Only the tasks of this namespace.' }),
+    ),
+    ...CONSISTENCY_PARAMETER,
+  }),
   success: {
     status: 200,
     description: 'The health of the tasks that the token can see. With many tasks, the result is cached.',

@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { optionalText } from '../../admin/schema-builders.ts';
 import { scopeCallbackRules } from '../../delivery/validate-callback.ts';
 import type { ReadOutcome } from '../../rpc/outcomes.ts';
 import { describeSchedule } from '../../schedule/describe.ts';
@@ -315,52 +316,22 @@ const listTasks: ApiRoute = {
   summary: 'List tasks',
   query: buildPageQuerySchema(TASK_PAGE_LIMITS, {
     state: Type.Optional(enumSchema<TaskState>(['scheduled', 'paused', 'completed', 'cancelled'])),
-    tag: Type.Optional(Type.String({ minLength: 1, maxLength: TAG_CHARS_MAX, description: 'Tasks with this tag.' })),
-    key: Type.Optional(
-      Type.String({
-        minLength: 1,
-        maxLength: TASK_KEY_CHARS_MAX,
-        description: 'Tasks that have this key, or had it when they finished.',
-      }),
+    tag: optionalText(TAG_CHARS_MAX, 'Tasks with this tag.'),
+    key: optionalText(TASK_KEY_CHARS_MAX, 'Tasks that have this key, or had it when they finished.'),
+    name: optionalText(
+      TASK_NAME_CHARS_MAX,
+      'Tasks whose name contains this text, ignoring case. For a task without a name, the key is matched instead.',
     ),
-    name: Type.Optional(
-      Type.String({
-        minLength: 1,
-        maxLength: TASK_NAME_CHARS_MAX,
-        description:
-          'Tasks whose name contains this text, ignoring case. For a task without a name, the key is matched instead.',
-      }),
+    search: optionalText(
+      SEARCH_CHARS_MAX,
+      'Tasks whose name, key or callback URL contains this text. The match is case-insensitive for ASCII letters only. It is slower than `name`: a few seconds with a million tasks.',
     ),
-    search: Type.Optional(
-      Type.String({
-        minLength: 1,
-        maxLength: SEARCH_CHARS_MAX,
-        description:
-          'Tasks whose name, key or callback URL contains this text. The match is case-insensitive for ASCII letters only. It is slower than `name`: a few seconds with a million tasks.',
-      }),
+    target: optionalText(
+      TARGET_NAME_CHARS_MAX,
+      'Tasks that call this target: an origin, a route such as `https://api.example/users/*`, or a URL prefix. A worker in a namespace is `xcron://NAME.NAMESPACE`. It is as slow as `search`.',
     ),
-    target: Type.Optional(
-      Type.String({
-        minLength: 1,
-        maxLength: TARGET_NAME_CHARS_MAX,
-        description:
-          'Tasks that call this target: an origin, a route such as `https://api.example/users/*`, or a URL prefix. A worker in a namespace is `xcron://NAME.NAMESPACE`. It is as slow as `search`.',
-      }),
-    ),
-    limit_name: Type.Optional(
-      Type.String({
-        minLength: 1,
-        maxLength: RESOURCE_NAME_CHARS_MAX,
-        description: 'Tasks that use this limit. It is as slow as `search`.',
-      }),
-    ),
-    calendar: Type.Optional(
-      Type.String({
-        minLength: 1,
-        maxLength: RESOURCE_NAME_CHARS_MAX,
-        description: 'Tasks that have a calendar of this name in `except`.',
-      }),
-    ),
+    limit_name: optionalText(RESOURCE_NAME_CHARS_MAX, 'Tasks that use this limit. It is as slow as `search`.'),
+    calendar: optionalText(RESOURCE_NAME_CHARS_MAX, 'Tasks that have a calendar of this name in `except`.'),
     order: Type.Optional(
       enumSchema(
         TASK_ORDERS,

@@ -1,4 +1,5 @@
 import { type Static, Type } from 'typebox';
+import { closedObject } from '../../admin/schema-builders.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
 import { scopeCallbackRules } from '../../delivery/validate-callback.ts';
 import { NOTIFICATION_FORMATS } from '../../tasks/fields/choices.ts';
@@ -18,31 +19,28 @@ import { taskSchema } from '../responses/schemas.ts';
 import type { ApiContext, ApiRoute } from '../route.ts';
 import { buildTaskResponse } from './tasks.ts';
 
-const testBody = Type.Object(
-  {
-    url: Type.Optional(
-      Type.String({
-        description: `The URL to notify: ${URL_DESCRIPTION}. It excludes \`task\` and \`on\`, which select a configured URL.`,
-      }),
+const testBody = closedObject({
+  url: Type.Optional(
+    Type.String({
+      description: `The URL to notify: ${URL_DESCRIPTION}. It excludes \`task\` and \`on\`, which select a configured URL.`,
+    }),
+  ),
+  task: Type.Optional(
+    Type.String({
+      minLength: 1,
+      description: 'The id of a task, or `key:` and its key. Its URL, format, headers and signature are used.',
+    }),
+  ),
+  on: Type.Optional(
+    enumSchema(
+      ['failure', 'success', 'target'],
+      "Which configured URL to use: the task's or node's failure URL (the default), the task's `on_success`, or the node's `--on-target-url`.",
     ),
-    task: Type.Optional(
-      Type.String({
-        minLength: 1,
-        description: 'The id of a task, or `key:` and its key. Its URL, format, headers and signature are used.',
-      }),
-    ),
-    on: Type.Optional(
-      enumSchema(
-        ['failure', 'success', 'target'],
-        "Which configured URL to use: the task's or node's failure URL (the default), the task's `on_success`, or the node's `--on-target-url`.",
-      ),
-    ),
-    format: Type.Optional(
-      enumSchema(NOTIFICATION_FORMATS, 'The default is the configured format, or `json` with `url`.'),
-    ),
-  },
-  { additionalProperties: false },
-);
+  ),
+  format: Type.Optional(
+    enumSchema(NOTIFICATION_FORMATS, 'The default is the configured format, or `json` with `url`.'),
+  ),
+});
 
 type TestRequest = Static<typeof testBody>;
 

@@ -1,4 +1,5 @@
 import { type Static, Type } from 'typebox';
+import { closedObject, nullable, timestampSchema } from '../../admin/schema-builders.ts';
 import type { SchedulerNode } from '../../node/api.ts';
 import type { ClusterToken } from '../../service/token-authenticator.ts';
 import { ROLES, type Role } from '../../tasks/access/grant.ts';
@@ -21,10 +22,7 @@ import type { ApiRoute } from '../route.ts';
 
 /** /v1/tokens: management of cluster tokens, which control API access and permissions. */
 
-const noAdditionalProperties = { additionalProperties: false } as const;
 const NAME_PATTERN = '^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$';
-const nullable = (type: 'string' | 'array', description: string, more: object = {}) =>
-  Type.Unsafe<unknown>({ type: [type, 'null'], description, ...more });
 
 const role = enumSchema<Role>(
   ROLES,
@@ -42,20 +40,17 @@ const grantFields = {
   expires_at: nullable('string', 'Null if the token does not expire.', { format: 'date-time' }),
 };
 const name = Type.String({ description: 'The name of the token.' });
-const tokenSchema = Type.Object(
-  {
-    name,
-    ...grantFields,
-    expired: Type.Boolean({ description: 'Whether the token has expired.' }),
-    created_at: Type.String({ format: 'date-time', description: 'When the token was created.' }),
-    created_by: Type.String({ description: 'Who created the token, as shown in the audit log.' }),
-  },
-  noAdditionalProperties,
-);
+const tokenSchema = closedObject({
+  name,
+  ...grantFields,
+  expired: Type.Boolean({ description: 'Whether the token has expired.' }),
+  created_at: timestampSchema('When the token was created.'),
+  created_by: Type.String({ description: 'Who created the token, as shown in the audit log.' }),
+});
 
 const requireRoleSchema = (...roles: readonly Role[]) => ({ properties: { role: { enum: roles } } });
 
-const createBody = Type.Object(
+const createBody = closedObject(
   {
     name: Type.String({
       pattern: NAME_PATTERN,
@@ -90,7 +85,6 @@ const createBody = Type.Object(
     ),
   },
   {
-    ...noAdditionalProperties,
     dependentSchemas: {
       tags: requireRoleSchema('viewer', 'editor'),
       namespace: requireRoleSchema('receiver', 'viewer', 'editor'),
@@ -135,14 +129,11 @@ const createToken: ApiRoute = {
   success: {
     status: 201,
     description: 'The token works on every node. Only its hash is stored, so it cannot be shown again.',
-    schema: Type.Object(
-      {
-        token: Type.String({ description: 'The token itself. It is returned only in this response.' }),
-        name,
-        ...grantFields,
-      },
-      noAdditionalProperties,
-    ),
+    schema: closedObject({
+      token: Type.String({ description: 'The token itself. It is returned only in this response.' }),
+      name,
+      ...grantFields,
+    }),
     headers: { 'Cache-Control': 'Always `no-store`.' },
   },
   errors: ['token_exists', 'operation_refused', 'feature_level_too_low', 'outcome_unknown'],
@@ -191,7 +182,7 @@ const listTokens: ApiRoute = {
   success: {
     status: 200,
     description: 'All tokens, by name. Expired ones are removed when the next token is created.',
-    schema: Type.Object({ items: Type.Array(tokenSchema) }, noAdditionalProperties),
+    schema: closedObject({ items: Type.Array(tokenSchema) }),
   },
   errors: [],
   async handle(_request, { node, clock }) {
@@ -211,7 +202,7 @@ const revokeToken: ApiRoute = {
     status: 200,
     description:
       'The token is revoked, and event streams that were opened with it end. If a node cannot be reached, the response takes a few seconds.',
-    schema: Type.Object({ name, revoked: Type.Boolean({ description: 'Always true.' }) }, noAdditionalProperties),
+    schema: closedObject({ name, revoked: Type.Boolean({ description: 'Always true.' }) }),
   },
   errors: ['token_not_found', 'operation_refused', 'feature_level_too_low', 'outcome_unknown'],
   async handle({ params }, { node, requestContext }) {
@@ -233,10 +224,10 @@ const whoAmI: ApiRoute = {
   success: {
     status: 200,
     description: 'The caller, as shown in the audit log.',
-    schema: Type.Object(
-      { name: Type.String({ description: '`anonymous` if the node needs no token.' }), ...grantFields },
-      noAdditionalProperties,
-    ),
+    schema: closedObject({
+      name: Type.String({ description: '`anonymous` if the node needs no token.' }),
+      ...grantFields,
+    }),
   },
   errors: [],
   handle(_request, { caller: { by: name, role, tags, namespace, receivers, expiresAtMs } }) {

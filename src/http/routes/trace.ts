@@ -1,6 +1,7 @@
 import { Type } from 'typebox';
 import { machines } from '../../../machines/all.ts';
 import { createTraceHeader } from '../../admin/read-operations.ts';
+import { closedObject, countSchema, optionalText, timestampSchema } from '../../admin/schema-builders.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
 import { mergeByTime } from '../../trace/merge-by-time.ts';
 import type { TraceCursor, TracePage, TraceTimeRange } from '../../trace/trace-page.ts';
@@ -27,41 +28,35 @@ export const clusterTraceRoute: ApiRoute = {
   summary:
     'Read the consensus trace of every member since the last request, which keeps tracing on for 10 s. With `from` and `to`, read the records ' +
     'that are always retained for that time range: elections from the last day, and everything else from the last few minutes',
-  query: Type.Object(
-    {
-      after: Type.Optional(
-        Type.String({
-          description: 'The cursor of the previous response; by default, all trace records are returned.',
-        }),
-      ),
-      from: Type.Optional(instantSchema('The start of a time range in the past.')),
-      to: Type.Optional(instantSchema('The end of the time range; by default, now.')),
-      task: Type.Optional(
-        Type.String({
-          pattern: '^[1-9][0-9]{0,18}$',
-          description: 'the id of a task: only the records of that task are returned',
-        }),
-      ),
-      run: Type.Optional(
-        Type.String({
-          pattern: '^[1-9][0-9]{0,14}$',
-          description: 'the number of a run of `task`: only the records of that run are returned',
-        }),
-      ),
-      target: Type.Optional(
-        Type.String({
-          minLength: 1,
-          maxLength: TARGET_CHARS_MAX,
-          description: 'Return only the records of this target and its tasks, such as `https://api.example`.',
-        }),
-      ),
-      machine: Type.Optional(enumSchema(Object.keys(machines), 'Return only the records of this state machine.')),
-      heartbeats: Type.Optional(
-        enumSchema(['true', 'false'], '`false` omits the steps that only exchange heartbeats. The default is `true`.'),
-      ),
-    },
-    { additionalProperties: false },
-  ),
+  query: closedObject({
+    after: Type.Optional(
+      Type.String({
+        description: 'The cursor of the previous response; by default, all trace records are returned.',
+      }),
+    ),
+    from: Type.Optional(instantSchema('The start of a time range in the past.')),
+    to: Type.Optional(instantSchema('The end of the time range; by default, now.')),
+    task: Type.Optional(
+      Type.String({
+        pattern: '^[1-9][0-9]{0,18}$',
+        description: 'the id of a task: only the records of that task are returned',
+      }),
+    ),
+    run: Type.Optional(
+      Type.String({
+        pattern: '^[1-9][0-9]{0,14}$',
+        description: 'the number of a run of `task`: only the records of that run are returned',
+      }),
+    ),
+    target: optionalText(
+      TARGET_CHARS_MAX,
+      'Return only the records of this target and its tasks, such as `https://api.example`.',
+    ),
+    machine: Type.Optional(enumSchema(Object.keys(machines), 'Return only the records of this state machine.')),
+    heartbeats: Type.Optional(
+      enumSchema(['true', 'false'], '`false` omits the steps that only exchange heartbeats. The default is `true`.'),
+    ),
+  }),
   success: {
     status: 200,
     description: 'The header and the new records of the trace, and whether each member responded.',
@@ -72,10 +67,9 @@ export const clusterTraceRoute: ApiRoute = {
         Type.Object({
           node_id: Type.String({ description: 'The id of the member.' }),
           answered: Type.Boolean({ description: 'Whether the member responded in time.' }),
-          skipped: Type.Integer({
-            minimum: 0,
-            description: 'The number of its records that were skipped because they did not fit into one response.',
-          }),
+          skipped: countSchema(
+            'The number of its records that were skipped because they did not fit into one response.',
+          ),
           restarted: Type.Boolean({ description: 'Whether the member has restarted since the last request.' }),
           last_heartbeat: Type.Optional(
             Type.Unsafe<unknown>({
@@ -87,8 +81,8 @@ export const clusterTraceRoute: ApiRoute = {
           elections_complete: Type.Optional(
             Type.Object(
               {
-                from: Type.String({ format: 'date-time', description: 'The start of that part.' }),
-                to: Type.String({ format: 'date-time', description: 'The end of that part.' }),
+                from: timestampSchema('The start of that part.'),
+                to: timestampSchema('The end of that part.'),
               },
               {
                 description:

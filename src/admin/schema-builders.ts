@@ -1,0 +1,40 @@
+import {
+  type TInteger,
+  type TObject,
+  type TObjectOptions,
+  type TOptional,
+  type TProperties,
+  type TString,
+  type TUnsafe,
+  Type,
+} from 'typebox';
+
+/** The building blocks of the JSON schemas of admin operations and HTTP routes. */
+
+/** An object that has no properties other than these. */
+export const closedObject = <Properties extends TProperties>(
+  properties: Properties,
+  options?: TObjectOptions,
+): TObject<Properties> => Type.Object(properties, { additionalProperties: false, ...options });
+
+export const countSchema = (description: string): TInteger => Type.Integer({ minimum: 0, description });
+
+/** All instants are RFC 3339, in UTC, with milliseconds. */
+export const timestampSchema = (description: string): TString => Type.String({ format: 'date-time', description });
+
+export const optionalText = (maxLength: number, description: string, pattern?: string): TOptional<TString> =>
+  Type.Optional(Type.String({ minLength: 1, maxLength, description, ...(pattern === undefined ? {} : { pattern }) }));
+
+interface JsonTypes {
+  readonly string: string;
+  readonly number: number;
+  readonly integer: number;
+  readonly array: readonly unknown[];
+}
+
+export const nullable = <Name extends keyof JsonTypes>(
+  type: Name,
+  description?: string,
+  more?: object,
+): TUnsafe<JsonTypes[Name] | null> =>
+  Type.Unsafe({ type: [type, 'null'], ...(description === undefined ? {} : { description }), ...more });
