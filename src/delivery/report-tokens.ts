@@ -1,4 +1,5 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
+import type { AttemptRef } from '../tasks/evolve/event.ts';
 import type { ExecutionId } from '../tasks/execution.ts';
 import type { TaskId } from '../tasks/task.ts';
 
@@ -6,11 +7,6 @@ import type { TaskId } from '../tasks/task.ts';
  * Report tokens authenticate a target's report on the outcome of a run. A token is an HMAC that is valid for one
  * attempt. Every node can create and verify tokens with the key in the replicated state, so tokens are not stored.
  */
-export interface ReportTokenSubject {
-  readonly taskId: TaskId;
-  readonly run: number;
-  readonly attempt: number;
-}
 
 const KEY_BYTES = 32;
 const TOKEN = /^([1-9]\d{0,14})\.([1-9]\d{0,14})\.([\w-]{43})$/;
@@ -25,11 +21,7 @@ const signatureOf = (key: string, executionId: string, run: number, attempt: num
   createHmac('sha256', key).update(`${executionId} ${run} ${attempt}`).digest('base64url');
 
 /** Returns the attempt that a token was issued for, or null if the token is not valid for this execution. */
-export function verifyReportToken(
-  key: string | undefined,
-  executionId: string,
-  token: string,
-): ReportTokenSubject | null {
+export function verifyReportToken(key: string | undefined, executionId: string, token: string): AttemptRef | null {
   const [, taskId] = EXECUTION_ID.exec(executionId) ?? [];
   const [, run, attempt, signature = ''] = TOKEN.exec(token) ?? [];
   if (key === undefined || taskId === undefined || run === undefined) return null;
@@ -49,7 +41,7 @@ export function parseLease(lease: string): { executionId: string; taskId: TaskId
   return executionId === undefined ? null : { executionId, taskId: taskId as TaskId, token: lease.slice(at + 1) };
 }
 
-export function verifyLease(key: string | undefined, lease: string): ReportTokenSubject | null {
+export function verifyLease(key: string | undefined, lease: string): AttemptRef | null {
   const parsed = parseLease(lease);
   return parsed === null ? null : verifyReportToken(key, parsed.executionId, parsed.token);
 }

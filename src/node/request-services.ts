@@ -1,15 +1,13 @@
-import { type Clock, resolveWithin } from '../base/clock.ts';
+import { resolveWithin } from '../base/clock.ts';
 import { ok } from '../base/result.ts';
 import { AdminService } from '../cluster/admin/admin-service.ts';
 import type { Dispatcher } from '../delivery/dispatcher.ts';
 import type { ResultHandler } from '../delivery/result-reporter.ts';
 import type { Leader } from '../leader/leader.ts';
 import type { MemberActorReader } from '../observability/member-actors.ts';
-import type { RaftCore } from '../raft/core.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import type { MemberId } from '../raft/types.ts';
-import type { LeadershipTracker } from '../replication/leadership.ts';
-import type { Replica } from '../replication/replica.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import { findKeyOwner } from '../replication/task-by-key.ts';
 import { type LeaderClient, LeaderForwarder, LeaderRpcServer } from '../rpc/leader-rpc.ts';
 import { RPC_COMMITTED, type RpcRequest, type RpcResponse, type SizedRpcMessage } from '../rpc/messages.ts';
@@ -33,24 +31,14 @@ import { TaskQuotaGuard } from '../service/task-quota.ts';
 import type { CommandId, CreateTask, PutTask } from '../tasks/decide/command.ts';
 import type { DecisionContext } from '../tasks/decide/decide.ts';
 import { planPut } from '../tasks/decide/put.ts';
-import type { StateMeta } from '../tasks/entities.ts';
 import { getNamespacedKey } from '../tasks/namespaced-key.ts';
 import type { TaskId } from '../tasks/task.ts';
 import type { NodeDeps } from './dependencies.ts';
 import type { Observability } from './observability.ts';
 
-/** The services that handle a node's requests: writes, reads, admin operations, and RPCs from other nodes. */
-interface RequestServicesOptions
-  extends Pick<NodeDeps, 'identity' | 'events' | 'projection' | 'planner' | 'group' | 'secrets' | 'signature'> {
-  readonly core: RaftCore;
-  readonly replica: Replica;
-  readonly clock: Clock;
-  readonly leadership: LeadershipTracker;
-  readonly meta: () => StateMeta;
+interface RequestServicesOptions extends NodeContext, Pick<NodeDeps, 'events' | 'group' | 'secrets' | 'signature'> {
   readonly health: TargetHealthTracker;
   readonly taskIdAt: (nowMs: number) => TaskId;
-  readonly nextRpcId: () => CommandId;
-  readonly isSingleNode: () => boolean;
   readonly leaderClient: LeaderClient;
   readonly send: (to: MemberId, message: SizedRpcMessage) => void;
   readonly scheduler: Scheduler;
@@ -65,6 +53,7 @@ interface RequestServicesOptions
   readonly readUnavailableReason: (consistency: Consistency) => UnavailableReason | null;
 }
 
+/** The services that handle a node's requests: writes, reads, admin operations, and RPCs from other nodes. */
 export class RequestServices {
   readonly changeBarrier: ChangeBarrier;
   readonly commandRouter: CommandRouter;
@@ -83,8 +72,7 @@ export class RequestServices {
 
   constructor(options: RequestServicesOptions) {
     const { core, identity, events, scheduler, isSingleNode, nextRpcId, clock, planner, projection } = options;
-    const { replica, leadership, leaderClient, meta, group, health, taskIdAt, resultHandler, send } = options;
-    const { secrets, signature = null } = options;
+    const { replica, leadership, leaderClient, meta, health, send, signature = null } = options;
     this.#options = options;
     this.#contextOf = (by) => {
       const nowMs = clock.nowMs();
@@ -95,22 +83,13 @@ export class RequestServices {
     const level = (): number => featureLevelOf(core.configuration);
     const quotas = new TaskQuotaGuard(projection, () => leadership.mayDecide);
     const commandHandler = new CommandHandler({
+      ...options,
       quotas,
-      projection,
-      replica,
-      planner,
-      clock,
-      taskIdAt,
       level,
       waitForSenders: (index, taskId) => changeBarrier.waitForSenders(index, scheduler.holdersOf(taskId)),
       recallPreclaim: (execution) => options.dispatcher.recallPreclaim(execution),
     });
-    const leaderForwarder = new LeaderForwarder({
-      clock,
-      leadership,
-      leaderClient,
-      onClosed: options.writeUnavailableReason,
-    });
+    const leaderForwarder = new LeaderForwarder({ ...options, onClosed: options.writeUnavailableReason });
     this.changeBarrier = changeBarrier;
     this.#commandHandler = commandHandler;
     this.commandRouter = new CommandRouter({
@@ -125,15 +104,7 @@ export class RequestServices {
       resolveUnknownCreation: (commandId, command, by) =>
         findCreationOutcome(commandId, command, this.#contextOf(by), options),
     });
-    const bulkCommandHandler = new BulkCommandHandler({
-      quotas,
-      projection,
-      replica,
-      leadership,
-      taskIdAt,
-      group,
-      commandHandler,
-    });
+    const bulkCommandHandler = new BulkCommandHandler({ ...options, quotas, commandHandler });
     this.#bulkCommandHandler = bulkCommandHandler;
     this.bulkCommandRouter = new BulkCommandRouter({
       leaderClient,
@@ -157,12 +128,8 @@ export class RequestServices {
     this.queueStatus = new QueueQueries(options);
     this.reader = createReadDispatcher({ ...options, sources: this.#createReadSources() });
     this.jobReports = new JobReportHandler({
-      resultHandler,
-      clock,
-      projection,
-      secrets,
+      ...options,
       signature,
-      meta,
       reader: this.reader,
       onClosed: options.writeUnavailableReason,
     });

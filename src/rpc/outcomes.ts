@@ -73,3 +73,5 @@ export type OperationOutcome =
   /** The operation was definitely not executed. */
   | { readonly outcome: 'unavailable'; readonly reason: UnavailableReason; readonly retryAfterMs: number }
   | { readonly outcome: 'unknown' };
+
+export type Unavailable = Extract<OperationOutcome, { readonly outcome: 'unavailable' }>;

@@ -1,20 +1,20 @@
-import type { Clock } from '../base/clock.ts';
 import { REPORT_TOKEN_HEADER } from '../delivery/http/callback-headers.ts';
 import { collectExposedSecrets } from '../delivery/http/interpolate-secrets.ts';
 import { redactResult, redactSecrets } from '../delivery/http/redact-secrets.ts';
 import { EMPTY_SECRET_STORE, type SecretStore, scopeSecrets } from '../delivery/http/secrets.ts';
-import { type ReportTokenSubject, verifyReportToken } from '../delivery/report-tokens.ts';
+import { verifyReportToken } from '../delivery/report-tokens.ts';
 import type { ResultHandler } from '../delivery/result-reporter.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import { SUBMIT_DEADLINE_MS } from '../rpc/limits.ts';
-import type { UnavailableReason } from '../rpc/outcomes.ts';
+import type { Unavailable, UnavailableReason } from '../rpc/outcomes.ts';
 import type { Projection } from '../store/state/projection.ts';
 import { callbackAtLastAttempt } from '../tasks/callbacks/callback-history.ts';
-import type { StateMeta } from '../tasks/entities.ts';
+import type { AttemptRef } from '../tasks/evolve/event.ts';
 import type { Execution } from '../tasks/execution.ts';
 import { JOB_MESSAGE_CHARS_MAX } from '../tasks/limits.ts';
 import { classifyReport, type JobReport } from '../tasks/runs/job.ts';
 import type { TaskId } from '../tasks/task.ts';
-import { UNAVAILABLE_RETRY_AFTER_MS } from './limits.ts';
+import { unavailableOutcome } from './command-handler.ts';
 import type { Reader } from './reads/dispatcher.ts';
 
 export type ReportOutcome =
@@ -22,33 +22,25 @@ export type ReportOutcome =
   | { readonly outcome: 'taken'; readonly execution: Execution }
   | { readonly outcome: 'forged' }
   | { readonly outcome: 'late'; readonly message: string }
-  | { readonly outcome: 'unavailable'; readonly reason: UnavailableReason; readonly retryAfterMs: number }
+  | Unavailable
   | { readonly outcome: 'unknown'; readonly taskId: TaskId };
 
-/**
- * Handles job reports from targets, on any node. The leader decides the consequences, as for a callback's response.
- * Reports are idempotent, because earlier ones are recorded in the state.
- */
-interface JobReportHandlerOptions {
+interface JobReportHandlerOptions extends Pick<NodeContext, 'meta' | 'clock'> {
   readonly reader: Reader;
   readonly resultHandler: ResultHandler;
-  readonly clock: Clock;
   readonly projection: Pick<Projection, 'readTask' | 'readExecution'>;
   readonly secrets?: SecretStore | undefined;
   /** The secret that signs the callbacks of tasks without a `signature`. */
   readonly signature?: string | null;
-  readonly meta: () => StateMeta;
   readonly onClosed: () => UnavailableReason | null;
 }
 
 const RETRY_DELAY_MS = 50;
 
-const unavailable = (reason: UnavailableReason): ReportOutcome => ({
-  outcome: 'unavailable',
-  reason,
-  retryAfterMs: UNAVAILABLE_RETRY_AFTER_MS,
-});
-
+/**
+ * Handles job reports from targets, on any node. The leader decides the consequences, as for a callback's response.
+ * Reports are idempotent, because earlier ones are recorded in the state.
+ */
 export class JobReportHandler {
   readonly #options: JobReportHandlerOptions;
 
@@ -62,13 +54,13 @@ export class JobReportHandler {
     // A node that has just started may not have the key yet. A linearizable read makes it catch up.
     const catchUp = meta().reportKey === undefined ? await reader.read('barrier') : null;
     const subject = verifyReportToken(meta().reportKey, executionId, token);
-    if (subject === null) return catchUp?.ok === false ? unavailable(catchUp.reason) : { outcome: 'forged' };
+    if (subject === null) return catchUp?.ok === false ? unavailableOutcome(catchUp.reason) : { outcome: 'forged' };
     const { taskId, run, attempt } = subject;
     for (let [attempts, isAccepted] = [0, true]; ; attempts += 1) {
       // Usually the first report is accepted and visible in the state immediately, so no delay is needed.
       if (!isAccepted || attempts > 1) await new Promise<void>((resolve) => clock.setTimer(RETRY_DELAY_MS, resolve));
       const reason = onClosed();
-      if (reason !== null) return unavailable(reason);
+      if (reason !== null) return unavailableOutcome(reason);
       const read = await reader.read('execution', { taskId, run });
       if (!read.ok) return { outcome: 'unavailable', reason: read.reason, retryAfterMs: read.retryAfterMs };
       const execution = read.value?.executionId === executionId ? read.value : undefined;
@@ -91,7 +83,7 @@ export class JobReportHandler {
    * Redacts secrets. Error reports often quote the whole request, whose headers contain the token and other secrets.
    */
   async createRedactor(
-    { taskId, run }: ReportTokenSubject,
+    { taskId, run }: AttemptRef,
     token: string,
   ): Promise<Record<'text' | 'message', (text: string) => string>> {
     const { projection, secrets = EMPTY_SECRET_STORE, signature } = this.#options;

@@ -1,12 +1,10 @@
 import type { Clock } from '../base/clock.ts';
-import type { RaftCore } from '../raft/core.ts';
 import { featureLevelOf } from '../raft/membership.ts';
-import type { LeadershipTracker } from '../replication/leadership.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import type { LeaderClient } from '../rpc/leader-rpc.ts';
 import type { QueueQuery, QueueQueryResult } from '../rpc/messages.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import type { Projection } from '../store/state/projection.ts';
-import type { CommandId } from '../tasks/decide/command.ts';
 import { type Execution, hasOpenAttempt } from '../tasks/execution.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import { nextPollAtMs } from '../tasks/occurrences/due-times.ts';
@@ -18,13 +16,10 @@ const RUNS_PER_QUERY_MAX = 250;
 /** A read continues without the leader's response after this time. */
 const QUERY_TIMEOUT_MS = 500;
 
-interface QueueQueriesOptions {
-  readonly core: RaftCore;
+interface QueueQueriesOptions extends Pick<NodeContext, 'core' | 'leadership' | 'nextRpcId'> {
   readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>;
   readonly projection: Pick<Projection, 'readTask'>;
-  readonly leadership: LeadershipTracker;
   readonly leaderClient: LeaderClient;
-  readonly nextRpcId: () => CommandId;
   readonly scheduler: Pick<Scheduler, 'waitCausesOf' | 'queueDepth'>;
 }
 

@@ -1,29 +1,26 @@
 import { ok } from '../base/result.ts';
 import { sumWorkerBacklogs } from '../observability/worker-backlog.ts';
-import type { RaftCore } from '../raft/core.ts';
 import { featureLevelOf } from '../raft/membership.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import type { LeaderForwarder } from '../rpc/leader-rpc.ts';
 import { type ConnectedWorkers, estimateJsonBytes } from '../rpc/messages.ts';
-import type { ReadOutcome, UnavailableReason } from '../rpc/outcomes.ts';
+import type { ReadOutcome, Unavailable } from '../rpc/outcomes.ts';
 import type { QueueBacklog, QueueStats, TargetStatus, TargetStatusList, UsageScope } from '../rpc/target-status.ts';
 import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
 import type { TrackedTarget } from '../scheduler/breaker/tracked-target.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import { formatReceiverUrl } from '../tasks/callbacks/receiver.ts';
 import { getTargetOrigin, getWorkerNamespace } from '../tasks/callbacks/target-filter.ts';
-import type { CommandId } from '../tasks/decide/command.ts';
 import type { StateMeta } from '../tasks/entities.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import { type Outage, parseTargetKeys } from '../tasks/retries/outage.ts';
-import { TARGET_LIST_BYTES_MAX, TARGET_LIST_MAX, UNAVAILABLE_RETRY_AFTER_MS } from './limits.ts';
+import { unavailableOutcome } from './command-handler.ts';
+import { TARGET_LIST_BYTES_MAX, TARGET_LIST_MAX } from './limits.ts';
 
 /** The maximum number of queues that a response lists for one target, and for the overflow queues. */
 export const QUEUES_LISTED_MAX = 10;
 
-interface TargetQueriesOptions {
-  readonly core: RaftCore;
-  readonly meta: () => StateMeta;
-  readonly nextRpcId: () => CommandId;
+interface TargetQueriesOptions extends Pick<NodeContext, 'core' | 'meta' | 'nextRpcId'> {
   readonly health: TargetHealthTracker;
   readonly leaderForwarder: LeaderForwarder;
   readonly scheduler: Pick<Scheduler, 'connectedWorkers' | 'queueStats' | 'queuedAtSenders' | 'retryTargets'>;
@@ -45,15 +42,15 @@ export class TargetQueries {
     const { core, nextRpcId, leaderForwarder } = this.#options;
     // Until all members support outages, no run is queued for a target, and an older leader would not respond.
     if (featureLevelOf(core.configuration) < FEATURE_LEVELS.outages)
-      return scope === undefined ? ok(this.queryLocally(retry)) : { ...unavailable('no_leader'), ok: false };
+      return scope === undefined ? ok(this.queryLocally(retry)) : { ...unavailableOutcome('no_leader'), ok: false };
     const result = await leaderForwarder.execute<TargetQueryOutcome>({
       rpcId: nextRpcId(),
       body: { type: 'targets', retry, ...(scope === undefined ? {} : { scope }) },
       runLocally: async () => ({ outcome: 'told', seen: this.queryLocally(retry, scope) }),
       parseResponse: (response) => (response.type === 'targets' ? { outcome: 'told', seen: response.seen } : null),
-      unavailable,
+      unavailable: unavailableOutcome,
       // Retrying a target twice is harmless.
-      unknown: () => unavailable('no_leader'),
+      unknown: () => unavailableOutcome('no_leader'),
     });
     return result.outcome === 'told' ? ok(result.seen) : { ...result, ok: false };
   }
@@ -77,12 +74,7 @@ export class TargetQueries {
   }
 }
 
-type TargetQueryOutcome =
-  | { readonly outcome: 'told'; readonly seen: TargetStatusList }
-  | ReturnType<typeof unavailable>;
-
-const unavailable = (reason: UnavailableReason) =>
-  ({ outcome: 'unavailable', reason, retryAfterMs: UNAVAILABLE_RETRY_AFTER_MS }) as const;
+type TargetQueryOutcome = { readonly outcome: 'told'; readonly seen: TargetStatusList } | Unavailable;
 
 export function buildTargetList(
   tripped: readonly TrackedTarget[],

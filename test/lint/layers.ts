@@ -18,7 +18,7 @@ const PURE = ['raft', 'tasks', 'schedule', 'machines', 'trace'];
  * The subsystems of a node, in dependency order. Each may import the ones before it, and nothing from a later one, not
  * even a type. `node` composes them.
  */
-export const SUBSYSTEMS = [
+const SUBSYSTEMS = [
   'replication',
   'rpc',
   'delivery',

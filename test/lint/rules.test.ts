@@ -12,6 +12,7 @@ import {
   FILE_LINES_MAX,
   filesOfScript,
   findForbiddenPatterns,
+  findMisplacedClassComments,
   findRecursiveRemovals,
   LONG_FILES,
 } from './rules.ts';
@@ -36,6 +37,13 @@ describe('lint rules', () => {
     for (const path of Object.keys(LONG_FILES)) {
       assert.ok(read(path).split('\n').length > FILE_LINES_MAX, `${path} needs no exception`);
     }
+  });
+  test('the comment of a class is on the class, not on its options', () => {
+    const options = 'interface PoolOptions {}\n';
+    const pool = 'export class Pool {\n  constructor(options: PoolOptions) {}\n}\n';
+    assert.equal(findMisplacedClassComments('src/a.ts', `/** A pool. */\n${options}${pool}`).length, 1);
+    assertNoProblems(findMisplacedClassComments('src/a.ts', `${options}/** A pool. */\n${pool}`));
+    assertNoProblems([...text].flatMap(([path, source]) => findMisplacedClassComments(path, source)));
   });
   test('file names are descriptive and in kebab-case', () => assertNoProblems(files.flatMap(checkFileName)));
   test('the generated docs pages and response types are up to date', async () =>

@@ -114,6 +114,18 @@ function argumentsTextOf(code: string, from: number): string {
   return code.slice(from, at);
 }
 
+/** Finds a class without a comment whose options have one. Editors do not show that comment for the class. */
+export function findMisplacedClassComments(path: string, source: string): string[] {
+  if (!path.startsWith('src/')) return [];
+  const uncommentedClasses = source.matchAll(/(?<!\*\/\n)^(?:export )?class (\w+).*?^\}/gms);
+  return [...uncommentedClasses].flatMap(([body, name]) => {
+    const options = /constructor\([^)]*?(\w+Options)\b/.exec(body)?.[1];
+    if (options === undefined) return [];
+    const hasComment = new RegExp(`\\*/\\n(?:export )?(?:interface|type) ${options}\\b`).test(source);
+    return hasComment ? [`${path}: move the comment of ${options} to class ${name}`] : [];
+  });
+}
+
 export function checkFileLength(path: string, source: string): string[] {
   const lines = source.split('\n').length - (source.endsWith('\n') ? 1 : 0);
   if (!isSource(path) || lines <= FILE_LINES_MAX || LONG_FILES[path] !== undefined) return [];

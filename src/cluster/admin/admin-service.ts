@@ -48,10 +48,6 @@ export interface LocalOperationOutcome<T> {
   readonly result: T;
 }
 
-/**
- * The service for admin operations, available on any node. The leader validates an operation, records it in the audit
- * log, and executes it. A request that is repeated with the same id is not executed twice.
- */
 export interface AdminServiceOptions extends AdminExecutorOptions, OperationResultRecorderOptions {
   readonly events: Pick<ClusterEvents, 'operationStarted' | 'operationFinished'>;
 }
@@ -85,6 +81,10 @@ interface ImmediateResult {
 
 const nodeIdOf = (id: MemberId): string => id.split('/')[0] ?? '';
 
+/**
+ * The service for admin operations, available on any node. The leader validates an operation, records it in the audit
+ * log, and executes it. A request that is repeated with the same id is not executed twice.
+ */
 export class AdminService {
   readonly #options: AdminServiceOptions;
   /** Resolves when the last operation decided on this node has been committed or has definitely failed. */

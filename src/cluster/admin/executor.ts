@@ -19,9 +19,6 @@ import { findOpenOperation } from '../../tasks/evolve/evolve-cluster.ts';
 import { OPERATION_REASON_CHARS_MAX } from '../../tasks/limits.ts';
 import { NEW_MEMBER_CONTACT_TIMEOUT_MS, NEW_MEMBER_POLL_INTERVAL_MS } from '../limits.ts';
 
-/**
- * Executes an admin operation after it has been recorded in the audit log, if applying that entry is not sufficient.
- */
 export interface AdminExecutorOptions {
   readonly replica: Replica;
   readonly clock: Clock;
@@ -36,6 +33,9 @@ export const OPERATION_DONE: OperationOutcome = { outcome: 'done', changed: true
 export const OPERATION_UNKNOWN: OperationOutcome = { outcome: 'unknown' };
 const refused = (message: string): OperationOutcome => ({ outcome: 'refused', code: 'operation_refused', message });
 
+/**
+ * Executes an admin operation after it has been recorded in the audit log, if applying that entry is not sufficient.
+ */
 export class AdminExecutor {
   readonly #options: AdminExecutorOptions;
 

@@ -4,11 +4,11 @@ import type { MemberActorReader } from '../../observability/member-actors.ts';
 import type { PathLatencyCollector } from '../../observability/path-latency.ts';
 import type { PeerTraces } from '../../observability/peer-traces.ts';
 import type { StatisticsCollector } from '../../observability/statistics.ts';
+import type { NodeContext } from '../../replication/node-context.ts';
 import type { Scheduler } from '../../scheduler/scheduler.ts';
 import type { ProjectionPage } from '../../store/state/positions.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import type { AccessScope } from '../../tasks/decide/command.ts';
-import type { SchedulePlanner } from '../../tasks/occurrences/due-times.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import type { QueueQueries } from '../queue-queries.ts';
 import type { TargetQueries } from '../target-queries.ts';
@@ -24,10 +24,7 @@ import type { TaskInventoryCache } from './task-inventory.ts';
  */
 
 /** What queries read from. */
-export interface ReadSources {
-  readonly projection: Projection;
-  readonly clock: Clock;
-  readonly planner: SchedulePlanner;
+export interface ReadSources extends Pick<NodeContext, 'projection' | 'planner' | 'clock'> {
   readonly taskHealth: TaskHealthReader;
   readonly inventory: TaskInventoryCache;
   readonly forecast: ForecastCache;

@@ -1,4 +1,5 @@
-import { type Clock, resolveWithin } from '../../base/clock.ts';
+import { resolveWithin } from '../../base/clock.ts';
+import type { NodeContext } from '../../replication/node-context.ts';
 import { compareTaskIds, type ProjectionPage } from '../../store/state/positions.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import { createTaskPredicate, getTaskComparator, type TaskFilter } from '../../store/state/task-filter.ts';
@@ -16,7 +17,6 @@ import {
 import { BLOCKED_AFTER_MS, NO_FREE_SLOT_RETRY_MS } from '../../tasks/limits.ts';
 import type { EntityRef } from '../../tasks/log/entry.ts';
 import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
-import type { SchedulePlanner } from '../../tasks/occurrences/due-times.ts';
 import type { Outage } from '../../tasks/retries/outage.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { HEALTH_CANDIDATES_MAX, HEALTH_SCAN_MAX, INCIDENTS_MAX } from '../limits.ts';
@@ -35,10 +35,7 @@ export interface HealthListParams {
   readonly limit: number;
 }
 
-interface TaskHealthOptions {
-  readonly projection: Projection;
-  readonly clock: Clock;
-  readonly planner: SchedulePlanner;
+interface TaskHealthOptions extends Pick<NodeContext, 'projection' | 'planner' | 'clock'> {
   readonly queues: Pick<QueueQueries, 'statusOf'>;
   readonly hasLeader: () => boolean;
   /** Returns the targets that the leader sees as down, or null if no leader responds. */
