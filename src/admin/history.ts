@@ -1,5 +1,6 @@
 import { type Static, Type } from 'typebox';
 import { unreachable } from '../base/invariant.ts';
+import { definitionOf } from '../cluster/admin/operations/catalog.ts';
 import type { SchedulerNode } from '../node/api.ts';
 import {
   type ClusterRecord,
@@ -7,8 +8,9 @@ import {
   type MemberChange,
   UNNAMED_OPERATOR,
 } from '../tasks/cluster/cluster-history.ts';
-import type { ClusterOperation, OperationRecord } from '../tasks/cluster/operation.ts';
+import type { OperationRecord } from '../tasks/cluster/operation.ts';
 import { type AdminOperation, adminSuccess } from './operation.ts';
+import { closedObject, nullable, timestampSchema } from './schema-builders.ts';
 
 /** Maps membership changes to their kinds in the API. */
 const KIND_OF_CHANGE = {
@@ -24,34 +26,25 @@ const KIND_OF_CHANGE = {
 
 const KINDS = ['leader_elected', 'node_started', ...Object.values(KIND_OF_CHANGE), 'operation'] as const;
 
-const noAdditionalProperties = { additionalProperties: false } as const;
-const nullableString = (description: string) => Type.Unsafe<string | null>({ type: ['string', 'null'], description });
-
-const itemSchema = Type.Object(
-  {
-    at: Type.String({ format: 'date-time', description: 'When the event last occurred.' }),
-    times: Type.Integer({ minimum: 1, description: 'How many times in a row the event occurred.' }),
-    first_at: Type.String({ format: 'date-time', description: 'When the first of these consecutive events occurred.' }),
-    kind: Type.Unsafe<(typeof KINDS)[number]>({ type: 'string', enum: [...KINDS] }),
-    what: Type.String({ description: 'A human-readable description of the event.' }),
-    why: nullableString('A human-readable cause of the event; for an operation, its outcome.'),
-    node_id: nullableString('The node that the event concerns, if any.'),
-    by: nullableString('Who requested the change, as shown in the audit log. Null if it was not requested.'),
-    term: Type.Unsafe<number | null>({
-      type: ['integer', 'null'],
-      description: 'The term that a new leader began.',
-    }),
-    before: nullableString('The previous leader, if the new leader knew it.'),
-    cause: Type.Unsafe<(typeof LEADERSHIP_CAUSES)[number] | null>({
-      type: ['string', 'null'],
-      enum: [...LEADERSHIP_CAUSES, null],
-      description:
-        'Why there is a new leader. The previous leader transferred leadership (`handed_over`), was `drained`, `stopped` or `removed`, its process had ended (`process_ended`), or it was `silent` for too long. `none_known`: the new leader had not seen a leader since it started.',
-    }),
-    request_id: nullableString('The id of this operation in the audit log.'),
-  },
-  noAdditionalProperties,
-);
+const itemSchema = closedObject({
+  at: timestampSchema('When the event last occurred.'),
+  times: Type.Integer({ minimum: 1, description: 'How many times in a row the event occurred.' }),
+  first_at: timestampSchema('When the first of these consecutive events occurred.'),
+  kind: Type.Unsafe<(typeof KINDS)[number]>({ type: 'string', enum: [...KINDS] }),
+  what: Type.String({ description: 'A human-readable description of the event.' }),
+  why: nullable('string', 'A human-readable cause of the event; for an operation, its outcome.'),
+  node_id: nullable('string', 'The node that the event concerns, if any.'),
+  by: nullable('string', 'Who requested the change, as shown in the audit log. Null if it was not requested.'),
+  term: nullable('integer', 'The term that a new leader began.'),
+  before: nullable('string', 'The previous leader, if the new leader knew it.'),
+  cause: Type.Unsafe<(typeof LEADERSHIP_CAUSES)[number] | null>({
+    type: ['string', 'null'],
+    enum: [...LEADERSHIP_CAUSES, null],
+    description:
+      'Why there is a new leader. The previous leader transferred leadership (`handed_over`), was `drained`, `stopped` or `removed`, its process had ended (`process_ended`), or it was `silent` for too long. `none_known`: the new leader had not seen a leader since it started.',
+  }),
+  request_id: nullable('string', 'The id of this operation in the audit log.'),
+});
 type HistoryItem = Static<typeof itemSchema>;
 type HistoryEvent = Omit<HistoryItem, 'times' | 'first_at'>;
 
@@ -109,8 +102,8 @@ export const historyOperation: AdminOperation = {
   scope: 'cluster',
   summary:
     'List cluster events and their causes, newest first: leader elections, node starts, membership changes and admin operations; the history survives restarts',
-  input: Type.Object({}, noAdditionalProperties),
-  output: Type.Object({ items: Type.Array(itemSchema) }, noAdditionalProperties),
+  input: closedObject({}),
+  output: closedObject({ items: Type.Array(itemSchema) }),
   errors: [],
   run: async (_input, { node }) => adminSuccess({ items: buildHistory(node) }),
 };
@@ -206,96 +199,19 @@ function describeMemberChange({ nodeId, kind, change, by }: MemberChange): Histo
   }
 }
 
-const PAST_TENSE = {
-  add: 'added',
-  'back up': 'backed up',
-  change: 'changed',
-  compact: 'compacted',
-  create: 'created',
-  drain: 'drained',
-  make: 'made',
-  pause: 'paused',
-  remove: 'removed',
-  resume: 'resumed',
-  revoke: 'revoked',
-  set: 'set',
-  start: 'started',
-  stop: 'stopped',
-  undrain: 'undrained',
-} as const;
-type Inflector = (verb: keyof typeof PAST_TENSE) => string;
-
 function describeOperationRecord({ operation, by, ended }: OperationRecord): HistoryDescription {
   const actor = describeActor(by).replace(
     /^(?:an?|the) /,
     (article) => article.charAt(0).toUpperCase() + article.slice(1),
   );
-  const what = `${actor} asked to ${describeOperation(operation, (verb) => verb)}`;
+  const { audit } = definitionOf(operation);
+  const what = `${actor} asked to ${audit(operation, (infinitive) => infinitive)}`;
   switch (ended?.end.kind) {
     case 'done':
-      return { what: `${actor} ${describeOperation(operation, (verb) => PAST_TENSE[verb])}`, why: 'done' };
+      return { what: `${actor} ${audit(operation, (_, past) => past)}`, why: 'done' };
     case 'refused':
       return { what, why: `refused: ${ended.end.reason}` };
     default:
       return { what, why: 'the outcome is unknown' };
-  }
-}
-
-function describeTargetChange(
-  { target, concurrency, healthCheck }: Extract<ClusterOperation, { type: 'set-target' }>,
-  inflect: Inflector,
-): string {
-  const changes = concurrency === undefined ? [] : [`set the concurrency of ${target}`];
-  if (healthCheck !== undefined)
-    changes.push(`${inflect(healthCheck.url === null ? 'remove' : 'set')} the health check of ${healthCheck.prefix}`);
-  return changes.join(' and ');
-}
-
-function describeOperation(operation: ClusterOperation, inflect: Inflector): string {
-  switch (operation.type) {
-    case 'add-member':
-      return `${inflect('add')} ${operation.nodeId} as a ${operation.kind}`;
-    case 'promote-member':
-      return `${inflect('make')} ${operation.nodeId} a voter`;
-    case 'remove-member':
-      return `${inflect('remove')} ${operation.nodeId}`;
-    case 'transfer-leadership':
-      return `${inflect('make')} ${operation.to ?? 'another node'} the leader`;
-    case 'drain-node':
-      return `${inflect('drain')} ${operation.nodeId}`;
-    case 'undrain-node':
-      return `${inflect('undrain')} ${operation.nodeId}`;
-    case 'pause-scheduling':
-      return `${inflect('pause')} all scheduling`;
-    case 'resume-scheduling':
-      return `${inflect('resume')} all scheduling`;
-    case 'set-limit':
-      return `${inflect('set')} the limit ${operation.name}`;
-    case 'remove-limit':
-      return `${inflect('remove')} the limit ${operation.name}`;
-    case 'set-quota':
-      return `${inflect('change')} the quotas of the namespace ${operation.namespace}`;
-    case 'set-retention':
-      return `${inflect('change')} the retention settings`;
-    case 'set-target':
-      return describeTargetChange(operation, inflect);
-    case 'set-calendar':
-      return `${inflect('set')} the calendar ${operation.name}`;
-    case 'remove-calendar':
-      return `${inflect('remove')} the calendar ${operation.name}`;
-    case 'create-token':
-      return `${inflect('create')} the token ${operation.name}`;
-    case 'revoke-token':
-      return `${inflect('revoke')} the token ${operation.name}`;
-    case 'compact-log':
-      return `${inflect('compact')} the log of ${operation.nodeId}`;
-    case 'back-up':
-      return `${inflect('back up')} ${operation.nodeId}`;
-    case 'set-log-level':
-      return `${inflect('set')} the log level of ${operation.nodeId} to ${operation.level}`;
-    case 'set-trace':
-      return `${inflect(operation.on ? 'start' : 'stop')} tracing consensus on ${operation.nodeId}`;
-    default:
-      return unreachable(operation);
   }
 }

@@ -14,6 +14,7 @@ import {
   LOG_LEVELS,
   type LogLevel,
 } from './operation.ts';
+import { closedObject } from './schema-builders.ts';
 
 /**
  * Admin operations that apply to a single node. They are recorded in the audit log if there is a leader. They also run
@@ -21,7 +22,6 @@ import {
  * the operation was audited.
  */
 
-const noAdditionalProperties = { additionalProperties: false } as const;
 const nodeIdField = {
   node_id: Type.Optional(
     Type.String({
@@ -54,14 +54,14 @@ function defineNodeOperation({
   operation,
   execute,
 }: NodeOperationSpec): AdminOperation {
-  const inputSchema: TObject = Type.Object({ ...nodeIdField, ...input }, noAdditionalProperties);
+  const inputSchema: TObject = closedObject({ ...nodeIdField, ...input });
   return {
     name,
     access: 'admin',
     scope: 'node',
     summary,
     input: inputSchema,
-    output: Type.Object({ ...auditFields, ...output }, noAdditionalProperties),
+    output: closedObject({ ...auditFields, ...output }),
     errors: ['other_node', ...errors],
     async run(params, context) {
       const { nodeId, members } = context.node.status();

@@ -9,83 +9,72 @@ import { toRetentionJson } from '../tasks/retention/retention-policy.ts';
 import { TRACE_FORMAT, TRACE_VERSION, type TraceHeader } from '../trace/format.ts';
 import { historyOperation } from './history.ts';
 import { type AdminOperation, adminSuccess, type HostProcessControls } from './operation.ts';
+import { closedObject, countSchema, nullable } from './schema-builders.ts';
 
 /** Admin operations that read the cluster state as the receiving node sees it. They also work without a leader. */
 
-const noAdditionalProperties = { additionalProperties: false } as const;
-const emptyInput = Type.Object({}, noAdditionalProperties);
-const nullable = (type: 'string' | 'number' | 'integer', description?: string) =>
-  Type.Unsafe<unknown>({ type: [type, 'null'], ...(description === undefined ? {} : { description }) });
+const emptyInput = closedObject({});
 
-export const memberSchema = Type.Object(
-  {
-    node_id: Type.String({ description: 'The id of the member.' }),
-    instance: Type.String({ description: 'The id of its data directory.' }),
-    kind: Type.Unsafe<string>({ type: 'string', enum: ['voter', 'learner', 'worker'] }),
-    role: nullable('string', 'Its Raft role, such as `leader`. Null if this node does not know it.'),
-    drained: Type.Boolean({ description: 'Whether it is drained: it gets no new callbacks.' }),
-    http_url: nullable('string', 'The address at which other nodes reach it. Null if it reports none.'),
-    match_index: nullable('integer', 'The index of the newest log entry that the member is known to have.'),
-    lag_ms: nullable('number', 'The time since the last contact with the member, in milliseconds.'),
-    alive: Type.Boolean({ description: 'Whether the member has responded recently.' }),
-  },
-  noAdditionalProperties,
-);
+export const memberSchema = closedObject({
+  node_id: Type.String({ description: 'The id of the member.' }),
+  instance: Type.String({ description: 'The id of its data directory.' }),
+  kind: Type.Unsafe<string>({ type: 'string', enum: ['voter', 'learner', 'worker'] }),
+  role: nullable('string', 'Its Raft role, such as `leader`. Null if this node does not know it.'),
+  drained: Type.Boolean({ description: 'Whether it is drained: it gets no new callbacks.' }),
+  http_url: nullable('string', 'The address at which other nodes reach it. Null if it reports none.'),
+  match_index: nullable('integer', 'The index of the newest log entry that the member is known to have.'),
+  lag_ms: nullable('number', 'The time since the last contact with the member, in milliseconds.'),
+  alive: Type.Boolean({ description: 'Whether the member has responded recently.' }),
+});
 
-export const clusterStatusSchema = Type.Object(
-  {
-    cluster_id: Type.String({ description: 'The id that was assigned to the cluster at bootstrap.' }),
-    node_id: Type.String({ description: 'The node that sent this response.' }),
-    state: Type.String({ description: 'Its state, such as `recovering` or `serving`.' }),
-    ready: Type.Boolean({ description: 'Whether the node accepts requests.' }),
-    reason: nullable('string', 'Why the node does not accept requests.'),
-    warnings: Type.Optional(
-      Type.Array(Type.String(), {
-        description: 'Problems that an operator should know about, although the node works.',
-      }),
-    ),
-    role: Type.String({ description: 'Its Raft role, such as `leader`.' }),
-    term: Type.Integer({ minimum: 0, description: 'The current Raft term. Each election begins a new one.' }),
-    leader_id: nullable('string', 'The id of the leader. Null while there is no leader.'),
-    commit_index: Type.Integer({ minimum: 0, description: 'The newest entry that is committed.' }),
-    applied_index: Type.Integer({ minimum: 0, description: 'The newest entry that this node has applied.' }),
-    scheduling: Type.Unsafe<string>({ type: 'string', enum: ['running', 'paused'] }),
-    limits: Type.Unsafe<Readonly<Record<string, unknown>>>({
-      type: 'object',
-      additionalProperties: {
-        type: 'object',
-        properties: { concurrency: { type: ['integer', 'null'] }, rate: { type: ['string', 'null'] } },
-      },
-      description: 'Limits that tasks can share, by their names.',
+export const clusterStatusSchema = closedObject({
+  cluster_id: Type.String({ description: 'The id that was assigned to the cluster at bootstrap.' }),
+  node_id: Type.String({ description: 'The node that sent this response.' }),
+  state: Type.String({ description: 'Its state, such as `recovering` or `serving`.' }),
+  ready: Type.Boolean({ description: 'Whether the node accepts requests.' }),
+  reason: nullable('string', 'Why the node does not accept requests.'),
+  warnings: Type.Optional(
+    Type.Array(Type.String(), {
+      description: 'Problems that an operator should know about, although the node works.',
     }),
-    quotas: Type.Record(
-      Type.String(),
-      Type.Object(
-        {
-          tasks: nullable('integer', 'The maximum number of unfinished tasks.'),
-          in_flight: nullable('integer', 'The maximum number of requests in flight.'),
-        },
-        noAdditionalProperties,
-      ),
-      { description: 'The quotas by namespace. Null is unlimited.' },
-    ),
-    retention: Type.Object(
-      {
-        runs: Type.Integer({ description: 'How many finished runs each task retains.' }),
-        age: nullable('string', 'How long a finished run is retained. Null if there is no limit.'),
-        dead_letters: Type.String({ description: 'How long a dead letter is retained.' }),
-        finished_tasks: Type.String({ description: 'How long a completed or cancelled task is retained.' }),
-      },
-      { ...noAdditionalProperties, description: 'The retention settings in effect.' },
-    ),
-    members: Type.Array(memberSchema),
-    join_command: nullable(
-      'string',
-      'The command that starts another node of this cluster; credentials are omitted. Null if this node runs without NATS.',
-    ),
-  },
-  noAdditionalProperties,
-);
+  ),
+  role: Type.String({ description: 'Its Raft role, such as `leader`.' }),
+  term: countSchema('The current Raft term. Each election begins a new one.'),
+  leader_id: nullable('string', 'The id of the leader. Null while there is no leader.'),
+  commit_index: countSchema('The newest entry that is committed.'),
+  applied_index: countSchema('The newest entry that this node has applied.'),
+  scheduling: Type.Unsafe<string>({ type: 'string', enum: ['running', 'paused'] }),
+  limits: Type.Unsafe<Readonly<Record<string, unknown>>>({
+    type: 'object',
+    additionalProperties: {
+      type: 'object',
+      properties: { concurrency: { type: ['integer', 'null'] }, rate: { type: ['string', 'null'] } },
+    },
+    description: 'Limits that tasks can share, by their names.',
+  }),
+  quotas: Type.Record(
+    Type.String(),
+    closedObject({
+      tasks: nullable('integer', 'The maximum number of unfinished tasks.'),
+      in_flight: nullable('integer', 'The maximum number of requests in flight.'),
+    }),
+    { description: 'The quotas by namespace. Null is unlimited.' },
+  ),
+  retention: closedObject(
+    {
+      runs: Type.Integer({ description: 'How many finished runs each task retains.' }),
+      age: nullable('string', 'How long a finished run is retained. Null if there is no limit.'),
+      dead_letters: Type.String({ description: 'How long a dead letter is retained.' }),
+      finished_tasks: Type.String({ description: 'How long a completed or cancelled task is retained.' }),
+    },
+    { description: 'The retention settings in effect.' },
+  ),
+  members: Type.Array(memberSchema),
+  join_command: nullable(
+    'string',
+    'The command that starts another node of this cluster; credentials are omitted. Null if this node runs without NATS.',
+  ),
+});
 
 export function toClusterStatusJson(node: SchedulerNode, host: HostProcessControls): Readonly<Record<string, unknown>> {
   const status = node.status();
@@ -140,7 +129,7 @@ const membersOperation: AdminOperation = {
   scope: 'cluster',
   summary: 'List the members; only the leader knows the replication progress of each one',
   input: emptyInput,
-  output: Type.Object({ items: Type.Array(memberSchema) }, noAdditionalProperties),
+  output: closedObject({ items: Type.Array(memberSchema) }),
   errors: [],
   run: async (_input, { node }) => adminSuccess({ items: node.status().members.map(toMemberJson) }),
 };
@@ -152,33 +141,27 @@ const auditOperation: AdminOperation = {
   summary:
     'List the operations that were requested and their outcomes, newest first, up to the last log entry that this node has applied',
   input: emptyInput,
-  output: Type.Object(
-    {
-      items: Type.Array(
-        Type.Object(
-          {
-            at: Type.String({ description: 'When the operation was requested.' }),
-            by: Type.String({ description: 'Who requested it, such as `token:ci`.' }),
-            request_id: Type.String({
-              description: 'The id of the request. A repeated request with the same id is not executed again.',
-            }),
-            operation: Type.String({ description: 'The kind of the operation.' }),
-            details: Type.Unsafe<unknown>({ type: 'object', description: 'The parameters of the operation.' }),
-            outcome: Type.Unsafe<string | null>({
-              type: ['string', 'null'],
-              enum: ['done', 'refused', 'unknown', null],
-              description:
-                'Null while the operation is in progress, and also if the node that executed it was lost before the outcome was recorded.',
-            }),
-            reason: nullable('string', 'Why it was refused.'),
-            ended_at: nullable('string', 'When its outcome was recorded.'),
-          },
-          noAdditionalProperties,
-        ),
-      ),
-    },
-    noAdditionalProperties,
-  ),
+  output: closedObject({
+    items: Type.Array(
+      closedObject({
+        at: Type.String({ description: 'When the operation was requested.' }),
+        by: Type.String({ description: 'Who requested it, such as `token:ci`.' }),
+        request_id: Type.String({
+          description: 'The id of the request. A repeated request with the same id is not executed again.',
+        }),
+        operation: Type.String({ description: 'The kind of the operation.' }),
+        details: Type.Unsafe<unknown>({ type: 'object', description: 'The parameters of the operation.' }),
+        outcome: Type.Unsafe<string | null>({
+          type: ['string', 'null'],
+          enum: ['done', 'refused', 'unknown', null],
+          description:
+            'Null while the operation is in progress, and also if the node that executed it was lost before the outcome was recorded.',
+        }),
+        reason: nullable('string', 'Why it was refused.'),
+        ended_at: nullable('string', 'When its outcome was recorded.'),
+      }),
+    ),
+  }),
   errors: [],
   run: async (_input, { node }) => adminSuccess({ items: node.view('operations').map(toAuditRecordJson).toReversed() }),
 };
@@ -221,48 +204,33 @@ const readTraceOperation: AdminOperation = {
   exposesAllTasks: true,
   scope: 'node',
   summary: 'Read the consensus trace that this node has recorded',
-  input: Type.Object(
-    {
-      after: Type.Optional(
-        Type.Integer({
-          minimum: 0,
-          description: 'Return only the records after this number. By default, all retained records are returned.',
-        }),
-      ),
-      limit: Type.Optional(
-        Type.Integer({
-          minimum: 1,
-          maximum: TRACE_PAGE_RECORDS_MAX,
-          description: 'The maximum number of records to return.',
-        }),
-      ),
-      watch_ms: Type.Optional(
-        Type.Integer({
-          minimum: 1,
-          maximum: TRACE_WATCH_MS_MAX,
-          description:
-            'Record a trace for this long from now, if none is being recorded. Recording continues as long as a client repeats the request within that time.',
-        }),
-      ),
-    },
-    noAdditionalProperties,
-  ),
-  output: Type.Object(
-    {
-      on: Type.Boolean({ description: 'Whether a trace is being recorded.' }),
-      dropped: Type.Integer({
-        minimum: 0,
-        description: 'The number of requested records that are no longer retained.',
+  input: closedObject({
+    after: Type.Optional(
+      countSchema('Return only the records after this number. By default, all retained records are returned.'),
+    ),
+    limit: Type.Optional(
+      Type.Integer({
+        minimum: 1,
+        maximum: TRACE_PAGE_RECORDS_MAX,
+        description: 'The maximum number of records to return.',
       }),
-      newest: Type.Integer({
-        minimum: 0,
-        description: 'The number of the newest record. If `items` ends before it, there are more records to read.',
+    ),
+    watch_ms: Type.Optional(
+      Type.Integer({
+        minimum: 1,
+        maximum: TRACE_WATCH_MS_MAX,
+        description:
+          'Record a trace for this long from now, if none is being recorded. Recording continues as long as a client repeats the request within that time.',
       }),
-      header: Type.Unsafe<unknown>({ type: 'object', description: 'The first line of a trace file.' }),
-      items: Type.Array(Type.Unsafe<unknown>({ type: 'object' }), { description: 'The trace records.' }),
-    },
-    noAdditionalProperties,
-  ),
+    ),
+  }),
+  output: closedObject({
+    on: Type.Boolean({ description: 'Whether a trace is being recorded.' }),
+    dropped: countSchema('The number of requested records that are no longer retained.'),
+    newest: countSchema('The number of the newest record. If `items` ends before it, there are more records to read.'),
+    header: Type.Unsafe<unknown>({ type: 'object', description: 'The first line of a trace file.' }),
+    items: Type.Array(Type.Unsafe<unknown>({ type: 'object' }), { description: 'The trace records.' }),
+  }),
   errors: [],
   async run({ after, limit, watch_ms: watchMs }, { node }) {
     const { tracer } = node;

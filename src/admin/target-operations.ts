@@ -2,131 +2,107 @@ import { type Static, Type } from 'typebox';
 import type { QueueBacklog, TargetStatus, TargetStatusList, WorkerBacklog } from '../rpc/target-status.ts';
 import { QUEUE_KINDS, type QueueKind, WAIT_REASONS, type WaitReason } from '../tasks/runs/queue-kinds.ts';
 import { type AdminOperation, adminSuccess, adminUnavailable } from './operation.ts';
+import { closedObject, countSchema, nullable, timestampSchema } from './schema-builders.ts';
 
 /** Admin operations that list targets with their backlogs, and retry a target that is down. */
 
-const noAdditionalProperties = { additionalProperties: false } as const;
-const nullable = <T extends string | number>(type: 'string' | 'integer', description: string) =>
-  Type.Unsafe<T | null>({ type: [type, 'null'], description });
-
-const queueSchema = Type.Object(
-  {
-    namespace: nullable<string>('string', 'The namespace of its tasks. Null if they have none.'),
-    limit: nullable<string>('string', 'The limit that its tasks share. Null if they have none.'),
-    kind: Type.Unsafe<QueueKind>({
-      type: 'string',
-      enum: [...QUEUE_KINDS],
-      description:
-        '`first_attempt` and `retry` hold attempts. `unchecked` holds runs whose deadline, overlap and misfire policies are not evaluated yet. `circuit_breaker` holds runs for a target that is or was down.',
-    }),
-    slow_path: Type.Boolean({ description: 'Whether it holds runs for paths whose last request was slow.' }),
-    depth: Type.Integer({ minimum: 1, description: 'The number of due runs in it.' }),
-    oldest_scheduled_at: Type.String({ format: 'date-time', description: 'When its oldest run was due.' }),
-    blocked_by: Type.Unsafe<WaitReason | null>({
-      type: ['string', 'null'],
-      enum: [...WAIT_REASONS, null],
-      description:
-        'What blocks the queue. Null if it only waits for its turn. `retry_budget` means that nothing succeeds on the route, so it gets at most 10 timed retries a second.',
-    }),
-  },
-  noAdditionalProperties,
-);
+const queueSchema = closedObject({
+  namespace: nullable('string', 'The namespace of its tasks. Null if they have none.'),
+  limit: nullable('string', 'The limit that its tasks share. Null if they have none.'),
+  kind: Type.Unsafe<QueueKind>({
+    type: 'string',
+    enum: [...QUEUE_KINDS],
+    description:
+      '`first_attempt` and `retry` hold attempts. `unchecked` holds runs whose deadline, overlap and misfire policies are not evaluated yet. `circuit_breaker` holds runs for a target that is or was down.',
+  }),
+  slow_path: Type.Boolean({ description: 'Whether it holds runs for paths whose last request was slow.' }),
+  depth: Type.Integer({ minimum: 1, description: 'The number of due runs in it.' }),
+  oldest_scheduled_at: timestampSchema('When its oldest run was due.'),
+  blocked_by: Type.Unsafe<WaitReason | null>({
+    type: ['string', 'null'],
+    enum: [...WAIT_REASONS, null],
+    description:
+      'What blocks the queue. Null if it only waits for its turn. `retry_budget` means that nothing succeeds on the route, so it gets at most 10 timed retries a second.',
+  }),
+});
 const queuesSchema = Type.Array(queueSchema, { description: 'The largest queues, largest first.' });
 
-const targetSchema = Type.Object(
-  {
-    target: Type.String({
-      description: 'An origin, or an origin and path, such as `https://api.example/billing/*`. `*` stands for an id.',
-    }),
-    state: Type.Unsafe<TargetStatus['state']>({
-      type: 'string',
-      enum: ['up', 'down', 'returning'],
-      description:
-        '`down`: it is unreachable, fails its health check, or gets only gateway errors and timeouts. `returning`: it has recovered, and gets the runs that have waited.',
-    }),
-    since: nullable<string>('string', 'When the outage began. Null if it is up.'),
-    reason: nullable<string>('string', 'Its last status or error, such as `502` or `connect_refused`.'),
-    waiting: Type.Integer({
-      minimum: 0,
-      description:
-        'The number of runs that are waiting behind its circuit breaker or for a retry. 0 if it is up, except in the response to a retry.',
-    }),
-    oldest_scheduled_at: nullable<string>('string', 'When the oldest waiting run was due.'),
-    concurrency: nullable<number>('integer', 'The concurrency limit of the target. Null for the default.'),
-    connected: Type.Optional(
-      Type.Object(
-        {
-          places: Type.Integer({ description: 'The total number of concurrency slots of the connected workers.' }),
-          since: Type.String({ format: 'date-time', description: 'The time since which a worker has been connected.' }),
-        },
-        {
-          ...noAdditionalProperties,
-          description: 'The connected workers of `xcron://NAME`. Absent if there are none.',
-        },
-      ),
-    ),
-    worker: Type.Optional(
-      Type.Object(
-        {
-          depth: Type.Integer({ minimum: 0, description: 'The number of due runs that wait for this worker name.' }),
-          oldest_scheduled_at: nullable<string>('string', 'When the oldest of these runs was due.'),
-          pollers: Type.Integer({ minimum: 0, description: 'The number of worker processes that poll.' }),
-          slots: Type.Integer({ minimum: 0, description: 'The total concurrency of the connected workers.' }),
-        },
-        {
-          ...noAdditionalProperties,
-          description:
-            'The backlog of `xcron://NAME` over all of its paths, whether or not a worker is connected. Absent for other targets, and in the response to a retry.',
-        },
-      ),
-    ),
-    queued: Type.Optional(
-      Type.Integer({
-        minimum: 0,
-        description:
-          'The number of due runs in all of its queues, including `waiting`. This field and `queues` are absent in the response to a retry, and while the leader runs a version without queues.',
-      }),
-    ),
-    queues: Type.Optional(queuesSchema),
-  },
-  noAdditionalProperties,
-);
-const healthChecksSchema = Type.Array(
-  Type.Object(
-    {
-      prefix: Type.String({ description: 'An origin, or an origin and path. The check covers all URLs below it.' }),
-      url: Type.String({ description: 'The URL of the health check.' }),
-    },
-    noAdditionalProperties,
+const targetSchema = closedObject({
+  target: Type.String({
+    description: 'An origin, or an origin and path, such as `https://api.example/billing/*`. `*` stands for an id.',
+  }),
+  state: Type.Unsafe<TargetStatus['state']>({
+    type: 'string',
+    enum: ['up', 'down', 'returning'],
+    description:
+      '`down`: it is unreachable, fails its health check, or gets only gateway errors and timeouts. `returning`: it has recovered, and gets the runs that have waited.',
+  }),
+  since: nullable('string', 'When the outage began. Null if it is up.'),
+  reason: nullable('string', 'Its last status or error, such as `502` or `connect_refused`.'),
+  waiting: countSchema(
+    'The number of runs that are waiting behind its circuit breaker or for a retry. 0 if it is up, except in the response to a retry.',
   ),
+  oldest_scheduled_at: nullable('string', 'When the oldest waiting run was due.'),
+  concurrency: nullable('integer', 'The concurrency limit of the target. Null for the default.'),
+  connected: Type.Optional(
+    closedObject(
+      {
+        places: Type.Integer({ description: 'The total number of concurrency slots of the connected workers.' }),
+        since: timestampSchema('The time since which a worker has been connected.'),
+      },
+      { description: 'The connected workers of `xcron://NAME`. Absent if there are none.' },
+    ),
+  ),
+  worker: Type.Optional(
+    closedObject(
+      {
+        depth: countSchema('The number of due runs that wait for this worker name.'),
+        oldest_scheduled_at: nullable('string', 'When the oldest of these runs was due.'),
+        pollers: countSchema('The number of worker processes that poll.'),
+        slots: countSchema('The total concurrency of the connected workers.'),
+      },
+      {
+        description:
+          'The backlog of `xcron://NAME` over all of its paths, whether or not a worker is connected. Absent for other targets, and in the response to a retry.',
+      },
+    ),
+  ),
+  queued: Type.Optional(
+    countSchema(
+      'The number of due runs in all of its queues, including `waiting`. This field and `queues` are absent in the response to a retry, and while the leader runs a version without queues.',
+    ),
+  ),
+  queues: Type.Optional(queuesSchema),
+});
+const healthChecksSchema = Type.Array(
+  closedObject({
+    prefix: Type.String({ description: 'An origin, or an origin and path. The check covers all URLs below it.' }),
+    url: Type.String({ description: 'The URL of the health check.' }),
+  }),
   {
     description:
       'All configured health checks, sorted by prefix. Absent if there are none, and in the response to a retry.',
   },
 );
-const listSchema = Type.Object(
-  {
-    items: Type.Array(targetSchema, {
-      description: 'One entry per target: first those that are not up, by `waiting`, then the others, by `queued`.',
-    }),
-    overflow: Type.Optional(
-      Type.Object(
-        {
-          queued: Type.Integer({ minimum: 1, description: 'The number of due runs in all overflow queues.' }),
-          queues: queuesSchema,
-        },
-        {
-          ...noAdditionalProperties,
-          description:
-            'The queues that targets share once the number of queues has reached its limit. Absent if they are empty.',
-        },
-      ),
+const listSchema = closedObject({
+  items: Type.Array(targetSchema, {
+    description: 'One entry per target: first those that are not up, by `waiting`, then the others, by `queued`.',
+  }),
+  overflow: Type.Optional(
+    closedObject(
+      {
+        queued: Type.Integer({ minimum: 1, description: 'The number of due runs in all overflow queues.' }),
+        queues: queuesSchema,
+      },
+      {
+        description:
+          'The queues that targets share once the number of queues has reached its limit. Absent if they are empty.',
+      },
     ),
-    health_checks: Type.Optional(healthChecksSchema),
-    more: Type.Boolean({ description: 'Whether the list is truncated.' }),
-  },
-  noAdditionalProperties,
-);
+  ),
+  health_checks: Type.Optional(healthChecksSchema),
+  more: Type.Boolean({ description: 'Whether the list is truncated.' }),
+});
 
 const toIsoOrNull = (atMs: number | null): string | null => (atMs === null ? null : new Date(atMs).toISOString());
 
@@ -178,7 +154,7 @@ export const listTargetsOperation: AdminOperation = {
   scope: 'cluster',
   summary:
     'List the targets that are down, have a backlog or have their own concurrency, with their queues, and the health checks',
-  input: Type.Object({}, noAdditionalProperties),
+  input: closedObject({}),
   output: listSchema,
   errors: [],
   async run(_input, { node }) {
@@ -199,16 +175,13 @@ export const retryTargetOperation: AdminOperation = {
   scope: 'cluster',
   summary: 'Probe the targets below a URL now, and send their waiting retries with slow start',
   successDescription: 'The matching targets that are down, are recovering or have waiting retries.',
-  input: Type.Object(
-    {
-      url: Type.String({
-        minLength: 1,
-        description:
-          'The URL of a task, a URL prefix, or a target as it is listed. A retry still waits for a custom backoff or a `Retry-After`, and the last of the default number of attempts waits for its deadline.',
-      }),
-    },
-    noAdditionalProperties,
-  ),
+  input: closedObject({
+    url: Type.String({
+      minLength: 1,
+      description:
+        'The URL of a task, a URL prefix, or a target as it is listed. A retry still waits for a custom backoff or a `Retry-After`, and the last of the default number of attempts waits for its deadline.',
+    }),
+  }),
   output: listSchema,
   errors: [],
   async run({ url }, { node }) {

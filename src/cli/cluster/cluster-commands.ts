@@ -1,4 +1,6 @@
 import { type Command, Option } from 'commander';
+import { OPERATION_REQUESTS } from '../../cluster/admin/operations/catalog.ts';
+import type { RequestField } from '../../cluster/admin/operations/definition.ts';
 import { TRACE_PAGE_RECORDS_MAX } from '../../observability/limits.ts';
 import type { EndRecord } from '../../trace/format.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
@@ -34,89 +36,14 @@ export function addClusterCommands(program: Command, run: ActionRunner): void {
     );
   }
 
-  addSubcommand('add', 'add a node that is waiting to join')
-    .argument('<NODE>', 'node id')
-    .requiredOption('--instance <ID>', 'instance id of its data directory, which the node prints while it waits')
-    .addOption(
-      new Option('--kind <KIND>', 'learner (a voter once it has caught up) or worker').choices(['learner', 'worker']),
-    )
-    .action(
-      actionWithInput('add', (node_id, { instance, kind }) => ({
-        node_id,
-        instance,
-        ...(kind === undefined ? {} : { kind }),
-      })),
-    );
-  addSubcommand('promote', 'make a learner a voter now, if it has caught up')
-    .argument('<NODE>', 'node id')
-    .action(actionWithInput('promote', (node_id) => ({ node_id })));
-  addSubcommand('remove', 'remove a member; other nodes send the callbacks that it had claimed')
-    .argument('<NODE>', 'node id')
-    .option(
-      '--accept-lost-majority',
-      'remove it even if too few of the remaining voters are reachable to form a quorum',
-    )
-    .action(
-      actionWithInput('remove', (node_id, { acceptLostMajority }) => ({
-        node_id,
-        ...(acceptLostMajority === true ? { accept_lost_majority: true } : {}),
-      })),
-    );
-  addSubcommand('transfer', 'transfer leadership to another node')
-    .argument('[NODE]', 'the voter that should become leader (default: the most up-to-date one)')
-    .action(actionWithInput('transfer', (node_id) => (node_id === undefined ? {} : { node_id })));
-  addSubcommand(
-    'drain',
-    'stop assigning callbacks and leadership to a node; it finishes the callbacks that it has claimed',
-  )
-    .argument('<NODE>', 'node id')
-    .option('--accept-no-sender', 'drain it even if no other node is left to send callbacks')
-    .action(
-      actionWithInput('drain', (node_id, { acceptNoSender }) => ({
-        node_id,
-        ...(acceptNoSender === true ? { accept_no_sender: true } : {}),
-      })),
-    );
-  addSubcommand('undrain', 'let a drained node send callbacks again')
-    .argument('<NODE>', 'node id')
-    .action(actionWithInput('undrain', (node_id) => ({ node_id })));
-  addSubcommand('pause', 'pause all scheduling: nothing is sent until you resume it').action(
-    actionWithoutInput('pause'),
-  );
-  addSubcommand('resume', 'resume all scheduling').action(actionWithoutInput('resume'));
-  addSubcommand('set-limit', 'create or change a concurrency or rate limit that several tasks share')
-    .argument('<NAME>', 'name of the limit, which tasks reference in "limit"')
-    .option('--concurrency <N>', 'maximum number of callbacks in flight')
-    .option('--rate <RATE>', 'maximum rate at which callbacks start, such as 10/s, 300/m or 1000/h')
-    .action(
-      actionWithInput('set-limit', (name, { concurrency, rate }) => ({
-        name,
-        ...(concurrency === undefined ? {} : { concurrency: Number(concurrency) }),
-        ...(rate === undefined ? {} : { rate }),
-      })),
-    );
-  addSubcommand('remove-limit', 'remove a limit; its tasks then run without it')
-    .argument('<NAME>', 'name of the limit')
-    .action(actionWithInput('remove-limit', (name) => ({ name })));
-  addSubcommand('set-quota', 'limit the tasks and the requests in flight of a namespace')
-    .argument('<NAMESPACE>', 'name of the namespace')
-    .option('--tasks <N>', 'maximum number of unfinished tasks, or "none"')
-    .option('--in-flight <N>', 'maximum number of requests in flight, or "none"')
-    .action(
-      actionWithInput('set-quota', (namespace, { tasks, inFlight }) => ({
-        namespace,
-        ...(tasks === undefined ? {} : { tasks: parseQuota(tasks) }),
-        ...(inFlight === undefined ? {} : { in_flight: parseQuota(inFlight) }),
-      })),
-    );
-  addSubcommand('set-retention', 'set how long runs, dead letters and finished tasks are retained')
-    .option('--runs <N>', 'number of finished runs that each task retains, or "default" (50)')
-    .option('--age <TIME>', 'how long finished runs are retained, such as 90d, or "default" (no limit)')
-    .option('--dead-letters <TIME>', 'how long dead letters are retained, or "default" (30d)')
-    .option('--finished-tasks <TIME>', 'how long finished tasks are retained, at least 7d, or "default" (7d)')
-    .action((options: ClusterOptions) =>
-      run((context) => runAdminOperation('set-retention', toRetentionInput(options), options, context)),
-    );
+  for (const { name, help, fields = {} } of OPERATION_REQUESTS) {
+    const command = addSubcommand(name, help);
+    const readers = Object.entries(fields).map(([fieldName, field]) => [fieldName, addField(command, field)] as const);
+    command.action(() => {
+      const input = Object.fromEntries(readers.map(([fieldName, read]) => [fieldName, read()]));
+      return run((context) => runAdminOperation(name, input, command.opts(), context));
+    });
+  }
   addSubcommand('run-task', 'run a task once now, in addition to its schedule')
     .argument('<ID>', 'task id, or key:NAME')
     .action(actionWithInput('run-task', (task_id) => ({ task_id })));
@@ -157,37 +84,27 @@ export interface ClusterOptions extends ServerOptions {
   readonly json?: true;
   /** The node that the operation applies to. */
   readonly node?: string;
-  readonly instance?: string;
-  readonly kind?: string;
-  readonly acceptLostMajority?: true;
-  readonly acceptNoSender?: true;
-  readonly concurrency?: string;
-  readonly rate?: string;
-  readonly runs?: string;
-  readonly age?: string;
-  readonly deadLetters?: string;
-  readonly finishedTasks?: string;
-  readonly tasks?: string;
-  readonly inFlight?: string;
 }
 
-/** Text that is neither a number nor `none` stays text, so that the node rejects it. */
-const parseQuota = (text: string): number | string | null =>
-  text === 'none' ? null : /^\d+$/.test(text) ? Number(text) : text;
+/** Adds the argument or the option of a field. Returns a function that reads its value after parsing. */
+function addField(command: Command, field: RequestField): () => unknown {
+  const { usage, help, schema, isRequired = false } = field;
+  if (!usage.startsWith('--')) {
+    const position = command.registeredArguments.length;
+    command.argument(usage, help);
+    return () => parseField(field, command.args[position]);
+  }
+  const option = new Option(usage, help).makeOptionMandatory(isRequired);
+  command.addOption(schema.enum === undefined ? option : option.choices(schema.enum));
+  return () => parseField(field, command.getOptionValue(option.attributeName()));
+}
 
-/** Converts the options of `set-retention`. The node validates the values. */
-function toRetentionInput({
-  runs,
-  age,
-  deadLetters,
-  finishedTasks,
-}: ClusterOptions): Readonly<Record<string, unknown>> {
-  const count = /^\d+$/.test(runs ?? '') ? Number(runs) : runs;
-  return Object.fromEntries(
-    Object.entries({ runs: count, age, dead_letters: deadLetters, finished_tasks: finishedTasks })
-      .filter(([, value]) => value !== undefined)
-      .map(([name, value]) => [name, value === 'default' ? null : value]),
-  );
+/** Text that is not the expected number stays text, so that the node rejects it. */
+function parseField({ schema, nullWord }: RequestField, value: unknown): unknown {
+  if (typeof value !== 'string') return value;
+  if (value === nullWord) return null;
+  const isNumber = value.trim() !== '' && Number.isFinite(Number(value));
+  return isNumber && schema.type.includes('integer') ? Number(value) : value;
 }
 
 /**

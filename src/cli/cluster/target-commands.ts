@@ -40,6 +40,7 @@ export function addTargetCommands(program: Command, run: ActionRunner): void {
 }
 
 interface SetOptions extends ClusterOptions {
+  readonly concurrency?: string;
   readonly healthCheck?: string;
 }
 

@@ -1,16 +1,14 @@
+import { type Clock, sleep } from '../../base/clock.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
 import { memberIdOf } from '../../raft/quorum.ts';
-import type { LogIndex, Member, MemberId } from '../../raft/types.ts';
+import { extractNodeId, type LogIndex, type Member } from '../../raft/types.ts';
 import type { ProposeOutcome } from '../../replication/proposal-queue.ts';
 import { SUBMIT_DEADLINE_MS } from '../../rpc/limits.ts';
-import type { OperationOutcome, UnavailableReason } from '../../rpc/outcomes.ts';
-import { hasWorkdaysOrEvents, stripCalendarEvents } from '../../schedule/calendar-content.ts';
+import type { OperationOutcome } from '../../rpc/outcomes.ts';
+import { stripCalendarEvents } from '../../schedule/calendar-content.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../../scheduler/limits.ts';
-import {
-  FEATURE_LEVEL_POLL_INTERVAL_MS,
-  FEATURE_LEVEL_TIMEOUT_MS,
-  UNAVAILABLE_RETRY_AFTER_MS,
-} from '../../service/limits.ts';
+import { unavailableOutcome } from '../../service/command-handler.ts';
+import { FEATURE_LEVEL_POLL_INTERVAL_MS, FEATURE_LEVEL_TIMEOUT_MS } from '../../service/limits.ts';
 import {
   type AdminOperationOutcome,
   type ClusterOperation,
@@ -26,15 +24,10 @@ import { COMMAND_RESULT_RETENTION_MS } from '../../tasks/limits.ts';
 import { FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../../tasks/log/entry-version.ts';
 import { ageCutoffMs } from '../../tasks/occurrences/clock-jumps.ts';
 import type { ClusterEvents } from '../events.ts';
-import {
-  AdminExecutor,
-  type AdminExecutorOptions,
-  OPERATION_DONE,
-  OPERATION_UNKNOWN,
-  OperationResultRecorder,
-  type OperationResultRecorderOptions,
-} from './executor.ts';
-import { chooseSuccessor, type OperationValidationContext, validateOperation } from './validate.ts';
+import { OperationResultRecorder, type OperationResultRecorderOptions } from './operation-results.ts';
+import { definitionOf, validateOperation } from './operations/catalog.ts';
+import type { OperationValidationContext } from './operations/definition.ts';
+import { chooseSuccessor } from './operations/members.ts';
 
 /** The result of a node-local admin operation, and the outcome to record in the audit log. */
 export interface LocalOperationResult<T> {
@@ -48,7 +41,13 @@ export interface LocalOperationOutcome<T> {
   readonly result: T;
 }
 
-export interface AdminServiceOptions extends AdminExecutorOptions, OperationResultRecorderOptions {
+export interface AdminServiceOptions extends OperationResultRecorderOptions {
+  readonly clock: Clock;
+  /**
+   * Resolves to true when no node can still send a callback that was claimed before log index `index`, or to false if
+   * this node cannot determine that (invariant I6).
+   */
+  readonly waitForSenders: (index: LogIndex) => Promise<boolean>;
   readonly events: Pick<ClusterEvents, 'operationStarted' | 'operationFinished'>;
 }
 
@@ -61,11 +60,8 @@ const featureLevelTooLow = (level: number): OperationOutcome => ({
   message: `a member still runs a version that cannot read this operation (feature level ${level}): finish the upgrade first`,
 });
 
-const unavailable = (reason: UnavailableReason): OperationOutcome => ({
-  outcome: 'unavailable',
-  reason,
-  retryAfterMs: UNAVAILABLE_RETRY_AFTER_MS,
-});
+const OPERATION_DONE: OperationOutcome = { outcome: 'done', changed: true };
+const OPERATION_UNKNOWN: OperationOutcome = { outcome: 'unknown' };
 const TOO_LARGE: OperationOutcome = {
   outcome: 'refused',
   code: 'operation_refused',
@@ -79,8 +75,6 @@ interface ImmediateResult {
   readonly respond: () => Promise<OperationOutcome>;
 }
 
-const nodeIdOf = (id: MemberId): string => id.split('/')[0] ?? '';
-
 /**
  * The service for admin operations, available on any node. The leader validates an operation, records it in the audit
  * log, and executes it. A request that is repeated with the same id is not executed twice.
@@ -89,12 +83,10 @@ export class AdminService {
   readonly #options: AdminServiceOptions;
   /** Resolves when the last operation decided on this node has been committed or has definitely failed. */
   #previousCommit: Promise<void> = Promise.resolve();
-  readonly #executor: AdminExecutor;
   readonly results: OperationResultRecorder;
 
   constructor(options: AdminServiceOptions) {
     this.#options = options;
-    this.#executor = new AdminExecutor(options);
     this.results = new OperationResultRecorder(options);
   }
 
@@ -127,8 +119,8 @@ export class AdminService {
       const level = featureLevelOf(replica.core.configuration);
       if (level >= needed) return null;
       if (clock.monotonicMs() >= untilMs)
-        return replica.core.leaderContact === null ? unavailable('no_leader') : featureLevelTooLow(level);
-      await new Promise<void>((resolve) => clock.setTimer(FEATURE_LEVEL_POLL_INTERVAL_MS, resolve));
+        return replica.core.leaderContact === null ? unavailableOutcome('no_leader') : featureLevelTooLow(level);
+      await sleep(clock, FEATURE_LEVEL_POLL_INTERVAL_MS);
     }
   }
 
@@ -138,7 +130,7 @@ export class AdminService {
       body: { type: 'operate', operation, by },
       runLocally: () => this.decide(operation, by, requestId),
       parseResponse: (response) => (response.type === 'operated' ? response.outcome : null),
-      unavailable,
+      unavailable: unavailableOutcome,
       unknown: () => OPERATION_UNKNOWN,
     });
   }
@@ -189,9 +181,9 @@ export class AdminService {
       case 'not-applied':
         // The request id is already in the state, so this is a retry. The outcome depends on the recorded result of the
         // first request.
-        return isRaftOperation(operation) ? OPERATION_UNKNOWN : this.#executor.waitForEffect(operation, OPERATION_DONE);
+        return isRaftOperation(operation) ? OPERATION_UNKNOWN : this.#confirm(operation, OPERATION_DONE);
       case 'refused':
-        return audited.why === 'too_large' ? TOO_LARGE : unavailable(audited.why);
+        return audited.why === 'too_large' ? TOO_LARGE : unavailableOutcome(audited.why);
       case 'unknown':
         return OPERATION_UNKNOWN;
     }
@@ -213,12 +205,23 @@ export class AdminService {
   ): Promise<OperationOutcome> {
     const { events } = this.#options;
     events.operationStarted({ operation, by });
-    const outcome = await this.#executor.execute(operation, index);
+    const executed = await definitionOf(operation).execute?.(operation, this.#options.replica);
+    const outcome = await this.#confirm(
+      operation,
+      toKnownOutcome(executed ?? { kind: 'done' }) ?? OPERATION_UNKNOWN,
+      index,
+    );
     if (isNodeLocalOperation(operation)) return outcome;
     const end = toOperationEnd(outcome);
     events.operationFinished({ operation, by, end });
     if (!takesEffectOnApply(operation)) await this.results.report(requestId, end);
     return outcome;
+  }
+
+  async #confirm(operation: ClusterOperation, outcome: OperationOutcome, index?: LogIndex): Promise<OperationOutcome> {
+    const { replica, clock, waitForSenders } = this.#options;
+    const context = { replica, clock, waitForSenders: () => waitForSenders(index ?? replica.appliedIndex) };
+    return definitionOf(operation).confirm?.(outcome, context, operation) ?? outcome;
   }
 
   /** Returns the operation to commit and execute, or an immediate result if there is nothing to do. */
@@ -229,15 +232,15 @@ export class AdminService {
     // After the barrier, all previously acknowledged writes are applied. A follower could pass the barrier too, but
     // only the leader knows which nodes are alive.
     const isFresh = await replica.readBarrier();
-    if (!isFresh || replica.core.leading === null) return { respond: async () => unavailable('no_leader') };
+    if (!isFresh || replica.core.leading === null) return { respond: async () => unavailableOutcome('no_leader') };
     const earlier = findOperationRecord(meta(), requestId);
     const isRepeated = isRaftOperation(requested) && earlier !== undefined && isWithinDedupWindow(earlier, meta());
     const ended = isRepeated
-      ? (recordedOutcomeOf(earlier) ?? (this.#isTransferToSelf(earlier) ? OPERATION_DONE : null))
+      ? (toKnownOutcome(earlier.ended?.end) ?? (this.#isTransferToSelf(earlier) ? OPERATION_DONE : null))
       : null;
-    if (ended !== null) return { respond: () => this.#executor.waitForEffect(requested, ended) };
+    if (ended !== null) return { respond: () => this.#confirm(requested, ended) };
     const view: OperationValidationContext = {
-      self: nodeIdOf(replica.core.self),
+      self: extractNodeId(replica.core.self),
       members: replica.core.configuration.members,
       meta: meta(),
       level: featureLevelOf(this.#options.replica.core.configuration),
@@ -252,7 +255,7 @@ export class AdminService {
     // A repeated request gets the same response as the first.
     if (verdict.kind === 'already')
       return {
-        respond: () => this.#executor.waitForEffect(operation, { outcome: 'done', changed: earlier !== undefined }),
+        respond: () => this.#confirm(operation, { outcome: 'done', changed: earlier !== undefined }),
       };
     // The first request's outcome is not known yet, and an operator may have reverted its effect, so it is not executed
     // again. Its result may still be reported later.
@@ -275,7 +278,7 @@ export class AdminService {
     for (const untilMs = clock.monotonicMs() + FEATURE_LEVEL_TIMEOUT_MS; ; ) {
       const { configuration, leading } = replica.core;
       const level = Math.max(FIRST_RELEASED_ENTRY_VERSION, featureLevelOf(configuration));
-      if (leading === null) return unavailable('no_leader');
+      if (leading === null) return unavailableOutcome('no_leader');
       if (level >= needed) return null;
       const featureLevelOfMember = (member: Member): number | null | undefined =>
         leading.peers.get(memberIdOf(member))?.featureLevel;
@@ -288,13 +291,13 @@ export class AdminService {
         const message = `the leader does not know yet whether ${unknownMembers.join(', ')} can read operations: start them if they are not running`;
         return { outcome: 'refused', code: 'feature_level_too_low', message };
       }
-      await new Promise<void>((resolve) => clock.setTimer(FEATURE_LEVEL_POLL_INTERVAL_MS, resolve));
+      await sleep(clock, FEATURE_LEVEL_POLL_INTERVAL_MS);
     }
   }
 
   /** A leadership transfer may have elected this node, in which case the retried request has come back to it. */
   #isTransferToSelf({ operation }: OperationRecord): boolean {
-    return operation.type === 'transfer-leadership' && operation.to === nodeIdOf(this.#options.replica.core.self);
+    return operation.type === 'transfer-leadership' && operation.to === extractNodeId(this.#options.replica.core.self);
   }
 
   #commit(
@@ -340,38 +343,6 @@ export class AdminService {
   }
 }
 
-/** Returns the entry version that every member must be able to read for this operation. */
-const requiredFeatureLevel = (operation: ClusterOperation): number => {
-  const { type } = operation;
-  if (type === 'set-target')
-    return operation.healthCheck === undefined ? FEATURE_LEVELS.targetConcurrency : FEATURE_LEVELS.healthChecks;
-  if (type === 'set-retention') return FEATURE_LEVELS.retention;
-  if (type === 'set-quota') return FEATURE_LEVELS.quotas;
-  if (type === 'set-calendar' && hasWorkdaysOrEvents(operation.days ?? '')) return FEATURE_LEVELS.calendarContent;
-  if (type === 'set-calendar' || type === 'remove-calendar') return FEATURE_LEVELS.calendars;
-  if (type === 'create-token' && (operation.namespace ?? operation.receivers) !== undefined)
-    return FEATURE_LEVELS.namespaces;
-  return ['set-limit', 'remove-limit', 'create-token', 'revoke-token'].includes(type)
-    ? FEATURE_LEVELS.runs
-    : FIRST_RELEASED_ENTRY_VERSION;
-};
-
-/** Whether the operation is complete as soon as its entry is applied. */
-const takesEffectOnApply = ({ type }: ClusterOperation): boolean =>
-  [
-    'drain-node',
-    'undrain-node',
-    'resume-scheduling',
-    'set-limit',
-    'remove-limit',
-    'set-retention',
-    'set-quota',
-    'set-target',
-    'set-calendar',
-    'remove-calendar',
-    'create-token',
-  ].includes(type);
-
 function toOperationEnd(outcome: OperationOutcome): AdminOperationOutcome {
   switch (outcome.outcome) {
     case 'done':
@@ -384,9 +355,7 @@ function toOperationEnd(outcome: OperationOutcome): AdminOperationOutcome {
   }
 }
 
-/** Returns the recorded outcome of an operation, or null if it is not known. */
-function recordedOutcomeOf(record: OperationRecord | undefined): OperationOutcome | null {
-  const end = record?.ended?.end;
+function toKnownOutcome(end: AdminOperationOutcome | undefined): OperationOutcome | null {
   if (end?.kind === 'done') return OPERATION_DONE;
   return end?.kind === 'refused' ? { outcome: 'refused', code: 'operation_refused', message: end.reason } : null;
 }
@@ -395,6 +364,14 @@ function recordedOutcomeOf(record: OperationRecord | undefined): OperationOutcom
 const isWithinDedupWindow = ({ atMs }: OperationRecord, { logTimeMs, leaps }: StateMeta): boolean =>
   atMs > ageCutoffMs(logTimeMs, COMMAND_RESULT_RETENTION_MS, leaps);
 
+function requiredFeatureLevel(operation: ClusterOperation): number {
+  const { level = FIRST_RELEASED_ENTRY_VERSION } = definitionOf(operation);
+  return typeof level === 'number' ? level : level(operation);
+}
+
 /** Whether Raft executes the operation: membership changes and leadership transfers. */
-const isRaftOperation = ({ type }: ClusterOperation): boolean =>
-  type === 'add-member' || type === 'promote-member' || type === 'remove-member' || type === 'transfer-leadership';
+const isRaftOperation = (operation: ClusterOperation): boolean => 'execute' in definitionOf(operation);
+
+/** Whether the operation is complete as soon as its entry is applied. */
+const takesEffectOnApply = (operation: ClusterOperation): boolean =>
+  !isRaftOperation(operation) && !('confirm' in definitionOf(operation)) && !isNodeLocalOperation(operation);

@@ -1,13 +1,11 @@
 import type { OccurrenceSpan, Schedule } from '../../schedule/types.ts';
-import type { TokenGrant } from '../access/grant.ts';
 import type { TraceContext } from '../callbacks/trace-context.ts';
 import type { Election, MemberChange, RecordedMember } from '../cluster/cluster-history.ts';
-import type { AdminOperationOutcome, ClusterOperation, HealthCheckChange, NamedLimit } from '../cluster/operation.ts';
-import type { Quota } from '../cluster/quotas.ts';
+import type { AdminOperationOutcome, ClusterOperation } from '../cluster/operation.ts';
+import type { SettingEvent } from '../cluster/settings.ts';
 import type { CommandId } from '../decide/command.ts';
 import type { BackfillPlan, ExecutionId, JobProgress } from '../execution.ts';
 import type { NamespacedKey } from '../namespaced-key.ts';
-import type { RetentionChanges } from '../retention/retention-policy.ts';
 import type { TargetChanges } from '../retries/outage.ts';
 import type { StoredWait, WithheldCause } from '../runs/waits.ts';
 import type {
@@ -433,74 +431,10 @@ export interface ReportKeyChosen {
   readonly type: 'ReportKeyChosen';
   readonly reportKey: string;
 }
-/** Creates or replaces a named limit. Since entry version 8, as is `LimitRemoved`. */
-export interface LimitSet {
-  readonly type: 'LimitSet';
-  readonly name: string;
-  readonly limit: NamedLimit;
-}
-export interface LimitRemoved {
-  readonly type: 'LimitRemoved';
-  readonly name: string;
-}
-/** Replaces the quotas of a namespace. Null removes them. Since entry version 10. */
-export interface QuotaSet {
-  readonly type: 'QuotaSet';
-  readonly namespace: string;
-  readonly quota: Quota | null;
-}
 /** Converts the stored runs of the tasks up to this id to their compact form. Since entry version 10. */
 export interface RunsConverted {
   readonly type: 'RunsConverted';
   readonly throughTaskId: TaskId;
-}
-/** Changes the cluster's retention settings. Since entry version 10. */
-export interface RetentionSet {
-  readonly type: 'RetentionSet';
-  readonly changes: RetentionChanges;
-}
-/**
- * Sets a target's maximum number of concurrent requests. A null `concurrency` restores the default. Since entry version
- * 9.
- */
-export interface TargetSet {
-  readonly type: 'TargetSet';
-  /** The target's origin, such as `https://api.example`. */
-  readonly target: string;
-  /** The value after the event, even if only the health check changes. */
-  readonly concurrency: number | null;
-  /** Absent if no health check changes. Since entry version 10. */
-  readonly healthCheck?: HealthCheckChange;
-}
-/**
- * Sets a holiday calendar, in its stored form. Since entry version 9, as are `CalendarRemoved` and `CalendarFollowed`.
- * Since entry version 10, `days` can include workdays and events (src/schedule/calendar-content.ts).
- */
-export interface CalendarSet {
-  readonly type: 'CalendarSet';
-  /** The calendar's name, prefixed with its namespace if it has one. */
-  readonly name: string;
-  readonly days: string;
-}
-export interface CalendarRemoved {
-  readonly type: 'CalendarRemoved';
-  readonly name: string;
-}
-/** All tasks that reference the calendar were replanned for the change made at `changedAtMs`. */
-export interface CalendarFollowed {
-  readonly type: 'CalendarFollowed';
-  readonly name: string;
-  readonly changedAtMs: number;
-}
-/** Creates an API token. Since entry version 8, as is `TokenRevoked`. */
-export interface TokenCreated extends TokenGrant {
-  readonly type: 'TokenCreated';
-  readonly name: string;
-  readonly hash: string;
-}
-export interface TokenRevoked {
-  readonly type: 'TokenRevoked';
-  readonly name: string;
 }
 /**
  * Records targets that have been down for a while or have recovered. Targets that change at about the same time share
@@ -521,20 +455,6 @@ export interface WaitingTold {
   readonly type: 'WaitingTold';
   readonly target: string;
   readonly urls: readonly string[];
-}
-export interface SchedulingPaused {
-  readonly type: 'SchedulingPaused';
-}
-export interface SchedulingResumed {
-  readonly type: 'SchedulingResumed';
-}
-export interface NodeDrained {
-  readonly type: 'NodeDrained';
-  readonly nodeId: string;
-}
-export interface NodeUndrained {
-  readonly type: 'NodeUndrained';
-  readonly nodeId: string;
 }
 
 export type TaskEvent =
@@ -579,18 +499,5 @@ export type TaskEvent =
   | TargetsChanged
   | OutagesObserved
   | WaitingTold
-  | SchedulingPaused
-  | LimitSet
-  | LimitRemoved
-  | RetentionSet
   | RunsConverted
-  | QuotaSet
-  | TargetSet
-  | CalendarSet
-  | CalendarRemoved
-  | CalendarFollowed
-  | TokenCreated
-  | TokenRevoked
-  | SchedulingResumed
-  | NodeDrained
-  | NodeUndrained;
+  | SettingEvent;

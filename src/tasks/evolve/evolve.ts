@@ -1,19 +1,11 @@
 import { produce } from 'immer';
 import type { TaskLifecycleEvent } from '../../../machines/task.ts';
-import { invariant, unreachable } from '../../base/invariant.ts';
+import { invariant } from '../../base/invariant.ts';
 import type { Schedule } from '../../schedule/types.ts';
-import { setToken } from '../access/tokens.ts';
 import { archiveCallback, dropPlaintextSecrets, trimCallbackHistory } from '../callbacks/callback-history.ts';
-import {
-  markCalendarReplanned,
-  setCalendar,
-  setHealthCheck,
-  setNamedLimit,
-  setQuota,
-  setTargetSettings,
-} from '../cluster/named-limits.ts';
+import { applySettingEvent } from '../cluster/settings.ts';
 import { type CommandId, formatCommandResultKey } from '../decide/command.ts';
-import type { EntityStore, IdempotencyRecord, StateMeta } from '../entities.ts';
+import type { EntityStore, IdempotencyRecord } from '../entities.ts';
 import { type Execution, nominalMsOf } from '../execution.ts';
 import { deleteLedgerPages, openLedger, type StoredOutcome } from '../ledger/ledger.ts';
 import { canTransitionTask, transitionTask } from '../lifecycle.ts';
@@ -24,7 +16,6 @@ import { storeSuccessDeadline } from '../notifications/monitored-tasks.ts';
 import { addBackfill, recordBackfilledSpan, removeBackfill } from '../occurrences/backfill.ts';
 import { recordClockJump } from '../occurrences/clock-jumps.ts';
 import { mayCalendarAddRuns, pruneSentEarlySpans } from '../occurrences/due-times.ts';
-import { mergeRetention } from '../retention/retention-policy.ts';
 import { advanceRunConversion } from '../retention/run-conversion.ts';
 import {
   applyObservedOutages,
@@ -386,36 +377,6 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
       state.putMeta({ ...meta, reportKey });
       return;
     }
-    case 'LimitSet':
-      state.putMeta(setNamedLimit(state.meta(), event.name, event.limit));
-      return;
-    case 'LimitRemoved':
-      state.putMeta(setNamedLimit(state.meta(), event.name, null));
-      return;
-    case 'QuotaSet':
-      state.putMeta(setQuota(state.meta(), event.namespace, event.quota));
-      return;
-    case 'RetentionSet': {
-      const { retention: before, ...meta } = state.meta();
-      const retention = mergeRetention(before, event.changes);
-      state.putMeta(retention === undefined ? meta : { ...meta, retention });
-      return;
-    }
-    case 'TargetSet': {
-      const { target, concurrency, healthCheck } = event;
-      const meta = setTargetSettings(state.meta(), target, concurrency === null ? null : { concurrency });
-      state.putMeta(healthCheck === undefined ? meta : setHealthCheck(meta, healthCheck.prefix, healthCheck.url));
-      return;
-    }
-    case 'CalendarSet':
-      state.putMeta(setCalendar(state.meta(), event.name, event.days, atMs));
-      return;
-    case 'CalendarRemoved':
-      state.putMeta(setCalendar(state.meta(), event.name, null, atMs));
-      return;
-    case 'CalendarFollowed':
-      state.putMeta(markCalendarReplanned(state.meta(), event.name, event.changedAtMs));
-      return;
     case 'TargetsChanged':
       state.putMeta(applyTargetChanges(state.meta(), event));
       return;
@@ -425,32 +386,8 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
     case 'WaitingTold':
       state.putMeta(recordBacklogNotified(state.meta(), event));
       return;
-    case 'TokenCreated': {
-      const { type: _, name, ...granted } = event;
-      state.putMeta(setToken(state.meta(), name, { ...granted, createdBy: by, createdAtMs: atMs }));
-      return;
-    }
-    case 'TokenRevoked':
-      state.putMeta(setToken(state.meta(), event.name, null));
-      return;
-    case 'SchedulingPaused':
-      state.putMeta({ ...state.meta(), schedulingPaused: true });
-      return;
-    case 'SchedulingResumed': {
-      const { schedulingPaused: _, ...meta } = state.meta();
-      state.putMeta(meta);
-      return;
-    }
-    case 'NodeDrained':
-      state.putMeta(
-        updateDrained(state.meta(), (drained) => [...drained.filter((id) => id !== event.nodeId), event.nodeId]),
-      );
-      return;
-    case 'NodeUndrained':
-      state.putMeta(updateDrained(state.meta(), (drained) => drained.filter((id) => id !== event.nodeId)));
-      return;
     default:
-      unreachable(event);
+      state.putMeta(applySettingEvent(state.meta(), event, by, atMs));
   }
 }
 
@@ -473,16 +410,6 @@ function storeCommandResult(
 /** Returns the task version that a stored command result created, or null if no version was stored. */
 export const parseResultTaskVersion = ({ fingerprint }: IdempotencyRecord): number | null =>
   fingerprint === '' ? null : Number(fingerprint);
-
-/**
- * Updates the list of drained nodes. The list is sorted, and omitted if empty, so that equal states have the same form
- * and hash (invariant I4).
- */
-function updateDrained(meta: StateMeta, change: (drained: readonly string[]) => readonly string[]): StateMeta {
-  const { drained = [], ...rest } = meta;
-  const changed = change(drained).toSorted();
-  return changed.length === 0 ? rest : { ...rest, drained: changed };
-}
 
 function assertNextRun(task: Task, run: number): void {
   invariant(run === task.runCount + 1, 'I4', `run ${run} of task ${task.taskId} does not follow run ${task.runCount}`);

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type OperationValidationContext, validateOperation } from '../../../src/cluster/admin/validate.ts';
+import { validateOperation } from '../../../src/cluster/admin/operations/catalog.ts';
+import type { OperationValidationContext } from '../../../src/cluster/admin/operations/definition.ts';
 import type { Member } from '../../../src/raft/types.ts';
 import { CONFIGURED_LIMITS_MAX } from '../../../src/tasks/cluster/named-limits.ts';
 import { EMPTY_META } from '../../../src/tasks/entities.ts';

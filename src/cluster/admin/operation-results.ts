@@ -1,15 +1,10 @@
-import type { Clock } from '../../base/clock.ts';
-import { unreachable } from '../../base/invariant.ts';
-import type { MembershipChange, TransferOutcome } from '../../raft/ports.ts';
-import { type InstanceId, type LogIndex, type MemberId, memberId, type NodeId } from '../../raft/types.ts';
 import { proposeAsync } from '../../replication/proposal-queue.ts';
 import type { Replica } from '../../replication/replica.ts';
 import type { LeaderForwarder } from '../../rpc/leader-rpc.ts';
 import { RPC_COMMITTED, type RpcRequest } from '../../rpc/messages.ts';
-import type { OperationOutcome, UnavailableReason } from '../../rpc/outcomes.ts';
+import type { UnavailableReason } from '../../rpc/outcomes.ts';
 import {
   type AdminOperationOutcome,
-  type ClusterOperation,
   isNodeLocalOperation,
   type OperationRecord,
 } from '../../tasks/cluster/operation.ts';
@@ -17,132 +12,6 @@ import type { CommandId } from '../../tasks/decide/command.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import { findOpenOperation } from '../../tasks/evolve/evolve-cluster.ts';
 import { OPERATION_REASON_CHARS_MAX } from '../../tasks/limits.ts';
-import { NEW_MEMBER_CONTACT_TIMEOUT_MS, NEW_MEMBER_POLL_INTERVAL_MS } from '../limits.ts';
-
-export interface AdminExecutorOptions {
-  readonly replica: Replica;
-  readonly clock: Clock;
-  /**
-   * Resolves to true when no node can still send a callback that was claimed before log index `index`, or to false if
-   * this node cannot determine that (invariant I6).
-   */
-  readonly waitForSenders: (index: LogIndex) => Promise<boolean>;
-}
-
-export const OPERATION_DONE: OperationOutcome = { outcome: 'done', changed: true };
-export const OPERATION_UNKNOWN: OperationOutcome = { outcome: 'unknown' };
-const refused = (message: string): OperationOutcome => ({ outcome: 'refused', code: 'operation_refused', message });
-
-/**
- * Executes an admin operation after it has been recorded in the audit log, if applying that entry is not sufficient.
- */
-export class AdminExecutor {
-  readonly #options: AdminExecutorOptions;
-
-  constructor(options: AdminExecutorOptions) {
-    this.#options = options;
-  }
-
-  async execute(operation: ClusterOperation, index: LogIndex): Promise<OperationOutcome> {
-    const { replica } = this.#options;
-    switch (operation.type) {
-      case 'add-member': {
-        const { nodeId, instance, kind } = operation;
-        const member = { nodeId: nodeId as NodeId, instance: instance as InstanceId, kind };
-        return this.waitForEffect(operation, await this.#changeMembers({ type: 'add', member }), index);
-      }
-      case 'promote-member':
-        return this.#changeMembers({ type: 'promote', nodeId: operation.nodeId as NodeId });
-      case 'remove-member':
-        return this.#changeMembers({ type: 'remove', nodeId: operation.nodeId as NodeId });
-      case 'transfer-leadership':
-        return fromTransferOutcome(operation.to, await replica.transferTo(operation.to as NodeId));
-      case 'pause-scheduling':
-      case 'revoke-token':
-        return this.waitForEffect(operation, OPERATION_DONE, index);
-      case 'drain-node':
-      case 'undrain-node':
-      case 'resume-scheduling':
-      case 'set-limit':
-      case 'remove-limit':
-      case 'set-retention':
-      case 'set-quota':
-      case 'set-target':
-      case 'set-calendar':
-      case 'remove-calendar':
-      case 'create-token':
-      case 'compact-log':
-      case 'back-up':
-      case 'set-log-level':
-      case 'set-trace':
-        return OPERATION_DONE;
-      default:
-        return unreachable(operation);
-    }
-  }
-
-  /**
-   * Waits until the operation has taken full effect, even if this request was a no-op: an earlier, identical request
-   * may still be waiting for the effect, or its leader may have failed (invariant I6).
-   */
-  async waitForEffect(
-    operation: ClusterOperation,
-    outcome: OperationOutcome,
-    index: LogIndex = this.#options.replica.appliedIndex,
-  ): Promise<OperationOutcome> {
-    // A node accepts tokens only while it holds the send lease, so the same wait covers both operations.
-    if (operation.type === 'pause-scheduling' || operation.type === 'revoke-token')
-      return (await this.#options.waitForSenders(index)) ? outcome : OPERATION_UNKNOWN;
-    if (operation.type === 'add-member' && outcome.outcome === 'done') {
-      const { nodeId, instance } = operation;
-      if (await this.#waitForContact(memberId(nodeId as NodeId, instance as InstanceId))) return outcome;
-      return { ...outcome, warning: formatNoContactWarning(nodeId) };
-    }
-    return outcome;
-  }
-
-  async #changeMembers(changeMembers: MembershipChange): Promise<OperationOutcome> {
-    const outcome = await this.#options.replica.changeMembers(changeMembers);
-    switch (outcome.kind) {
-      case 'done':
-        return OPERATION_DONE;
-      case 'refused':
-        return refused(outcome.reason);
-      case 'unknown':
-        return OPERATION_UNKNOWN;
-    }
-  }
-
-  /**
-   * Waits briefly for a new member to respond. A member may be added before it starts, so silence only causes a
-   * warning. If this node loses leadership, it cannot check and gives no warning.
-   */
-  async #waitForContact(member: MemberId): Promise<boolean> {
-    const { replica, clock } = this.#options;
-    for (const untilMs = clock.monotonicMs() + NEW_MEMBER_CONTACT_TIMEOUT_MS; ; ) {
-      const progress = replica.isLeading ? replica.core.leading?.peers.get(member) : undefined;
-      if (progress === undefined || progress.hasResponded) return true;
-      if (clock.monotonicMs() >= untilMs) return false;
-      await new Promise<void>((resolve) => clock.setTimer(NEW_MEMBER_POLL_INTERVAL_MS, resolve));
-    }
-  }
-}
-
-function fromTransferOutcome(to: string | null, outcome: TransferOutcome): OperationOutcome {
-  switch (outcome.kind) {
-    case 'done':
-      return OPERATION_DONE;
-    case 'refused':
-      return refused(outcome.reason);
-    case 'timed-out':
-      return refused(`${to} did not become the leader in time, so this node is still the leader`);
-    case 'unknown':
-      return OPERATION_UNKNOWN;
-  }
-}
-
-const formatNoContactWarning = (nodeId: string): string =>
-  `${nodeId} is now a member, but did not respond within ${NEW_MEMBER_CONTACT_TIMEOUT_MS / 1_000} s. If it is already running, check its name and its instance, and that it runs with --join in this cluster and with the same NATS servers. If the name is wrong, undo this with "remove"`;
 
 export interface OperationResultRecorderOptions {
   readonly replica: Replica;
