@@ -92,4 +92,6 @@ export const FEATURE_LEVELS = {
   singleSender: 11,
   /** A claim can name the poll that it is for, and a `running` job that no worker has started can be released. */
   boundClaims: 11,
+  /** Jobs have keyed calls, deferred results and typed errors, and a job type can be paused. */
+  jobs: 11,
 } as const;
