@@ -26,7 +26,7 @@ test('the admin history lists operations, their outcomes and cluster events by t
     operationRecord(3_000, { ended: { end: { kind: 'done' }, atMs: 3_001 } }),
     operationRecord(4_000, { by: 'token:ann', operation: { type: 'pause-scheduling' } }),
   ];
-  const node = { history: () => history, operations: () => operations };
+  const node = { view: (name) => ({ history, operations })[name] };
   const outcome = await historyOperation.run({}, { node } as unknown as AdminContext);
   assert.ok(outcome.ok);
   type HistoryItem = Readonly<Record<'at' | 'first_at' | 'what', string>> & {

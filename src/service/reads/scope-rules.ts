@@ -44,15 +44,16 @@ const SCAN_BATCH_SIZE = 50;
 const SCAN_ROWS_MAX = 2_000;
 
 /** For a list whose index knows no scope: reads until the page is full or SCAN_ROWS_MAX rows have been scanned. */
-export async function fillPage<Position, Item extends WithTask<Position>>(
-  { after, limit }: PageParams<Position>,
+export async function fillPage<Position, Params extends PageParams<Position>, Item extends WithTask<Position>>(
+  params: Params,
   scope: CallerScope,
-  query: (params: PageParams<Position>) => Promise<ProjectionPage<Item, Position>>,
+  query: (params: Params) => Promise<ProjectionPage<Item, Position>>,
 ): Promise<ProjectionPage<Item, Position>> {
+  const { after, limit } = params;
   const found: Item[] = [];
   let scanned = 0;
   for (let from = after; ; ) {
-    const page = await query({ after: from, limit: Math.max(limit, SCAN_BATCH_SIZE) });
+    const page = await query({ ...params, after: from, limit: Math.max(limit, SCAN_BATCH_SIZE) });
     found.push(...page.rows.filter(({ task }) => isInScope(task, scope)));
     scanned += page.rows.length;
     from = page.through;

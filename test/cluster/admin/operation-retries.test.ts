@@ -33,6 +33,7 @@ function createLeader(setup: LeaderSetup) {
     setTimer: (delayMs: number, run: () => void) => {
       nowMs += delayMs;
       queueMicrotask(run);
+      return { cancel() {} };
     },
   } as unknown as Clock;
   const progress = {

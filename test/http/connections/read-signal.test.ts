@@ -21,7 +21,7 @@ function createObservedThread() {
       const channel = startProjectionThread().open(path);
       const post = channel.postMessage.bind(channel);
       channel.postMessage = (message) => {
-        if (message.name !== observer.operation) return post(message);
+        if (message.request?.name !== observer.operation) return post(message);
         observer.steps += 1;
         observer.onStep();
         void observer.resumed.then(() => post(message));
@@ -94,24 +94,24 @@ test('a read stops when its client disconnects', (t) => {
     const { server, abandon } = await serve(t, node, observed);
 
     await t.test('a search takes several steps if its client waits', async () => {
-      Object.assign(observed.observer, { operation: 'tasks', steps: 0 });
+      Object.assign(observed.observer, { operation: 'listTasks', steps: 0 });
       assert.equal((await server.inject('GET', '/v1/tasks?search=absent')).status, 200);
       assert.ok(observed.observer.steps >= 3, `${observed.observer.steps} steps`);
     });
 
     const scans: readonly Scenario[] = [
-      { request: 'GET /v1/tasks?search=absent', during: 'tasks' },
-      { request: 'GET /v1/tasks?search=absent', during: 'tasks', closeWith: 'end' },
-      { request: 'GET /v1/tasks?limit=1000', during: 'tasks' },
-      { request: 'GET /v1/tasks?health=healthy&search=absent', during: 'tasks' },
-      { request: 'GET /v1/tasks?health=healthy&limit=1000', during: 'tasks' },
-      { request: 'GET /v1/tasks?order=next&limit=1000', during: 'due' },
+      { request: 'GET /v1/tasks?search=absent', during: 'listTasks' },
+      { request: 'GET /v1/tasks?search=absent', during: 'listTasks', closeWith: 'end' },
+      { request: 'GET /v1/tasks?limit=1000', during: 'listTasks' },
+      { request: 'GET /v1/tasks?health=healthy&search=absent', during: 'listTasks' },
+      { request: 'GET /v1/tasks?health=healthy&limit=1000', during: 'listTasks' },
+      { request: 'GET /v1/tasks?order=next&limit=1000', during: 'dueAfter' },
       { request: 'GET /v1/namespaces/shop/tasks?search=absent', route: '/v1/namespaces/{namespace}/tasks' },
-      { request: 'GET /v1/report?limit=1000', during: 'tasks' },
-      { request: 'GET /v1/namespaces', during: 'tasks' },
-      { request: 'GET /v1/health', during: 'missed-deadlines' },
-      { request: 'GET /v1/schedule/forecast', during: 'due-schedules' },
-      { request: 'POST /v1/tasks/bulk/pause', body: { filter: { tag: 'many' }, dry_run: true }, during: 'tasks' },
+      { request: 'GET /v1/report?limit=1000', during: 'listTasks' },
+      { request: 'GET /v1/namespaces', during: 'listTasks' },
+      { request: 'GET /v1/health', during: 'missedDeadlines' },
+      { request: 'GET /v1/schedule/forecast', during: 'dueSchedules' },
+      { request: 'POST /v1/tasks/bulk/pause', body: { filter: { tag: 'many' }, dry_run: true }, during: 'listTasks' },
       { request: 'GET /v1/tasks?failing=true' },
       { request: `GET /v1/tasks/${taskId}/executions`, route: '/v1/tasks/{task_id}/executions' },
       { request: `GET /v1/executions/${taskId}-run-1`, route: '/v1/executions/{execution_id}' },
@@ -141,7 +141,7 @@ test('a read stops when its client disconnects', (t) => {
     await t.test('a write finishes', async () => {
       // This route takes `dry_run` from its body, so the query does not make the request a read.
       const request = 'POST /v1/tasks/bulk/pause?dry_run=true';
-      const { end, steps } = await abandon({ request, body: { filter: { tag: 'many' } }, during: 'tasks' });
+      const { end, steps } = await abandon({ request, body: { filter: { tag: 'many' } }, during: 'listTasks' });
       const paused = await node.read('tasks', { filter: { state: 'paused' }, after: null, limit: TASKS });
       assert.deepEqual([end, steps > 1, paused.ok && paused.value.length], ['completed', true, 1_000]);
       await abandon({ request: 'PUT /v1/calendars/days', route: '/v1/calendars/{name}', body: ['2099-01-01'] });
