@@ -17,6 +17,9 @@ export interface Problem {
 
 /** Thrown if a node rejects the request, or if no node can be reached. */
 export class XcronError extends Error {
+  static {
+    shareErrorClass(XcronError, 'XcronError');
+  }
   override readonly name = 'XcronError';
   /**
    * A code from the error catalogue, such as `schedule_refused`. It is `not_reached` if no node responded, and
@@ -39,11 +42,17 @@ export class XcronError extends Error {
 
 /** Throw this from a handler to fail the run permanently, regardless of its remaining attempts. */
 export class NonRetryableError extends Error {
+  static {
+    shareErrorClass(NonRetryableError, 'NonRetryableError');
+  }
   override readonly name: string = 'NonRetryableError';
 }
 
 /** Throw this from a handler to fail the attempt, and to delay the next one by at least `delay`. */
 export class RetryAfterError extends Error {
+  static {
+    shareErrorClass(RetryAfterError, 'RetryAfterError');
+  }
   override readonly name: string = 'RetryAfterError';
   readonly delayMs: number;
 
@@ -53,4 +62,16 @@ export class RetryAfterError extends Error {
     super(message ?? `retry after ${delayMs} ms`, options);
     this.delayMs = delayMs;
   }
+}
+
+/** Makes `instanceof` accept the errors of another copy of the class, as in the packages `xcron` and `xcron-client`. */
+export function shareErrorClass(errorClass: { readonly prototype: Error }, name: string): void {
+  const brand = Symbol.for(`xcron.${name}`);
+  Object.defineProperty(errorClass.prototype, brand, { value: true });
+  Object.defineProperty(errorClass, Symbol.hasInstance, {
+    value(this: unknown, value: unknown): boolean {
+      // A subclass inherits this method, and must not accept every error of its parent class.
+      return this === errorClass ? brand in Object(value) : Function.prototype[Symbol.hasInstance].call(this, value);
+    },
+  });
 }

@@ -170,7 +170,7 @@ const systemErrorCodeOf = (error: unknown): unknown =>
   (error as { cause?: { code?: unknown } } | undefined)?.cause?.code;
 
 /** Sleeps for `ms`, or until one of the signals aborts. */
-async function sleep(ms: number, signals: readonly (AbortSignal | undefined)[]): Promise<void> {
+export async function sleep(ms: number, signals: readonly (AbortSignal | undefined)[]): Promise<void> {
   await new Promise<void>((resolve) => {
     const timer = setTimeout(done, ms);
     function done(): void {

@@ -70,7 +70,8 @@ export async function startWithInProcessApps(
   };
   const client: EmbeddedNode['client'] = {
     ...node.client,
-    app: (name, jobs, appOptions) => createApp({ ...appOptions, client, name }, jobs, startWorker),
+    app: (name, jobs, appOptions) =>
+      createApp({ ...appOptions, client, name, namespace: options.namespace }, jobs, startWorker),
     // The node notifies only polling workers of a cancellation.
     async cancel(task, callOptions) {
       const cancelled = await node.client.cancel(task, callOptions);
