@@ -154,6 +154,8 @@ async function sendConfigurationRequests({ record }: ExampleSession): Promise<vo
   await record({ route: 'auditCluster', show: 'items.at items.by items.operation items.outcome' });
   await record({ route: 'listLimits' });
   await record({ route: 'removeLimitCluster', body: { name: 'mail' } });
+  await record({ route: 'pauseJobsCluster', body: { app: 'shop', job: 'mail' } });
+  await record({ route: 'resumeJobsCluster', body: { app: 'shop', job: 'mail' } });
   await record({ route: 'setQuotaCluster', body: { namespace: 'mail', tasks: 10_000, in_flight: 20 } });
   await record({ route: 'readQuota', params: ['mail'] });
   await record({ route: 'setRetentionCluster', body: { runs: 200, dead_letters: '14d' } });

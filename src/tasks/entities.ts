@@ -1,10 +1,6 @@
-import type { Calendars } from '../schedule/types.ts';
-import type { StoredToken } from './access/grant.ts';
 import type { ClusterRecord, RecordedMember } from './cluster/cluster-history.ts';
-import type { NamedLimit, OperationRecord, TargetSettings } from './cluster/operation.ts';
-import type { Quotas } from './cluster/quotas.ts';
+import type { ClusterSettings, OperationRecord } from './cluster/operation.ts';
 import type { Execution } from './execution.ts';
-import type { RetentionSettings } from './retention/retention-policy.ts';
 import type { Outage } from './retries/outage.ts';
 import type { Task, TaskId } from './task.ts';
 
@@ -32,7 +28,7 @@ export interface BackwardClockStep extends ClockJump {
 }
 
 /** The part of the state that does not belong to a task. */
-export interface StateMeta {
+export interface StateMeta extends ClusterSettings {
   /** The highest assigned task id, or '0' before the first task. */
   readonly lastTaskId: TaskId;
   /** Log time. Only `ClockJumped` can set it back. */
@@ -40,40 +36,12 @@ export interface StateMeta {
   readonly nodes: Readonly<
     Record<string, { readonly instance: string; readonly incarnation: number; readonly startedAtMs: number }>
   >;
-  /** Present while an operator has paused all scheduling. No run is claimed during the pause. */
-  readonly schedulingPaused?: true;
   /** The secret from which report tokens are derived. Absent until the first task needs one. */
   readonly reportKey?: string;
-  /** Limits that tasks can share, sorted by name. Absent if there are none. */
-  readonly limits?: Readonly<Record<string, NamedLimit>>;
-  /**
-   * Holiday calendars that tasks can reference (src/schedule/calendars.ts), sorted by name. Absent if there are none.
-   */
-  readonly calendars?: Calendars;
-  /**
-   * The log time of each calendar's last change, by calendar name. Tasks that reference these calendars may still have
-   * due times that were computed before the change.
-   */
-  readonly calendarsChanged?: Readonly<Record<string, number>>;
-  /** Per-target concurrency overrides, sorted by origin. Absent if there are none. */
-  readonly targets?: Readonly<Record<string, TargetSettings>>;
-  /**
-   * Health check URLs by URL prefix, sorted by prefix. Absent if there are none. A prefix is an origin and a path
-   * without a trailing slash (health-checks.ts), and covers the URLs below it at segment boundaries.
-   */
-  readonly healthChecks?: Readonly<Record<string, string>>;
-  /** The retention settings that an operator has set. Absent if there are none. Since entry version 10. */
-  readonly retention?: RetentionSettings;
-  /** Quotas by namespace, sorted by name. Absent if there are none. Since entry version 10. */
-  readonly quotas?: Quotas;
   /** Targets that have been down long enough to be recorded, sorted by name. Absent if there are none. */
   readonly outages?: readonly RecordedOutage[];
   /** Current outages that are not in `outages` yet, oldest first. Absent if there are none. Since entry version 10. */
   readonly observedOutages?: readonly Outage[];
-  /** API tokens, sorted by name. Absent if there are none. */
-  readonly tokens?: Readonly<Record<string, StoredToken>>;
-  /** Names of the drained nodes, sorted. They get no claims and cannot be the leader. */
-  readonly drained?: readonly string[];
   /** The audit log of admin operations, newest last. `trimAuditLog` limits its size. */
   readonly operations?: readonly OperationRecord[];
   /**

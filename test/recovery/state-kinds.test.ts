@@ -30,8 +30,10 @@ describe('the kinds of state', () => {
   after(() => removeDirectory(directory));
 
   test('every field of StateMeta belongs to exactly one kind', () => {
-    const source = readFileSync(join(TASKS_SOURCE, 'entities.ts'), 'utf8');
-    const [body = ''] = findAll(source, /^export interface StateMeta \{(.*?)^\}/gms);
+    const source = ['entities.ts', 'cluster/operation.ts']
+      .map((file) => readFileSync(join(TASKS_SOURCE, file), 'utf8'))
+      .join('');
+    const body = findAll(source, /^export interface (?:StateMeta|ClusterSettings) (.*?)^\}/gms).join('');
     const listed = STATE_KINDS.flatMap(({ fields = [] }) => fields);
     assert.deepEqual(listed.toSorted(), findAll(body, /^ {2}readonly (\w+)/gm).toSorted());
   });
@@ -44,7 +46,7 @@ describe('the kinds of state', () => {
   });
 
   test('every key prefix in the domain model belongs to exactly one kind', () => {
-    const sources = globSync(join(TASKS_SOURCE, '*.ts')).filter((file) => !file.endsWith('state-kinds.ts'));
+    const sources = globSync(join(TASKS_SOURCE, '**/*.ts')).filter((file) => !file.endsWith('state-kinds.ts'));
     const prefixes = sources.flatMap((file) => findAll(readFileSync(file, 'utf8'), /(?:= '|=> `)([a-z-]+)\\n/g));
     const listed = STATE_KINDS.flatMap(({ keyPrefix }) => keyPrefix?.trim() || []);
     assert.deepEqual(listed.toSorted(), prefixes.toSorted());

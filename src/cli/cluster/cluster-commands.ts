@@ -38,11 +38,13 @@ export function addClusterCommands(program: Command, run: ActionRunner): void {
 
   for (const { name, help, fields = {} } of OPERATION_REQUESTS) {
     const command = addSubcommand(name, help);
-    const readers = Object.entries(fields).map(([fieldName, field]) => [fieldName, addField(command, field)] as const);
-    command.action(() => {
-      const input = Object.fromEntries(readers.map(([fieldName, read]) => [fieldName, read()]));
-      return run((context) => runAdminOperation(name, input, command.opts(), context));
-    });
+    const added = Object.entries(fields).map(([key, field]) => ({ key, field, read: addField(command, field) }));
+    command.action(() =>
+      run((context) => {
+        const input = added.map(({ key, field, read }) => [key, parseField(field, read(), context)]);
+        return runAdminOperation(name, Object.fromEntries(input), command.opts(), context);
+      }),
+    );
   }
   addSubcommand('run-task', 'run a task once now, in addition to its schedule')
     .argument('<ID>', 'task id, or key:NAME')
@@ -92,15 +94,20 @@ function addField(command: Command, field: RequestField): () => unknown {
   if (!usage.startsWith('--')) {
     const position = command.registeredArguments.length;
     command.argument(usage, help);
-    return () => parseField(field, command.args[position]);
+    return () => command.args[position];
   }
   const option = new Option(usage, help).makeOptionMandatory(isRequired);
   command.addOption(schema.enum === undefined ? option : option.choices(schema.enum));
-  return () => parseField(field, command.getOptionValue(option.attributeName()));
+  return () => command.getOptionValue(option.attributeName());
 }
 
 /** Text that is not the expected number stays text, so that the node rejects it. */
-function parseField({ schema, nullWord }: RequestField, value: unknown): unknown {
+function parseField(
+  { schema, nullWord, variable }: RequestField,
+  value: unknown,
+  { environment }: CommandContext,
+): unknown {
+  if (value === undefined && variable !== undefined) return environment[variable] || undefined;
   if (typeof value !== 'string') return value;
   if (value === nullWord) return null;
   const isNumber = value.trim() !== '' && Number.isFinite(Number(value));

@@ -1,7 +1,8 @@
-import type { TokenGrant } from '../access/grant.ts';
+import type { Calendars } from '../../schedule/types.ts';
+import type { StoredToken, TokenGrant } from '../access/grant.ts';
 import type { CommandId } from '../decide/command.ts';
-import type { RetentionChanges } from '../retention/retention-policy.ts';
-import type { QuotaChanges } from './quotas.ts';
+import type { RetentionChanges, RetentionSettings } from '../retention/retention-policy.ts';
+import type { QuotaChanges, Quotas } from './quotas.ts';
 
 /** A limit that several tasks share. At least one of the two fields is set. */
 export interface NamedLimit {
@@ -17,11 +18,52 @@ export interface TargetSettings {
   readonly concurrency: number;
 }
 
+/** Selects one job type, or without `job` every run of a worker name. */
+export interface JobSelector {
+  readonly namespace?: string;
+  readonly app: string;
+  readonly job?: string;
+}
+
 /** Sets the health check of a URL prefix. Both values are normalized (health-checks.ts). */
 export interface HealthCheckChange {
   readonly prefix: string;
   /** Null removes the health check. */
   readonly url: string | null;
+}
+
+/** The part of the replicated state that admin operations change. */
+export interface ClusterSettings {
+  /** Present while an operator has paused all scheduling. No run is claimed during the pause. */
+  readonly schedulingPaused?: true;
+  /** By the internal name of a worker: its paused job types, sorted. Null is the whole worker name. Since entry version 11. */
+  readonly pausedJobs?: Readonly<Record<string, readonly (string | null)[]>>;
+  /** Names of the drained nodes, sorted. They get no claims and cannot be the leader. */
+  readonly drained?: readonly string[];
+  /** Limits that tasks can share, sorted by name. Absent if there are none. */
+  readonly limits?: Readonly<Record<string, NamedLimit>>;
+  /** Per-target concurrency overrides, sorted by origin. Absent if there are none. */
+  readonly targets?: Readonly<Record<string, TargetSettings>>;
+  /**
+   * Health check URLs by URL prefix, sorted by prefix. Absent if there are none. A prefix is an origin and a path
+   * without a trailing slash (health-checks.ts), and covers the URLs below it at segment boundaries.
+   */
+  readonly healthChecks?: Readonly<Record<string, string>>;
+  /** Quotas by namespace, sorted by name. Absent if there are none. Since entry version 10. */
+  readonly quotas?: Quotas;
+  /** The retention settings that an operator has set. Absent if there are none. Since entry version 10. */
+  readonly retention?: RetentionSettings;
+  /** API tokens, sorted by name. Absent if there are none. */
+  readonly tokens?: Readonly<Record<string, StoredToken>>;
+  /**
+   * Holiday calendars that tasks can reference (src/schedule/calendars.ts), sorted by name. Absent if there are none.
+   */
+  readonly calendars?: Calendars;
+  /**
+   * The log time of each calendar's last change, by calendar name. Tasks that reference these calendars may still have
+   * due times that were computed before the change.
+   */
+  readonly calendarsChanged?: Readonly<Record<string, number>>;
 }
 
 /**
@@ -59,6 +101,8 @@ export type ClusterOperation =
   /** No task fires until scheduling is resumed. Then the misfire policies decide about the missed due times. */
   | { readonly type: 'pause-scheduling' }
   | { readonly type: 'resume-scheduling' }
+  /** New jobs are accepted and wait. Claims that were already made finish. */
+  | ({ readonly type: 'pause-jobs' | 'resume-jobs' } & JobSelector)
   | { readonly type: 'set-limit'; readonly name: string; readonly limit: NamedLimit }
   | { readonly type: 'remove-limit'; readonly name: string }
   | { readonly type: 'set-retention'; readonly changes: RetentionChanges }

@@ -44,6 +44,8 @@ export type SettingEvent =
   /** Creates an API token. Since entry version 8, as is `TokenRevoked`. */
   | (TokenGrant & { readonly type: 'TokenCreated'; readonly name: string; readonly hash: string })
   | { readonly type: 'TokenRevoked'; readonly name: string }
+  /** Replaces what is paused of a worker name. Since entry version 11. */
+  | { readonly type: 'JobPausesSet'; readonly receiver: string; readonly jobs: readonly (string | null)[] }
   | { readonly type: 'SchedulingPaused' }
   | { readonly type: 'SchedulingResumed' }
   | { readonly type: 'NodeDrained'; readonly nodeId: string }
@@ -81,6 +83,8 @@ export function applySettingEvent(meta: StateMeta, event: SettingEvent, by: stri
     }
     case 'TokenRevoked':
       return setToken(meta, event.name, null);
+    case 'JobPausesSet':
+      return setEntry(meta, 'pausedJobs', event.receiver, event.jobs.length === 0 ? null : event.jobs);
     case 'SchedulingPaused':
       return { ...meta, schedulingPaused: true };
     case 'SchedulingResumed': {
@@ -97,7 +101,7 @@ export function applySettingEvent(meta: StateMeta, event: SettingEvent, by: stri
 }
 
 /** Sets or deletes one entry of a table in the state. An empty table is omitted. */
-function setEntry<Table extends 'limits' | 'quotas' | 'targets' | 'healthChecks'>(
+function setEntry<Table extends 'limits' | 'quotas' | 'targets' | 'healthChecks' | 'pausedJobs'>(
   meta: StateMeta,
   table: Table,
   name: string,
@@ -150,3 +154,12 @@ function updateDrained(meta: StateMeta, change: (drained: readonly string[]) => 
   const changed = change(drained).toSorted();
   return changed.length === 0 ? rest : { ...rest, drained: changed };
 }
+
+export const listJobPauses = (
+  { pausedJobs = {} }: Pick<StateMeta, 'pausedJobs'>,
+  receiver: string,
+): readonly (string | null)[] => (Object.hasOwn(pausedJobs, receiver) ? pausedJobs[receiver] : undefined) ?? [];
+
+/** Whether this job type, or its whole worker name, is paused. */
+export const isJobPaused = (meta: Pick<StateMeta, 'pausedJobs'>, receiver: string, jobType: string | null): boolean =>
+  listJobPauses(meta, receiver).some((paused) => paused === null || paused === jobType);

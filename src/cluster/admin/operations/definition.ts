@@ -57,6 +57,8 @@ export interface RequestField {
   /** The argument or the option, in the syntax of commander: `<NODE>`, `[NODE]` or `--rate <RATE>`. */
   readonly usage: string;
   readonly help: string;
+  /** The environment variable that supplies a default on the command line. */
+  readonly variable?: string;
   /** The word for null on the command line. */
   readonly nullWord?: string;
 }

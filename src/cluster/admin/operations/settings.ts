@@ -1,5 +1,8 @@
+import { qualifyReceiverName } from '../../../tasks/callbacks/receiver.ts';
 import { CONFIGURED_LIMITS_MAX, parseRate } from '../../../tasks/cluster/named-limits.ts';
+import type { JobSelector } from '../../../tasks/cluster/operation.ts';
 import { findQuota, mergeQuota, QUOTA_VALUE_MAX, QUOTAS_MAX } from '../../../tasks/cluster/quotas.ts';
+import { listJobPauses } from '../../../tasks/cluster/settings.ts';
 import type { StateMeta } from '../../../tasks/entities.ts';
 import { FINISHED_TASK_RETENTION_MS, LIMIT_NAME_PATTERN } from '../../../tasks/limits.ts';
 import { FEATURE_LEVELS } from '../../../tasks/log/entry-version.ts';
@@ -21,6 +24,7 @@ import {
   NO_CHANGE,
   type OperationOf,
   type OperationTable,
+  type OperationValidationContext,
   type OperationValidationResult,
   type RequestField,
   refuse,
@@ -36,6 +40,31 @@ const LIMIT_NAME_FIELD: RequestField = {
   usage: '<NAME>',
   help: 'name of the limit',
 };
+const JOB_FIELDS: Readonly<Record<string, RequestField>> = {
+  app: {
+    schema: { type: 'string', pattern: '^[a-z0-9-]{1,63}$', description: 'a worker name: 1 to 63 of a-z, 0-9 and -' },
+    isRequired: true,
+    usage: '<APP>',
+    help: 'name of the app or worker',
+  },
+  job: {
+    schema: {
+      type: 'string',
+      pattern: '^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$',
+      description: 'the name of a job, without its app',
+    },
+    usage: '[JOB]',
+    help: 'name of the job (default: all of them)',
+  },
+  namespace: {
+    schema: { type: 'string', pattern: NAMESPACE_PATTERN, description: 'The namespace of the app.' },
+    usage: '--namespace <NAME>',
+    help: 'namespace of the app (default: XCRON_NAMESPACE)',
+    variable: 'XCRON_NAMESPACE',
+  },
+};
+/** Pauses are limited in number, because all of them are stored in one row of the state. */
+const JOB_PAUSES_MAX = 1_000;
 const BUILT_IN = toRetentionJson(undefined);
 
 const quotaSchema = (minimum: number, description: string): RequestField['schema'] => ({
@@ -77,6 +106,40 @@ export const SETTING_OPERATIONS = {
       summary: 'Resume all scheduling; the misfire policies apply to missed due times',
       help: 'resume all scheduling',
       toOperation: () => ({ type: 'resume-scheduling' }),
+    },
+  },
+
+  'pause-jobs': {
+    level: FEATURE_LEVELS.jobs,
+    validate: validateJobPause,
+    audit: (operation, inflect) => `${inflect('pause', 'paused')} ${describeJobs(operation)}`,
+    request: {
+      name: 'pause-jobs',
+      summary: 'Pause a job type, or all jobs of a worker name; new jobs are accepted and wait',
+      help: 'pause a job type, or all jobs of a worker name; new jobs are accepted and wait',
+      fields: JOB_FIELDS,
+      toOperation: ({ namespace, app, job }) => ({
+        type: 'pause-jobs',
+        app: String(app),
+        ...omitUndefined({ job, namespace }),
+      }),
+    },
+  },
+
+  'resume-jobs': {
+    level: FEATURE_LEVELS.jobs,
+    validate: validateJobPause,
+    audit: (operation, inflect) => `${inflect('resume', 'resumed')} ${describeJobs(operation)}`,
+    request: {
+      name: 'resume-jobs',
+      summary: 'Resume a job type or a worker name; job types that were paused separately stay paused',
+      help: 'resume a job type or a worker name; job types that were paused separately stay paused',
+      fields: JOB_FIELDS,
+      toOperation: ({ namespace, app, job }) => ({
+        type: 'resume-jobs',
+        app: String(app),
+        ...omitUndefined({ job, namespace }),
+      }),
     },
   },
 
@@ -312,4 +375,31 @@ function describeTargetChange(
       `${healthCheck.url === null ? inflect('remove', 'removed') : 'set'} the health check of ${healthCheck.prefix}`,
     );
   return changes.join(' and ');
+}
+
+function validateJobPause(
+  { type, namespace, app, job }: OperationOf<'pause-jobs' | 'resume-jobs'>,
+  { meta }: OperationValidationContext,
+): OperationValidationResult {
+  const receiver = qualifyReceiverName(namespace, app);
+  const paused = listJobPauses(meta, receiver);
+  const selected = job ?? null;
+  if (type === 'pause-jobs') {
+    if (paused.includes(selected)) return NO_CHANGE;
+    if (Object.values(meta.pausedJobs ?? {}).flat().length >= JOB_PAUSES_MAX)
+      return refuse('operation_refused', `there are already ${JOB_PAUSES_MAX} pauses, which is the maximum`);
+    return approve({ type: 'JobPausesSet', receiver, jobs: [...paused, selected].sort() });
+  }
+  if (paused.includes(selected))
+    return approve({ type: 'JobPausesSet', receiver, jobs: paused.filter((other) => other !== selected) });
+  // "Nothing to change" would suggest that the jobs run.
+  if (paused.includes(null)) return refuse('operation_refused', `all of ${app} is paused: resume it without a job`);
+  if (selected === null && paused.length > 0)
+    return refuse('operation_refused', `only these jobs of ${app} are paused, so resume each: ${paused.join(', ')}`);
+  return NO_CHANGE;
+}
+
+function describeJobs({ namespace, app, job }: JobSelector): string {
+  const jobs = job === undefined ? `all jobs of ${app}` : `the job ${app}:${job}`;
+  return namespace === undefined ? jobs : `${jobs} in the namespace ${namespace}`;
 }
