@@ -172,7 +172,7 @@ function sentJson(execution: Execution, task: Task): object | null {
 const toQueuedJson = (queued: QueuedStatus | null) =>
   queued && { reason: queued.reason, name: queued.name, since: toTimestamp(queued.sinceMs) };
 
-/** `queued` is the live status of the run, from `QueueService`. A run that has ended has none. */
+/** `queued` is the live status of the run, from the view `queueStatus`. A run that has ended has none. */
 export function toExecutionJson(execution: Execution, queued: QueuedStatus | null = null): object {
   return {
     id: execution.executionId,
