@@ -1,4 +1,4 @@
-import type { QueueStats } from '../rpc/target-status.ts';
+import { mergeQueueStats, type QueueStats } from '../rpc/target-status.ts';
 
 export interface QueueMetrics extends QueueStats {
   readonly oldestAgeMs: number;
@@ -11,7 +11,9 @@ export const METRICS_LARGEST_QUEUES_MAX = 50;
  * Selects the largest queues, and the oldest queue for each pair of kind and wait reason. The alerts filter by these two
  * labels, so a large rate-limited backlog must not hide a small queue that is starved.
  */
-export function selectQueueMetrics(queues: readonly QueueStats[], nowMs: number): readonly QueueMetrics[] {
+export function selectQueueMetrics(all: readonly QueueStats[], nowMs: number): readonly QueueMetrics[] {
+  // The job type is not a label.
+  const queues = mergeQueueStats(all.map(({ jobType: _, ...queue }) => queue));
   const largest = queues.toSorted((one, other) => other.depth - one.depth).slice(0, METRICS_LARGEST_QUEUES_MAX);
   const groups = Map.groupBy(queues, ({ kind, blockedBy }) => `${kind} ${blockedBy}`);
   const oldest = [...groups.values()].map((group) =>

@@ -1,5 +1,5 @@
 import type { TargetState } from '../tasks/lifecycle.ts';
-import type { QueueKind, WaitReason } from '../tasks/runs/queue-kinds.ts';
+import type { JobHoldReason, QueueKind, WaitReason } from '../tasks/runs/queue-kinds.ts';
 
 /** The leader's view of its targets and queues, as it sends it to other nodes. */
 
@@ -8,6 +8,9 @@ export interface QueueStats {
   /** An origin or `xcron://NAME`. Null for an overflow queue, which many targets share. */
   readonly target: string | null;
   readonly limit: string | null;
+  /** Absent for other tasks, for retries that wait for a retry budget, and for job types that share a queue. */
+  readonly jobType?: string;
+  readonly hold?: JobHoldReason;
   readonly kind: QueueKind;
   /** The queue holds runs for paths whose last request was slow. */
   readonly isSlowPath: boolean;
@@ -16,6 +19,25 @@ export interface QueueStats {
   readonly oldestDueAtMs: number;
   /** Why the queue is blocked. Null if it is only waiting to be served. */
   readonly blockedBy: WaitReason | null;
+}
+
+/** Adds up the queues that have the same labels. The oldest one determines what blocks them. */
+export function mergeQueueStats(queues: readonly QueueStats[]): readonly QueueStats[] {
+  const merged = new Map<string, QueueStats>();
+  for (const stats of queues) {
+    const id = JSON.stringify([
+      stats.namespace,
+      stats.target,
+      stats.jobType,
+      stats.limit,
+      stats.kind,
+      stats.isSlowPath,
+    ]);
+    const other = merged.get(id);
+    const older = other !== undefined && other.oldestDueAtMs < stats.oldestDueAtMs ? other : stats;
+    merged.set(id, { ...older, depth: stats.depth + (other?.depth ?? 0) });
+  }
+  return [...merged.values()];
 }
 
 /** The runs that are due and queued for one target, or in all overflow queues. */

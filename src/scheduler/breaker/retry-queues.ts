@@ -1,5 +1,7 @@
 import type { DuePosition } from '../../store/state/positions.ts';
+import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
 import { countAttempts, type Execution } from '../../tasks/execution.ts';
+import { getJobType } from '../../tasks/jobs/job-type.ts';
 import { type BacklogAlert, getBacklogAlert } from '../../tasks/notifications/notification.ts';
 import type { SchedulePlanner } from '../../tasks/occurrences/due-times.ts';
 import { supersededAtMs } from '../../tasks/retries/backlog-policy.ts';
@@ -141,6 +143,7 @@ export class RetryQueues {
       ...SHARED_QUEUE_KEY,
       namespace: task.definition.namespace ?? null,
       target,
+      jobType: isReceiverUrl(target) ? getJobType(task.definition) : null,
       kind: 'circuit_breaker',
       gate,
     };

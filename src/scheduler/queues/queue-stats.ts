@@ -1,4 +1,4 @@
-import type { QueueStats } from '../../rpc/target-status.ts';
+import { mergeQueueStats, type QueueStats } from '../../rpc/target-status.ts';
 import type { WaitReason } from '../../tasks/runs/queue-kinds.ts';
 import type { QueueKey } from './queue-key.ts';
 
@@ -14,27 +14,17 @@ export interface QueueView extends Pick<QueueStats, 'depth' | 'oldestDueAtMs' | 
 
 /** Merges the queues that differ only in internal parts of their keys. */
 export function collectQueueStats(queues: Iterable<QueueView>, hasSender: boolean): readonly QueueStats[] {
-  const merged = new Map<string, QueueStats>();
-  const add = (stats: QueueStats): void => {
-    const id = JSON.stringify([stats.namespace, stats.target, stats.limit, stats.kind, stats.isSlowPath]);
-    const other = merged.get(id);
-    const older = other !== undefined && other.oldestDueAtMs < stats.oldestDueAtMs ? other : stats;
-    merged.set(id, { ...older, depth: stats.depth + (other?.depth ?? 0) });
-  };
-  for (const { key, depth, oldestDueAtMs, blockedBy } of queues) {
-    const { namespace, target, limit } = key;
-    const kind = key.kind === 'backoff' || key.kind === 'released' ? 'retry' : key.kind;
-    const reason = hasSender ? blockedBy : 'no_sender';
-    add({
+  return mergeQueueStats(
+    Array.from(queues, ({ key: { namespace, target, jobType, limit, kind, lane, gate }, blockedBy, ...counts }) => ({
       namespace,
       target,
+      ...(jobType === null ? {} : { jobType }),
+      ...(gate?.hold === undefined || blockedBy === null ? {} : { hold: gate.hold }),
       limit,
-      kind,
-      isSlowPath: key.lane === 'slow paths',
-      depth,
-      oldestDueAtMs,
-      blockedBy: reason,
-    });
-  }
-  return [...merged.values()];
+      kind: kind === 'backoff' || kind === 'released' ? 'retry' : kind,
+      isSlowPath: lane === 'slow paths',
+      ...counts,
+      blockedBy: hasSender ? blockedBy : 'no_sender',
+    })),
+  );
 }

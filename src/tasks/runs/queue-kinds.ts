@@ -4,7 +4,7 @@
  * - `first_attempt`: runs that have not reached their target yet.
  * - `retry`: later attempts.
  * - `unchecked`: runs whose policies (deadline, overlap, misfire) the scheduler has yet to evaluate.
- * - `circuit_breaker`: runs that an open circuit breaker holds.
+ * - `circuit_breaker`: runs that an open circuit breaker holds, and jobs that are on hold.
  */
 export const QUEUE_KINDS = ['first_attempt', 'retry', 'unchecked', 'circuit_breaker'] as const;
 export type QueueKind = (typeof QUEUE_KINDS)[number];
@@ -23,7 +23,11 @@ export const WAIT_REASONS = [
   'target_down',
   /** No request on the route succeeds, so the route gets only a few retries a second. */
   'retry_budget',
-  /** Scheduling is paused, or every node is drained or unreachable. */
+  /** Scheduling or the job type is paused, or every node is drained or unreachable. */
   'no_sender',
 ] as const;
 export type WaitReason = (typeof WAIT_REASONS)[number];
+
+/** Why jobs are on hold: their type or worker name is paused, or no connected worker declares their type. */
+export const JOB_HOLD_REASONS = ['paused', 'undeclared'] as const;
+export type JobHoldReason = (typeof JOB_HOLD_REASONS)[number];

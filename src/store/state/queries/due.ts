@@ -13,6 +13,7 @@ import { defineFileQuery, defineQuery, type PageRequest, type QueryContext, read
 /** The fields of a task that determine its queue. */
 export interface TaskRouting
   extends Pick<TaskDefinition, 'namespace' | 'limit' | 'overlap' | 'delivery' | 'completion'> {
+  readonly name?: string | null | undefined;
   readonly callback: { readonly url: string };
 }
 
@@ -33,7 +34,7 @@ export interface DueCountByMinute {
   readonly tasks: number;
 }
 
-/** `routing` is a JSON array: namespace, limit, URL, overlap, delivery and completion. Null if the row is corrupt. */
+/** `routing` is a JSON array: namespace, limit, URL, overlap, delivery, completion and name. Null if corrupt. */
 type DueRow = readonly [dueAtMs: number, taskId: TaskId, run: number, routing: string | null];
 
 interface DueFilter {
@@ -134,7 +135,8 @@ function prepareDueScan(database: Database.Database) {
   const routingOf = database
     .prepare<[string], string | null>(
       `SELECT iif(json_valid(definition), json_extract(definition, '$.definition.namespace', '$.definition.limit',
-           '$.definition.callback.url', '$.definition.overlap', '$.definition.delivery', '$.definition.completion'), NULL)
+           '$.definition.callback.url', '$.definition.overlap', '$.definition.delivery', '$.definition.completion',
+           '$.definition.name'), NULL)
          FROM json_each(?) AS ids LEFT JOIN definitions ON definitions.id = ids.value ORDER BY ids.key`,
     )
     .pluck();
@@ -230,14 +232,14 @@ async function scanDue(
 }
 
 function decodeRouting(text: string | null): TaskRouting | null {
-  const [namespace, limit, url, overlap, delivery, completion] = JSON.parse(text ?? '[]') as readonly unknown[];
+  const [namespace, limit, url, overlap, delivery, completion, name] = JSON.parse(text ?? '[]') as readonly unknown[];
   if (typeof url !== 'string') return null;
   const optional = {
     namespace: namespace ?? undefined,
     limit: limit ?? undefined,
     completion: completion ?? undefined,
   };
-  return { callback: { url }, overlap, delivery, ...optional } as TaskRouting;
+  return { name, callback: { url }, overlap, delivery, ...optional } as TaskRouting;
 }
 
 /**
