@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createScopedNode } from '../../src/node/scoped-node.ts';
+import { toFeedEvents } from '../../src/observability/events/feed-event.ts';
 import { READS } from '../../src/service/reads/dispatcher.ts';
 import type { TokenCheckResult } from '../../src/service/token-authenticator.ts';
 import type { DeadLetter } from '../../src/store/state/queries/failures.ts';
@@ -140,3 +141,15 @@ test('a tag-scoped token can read the notifications of its tasks and list them b
       assert.ok(read.ok && read.value !== undefined);
     }
   }));
+
+test('the event feed shows neither the hash nor the cursor key of a new token', () => {
+  const operation = { type: 'create-token', name: 'ci', role: 'viewer', hash: 'secret', cursorKey: 'secret' };
+  const pairs = [{ by: 'token', events: [{ type: 'OperationEnded', operation, end: { kind: 'done' } }] }];
+  const [event] = toFeedEvents('c1', {
+    index: 1,
+    term: 1,
+    body: { kind: 'events', content: { atMs: 1, pairs }, refused: [] },
+  });
+  assert.match(event.text, /"name":"ci"/);
+  assert.doesNotMatch(event.text, /secret/);
+});
