@@ -25,9 +25,7 @@ interface JobSchedule {
   buildTask(): Promise<Omit<NewTask, 'key'>>;
 }
 
-/** Refusals that depend on the time or on other tasks, and not on the definition or the token. */
 const QUOTA_FULL = 'quota_exceeded';
-const SCHEDULE_ENDED = 'schedule_exhausted';
 const RETRY_MIN_MS = 1_000;
 const RETRY_MAX_MS = 60_000;
 
@@ -79,7 +77,7 @@ export async function syncAndWork(
   const overQuota: JobSchedule[] = [];
   for (const schedule of context.schedules)
     await register(context, schedule, {}).catch((error: unknown) => {
-      if (!(error instanceof XcronError && [QUOTA_FULL, SCHEDULE_ENDED].includes(error.code))) throw error;
+      if (!(error instanceof XcronError && (error.code === QUOTA_FULL || hasEnded(error)))) throw error;
       onError(`xcron: ${error.message}`, error.status);
       if (error.code === QUOTA_FULL) overQuota.push(schedule);
     });
@@ -94,6 +92,10 @@ export async function syncAndWork(
     },
   };
 }
+
+const hasEnded = ({ code, errors }: XcronError): boolean =>
+  code === 'schedule_refused' &&
+  errors.some(({ path, message }) => path === '/ends_at' && message.includes('never fires'));
 
 async function registerLater(
   context: AppSchedules,

@@ -664,6 +664,15 @@ export interface BulkActionResult {
     readonly task_id: string;
     readonly error: ItemError;
   }[];
+  /**
+   * Tasks that the action could not change; it continued past them. A task that has finished, or is already in the
+   * wanted state, is not listed. Absent if there are none.
+   */
+  readonly refused?: readonly {
+    /** The id of the task. */
+    readonly task_id: string;
+    readonly error: ItemError;
+  }[];
 }
 
 export interface Incident {

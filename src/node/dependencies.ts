@@ -39,6 +39,8 @@ export interface NodeSettings {
   readonly stopTimeoutMs?: number;
   /** Whether the node shares its process with an application, which a callback can crash. */
   readonly isEmbedded?: boolean | undefined;
+  /** Whether an application's test advances the clock. */
+  readonly hasTestClock?: boolean;
   /** The secrets that tasks may reference. */
   readonly secrets?: SecretStore | undefined;
   /** The secret that signs the callbacks of tasks without a `signature`. */

@@ -54,6 +54,7 @@ export async function createCompleteBackup(directory: string): Promise<string> {
   const settings: StateMeta = {
     ...meta,
     schedulingPaused: true,
+    pausedJobs: { shop: ['mail'] },
     reportKey: 'report-key',
     targets: { 'https://api.example': { concurrency: 3 } },
     healthChecks: { 'https://api.example/v1': 'https://api.example/health' },

@@ -147,6 +147,7 @@ async function openResources(
     // A manually advanced clock stops at each due time, so it needs no look-ahead.
     lookAheadMs: options.clock === undefined ? values.lookAhead : 0,
     maxInFlight: values.maxInFlight ?? chooseMaxInFlight(log),
+    hasTestClock: options.clock !== undefined,
     isEmbedded: options.isEmbedded,
     stopTimeoutMs: values.stopTimeout,
     signature: values.signature,

@@ -60,7 +60,7 @@ export async function runBulkAction(
   if (client === null) return EXIT_CODES.usage;
   const { path, done: pastTense, noun } = BULK_ACTIONS[action];
   const filter = { tag, name, state, health, target, all, task_id: taskId };
-  let [matched, done, failed] = [0, 0, 0];
+  let [matched, done, failed, refused] = [0, 0, 0, 0];
   let cursor: string | null = options.cursor ?? null;
   let unavailableMs = 0;
   const formatSummary = (): string => {
@@ -105,14 +105,16 @@ export async function runBulkAction(
       }
       matched += getCountField(response.json, 'matched');
       done += getCountField(response.json, 'done');
-      failed += printFailedItems(response.json, failed, terminal);
+      failed += printFailedItems(getJsonField(response.json, 'failed'), failed, terminal);
+      refused += printFailedItems(getJsonField(response.json, 'refused'), refused, terminal);
       cursor = readPage(response.json).nextCursor;
     } while (cursor !== null);
   } finally {
     stopProgress();
   }
   if (matched > 0 || options.isQuiet !== true) terminal.out(formatSummary());
-  if (failed === 0) return EXIT_CODES.done;
+  if (refused > 0) terminal.err(`xcron: ${formatCount(refused)} could not be ${pastTense}`);
+  if (failed === 0) return refused === 0 ? EXIT_CODES.done : EXIT_CODES.refused;
   terminal.err(`xcron: ${formatCount(failed)} ${noun} may not have been ${pastTense}`);
   return EXIT_CODES.unknown;
 }
@@ -134,8 +136,7 @@ async function countMatching(client: ApiClient, path: string, filter: object): P
 const formatResumeHint = (action: BulkAction, cursor: string): string =>
   action === 'run' ? `To continue, add --cursor ${cursor}` : 'Repeat the command to continue.';
 
-function printFailedItems(json: unknown, printedCount: number, terminal: Terminal): number {
-  const failed = getJsonField(json, 'failed');
+function printFailedItems(failed: unknown, printedCount: number, terminal: Terminal): number {
   if (!Array.isArray(failed)) return 0;
   for (const item of failed.slice(0, Math.max(0, PRINTED_FAILURES_MAX - printedCount)))
     terminal.err(

@@ -4,7 +4,14 @@ import type { SchedulerNode } from '../../node/api.ts';
 import type { ReadOutcome, SubmitOutcome } from '../../rpc/outcomes.ts';
 import type { ProjectionPage } from '../../store/state/positions.ts';
 import type { TaskFilter } from '../../store/state/task-filter.ts';
-import type { CancelTask, PauseTask, ResumeTask, RetryWaitingRuns, RunTask } from '../../tasks/decide/command.ts';
+import type {
+  CancelTask,
+  PauseTask,
+  RefusalCode,
+  ResumeTask,
+  RetryWaitingRuns,
+  RunTask,
+} from '../../tasks/decide/command.ts';
 import { HEALTH_STATES, type HealthState } from '../../tasks/health/health-states.ts';
 import { isLaterTaskId, parseTaskId, type Task, type TaskId, type TaskState } from '../../tasks/task.ts';
 import {
@@ -30,8 +37,8 @@ import {
   toProblemJson,
   unavailableError,
 } from '../responses/api-error.ts';
-import { problemSchema } from '../responses/schemas.ts';
 import type { ApiContext, ApiRoute } from '../route.ts';
+import { listRefusals, refusedSchema, type TaskOutcome, taskProblemSchema } from './bulk-refusals.ts';
 
 /**
  * Bulk actions on all tasks that match a filter. Each request processes a limited number of tasks and returns a cursor
@@ -86,13 +93,11 @@ const bulkActionBody = closedObject({
 const bulkActionResponse = closedObject({
   matched: countSchema('Number of tasks that match.'),
   done: countSchema('Number of tasks that the action was applied to.'),
-  failed: Type.Array(
-    closedObject({ task_id: Type.String({ description: 'The id of the task.' }), error: problemSchema }),
-    {
-      description:
-        'Tasks for which the action failed or its outcome is unknown. The request stops there; `next_cursor` continues after them.',
-    },
-  ),
+  failed: Type.Array(taskProblemSchema, {
+    description:
+      'Tasks for which the action failed or its outcome is unknown. The request stops there; `next_cursor` continues after them.',
+  }),
+  refused: refusedSchema,
   next_cursor: nullable('string', 'Send it with the same filter to continue; null after the last task.'),
 });
 
@@ -115,6 +120,7 @@ interface BulkAction {
   readonly states: readonly TaskState[];
   /** An optional prefilter: whether the action can have any effect on the task. */
   readonly appliesTo?: (task: Task, nowMs: number) => boolean;
+  readonly alreadyDone?: RefusalCode;
   readonly summary: string;
 }
 
@@ -122,12 +128,23 @@ const mayHaveWaitingRun = ({ openRuns, nextAtMs }: Task, nowMs: number): boolean
   openRuns.length > 0 || (nextAtMs !== null && nextAtMs <= nowMs);
 
 const BULK_ACTIONS: Readonly<Record<string, BulkAction>> = {
-  pause: { type: 'PauseTask', states: ['scheduled'], summary: 'Pause all tasks that match a filter' },
-  resume: { type: 'ResumeTask', states: ['paused'], summary: 'Resume all paused tasks that match a filter' },
+  pause: {
+    type: 'PauseTask',
+    alreadyDone: 'task_paused',
+    states: ['scheduled'],
+    summary: 'Pause all tasks that match a filter',
+  },
+  resume: {
+    type: 'ResumeTask',
+    alreadyDone: 'task_not_paused',
+    states: ['paused'],
+    summary: 'Resume all paused tasks that match a filter',
+  },
   cancel: { type: 'CancelTask', states: ['scheduled', 'paused'], summary: 'Cancel all tasks that match a filter' },
   run: { type: 'RunTask', states: ['scheduled'], summary: 'Run all tasks that match a filter once, immediately' },
   retry: {
     type: 'RetryWaiting',
+    alreadyDone: 'run_not_failed',
     states: ['scheduled'],
     appliesTo: mayHaveWaitingRun,
     summary:
@@ -177,7 +194,8 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
     // If the action applies to a single state, filter by that state so that other tasks are not read.
     const [onlyState, otherState] = bulkAction.states;
     const stateFilter = onlyState === undefined || otherState !== undefined ? {} : { state: onlyState };
-    let [scanned, matched, done] = [0, 0, 0];
+    let [scanned, matched] = [0, 0];
+    const outcomes: TaskOutcome[] = [];
     for (;;) {
       const batchSize = Math.min(BULK_ACTION_BATCH_SIZE, limit - scanned);
       const listed = await readBatch(context.node, { ...stateFilter, ...criteria }, ids, after, batchSize, signal);
@@ -192,18 +210,22 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
           bulkAction.appliesTo?.(task, nowMs) !== false,
       );
       matched += matching.length;
-      const result = isDryRun ? EMPTY_RESULT : await submitBatch(matching, commandFor, context);
-      const [failure] = result.failed;
-      if (failure !== undefined && done + result.done === 0 && !result.hasUnknownOutcome) return failure.error;
-      done += result.done;
+      if (!isDryRun) outcomes.push(...(await submitBatch(matching, commandFor, context)));
+      const done = outcomes.filter(({ outcome }) => outcome.outcome === 'committed').length;
+      const failures = outcomes.flatMap(({ taskId, outcome }) =>
+        isSubmitFailure(outcome) ? [{ taskId, error: submitOutcomeToApiError(outcome) }] : [],
+      );
+      const [failure] = failures;
+      const hasUnknownOutcome = outcomes.some(({ outcome }) => outcome.outcome === 'unknown');
+      if (failure !== undefined && done === 0 && !hasUnknownOutcome) return failure.error;
       // A short batch that is not the last one has reached the scan limit of the health filter.
       scanned = tasks.length < batchSize ? limit : scanned + tasks.length;
       if (listed.ok) after = listed.value.through;
       const isEnd = listed.ok && after === null;
       if (listed.ok && !isEnd && scanned < limit && failure === undefined) continue;
       const next = isEnd || after === null ? null : encodeTaskCursor(after);
-      const failed = result.failed.map(({ taskId, error }) => ({ task_id: taskId, error: toProblemJson(error) }));
-      return { page: { matched, done, failed }, nextCursor: next };
+      const failed = failures.map(({ taskId, error }) => ({ task_id: taskId, error: toProblemJson(error) }));
+      return { page: { matched, done, failed, ...listRefusals(outcomes, bulkAction.alreadyDone) }, nextCursor: next };
     }
   },
 });
@@ -268,35 +290,14 @@ async function readTasksById(
   return { ok: true, value: tasks.slice(0, count) };
 }
 
-interface BatchResult {
-  readonly done: number;
-  readonly failed: readonly { readonly taskId: TaskId; readonly error: ApiError }[];
-  /** Whether a command that is reported as failed may have been committed. */
-  readonly hasUnknownOutcome: boolean;
-}
-
-const EMPTY_RESULT: BatchResult = { done: 0, failed: [], hasUnknownOutcome: false };
-
-/**
- * Submits the command for each task. A rejection, caused by a concurrent change to the task, does not count as a
- * failure or affect the other tasks.
- */
-async function submitBatch(
+const submitBatch = (
   tasks: readonly Task[],
   commandFor: CommandBuilder,
   { node, requestContext }: ApiContext,
-): Promise<BatchResult> {
-  const outcomes = await Promise.all(
+): Promise<readonly TaskOutcome[]> =>
+  Promise.all(
     tasks.map(async ({ taskId }) => ({ taskId, outcome: await node.submit(commandFor(taskId), requestContext) })),
   );
-  return {
-    done: outcomes.filter(({ outcome }) => outcome.outcome === 'committed').length,
-    failed: outcomes.flatMap(({ taskId, outcome }) =>
-      isSubmitFailure(outcome) ? [{ taskId, error: submitOutcomeToApiError(outcome) }] : [],
-    ),
-    hasUnknownOutcome: outcomes.some(({ outcome }) => outcome.outcome === 'unknown'),
-  };
-}
 
 const isSubmitFailure = (
   outcome: SubmitOutcome,

@@ -15,6 +15,7 @@ import {
   RESTRICTION_FIELDS,
   storeDraftFields,
 } from '../fields/stored-fields.ts';
+import { isOneTimeJob } from '../jobs/job-type.ts';
 import { transitionTask } from '../lifecycle.ts';
 import type { LogDecision, Precondition } from '../log/entry.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
@@ -415,7 +416,7 @@ function decideEvent(
       const takenThroughMs = Math.max(task.lastScheduledAtMs ?? 0, (task.nextAtMs ?? 0) - 1);
       // After the clock steps back, an instant that was already sent can appear to be in the future.
       const isSent = task.nextAtMs === null && task.definition.schedule.kind === 'once';
-      const isWaiting = waitedBeforePause(task, context);
+      const isWaiting = isOneTimeJob(task) || waitedBeforePause(task, context);
       const unsent = isWaiting ? [] : listOverdueOccurrences(task, context);
       const resumed = consumeOccurrences(task, unsent, context.nowMs);
       const upcomingMs = isSent ? null : nextDueMs(resumed, Math.max(context.nowMs, takenThroughMs), context.planner);

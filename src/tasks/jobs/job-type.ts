@@ -1,4 +1,5 @@
 import { formatReceiverUrl } from '../callbacks/receiver.ts';
+import type { Task } from '../task.ts';
 
 interface JobIdentity {
   readonly name?: string | null | undefined;
@@ -12,3 +13,7 @@ export function getJobType({ name, callback: { url } }: JobIdentity): string | n
   const job = name.slice(colon + 1);
   return url === `${formatReceiverUrl(name.slice(0, colon))}/${job}` ? job : null;
 }
+
+/** A pause only postpones such a task: it runs on resumption, even if its time has passed. */
+export const isOneTimeJob = ({ definition }: Task): boolean =>
+  definition.schedule.kind === 'once' && getJobType(definition) !== null;

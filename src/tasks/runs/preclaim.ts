@@ -1,4 +1,5 @@
 import type { Execution } from '../execution.ts';
+import { isOneTimeJob } from '../jobs/job-type.ts';
 import { PRECLAIM_RELEASE_MS } from '../limits.ts';
 import type { Task, TaskDefinition } from '../task.ts';
 
@@ -94,6 +95,7 @@ export function findUnsentReason(execution: Execution): 'given_back' | 'node_los
 
 /** Whether the run became due while its task was paused. This can only happen to a preclaimed run. */
 export function becameDueWhilePaused(task: Task, execution: Execution, nowMs: number): boolean {
+  if (isOneTimeJob(task)) return false;
   const { scheduledAtMs } = execution;
   // After a pause, nodes release their unsent preclaims. A run that is held for longer than that is already in flight.
   const mayStillBeReleased = isPreclaimed(execution) && nowMs - scheduledAtMs < PRECLAIM_RELEASE_MS;

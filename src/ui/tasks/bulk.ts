@@ -36,6 +36,7 @@ export async function runBulkAction(
   if (!filters.ok) return filters.problem;
   const path = `${'listPath' in chosen ? chosen.listPath : 'v1/tasks'}/bulk/${verb}`;
   let [done, failed] = [0, 0];
+  let cause = 'please try again';
   for (const filter of filters.value) {
     let cursor: string | null = null;
     do {
@@ -47,9 +48,11 @@ export async function runBulkAction(
           : await sendWithRetries<BulkResponse>(client, path, body);
       if (!result.ok) return result.problem;
       done += result.value.done;
-      failed += result.value.failed.length;
+      const { refused = [] } = result.value;
+      failed += result.value.failed.length + refused.length;
+      cause = refused[0]?.error.detail ?? cause;
       cursor = result.value.next_cursor;
-      const notDone = failed === 0 ? '' : ` ${formatTaskCount(failed)} could not be changed: please try again.`;
+      const notDone = failed === 0 ? '' : ` ${formatTaskCount(failed)} could not be changed: ${cause}.`;
       const isLast = cursor === null && filter === filters.value.at(-1);
       const soFar = isLast ? '.' : ' so far. Keep this page open until it is done.';
       onProgress(`${formatTaskCount(done)} ${PAST_TENSE[verb]}${soFar}${notDone}`);
