@@ -50,6 +50,7 @@ export interface CallbackRequest {
     readonly id: string;
     readonly run: number;
     readonly attempt: number;
+    readonly jobType?: string | null | undefined;
     readonly poll?: readonly string[] | undefined;
   };
 }

@@ -12,7 +12,7 @@ interface SenderAssignerOptions {
   readonly senders: SenderPool;
   readonly limiter: Pick<ConcurrencyLimiter, 'hasRate' | 'hasFreeWorker' | 'isFailing'>;
   readonly workers: Pick<WorkerSlots, 'at'>;
-  readonly isPolling: (worker: string) => boolean;
+  readonly isPolling: (worker: string, jobType: string | null) => boolean;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
@@ -42,14 +42,14 @@ export class SenderAssigner {
     const { nodeId, incarnation, instance } = self;
     const forPoll = { nodeId, incarnation, ...(instance && { instance }), isPolled: true } as const;
     if (this.#rateLimitOf(key) !== null) {
-      if (isPolling(worker)) return forPoll;
-      const connected = senders.eligible.filter(({ holder }) => workers.at(holder.nodeId, worker) > 0);
+      if (isPolling(worker, key.jobType)) return forPoll;
+      const connected = senders.eligible.filter(({ holder }) => workers.at(holder.nodeId, worker, key.jobType) > 0);
       return senders.firstWithRoom(connected, 2 * CLAIMS_PER_SLOT);
     }
     const free = senders.eligible.filter(({ holder }) => limiter.hasFreeWorker(key, holder.nodeId));
     this.#workerCursor += 1;
     const sender = senders.firstWithRoom([...free.slice(this.#workerCursor % free.length), ...free]);
-    return isPolling(worker) && (sender === undefined || sender.nodeId === nodeId) ? forPoll : sender;
+    return isPolling(worker, key.jobType) && (sender === undefined || sender.nodeId === nodeId) ? forPoll : sender;
   }
 
   /** Returns the node that sends the next HTTP request of this queue. */

@@ -7,6 +7,10 @@ import type { WaitCause } from './queues/wait-timeline.ts';
 
 /** Converts the blocker of a queue to the cause that its runs record. A target is named by its origin. */
 export function toWaitCause(key: QueueKey, blocker: WaitReason, isConnected: (worker: string) => boolean): WaitCause {
+  if (key.gate?.hold !== undefined) {
+    const name = key.jobType === null ? key.target : `${key.target}/${key.jobType}`;
+    return { reason: key.gate.hold === 'paused' ? 'paused' : 'no_worker', name };
+  }
   if (blocker === 'limit_concurrency' || blocker === 'rate_limit') return { reason: blocker, name: key.limit };
   if (blocker === 'node_concurrency' || blocker === 'namespace_quota' || blocker === 'no_sender')
     return { reason: blocker, name: null };

@@ -14,6 +14,7 @@ import {
   runStartedAtMs,
 } from '../../tasks/retries/retry-policy.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
+import type { JobHold } from '../job-holds.ts';
 import {
   CLAIM_BATCH_SIZE,
   EARLY_RETRY_WINDOW_MS,
@@ -24,9 +25,15 @@ import {
 } from '../limits.ts';
 import { PositionHeap } from '../queues/position-heap.ts';
 import { NO_ENTRY, PositionStore } from '../queues/position-store.ts';
-import { formatPositionKey, type QueueGate, type QueueKey, SHARED_QUEUE_KEY } from '../queues/queue-key.ts';
+import {
+  formatPositionKey,
+  type QueueGate,
+  type QueueKey,
+  resolveTaskTarget,
+  SHARED_QUEUE_KEY,
+} from '../queues/queue-key.ts';
 import type { RunQueues } from '../queues/run-queues.ts';
-import type { CircuitBreaker } from './circuit-breaker.ts';
+import { CircuitBreaker } from './circuit-breaker.ts';
 import { RetryBudget } from './retry-budget.ts';
 import type { NamespaceRouteHealth } from './route.ts';
 import type { AttemptResult, TargetHealthTracker } from './target-health.ts';
@@ -130,15 +137,17 @@ export class RetryQueues {
     return true;
   }
 
-  /** Queues a run behind an open circuit breaker, and evaluates it again at `untilMs`. */
+  /** Queues a run behind an open circuit breaker or a hold, and evaluates it again at `untilMs`. */
   hold(
     position: DuePosition,
     task: Task,
     execution: Execution | undefined,
-    breaker: CircuitBreaker,
+    holder: CircuitBreaker | JobHold,
     untilMs: number,
   ): void {
-    const { name: target, gate, sinceMs } = breaker;
+    const { gate, sinceMs } = holder;
+    const breaker = holder instanceof CircuitBreaker ? holder : null;
+    const target = breaker?.name ?? resolveTaskTarget(task.definition);
     const key: QueueKey = {
       ...SHARED_QUEUE_KEY,
       namespace: task.definition.namespace ?? null,
@@ -151,7 +160,8 @@ export class RetryQueues {
     this.#options.queues.put(key, { ...position, dueAtMs }, 'pinned');
     updateOldest(gate, execution?.scheduledAtMs ?? dueAtMs);
     this.#setDeadline(position, untilMs);
-    this.#watch({ ...position, dueAtMs }, task, execution, breaker, Math.max(dueAtMs, sinceMs));
+    if (breaker === null) this.#watched.delete(formatPositionKey(position));
+    else this.#watch({ ...position, dueAtMs }, task, execution, breaker, Math.max(dueAtMs, sinceMs));
   }
 
   allowTrial(position: DuePosition): void {

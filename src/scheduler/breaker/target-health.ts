@@ -238,6 +238,11 @@ export class TargetHealthTracker {
     this.#succeededAtMs.set(this.#targetNamesOf(resolveCallbackUrl(task)).path, nowMs);
   }
 
+  /** Returns when a request last succeeded on the task's route, or 0 if that is unknown. */
+  lastSuccessAtMs(task: CallbackTask): number {
+    return this.#succeededAtMs.get(this.#targetNamesOf(resolveCallbackUrl(task)).path) ?? 0;
+  }
+
   /** Records the result of the execution's last attempt. */
   record(task: Task, execution: Execution, { kind, reason }: AttemptResult, nowMs: number): void {
     const { taskId, definition } = task;

@@ -84,7 +84,7 @@ export function applySettingEvent(meta: StateMeta, event: SettingEvent, by: stri
     case 'TokenRevoked':
       return setToken(meta, event.name, null);
     case 'JobPausesSet':
-      return setEntry(meta, 'pausedJobs', event.receiver, event.jobs.length === 0 ? null : event.jobs);
+      return setJobPauses(meta, event.receiver, event.jobs, atMs);
     case 'SchedulingPaused':
       return { ...meta, schedulingPaused: true };
     case 'SchedulingResumed': {
@@ -154,6 +154,19 @@ function updateDrained(meta: StateMeta, change: (drained: readonly string[]) => 
   const changed = change(drained).toSorted();
   return changed.length === 0 ? rest : { ...rest, drained: changed };
 }
+
+const RESUMED_NAMES_MAX = 256;
+
+function setJobPauses(meta: StateMeta, receiver: string, jobs: readonly (string | null)[], atMs: number): StateMeta {
+  const changed = setEntry(meta, 'pausedJobs', receiver, jobs.length === 0 ? null : jobs);
+  if (jobs.length >= listJobPauses(meta, receiver).length) return changed;
+  const others = (meta.resumedJobs ?? []).filter(([name]) => name !== receiver);
+  return { ...changed, resumedJobs: [...others, [receiver, atMs] as const].slice(-RESUMED_NAMES_MAX) };
+}
+
+/** Returns when jobs of this worker name were last resumed, or 0. Their wait for a worker counts from then. */
+export const jobsResumedAtMs = ({ resumedJobs }: StateMeta, receiver: string | null): number =>
+  (receiver === null ? undefined : resumedJobs?.find(([name]) => name === receiver)?.[1]) ?? 0;
 
 export const listJobPauses = (
   { pausedJobs = {} }: Pick<StateMeta, 'pausedJobs'>,

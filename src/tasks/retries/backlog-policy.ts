@@ -33,9 +33,13 @@ export interface BacklogContext extends ClaimContext {
   readonly awaySinceMs: number;
   /** No worker is connected for the receiver. Its runs wait for a day, regardless of their retry policy. */
   readonly hasNoWorker?: boolean;
+  /** Set if workers are connected, but none of them declares this job type. */
+  readonly undeclaredJob?: string;
+  /** A run that has no worker waits at least until this time, however old it is. */
+  readonly waitsUntilMs?: number;
 }
 
-type BacklogVerdict =
+export type BacklogVerdict =
   /** The run keeps waiting. The leader must re-evaluate it at `untilMs`. */
   | { readonly kind: 'waits'; readonly untilMs: number }
   /** The circuit breaker does not hold the run. */
@@ -51,17 +55,27 @@ export function decideBacklogWait(
   execution: Execution | undefined,
   context: BacklogContext,
 ): BacklogVerdict {
+  const expiry = decideWaitUntilExpiry(task, execution, context);
+  if (expiry.kind !== 'waits') return expiry;
+  const verdict = decideRun(task, execution, context);
+  return verdict.kind === 'waits' ? { ...verdict, untilMs: Math.min(verdict.untilMs, expiry.untilMs) } : verdict;
+}
+
+/** Lets a run wait until its `give_up_after`, which is the only limit of a paused job. */
+export function decideWaitUntilExpiry(
+  task: Task,
+  execution: Execution | undefined,
+  context: ClaimContext,
+): BacklogVerdict {
   const expired = decideExpiry(task, execution, context);
   if (expired !== null) return { kind: 'ends', ...expired };
-  const verdict = decideRun(task, execution, context);
-  if (verdict.kind !== 'waits') return verdict;
-  const atMs = execution === undefined ? nextDueExpiresAtMs(task, context) : runExpiresAtMs(task, execution);
-  return { ...verdict, untilMs: Math.min(verdict.untilMs, atMs) };
+  if (execution === undefined ? task.nextAtMs === null : execution.state !== 'waiting') return PASSES;
+  const untilMs = execution === undefined ? nextDueExpiresAtMs(task, context) : runExpiresAtMs(task, execution);
+  return { kind: 'waits', untilMs };
 }
 
 function decideRun(task: Task, execution: Execution | undefined, context: BacklogContext): BacklogVerdict {
   if (execution === undefined) return task.nextAtMs === null ? PASSES : decideDueTime(task, task.nextAtMs, context);
-  if (execution.state !== 'waiting') return PASSES;
   const staleMs = supersededAtMs(task, execution, context.planner);
   if (context.nowMs >= staleMs) return endSupersededRun(task, execution, context);
   const { untilMs, failsAtDeadline } = waitDeadlineOf(task, runStartedAtMs(execution), context);
@@ -98,9 +112,9 @@ export function decideSupersededRetry(
 function waitDeadlineOf(
   { definition: { retry } }: Task,
   sinceMs: number,
-  { awaySinceMs, hasNoWorker = false }: BacklogContext,
+  { awaySinceMs, hasNoWorker = false, waitsUntilMs = 0 }: BacklogContext,
 ): { readonly untilMs: number; readonly failsAtDeadline: boolean } {
-  if (hasNoWorker) return { untilMs: sinceMs + OUTAGE_WAIT_MAX_MS, failsAtDeadline: true };
+  if (hasNoWorker) return { untilMs: Math.max(sinceMs + OUTAGE_WAIT_MAX_MS, waitsUntilMs), failsAtDeadline: true };
   return { untilMs: outageWaitDeadlineMs(retry, sinceMs, awaySinceMs), failsAtDeadline: hasDefaultAttempts(retry) };
 }
 
@@ -141,7 +155,9 @@ const uncountOneRun = (task: Task): Task =>
  * policy applies to all of them.
  */
 function decideDueTime(task: Task, dueAtMs: number, context: BacklogContext): BacklogVerdict {
-  const { untilMs, failsAtDeadline } = waitDeadlineOf(task, Math.max(dueAtMs, context.awaySinceMs), context);
+  // Only the leader knows since when a type is undeclared, and an election must not restart the day.
+  const sinceMs = context.undeclaredJob === undefined ? Math.max(dueAtMs, context.awaySinceMs) : dueAtMs;
+  const { untilMs, failsAtDeadline } = waitDeadlineOf(task, sinceMs, context);
   const failsAtMs = failsAtDeadline && task.definition.misfire !== 'all' ? nextFailureMs(task, dueAtMs, context) : null;
   if (context.nowMs < (failsAtMs ?? untilMs)) return { kind: 'waits', untilMs: failsAtMs ?? untilMs };
   if (!failsAtDeadline) return PASSES;
@@ -236,8 +252,11 @@ const createSkipEvent = (
   awaySinceMs,
 });
 
-const targetDownCauseOf = ({ awaySinceMs }: BacklogContext) =>
+const targetDownCauseOf = ({ awaySinceMs, undeclaredJob }: BacklogContext) =>
   ({
     error: 'target_down',
-    detail: `the run waited for its target, which has been down since ${new Date(awaySinceMs).toISOString()}`,
+    detail:
+      undeclaredJob !== undefined
+        ? `the run waited for a worker that declares the job ${undeclaredJob}`
+        : `the run waited for its target, which has been down since ${new Date(awaySinceMs).toISOString()}`,
   }) as const;

@@ -1,0 +1,105 @@
+import { isJobPaused } from '../tasks/cluster/settings.ts';
+import type { StateMeta } from '../tasks/entities.ts';
+import type { JobHoldReason } from '../tasks/runs/queue-kinds.ts';
+import { JOB_QUEUES_MAX, JOB_QUEUES_PER_NAME_MAX } from './limits.ts';
+import { createQueueGate, type QueueGate } from './queues/queue-key.ts';
+import type { WorkerDirectory } from './worker-directory.ts';
+
+export interface JobHold {
+  readonly reason: JobHoldReason;
+  readonly sinceMs: number;
+  readonly gate: QueueGate;
+}
+
+interface JobHoldsOptions {
+  readonly meta: () => Pick<StateMeta, 'pausedJobs'>;
+  readonly workers: Pick<WorkerDirectory, 'isConnected' | 'hasUpgradeWorker'>;
+  readonly wakeGate: (gate: QueueGate) => void;
+}
+
+/** The holds of one worker name. Tasks without a type, and types past the limits, share one hold for each reason. */
+interface WorkerHolds {
+  readonly byJobType: Map<string, JobHold>;
+  readonly shared: Map<JobHoldReason, JobHold>;
+}
+
+/**
+ * Owns the gates behind which due jobs wait while they are paused, or while no connected worker declares their type.
+ * There they use no attempts and do not compete for slots. A gate opens once, and its runs are evaluated again.
+ */
+export class JobHolds {
+  readonly #options: JobHoldsOptions;
+  readonly #byWorker = new Map<string, WorkerHolds>();
+  readonly #active = new Set<JobHold>();
+
+  constructor(options: JobHoldsOptions) {
+    this.#options = options;
+  }
+
+  /** Returns why these jobs must be on hold, or null. A name without any worker has a circuit breaker instead. */
+  reasonOf(worker: string, jobType: string | null): JobHoldReason | null {
+    const { meta, workers } = this.#options;
+    if (isJobPaused(meta(), worker, jobType)) return 'paused';
+    if (jobType === null || workers.isConnected(worker, jobType)) return null;
+    // A hold outlasts a restart of the other workers, which would otherwise restart its time limit.
+    const isHeld = this.#byWorker.get(worker)?.byJobType.get(jobType)?.reason === 'undeclared';
+    return isHeld || workers.isConnected(worker) ? 'undeclared' : null;
+  }
+
+  /** Returns the hold that applies to these jobs, creating it if necessary. */
+  holdOf(worker: string, jobType: string | null, nowMs: number): JobHold | null {
+    const reason = this.reasonOf(worker, jobType);
+    if (reason === null) return null;
+    const holds: WorkerHolds = this.#byWorker.get(worker) ?? { byJobType: new Map(), shared: new Map() };
+    this.#byWorker.set(worker, holds);
+    const hasRoom = holds.byJobType.size < JOB_QUEUES_PER_NAME_MAX && this.#active.size < JOB_QUEUES_MAX;
+    return jobType !== null && (hasRoom || holds.byJobType.has(jobType))
+      ? this.#getOrCreate(holds.byJobType, jobType, reason, nowMs)
+      : this.#getOrCreate(holds.shared, reason, reason, nowMs);
+  }
+
+  /** Releases the holds that no longer apply, after the pauses or the workers of this name have changed. */
+  review(worker: string): void {
+    const holds = this.#byWorker.get(worker);
+    if (holds === undefined) return;
+    for (const hold of holds.shared.values()) this.#release(hold);
+    holds.shared.clear();
+    for (const [jobType, hold] of holds.byJobType) {
+      if (hold.gate.waiting > 0 && hold.reason === this.reasonOf(worker, jobType)) continue;
+      holds.byJobType.delete(jobType);
+      this.#release(hold);
+    }
+    if (holds.byJobType.size === 0) this.#byWorker.delete(worker);
+  }
+
+  /** Releases the undeclared types of the names that have an Upgrade worker now. */
+  reviewUpgradeWorkers(): void {
+    for (const [worker, { byJobType, shared }] of this.#byWorker) {
+      if (!this.#options.workers.hasUpgradeWorker(worker)) continue;
+      if ([...shared.values(), ...byJobType.values()].some(({ reason }) => reason === 'undeclared'))
+        this.review(worker);
+    }
+  }
+
+  clear(): void {
+    this.#byWorker.clear();
+    this.#active.clear();
+  }
+
+  #getOrCreate<Key>(holds: Map<Key, JobHold>, key: Key, reason: JobHoldReason, nowMs: number): JobHold {
+    const known = holds.get(key);
+    if (known?.reason === reason) return known;
+    if (known !== undefined) this.#release(known);
+    const opensAtMs = (atMs: number): number => (this.#active.has(hold) ? Number.POSITIVE_INFINITY : atMs);
+    const gate = createQueueGate(reason === 'paused' ? 'no_sender' : 'target_down', opensAtMs, () => {});
+    const hold: JobHold = { reason, sinceMs: nowMs, gate: { ...gate, hold: reason } };
+    holds.set(key, hold);
+    this.#active.add(hold);
+    return hold;
+  }
+
+  #release(hold: JobHold): void {
+    this.#active.delete(hold);
+    this.#options.wakeGate(hold.gate);
+  }
+}
