@@ -1,10 +1,35 @@
 import { type Static, Type } from 'typebox';
-import type { QueueBacklog, TargetStatus, TargetStatusList, WorkerBacklog } from '../rpc/target-status.ts';
-import { QUEUE_KINDS, type QueueKind, WAIT_REASONS, type WaitReason } from '../tasks/runs/queue-kinds.ts';
+import type { QueueBacklog, QueueStats, TargetStatus, TargetStatusList, WorkerBacklog } from '../rpc/target-status.ts';
+import {
+  JOB_HOLD_REASONS,
+  type JobHoldReason,
+  QUEUE_KINDS,
+  type QueueKind,
+  WAIT_REASONS,
+  type WaitReason,
+} from '../tasks/runs/queue-kinds.ts';
 import { type AdminOperation, adminSuccess, adminUnavailable } from './operation.ts';
 import { closedObject, countSchema, nullable, timestampSchema } from './schema-builders.ts';
 
 /** Admin operations that list targets with their backlogs, and retry a target that is down. */
+
+/** The fields that only the queues of jobs have. */
+export const jobQueueFields = {
+  job: Type.Optional(Type.String({ description: 'The job type of its runs.' })),
+  hold: Type.Optional(
+    Type.Unsafe<JobHoldReason>({
+      type: 'string',
+      enum: [...JOB_HOLD_REASONS],
+      description:
+        'Why its jobs are on hold. `paused`: their type or worker name is paused. `undeclared`: no connected worker declares their type.',
+    }),
+  ),
+};
+
+export const toJobQueueJson = ({ jobType, hold }: Pick<QueueStats, 'jobType' | 'hold'>) => ({
+  ...(jobType === undefined ? {} : { job: jobType }),
+  ...(hold === undefined ? {} : { hold }),
+});
 
 const queueSchema = closedObject({
   namespace: nullable('string', 'The namespace of its tasks. Null if they have none.'),
@@ -13,7 +38,7 @@ const queueSchema = closedObject({
     type: 'string',
     enum: [...QUEUE_KINDS],
     description:
-      '`first_attempt` and `retry` hold attempts. `unchecked` holds runs whose deadline, overlap and misfire policies are not evaluated yet. `circuit_breaker` holds runs for a target that is or was down.',
+      '`first_attempt` and `retry` hold attempts. `unchecked` holds runs whose deadline, overlap and misfire policies are not evaluated yet. `circuit_breaker` holds runs for a target that is or was down, and jobs that are on hold.',
   }),
   slow_path: Type.Boolean({ description: 'Whether it holds runs for paths whose last request was slow.' }),
   depth: Type.Integer({ minimum: 1, description: 'The number of due runs in it.' }),
@@ -24,6 +49,7 @@ const queueSchema = closedObject({
     description:
       'What blocks the queue. Null if it only waits for its turn. `retry_budget` means that nothing succeeds on the route, so it gets at most 10 timed retries a second.',
   }),
+  ...jobQueueFields,
 });
 const queuesSchema = Type.Array(queueSchema, { description: 'The largest queues, largest first.' });
 
@@ -56,7 +82,7 @@ const targetSchema = closedObject({
   worker: Type.Optional(
     closedObject(
       {
-        depth: countSchema('The number of due runs that wait for this worker name.'),
+        depth: countSchema('The number of due runs that wait for this worker name, except paused jobs.'),
         oldest_scheduled_at: nullable('string', 'When the oldest of these runs was due.'),
         pollers: countSchema('The number of worker processes that poll.'),
         slots: countSchema('The total concurrency of the connected workers.'),
@@ -108,7 +134,7 @@ const toIsoOrNull = (atMs: number | null): string | null => (atMs === null ? nul
 
 const toBacklogJson = ({ queued, queues }: QueueBacklog) => ({
   queued,
-  queues: queues.map(({ namespace, limit, kind, isSlowPath, depth, oldestDueAtMs, blockedBy }) => ({
+  queues: queues.map(({ namespace, limit, kind, isSlowPath, depth, oldestDueAtMs, blockedBy, ...job }) => ({
     namespace,
     limit,
     kind,
@@ -116,6 +142,7 @@ const toBacklogJson = ({ queued, queues }: QueueBacklog) => ({
     depth,
     oldest_scheduled_at: new Date(oldestDueAtMs).toISOString(),
     blocked_by: blockedBy,
+    ...toJobQueueJson(job),
   })),
 });
 

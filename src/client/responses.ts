@@ -771,7 +771,7 @@ export interface TargetQueue {
   readonly limit: string | null;
   /**
    * `first_attempt` and `retry` hold attempts. `unchecked` holds runs whose deadline, overlap and misfire policies are
-   * not evaluated yet. `circuit_breaker` holds runs for a target that is or was down.
+   * not evaluated yet. `circuit_breaker` holds runs for a target that is or was down, and jobs that are on hold.
    */
   readonly kind: 'first_attempt' | 'retry' | 'unchecked' | 'circuit_breaker';
   /** Whether it holds runs for paths whose last request was slow. */
@@ -795,6 +795,13 @@ export interface TargetQueue {
     | 'retry_budget'
     | 'no_sender'
     | null;
+  /** The job type of its runs. */
+  readonly job?: string;
+  /**
+   * Why its jobs are on hold. `paused`: their type or worker name is paused. `undeclared`: no connected worker declares
+   * their type.
+   */
+  readonly hold?: 'paused' | 'undeclared';
 }
 
 export interface Target {
@@ -830,7 +837,7 @@ export interface Target {
    * targets, and in the response to a retry.
    */
   readonly worker?: {
-    /** The number of due runs that wait for this worker name. */
+    /** The number of due runs that wait for this worker name, except paused jobs. */
     readonly depth: number;
     /** When the oldest of these runs was due. */
     readonly oldest_scheduled_at: string | null;

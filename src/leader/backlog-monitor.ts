@@ -54,8 +54,8 @@ export class BacklogMonitor implements LeaderService {
   }
 }
 
-const isReportedElsewhere = ({ blockedBy }: QueueStats): boolean =>
-  blockedBy === 'target_down' || blockedBy === 'retry_budget' || blockedBy === 'no_sender';
+const isReportedElsewhere = ({ blockedBy, hold }: QueueStats): boolean =>
+  (blockedBy === 'target_down' && hold === undefined) || blockedBy === 'retry_budget' || blockedBy === 'no_sender';
 
 const isThrottled = ({ blockedBy }: QueueStats): boolean =>
   blockedBy === 'rate_limit' || blockedBy === 'limit_concurrency' || blockedBy === 'namespace_quota';

@@ -22,9 +22,10 @@ export function sumWorkerBacklogs(
   const backlogs = new Map<string, WorkerBacklog>();
   for (const [receiver, { places: slots, pollers = 0 }] of Object.entries(connected))
     backlogs.set(receiver, { ...NO_BACKLOG, pollers, slots });
-  for (const { target, depth, oldestDueAtMs } of queues) {
+  for (const { target, depth, oldestDueAtMs, hold } of queues) {
     const receiver = parseReceiverName(target ?? '');
-    if (receiver === null) continue;
+    // Paused jobs need no worker, so they must not trigger an alert or an autoscaler.
+    if (receiver === null || hold === 'paused') continue;
     const known = backlogs.get(receiver) ?? NO_BACKLOG;
     backlogs.set(receiver, {
       ...known,

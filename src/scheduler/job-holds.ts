@@ -72,12 +72,14 @@ export class JobHolds {
     if (holds.byJobType.size === 0) this.#byWorker.delete(worker);
   }
 
-  /** Releases the undeclared types of the names that have an Upgrade worker now. */
-  reviewUpgradeWorkers(): void {
+  /** Releases the undeclared types of names that have an Upgrade worker now, and drops the holds of unused names. */
+  onWorkersChanged(): void {
+    const { workers } = this.#options;
     for (const [worker, { byJobType, shared }] of this.#byWorker) {
-      if (!this.#options.workers.hasUpgradeWorker(worker)) continue;
-      if ([...shared.values(), ...byJobType.values()].some(({ reason }) => reason === 'undeclared'))
-        this.review(worker);
+      const holds = [...shared.values(), ...byJobType.values()];
+      const isUnused = !workers.isConnected(worker) && holds.every(({ gate }) => gate.waiting === 0);
+      const isServed = workers.hasUpgradeWorker(worker) && holds.some(({ reason }) => reason === 'undeclared');
+      if (isUnused || isServed) this.review(worker);
     }
   }
 

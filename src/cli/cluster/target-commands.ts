@@ -126,13 +126,13 @@ function formatQueueRows(target: string, backlog: unknown): readonly (readonly s
   const listed = getJsonField(backlog, 'queues');
   const queues: readonly unknown[] = Array.isArray(listed) ? listed : [];
   const rows = queues.map((queue) => [
-    target,
+    getJsonField(queue, 'job') === undefined ? target : `${target}/${getStringField(queue, 'job')}`,
     getStringField(queue, 'namespace'),
     getStringField(queue, 'limit'),
     `${getStringField(queue, 'kind')}${getJsonField(queue, 'slow_path') === true ? ' (slow path)' : ''}`,
     getStringField(queue, 'depth'),
     getStringField(queue, 'oldest_scheduled_at'),
-    getStringField(queue, 'blocked_by'),
+    getStringField(queue, getJsonField(queue, 'hold') === undefined ? 'blocked_by' : 'hold'),
   ]);
   const listedDepth = queues.reduce<number>((sum, queue) => sum + Number(getStringField(queue, 'depth')), 0);
   const unlistedDepth = Number(getStringField(backlog, 'queued')) - listedDepth;

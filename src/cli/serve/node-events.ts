@@ -67,9 +67,19 @@ export function createNodeEventLogger(
     },
     claimsReclaimed: (count) =>
       log.warn({ executions: count }, 'reclaimed runs that lost or restarted nodes had left unfinished'),
-    queueBehind: ({ target, namespace, limit, kind, depth, blockedBy }, ageMs) =>
+    queueBehind: ({ target, namespace, limit, kind, depth, blockedBy, jobType: job, hold }, ageMs) =>
       log.warn(
-        { target, namespace, limit, kind, waiting: depth, age_s: Math.round(ageMs / 1_000), blocked_by: blockedBy },
+        {
+          target,
+          namespace,
+          limit,
+          kind,
+          waiting: depth,
+          age_s: Math.round(ageMs / 1_000),
+          blocked_by: blockedBy,
+          job,
+          hold,
+        },
         'a queue is falling behind; "xcron target list" shows the backlogs. Logged at most once a minute',
       ),
     targetsChanged({ down, back }, nowMs) {

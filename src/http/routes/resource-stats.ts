@@ -1,5 +1,6 @@
 import { Type } from 'typebox';
 import { closedObject, countSchema, nullable, optionalText } from '../../admin/schema-builders.ts';
+import { jobQueueFields, toJobQueueJson } from '../../admin/target-operations.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
 import { PATHS_PER_TARGET_MAX } from '../../observability/path-latency.ts';
 import type { RequestSummary } from '../../observability/request-histogram.ts';
@@ -52,6 +53,7 @@ const backlogFields = {
       limit: nullable('string', 'The limit of its tasks.'),
       depth: countSchema('The number of due runs in it.'),
       oldest_scheduled_at: text('When its oldest run was due.'),
+      ...jobQueueFields,
       blocked_by: Type.Unsafe({
         type: ['string', 'null'],
         enum: [...WAIT_REASONS, null],
@@ -65,13 +67,14 @@ const backlogFields = {
 const toBacklogJson = (backlog: ResourceBacklog | null) => ({
   queued: backlog?.queued ?? null,
   oldest_scheduled_at: toIsoOrNull(backlog?.oldestDueAtMs ?? null),
-  queues: (backlog?.queues ?? []).map(({ namespace, target, limit, depth, oldestDueAtMs, blockedBy }) => ({
+  queues: (backlog?.queues ?? []).map(({ namespace, target, limit, depth, oldestDueAtMs, blockedBy, ...job }) => ({
     namespace,
     target,
     limit,
     depth,
     oldest_scheduled_at: toIsoOrNull(oldestDueAtMs),
     blocked_by: blockedBy,
+    ...toJobQueueJson(job),
   })),
 });
 

@@ -278,6 +278,13 @@ export interface QueueResponse {
   readonly depth: number;
   /** When its oldest run was due. */
   readonly oldest_scheduled_at: string;
+  /** The job type of its runs. */
+  readonly job?: string;
+  /**
+   * Why its jobs are on hold. `paused`: their type or worker name is paused. `undeclared`: no connected worker declares
+   * their type.
+   */
+  readonly hold?: 'paused' | 'undeclared';
   /** What blocks the queue, as in `GET /v1/targets`. */
   readonly blocked_by:
     | 'target_concurrency'

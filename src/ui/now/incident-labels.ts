@@ -49,6 +49,7 @@ export function describeIncident({ kind, health, target, limit, cause, task_coun
     case 'node_concurrency':
       return { title: 'All slots of the nodes are in use', href: '#/targets' };
     case 'scheduling_paused':
+      if (target !== null) return { title: `Jobs paused: ${name}`, href: targetHref };
       return { title: 'All scheduling is paused', href: '#/cluster' };
     case 'no_leader':
       return { title: 'The cluster has no leader', href: '#/cluster' };

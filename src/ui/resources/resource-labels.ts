@@ -61,8 +61,12 @@ const BLOCKER_LABELS: Readonly<Record<NonNullable<QueueResponse['blocked_by']>, 
 };
 
 /** Describes what blocks a queue. `hasNoWorker` is true if its target is a worker that is not connected. */
-export function describeBlocker({ blocked_by: blocker, target }: QueueResponse, hasNoWorker = false): string {
+export function describeBlocker(
+  { blocked_by: blocker, target, job = 'the job', hold }: QueueResponse,
+  hasNoWorker = false,
+): string {
   if (blocker === null) return 'not blocked';
+  if (hold !== undefined) return hold === 'paused' ? 'paused' : `no worker declares ${job}`;
   if (isReceiverUrl(target ?? '') && (blocker === 'target_down' || blocker === 'target_concurrency')) {
     if (hasNoWorker) return 'no worker connected';
     if (blocker === 'target_concurrency') return 'all workers busy';

@@ -64,7 +64,7 @@ function describeHealthCause({ kind, name }: NonNullable<TaskWithHealth['health_
     case 'notification_failed':
       return 'this notification was not delivered';
     case 'scheduling_paused':
-      return 'all scheduling is paused';
+      return name === null ? 'all scheduling is paused' : ['this job of ', link('worker'), ' is paused'];
     case 'no_leader':
       return <a href="#/cluster">the cluster has no leader</a>;
     case 'no_sender':
