@@ -109,6 +109,8 @@ async function sendRunRequests({ record, advance, put, acceptedRun }: ExampleSes
   await record({ route: 'retryDeadLetters', body: { filter: { reason: '404' } } });
   await advance('1s');
   await record({ route: 'readStatistics', show: 'window bucket total.created total.succeeded total.dead_letters' });
+  await record({ route: 'discardDeadLetters', body: { filter: { reason: '404' }, dry_run: true } });
+  await record({ route: 'discardExecution', params: ['key:invoice', '1'], show: 'id key' });
 
   await put('sync', { schedule: '@hourly', misfire: 'skip', callback: { url: 'xcron://reports/sync' } });
   await record({ route: 'pauseCluster' });

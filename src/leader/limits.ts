@@ -50,6 +50,10 @@ export const OPEN_CLAIMS_PAGE_SIZE = 1_024;
 export const RETENTION_BATCH_SIZE = 100;
 /** The maximum number of dead letters retained per task, regardless of their age. */
 export const DEAD_LETTERS_PER_TASK_MAX = 1_000;
+/** The maximum number of dead letters per job type or target that outlast the retention of their finished tasks. */
+export const DEAD_LETTERS_PER_GROUP_MAX = 10_000;
+/** The maximum number of job types and targets whose dead letters are counted at a time. */
+export const DEAD_LETTER_GROUPS_MAX = 100_000;
 /** The maximum number of tasks that are tracked for having too many dead letters. */
 export const DEAD_LETTER_CANDIDATES_MAX = 10_000;
 

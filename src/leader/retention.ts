@@ -14,6 +14,7 @@ import { ageCutoffMs } from '../tasks/occurrences/clock-jumps.ts';
 import { resolveRetention } from '../tasks/retention/retention-policy.ts';
 import type { TaskId } from '../tasks/task.ts';
 import { decodeTaskKeyRowKey, encodeTaskKeyRowKey, getExcessTombstoneRange } from '../tasks/task-key.ts';
+import { FinishedTaskPruner } from './finished-task-pruner.ts';
 import { DEAD_LETTER_CANDIDATES_MAX, DEAD_LETTERS_PER_TASK_MAX, RETENTION_BATCH_SIZE } from './limits.ts';
 import type { LeaderService } from './service-runner.ts';
 
@@ -37,6 +38,7 @@ export class RetentionService implements LeaderService {
   /** Every node passes it each applied entry, so that a new leader knows the candidates. */
   readonly deadLetters = new DeadLetterPruner();
   readonly #runs = new RunPruner();
+  readonly #tasks = new FinishedTaskPruner();
   readonly #options: RetentionOptions;
 
   constructor(options: RetentionOptions) {
@@ -47,7 +49,7 @@ export class RetentionService implements LeaderService {
   async run(signal: AbortSignal): Promise<void> {
     const { projection, replica, isClockReliable, checkedTimeMs, stopSignal } = this.#options;
     const mayDelete = (): boolean => !signal.aborted && !stopSignal.aborted && isClockReliable();
-    const pruners = { runs: this.#runs, deadLetters: this.deadLetters };
+    const pruners = { runs: this.#runs, tasks: this.#tasks, deadLetters: this.deadLetters };
     try {
       while (mayDelete() && (await enforceRetention(projection, replica, pruners, checkedTimeMs()))) {
         // Repeat while a batch was not enough.
@@ -65,7 +67,7 @@ export class RetentionService implements LeaderService {
 export async function enforceRetention(
   projection: Projection,
   replica: Replica,
-  pruners: { readonly runs: RunPruner; readonly deadLetters: DeadLetterPruner },
+  pruners: { readonly runs: RunPruner; readonly tasks: FinishedTaskPruner; readonly deadLetters: DeadLetterPruner },
   clusterTimeMs: number,
 ): Promise<boolean> {
   const level = featureLevelOf(replica.core.configuration);
@@ -93,10 +95,9 @@ export async function enforceRetention(
     addDecision([{ type: 'task-exists', taskId }], [{ type: 'HistoryPruned', taskId, throughRun: 0, runs: [run] }]);
   }
   const finishedBeforeMs = olderThan(settings.finishedTasksMs);
-  for (const { taskId, runs, complete } of await projection.finishedTasksBefore(
-    finishedBeforeMs,
-    RETENTION_BATCH_SIZE,
-  )) {
+  // `listPrunable` has flushed. A task that has changed since is checked again here.
+  const expiredTasks = await pruners.tasks.nextBatch(projection, finishedBeforeMs);
+  for (const { taskId, runs, complete } of await projection.listFirstRuns(expiredTasks)) {
     const task = await projection.readTask(taskId);
     // The task has run again in the meantime. Its retention period starts at the end of that run.
     if (task === undefined || task.finishedAtMs === null || task.finishedAtMs >= finishedBeforeMs) continue;

@@ -153,7 +153,11 @@ export async function queryEverything(
     }
     for (const beforeMs of [START_MS + 120_000, FAR_FUTURE_MS]) {
       results[`letters ${beforeMs}, ${limit}`] = await reads.deadLettersBefore(beforeMs, limit);
-      results[`finished ${beforeMs}, ${limit}`] = await reads.finishedTasksBefore(beforeMs, limit);
+      const finished = await reads.newestFinishedTasks({ finishedAtMs: beforeMs, taskId: '0' as TaskId }, limit);
+      results[`finished ${beforeMs}, ${limit}`] = [
+        finished,
+        await reads.listFirstRuns(finished.map(({ taskId }) => taskId)),
+      ];
       results[`keys ${beforeMs}, ${limit}`] = await reads.keysExpiredBefore(beforeMs, limit);
       results[`later keys ${beforeMs}, ${limit}`] = await reads.keysExpiredBefore(beforeMs, limit, START_MS + 60_000);
     }

@@ -434,7 +434,7 @@ export function projectionContract(name: string, runs: number, create: Create, d
       assert.deepEqual(await paged(projection), expected);
     });
 
-    declareTest('finishedTasksBefore returns a finished task with a bounded number of its runs', async () => {
+    declareTest('listFirstRuns returns a finished task with a bounded number of its runs', async () => {
       const given = new Scenario().create({ schedule: '* * * * * *' });
       for (let run = 1; run <= 1_002; run += 1) {
         given.after(1_000).claim();
@@ -442,7 +442,7 @@ export function projectionContract(name: string, runs: number, create: Create, d
       }
       given.when({ type: 'CancelTask', version: null });
       await applyNewEntries(given);
-      const [found] = await projection.finishedTasksBefore(FAR_FUTURE_MS, 1);
+      const [found] = await projection.listFirstRuns([given.taskId]);
       assert.equal(found?.runs.length, 1_000);
       assert.equal(found.complete, false);
       await projection.flush();
@@ -452,7 +452,7 @@ export function projectionContract(name: string, runs: number, create: Create, d
         by: 'retention',
       });
       await applyNewEntries(given);
-      assert.deepEqual(await projection.finishedTasksBefore(FAR_FUTURE_MS, 1), [
+      assert.deepEqual(await projection.listFirstRuns([given.taskId]), [
         { taskId: given.taskId, runs: [1_001, 1_002], complete: true },
       ]);
     });

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { FinishedTaskPruner } from '../../src/leader/finished-task-pruner.ts';
 import { DeadLetterPruner, enforceRetention, RunPruner } from '../../src/leader/retention.ts';
 import type { Replica } from '../../src/replication/replica.ts';
 import { FINISHED_TASK_RETENTION_MS } from '../../src/tasks/limits.ts';
@@ -34,7 +35,7 @@ test('retention frees a task key when it purges the last task with that key, and
   await enforceRetention(
     projection,
     replica as unknown as Replica,
-    { runs: new RunPruner(), deadLetters: new DeadLetterPruner() },
+    { runs: new RunPruner(), tasks: new FinishedTaskPruner(), deadLetters: new DeadLetterPruner() },
     0,
   );
   assert.equal(given.state.tasks.size, 1);

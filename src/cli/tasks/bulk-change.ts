@@ -16,13 +16,13 @@ export interface TaskFilterOptions extends ServerOptions {
   readonly cursor?: string;
   /** Only for `retry`. */
   readonly waiting?: true;
-  /** Restricts `retry` to the runs of this task. Set internally; there is no flag for it. */
+  /** Restricts `retry` or `discard` to the runs of this task. Set internally; there is no flag for it. */
   readonly taskId?: string;
   /** Suppresses the summary if nothing matched. Set internally; there is no flag for it. */
   readonly isQuiet?: boolean;
 }
 
-export type BulkAction = 'pause' | 'resume' | 'run' | 'cancel' | 'retry' | 'hurry';
+export type BulkAction = 'pause' | 'resume' | 'run' | 'cancel' | 'retry' | 'discard' | 'hurry';
 
 const BULK_ACTIONS: Readonly<
   Record<BulkAction, { readonly path: string; readonly done: string; readonly noun: string }>
@@ -32,6 +32,7 @@ const BULK_ACTIONS: Readonly<
   run: { path: '/v1/tasks/bulk/run', done: 'run manually', noun: 'tasks' },
   cancel: { path: '/v1/tasks/bulk/cancel', done: 'cancelled', noun: 'tasks' },
   retry: { path: '/v1/dead-letters/retry', done: 'retried', noun: 'runs' },
+  discard: { path: '/v1/dead-letters/discard', done: 'discarded', noun: 'runs' },
   hurry: { path: '/v1/tasks/bulk/retry', done: 'retried now', noun: 'tasks with waiting runs' },
 };
 

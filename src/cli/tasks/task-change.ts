@@ -65,15 +65,17 @@ export async function applyTaskAction(
   return exit;
 }
 
-/** Retries one run, all failed runs of a task, or all runs that match a filter. */
-export async function retryRuns(
+/** Retries or discards one run, all failed runs of a task, or all runs that match a filter. */
+export async function retryOrDiscardRuns(
+  action: 'retry' | 'discard',
   id: string | undefined,
   run: number | undefined,
   options: TaskFilterOptions,
   context: CommandContext,
 ): Promise<ExitCode> {
   const { terminal } = context;
-  if (id === undefined) return retryMatching(options, context);
+  if (id === undefined)
+    return action === 'retry' ? retryMatching(options, context) : runBulkAction(action, options, context);
   if (hasTaskFilter(options))
     return printUsageError(terminal, 'give either a task or a filter such as --tag, not both');
   if (run !== undefined && options.dryRun === true)
@@ -87,12 +89,14 @@ export async function retryRuns(
     const found = await client.send({ method: 'GET', path });
     if (!found.ok) return printFailure(terminal, found);
     const taskId = readTask(found.json).id;
-    const isQuiet = await retryWaiting(client, taskId, options, context);
-    return runBulkAction('retry', { ...options, taskId, isQuiet }, context);
+    const isQuiet = action === 'retry' && (await retryWaiting(client, taskId, options, context));
+    return runBulkAction(action, { ...options, taskId, isQuiet }, context);
   }
-  const response = await client.send({ method: 'POST', path: `${path}/executions/${run}/retry` });
+  const response = await client.send({ method: 'POST', path: `${path}/executions/${run}/${action}` });
   if (!response.ok) return printFailure(terminal, response);
-  terminal.out(`run ${run} of task ${escapeControlCharacters(id)} is being retried`);
+  terminal.out(
+    `run ${run} of task ${escapeControlCharacters(id)} ${action === 'retry' ? 'is being retried' : 'is discarded'}`,
+  );
   return EXIT_CODES.done;
 }
 

@@ -163,24 +163,44 @@ const retryRun: ApiRoute = {
     'if_match_refused',
     'outcome_unknown',
   ],
-  async handle(request, { node, requestContext }) {
+  handle: createRunHandler('RetryRun', 202),
+};
+
+const discardRun: ApiRoute = {
+  ...retryRun,
+  id: 'discardExecution',
+  path: '/v1/tasks/{task_id}/executions/{run}/discard',
+  summary: 'Delete a dead letter (a permanently failed run)',
+  success: { status: 200, description: 'The run is deleted. The response is the current task.', schema: taskSchema },
+  errors: [
+    'task_not_found',
+    'run_not_failed',
+    'version_mismatch',
+    'if_match_refused',
+    'feature_level_too_low',
+    'outcome_unknown',
+  ],
+  handle: createRunHandler('DiscardRun', 200),
+};
+
+type RunCommandType = 'RetryRun' | 'DiscardRun';
+
+function createRunHandler(type: RunCommandType, status: 200 | 202): ApiRoute['handle'] {
+  return async (request, { node, requestContext }) => {
     const conditions = parsePreconditions(request.headers);
     if (!conditions.ok) return conditions.error;
     const taskId = await findTaskId(request, node);
     if (typeof taskId !== 'string') return taskId;
     const { run = '' } = request.params;
     if (!/^[1-9][0-9]{0,14}$/.test(run)) return apiError('run_not_failed', 'the task has no run with this number');
-    const outcome = await node.submit(
-      { type: 'RetryRun', taskId, run: Number(run), version: conditions.value },
-      requestContext,
-    );
+    const outcome = await node.submit({ type, taskId, run: Number(run), version: conditions.value }, requestContext);
     return outcome.outcome === 'committed'
-      ? buildTaskResponse(node, outcome.task, 202)
+      ? buildTaskResponse(node, outcome.task, status)
       : submitOutcomeToApiError(outcome);
-  },
-};
+  };
+}
 
-const retryAllBody = closedObject({
+const bulkBody = closedObject({
   filter: Type.Object(
     {
       all: Type.Optional(Type.Boolean({ description: 'Must be true if there is no other filter.' })),
@@ -202,12 +222,12 @@ const retryAllBody = closedObject({
       description: '`next_cursor` of the previous response.',
     }),
   ),
-  dry_run: Type.Optional(Type.Boolean({ description: 'Only count the runs, without retrying them.' })),
+  dry_run: Type.Optional(Type.Boolean({ description: 'Only count the runs, without changing them.' })),
 });
 
-const retryAllResponse = closedObject({
+const bulkResponse = closedObject({
   matched: countSchema('Number of runs that match.'),
-  done: countSchema('Number of runs that were retried.'),
+  done: countSchema('Number of runs that were retried or discarded.'),
   next_cursor: nullable('string', 'Send it with the same filter to continue; null after the last run.'),
 });
 
@@ -220,13 +240,26 @@ const retryDeadLetters: ApiRoute = {
   method: 'POST',
   path: '/v1/dead-letters/retry',
   summary: 'Retry the dead letters that match a filter, newest first; each request handles a limited number',
-  body: retryAllBody,
+  body: bulkBody,
   dryRunIn: 'body',
-  success: { status: 200, description: 'The number of runs, and where to continue.', schema: retryAllResponse },
+  success: { status: 200, description: 'The number of runs, and where to continue.', schema: bulkResponse },
   errors: ['cursor_refused', 'outcome_unknown'],
-  async handle({ json, signal }, context) {
+  handle: createBulkHandler('RetryRun'),
+};
+
+const discardDeadLetters: ApiRoute = {
+  ...retryDeadLetters,
+  id: 'discardDeadLetters',
+  path: '/v1/dead-letters/discard',
+  summary: 'Delete the dead letters that match a filter, newest first; each request handles a limited number',
+  errors: [...retryDeadLetters.errors, 'feature_level_too_low'],
+  handle: createBulkHandler('DiscardRun'),
+};
+
+function createBulkHandler(type: RunCommandType): ApiRoute['handle'] {
+  return async ({ json, signal }, context) => {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
-    const body = json.value as Static<typeof retryAllBody>;
+    const body = json.value as Static<typeof bulkBody>;
     const { filter, limit = BULK_TASKS_MAX, cursor = null, dry_run: isDryRun = false } = body;
     const { all = false, ...criteria } = filter;
     if (Object.keys(criteria).length === 0 && !all)
@@ -245,7 +278,7 @@ const retryDeadLetters: ApiRoute = {
         page: { matched, done },
         nextCursor: at && encodeDeadLetterCursor(at),
       });
-      // If some runs were already retried, report the progress. The next request gets the error if it persists.
+      // If some runs were already changed, report the progress. The next request gets the error if it persists.
       if (!listed.ok)
         return done > 0 && below !== null ? respond(below) : unavailableError(listed.reason, listed.retryAfterMs);
       const { rows, through } = listed.value;
@@ -253,11 +286,11 @@ const retryDeadLetters: ApiRoute = {
       const matching = inRange.filter(
         ({ task, execution }) => matchesFailureFilter(task, filter) && hasFailureReason(execution, filter.reason),
       );
-      const retried = isDryRun ? { done: 0, failure: null } : await retryAll(matching, context);
-      done += retried.done;
-      if (retried.failure !== null) {
-        matched += retried.done;
-        return done > 0 && below !== null ? respond(below) : retried.failure;
+      const submitted = isDryRun ? { done: 0, failure: null } : await submitAll(type, matching, context);
+      done += submitted.done;
+      if (submitted.failure !== null) {
+        matched += submitted.done;
+        return done > 0 && below !== null ? respond(below) : submitted.failure;
       }
       scanned += rows.length;
       matched += matching.length;
@@ -267,23 +300,22 @@ const retryDeadLetters: ApiRoute = {
       if (!isEnd && scanned < limit && rows.length === batchSize) continue;
       return respond(isEnd ? null : below);
     }
-  },
-};
+  };
+}
 
-interface RetryResult {
+interface BatchResult {
   readonly done: number;
   readonly failure: ApiError | null;
 }
 
 /** Retries the runs. A rejection because the task was paused or cancelled concurrently does not count as a failure. */
-async function retryAll(
+async function submitAll(
+  type: RunCommandType,
   runs: readonly ExecutionWithTask[],
   { node, requestContext }: ApiContext,
-): Promise<RetryResult> {
+): Promise<BatchResult> {
   const outcomes = await Promise.all(
-    runs.map(({ execution: { taskId, run } }) =>
-      node.submit({ type: 'RetryRun', taskId, run, version: null }, requestContext),
-    ),
+    runs.map(({ execution: { taskId, run } }) => node.submit({ type, taskId, run, version: null }, requestContext)),
   );
   const failed = outcomes.find(({ outcome }) => outcome === 'unavailable' || outcome === 'unknown');
   return {
@@ -298,4 +330,6 @@ export const failureRoutes: readonly ApiRoute[] = [
   listFailureGroups,
   retryRun,
   retryDeadLetters,
+  discardRun,
+  discardDeadLetters,
 ];

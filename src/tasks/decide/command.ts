@@ -142,13 +142,26 @@ export interface RetryRun extends TaskCommandBase {
   readonly run: number;
 }
 
+/** Deletes a dead letter, whatever the state of its task. Since entry version 11. */
+export interface DiscardRun extends TaskCommandBase {
+  readonly type: 'DiscardRun';
+  readonly run: number;
+}
+
 /** Immediately sends all runs of the task that are waiting for their next attempt or for their target. */
 export interface RetryWaitingRuns extends TaskCommandBase {
   readonly type: 'RetryWaiting';
 }
 
 /** Commands on individual runs. They do not modify the task, so its version stays the same. */
-export type ManualRunCommand = RunTask | RetryRun | RetryWaitingRuns | SkipRun | BackfillTask | StopBackfill;
+export type ManualRunCommand =
+  | RunTask
+  | RetryRun
+  | DiscardRun
+  | RetryWaitingRuns
+  | SkipRun
+  | BackfillTask
+  | StopBackfill;
 export type ChangeCommand = UpdateTask | PauseTask | ResumeTask | CancelTask | ManualRunCommand;
 export type Command = CreateTask | PutTask | ChangeCommand;
 

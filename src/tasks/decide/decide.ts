@@ -46,7 +46,7 @@ import {
 } from './command.ts';
 import { checkConditions } from './conditions.ts';
 import { getImplicitAnchorMs, getSeed } from './initial-state.ts';
-import { decideManualRun, isManualRunCommand } from './manual-runs.ts';
+import { decideDiscard, decideManualRun, isManualRunCommand } from './manual-runs.ts';
 
 /**
  * Input for deciding a command. Only the leader turns commands into events, and only once (invariant I3). The
@@ -169,6 +169,10 @@ export function decideChange(
   if (outOfScope !== null) return refused(outOfScope);
   const conditionFailure = checkConditions(command.version, task);
   if (conditionFailure !== null) return refused(conditionFailure);
+  if (command.type === 'DiscardRun') {
+    const decided = decideDiscard(command, open[0]);
+    return decided.ok ? ok({ ...decided.value, by: context.by }) : decided;
+  }
   if (task.finishedAtMs !== null && !mayRunAgain(command, task, context)) {
     return refused(createRefusal('task_finished', `the task is ${task.state}, so it can no longer be changed`));
   }

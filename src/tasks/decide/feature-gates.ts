@@ -15,7 +15,8 @@ import { createRefusal } from './command.ts';
  */
 export function applyFeatureGates(level: number, command: Command): Result<Command, Refusal> {
   if (level >= ENTRY_VERSION) return ok(command);
-  // Version 9 supports every command type, so only newer fields need to be checked.
+  if (command.type === 'DiscardRun' && level < FEATURE_LEVELS.jobs) return COMMAND_REFUSED;
+  // Version 9 supports every other command type, so only newer fields need to be checked.
   if (level >= FEATURE_LEVELS.namespaces)
     return checkGatedFields(draftFieldsOf(command), level) ?? ok(dropTracestate(command, level));
   if (command.type === 'RetryWaiting') return COMMAND_REFUSED;

@@ -21,6 +21,7 @@ import {
   type BackfillTask,
   type ChangeCommand,
   createRefusal,
+  type DiscardRun,
   type ManualRunCommand,
   type Refusal,
   type SkipRun,
@@ -47,6 +48,7 @@ interface ManualRunContext {
 const MANUAL_COMMAND_TYPES: Readonly<Record<ManualRunCommand['type'], true>> = {
   RunTask: true,
   RetryRun: true,
+  DiscardRun: true,
   RetryWaiting: true,
   SkipRun: true,
   BackfillTask: true,
@@ -56,8 +58,22 @@ const MANUAL_COMMAND_TYPES: Readonly<Record<ManualRunCommand['type'], true>> = {
 export const isManualRunCommand = (command: { readonly type: ChangeCommand['type'] }): command is ManualRunCommand =>
   command.type in MANUAL_COMMAND_TYPES;
 
+export function decideDiscard({ taskId, run }: DiscardRun, execution: Execution | undefined): ManualDecisionResult {
+  if (execution?.state !== 'failed') {
+    const why = execution === undefined ? 'does not exist, or is no longer retained' : 'has not failed permanently';
+    return refused(createRefusal('run_not_failed', `run ${run} of the task ${why}`));
+  }
+  return ok({
+    requires: [
+      { type: 'task-exists', taskId },
+      { type: 'run-failed', taskId, run },
+    ],
+    events: [{ type: 'HistoryPruned', taskId, throughRun: 0, runs: [run] }],
+  });
+}
+
 export function decideManualRun(
-  command: ManualRunCommand,
+  command: Exclude<ManualRunCommand, DiscardRun>,
   task: Task,
   open: readonly Execution[],
   context: ManualRunContext,

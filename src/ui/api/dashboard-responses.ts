@@ -38,7 +38,7 @@ export interface BulkResponse extends BulkActionResult {
 export interface RetryResponse {
   /** Number of runs that match. */
   readonly matched: number;
-  /** Number of runs that were retried. */
+  /** Number of runs that were retried or discarded. */
   readonly done: number;
   /** Send it with the same filter to continue; null after the last run. */
   readonly next_cursor: string | null;

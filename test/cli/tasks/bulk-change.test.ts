@@ -91,6 +91,21 @@ describe('bulk task actions', () => {
     assert.match(await retry('--target', 'http://a/', '--waiting'), /xcron target retry/);
   });
 
+  test('task discard deletes one dead letter, those of a task or those of a target, and retries nothing', async (t) => {
+    const bulk = '/v1/dead-letters/discard';
+    const node = await startFakeNode(t, ({ url }) => (url === bulk ? bulkResponse(3, 3) : ok(sampleTaskJson())));
+    const discard = async (...args: string[]) =>
+      (await runCliInProcess(['task', 'discard', ...args, '--server', node.url])).out;
+    assert.equal(await discard('17', '4'), 'run 4 of task 17 is discarded');
+    assert.equal(await discard('17'), '3 runs discarded');
+    assert.equal(await discard('--target', 'http://a/'), '3 runs discarded');
+    assert.equal(await discard(), '');
+    assert.deepEqual(
+      node.requests.map(({ url }) => url),
+      ['/v1/tasks/17/executions/4/discard', '/v1/tasks/17', bulk, bulk],
+    );
+  });
+
   test('task retry retries one dead letter by run number, or all dead letters of a target', async (t) => {
     const node = await startFakeNode(t, ({ url }) =>
       url === '/v1/dead-letters/retry' ? bulkResponse(3, 3) : ok(sampleTaskJson(), 202),

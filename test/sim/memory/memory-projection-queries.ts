@@ -239,16 +239,30 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
           .sort((a, b) => (a.endedAtMs ?? 0) - (b.endedAtMs ?? 0) || compareRuns(a, b)),
         limit,
       ),
-    finishedTasksBefore(finishedBeforeMs, limit) {
+    newestFinishedTasks(below, limit) {
       const executionsOf = byTask();
+      const compare = (a: typeof below, b: typeof below) =>
+        b.finishedAtMs - a.finishedAtMs || compareTaskIds(b.taskId, a.taskId);
       return [...tasks.values()]
-        .filter(({ finishedAtMs }) => finishedAtMs !== null && finishedAtMs < finishedBeforeMs)
-        .sort((a, b) => (a.finishedAtMs ?? 0) - (b.finishedAtMs ?? 0) || compareTaskIds(a.taskId, b.taskId))
+        .flatMap(({ taskId, finishedAtMs, definition }) =>
+          finishedAtMs === null ? [] : [{ taskId, finishedAtMs, definition }],
+        )
+        .filter((row) => compare(row, below) > 0)
+        .sort(compare)
         .slice(0, limit)
-        .map(({ taskId }) => {
-          const runs = runsOf(executionsOf(taskId), () => true);
-          return { taskId, runs: runs.slice(0, RUNS_PER_RESPONSE_MAX), complete: runs.length <= RUNS_PER_RESPONSE_MAX };
-        });
+        .map(({ definition: { namespace, name, callback }, ...row }) => ({
+          ...row,
+          deadLetters: runsOf(executionsOf(row.taskId), ({ state }) => state === 'failed').length,
+          target: { ...(namespace === undefined ? {} : { namespace }), name, callback: { url: callback.url } },
+        }));
+    },
+    listFirstRuns(taskIds) {
+      if (taskIds.length === 0) return [];
+      const executionsOf = byTask();
+      return taskIds.map((taskId) => {
+        const runs = runsOf(executionsOf(taskId), () => true);
+        return { taskId, runs: runs.slice(0, RUNS_PER_RESPONSE_MAX), complete: runs.length <= RUNS_PER_RESPONSE_MAX };
+      });
     },
     keysExpiredBefore: (expiresBeforeMs, limit, fromMs = Number.NEGATIVE_INFINITY) =>
       [...keys.values()]

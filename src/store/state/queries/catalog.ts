@@ -17,10 +17,11 @@ export const QUERIES = {
   ...DUE_QUERIES,
   ...FAILURE_QUERIES,
   ...RETENTION_QUERIES,
+  listFirstRuns,
 };
 
 /** Includes the queries that only the store runs. */
-const CATALOG = { ...QUERIES, listFirstRuns, countUnfinishedTasks };
+const CATALOG = { ...QUERIES, countUnfinishedTasks };
 
 type Methods<Table> = {
   readonly [Name in keyof Table]: Table[Name] extends { read(context: never, ...args: infer Args): infer Result }

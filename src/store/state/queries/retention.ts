@@ -9,9 +9,10 @@ import { compareTaskIds, type ProjectionPage, type RunRef } from '../positions.t
 import { PRUNE_SCAN_TASKS_MAX, RUNS_PER_RESPONSE_MAX, SEARCH_ROWS_MAX } from '../projection-limits.ts';
 import { OWN_RETENTION_TAG } from '../row-columns.ts';
 import { parseRunKey } from '../rows.ts';
+import { parseTaskTarget, selectTaskTarget, type TaskTarget } from '../task-target.ts';
 import { DEAD_LETTERS } from './failures.ts';
-import { defineList, FROM_KEYS, FROM_UPDATED_TASKS } from './keyset.ts';
-import { defineQuery } from './query.ts';
+import { defineList, FROM_KEYS, prepareKeyset } from './keyset.ts';
+import { defineFileQuery, defineQuery } from './query.ts';
 
 /** The retention limits of tasks that have none of their own, and the time from which ages are measured. */
 export interface PruneCriteria {
@@ -25,6 +26,16 @@ export interface PrunableTask {
   readonly taskId: TaskId;
   readonly throughRun: number;
   readonly runs: readonly number[];
+}
+
+export interface FinishedTaskPosition {
+  readonly finishedAtMs: number;
+  readonly taskId: TaskId;
+}
+
+export interface FinishedTask extends FinishedTaskPosition {
+  readonly deadLetters: number;
+  readonly target: TaskTarget;
 }
 
 interface FinishedTaskRuns {
@@ -45,15 +56,6 @@ const oldDeadLetters = defineList({
   where: `${DEAD_LETTERS.where} AND ended_at < @beforeMs`,
   rowsOf: (execution: Execution, { beforeMs }: Cutoff) =>
     DEAD_LETTERS.rowsOf(execution).filter(({ endedAtMs }) => endedAtMs < beforeMs),
-});
-
-const finishedTasks = defineList({
-  from: 'tasks',
-  where: 'finished_at < @beforeMs',
-  keys: { finishedAtMs: 'finished_at', taskId: 'id' },
-  source: FROM_UPDATED_TASKS,
-  rowsOf: ({ taskId, finishedAtMs }: Task, { beforeMs }: Cutoff) =>
-    finishedAtMs !== null && finishedAtMs < beforeMs ? [{ taskId, finishedAtMs }] : [],
 });
 
 const expiredKeys = defineList({
@@ -94,12 +96,20 @@ export const RETENTION_QUERIES = {
       (await oldDeadLetters.read(context, null, limit, { beforeMs })).map(({ taskId, run }) => ({ taskId, run })),
   }),
 
-  finishedTasksBefore: defineQuery({
-    prepare: finishedTasks.prepare,
-    async read(context, beforeMs: number, limit: number) {
-      const taskIds = (await finishedTasks.read(context, null, limit, { beforeMs })).map(({ taskId }) => taskId);
-      return context.run(listFirstRuns, taskIds);
-    },
+  /** Lists the finished tasks below a position, most recently finished first, as of the last flush. */
+  newestFinishedTasks: defineFileQuery('last-flush', (database) => {
+    type Row = Omit<FinishedTask, 'target'> & { readonly target: string | null };
+    const scan = prepareKeyset<Row, FinishedTaskPosition>(database, {
+      from: 'tasks',
+      keys: { finishedAtMs: 'finished_at', taskId: 'id' },
+      descending: true,
+      columns: {
+        deadLetters: `(SELECT count(*) FROM executions WHERE task_id = tasks.id AND executions.state = 'failed')`,
+        target: selectTaskTarget('tasks.id'),
+      },
+    });
+    return (below: FinishedTaskPosition, limit: number): readonly FinishedTask[] =>
+      scan(below, limit).rows.map((row) => ({ ...row, target: parseTaskTarget(row.target) }));
   }),
 
   /** Lists the idempotency keys that expire between `fromMs` and `beforeMs`, earliest first. */
@@ -112,6 +122,7 @@ export const RETENTION_QUERIES = {
   }),
 };
 
+/** Lists a limited number of runs of each task, oldest first. */
 export const listFirstRuns = defineQuery({
   prepare(database: Database.Database) {
     const runs = database
