@@ -135,6 +135,8 @@ async function sendBulkRequests({ record, advance }: ExampleSession): Promise<vo
     await record({ route, body: { filter: { tag: 'mail' } } });
     await advance('1s');
   }
+  const job = { app: 'shop', job: 'reindex', data: { user: 7 }, key: 'user-7', delay: '1h', max_wait: '6h' };
+  await record({ route: 'enqueueJobs', body: { jobs: [job] } });
 }
 
 async function sendConfigurationRequests({ record }: ExampleSession): Promise<void> {

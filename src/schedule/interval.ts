@@ -11,7 +11,7 @@ const EXAMPLE = 'write it as 90s, 5m, 2h or 1h30m';
  * Parses a duration such as `90s`, `1h30m`, `1.5h` (as in Go and Kubernetes) or `5 minutes` (as in EventBridge). `end`
  * is the error position if the duration is missing.
  */
-export function parseInterval(words: readonly ScheduleToken[], end: number): ScheduleParseResult<number> {
+export function parseDurationWords(words: readonly ScheduleToken[], end: number): ScheduleParseResult<number> {
   // Spaces are preserved, because `1 30s` is not 130 seconds.
   const text = words.map((word) => word.text).join(' ');
   const start = words[0]?.start ?? end;
@@ -27,11 +27,17 @@ export function parseInterval(words: readonly ScheduleToken[], end: number): Sch
     const fixes = ['s', 'm'].map((letter) => ({ start: after, end: after, text: letter }));
     return refuse(position, `${quoteInput(number)} has no unit, such as s for seconds or m for minutes`, ...fixes);
   }
-  if (totalMs < INTERVAL_MIN_MS)
-    return refuse(start, `${quoteInput(text)} is too short: an interval must be at least one second`);
-  if (totalMs > INTERVAL_MAX_MS)
-    return refuse(start, `${quoteInput(text)} is too long: an interval must be at most 366 days`);
   return ok(totalMs);
+}
+
+export function parseInterval(words: readonly ScheduleToken[], end: number): ScheduleParseResult<number> {
+  const parsed = parseDurationWords(words, end);
+  if (!parsed.ok || (parsed.value >= INTERVAL_MIN_MS && parsed.value <= INTERVAL_MAX_MS)) return parsed;
+  const text = words.map((word) => word.text).join(' ');
+  const start = words[0]?.start ?? end;
+  if (parsed.value < INTERVAL_MIN_MS)
+    return refuse(start, `${quoteInput(text)} is too short: an interval must be at least one second`);
+  return refuse(start, `${quoteInput(text)} is too long: an interval must be at most 366 days`);
 }
 
 /** Maps an index in the space-joined tokens to its position in the original schedule text. */

@@ -3,7 +3,8 @@ import type { ScheduleToken } from './cron-expression.ts';
 import { localToInstantSec } from './cron-fires.ts';
 import { isWrittenInDays } from './day-interval.ts';
 import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.ts';
-import { parseInterval } from './interval.ts';
+import { parseDurationWords } from './interval.ts';
+import { FIRE_TIME_MAX_MS } from './limits.ts';
 import { findZone } from './time-zone.ts';
 import type { OnceSchedule, ScheduleParseContext } from './types.ts';
 
@@ -29,8 +30,10 @@ export function parseRelativeSchedule(
     const message = `${quoteInput(text)} is relative to the time at which a task is submitted, but this schedule is parsed again later: use a timestamp, such as 2027-03-14T07:00:00Z.`;
     return refuseSchedule('schedule_instant', words[0]?.start ?? 0, message);
   }
-  const inMs = text === 'now' ? ok(0) : parseInterval(words.slice(1), end);
+  const inMs = text === 'now' ? ok(0) : parseDurationWords(words.slice(1), end);
   if (!inMs.ok) return inMs;
+  if (fromMs + inMs.value > FIRE_TIME_MAX_MS)
+    return refuseSchedule('schedule_instant', words[1]?.start ?? 0, `${quoteInput(text)} is after the year 9999.`);
   const atMs = isWrittenInDays(words.slice(1), inMs.value)
     ? addLocalDays(fromMs, inMs.value, timezone)
     : fromMs + inMs.value;

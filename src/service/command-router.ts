@@ -56,7 +56,7 @@ interface CommandRouterOptions {
   /** Returns what this node knows about a creation that got no response, or null if it knows nothing. */
   readonly resolveUnknownCreation: (
     commandId: CommandId,
-    command: WriteCommand,
+    command: Pick<WriteCommand, 'draft'>,
     by: string,
   ) => Promise<SubmitOutcome | null>;
 }
@@ -143,7 +143,7 @@ export class CommandRouter {
  */
 export async function findCreationOutcome(
   commandId: CommandId,
-  { draft }: WriteCommand,
+  { draft }: Pick<WriteCommand, 'draft'>,
   context: DecisionContext,
   { projection, replica }: { readonly projection: Projection; readonly replica: Replica },
 ): Promise<SubmitOutcome | null> {

@@ -45,7 +45,7 @@ export function parseJsonBody(
   } catch {
     return refused(apiError('json_malformed', describeJsonError(text)));
   }
-  const oversizedPath = isBulk ? null : searchOversized(value, null, 1, membersMax);
+  const oversizedPath = isBulk ? null : searchOversized(value, 'body', 1, membersMax);
   if (oversizedPath !== null) {
     const message = `must have at most ${membersMax} members`;
     return refused(fieldError('validation_failed', oversizedPath, message));
@@ -78,21 +78,25 @@ const VALIDATED_DEPTH = 3;
  * validation, because reporting 80,000 invalid items individually would block the event loop for too long (invariant
  * I10).
  */
-export const findOversizedContainer = (value: unknown): string | null =>
-  searchOversized(value, null, 1, JSON_MEMBERS_MAX);
+export const findOversizedContainer = (value: unknown, payloadField = 'body'): string | null =>
+  searchOversized(value, payloadField, 1, JSON_MEMBERS_MAX);
 
 /** Returns the path relative to `value`. The path is built only on failure, to keep valid requests fast. */
-function searchOversized(value: unknown, name: string | null, level: number, membersMax: number): string | null {
+function searchOversized(
+  value: unknown,
+  payloadField: string | null,
+  level: number,
+  membersMax: number,
+): string | null {
   if (typeof value !== 'object' || value === null) return null;
   let members = 0;
   for (const key in value) {
     members += 1;
     if (members > membersMax) return '';
-    const isBody = key === 'body' && (level === 1 || (level === 2 && name === 'callback'));
-    if (level === VALIDATED_DEPTH || isBody) continue;
+    if (level === VALIDATED_DEPTH || key === payloadField) continue;
     const inner: unknown = (value as Readonly<Record<string, unknown>>)[key];
     if (typeof inner !== 'object' || inner === null) continue;
-    const found = searchOversized(inner, key, level + 1, membersMax);
+    const found = searchOversized(inner, level === 1 && key === 'callback' ? 'body' : null, level + 1, membersMax);
     if (found !== null) return `/${escapeJsonPointer(key)}${found}`;
   }
   return null;

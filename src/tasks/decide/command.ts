@@ -2,7 +2,7 @@ import type { Brand } from '../../base/brand.ts';
 import type { TraceContext } from '../callbacks/trace-context.ts';
 import type { DeliveryGuarantee, MisfirePolicy, OverlapPolicy, PastInstantPolicy } from '../fields/choices.ts';
 import type { DraftFields } from '../fields/field-types.ts';
-import type { BodyOverride, Callback, DueSpan, RetryPolicy, TaskId } from '../task.ts';
+import type { BodyOverride, Callback, DueSpan, KeyMemory, RetryPolicy, TaskId } from '../task.ts';
 import type { InitialState } from './initial-state.ts';
 
 /**
@@ -56,6 +56,17 @@ export interface CreateTask extends AccessScope {
   readonly draft: TaskDraft;
   /** The idempotency key and a fingerprint of the request. Reusing the key with a different request is rejected. */
   readonly idempotency: { readonly key: string; readonly fingerprint: string } | null;
+  /** Only the leader sets it, for an `EnqueueJob`. */
+  readonly memory?: KeyMemory;
+}
+
+/** Ensures that the job with this key runs at the draft's time (jobs/enqueue.ts). Since entry version 11. */
+export interface EnqueueJob extends AccessScope, Pick<CreateTask, 'idempotency'> {
+  readonly type: 'EnqueueJob';
+  readonly draft: TaskDraft & { readonly key: string };
+  /** Caps a delay. It counts from the first call for the pending run. */
+  readonly maxWaitMs?: number;
+  readonly isRecurring?: true;
 }
 
 /** Upsert: creates the task with this key, or updates it to match the draft. */
@@ -91,6 +102,8 @@ interface TaskCommandBase extends AccessScope {
 export interface UpdateTask extends TaskCommandBase {
   readonly type: 'UpdateTask';
   readonly changes: TaskChanges;
+  /** Only the leader sets it, for an `EnqueueJob`. */
+  readonly enqueued?: Required<Pick<CreateTask, 'memory' | 'idempotency'>>;
 }
 export interface PauseTask extends TaskCommandBase {
   readonly type: 'PauseTask';
@@ -163,7 +176,7 @@ export type ManualRunCommand =
   | BackfillTask
   | StopBackfill;
 export type ChangeCommand = UpdateTask | PauseTask | ResumeTask | CancelTask | ManualRunCommand;
-export type Command = CreateTask | PutTask | ChangeCommand;
+export type Command = CreateTask | PutTask | EnqueueJob | ChangeCommand;
 
 export type RefusalCode =
   | 'task_not_found'

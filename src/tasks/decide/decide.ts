@@ -92,7 +92,7 @@ export function decideCreate(
   const planned = planFirstDueTime(schedule, context, command.draft.ifPast);
   if (!planned.ok) return planned;
   const { nextAtMs, isSkipped } = planned.value;
-  const { idempotency } = command;
+  const { idempotency, memory } = command;
   const key = getNamespacedKey(command.draft);
   const created: TaskCreated = {
     type: 'TaskCreated',
@@ -109,6 +109,7 @@ export function decideCreate(
   if (isSkipped) events.push(createInstantSkipped(taskId, nextAtMs));
   else if (command.draft.expect != null)
     events.push(createDeadlineEvent(createTask(created, context.by, context.nowMs), nextAtMs, context));
+  if (memory !== undefined && Object.keys(memory).length > 0) events.push({ type: 'JobEnqueued', taskId, memory });
   // The pause is part of the same decision, so the task cannot fire in between.
   if (paused === true && !isSkipped) events.push({ type: 'TaskPaused', taskId, reason: 'asked' });
   return ok({
@@ -243,6 +244,11 @@ export function decideChange(
   }
   if (context.level >= FEATURE_LEVELS.calendars) events.push(...dropped.map((one) => ({ ...one, ...reason })));
   if (instantSkipped !== undefined) events.push(instantSkipped);
+  if (command.type === 'UpdateTask' && command.enqueued !== undefined) {
+    const { memory, idempotency } = command.enqueued;
+    if (idempotency !== null) requires.push({ type: 'key-is-free', key: idempotency.key });
+    events.push({ type: 'JobEnqueued', taskId, memory, ...(idempotency === null ? {} : { idempotency }) });
+  }
   return ok({ requires, events, by: context.by });
 }
 

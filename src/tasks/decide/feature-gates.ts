@@ -1,11 +1,16 @@
-import type { Result } from '../../base/result.ts';
-import { ok, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
 import { isReceiverUrl } from '../callbacks/receiver.ts';
 import { downgradeTraceContext } from '../callbacks/trace-context.ts';
 import { TASK_FIELD_ENTRIES } from '../fields/task-fields.ts';
 import { ENTRY_VERSION, FEATURE_LEVELS } from '../log/entry-version.ts';
-import type { Command, PutTask, Refusal, RequestConditions, TaskDraft } from './command.ts';
-import { createRefusal } from './command.ts';
+import {
+  type Command,
+  createRefusal,
+  type PutTask,
+  type Refusal,
+  type RequestConditions,
+  type TaskDraft,
+} from './command.ts';
 
 /**
  * Feature gate for rolling upgrades: adapts a command to the cluster's feature level, or rejects it. A member with the
@@ -15,7 +20,8 @@ import { createRefusal } from './command.ts';
  */
 export function applyFeatureGates(level: number, command: Command): Result<Command, Refusal> {
   if (level >= ENTRY_VERSION) return ok(command);
-  if (command.type === 'DiscardRun' && level < FEATURE_LEVELS.jobs) return COMMAND_REFUSED;
+  if ((command.type === 'DiscardRun' || command.type === 'EnqueueJob') && level < FEATURE_LEVELS.jobs)
+    return COMMAND_REFUSED;
   // Version 9 supports every other command type, so only newer fields need to be checked.
   if (level >= FEATURE_LEVELS.namespaces)
     return checkGatedFields(draftFieldsOf(command), level) ?? ok(dropTracestate(command, level));

@@ -1,5 +1,4 @@
-import type { Result } from '../../base/result.ts';
-import { ok, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
 import type { Schedule } from '../../schedule/types.ts';
 import { createOutOfScopeKeyRefusal, isInScope } from '../access/access-scope.ts';
 import { minifyJson } from '../callbacks/callback-text.ts';
@@ -108,14 +107,14 @@ function hasPassed(draft: TaskDraft, task: Task, context: DecisionContext): bool
 }
 
 /** Picks the given fields from the draft. Null resets a field to its default. */
-const pickChanges = (fields: readonly TaskDraftKey[], draft: TaskDraft): TaskChanges => ({
+export const pickChanges = (fields: readonly TaskDraftKey[], draft: TaskDraft): TaskChanges => ({
   ...Object.fromEntries(fields.map((field) => [field, draft[field] ?? null])),
   ...(draft.trace === undefined ? {} : { trace: draft.trace }),
   ...(draft.ifPast === undefined ? {} : { ifPast: draft.ifPast }),
 });
 
 /** The fields that differ between two definitions. */
-function changedFields(before: TaskDefinition, after: TaskDefinition): readonly TaskDraftKey[] {
+export function changedFields(before: TaskDefinition, after: TaskDefinition): readonly TaskDraftKey[] {
   const [one, other] = [definitionToDraft(before), definitionToDraft(after)];
   const fields = [...new Set([...Object.keys(one), ...Object.keys(other)])] as TaskDraftKey[];
   return fields.filter((field) => {

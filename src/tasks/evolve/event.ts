@@ -12,6 +12,7 @@ import type {
   BodyOverride,
   ConsumedOccurrences,
   DueSpan,
+  KeyMemory,
   Occurrence,
   SkipReason,
   TaskDefinition,
@@ -61,6 +62,13 @@ export interface TaskUpdated extends UnsentOccurrences {
   readonly keepsSent?: true;
   /** Since entry version 10. */
   readonly plan?: OccurrencePlan;
+}
+/** Follows the creation or update that a call with a job key caused. Since entry version 11. */
+export interface JobEnqueued {
+  readonly type: 'JobEnqueued';
+  readonly taskId: TaskId;
+  readonly memory: KeyMemory;
+  readonly idempotency?: { readonly key: string; readonly fingerprint: string };
 }
 export interface TaskPaused {
   readonly type: 'TaskPaused';
@@ -460,6 +468,7 @@ export interface WaitingTold {
 export type TaskEvent =
   | TaskCreated
   | TaskUpdated
+  | JobEnqueued
   | TaskPaused
   | TaskResumed
   | TaskCancelled

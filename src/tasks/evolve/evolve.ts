@@ -110,6 +110,13 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
       clearFailureNotified(state, taskId, version >= FEATURE_LEVELS.calendars);
       return;
     }
+    case 'JobEnqueued': {
+      const { taskId, memory, idempotency } = event;
+      state.putTask({ ...requireTask(state, taskId), memory });
+      if (idempotency !== undefined)
+        state.putKey({ ...idempotency, taskId, expiresAtMs: atMs + IDEMPOTENCY_KEY_RETENTION_MS });
+      return;
+    }
     case 'TaskPaused':
       state.putTask(
         applyTaskCommand(requireTask(state, event.taskId), 'PAUSE', {

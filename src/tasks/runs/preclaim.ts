@@ -43,7 +43,7 @@ export const areClaimsReturned = ({ attempts }: Execution): boolean =>
   attempts.every(({ result }) => result === 'withheld');
 
 /** Whether a scheduled run has not started: every claim was returned, or was lost before the due time. */
-const isUnsent = ({ trigger, failures, attempts, scheduledAtMs, mayBeSent }: Execution): boolean =>
+export const isUnsent = ({ trigger, failures, attempts, scheduledAtMs, mayBeSent }: Execution): boolean =>
   trigger === 'schedule' &&
   mayBeSent !== true &&
   failures === 0 &&

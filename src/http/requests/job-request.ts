@@ -1,0 +1,156 @@
+import { type Static, Type } from 'typebox';
+import { closedObject } from '../../admin/schema-builders.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
+import { formatReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import type { CreateTask, EnqueueJob, TaskDraft } from '../../tasks/decide/command.ts';
+import { TASK_KEY_CHARS_MAX } from '../../tasks/task-name.ts';
+import { DURATION_CHARS_MAX, parseDuration } from '../../text/duration.ts';
+import { type ApiError, apiError, fieldError } from '../responses/api-error.ts';
+import { optionalRawJson, serializeJson } from '../responses/raw-json.ts';
+import { extractRawJson, findOversizedContainer, type JsonBody } from './json-body.ts';
+import { lazyValidatorCompiler, toFieldErrors } from './schema-validation.ts';
+import { buildIdempotencyKeyFormat, parseIdempotencyKey } from './shared-parameters.ts';
+import { formatFieldErrors } from './task-draft.ts';
+
+/** Translates an item of `POST /v1/jobs` into a command, and the errors about its task back into its own fields. */
+
+const OPTIONS = [
+  'retry',
+  'timeout',
+  'deadline',
+  'delivery',
+  'give_up_after',
+  'limit',
+  'tags',
+  'on_failure',
+  'on_success',
+  'signature',
+];
+
+const text = Type.Optional(Type.String({ minLength: 1 }));
+const duration = Type.Optional(Type.String({ maxLength: DURATION_CHARS_MAX }));
+
+/** The schema of a task checks the values that are passed on. */
+const jobSchema = closedObject({
+  app: Type.String({
+    pattern: '^[a-z0-9](?:[a-z0-9-]{0,58}[a-z0-9])?$',
+    description: 'a name of up to 60 lowercase letters, digits and hyphens',
+  }),
+  job: Type.String({
+    pattern: '^[A-Za-z0-9][\\w.-]{0,63}$',
+    description: 'a name of up to 64 letters, digits, dots, hyphens and underscores',
+  }),
+  data: Type.Optional(Type.Unknown()),
+  validated: Type.Optional(Type.Boolean()),
+  key: text,
+  at: Type.Optional(
+    Type.String({
+      pattern: '^\\d{4}-\\d\\d-\\d\\d[Tt][\\d:.,]{5,30}([Zz]|[+-]\\d\\d:\\d\\d)$',
+      description: 'a timestamp with an offset, such as 2027-03-01T09:00:00Z',
+    }),
+  ),
+  if_past: text,
+  delay: duration,
+  max_wait: duration,
+  cron: text,
+  timezone: text,
+  url: text,
+  options: Type.Optional(
+    closedObject(Object.fromEntries(OPTIONS.map((name) => [name, Type.Optional(Type.Unknown())]))),
+  ),
+  request_id: Type.Optional(Type.String(buildIdempotencyKeyFormat())),
+});
+type JobItem = Static<typeof jobSchema>;
+
+const validateJob = lazyValidatorCompiler({ schema: jobSchema, method: 'POST', url: '/v1/jobs', httpPart: 'body' });
+
+const TIMING_FIELDS = ['at', 'delay', 'cron'] as const;
+const DEPENDENT_FIELDS = [
+  ['if_past', 'at'],
+  ['max_wait', 'delay'],
+  ['max_wait', 'key'],
+  ['cron', 'key'],
+  ['timezone', 'cron'],
+] as const;
+
+export interface JobRequest {
+  readonly item: JobItem;
+  readonly command: CreateTask | EnqueueJob;
+}
+
+export function parseJobRequest(
+  json: JsonBody,
+  parseTask: (task: JsonBody) => Result<{ readonly draft: TaskDraft }, ApiError>,
+): Result<JobRequest, ApiError> {
+  const invalid = checkJob(json.value);
+  if (invalid !== null) return refused(invalid);
+  const item = json.value as JobItem;
+  const parsed = parseTask(toTaskBody(item, json.text));
+  if (!parsed.ok) return refused(toJobError(parsed.error, item));
+  const idempotency = parseIdempotencyKey(item.request_id, 'POST /v1/jobs', json.text);
+  if (!idempotency.ok) return idempotency;
+  const { draft } = parsed.value;
+  if (draft.key == null) return ok({ item, command: { type: 'CreateTask', draft, idempotency: idempotency.value } });
+  const maxWaitMs = parseDuration(item.max_wait ?? '');
+  const command: EnqueueJob = {
+    type: 'EnqueueJob',
+    draft: { ...draft, key: draft.key },
+    idempotency: idempotency.value,
+    ...(maxWaitMs === null ? {} : { maxWaitMs }),
+    ...(item.cron === undefined ? {} : { isRecurring: true }),
+  };
+  return ok({ item, command });
+}
+
+function checkJob(value: unknown): ApiError | null {
+  const refuse = (path: string, message: string): ApiError => fieldError('validation_failed', path, message);
+  const oversizedPath = findOversizedContainer(value, 'data');
+  if (oversizedPath !== null) return refuse(oversizedPath, 'has too many members');
+  if (validateJob(value) !== true) {
+    const errors = toFieldErrors(validateJob.errors ?? []);
+    return apiError('validation_failed', formatFieldErrors(errors), errors);
+  }
+  const item = value as JobItem;
+  const [timing, otherTiming] = TIMING_FIELDS.filter((field) => field in item);
+  if (otherTiming !== undefined) return refuse(`/${otherTiming}`, `cannot be combined with ${timing}`);
+  for (const [field, needed] of DEPENDENT_FIELDS)
+    if (field in item && !(needed in item)) return refuse(`/${field}`, `needs ${needed}`);
+  if (item.max_wait !== undefined && parseDuration(item.max_wait) === null)
+    return refuse('/max_wait', 'must be a duration such as 30s');
+  const keyCharsMax = TASK_KEY_CHARS_MAX - `${item.app}:${item.job}:`.length;
+  // A character has at most two code units.
+  const keyChars = [...(item.key ?? '').slice(0, 2 * TASK_KEY_CHARS_MAX)].length;
+  return keyChars > keyCharsMax ? refuse('/key', `must have at most ${keyCharsMax} characters for this job`) : null;
+}
+
+function toTaskBody(item: JobItem, itemText: string): JsonBody {
+  const { app, job, key, at, delay, cron, timezone, url = `${formatReceiverUrl(app)}/${job}` } = item;
+  // The payload is copied from the request text, so that large numbers keep their digits.
+  const data = optionalRawJson(extractRawJson(itemText, ['data']));
+  const value = {
+    ...item.options,
+    name: `${app}:${job}`,
+    schedule: at ?? cron ?? (delay === undefined ? 'now' : `in ${delay}`),
+    callback: { url, body: { job, data, validated: item.validated || undefined } },
+    // With `queue`, a new run waits until the previous run of the key has ended (J5).
+    ...(key === undefined ? {} : { key: `${app}:${job}:${key}`, overlap: 'queue' }),
+    ...(at === undefined ? {} : { if_past: item.if_past ?? 'run' }),
+    ...(timezone === undefined ? {} : { timezone }),
+  };
+  return { value, text: serializeJson(value) };
+}
+
+export function toJobError(error: ApiError, item: JobItem): ApiError {
+  if (error.code === 'idempotency_key_reused')
+    return fieldError(error.code, '/request_id', 'was already used for a different job');
+  const errors = error.errors.map((one) => ({ ...one, path: toJobPath(one.path, item) }));
+  const namesFields = error.detail === formatFieldErrors(error.errors);
+  return { ...error, errors, detail: namesFields ? formatFieldErrors(errors) : error.detail };
+}
+
+function toJobPath(taskPath: string, item: JobItem): string {
+  const [, field = '', member] = taskPath.split('/');
+  if (field === 'callback') return member === 'body' ? '/data' : '/url';
+  if (field === 'schedule') return `/${TIMING_FIELDS.find((one) => one in item) ?? 'at'}`;
+  return OPTIONS.includes(field) ? `/options${taskPath}` : taskPath;
+}
