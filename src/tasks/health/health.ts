@@ -207,6 +207,8 @@ function findBlocked(task: Task, held: readonly HeldRun[], facts: HealthFacts): 
     return blockedBy(createCause(kind));
   const outage = findOutage(task, facts);
   if (outage !== undefined) return { state: 'blocked', sinceMs, ...describeOutage(outage) };
+  // The name includes the job type, if the worker's other jobs can run.
+  if (kind === 'no_worker' && name !== null) return blockedBy(createCause(kind, { target: name }));
   return blockedBy(createCause(kind, kind === 'queued' ? {} : { target: originOf(task) }));
 }
 

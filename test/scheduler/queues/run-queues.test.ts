@@ -150,3 +150,17 @@ test('claiming runs in advance skips a target without free slots until one is fr
   queues.advance(0);
   assert.equal(queues.takeForPreclaim(300)?.position.taskId, '1');
 });
+
+test('job types leave queues for other targets, worker names and namespaces (Q7)', () => {
+  const queues = createQueues();
+  const put = (task: number, target: string, namespace: string) =>
+    queues.put(key(target, { namespace, jobType: `job${task}` }), due(task)).jobType;
+  for (let task = 1; task <= 2_000; task += 1) put(task, 'xcron://a.noisy', 'noisy');
+  assert.equal(queues.queueCount, 1_001);
+  for (let task = 2_001; task <= 25_000; task += 1) put(task, `xcron://b${task % 30}.noisy`, 'noisy');
+  assert.equal(queues.queueCount, 10_031);
+  assert.equal(put(25_001, 'xcron://a.quiet', 'quiet'), 'job25001');
+  assert.equal(queues.put(key('https://a.example'), due(25_002)).target, 'https://a.example');
+  assert.equal(drain(queues).length, 25_002);
+  assert.equal(put(1, 'xcron://a.noisy', 'noisy'), 'job1');
+});
