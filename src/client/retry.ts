@@ -121,9 +121,10 @@ export function createRequestSender({
     if (response.ok && json !== undefined) return { json, headers: response.headers };
     const problem: Problem = typeof json === 'object' && json !== null ? json : {};
     const detail = problem.detail ?? `the server at ${node} (status ${response.status}) is not an xcron node`;
-    const isTooOld = namespace !== undefined && problem.code === 'route_not_found';
+    const feature = path.endsWith('/jobs') ? 'this job API' : namespace && 'namespaces';
+    const isTooOld = feature !== undefined && problem.code === 'route_not_found';
     return new XcronError(
-      isTooOld ? `the node at ${node} does not support namespaces: its xcron version is too old` : detail,
+      isTooOld ? `the node at ${node} does not support ${feature}: its xcron version is too old` : detail,
       {
         ...problem,
         status: response.status,

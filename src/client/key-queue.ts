@@ -1,0 +1,43 @@
+interface QueuedWrite {
+  readonly group: string | undefined;
+  readonly write: () => Promise<unknown>;
+  readonly resolve: (result: unknown) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/** Consecutive writes of one `group` replace each other: only the last one is sent, and all get its result. */
+export type KeyQueue = <T>(key: string, write: () => Promise<T>, group?: string) => Promise<T>;
+
+/** Keeps one write per key in flight, so that the last call of a process wins, even if requests are retried. */
+export function createKeyQueue(): KeyQueue {
+  const waitingByKey = new Map<string, QueuedWrite[][]>();
+
+  async function drain(key: string, waiting: QueuedWrite[][]): Promise<void> {
+    waitingByKey.set(key, waiting);
+    for (let writes = waiting.shift(); writes !== undefined; writes = waiting.shift()) await sendLast(writes);
+    waitingByKey.delete(key);
+  }
+
+  return <T>(key: string, write: () => Promise<T>, group?: string) =>
+    new Promise<unknown>((resolve, reject) => {
+      const queued = { group, write, resolve, reject };
+      const waiting = waitingByKey.get(key);
+      const last = waiting?.at(-1);
+      if (waiting === undefined) void drain(key, [[queued]]);
+      else if (group !== undefined && last?.[0]?.group === group) last.push(queued);
+      else waiting.push([queued]);
+    }) as Promise<T>;
+}
+
+/** A write that fails replaces nothing, so the one before it is sent instead. */
+async function sendLast(writes: QueuedWrite[]): Promise<void> {
+  for (let last = writes.pop(); last !== undefined; last = writes.pop()) {
+    try {
+      const result = await last.write();
+      for (const { resolve } of [...writes, last]) resolve(result);
+      return;
+    } catch (error) {
+      last.reject(error);
+    }
+  }
+}
