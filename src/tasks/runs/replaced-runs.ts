@@ -1,5 +1,6 @@
 import type { ExecutionsWithdrawn, TaskEvent } from '../evolve/event.ts';
 import type { Execution } from '../execution.ts';
+import type { LogDecision } from '../log/entry.ts';
 
 /**
  * Replaced runs: runs of a one-time task that has since been moved to another instant. An attempt that is already in
@@ -19,3 +20,13 @@ export function withdrawIfReplaced({ taskId, run, isReplaced }: Execution, event
     { type: 'ExecutionsWithdrawn', taskId, runs: [run], takenThroughMs: null } satisfies ExecutionsWithdrawn,
   ];
 }
+
+/** Whether the result of the run's attempt was decided just before the update that replaced the run was applied (J4). */
+export const isReplacedRetry = ({ isReplaced, state, revivedAtMs }: Execution): boolean =>
+  isReplaced === true && state === 'waiting' && revivedAtMs === undefined;
+
+export const decideWithdrawRetry = ({ taskId, run, attempts }: Execution): LogDecision => ({
+  requires: [{ type: 'attempt-due', taskId, run, attempt: (attempts.at(-1)?.number ?? 0) + 1 }],
+  events: [{ type: 'ExecutionsWithdrawn', taskId, runs: [run], takenThroughMs: null }],
+  by: 'schedule',
+});
