@@ -56,12 +56,28 @@ export class RetryAfterError extends Error {
   override readonly name: string = 'RetryAfterError';
   readonly delayMs: number;
 
-  /** `delay` is a number of milliseconds, or a duration such as `10m`. Nodes cap it at one day. */
+  /** `delay` is a number of milliseconds, or a duration such as `10m`. Nodes cap a retry delay at one day. */
   constructor(delay: number | string, message?: string, options?: ErrorOptions) {
     const delayMs = parseDurationMs(delay, 'the retry delay');
     super(message ?? `retry after ${delayMs} ms`, options);
     this.delayMs = delayMs;
   }
+}
+
+/** Throw this from a worker's handler to run the job again after `delay`, without using an attempt. */
+export class SnoozeError extends RetryAfterError {
+  static {
+    shareErrorClass(SnoozeError, 'SnoozeError');
+  }
+  override readonly name: string = 'SnoozeError';
+}
+
+/** The worker's schema rejects a payload that the producer's accepted, so another version of the worker may run it. */
+export class PayloadRejectedError extends NonRetryableError {
+  static {
+    shareErrorClass(PayloadRejectedError, 'PayloadRejectedError');
+  }
+  override readonly name: string = 'PayloadRejectedError';
 }
 
 /** Makes `instanceof` accept the errors of another copy of the class, as in the packages `xcron` and `xcron-client`. */

@@ -1,5 +1,6 @@
 import type { JobRunner } from './job-runner.ts';
 import { createSignatureVerifier } from './job-signature.ts';
+import { guardHook } from './worker.ts';
 import { Cancellation, catchHandlerErrors, type Executor, type JobResult, toReceivedRun } from './worker-job.ts';
 import type { ErrorHook } from './worker-types.ts';
 
@@ -13,8 +14,8 @@ export interface JobHandlerOptions {
 /** Far above the size of any callback body. The body must be read before its signature can be verified. */
 const BODY_BYTES_MAX = 1_024 * 1_024;
 
-export const createJobExecutor = (runJob: JobRunner, onError: ErrorHook = (text) => console.error(text)): Executor =>
-  catchHandlerErrors((job, cancellation) => runJob(toReceivedRun(job, cancellation)), onError);
+export const createJobExecutor = (runJob: JobRunner, onError?: ErrorHook): Executor =>
+  catchHandlerErrors((job, cancellation) => runJob(toReceivedRun(job, cancellation)), guardHook(onError));
 
 /** Creates a fetch handler that runs the jobs of signed callbacks. */
 export function createSignedHandler(

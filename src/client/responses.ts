@@ -298,6 +298,12 @@ export interface Attempt {
     | 'no_worker'
     | 'worker_declined'
     | null;
+  /** Why a worker returned this `withheld` attempt for later. */
+  readonly deferred?: 'rejected' | 'snoozed';
+  /** The type of the error that a worker's handler threw. */
+  readonly error_type?: string;
+  /** The stack and the causes of that error. A run keeps only its newest stack. */
+  readonly error_stack?: string;
 }
 
 export interface Execution {
@@ -416,6 +422,8 @@ export interface FailureGroup {
   readonly target: string;
   /** The HTTP status or the error of the last attempt. */
   readonly reason: string;
+  /** The type of the error that a worker's handler threw. */
+  readonly error_type?: string;
   /** How many runs failed for this reason, among those that this page covers. */
   readonly count: number;
   /** When the first of them failed. */
@@ -429,8 +437,12 @@ export interface FailureGroup {
 export interface FailureCause {
   /** Scheme, host and port of the callbacks. Can be passed to the `origin` filter. */
   readonly target: string;
+  /** The job type, if the tasks have one. */
+  readonly job?: string;
   /** The HTTP status or the error of the last attempt. */
   readonly reason: string;
+  /** The type of the error that a worker's handler threw. */
+  readonly error_type?: string;
   /** How many runs failed for this reason, among those that this page covers. */
   readonly runs: number;
   /** The number of tasks that these runs belong to. */

@@ -99,7 +99,8 @@ export class WaitTracker {
    * `dueAtMs` is when that attempt or occurrence is due.
    */
   collect(task: Task, execution: Execution | undefined, dueAtMs: number, nowMs: number): readonly StoredWait[] {
-    const isRetry = execution !== undefined && isAwaitingRetry(execution);
+    const isRetry =
+      execution !== undefined && (isAwaitingRetry(execution) || execution.attempts.at(-1)?.deferred !== undefined);
     if (!isRetry && nowMs - dueAtMs < RECORDED_WAIT_MIN_MS) return NO_WAITS;
     const record = this.#find({ dueAtMs, taskId: task.taskId, run: execution?.run ?? 0 });
     const endedAtMs = execution?.attempts.at(-1)?.endedAtMs ?? task.createdAtMs;

@@ -1,6 +1,7 @@
 import { REPORT_TOKEN_HEADER } from '../delivery/http/callback-headers.ts';
+import { sanitizeHandlerError } from '../delivery/http/handler-error.ts';
 import { collectExposedSecrets } from '../delivery/http/interpolate-secrets.ts';
-import { redactResult, redactSecrets } from '../delivery/http/redact-secrets.ts';
+import { redactMessage, redactResult } from '../delivery/http/redact-secrets.ts';
 import { EMPTY_SECRET_STORE, type SecretStore, scopeSecrets } from '../delivery/http/secrets.ts';
 import { verifyReportToken } from '../delivery/report-tokens.ts';
 import type { ResultHandler } from '../delivery/result-reporter.ts';
@@ -10,7 +11,7 @@ import type { Unavailable, UnavailableReason } from '../rpc/outcomes.ts';
 import type { Projection } from '../store/state/projection.ts';
 import { callbackAtLastAttempt } from '../tasks/callbacks/callback-history.ts';
 import type { AttemptRef } from '../tasks/evolve/event.ts';
-import type { Execution } from '../tasks/execution.ts';
+import type { Execution, HandlerError } from '../tasks/execution.ts';
 import { JOB_MESSAGE_CHARS_MAX } from '../tasks/limits.ts';
 import { classifyReport, type JobReport } from '../tasks/runs/job.ts';
 import type { TaskId } from '../tasks/task.ts';
@@ -82,10 +83,7 @@ export class JobReportHandler {
   /**
    * Redacts secrets. Error reports often quote the whole request, whose headers contain the token and other secrets.
    */
-  async createRedactor(
-    { taskId, run }: AttemptRef,
-    token: string,
-  ): Promise<Record<'text' | 'message', (text: string) => string>> {
+  async createRedactor({ taskId, run }: AttemptRef, token: string): Promise<Redactor> {
     const { projection, secrets = EMPTY_SECRET_STORE, signature } = this.#options;
     const [task, execution] = await Promise.all([projection.readTask(taskId), projection.readExecution(taskId, run)]);
     const definition = task?.definition;
@@ -101,7 +99,14 @@ export class JobReportHandler {
     // A message is truncated again, because a secret's name can be longer than its value. That may split a surrogate pair.
     return {
       text,
-      message: (original) => redactSecrets(original, revealed).slice(0, JOB_MESSAGE_CHARS_MAX).toWellFormed(),
+      message: (original) => redactMessage(original, revealed).slice(0, JOB_MESSAGE_CHARS_MAX).toWellFormed(),
+      error: (original) => sanitizeHandlerError(original, revealed),
     };
   }
+}
+
+interface Redactor {
+  text(original: string): string;
+  message(original: string): string;
+  error(original: HandlerError): HandlerError;
 }

@@ -25,8 +25,19 @@ export interface JobProgress {
   readonly message: string | null;
 }
 
+/** Why a worker returned a job for later: its schema rejected the payload, or the handler asked for a delay. */
+export const DEFERRAL_REASONS = ['rejected', 'snoozed'] as const;
+export type DeferralReason = (typeof DEFERRAL_REASONS)[number];
+
+/** The error that a worker's handler threw. Its message is the excerpt of the attempt. Since entry version 11. */
+export interface HandlerError {
+  readonly errorType?: string;
+  /** Includes the causes. A run keeps only its newest stack, because every attempt rewrites the whole row. */
+  readonly errorStack?: string;
+}
+
 /** One HTTP request for an execution. It may not have been sent yet. */
-export interface Attempt {
+export interface Attempt extends HandlerError {
   readonly number: number;
   readonly nodeId: string;
   readonly incarnation: number;
@@ -58,6 +69,8 @@ export interface Attempt {
   readonly waits?: readonly StoredWait[];
   /** Why a `withheld` attempt was not sent. Since entry version 10. */
   readonly withheldCause?: WithheldCause;
+  /** Set if a worker deferred this `withheld` attempt (deferral.ts). Since entry version 11. */
+  readonly deferred?: DeferralReason;
 }
 
 /** The remainder of a backfill after this run (backfill.ts). */
@@ -97,6 +110,11 @@ export interface Execution {
   readonly failures: number;
   /** The number of claims that were returned unsent. Entry version 10 counts only those for workers that poll. */
   readonly withheld?: number;
+  /**
+   * Present once a worker has deferred the run: the end of the latest deferral, and since when workers have rejected
+   * the payload. Since entry version 11.
+   */
+  readonly deferral?: { readonly untilMs: number; readonly rejectedSinceMs: number | null };
   /** When the next attempt is due. While the target is working on the run, this is the deadline for its next report. */
   readonly nextAttemptAtMs: number | null;
   readonly createdAtMs: number;

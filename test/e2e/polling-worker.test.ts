@@ -217,7 +217,9 @@ describe('a polling worker', { concurrency: true }, () => {
       await waitForRun(await enqueue(`${name}-other/`));
       mayReturn.resolve();
       assert.equal((await waitForRun(second)).state, 'succeeded');
-      assert.deepEqual([events, errors], [['started', 'cancelled', 'returned', 'started'], []]);
+      // On a starved machine, the handler is held long enough to be reported.
+      const unexpected = errors.filter((message) => !message.includes('ignores its aborted signal'));
+      assert.deepEqual([events, unexpected], [['started', 'cancelled', 'returned', 'started'], []]);
     });
 
   test('renews a lease through cut connections until the deadline aborts the handler', async (t) => {

@@ -67,8 +67,19 @@ test('an execution with every optional field survives an encode/decode round tri
     leaseMs: 5,
     waits: [['backoff', 9]],
   } as const;
-  const attempts = [...execution.attempts, { ...unsent, ...polled, withheldCause: 'paused' } as const];
-  const ended: Execution = { ...execution, state: 'cancelled', endedAtMs: 9, attempts, output: '"scheduledAtMs":1' };
+  const attempts = [
+    ...execution.attempts,
+    { ...unsent, ...polled, withheldCause: 'paused', deferred: 'snoozed', errorType: 'E', errorStack: 'at' } as const,
+  ];
+  const deferral = { untilMs: 8, rejectedSinceMs: null };
+  const ended: Execution = {
+    ...execution,
+    state: 'cancelled',
+    endedAtMs: 9,
+    attempts,
+    deferral,
+    output: '"scheduledAtMs":1',
+  };
   const document = encodeExecution(ended, true);
   assert.equal(document[0], '[');
   assert.deepEqual(decodeExecution(ended.taskId, ended.run, document), ended);

@@ -1,5 +1,6 @@
 import { LATE_AFTER_MS } from '../../tasks/limits.ts';
 import {
+  describeDeferral,
   describeWait,
   describeWaitCause,
   describeWithheld,
@@ -45,7 +46,8 @@ export function describeRunDelays(execution: unknown): readonly string[] {
 }
 
 function describeAttempt(attempt: unknown, fromMs: number): readonly string[] {
-  const isWithheld = getStringField(attempt, 'result') === 'withheld';
+  const deferred = getStringField(attempt, 'deferred');
+  const isWithheld = deferred === '' && getStringField(attempt, 'result') === 'withheld';
   const sentAtMs = timeOf(attempt, isWithheld ? 'ended_at' : 'started_at');
   let unrecordedMs = (Number.isNaN(sentAtMs) ? timeOf(attempt, 'claimed_at') : sentAtMs) - fromMs;
   const facts: string[] = [];
@@ -60,7 +62,7 @@ function describeAttempt(attempt: unknown, fromMs: number): readonly string[] {
     );
   }
   if (unrecordedMs > LATE_AFTER_MS) facts.push(`delayed ${formatWaitDuration(unrecordedMs)} with no recorded reason`);
-  if (!isWithheld) return facts;
+  if (!isWithheld) return deferred === '' ? facts : [...facts, describeDeferral(deferred)];
   const reason = getStringField(attempt, 'withheld_reason');
   const cause = WITHHELD_CAUSES.find((known) => known === reason) ?? null;
   return [...facts, `not sent: ${cause === null && reason !== '' ? reason : describeWithheld(cause)}`];

@@ -212,16 +212,19 @@ export async function showHistory(
 }
 
 /**
- * Returns the reason that the latest failed attempt got no response, or null if there is none. The reason is too long
- * for a table cell.
+ * Returns the stack of the latest failed attempt, or the reason that it got no response. Both are too long for a table
+ * cell. Returns null if there is neither.
  */
 function describeLatestFailure(executions: readonly unknown[]): string | null {
   for (const execution of executions) {
     const attempts = getJsonField(execution, 'attempts');
     const last: unknown = Array.isArray(attempts) ? attempts.at(-1) : undefined;
+    const run = `Run ${getStringField(execution, 'run')}`;
+    const stack = getStringField(last, 'error_stack');
+    if (stack !== '') return `${run}, ${stack}`.split('\n').map(escapeControlCharacters).join('\n  ');
     const reason = getStringField(last, 'status') === '' ? getStringField(last, 'excerpt') : '';
-    if (reason !== '')
-      return `Run ${escapeControlCharacters(getStringField(execution, 'run'))}, ${escapeControlCharacters(getStringField(last, 'error'))}: ${escapeControlCharacters(reason)}`;
+    const error = getStringField(last, 'deferred') || getStringField(last, 'error');
+    if (reason !== '') return escapeControlCharacters(`${run}, ${error}: ${reason}`);
   }
   return null;
 }

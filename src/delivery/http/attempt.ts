@@ -6,13 +6,15 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import { InvariantBroken } from '../../base/invariant.ts';
 import type { CallbackRequest } from '../../rpc/callback-request.ts';
 import { RESULT_BYTES_MAX } from '../../tasks/limits.ts';
+import type { WorkerFailure } from '../../tasks/runs/outcome.ts';
 import type { CallbackErrorCode, CallbackOutcome, WithheldReason } from './callback.ts';
 import { classifyCallbackError, formatErrorDetail } from './callback-error.ts';
 import { buildRequestHeaders } from './callback-headers.ts';
 import { CompressedExcerptReader } from './compressed-excerpt.ts';
 import type { Connection } from './connection-pools.ts';
+import { parseFailureHeaders } from './handler-error.ts';
 import { interpolateAndSign, needsSecrets } from './interpolate-secrets.ts';
-import { type ExposedSecrets, redactResult, redactSecrets } from './redact-secrets.ts';
+import { type ExposedSecrets, redactMessage, redactResult } from './redact-secrets.ts';
 import {
   createExcerptReader,
   type ExcerptReader,
@@ -89,6 +91,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
   #bodyBytes = 0;
   /** Set when a worker that is shutting down responds that it has not started the run. */
   #isDeclined = false;
+  #workerFailure: WorkerFailure | null = null;
   #timer: Timer | null = null;
   #timerDeadlineMs = Number.POSITIVE_INFINITY;
 
@@ -143,7 +146,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
   #redact(text: string): string {
     return this.#exposedSecrets === null
       ? text
-      : truncateToBytes(redactSecrets(text, this.#exposedSecrets), RESPONSE_EXCERPT_BYTES_MAX);
+      : truncateToBytes(redactMessage(text, this.#exposedSecrets), RESPONSE_EXCERPT_BYTES_MAX);
   }
 
   /**
@@ -200,7 +203,10 @@ export class Attempt implements Dispatcher.DispatchHandler {
       if (headers[RESULT_HEADER] === 'json') this.#result = new ResultReader();
       return;
     }
-    this.#retryMs = parseRetryAfterMs(headers['retry-after'], this.#options.clock.nowMs());
+    if (this.#options.connection.isReceiver) this.#workerFailure = parseFailureHeaders(headers, this.#exposedSecrets);
+    // The leader bounds a snooze, which can be longer than a retry delay.
+    const retryMsMax = this.#workerFailure?.isDeferred && Number.MAX_SAFE_INTEGER;
+    this.#retryMs = parseRetryAfterMs(headers['retry-after'], this.#options.clock.nowMs(), retryMsMax);
     this.#redirectUrl = resolveRedirectUrl(headers.location, this.#options.request.url);
   }
 
@@ -303,6 +309,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
       excerpt: this.#excerptOf(body),
       startedAtMs: this.#startedAtMs,
       endedAtMs: this.#endedAtMs,
+      ...this.#workerFailure,
     };
     const result = this.#result?.text() ?? null;
     const output =

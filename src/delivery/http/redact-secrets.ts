@@ -43,6 +43,18 @@ export function redactSecrets(text: string, exposed: ExposedSecrets): string {
 export const redactResult = (text: string, exposed: ExposedSecrets): string =>
   redactSecrets(`${text}\n`, exposed).replace(/\n$/, '');
 
+/** A worker writes this where it has shortened a part of its text (docs/worker-protocol.md). */
+const TRUNCATION_MARK = '[truncated]';
+/** Every part is searched for every secret. The text ends after this many. */
+const TRUNCATED_PARTS_MAX = 16;
+
+/** Redacts a message or a stack from a worker. A secret may be cut off at each mark, as well as at the end. */
+export const redactMessage = (text: string, exposed: ExposedSecrets): string =>
+  text
+    .split(TRUNCATION_MARK, TRUNCATED_PARTS_MAX)
+    .map((part) => redactSecrets(part, exposed))
+    .join(TRUNCATION_MARK);
+
 /** The secrets in a text, indexed by start offset: the end offset and the replacement of each. */
 interface Matches {
   readonly ends: Int32Array;

@@ -259,13 +259,17 @@ export const RETRY_AFTER_MS_MAX = 24 * 3_600_000;
  * missing or invalid: garbage, a negative number, a fraction, or a time in the past. The task's own backoff applies
  * then.
  */
-export function parseRetryAfterMs(header: string | readonly string[] | undefined, nowMs: number): number | null {
+export function parseRetryAfterMs(
+  header: string | readonly string[] | undefined,
+  nowMs: number,
+  maxMs: number = RETRY_AFTER_MS_MAX,
+): number | null {
   const text = (typeof header === 'string' ? header : header?.[0])?.trim();
   if (text === undefined || text === '') return null;
-  if (/^\d+$/.test(text)) return Math.min(Number(text) * 1000, RETRY_AFTER_MS_MAX);
+  if (/^\d+$/.test(text)) return Math.min(Number(text) * 1000, maxMs);
   const atMs = parseHttpDate(text, nowMs);
   if (atMs === null || atMs <= nowMs) return null;
-  return Math.min(atMs - nowMs, RETRY_AFTER_MS_MAX);
+  return Math.min(atMs - nowMs, maxMs);
 }
 
 const MONTHS = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec'];

@@ -1,6 +1,7 @@
 import { type TSchema, Type } from 'typebox';
 import { closedObject, countSchema, timestampSchema } from '../../admin/schema-builders.ts';
 import { DST_POLICIES } from '../../schedule/types.ts';
+import { DEFERRAL_REASONS } from '../../tasks/execution.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { CAUSE_KINDS, HEALTH_STATES } from '../../tasks/health/health-states.ts';
 import { RUN_WAIT_REASONS, WITHHELD_CAUSES } from '../../tasks/runs/waits.ts';
@@ -246,6 +247,10 @@ export const taskPageSchema = closedObject({
   next_cursor: toSchema({ ...orNull(Type.String()), description: 'Null on the last page.' }),
 });
 
+const errorTypeSchema = Type.Optional(
+  Type.String({ description: "The type of the error that a worker's handler threw." }),
+);
+
 const attemptSchema = closedObject({
   number: countSchema('The attempt number, starting at 1.'),
   node_id: Type.String({ description: 'The node that the attempt was assigned to.' }),
@@ -280,6 +285,11 @@ const attemptSchema = closedObject({
     ...enumOrNull(WITHHELD_CAUSES),
     description: 'Why a `withheld` attempt was not sent. Null for other results, and if no reason was recorded.',
   }),
+  deferred: Type.Optional(enumSchema(DEFERRAL_REASONS, 'Why a worker returned this `withheld` attempt for later.')),
+  error_type: errorTypeSchema,
+  error_stack: Type.Optional(
+    Type.String({ description: 'The stack and the causes of that error. A run keeps only its newest stack.' }),
+  ),
 });
 
 export const executionSchema = closedObject({
@@ -352,6 +362,7 @@ export const failureGroupSchema = closedObject({
   task: taskReferenceSchema,
   target: Type.String({ description: 'Scheme, host and port of the callback.' }),
   reason: Type.String({ description: 'The HTTP status or the error of the last attempt.' }),
+  error_type: errorTypeSchema,
   count: countSchema('How many runs failed for this reason, among those that this page covers.'),
   first_at: timestampSchema('When the first of them failed.'),
   last_at: timestampSchema('When the last of them failed.'),
@@ -373,7 +384,9 @@ export const failureCausesSchema = closedObject({
       target: Type.String({
         description: 'Scheme, host and port of the callbacks. Can be passed to the `origin` filter.',
       }),
+      job: Type.Optional(Type.String({ description: 'The job type, if the tasks have one.' })),
       reason: Type.String({ description: 'The HTTP status or the error of the last attempt.' }),
+      error_type: errorTypeSchema,
       runs: countSchema('How many runs failed for this reason, among those that this page covers.'),
       tasks: countSchema('The number of tasks that these runs belong to.'),
       first_at: timestampSchema('When the first of them failed.'),

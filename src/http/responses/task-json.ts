@@ -2,7 +2,7 @@ import { callbackAtLastAttempt } from '../../tasks/callbacks/callback-history.ts
 import { overrideCallbackBody } from '../../tasks/callbacks/callback-text.ts';
 import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
 import { formatSchedule, getScheduleTimeZone } from '../../tasks/decide/decide.ts';
-import { type Attempt, type Execution, type JobProgress, nominalMsOf } from '../../tasks/execution.ts';
+import { type Attempt, countAttempts, type Execution, type JobProgress, nominalMsOf } from '../../tasks/execution.ts';
 import type { DraftFields } from '../../tasks/fields/field-types.ts';
 import { extractScheduleRestrictions } from '../../tasks/fields/stored-fields.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
@@ -108,7 +108,7 @@ export function summarizeRun(run: Execution) {
     ended_at: toTimestamp(endedAtMs),
     status: lastFinished?.status ?? null,
     error: lastFinished?.error ?? null,
-    attempts: last?.number ?? 0,
+    attempts: countAttempts(run),
   };
 }
 
@@ -215,6 +215,9 @@ function attemptJson(record: Attempt) {
     report: reportJson(record.word),
     waits: (record.waits ?? []).map(toWait),
     withheld_reason: record.withheldCause ?? null,
+    deferred: record.deferred,
+    error_type: record.errorType,
+    error_stack: record.errorStack,
   };
 }
 

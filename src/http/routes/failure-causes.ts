@@ -1,5 +1,6 @@
 import type { RunFailure } from '../../store/state/queries/failures.ts';
 import { DELIVERY_GUARANTEES, type DeliveryGuarantee } from '../../tasks/fields/choices.ts';
+import { getJobType } from '../../tasks/jobs/job-type.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { FAILURES_GROUPED_MAX } from '../limits.ts';
 import {
@@ -21,7 +22,7 @@ import {
   scanFailures,
 } from './failure-filter.ts';
 
-/** Dead letters grouped by target and failure reason, so that an outage of one target appears as one row. */
+/** Dead letters grouped by target, job type, reason and error type, so that one outage or bug appears as one row. */
 
 /** A count of runs, and the set of tasks that they belong to. */
 interface RunCounter {
@@ -31,6 +32,7 @@ interface RunCounter {
 
 interface Cause extends RunCounter {
   readonly target: string;
+  readonly job: string | undefined;
   readonly newest: RunFailure;
   firstAtMs: number;
 }
@@ -52,7 +54,7 @@ export const failureCausesRoute: ApiRoute = {
   id: 'listFailureCauses',
   method: 'GET',
   path: '/v1/dead-letters/causes',
-  summary: `List the causes of dead letters across all tasks, grouped by target and reason, most recent first. Each page covers up to ${FAILURES_GROUPED_MAX} runs; \`next_cursor\` leads to earlier ones`,
+  summary: `List the causes of dead letters across all tasks, grouped by target, job type, reason and error type, most recent first. Each page covers up to ${FAILURES_GROUPED_MAX} runs; \`next_cursor\` leads to earlier ones`,
   query: buildPageQuerySchema(EXECUTION_PAGE_LIMITS, FAILURE_FILTER_PARAMETERS),
   success: { status: 200, description: 'One page.', schema: failureCausesSchema },
   errors: ['cursor_refused'],
@@ -75,10 +77,11 @@ export const failureCausesRoute: ApiRoute = {
       signal,
       visit(failure, task) {
         const target = getCallbackOrigin(task);
-        const name = `${target} ${formatFailureReason(failure)}`;
+        const job = getJobType(task.definition) ?? undefined;
+        const name = JSON.stringify([target, job, formatFailureReason(failure), failure.errorType]);
         const existing = causes.get(name);
         if (existing === undefined && causes.size === limit) return false;
-        const cause = existing ?? { ...createRunCounter(), target, newest: failure, firstAtMs: failure.endedAtMs };
+        const cause = existing ?? { ...createRunCounter(), target, job, newest: failure, firstAtMs: failure.endedAtMs };
         causes.set(name, cause);
         countRun(cause, task.taskId);
         cause.firstAtMs = failure.endedAtMs;
@@ -87,9 +90,11 @@ export const failureCausesRoute: ApiRoute = {
       },
     });
     if (!next.ok) return next.error;
-    const items = [...causes.values()].map(({ target, newest, runs, tasks, firstAtMs }) => ({
+    const items = [...causes.values()].map(({ target, job, newest, runs, tasks, firstAtMs }) => ({
       target,
+      job,
       reason: formatFailureReason(newest),
+      error_type: newest.errorType ?? undefined,
       runs,
       tasks: tasks.size,
       first_at: toTimestamp(firstAtMs),

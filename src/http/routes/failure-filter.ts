@@ -6,6 +6,8 @@ import type { Consistency } from '../../service/reads/dispatcher.ts';
 import type { DeadLetter, RunFailure } from '../../store/state/queries/failures.ts';
 import { resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
 import { DELIVERY_GUARANTEES } from '../../tasks/fields/choices.ts';
+import { getJobType } from '../../tasks/jobs/job-type.ts';
+import { ERROR_TYPE_CHARS_MAX } from '../../tasks/limits.ts';
 import { matchesTagFilter } from '../../tasks/notifications/notification.ts';
 import { parseTargetKeys } from '../../tasks/retries/outage.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
@@ -28,6 +30,8 @@ export const FAILURE_FILTER_PARAMETERS = {
     100,
     'Runs whose last attempt ended with this HTTP status or error, such as `500` or `timeout`.',
   ),
+  job: optionalText(TASK_NAME_CHARS_MAX, 'Runs of this job type, or `-` for tasks that have none.'),
+  error_type: optionalText(ERROR_TYPE_CHARS_MAX, 'Runs whose last attempt threw this type of error, or `-` for none.'),
   origin: optionalText(
     300,
     'Runs of exactly this target, in the format of the `target` field in lists: scheme, host and port.',
@@ -50,7 +54,7 @@ export const getCallbackOrigin = ({ definition }: Task): string =>
 
 export function matchesFailureFilter(
   task: Task,
-  { task_id, tag, name, target, origin, delivery }: FailureFilter,
+  { task_id, tag, name, target, origin, delivery, job }: FailureFilter,
 ): boolean {
   const { taskId, definition } = task;
   return (
@@ -58,6 +62,7 @@ export function matchesFailureFilter(
     (tag === undefined || matchesTagFilter(tag, definition.tags)) &&
     (name === undefined || (definition.name ?? definition.key ?? '').toLowerCase().includes(name.toLowerCase())) &&
     (target === undefined || resolveCallbackUrl(definition).startsWith(target)) &&
+    (job === undefined || (getJobType(definition) ?? '-') === job) &&
     (delivery === undefined || definition.delivery === delivery) &&
     (origin === undefined || getCallbackOrigin(task) === origin)
   );
@@ -65,6 +70,14 @@ export function matchesFailureFilter(
 
 export const formatFailureReason = ({ status, error }: Pick<RunFailure, 'status' | 'error'>): string =>
   status === null ? (error ?? 'unknown') : String(status);
+
+/** Applies the fields of the filter that depend on the last attempt. */
+export const matchesLastAttempt = (
+  { reason, error_type }: FailureFilter,
+  { status = null, error = null, errorType }: Partial<Pick<RunFailure, 'status' | 'error' | 'errorType'>> = {},
+): boolean =>
+  (reason === undefined || formatFailureReason({ status, error }) === reason) &&
+  (error_type === undefined || (errorType ?? '-') === error_type);
 
 interface FailureRange {
   readonly fromMs: number;
@@ -115,8 +128,8 @@ export async function scanFailures(
     const { rows, through } = read.value;
     for (const { row: failure, task } of rows) {
       if (failure.endedAtMs < range.fromMs) return ok(null);
-      const matchesReason = filter.reason === undefined || filter.reason === formatFailureReason(failure);
-      if (matchesReason && matchesFailureFilter(task, filter) && !visit(failure, task)) return ok(below);
+      if (matchesLastAttempt(filter, failure) && matchesFailureFilter(task, filter) && !visit(failure, task))
+        return ok(below);
       below = failure;
     }
     if (through === null || through.endedAtMs < range.fromMs) return ok(null);

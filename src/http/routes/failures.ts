@@ -3,7 +3,6 @@ import { closedObject, countSchema, nullable } from '../../admin/schema-builders
 import type { SchedulerNode } from '../../node/api.ts';
 import type { ExecutionWithTask } from '../../service/reads/run-reads.ts';
 import type { DeadLetter, RunFailure } from '../../store/state/queries/failures.ts';
-import type { Execution } from '../../tasks/execution.ts';
 import type { Task } from '../../tasks/task.ts';
 import { BULK_ACTION_BATCH_SIZE, BULK_TASKS_MAX, CURSOR_CHARS_MAX, FAILURES_GROUPED_MAX } from '../limits.ts';
 import {
@@ -34,6 +33,7 @@ import {
   formatFailureReason,
   getCallbackOrigin,
   matchesFailureFilter,
+  matchesLastAttempt,
   parseFailureRange,
   scanFailures,
 } from './failure-filter.ts';
@@ -89,7 +89,7 @@ const listFailureGroups: ApiRoute = {
   id: 'listFailureGroups',
   method: 'GET',
   path: '/v1/dead-letters/groups',
-  summary: `List dead letters, grouped by task and reason, most recent first. Each page covers up to ${FAILURES_GROUPED_MAX} runs; \`next_cursor\` leads to earlier ones`,
+  summary: `List dead letters, grouped by task, reason and error type, most recent first. Each page covers up to ${FAILURES_GROUPED_MAX} runs; \`next_cursor\` leads to earlier ones`,
   query: buildPageQuerySchema(EXECUTION_PAGE_LIMITS, FAILURE_FILTER_PARAMETERS),
   success: { status: 200, description: 'One page.', schema: pageSchema(failureGroupSchema) },
   errors: ['cursor_refused'],
@@ -107,7 +107,7 @@ const listFailureGroups: ApiRoute = {
       consistency: parseConsistency(query),
       signal,
       visit(failure, task) {
-        const key = `${failure.taskId} ${formatFailureReason(failure)}`;
+        const key = `${failure.taskId} ${formatFailureReason(failure)} ${failure.errorType ?? ''}`;
         const existing = groups.get(key);
         if (existing === undefined && groups.size === limit) return false;
         if (existing === undefined) groups.set(key, { task, newest: failure, count: 1, firstAtMs: failure.endedAtMs });
@@ -130,6 +130,7 @@ async function groupJson(node: SchedulerNode, { task, newest, count, firstAtMs }
     task: toTaskReference(task),
     target: getCallbackOrigin(task),
     reason: formatFailureReason(newest),
+    error_type: newest.errorType ?? undefined,
     count,
     first_at: toTimestamp(firstAtMs),
     last_at: toTimestamp(newest.endedAtMs),
@@ -231,10 +232,6 @@ const bulkResponse = closedObject({
   next_cursor: nullable('string', 'Send it with the same filter to continue; null after the last run.'),
 });
 
-/** Whether the last attempt failed for this reason, in the form that the grouped list shows. */
-const hasFailureReason = ({ attempts }: Execution, reason: string | undefined): boolean =>
-  reason === undefined || formatFailureReason(attempts.at(-1) ?? { status: null, error: null }) === reason;
-
 const retryDeadLetters: ApiRoute = {
   id: 'retryDeadLetters',
   method: 'POST',
@@ -284,7 +281,8 @@ function createBulkHandler(type: RunCommandType): ApiRoute['handle'] {
       const { rows, through } = listed.value;
       const inRange = rows.filter(({ execution }) => (execution.endedAtMs ?? 0) >= fromMs);
       const matching = inRange.filter(
-        ({ task, execution }) => matchesFailureFilter(task, filter) && hasFailureReason(execution, filter.reason),
+        ({ task, execution }) =>
+          matchesFailureFilter(task, filter) && matchesLastAttempt(filter, execution.attempts.at(-1)),
       );
       const submitted = isDryRun ? { done: 0, failure: null } : await submitAll(type, matching, context);
       done += submitted.done;

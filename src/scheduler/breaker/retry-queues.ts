@@ -11,7 +11,7 @@ import {
   isAwaitingRetry,
   mayExpediteRetry,
   previousAttemptStartMs,
-  runStartedAtMs,
+  waitStartedAtMs,
 } from '../../tasks/retries/retry-policy.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import type { JobHold } from '../job-holds.ts';
@@ -115,7 +115,7 @@ export class RetryQueues {
       isTargetFailure ? supersededAtMs(task, execution, planner) : Number.POSITIVE_INFINITY,
     ];
     this.#setDeadline(position, Math.min(...deadlines.filter((atMs) => !isChecked || atMs > nowMs)));
-    if (isTargetFailure) this.#watch(position, task, execution, use.route, runStartedAtMs(execution));
+    if (isTargetFailure) this.#watch(position, task, execution, use.route, waitStartedAtMs(execution));
     // The target recovered while this request was in flight, or before this node had read the run.
     if (isWakeable && !isChecked && use.wokenAtMs > last.claimedAtMs) this.wake([use], nowMs);
     return true;
@@ -156,7 +156,7 @@ export class RetryQueues {
       kind: 'circuit_breaker',
       gate,
     };
-    const dueAtMs = Math.min(position.dueAtMs, execution === undefined ? position.dueAtMs : runStartedAtMs(execution));
+    const dueAtMs = Math.min(position.dueAtMs, execution === undefined ? position.dueAtMs : waitStartedAtMs(execution));
     this.#options.queues.put(key, { ...position, dueAtMs }, 'pinned');
     updateOldest(gate, execution?.scheduledAtMs ?? dueAtMs);
     this.#setDeadline(position, untilMs);

@@ -645,7 +645,8 @@ export function estimateTaskBytes({ definition, records, openRuns }: Task): numb
 
 export function estimateExecutionBytes({ attempts, own, output }: Execution): number {
   let bytes = EXECUTION_BYTES + (own?.body?.length ?? 0) + (output?.length ?? 0);
-  for (const { excerpt, error } of attempts) bytes += ATTEMPT_BYTES + (excerpt?.length ?? 0) + (error?.length ?? 0);
+  for (const { excerpt, error, errorStack } of attempts)
+    bytes += ATTEMPT_BYTES + (errorStack?.length ?? 0) + (excerpt?.length ?? 0) + (error?.length ?? 0);
   return bytes;
 }
 

@@ -4,7 +4,7 @@ import type { Election, MemberChange, RecordedMember } from '../cluster/cluster-
 import type { AdminOperationOutcome, ClusterOperation } from '../cluster/operation.ts';
 import type { SettingEvent } from '../cluster/settings.ts';
 import type { CommandId } from '../decide/command.ts';
-import type { BackfillPlan, ExecutionId, JobProgress } from '../execution.ts';
+import type { BackfillPlan, DeferralReason, ExecutionId, HandlerError, JobProgress } from '../execution.ts';
 import type { NamespacedKey } from '../namespaced-key.ts';
 import type { TargetChanges } from '../retries/outage.ts';
 import type { StoredWait, WithheldCause } from '../runs/waits.ts';
@@ -268,14 +268,18 @@ export interface ExecutionSucceeded extends AttemptMeasurement {
   /** The run's result, as JSON text. Since entry version 10. */
   readonly output?: string;
 }
-export interface AttemptFailed extends AttemptMeasurement, TargetFailureFlag {
+export interface AttemptFailed extends AttemptMeasurement, HandlerError, TargetFailureFlag {
   readonly type: 'AttemptFailed';
   readonly nextAttemptAtMs: number;
   /** The run is waiting for its target, so this failure does not use up an attempt. Since entry version 9. */
   readonly isFree?: true;
 }
 /** The execution has failed permanently. */
-export interface ExecutionFailed extends Omit<AttemptMeasurement, 'startedAtMs'>, NotifiedFlag, TargetFailureFlag {
+export interface ExecutionFailed
+  extends Omit<AttemptMeasurement, 'startedAtMs'>,
+    HandlerError,
+    NotifiedFlag,
+    TargetFailureFlag {
   readonly type: 'ExecutionFailed';
   /** Null if the last attempt was never sent, because the target was down for too long. */
   readonly startedAtMs: number | null;
@@ -309,6 +313,12 @@ export interface AttemptWithheld extends AttemptResult {
   readonly type: 'AttemptWithheld';
   /** Since entry version 10. */
   readonly cause?: WithheldCause;
+  /** A worker received the job and returned it for later (deferral.ts). Since entry version 11. */
+  readonly deferral?: {
+    readonly reason: DeferralReason;
+    readonly startedAtMs: number;
+    readonly excerpt: string | null;
+  };
   readonly nextAttemptAtMs: number;
 }
 

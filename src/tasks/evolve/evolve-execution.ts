@@ -1,5 +1,5 @@
 import { castDraft, produce } from 'immer';
-import type { Attempt, BackfillPlan, Execution, ExecutionId, ExecutionState } from '../execution.ts';
+import type { Attempt, BackfillPlan, Execution, ExecutionId, ExecutionState, HandlerError } from '../execution.ts';
 import { transitionExecution } from '../lifecycle.ts';
 import { LATE_AFTER_MS, RETAINED_ATTEMPTS_MAX } from '../limits.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
@@ -151,30 +151,34 @@ export const resetForRetry = (execution: Execution, atMs: number, version: numbe
   nextAttemptAtMs: atMs,
   endedAtMs: null,
   ...(version < FEATURE_LEVELS.outages ? {} : { revivedAtMs: atMs }),
+  ...(execution.deferral && { deferral: { untilMs: atMs, rejectedSinceMs: null } }),
 });
 
 type TerminalTransition = 'SUCCEED' | 'FAIL';
 type MeasuredEvent = AttemptMeasurement | AttemptFailed | ExecutionFailed;
 
 const omitPoll = ({ poll: _, ...attempt }: Attempt): Attempt => attempt;
+const omitStack = ({ errorStack: _, ...attempt }: Attempt): Attempt => attempt;
 
 export function endAttempt(
   execution: Execution,
-  measured: MeasuredEvent,
+  measured: MeasuredEvent & HandlerError,
   transition: TerminalTransition | 'RETRY',
   next: number,
 ): Execution {
   // Copies without Immer for speed, because this runs on every fire.
-  const { startedAtMs, endedAtMs, status, error, excerpt } = measured;
+  const { startedAtMs, endedAtMs, status, error, excerpt, errorType, errorStack } = measured;
   const isFree = 'isFree' in measured;
   const targetFailure = 'isAway' in measured ? ({ isAway: true } as const) : {};
   const result = transition === 'SUCCEED' ? 'succeeded' : 'failed';
-  const measurement = { result, startedAtMs, endedAtMs, status, error, excerpt, ...targetFailure } as const;
-  const attempt = execution.attempts.at(-1);
+  const thrown = { ...(errorType && { errorType }), ...(errorStack && { errorStack }) };
+  const measurement = { result, startedAtMs, endedAtMs, status, error, excerpt, ...targetFailure, ...thrown } as const;
+  const attempts = errorStack ? execution.attempts.map(omitStack) : execution.attempts;
+  const attempt = attempts.at(-1);
   const ended: Execution = {
     ...execution,
     state: transitionExecution(execution.state, transition),
-    attempts: attempt === undefined ? [] : execution.attempts.with(-1, { ...omitPoll(attempt), ...measurement }),
+    attempts: attempt === undefined ? [] : attempts.with(-1, { ...omitPoll(attempt), ...measurement }),
     failures: execution.failures + (transition === 'SUCCEED' || isFree ? 0 : 1),
   };
   return transition === 'RETRY'
@@ -204,10 +208,11 @@ export function markJobRunning(
 /** Requeues the execution after an attempt was lost or released, which is not the target's fault. */
 export function requeueExecution(
   execution: Execution,
-  { type, nextAttemptAtMs }: AttemptLost | AttemptWithheld,
+  event: AttemptLost | AttemptWithheld,
   atMs: number,
   version: number,
 ): Execution {
+  const { type, nextAttemptAtMs } = event;
   const transition = type === 'AttemptLost' ? 'LOSE' : 'RELEASE';
   return produce(execution, (draft) => {
     draft.state = transitionExecution(execution.state, transition);
@@ -219,21 +224,32 @@ export function requeueExecution(
       const isCounted = attempt.isPolled === true || version >= FEATURE_LEVELS.returnedClaims;
       if (transition === 'RELEASE' && isCounted) draft.withheld = (draft.withheld ?? 0) + 1;
       attempt.endedAtMs = atMs;
+      if (type === 'AttemptLost' || event.deferral === undefined) return;
+      const { reason, startedAtMs, excerpt } = event.deferral;
+      Object.assign(attempt, { deferred: reason, startedAtMs, excerpt });
+      const rejectedSinceMs = reason === 'rejected' ? (execution.deferral?.rejectedSinceMs ?? atMs) : null;
+      draft.deferral = { untilMs: nextAttemptAtMs, rejectedSinceMs };
     }
   });
 }
 
 /** Corrects timestamps in the future. They came from a clock that was ahead by `byMs` and last showed `shownMs`. */
 export function correctExecutionTimes(execution: Execution, byMs: number, shownMs: number, atMs: number): Execution {
-  const { state, scheduledAtMs, attempts, createdAtMs, endedAtMs, nextAttemptAtMs } = execution;
+  const { state, scheduledAtMs, attempts, createdAtMs, endedAtMs, nextAttemptAtMs, deferral } = execution;
+  const correctDueMs = (dueMs: number): number => (dueMs <= atMs ? dueMs : Math.max(atMs, dueMs - byMs));
   return {
     ...execution,
     state: state === 'held' && scheduledAtMs <= shownMs ? transitionExecution(state, 'FALL_DUE') : state,
     attempts: attempts.map((attempt) => correctAttemptTimes(attempt, atMs)),
     createdAtMs: Math.min(createdAtMs, atMs),
     endedAtMs: endedAtMs === null ? null : Math.min(endedAtMs, atMs),
-    nextAttemptAtMs:
-      nextAttemptAtMs === null || nextAttemptAtMs <= atMs ? nextAttemptAtMs : Math.max(atMs, nextAttemptAtMs - byMs),
+    nextAttemptAtMs: nextAttemptAtMs === null ? null : correctDueMs(nextAttemptAtMs),
+    ...(deferral && {
+      deferral: {
+        untilMs: correctDueMs(deferral.untilMs),
+        rejectedSinceMs: deferral.rejectedSinceMs === null ? null : Math.min(deferral.rejectedSinceMs, atMs),
+      },
+    }),
   };
 }
 

@@ -157,6 +157,7 @@ function unsentSinceMs(execution: Execution, nowMs: number): number {
   // A node that finds no slot returns its claim, and the run is claimed again a moment later. The wait continues.
   const isUnsent = attempts.length > 0 && attempts.every(({ result }) => result === 'withheld' || result === 'open');
   if (!isUnsent || dueAtMs > nowMs + NO_FREE_SLOT_RETRY_MS) return Math.max(dueAtMs, scheduledAtMs);
+  if (execution.deferral !== undefined) return execution.deferral.untilMs;
   return execution.trigger === 'schedule' ? scheduledAtMs : Math.max(createdAtMs, attempts[0]?.claimedAtMs ?? 0);
 }
 

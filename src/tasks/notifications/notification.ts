@@ -162,7 +162,7 @@ function buildRunNotification(
     name: `${what} of ${nameOf(task)}`,
     ...labels,
     body: bodyOf(task, execution, end, call),
-    text: textOf(task, end, call),
+    text: textOf(task, execution, end, call),
     atMs,
   });
 }
@@ -239,6 +239,9 @@ export function buildNotificationTask(
   };
 }
 
+/** Returned claims and deferrals are numbered like attempts, but do not count as such. */
+const attemptsOf = ({ withheld = 0 }: EndedRun, { attempt }: RunEndEvent): number => attempt - withheld;
+
 function bodyOf(
   { taskId, definition }: Task,
   execution: EndedRun,
@@ -252,19 +255,25 @@ function bodyOf(
   return {
     type: `execution.${isRecovery === true ? 'recovered' : state}`,
     task: { id: taskId, namespace, key, name, tags },
-    execution: { id: executionId, run, state, scheduled_at: scheduled, attempts: end.attempt },
+    execution: { id: executionId, run, state, scheduled_at: scheduled, attempts: attemptsOf(execution, end) },
     reason: reasonOf(end),
     response: !('status' in end) || end.status === null ? null : { status: end.status, excerpt: end.excerpt },
   };
 }
 
-function textOf({ taskId, definition, state }: Task, end: RunEndEvent, { isRecovery }: NotificationRequest): string {
+function textOf(
+  { taskId, definition, state }: Task,
+  run: EndedRun,
+  end: RunEndEvent,
+  { isRecovery }: NotificationRequest,
+): string {
   const task = `Task ${definition.name ?? definition.key ?? taskId}`;
   if (end.type === 'ExecutionSucceeded') return `${task} ${isRecovery === true ? 'has recovered' : 'has succeeded'}`;
   if (end.type === 'SuccessMissed')
     return `${task} has not succeeded ${formatSuccessDeadline(definition.expect)}${state === 'paused' ? ': it is paused' : ''}`;
   const ended = end.type === 'ExecutionFailed' ? 'has failed' : 'may have failed';
-  return `${task} ${ended}${end.attempt > 1 ? ` after ${end.attempt} attempts` : ''}: ${reasonOf(end)}`;
+  const attempts = attemptsOf(run, end);
+  return `${task} ${ended}${attempts > 1 ? ` after ${attempts} attempts` : ''}: ${reasonOf(end)}`;
 }
 
 function formatSuccessDeadline(expected: TaskDefinition['expect']): string {

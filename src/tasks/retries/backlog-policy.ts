@@ -22,7 +22,7 @@ import {
   isAwaitingRetry,
   isRetryPaced,
   outageWaitDeadlineMs,
-  runStartedAtMs,
+  waitStartedAtMs,
 } from './retry-policy.ts';
 
 /**
@@ -78,7 +78,7 @@ function decideRun(task: Task, execution: Execution | undefined, context: Backlo
   if (execution === undefined) return task.nextAtMs === null ? PASSES : decideDueTime(task, task.nextAtMs, context);
   const staleMs = supersededAtMs(task, execution, context.planner);
   if (context.nowMs >= staleMs) return endSupersededRun(task, execution, context);
-  const { untilMs, failsAtDeadline } = waitDeadlineOf(task, runStartedAtMs(execution), context);
+  const { untilMs, failsAtDeadline } = waitDeadlineOf(task, waitStartedAtMs(execution), context);
   if (context.nowMs < untilMs) return { kind: 'waits', untilMs: Math.min(untilMs, staleMs) };
   return failsAtDeadline ? failWaitingRun(task, execution, context) : PASSES;
 }

@@ -58,6 +58,10 @@ export const hasDefaultAttempts = (retry: RetryPolicy): boolean =>
 export const runStartedAtMs = ({ createdAtMs, revivedAtMs = 0 }: Execution): number =>
   Math.max(createdAtMs, revivedAtMs);
 
+/** When the run began to need its target. A snooze can be longer than a run may wait in an outage. */
+export const waitStartedAtMs = (execution: Execution): number =>
+  Math.max(runStartedAtMs(execution), execution.deferral?.untilMs ?? 0);
+
 /**
  * Returns the time until which a run that started at `startMs` waits for a target that has been down since
  * `downSinceMs`.
@@ -109,7 +113,7 @@ function planRetry(
   const { retry } = task.definition;
   const streak = streakOf(execution, kind, nowMs);
   const downSinceMs = Math.min(streak.sinceMs, (kind === 'unreachable' ? target.unreachableSinceMs : null) ?? nowMs);
-  const endMs = outageWaitDeadlineMs(retry, runStartedAtMs(execution), downSinceMs);
+  const endMs = outageWaitDeadlineMs(retry, waitStartedAtMs(execution), downSinceMs);
   const remainingMs = Math.min(endMs, finalAttemptAtMs(task, execution)) - nowMs;
   if (isDefaultPolicy(retry) && startMs >= endMs) return null;
   if (kind === 'unreachable') {
@@ -165,7 +169,7 @@ function streakOf(execution: Execution, kind: FailureKind, nowMs: number) {
     streak[earlier === 'unreachable' ? 'unreachable' : 'reached'] += 1;
   }
   if (!isSameKind || countDroppedAttempts(execution) === 0) return streak;
-  return { ...streak, sinceMs: Math.min(streak.sinceMs, runStartedAtMs(execution)) };
+  return { ...streak, sinceMs: Math.min(streak.sinceMs, waitStartedAtMs(execution)) };
 }
 
 /** Returns an upper bound for the attempts since the run started that are no longer retained, without withheld ones. */

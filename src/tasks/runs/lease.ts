@@ -4,7 +4,7 @@ import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import type { OutcomeContext } from '../retries/retry-policy.ts';
 import type { Task } from '../task.ts';
 import { attemptDeadlineAtMs, createJobAwaited, getLeaseMs, requireOpenJob } from './job.ts';
-import { decideOutcome } from './outcome.ts';
+import { decideOutcome, type WorkerFailure } from './outcome.ts';
 
 /**
  * Leases of workers that poll. The leader times the first lease of an attempt in memory, so a short job costs no more
@@ -20,7 +20,7 @@ export type LeaseReport =
 export const isLeaseReport = (outcome: { readonly kind: string }): outcome is LeaseReport =>
   outcome.kind === 'heartbeat' || outcome.kind === 'result' || outcome.kind === 'released';
 
-export interface WorkerResult {
+export interface WorkerResult extends WorkerFailure {
   /** It means what the status of an HTTP response means. */
   readonly status: number;
   readonly retryAfterMs: number | null;

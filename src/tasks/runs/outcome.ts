@@ -2,13 +2,14 @@ import { unreachable } from '../../base/invariant.ts';
 import { tryParseJson } from '../../text/try-parse-json.ts';
 import { isReceiverUrl } from '../callbacks/receiver.ts';
 import type { AttemptMeasurement, AttemptRef, TaskEvent } from '../evolve/event.ts';
-import type { Execution } from '../execution.ts';
+import type { Execution, HandlerError } from '../execution.ts';
 import { NO_FREE_SLOT_RETRY_MS, RESULT_BYTES_MAX, RETRY_AFTER_MAX_MS } from '../limits.ts';
 import type { LogDecision } from '../log/entry.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import { isTargetFailure } from '../retries/outage.ts';
 import { decideRetry, type OutcomeContext } from '../retries/retry-policy.ts';
 import type { Task } from '../task.ts';
+import { decideDeferral } from './deferral.ts';
 import { createJobAwaited } from './job.ts';
 import { decideLostAttempt } from './lost-attempts.ts';
 import { isPreclaimed } from './preclaim.ts';
@@ -21,8 +22,15 @@ export type AttemptOutcome = RequestOutcome & {
   readonly waits?: readonly StoredWait[];
 };
 
+/** What only a worker can add to a failed response. */
+export interface WorkerFailure {
+  /** The worker returns the job for later. The status applies only if the run cannot be deferred. */
+  readonly isDeferred?: true;
+  readonly thrown?: HandlerError;
+}
+
 type RequestOutcome =
-  | {
+  | ({
       readonly kind: 'response';
       readonly status: number;
       readonly retryAfterMs: number | null;
@@ -33,7 +41,7 @@ type RequestOutcome =
       readonly isAccepted?: true;
       /** The run's result, as JSON text that has not been validated. Secrets are already redacted. */
       readonly output?: string;
-    }
+    } & WorkerFailure)
   | {
       readonly kind: 'error';
       readonly error: string;
@@ -72,7 +80,7 @@ export function decideOutcome(
     events: withdrawIfReplaced(execution, waits === null ? event : { ...event, ...waits }),
     by: 'dispatch',
   };
-  if (outcome.kind !== 'response' || outcome.status !== GONE) return [result];
+  if (outcome.kind !== 'response' || outcome.status !== GONE || event.type === 'AttemptWithheld') return [result];
   // A 410 means that the target is permanently gone, so the task is paused instead of calling it forever. This is a
   // separate decision, because by the time it is applied the task may have ended, been paused or been given another
   // target.
@@ -132,10 +140,13 @@ function toOutcomeEvent(
         return createJobAwaited(task, execution, nowMs, { accepted: { startedAtMs, status } });
       const measured = { ...attemptRef, startedAtMs, endedAtMs, status, error: null, excerpt };
       if (status >= 200 && status < 300) return toSuccessEvent(measured, outcome.output, context);
-      if (delivery === 'at_most_once' || !isRetryable(status))
-        return { type: 'ExecutionFailed', ...measured, ...targetFailure };
+      const deferral = outcome.isDeferred ? decideDeferral(task, execution, outcome, context) : null;
+      if (deferral !== null) return { type: 'AttemptWithheld', ...attemptRef, ...deferral };
+      const thrown = (context.level ?? 0) < FEATURE_LEVELS.jobs ? {} : outcome.thrown;
+      const failure = { ...measured, ...targetFailure, ...thrown };
+      if (delivery === 'at_most_once' || !isRetryable(status)) return { type: 'ExecutionFailed', ...failure };
       const waitMinMs = Math.min(retryAfterMs ?? 0, RETRY_AFTER_MAX_MS);
-      return decideRetry(task, execution, { ...measured, ...targetFailure }, context, waitMinMs);
+      return decideRetry(task, execution, failure, context, waitMinMs);
     }
     case 'error': {
       const { error, detail, sent, startedAtMs, endedAtMs } = outcome;

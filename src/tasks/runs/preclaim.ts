@@ -39,13 +39,14 @@ function isVersion8Preclaim(execution: Execution): boolean {
 }
 
 /** Whether it is certain that no request was sent. A node that has lost its claim may not know that yet. */
-export const areClaimsReturned = ({ attempts }: Execution): boolean =>
-  attempts.every(({ result }) => result === 'withheld');
+export const areClaimsReturned = ({ attempts, deferral }: Execution): boolean =>
+  deferral === undefined && attempts.every(({ result }) => result === 'withheld');
 
 /** Whether a scheduled run has not started: every claim was returned, or was lost before the due time. */
-export const isUnsent = ({ trigger, failures, attempts, scheduledAtMs, mayBeSent }: Execution): boolean =>
+export const isUnsent = ({ trigger, failures, attempts, scheduledAtMs, mayBeSent, deferral }: Execution): boolean =>
   trigger === 'schedule' &&
   mayBeSent !== true &&
+  deferral === undefined &&
   failures === 0 &&
   attempts.length > 0 &&
   attempts.every(({ result, endedAtMs }) => result === 'withheld' || (endedAtMs !== null && endedAtMs < scheduledAtMs));
@@ -86,6 +87,7 @@ export function isVisibleToClients(execution: Execution, nowMs: number): boolean
 export function findUnsentReason(execution: Execution): 'given_back' | 'node_lost' | null {
   const { state, trigger, failures, attempts, scheduledAtMs } = execution;
   if (state !== 'waiting' || trigger !== 'schedule' || failures > 0 || attempts.length === 0) return null;
+  if (execution.deferral !== undefined) return null;
   if (isUnsent(execution)) return areClaimsReturned(execution) ? 'given_back' : 'node_lost';
   const mayBeUnsent = attempts.every(
     ({ result, claimedAtMs }) => result === 'withheld' || (result === 'lost' && claimedAtMs < scheduledAtMs),

@@ -7,7 +7,7 @@ import { type ClaimContext, decideAttempt, decideClaim } from './claim.ts';
 /** Fails expired runs without sending them. */
 
 /** Identifies a run that has ended. The run may never have started. */
-export type EndedRun = Pick<Execution, 'executionId' | 'run' | 'scheduledAtMs'>;
+export type EndedRun = Pick<Execution, 'executionId' | 'run' | 'scheduledAtMs' | 'withheld'>;
 
 export interface RunEndDecision {
   readonly decision: LogDecision;

@@ -145,3 +145,6 @@ export const WITHHELD_CAUSES = Object.keys(WITHHELD_DESCRIPTIONS) as readonly Wi
 
 export const describeWithheld = (cause: WithheldCause | null): string =>
   cause === null ? 'the reason was not recorded' : WITHHELD_DESCRIPTIONS[cause];
+
+export const describeDeferral = (reason: string): string =>
+  reason === 'snoozed' ? 'snoozed by its handler' : 'deferred: the worker rejected the payload';

@@ -4,15 +4,18 @@ import { pluralize } from '../components/numbers.ts';
 import { describeFailureReason } from '../tasks/run-labels.ts';
 
 type RunAndTaskCounts = FailureCausesResponse['retriable']['at_least_once'];
+type CauseKey = Pick<FailureCause, 'target' | 'reason' | 'job' | 'error_type'>;
 
 /** Returns a key that uniquely identifies a failure cause. */
-export const formatCauseId = ({ target, reason }: Pick<FailureCause, 'target' | 'reason'>): string =>
-  `${target} ${reason}`;
+export const formatCauseId = ({ target, reason, job, error_type }: CauseKey): string =>
+  [target, reason, job, error_type].join(' ').trimEnd();
 
 /** Describes a failure cause, such as `api.example returned 500`. */
-export function describeFailureCause({ target, reason }: Pick<FailureCause, 'target' | 'reason'>): string {
+export function describeFailureCause({ target, reason, job, error_type }: CauseKey): string {
+  const subject = `${formatTargetName({ target })}${job === undefined ? '' : `/${job}`}`;
+  if (error_type !== undefined) return `${subject} threw ${error_type}`;
   const isStatus = /^\d+$/.test(reason);
-  return `${formatTargetName({ target })}${isStatus ? ' returned ' : ': '}${describeFailureReason(reason)}`;
+  return `${subject}${isStatus ? ' returned ' : ': '}${describeFailureReason(reason)}`;
 }
 
 /** Sorts causes by first occurrence, newest first, so that a row keeps its position while its count grows. */

@@ -35,7 +35,7 @@ interface FailureCausesProps {
   readonly cursors: PageCursors;
 }
 
-/** Lists the causes of permanently failed runs: one row per target and reason, which expands to show its tasks. */
+/** Lists the causes of permanently failed runs: one row per cause, which expands to show its tasks. */
 export function FailureCauses({ page, filter, cursors }: FailureCausesProps) {
   const { client, events } = page;
   const nowMs = useNow();
@@ -158,7 +158,13 @@ function Causes({ page, causes, filter, cursors, apiFilter, onRetry }: CausesPro
           cause={cause}
           isOpen={shown === formatCauseId(cause)}
           toggle={() => toggle(formatCauseId(cause))}
-          apiFilter={{ ...apiFilter, origin: cause.target, reason: cause.reason }}
+          apiFilter={{
+            ...apiFilter,
+            origin: cause.target,
+            reason: cause.reason,
+            job: cause.job ?? '-',
+            error_type: cause.error_type ?? '-',
+          }}
           onRetry={onRetry}
         />
       ))}

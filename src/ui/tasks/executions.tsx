@@ -94,6 +94,7 @@ function AttemptItem({ attempt, isOpen, times }: AttemptItemProps) {
           <details class="excerpt" open={isOpen}>
             <summary class="small">{formatExcerptTitle(attempt)}</summary>
             <ResponseExcerpt text={attempt.excerpt} />
+            {attempt.error_stack === undefined ? null : <ResponseExcerpt text={attempt.error_stack} />}
           </details>
         )}
       </div>

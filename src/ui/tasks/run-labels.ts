@@ -1,5 +1,5 @@
 import { isTargetFailure } from '../../tasks/retries/outage.ts';
-import { describeWithheld, formatWaitDuration } from '../../tasks/runs/waits.ts';
+import { describeDeferral, describeWithheld, formatWaitDuration } from '../../tasks/runs/waits.ts';
 import type { Attempt, LastRun } from '../api/responses.ts';
 import { formatRelativeTime } from '../components/relative-time.ts';
 
@@ -86,7 +86,9 @@ export function formatRunState(run: LastRun): string {
 }
 
 /** Describes the result of an attempt. */
-export function describeAttempt({ result, status, error, withheld_reason }: Attempt): string {
+export function describeAttempt({ result, status, error, withheld_reason, deferred, error_type }: Attempt): string {
+  if (deferred !== undefined) return describeDeferral(deferred);
+  if (error_type !== undefined) return `threw ${error_type}`;
   switch (result) {
     case 'open':
       return 'is running';

@@ -14,6 +14,7 @@ export interface RunFailure extends DeadLetter {
   /** The outcome of the last attempt: either an HTTP status or an error. */
   readonly status: number | null;
   readonly error: string | null;
+  readonly errorType: string | null;
 }
 
 export interface FailingTask {
@@ -45,10 +46,14 @@ export const FAILURE_QUERIES = {
   newestFailures: defineList({
     ...DEAD_LETTERS,
     descending: true,
-    columns: { status: `document ->> '$.attempts[#-1].status'`, error: `document ->> '$.attempts[#-1].error'` },
+    columns: {
+      status: `document ->> '$.attempts[#-1].status'`,
+      error: `document ->> '$.attempts[#-1].error'`,
+      errorType: `document ->> '$.attempts[#-1].errorType'`,
+    },
     rowsOf(execution: Execution): RunFailure[] {
-      const { status = null, error = null } = execution.attempts.at(-1) ?? {};
-      return DEAD_LETTERS.rowsOf(execution).map((letter) => ({ ...letter, status, error }));
+      const { status = null, error = null, errorType = null } = execution.attempts.at(-1) ?? {};
+      return DEAD_LETTERS.rowsOf(execution).map((letter) => ({ ...letter, status, error, errorType }));
     },
   }),
 
