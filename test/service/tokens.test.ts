@@ -74,6 +74,7 @@ test('a tag-scoped client cannot take the key of an out-of-scope task or change 
         scoped.submit({ type: 'PutTask', draft: { ...hidden, tags: [] }, version: null }, by),
         scoped.submit({ type: 'UpdateTask', taskId: own, version: null, changes: { key } }, by),
         scoped.submit({ type: 'CreateTask', draft: { ...hidden, tags: [] }, idempotency: null }, by),
+        scoped.submit({ type: 'EnqueueJob', draft: { ...hidden, tags: [] }, idempotency: null, isRecurring: true }, by),
       ];
       for (const result of await Promise.all(attempts)) {
         assert.ok(result.outcome === 'refused' && result.refusal.code === 'key_taken', JSON.stringify(result));

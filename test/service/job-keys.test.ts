@@ -1,0 +1,104 @@
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { Replica } from '../../src/replication/replica.ts';
+import { applyFeatureGates } from '../../src/tasks/decide/feature-gates.ts';
+import { startPolledCluster } from './polled-cluster.ts';
+
+async function start(t: TestContext, names?: string[]) {
+  const served = await startPolledCluster(t, names);
+  async function post(base: string, ...jobs: object[]) {
+    const json = { jobs: jobs.map((job) => ({ app: 'mail', job: 'send', ...job })) };
+    const response = await served.request('POST', `${base}/jobs`, { json });
+    assert.equal(response.status, 200, response.text);
+    return response.json.items;
+  }
+  const enqueue = async (job: object) => (await post('/v1', { key: 'k', ...job }))[0];
+  const countJobs = async () => (await served.poll({ take: 5, waitMs: 10_000 })).jobs.length;
+  return { ...served, post, enqueue, countJobs };
+}
+
+test('J1: a due run keeps its time until half of give_up_after has passed', async (t) => {
+  const { enqueue, clock } = await start(t, ['n1']);
+  const options = { give_up_after: '2m' };
+  const first = await enqueue({ data: 1, options });
+  await clock.advance(50_000);
+  assert.deepEqual(await enqueue({ data: 2, options }), first);
+  await clock.advance(20_000);
+  assert.ok((await enqueue({ data: 3, options })).next_at > first.next_at);
+});
+
+test('J2: an instant whose claim was returned has not started', async (t) => {
+  const { enqueue, clock, take, poll, countJobs } = await start(t);
+  const at = new Date(clock.nowMs()).toISOString();
+  await enqueue({ at });
+  const { lease } = await take();
+  await enqueue({ delay: '1w' });
+  await poll({ released: [lease] });
+  assert.equal((await enqueue({ at })).run, 2);
+  assert.equal(await countJobs(), 1);
+});
+
+test('J2, J3: a new leader knows the instants and the request ids of a key', async (t) => {
+  const { enqueue, clock, take, poll, toResult, loseLeader, countJobs } = await start(t);
+  const at = new Date(clock.nowMs()).toISOString();
+  await enqueue({ at });
+  const first = await take();
+  await enqueue({ request_id: 'r' });
+  assert.equal((await poll({ take: 1, waitMs: 500 })).jobs.length, 0, 'J5');
+  await poll({ results: [toResult(first)] });
+  await poll({ results: [toResult(await take())] });
+  await loseLeader();
+  await enqueue({ at });
+  await enqueue({ request_id: 'r' });
+  assert.equal(await countJobs(), 0);
+});
+
+test('J4: a run that fails while its move is being committed is not retried', async (t) => {
+  const { enqueue, clock, take, pollAt, toResult, cluster, countJobs, readRun } = await start(t);
+  const { id } = await enqueue({});
+  const job = await take();
+  const leader = cluster.leader();
+  const move = { type: 'UpdateTask', taskId: id, version: null, changes: { schedule: 'in 1w' } } as const;
+  const { propose } = Replica.prototype;
+  const proposals = [];
+  const { mock } = t.mock.method(Replica.prototype, 'propose', function (...args) {
+    proposals.push(() => propose.apply(this, args));
+    // The result is decided without knowing of the move, and is committed after it.
+    if (args[0].events[0].type !== 'AttemptFailed') return;
+    mock.restore();
+    for (const send of proposals) send();
+  });
+  const moved = leader.node.submit(move, { by: 'test' });
+  await clock.advance(100);
+  await pollAt(leader, { results: [toResult(job, 500)] });
+  assert.equal(await countJobs(), 0);
+  assert.equal((await moved).outcome, 'committed');
+  assert.equal((await readRun(id)).state, 'cancelled');
+});
+
+test('J5: after a cancellation, a silent worker delays the next run by one lease', async (t) => {
+  const { enqueue, take, request, countJobs } = await start(t);
+  const { id } = await enqueue({ options: { timeout: '15s' } });
+  await take();
+  await request('DELETE', `/v1/tasks/${id}`);
+  await enqueue({});
+  assert.deepEqual([await countJobs(), await countJobs()], [0, 1]);
+});
+
+test('each namespace has its own keys, request ids and quota', async (t) => {
+  const { post, request } = await start(t);
+  const quota = await request('POST', '/v1/cluster/set-quota', { json: { namespace: 'a', tasks: 1 } });
+  assert.equal(quota.status, 200, quota.text);
+  const job = { key: 'k', delay: '1h', request_id: 'r' };
+  const [own] = await post('/v1/namespaces/a', job);
+  assert.notEqual((await post('/v1/namespaces/b', job))[0].id, own.id);
+  const items = await post('/v1/namespaces/a', { key: 'k', delay: '2h' }, { key: 'other' }, {});
+  assert.deepEqual(
+    items.map(({ id, error }) => id ?? error.code),
+    [own.id, 'quota_exceeded', 'quota_exceeded'],
+  );
+});
+
+test('a job with a key is rejected until every member is upgraded', () => {
+  assert.equal(applyFeatureGates(10, { type: 'EnqueueJob', draft: {} }).error.code, 'feature_level_too_low');
+});
