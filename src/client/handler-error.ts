@@ -16,20 +16,19 @@ const MESSAGE_BYTES_MAX = 1_000;
 const STACK_BYTES_MAX = 4_096;
 /** A node removes the start of a secret that was cut off before this mark. */
 const TRUNCATION_MARK = '[truncated]';
-const CAUSE_SEPARATOR = '\nCaused by: ';
 
 export function describeError(error: unknown): ErrorDescription {
   const errors = listWithCauses(error);
   const messages = errors.map(messageOf);
   // A wrapper often quotes the message of its cause.
   const distinct = messages.filter((message, at) => message !== '' && !messages[at - 1]?.endsWith(message));
-  const stacks = errors.map(stackOf);
+  const stacks = errors.flatMap((one, at) => splitStack(`${at === 0 ? '' : 'Caused by: '}${stackOf(one)}`));
   const type = typeOf(error).slice(0, TYPE_CHARS_MAX);
   return {
     type,
     message: joinWithin(distinct, ': ', MESSAGE_BYTES_MAX) || type,
-    stack: joinWithin(stacks, CAUSE_SEPARATOR, STACK_BYTES_MAX),
-    fullStack: stacks.join(CAUSE_SEPARATOR),
+    stack: joinWithin(stacks, '\n', STACK_BYTES_MAX),
+    fullStack: stacks.join('\n'),
   };
 }
 
@@ -63,7 +62,13 @@ function stackOf(error: unknown): string {
   return stack?.includes(message) ? stack : `${typeOf(error)}: ${message}${stack ? `\n${stack}` : ''}`;
 }
 
-/** Shortens the longest parts, so that a long message cannot displace the causes after it. */
+/** Separates the message from the frames. */
+function splitStack(stack: string): readonly string[] {
+  const at = stack.indexOf('\n    at ');
+  return at < 0 ? [stack] : [stack.slice(0, at), stack.slice(at + 1)];
+}
+
+/** Shortens the longest parts, so that a long message cannot displace the frames and causes after it. */
 function joinWithin(parts: readonly string[], separator: string, bytesMax: number): string {
   const shortened = [...parts];
   const shortestFirst = [...parts.entries()].sort(([, a], [, b]) => a.length - b.length);

@@ -222,6 +222,18 @@ describe('a polling worker', { concurrency: true }, () => {
       assert.deepEqual([events, unexpected], [['started', 'cancelled', 'returned', 'started'], []]);
     });
 
+  test('reports a handler that ignores its signal, and keeps polling while it holds the only slot', async (t) => {
+    const proxy = await startProxy(t, node.url);
+    const started = Promise.withResolvers<void>();
+    const { errors } = start(t, { name: 'stuck', url: proxy.url }, () => new Promise(() => started.resolve()));
+    const id = await enqueue('stuck/');
+    await started.promise;
+    await client.cancel(id);
+    await waitFor(() => errors.some((message) => message.includes('ignores its aborted signal')));
+    const isEmptyHeartbeat = ({ take, wait_ms, running }: Record<string, unknown>) => !take && wait_ms && !running;
+    await waitFor(() => proxy.polls.filter((body) => isEmptyHeartbeat(JSON.parse(body))).length >= 2);
+  });
+
   test('renews a lease through cut connections until the deadline aborts the handler', async (t) => {
     const proxy = await startProxy(t, node.url);
     const signals: AbortSignal[] = [];

@@ -3,6 +3,7 @@ import { type TestContext, test } from 'node:test';
 import { z } from 'zod';
 import { defineJob, type JobRun, type NewTask, SnoozeError } from '../../src/client/client.ts';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
+import { NOTIFICATION_TAG } from '../../src/tasks/notifications/notification.ts';
 
 async function start(t: TestContext) {
   const clock = movableClock('2027-03-10T12:00:00Z');
@@ -102,3 +103,43 @@ for (const [delay, settings, snoozes] of [
     const { state, attempts } = await job.read();
     assert.deepEqual([state, attempts.filter(({ deferred }) => deferred).length], ['failed', snoozes]);
   });
+
+test('the end of an outage does not shorten a snooze', async (t) => {
+  const { clock, work, enqueue } = await start(t);
+  const first = await work(['x'], ({ attempt }) => (attempt === 1 ? assert.fail('busy') : snooze('2h')()));
+  const snoozed = await enqueue('x');
+  await clock.advance('1m');
+  await first.stop();
+  const other = await enqueue('x');
+  await clock.advance('30m');
+  await work(['x']);
+  await clock.advance('30m');
+  assert.deepEqual([(await snoozed.read()).state, (await other.read()).state], ['waiting', 'succeeded']);
+  await clock.advance('1h');
+  assert.equal((await snoozed.read()).result, 2);
+});
+
+test('a keyed call replaces a snoozed run', async (t) => {
+  const { clock, client } = await start(t);
+  const seen: string[] = [];
+  const job = defineJob('job', { run: ({ data }: JobRun<string>) => seen.push(data) === 1 && snooze('1h')() });
+  const app = client.app('app', { job });
+  await app.work();
+  for (const data of ['first', 'second']) {
+    await app.job.enqueue(data, { key: 'k' });
+    await clock.advance('1m');
+    assert.equal(seen.at(-1), data);
+  }
+  await clock.advance('2h');
+  assert.deepEqual(seen, ['first', 'second']);
+});
+
+test('a failure notification does not count deferrals as attempts', async (t) => {
+  const { clock, client, work, enqueue } = await start(t);
+  await work(['old']);
+  const job = await enqueue('new', { on_failure: { url: 'xcron://alerts/' } });
+  await clock.advance('16m');
+  const [notification] = await Array.fromAsync(client.list({ tag: NOTIFICATION_TAG }));
+  assert.match(JSON.stringify((await client.get(notification?.id ?? ''))?.callback.body), /"attempts":1\b/);
+  assert.equal((await job.read()).state, 'failed');
+});

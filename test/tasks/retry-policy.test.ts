@@ -238,3 +238,13 @@ test('a 503 with Retry-After uses an attempt, and its retry cannot be expedited'
     [false, false],
   );
 });
+
+test('until all members know deferrals and error types, only the status of a result applies', () => {
+  const given = createRun();
+  const outcome = { ...responseOutcome(422), isDeferred: true, thrown: { errorType: 'TypeError' } } as const;
+  const [older, current] = [10, 11].map(
+    (level) => decideOutcome(given.task, given.run(1), outcome, { nowMs: given.nowMs, random: 0, level })[0]?.events[0],
+  );
+  assert.deepEqual([older?.type, current?.type], ['ExecutionFailed', 'AttemptWithheld']);
+  assert.doesNotMatch(JSON.stringify(older), /TypeError/);
+});

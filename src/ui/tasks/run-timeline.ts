@@ -51,7 +51,8 @@ export function buildRunTimeline(run: Execution, nowMs: number): readonly Timeli
     atMs = toMs;
   }
   if (endedAt !== null) skipTo(Date.parse(endedAt));
-  const isBackoff = run.state === 'waiting' && attempts.at(-1)?.result === 'failed' && nextAttemptAt !== null;
+  const isDelayed = attempts.at(-1)?.result === 'failed' || attempts.at(-1)?.deferred !== undefined;
+  const isBackoff = run.state === 'waiting' && isDelayed && nextAttemptAt !== null;
   if (isBackoff && Date.parse(nextAttemptAt) > atMs) {
     const toMs = Date.parse(nextAttemptAt);
     spans.push({
