@@ -202,8 +202,10 @@ export class BulkCommandRouter {
 
   async write(commands: readonly WriteCommand[], context: RequestContext): Promise<readonly BulkItemOutcome[]> {
     const { leaderClient, commandRouter, level } = this.#options;
+    // Only individual writes pass through the feature gates.
+    const isGated = commands.some((command) => !applyFeatureGates(level(), command).ok);
     // Write individually if the leader is too old to respond to a batch, or if this node is the leader.
-    if (!leaderClient.supportsBulk || level() < FEATURE_LEVELS.runs)
+    if (isGated || !leaderClient.supportsBulk || level() < FEATURE_LEVELS.runs)
       return Promise.all(
         commands.map(async (command) => toBulkItemOutcome(await commandRouter.write(command, context))),
       );

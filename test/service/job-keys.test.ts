@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Replica } from '../../src/replication/replica.ts';
-import { applyFeatureGates } from '../../src/tasks/decide/feature-gates.ts';
+import { withSteppedCluster } from '../support/stepped-cluster.ts';
+import { draft } from '../tasks/scenario.ts';
 import { startPolledCluster } from './polled-cluster.ts';
 
 async function start(t: TestContext, names?: string[]) {
@@ -99,6 +100,18 @@ test('each namespace has its own keys, request ids and quota', async (t) => {
   );
 });
 
-test('a job with a key is rejected until every member is upgraded', () => {
-  assert.equal(applyFeatureGates(10, { type: 'EnqueueJob', draft: {} }).error.code, 'feature_level_too_low');
+test('every node rejects the jobs that an older member would misread, also in a batch', async () => {
+  const context = { by: 'test' };
+  const job = { draft: draft({ schedule: 'now', key: 'k', ifPast: 'skip' }), idempotency: null };
+  const writes = [
+    [10, (node) => node.submit({ ...job, type: 'EnqueueJob' }, context)],
+    [9, async (node) => (await node.submitMany([{ ...job, type: 'CreateTask' }], context))[0]],
+  ] as const;
+  for (const [featureLevel, write] of writes) {
+    const check = async (cluster) => {
+      const outcomes = await Promise.all(cluster.nodes().map(({ node }) => write(node)));
+      for (const { refusal } of outcomes) assert.equal(refusal?.code, 'feature_level_too_low');
+    };
+    await withSteppedCluster(check, undefined, { featureLevel });
+  }
 });
