@@ -95,7 +95,7 @@ test('J3: a repeated request has no effect, and the items of a key apply in orde
     await clock.advance('1h');
   }
   assert.deepEqual(ran, ['no key', 'updated']);
-  assert.equal((await postJobs(node.url, { ...jobs[1], data: 'other' })).code, 'idempotency_key_reused');
+  assert.equal((await postJobs(node.url, { ...jobs[1], data: 'other' })).items[0].error.code, 'idempotency_key_reused');
 });
 
 test('a call replaces all settings, and the payload keeps its text', async (t) => {

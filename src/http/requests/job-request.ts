@@ -104,6 +104,7 @@ export function parseJobRequest(
 
 function checkJob(value: unknown): ApiError | null {
   const refuse = (path: string, message: string): ApiError => fieldError('validation_failed', path, message);
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return refuse('', 'a job must be an object');
   const oversizedPath = findOversizedContainer(value, 'data');
   if (oversizedPath !== null) return refuse(oversizedPath, 'has too many members');
   if (validateJob(value) !== true) {

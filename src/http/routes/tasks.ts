@@ -82,7 +82,7 @@ import { addWriteEffects, readTaskBeforePut } from './write-effects.ts';
 const TASK_ORDERS = ['oldest', 'newest', 'next'] as const;
 const ETAG_HEADER = { ETag: 'The version of the task, for If-Match.' };
 /** The error codes for invalid task fields. */
-export const FIELD_ERROR_CODES: readonly ErrorCode[] = [
+const FIELD_ERROR_CODES: readonly ErrorCode[] = [
   'schedule_refused',
   'instant_past',
   'timezone_refused',
