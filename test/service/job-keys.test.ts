@@ -39,6 +39,21 @@ test('J2: an instant whose claim was returned has not started', async (t) => {
   assert.equal(await countJobs(), 1);
 });
 
+test('J1, J2: an instant has started after a snooze, but not after a rejected payload', async (t) => {
+  const { enqueue, clock, take, poll, toResult, request, countJobs } = await start(t);
+  const at = new Date(clock.nowMs()).toISOString();
+  for (const [key, retryAfterMs, expected] of [
+    ['snoozed', 5_000, 0],
+    ['rejected', null, 1],
+  ] as const) {
+    const { id } = await enqueue({ key, at });
+    await poll({ results: [{ ...toResult(await take(), 422), isDeferred: true, retryAfterMs }] });
+    await request('DELETE', `/v1/tasks/${id}`);
+    await enqueue({ key, at });
+    assert.equal(await countJobs(), expected, key);
+  }
+});
+
 test('J2, J3: a new leader knows the instants and the request ids of a key', async (t) => {
   const { enqueue, clock, take, poll, toResult, loseLeader, countJobs } = await start(t);
   const at = new Date(clock.nowMs()).toISOString();

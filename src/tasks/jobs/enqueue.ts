@@ -74,10 +74,14 @@ function planInstant(
   if (getInstantMs(task) === schedule.atMs && task.state !== 'cancelled') return ok(planChange(task, draft));
   // J2. A run that is no longer retained may have started.
   const isClaimed = findClaimedInstant(draft, task, context) !== undefined;
-  if (isClaimed && (claimedRun === undefined || !isUnsent(claimedRun))) return ok({ kind: 'unchanged', task });
+  if (isClaimed && (claimedRun === undefined || mayHaveStarted(claimedRun))) return ok({ kind: 'unchanged', task });
   if (task.finishedAtMs !== null) return ok(planCreation(task, draft));
   return ok(planChange(task, draft, schedule, { ...inheritMemory(task), earlierRuns: task.runCount }));
 }
+
+/** A handler has run before a snooze, but not before a worker rejects the payload. */
+const mayHaveStarted = ({ deferral: _, ...run }: Execution): boolean =>
+  !isUnsent(run) || run.attempts.some(({ deferred }) => deferred === 'snoozed');
 
 /** Plans a call that runs the job now or after a delay. It always leaves a run that has not been claimed (J1). */
 function planRelative(
