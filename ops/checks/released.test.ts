@@ -11,6 +11,7 @@ import { removeOwn } from '../scripts/remove-own.mjs';
 import { checkOutRelease, missingHistoryReason, RELEASED_VERSIONS } from './released/checkout.ts';
 import { checkClusterConversion } from './released/cluster-conversion.ts';
 import { assertDowngradeRejected, assertRestoreRejected } from './released/downgrade.ts';
+import { checkJobsAcrossUpgrade, JOB_CLIENT_RELEASE, runReleasedJobTests } from './released/jobs.ts';
 import { checkKilledConversion } from './released/killed-conversion.ts';
 import { checkMixedClusterState } from './released/mixed-cluster.ts';
 import { checkOccurrencesAcrossUpgrade, LEAD_TIMES_MS } from './released/occurrences.ts';
@@ -36,6 +37,15 @@ describe('compatibility with released versions', { skip: missingHistoryReason() 
   }
   test('released versions refuse to restore a backup of the current version', (t) =>
     assertRestoreRejected(t, mkdtempSync(join(folder, 'restored-')), [...programs.values()]));
+
+  test(`the client of ${JOB_CLIENT_RELEASE} passes its own job tests against current nodes`, () =>
+    assert.equal(runReleasedJobTests(join(folder, JOB_CLIENT_RELEASE)), 20));
+
+  test(`new job calls are refused until the last ${JOB_CLIENT_RELEASE} member is upgraded, and other jobs run`, () => {
+    const directory = mkdtempSync(join(folder, 'jobs-'));
+    const released = programs.get(JOB_CLIENT_RELEASE) ?? '';
+    return checkJobsAcrossUpgrade({ directory, released, current: CURRENT }, join(folder, JOB_CLIENT_RELEASE));
+  });
 
   test(`aged tasks of ${RELEASE} keep every run when the node is killed during their conversion`, (t) =>
     checkKilledConversion(t, mkdtempSync(join(folder, 'aged-')), join(folder, RELEASE)));

@@ -91,7 +91,7 @@ export const upgradeUnderLoad = ({
   });
 
 /** The API does not show the feature level, but the leader logs it. */
-function waitForCurrentLevel({ voters }: ChaosCluster, directory: string): Promise<void> {
+export function waitForCurrentLevel({ voters }: ChaosCluster, directory: string): Promise<void> {
   const readLog = ({ node }: Machine): string => readFileSync(join(directory, `${node.nodeId}.log`), 'utf8');
   return until(
     () => voters.some((voter) => readLog(voter).includes(`"feature_level":${ENTRY_VERSION}`)),
@@ -127,7 +127,7 @@ async function assertCannotJoin({ node }: Machine): Promise<void> {
   assert.match(logTail, new RegExp(`an entry of version ${ENTRY_VERSION}, and this xcron only reads up to`));
 }
 
-async function assertLevelTooLow({ node }: Machine, operation: string, body: object): Promise<void> {
+export async function assertLevelTooLow({ node }: Machine, operation: string, body: object): Promise<void> {
   const response = await call({ method: 'POST', url: `${node.url}/v1/cluster/${operation}`, body });
   assert.equal(response.kind === 'answered' && response.value.code, 'feature_level_too_low', JSON.stringify(response));
 }
