@@ -97,6 +97,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
       command: faults('--scenario', 'planned', '--rounds', '3'),
       needs: [FAKETIME, GO],
     },
+    { name: 'deploy', lane: 'waits', command: faults('--scenario', 'deploy', '--rounds', '1'), needs: [FAKETIME] },
     { name: 'nats-servers', lane: 'waits', command: opsTests('nats-servers') },
     { name: 'receivers', lane: 'waits', command: opsTests('receivers'), needs: [GO] },
     { name: 'python-and-go', lane: 'waits', command: opsTests('python-and-go'), needs: [GO] },

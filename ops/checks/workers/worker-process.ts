@@ -10,6 +10,8 @@ import { waitFor } from './wait-for.ts';
 export interface WorkerEvent {
   readonly event: 'launch' | 'start' | 'abort' | 'end';
   readonly id: string;
+  /** Only the worker of the `deploy` scenario prints it. */
+  readonly taskId?: string;
   readonly attempt: number;
   readonly path: string;
   readonly traceparent: string;

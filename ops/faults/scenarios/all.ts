@@ -1,6 +1,7 @@
 import { idleCpuScenario } from './at-rest.ts';
 import { corruptByteScenario } from './damaged-places.ts';
 import { corruptTaskScenario } from './damaged-task.ts';
+import { deployScenario } from './deploy.ts';
 import { snapshotCatchUpScenario } from './far-behind.ts';
 import { followerKillScenario } from './follower-kill.ts';
 import { lateChangeScenario } from './late-change.ts';
@@ -23,6 +24,7 @@ export const SCENARIOS: readonly Scenario[] = [
   lostPollScenario,
   plannedScenario,
   jobBacklogScenario,
+  deployScenario,
   limitsScenario,
   lateChangeScenario,
   lostQuorumScenario,
