@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { randomizedTest } from '../randomized.ts';
 import { firstSeeds } from '../seeds.ts';
 import { isThorough } from '../thorough.ts';
-import { simulatePolling } from './nodes/simulate-polling.ts';
+import { hasJobApp, simulatePolling } from './nodes/simulate-polling.ts';
 
 const STEPS = 12_000;
 /** With seed 41, paced claims miss their polls. Seed 86 once fired the timer of a deadline ahead of the wall clock. */
@@ -13,4 +13,5 @@ for (const seed of SEEDS)
     const { failure, counts } = await simulatePolling({ seed, steps: STEPS });
     assert.equal(failure, null, `npm run sim -- --polling --seed ${seed} --steps ${STEPS}: ${failure?.message}`);
     assert.notEqual(counts.jobs, 0);
+    if (hasJobApp(seed)) assert.ok((counts.jobStarts ?? 0) > 0);
   });

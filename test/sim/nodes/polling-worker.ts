@@ -23,13 +23,21 @@ export interface PollingWorkerOptions {
   /** The probability of each lost request, lost response and hanging handler. */
   readonly faultChance: () => number;
   /** Called when a poison job has killed the worker. */
-  readonly onPoisoned: () => void;
+  readonly onPoisoned?: () => void;
+  readonly app?: WorkerApp;
+}
+
+/** The version of an app that a worker runs. Without one, a worker declares nothing and starts every job. */
+interface WorkerApp {
+  readonly jobs: readonly string[];
+  accepts(job: PolledJob): boolean;
+  onStarted(job: PolledJob): void;
 }
 
 interface Handler {
   readonly startedAtMs: number;
-  /** A hanging handler ignores `stop`, and keeps its slot until it returns. */
-  readonly isHanging: boolean;
+  /** The handler keeps its slot until it returns. */
+  readonly ignoresStop: boolean;
   isStopped: boolean;
 }
 
@@ -104,13 +112,14 @@ export class PollingWorker {
   }
 
   #send(take: number, waitMs: number): void {
-    const { world, random, receiver, id, faultChance } = this.#options;
+    const { world, random, receiver, id, faultChance, app } = this.#options;
     const { results, released, lost } = this.#unsent;
     this.#pollCount += 1;
     const poll: WorkerPoll = {
       ...{ receiver, id: `${id}-${this.#pollCount}`, worker: id, concurrency: this.#concurrency, take, waitMs },
       ...{ running: this.#listRunning(), results: results.splice(0), released: released.splice(0) },
       lost: lost.splice(0),
+      ...(app && { jobs: app.jobs }),
     };
     const open: OpenPoll = { poll, sentAtMs: world.nowMs, disconnect: () => {} };
     this.#open.add(open);
@@ -173,28 +182,36 @@ export class PollingWorker {
       const handler = this.#handlers.get(lease);
       if (handler === undefined) continue;
       handler.isStopped = true;
-      if (!handler.isHanging) this.#finish(lease, 500);
+      if (!handler.ignoresStop) this.#finish(lease, 500);
     }
     for (const job of outcome.jobs) {
-      if (this.state === 'working') this.#start(job, open.sentAtMs);
-      else this.#unsent.released.push(job.lease);
+      if (this.state !== 'working') this.#unsent.released.push(job.lease);
+      else if (this.#options.app?.accepts(job) === false) this.#defer(job);
+      else this.#start(job, open.sentAtMs);
     }
     this.#pollIfNeeded();
   }
 
+  #defer({ lease }: PolledJob): void {
+    this.#options.checker.onDeferred(lease);
+    this.#unsent.results.push({ lease, status: 422, retryAfterMs: null, excerpt: null, tookMs: 0, isDeferred: true });
+  }
+
   #start(job: PolledJob, polledAtMs: number): void {
-    const { world, random, checker, faultChance } = this.#options;
+    const { world, random, checker, faultChance, app } = this.#options;
     const { lease, leaseMs, path } = job;
     checker.onHandlerStarted(job, polledAtMs);
+    app?.onStarted(job);
     this.#scheduleHeartbeat(lease, leaseMs / 4);
     const isHanging = random.chance(faultChance() / 2);
-    this.#handlers.set(lease, { startedAtMs: world.nowMs, isHanging, isStopped: false });
+    const ignoresStop = isHanging || (app !== undefined && random.chance(0.5));
+    this.#handlers.set(lease, { startedAtMs: world.nowMs, ignoresStop, isStopped: false });
     const tookMs = isHanging ? HANG_MS : random.between(0, random.chance(0.2) ? LONG_JOB_MS_MAX : 20);
-    const status = random.chance(0.85) ? 204 : random.pick([422, 429, 500]);
+    const status = random.chance(app === undefined ? 0.85 : 0.6) ? 204 : random.pick([422, 429, 500]);
     this.#after(tookMs, () => {
       if (path === POISON_PATH && this.#handlers.has(lease)) {
         this.crash();
-        return this.#options.onPoisoned();
+        return this.#options.onPoisoned?.();
       }
       this.#finish(lease, status);
       this.#pollIfNeeded();

@@ -7,6 +7,7 @@ import type { NodeWorld } from './node-world.ts';
 import { POISON_PATH, PollingWorker } from './polling-worker.ts';
 import { buildCreateTask } from './random-actor.ts';
 
+const TASK_NAME = 'job';
 const RECEIVERS = ['images', 'images', 'reports'];
 const INTERVAL_MS_MAX = 400;
 const LEASES_MS = [3_000, 3_000, 600];
@@ -134,7 +135,7 @@ export class PollingWorkload {
     const random = this.#random;
     const isPoison = random.chance(0.015);
     const url = `xcron://${random.pick(RECEIVERS)}${isPoison ? POISON_PATH : '/'}`;
-    const command = buildCreateTask('job', random.pick(['now', 'now', 'in 2s']), {
+    const command = buildCreateTask(TASK_NAME, random.pick(['now', 'now', 'in 2s']), {
       callback: { url, method: 'POST', headers: {}, body: '0' },
       retry: { attempts: ATTEMPTS, backoffMs: 100, backoffMaxMs: 500 },
       delivery: isPoison || random.chance(0.6) ? 'at_least_once' : 'at_most_once',
@@ -150,7 +151,9 @@ export class PollingWorkload {
 
   #change(): void {
     const { committed } = this.#world;
-    const candidates = committed.liveTaskIds().filter((taskId) => !this.#changing.has(taskId));
+    const candidates = committed
+      .liveTaskIds()
+      .filter((taskId) => committed.task(taskId)?.definition.name === TASK_NAME && !this.#changing.has(taskId));
     const task = candidates.length === 0 ? undefined : committed.task(this.#random.pick(candidates));
     if (task === undefined) return;
     const { taskId, definition } = task;

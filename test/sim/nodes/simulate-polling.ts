@@ -4,6 +4,7 @@ import { createTraceFile } from '../../../src/sim/trace-file.ts';
 import { FaultInjector } from '../fault-injector.ts';
 import { waitUntil } from '../healing.ts';
 import { type SimulationOptions, type SimulationReport, toSimulationFailure } from '../simulate.ts';
+import { JobWorkload } from './job-workload.ts';
 import { type Disruption, LeaseChecker } from './lease-checker.ts';
 import { findLeakedWork, healNodes } from './node-liveness.ts';
 import { NodeWorld } from './node-world.ts';
@@ -24,6 +25,9 @@ const OPERATIONS_UNTIL_MS = 300_000;
 const DRAIN_MS_MAX = 180_000;
 const IDLE_MS_MAX = 40_000;
 
+/** Two runs in three also have an app with keyed jobs, deploys and pauses. */
+export const hasJobApp = (seed: number): boolean => seed % 3 !== 2;
+
 export async function simulatePolling(options: SimulationOptions): Promise<SimulationReport> {
   const { seed, steps: stepsWanted, keepFaults } = options;
   const file = options.traceLine === undefined ? null : createTraceFile(options.traceLine);
@@ -38,6 +42,7 @@ export async function simulatePolling(options: SimulationOptions): Promise<Simul
   if (disruption !== 'faults') world.network.heal();
   const checker = new LeaseChecker(world, disruption);
   const workload = new PollingWorkload(world, checker, seed, disruption);
+  const jobs = hasJobApp(seed) ? new JobWorkload(world, checker, seed, disruption) : null;
   let steps = 0;
   let failure: SimulationReport['failure'] = null;
   function* runPhases(): Generator<void, void> {
@@ -45,13 +50,17 @@ export async function simulatePolling(options: SimulationOptions): Promise<Simul
     faults.stop();
     operator.stop();
     workload.drain();
+    jobs?.drain();
     healNodes(world);
     const findRequest = () => (operator.hasPendingRequests ? 'an operator request is pending' : null);
     yield* waitUntil(world, IDLE_MS_MAX, findRequest, 'does not respond');
     operator.restore();
-    yield* waitUntil(world, DRAIN_MS_MAX, () => findUnfinishedTask(world), 'does not finish its runs');
+    const findWork = () => jobs?.findPendingCall() ?? findUnfinishedTask(world);
+    yield* waitUntil(world, DRAIN_MS_MAX, findWork, 'does not finish its runs');
     workload.checkDeadLetters();
     workload.stop();
+    jobs?.checker.checkPayloadsRan();
+    jobs?.stop();
     yield* checkNothingLeaks(world, checker);
   }
   try {
@@ -73,7 +82,7 @@ export async function simulatePolling(options: SimulationOptions): Promise<Simul
     steps,
     faults: Object.fromEntries([...faults.injectedByKind, ...operator.executedByKind].sort()),
     faultsBegun: [...faults.injected, ...operator.executed],
-    counts: { ...world.counts, ...workload.counts, ...checker.counts },
+    counts: { ...world.counts, ...workload.counts, ...checker.counts, ...jobs?.counts, ...jobs?.checker.counts },
     exemptions: countExemptions(world, faults),
     traceHash: world.trace.hash.toString(16).padStart(8, '0'),
     failure,

@@ -47,6 +47,15 @@ export class WaitChecker {
     if (event.type === 'LimitSet' && event.limit.rate !== undefined) this.#ratedLimits.add(event.name);
     if (event.type === 'SchedulingPaused') this.#begin('cluster', ['paused'], atMs);
     if (event.type === 'SchedulingResumed') this.#end('cluster', atMs);
+    if (event.type === 'JobPausesSet') {
+      const worker = `xcron://${event.receiver}`;
+      this.#end(worker, atMs);
+      this.#begin(
+        worker,
+        event.jobs.map((job) => (job === null ? `paused ${worker}` : `paused ${worker}/${job}`)),
+        atMs,
+      );
+    }
     if (event.type === 'TaskPaused') this.#begin(event.taskId, [`paused ${event.taskId}`], atMs);
     if (event.type === 'TaskResumed') this.#end(event.taskId, atMs);
     if (event.type === 'TaskCreated' || event.type === 'TaskUpdated') {
@@ -80,11 +89,13 @@ export class WaitChecker {
     const isExcused = (): boolean => this.#exemptions.excuse('wrongWaitsAfterClockStep', this.#hasClockStepped);
     assertRule(totalWaitMs(waits) <= atMs - fromMs || isExcused(), 'True Waits', describe);
     const heldMs = (...facts: string[]): number => this.#heldMs(facts, fromMs, atMs);
+    const url = this.#state.task(taskId)?.definition.callback.url;
+    const pausable = [taskId, ...(this.#targets.get(taskId) ?? []), url];
     for (const [reason, ms, name = ''] of waits) {
       const isOwnTarget = this.#targets.get(taskId)?.has(name) === true;
       const isTrue = {
-        backoff: () => previous?.result === 'failed',
-        paused: () => ms <= heldMs('paused', `paused ${taskId}`),
+        backoff: () => previous?.result === 'failed' || previous?.deferred !== undefined,
+        paused: () => ms <= heldMs('paused', ...pausable.map((subject) => `paused ${subject}`)),
         overlap: () => trigger === 'backfill' || ms <= heldMs(`task ${taskId}`) || this.#hasRequestedRun(taskId),
         limit_concurrency: () => ms <= heldMs(`limit ${name}`),
         namespace_quota: () => ms <= heldMs(`namespace ${this.#state.task(taskId)?.definition.namespace}`),
@@ -94,7 +105,7 @@ export class WaitChecker {
         task_concurrency: () => isOwnTarget && ms <= heldMs(`task ${taskId}`),
         circuit_breaker: () => isOwnTarget,
         retry_budget: () => isOwnTarget && previous?.result === 'failed',
-        no_worker: () => isOwnTarget && name.startsWith('xcron:'),
+        no_worker: () => (isOwnTarget || name === url) && name.startsWith('xcron:'),
         // The log does not show these.
         node_concurrency: () => true,
         no_sender: () => true,
