@@ -38,3 +38,6 @@ export const nullable = <Name extends keyof JsonTypes>(
   more?: object,
 ): TUnsafe<JsonTypes[Name] | null> =>
   Type.Unsafe({ type: [type, 'null'], ...(description === undefined ? {} : { description }), ...more });
+
+export const timestampOrNull = (description: string): TUnsafe<string | null> =>
+  nullable('string', description, { format: 'date-time' });

@@ -1,5 +1,5 @@
 import { type TSchema, Type } from 'typebox';
-import { closedObject, countSchema, timestampSchema } from '../../admin/schema-builders.ts';
+import { closedObject, countSchema, nullable, timestampOrNull, timestampSchema } from '../../admin/schema-builders.ts';
 import { DST_POLICIES } from '../../schedule/types.ts';
 import { DEFERRAL_REASONS } from '../../tasks/execution.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
@@ -27,7 +27,7 @@ export const EXECUTION_STATES = [
 ] as const;
 const toSchema = (schema: TSchema | object): TSchema => Type.Unsafe(schema as TSchema);
 
-const waitName = toSchema({ ...orNull(Type.String()), description: 'The limit or the target, if the reason has one.' });
+const waitName = nullable('string', 'The limit or the target, if the reason has one.');
 
 export const waitSchema = closedObject({
   reason: enumSchema(RUN_WAIT_REASONS, 'What the run waited for.'),
@@ -53,11 +53,9 @@ const runSummary = {
     id: Type.String({ description: 'The id of the run, which the target receives as webhook-id.' }),
     state: enumSchema(EXECUTION_STATES),
     scheduled_at: timestampSchema('When the run was due.'),
-    ended_at: toSchema(
-      orNull(timestampSchema('When the run ended. Null while it is running or waiting for its next attempt.')),
-    ),
-    status: toSchema({ ...orNull(Type.Integer()), description: 'The HTTP status of the last response.' }),
-    error: toSchema({ ...orNull(Type.String()), description: 'The error, if no response was received.' }),
+    ended_at: timestampOrNull('When the run ended. Null while it is running or waiting for its next attempt.'),
+    status: nullable('integer', 'The HTTP status of the last response.'),
+    error: nullable('string', 'The error, if no response was received.'),
     attempts: countSchema('The number of attempts.'),
   },
   required: ['id', 'state', 'scheduled_at', 'ended_at', 'status', 'error', 'attempts'],
@@ -80,10 +78,7 @@ const tableFields = Object.fromEntries(
   ]),
 );
 
-const namespace = toSchema({
-  ...orNull(Type.String()),
-  description: 'The namespace of the task. Null if it has none.',
-});
+const namespace = nullable('string', 'The namespace of the task. Null if it has none.');
 
 const callbackFields = {
   url: Type.String({ description: 'The URL that is called.' }),
@@ -101,8 +96,8 @@ const taskState = enumSchema(['scheduled', 'paused', 'completed', 'cancelled']);
 export const taskReferenceSchema = closedObject({
   id,
   namespace,
-  key: toSchema({ ...orNull(Type.String()), description: 'The key of the task.' }),
-  name: toSchema({ ...orNull(Type.String()), description: 'The name of the task.' }),
+  key: nullable('string', 'The key of the task.'),
+  name: nullable('string', 'The name of the task.'),
   state: taskState,
 });
 
@@ -140,14 +135,11 @@ export const writeEffectFields = {
 export const taskSchema = closedObject({
   id,
   namespace,
-  key: toSchema({
-    ...orNull(Type.String()),
-    description: 'A client-chosen key that is unique among the scheduled and paused tasks of the namespace.',
-  }),
+  key: nullable('string', 'A client-chosen key that is unique among the scheduled and paused tasks of the namespace.'),
   name: toSchema(orNull(Type.String())),
   tags: Type.Array(Type.String()),
   schedule: Type.String(),
-  timezone: toSchema({ ...orNull(Type.String()), description: 'Null if the schedule needs no time zone.' }),
+  timezone: nullable('string', 'Null if the schedule needs no time zone.'),
   dst: toSchema(enumOrNull(DST_POLICIES)),
   callback: closedObject(callbackFields),
   retry: closedObject({
@@ -163,16 +155,14 @@ export const taskSchema = closedObject({
       'The first of these states that applies to the task. A list includes `health`, `health_since`, `health_cause` and `queued` only if `runs` or `health` was given.',
     ),
   ),
-  health_since: Type.Optional(
-    toSchema(orNull(timestampSchema('When the task entered its health state. Null if it is healthy.'))),
-  ),
+  health_since: Type.Optional(timestampOrNull('When the task entered its health state. Null if it is healthy.')),
   health_cause: Type.Optional(
     toSchema({
       type: ['object', 'null'],
       description: 'Why the task is overdue, failing or blocked. Null in the other states.',
       properties: {
         kind: enumSchema(CAUSE_KINDS, 'The kind of cause, such as `target_down`, `limit` or `namespace_quota`.'),
-        name: toSchema({ ...orNull(Type.String()), description: 'The limit, the target or the worker.' }),
+        name: nullable('string', 'The limit, the target or the worker.'),
       },
       required: ['kind', 'name'],
       additionalProperties: false,
@@ -182,12 +172,10 @@ export const taskSchema = closedObject({
     minimum: 1,
     description: 'Increases each time a client changes the task. It is part of the ETag.',
   }),
-  next_at: toSchema(
-    orNull(
-      timestampSchema('The time of the next run. Null while the task is paused, and after its schedule has ended.'),
-    ),
+  next_at: timestampOrNull(
+    'The time of the next run. Null while the task is paused, and after its schedule has ended.',
   ),
-  last_scheduled_at: toSchema(orNull(timestampSchema('The due time of the newest run.'))),
+  last_scheduled_at: timestampOrNull('The due time of the newest run.'),
   run_count: countSchema('Number of runs that were started.'),
   open_executions: countSchema('Number of runs that have not finished.'),
   backfills: Type.Array(
@@ -203,7 +191,7 @@ export const taskSchema = closedObject({
   ),
   created_at: timestampSchema('When the task was created.'),
   updated_at: timestampSchema('When a client last changed the task.'),
-  finished_at: toSchema(orNull(timestampSchema('When the task was completed or cancelled.'))),
+  finished_at: timestampOrNull('When the task was completed or cancelled.'),
   over: Type.Optional(
     Type.Literal(true, {
       description:
@@ -244,7 +232,7 @@ export const taskPageSchema = closedObject({
         'Whether the scan for `total` stopped at its limit, so more tasks may be failing. Present together with `total`.',
     }),
   ),
-  next_cursor: toSchema({ ...orNull(Type.String()), description: 'Null on the last page.' }),
+  next_cursor: nullable('string', 'Null on the last page.'),
 });
 
 const errorTypeSchema = Type.Optional(
@@ -258,15 +246,14 @@ const attemptSchema = closedObject({
   task_version: countSchema('The version of the task that was sent.'),
   result: enumSchema(['open', 'succeeded', 'failed', 'lost', 'withheld']),
   claimed_at: timestampSchema('When the attempt was assigned to the node.'),
-  started_at: toSchema(orNull(timestampSchema('When the request was sent.'))),
-  ended_at: toSchema(orNull(timestampSchema('When the response was fully received, or the attempt was abandoned.'))),
-  status: toSchema({ ...orNull(Type.Integer()), description: 'The HTTP status of the response.' }),
-  error: toSchema({ ...orNull(Type.String()), description: 'The error, if no response was received.' }),
-  excerpt: toSchema({
-    ...orNull(Type.String()),
-    description:
-      'The beginning of the response (200 bytes of a successful one, 1,024 of others), or the message of the final report from the target.',
-  }),
+  started_at: timestampOrNull('When the request was sent.'),
+  ended_at: timestampOrNull('When the response was fully received, or the attempt was abandoned.'),
+  status: nullable('integer', 'The HTTP status of the response.'),
+  error: nullable('string', 'The error, if no response was received.'),
+  excerpt: nullable(
+    'string',
+    'The beginning of the response (200 bytes of a successful one, 1,024 of others), or the message of the final report from the target.',
+  ),
   report: toSchema({
     type: ['object', 'null'],
     description: 'The last progress report from the target.',
@@ -305,18 +292,12 @@ export const executionSchema = closedObject({
   late: Type.Boolean({ description: 'Whether the run started more than a second after its due time.' }),
   state: enumSchema(EXECUTION_STATES),
   failures: countSchema('How many attempts have failed.'),
-  next_attempt_at: toSchema(orNull(timestampSchema('When the next attempt is due.'))),
-  deadline_at: toSchema(
-    orNull(
-      timestampSchema(
-        'While the target is processing the run: the deadline for its next report. The attempt fails if the deadline is missed.',
-      ),
-    ),
+  next_attempt_at: timestampOrNull('When the next attempt is due.'),
+  deadline_at: timestampOrNull(
+    'While the target is processing the run: the deadline for its next report. The attempt fails if the deadline is missed.',
   ),
   created_at: timestampSchema('When the run was created.'),
-  ended_at: toSchema(
-    orNull(timestampSchema('When the run ended. Null while it is running or waiting for its next attempt.')),
-  ),
+  ended_at: timestampOrNull('When the run ended. Null while it is running or waiting for its next attempt.'),
   manual_retry: Type.Optional(
     closedObject(
       {
@@ -351,9 +332,7 @@ export const executionSchema = closedObject({
 export const reportResponseSchema = closedObject({
   id: Type.String({ description: 'The id of the run.' }),
   state: enumSchema(EXECUTION_STATES),
-  deadline_at: toSchema(
-    orNull(timestampSchema('The deadline for the next report from the target. Null once the run has ended.')),
-  ),
+  deadline_at: timestampOrNull('The deadline for the next report from the target. Null once the run has ended.'),
 });
 
 export const deadLetterSchema = closedObject({ task: taskReferenceSchema, execution: executionSchema });
@@ -403,7 +382,7 @@ export const failureCausesSchema = closedObject({
         'The runs that can be retried, grouped by the `delivery` of their tasks. Runs of paused and cancelled tasks are excluded.',
     },
   ),
-  next_cursor: toSchema({ ...orNull(Type.String()), description: 'Null on the last page.' }),
+  next_cursor: nullable('string', 'Null on the last page.'),
 });
 
 const skippedReason = Type.String({
@@ -444,7 +423,7 @@ export const taskRecordSchema = closedObject({
 export const pageSchema = (item: TSchema): TSchema =>
   closedObject({
     items: Type.Array(item),
-    next_cursor: toSchema({ ...orNull(Type.String()), description: 'Null on the last page.' }),
+    next_cursor: nullable('string', 'Null on the last page.'),
   });
 
 export const previewSchema = closedObject({
@@ -466,7 +445,7 @@ export const previewSchema = closedObject({
 export const healthSchema = closedObject({
   ready: Type.Boolean({ description: 'Whether the node accepts requests.' }),
   state: Type.String({ description: 'The state of the node, such as `recovering` or `serving`.' }),
-  reason: toSchema({ ...orNull(Type.String()), description: 'Why the node does not accept requests.' }),
+  reason: nullable('string', 'Why the node does not accept requests.'),
   warnings: Type.Optional(
     Type.Array(Type.String(), {
       description: 'Problems that an operator should know about, although the node works.',

@@ -1,6 +1,6 @@
 import { setImmediate as othersTurn } from 'node:timers/promises';
 import { type Static, Type } from 'typebox';
-import { closedObject, countSchema, timestampSchema } from '../../admin/schema-builders.ts';
+import { closedObject, countSchema, timestampOrNull, timestampSchema } from '../../admin/schema-builders.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
 import type { SchedulerNode } from '../../node/api.ts';
 import { findZone, UTC_ZONE } from '../../schedule/time-zone.ts';
@@ -258,16 +258,13 @@ const backfillBody = closedObject({
   dry_run: Type.Optional(Type.Boolean({ description: 'Only count the due times, without running them.' })),
 });
 
-const instantOrNull = (description: string) =>
-  Type.Unsafe<string | null>({ type: ['string', 'null'], format: 'date-time', description });
-
 const backfillResponseSchema = closedObject({
   matched: countSchema('Number of due times that have not run yet.'),
   done: countSchema('Number of runs that were requested; 0 with `dry_run`.'),
   ran_already: countSchema('Number of due times that are skipped because they have already run.'),
-  first: instantOrNull('The first due time to run.'),
-  last: instantOrNull('The last due time to run.'),
-  next_from: instantOrNull('Send it as `from` to continue. Null if the entire range was covered.'),
+  first: timestampOrNull('The first due time to run.'),
+  last: timestampOrNull('The last due time to run.'),
+  next_from: timestampOrNull('Send it as `from` to continue. Null if the entire range was covered.'),
 });
 
 const backfillTask: ApiRoute = {
