@@ -178,7 +178,13 @@ async function sendConfigurationRequests({ record }: ExampleSession): Promise<vo
   await record({ route: 'setTargetCluster', body: { url, concurrency: 16 } });
   await record({ route: 'targetsCluster', show });
   await record({ route: 'retryTargetCluster', body: retry, show });
-  await record({ route: 'pollReceiver', params: ['reports'], body: { id: 'w7-41', take: 1 } });
+  await record({
+    route: 'pollReceiver',
+    params: ['reports'],
+    body: { id: 'w7-41', take: 1, worker: 'w7', jobs: ['weekly'], identity: { host: 'web-1', pid: 4711 } },
+  });
+  await record({ route: 'listWorkers', query: 'app=reports' });
+  await record({ route: 'listJobTypes', query: 'app=reports' });
   await record({ route: 'connectReceiver', params: ['mail'], headers: { connection: 'upgrade', upgrade: 'xcron' } });
 }
 

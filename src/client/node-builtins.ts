@@ -2,6 +2,7 @@ interface Builtins {
   readonly 'node:diagnostics_channel': typeof import('node:diagnostics_channel');
   readonly 'node:http': typeof import('node:http');
   readonly 'node:https': typeof import('node:https');
+  readonly 'node:os': typeof import('node:os');
   readonly 'node:stream': typeof import('node:stream');
 }
 

@@ -12,6 +12,7 @@ import { findKeyOwner } from '../replication/task-by-key.ts';
 import { type LeaderClient, LeaderForwarder, LeaderRpcServer } from '../rpc/leader-rpc.ts';
 import { RPC_COMMITTED, type RpcRequest, type RpcResponse, type SizedRpcMessage } from '../rpc/messages.ts';
 import type { ReadOutcome, UnavailableReason } from '../rpc/outcomes.ts';
+import type { WorkerProcess } from '../rpc/worker-status.ts';
 import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import { ChangeBarrier } from '../service/change-barrier.ts';
@@ -24,10 +25,12 @@ import { QueueQueries } from '../service/queue-queries.ts';
 import type { ReadSources } from '../service/reads/definition.ts';
 import { type Consistency, createReadDispatcher, type Reader } from '../service/reads/dispatcher.ts';
 import { createForecastCache } from '../service/reads/forecast.ts';
+import { createDeadLetterCounts } from '../service/reads/job-reads.ts';
 import { TaskHealthReader } from '../service/reads/task-health.ts';
 import { TaskInventoryCache } from '../service/reads/task-inventory.ts';
 import { TargetQueries } from '../service/target-queries.ts';
 import { TaskQuotaGuard } from '../service/task-quota.ts';
+import { WorkerQueries } from '../service/worker-queries.ts';
 import type { CommandId, CreateTask, PutTask } from '../tasks/decide/command.ts';
 import type { DecisionContext } from '../tasks/decide/decide.ts';
 import { planPut } from '../tasks/decide/put.ts';
@@ -42,6 +45,7 @@ interface RequestServicesOptions extends NodeContext, Pick<NodeDeps, 'events' | 
   readonly leaderClient: LeaderClient;
   readonly send: (to: MemberId, message: SizedRpcMessage) => void;
   readonly scheduler: Scheduler;
+  readonly listWorkers: () => readonly WorkerProcess[];
   readonly dispatcher: Dispatcher;
   readonly leader: Leader;
   readonly resultHandler: ResultHandler;
@@ -65,6 +69,7 @@ export class RequestServices {
   readonly targets: TargetQueries;
   readonly queueStatus: QueueQueries;
   #skipsLeaderUntilMs = 0;
+  readonly #workers: WorkerQueries;
   readonly #options: RequestServicesOptions;
   readonly #commandHandler: CommandHandler;
   readonly #bulkCommandHandler: BulkCommandHandler;
@@ -125,6 +130,7 @@ export class RequestServices {
       waitForSenders: (index) => changeBarrier.waitForSenders(index, null),
     });
     this.targets = new TargetQueries({ scheduler, meta, core, health, nextRpcId, leaderForwarder });
+    this.#workers = new WorkerQueries({ ...options, leaderForwarder });
     this.queueStatus = new QueueQueries(options);
     this.reader = createReadDispatcher({ ...options, sources: this.#createReadSources() });
     this.jobReports = new JobReportHandler({
@@ -161,6 +167,8 @@ export class RequestServices {
       }),
       inventory: new TaskInventoryCache(projection, clock),
       forecast: createForecastCache(projection, clock, planner),
+      deadLetterCounts: createDeadLetterCounts(state),
+      workers: this.#workers,
       targets: this.targets,
       actors: actorReader,
       isLeader: () => core.leading !== null,
@@ -232,6 +240,8 @@ export class RequestServices {
         return { type: 'operated', outcome: await this.adminService.decide(request.operation, request.by, rpcId) };
       case 'targets':
         return { type: 'targets', seen: this.targets.queryLocally(request.retry, request.scope) };
+      case 'workers':
+        return { type: 'workers', status: await this.#workers.queryLocally(request.list, request.scope) };
       case 'queued':
         return { type: 'queued', result: this.queueStatus.queryLocally(request.query) };
       case 'report':

@@ -20,6 +20,7 @@ import { HTTP_URL_CHARS_MAX } from './limits.ts';
 import type { BulkItemOutcome, OperationOutcome, SubmitOutcome, WriteCommand } from './outcomes.ts';
 import { isPollMessage, type PollMessage } from './poll-messages.ts';
 import type { TargetStatusList, UsageScope } from './target-status.ts';
+import type { WorkerScope, WorkerStatus } from './worker-status.ts';
 
 /**
  * An RPC from a node to the leader, separate from Raft. It is retried until there is a response, so it may arrive
@@ -42,6 +43,8 @@ export type RpcRequest =
   | { readonly type: 'targets'; readonly retry: string | null; readonly scope?: UsageScope }
   /** Since feature level 10. */
   | { readonly type: 'queued'; readonly query: QueueQuery }
+  /** Since entry version 11. */
+  | { readonly type: 'workers'; readonly list: 'processes' | 'types'; readonly scope: WorkerScope }
   /** Registers a node's new incarnation, so that it can be assigned claims. */
   | { readonly type: 'start'; readonly nodeId: string; readonly instance: string; readonly incarnation: number };
 
@@ -91,6 +94,7 @@ export type RpcResponse =
   | { readonly type: 'operated'; readonly outcome: OperationOutcome }
   | { readonly type: 'targets'; readonly seen: TargetStatusList }
   | { readonly type: 'queued'; readonly result: QueueQueryResult }
+  | { readonly type: 'workers'; readonly status: WorkerStatus }
   | { readonly type: typeof RPC_COMMITTED }
   | { readonly type: 'not-leading' };
 
@@ -193,6 +197,7 @@ const REQUEST_TYPES: ReadonlySet<unknown> = new Set<RpcRequest['type']>([
   'operation-ended',
   'queued',
   'targets',
+  'workers',
 ]);
 const RESPONSE_TYPES: ReadonlySet<unknown> = new Set<RpcResponse['type']>([
   'submitted',
@@ -200,6 +205,7 @@ const RESPONSE_TYPES: ReadonlySet<unknown> = new Set<RpcResponse['type']>([
   'operated',
   'queued',
   'targets',
+  'workers',
   RPC_COMMITTED,
   'not-leading',
 ]);

@@ -213,7 +213,7 @@ const listTripped = (tripped: readonly TrackedTarget[]): readonly TargetStatus[]
  * Returns a filter that accepts values while their total size stays within the limit. A URL can have any length, and the
  * response has to fit into one message.
  */
-function createByteBudget(): (value: object) => boolean {
+export function createByteBudget(): (value: object) => boolean {
   let bytesLeft = TARGET_LIST_BYTES_MAX;
   return (value) => {
     const bytes = estimateJsonBytes(value);

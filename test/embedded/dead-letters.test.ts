@@ -38,6 +38,11 @@ test('a dead letter outlasts the retention of finished tasks, and its task ends 
   const [letter, ...others] = await failures();
   assert.deepEqual([others, await countReportedFailures()], [[], 1]);
   await assert.rejects(client.retry(letter), { code: 'key_taken' });
+  const { refused } = await client.retryFailures({ all: true });
+  assert.deepEqual(
+    refused.map(({ task_id, error }) => [task_id, error.code]),
+    [[letter.task_id, 'key_taken']],
+  );
   await clock.advance('23d');
   await untilTasks(0);
   assert.deepEqual(await failures(), []);

@@ -37,6 +37,7 @@ async function populate(namespace, count) {
   await node.operate({ type: 'set-calendar', name: `${namespace}/days`, days: '2027-05-01' }, { by: namespace }, null);
   await node.operate({ type: 'set-quota', namespace, changes: { tasks: count } }, { by: namespace }, null);
   node.queues.push({ namespace, target: `https://${namespace}.example`, depth: count, oldestDueAtMs: 1 });
+  node.workers.push({ receiver: `app.${namespace}`, worker: 'w', jobs: ['send'], isConnected: true, leases: [] });
   return [failed, running];
 }
 
@@ -68,6 +69,8 @@ function aimAt(namespace, taskId) {
     failures: page,
     missed: page,
     targetStats: { namespace, window: 'hour' },
+    jobTypes: { namespace },
+    workers: { namespace },
     limitStats: { namespace },
     queueDepth: namespace,
   };
@@ -79,7 +82,7 @@ const SHARED = ['taskViews', 'barrier', 'queueStatus', 'actors'];
 const WITHOUT_OWN_DATA = ['namespaces', 'history'];
 /** Tags do not restrict the settings of a namespace. */
 const UNTAGGED = ['quota', 'calendars'];
-const REFUSING_TAGS = ['targetStats', 'limitStats'];
+const REFUSING_TAGS = ['targetStats', 'limitStats', 'jobTypes', 'workers'];
 
 const provideDeps = createHandlerDepsProvider({ node, rules: {} }, {});
 const withToken = (grant) => provideDeps({ role: 'viewer', tags: null, namespace: null, ...grant }).context.node;

@@ -27,6 +27,7 @@ import {
 import { deadLetterSchema, failureGroupSchema, pageSchema, taskSchema } from '../responses/schemas.ts';
 import { toExecutionJson, toTaskReference, toTimestamp } from '../responses/task-json.ts';
 import type { ApiContext, ApiRoute, PageResponse } from '../route.ts';
+import { listRefusals, refusedSchema, type TaskOutcome } from './bulk-refusals.ts';
 import { failureCausesRoute } from './failure-causes.ts';
 import {
   FAILURE_FILTER_PARAMETERS,
@@ -159,6 +160,7 @@ const retryRun: ApiRoute = {
     'task_finished',
     'task_paused',
     'task_busy',
+    'key_taken',
     'quota_exceeded',
     'version_mismatch',
     'if_match_refused',
@@ -229,6 +231,7 @@ const bulkBody = closedObject({
 const bulkResponse = closedObject({
   matched: countSchema('Number of runs that match.'),
   done: countSchema('Number of runs that were retried or discarded.'),
+  refused: refusedSchema,
   next_cursor: nullable('string', 'Send it with the same filter to continue; null after the last run.'),
 });
 
@@ -249,7 +252,6 @@ const discardDeadLetters: ApiRoute = {
   id: 'discardDeadLetters',
   path: '/v1/dead-letters/discard',
   summary: 'Delete the dead letters that match a filter, newest first; each request handles a limited number',
-  errors: [...retryDeadLetters.errors, 'feature_level_too_low'],
   handle: createBulkHandler('DiscardRun'),
 };
 
@@ -268,11 +270,12 @@ function createBulkHandler(type: RunCommandType): ApiRoute['handle'] {
     if (cursor !== null && below === null)
       return apiError('cursor_refused', 'the cursor does not belong to this action');
     let [scanned, matched, done] = [0, 0, 0];
+    const outcomes: TaskOutcome[] = [];
     for (;;) {
       const batchSize = Math.min(BULK_ACTION_BATCH_SIZE, limit - scanned);
       const listed = await context.node.read('deadLetters', { after: below, limit: batchSize }, { signal });
       const respond = (at: DeadLetter | null): PageResponse => ({
-        page: { matched, done },
+        page: { matched, done, ...listRefusals(outcomes, 'run_not_failed') },
         nextCursor: at && encodeDeadLetterCursor(at),
       });
       // If some runs were already changed, report the progress. The next request gets the error if it persists.
@@ -284,12 +287,13 @@ function createBulkHandler(type: RunCommandType): ApiRoute['handle'] {
         ({ task, execution }) =>
           matchesFailureFilter(task, filter) && matchesLastAttempt(filter, execution.attempts.at(-1)),
       );
-      const submitted = isDryRun ? { done: 0, failure: null } : await submitAll(type, matching, context);
+      const submitted = await submitAll(type, isDryRun ? [] : matching, context);
       done += submitted.done;
       if (submitted.failure !== null) {
         matched += submitted.done;
         return done > 0 && below !== null ? respond(below) : submitted.failure;
       }
+      outcomes.push(...submitted.outcomes);
       scanned += rows.length;
       matched += matching.length;
       below = through;
@@ -302,22 +306,28 @@ function createBulkHandler(type: RunCommandType): ApiRoute['handle'] {
 }
 
 interface BatchResult {
+  readonly outcomes: readonly TaskOutcome[];
   readonly done: number;
   readonly failure: ApiError | null;
 }
 
-/** Retries the runs. A rejection because the task was paused or cancelled concurrently does not count as a failure. */
+/** Submits the command for each run. A refusal is no failure: the action continues past it. */
 async function submitAll(
   type: RunCommandType,
   runs: readonly ExecutionWithTask[],
   { node, requestContext }: ApiContext,
 ): Promise<BatchResult> {
   const outcomes = await Promise.all(
-    runs.map(({ execution: { taskId, run } }) => node.submit({ type, taskId, run, version: null }, requestContext)),
+    runs.map(async ({ execution: { taskId, run } }) => ({
+      taskId,
+      outcome: await node.submit({ type, taskId, run, version: null }, requestContext),
+    })),
   );
-  const failed = outcomes.find(({ outcome }) => outcome === 'unavailable' || outcome === 'unknown');
+  const results = outcomes.map(({ outcome }) => outcome);
+  const failed = results.find(({ outcome }) => outcome === 'unavailable' || outcome === 'unknown');
   return {
-    done: outcomes.filter(({ outcome }) => outcome === 'committed').length,
+    outcomes,
+    done: results.filter(({ outcome }) => outcome === 'committed').length,
     failure: failed === undefined || failed.outcome === 'committed' ? null : submitOutcomeToApiError(failed),
   };
 }

@@ -12,7 +12,10 @@ import type { AccessScope } from '../../tasks/decide/command.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import type { QueueQueries } from '../queue-queries.ts';
 import type { TargetQueries } from '../target-queries.ts';
+import type { WorkerQueries } from '../worker-queries.ts';
 import type { ForecastCache } from './forecast.ts';
+import type { RunCounts } from './job-reads.ts';
+import type { ResultCache } from './result-cache.ts';
 import type { TaskHealthReader } from './task-health.ts';
 import type { TaskInventoryCache } from './task-inventory.ts';
 
@@ -28,6 +31,8 @@ export interface ReadSources extends Pick<NodeContext, 'projection' | 'planner' 
   readonly taskHealth: TaskHealthReader;
   readonly inventory: TaskInventoryCache;
   readonly forecast: ForecastCache;
+  readonly deadLetterCounts: ResultCache<RunCounts>;
+  readonly workers: Pick<WorkerQueries, 'query'>;
   readonly queues: Pick<QueueQueries, 'statusOf' | 'depth'>;
   readonly targets: Pick<TargetQueries, 'query'>;
   readonly scheduler: Pick<Scheduler, 'queueStats' | 'connectedWorkers'>;

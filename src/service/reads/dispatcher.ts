@@ -13,6 +13,7 @@ import {
   type ScopeRule,
   type View,
 } from './definition.ts';
+import { JOB_READS } from './job-reads.ts';
 import { RESOURCE_READS } from './resource-stats.ts';
 import { RUN_READS } from './run-reads.ts';
 import { TASK_READS } from './task-reads.ts';
@@ -21,6 +22,7 @@ import { STARTING_READ, VIEWS } from './views.ts';
 export const READS = {
   ...TASK_READS,
   ...RUN_READS,
+  ...JOB_READS,
   ...RESOURCE_READS,
   /** Reads nothing. Later stale reads and views on this node are at least as recent. */
   barrier: defineRead({ query: async (_: undefined) => null, scope: 'shared' }),

@@ -10,9 +10,9 @@ import { getTargetOrigin, getWorkerNamespace, targetMatchesUrl } from '../../tas
 import type { NamedLimit } from '../../tasks/cluster/operation.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import { QUEUES_LISTED_MAX } from '../target-queries.ts';
-import { type CallerScope, defineRead, type ReadContext } from './definition.ts';
+import { defineRead, type ReadContext } from './definition.ts';
 import { type ExecutionWithTask, RUN_READS } from './run-reads.ts';
-import { namespaceField } from './scope-rules.ts';
+import { namespaceField, narrowToNamespace } from './scope-rules.ts';
 import type { TaskInventory } from './task-inventory.ts';
 
 /**
@@ -83,16 +83,6 @@ export interface ResourceSnapshot {
   readonly running: { readonly runs: readonly ExecutionWithTask[]; readonly isTruncated: boolean };
   /** Null if no leader responded. */
   readonly leader: TargetStatusList | null;
-}
-
-/** These statistics know no tags, so their routes refuse a caller that is scoped to tags. */
-function narrowToNamespace<Params extends UsageScope, Value>(
-  params: Params,
-  { namespace, within }: CallerScope,
-  query: (params: Params) => Value,
-): Value {
-  if (within !== undefined) throw new Error('a route that covers all tags has admitted a caller with a scope');
-  return query({ ...params, ...namespaceField(namespace) });
 }
 
 /** Even a stale read is current if there is a leader. Without one, whatever only the leader knows is null. */

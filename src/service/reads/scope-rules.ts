@@ -27,6 +27,16 @@ export function narrowFilter<Params extends { readonly filter: TaskFilter }, Val
   return query({ ...params, filter });
 }
 
+/** These statistics know no tags, so their routes refuse a caller that is scoped to tags. */
+export function narrowToNamespace<Params extends { readonly namespace?: string }, Value>(
+  params: Params,
+  { namespace, within }: CallerScope,
+  query: (params: Params) => Value,
+): Value {
+  if (within !== undefined) throw new Error('a route that covers all tags has admitted a caller with a scope');
+  return query({ ...params, ...namespaceField(namespace) });
+}
+
 /** For a read of one task's data. */
 export async function requireTaskInScope<Params extends { readonly taskId: TaskId }, Value>(
   params: Params,

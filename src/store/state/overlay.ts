@@ -5,6 +5,7 @@ import type { Execution } from '../../tasks/execution.ts';
 import type { EntityRef } from '../../tasks/log/entry.ts';
 import { decodeCreatedTasks } from '../../tasks/log/entry-codec.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
+import { JobCounter } from './job-counter.ts';
 import { formatRunKey, type ProjectionCounts } from './rows.ts';
 import { UnfinishedTaskCounter } from './task-usage.ts';
 
@@ -48,6 +49,7 @@ export interface Overlay {
   /** The number of tasks in each state at the applied index. */
   readonly taskCounts: ProjectionCounts['tasks'];
   readonly unfinishedTasks: UnfinishedTaskCounter;
+  readonly jobs: JobCounter;
   findMissing(refs: readonly EntityRef[]): readonly EntityRef[];
   pin(refs: readonly EntityRef[]): void;
   /**
@@ -111,6 +113,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
   let appliedIndex = options.appliedIndex;
   let taskCounts = { ...options.taskCounts };
   const unfinishedTasks = new UnfinishedTaskCounter();
+  let jobs = new JobCounter();
   let betweenEntries = true;
   let conversionBatches = 0;
   let newKeyedTasks = 0;
@@ -125,6 +128,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
       betweenEntries = false;
       taskCounts[task.state] += 1;
       unfinishedTasks.onTaskChanged(undefined, task);
+      jobs.onTaskChanged(undefined, task);
       if (task.definition.key !== undefined) newKeyedTasks += 1;
       creating ??= new EntryCreations();
       tasks.set(task.taskId, creating.add(task));
@@ -136,6 +140,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
       if (before !== undefined) taskCounts[before.state] -= 1;
       taskCounts[task.state] += 1;
       unfinishedTasks.onTaskChanged(before, task);
+      jobs.onTaskChanged(before, task);
       const resuming = before !== undefined && before.state !== 'scheduled' && task.state === 'scheduled';
       tasks.put(task.taskId, task, {
         definitionChanged:
@@ -152,6 +157,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
       const before = tasks.has(taskId) ? tasks.get(taskId) : undefined;
       if (before !== undefined) taskCounts[before.state] -= 1;
       unfinishedTasks.onTaskChanged(before, undefined);
+      jobs.onTaskChanged(before, undefined);
       tasks.put(taskId, undefined, { definitionChanged: true, resumed: false, createdBy: null });
     },
     execution: (taskId, run) => executions.get(formatRunKey(taskId, run)),
@@ -216,6 +222,9 @@ export function createOverlay(options: OverlayOptions): Overlay {
     executions,
     keys,
     unfinishedTasks,
+    get jobs() {
+      return jobs;
+    },
     get appliedIndex() {
       return appliedIndex;
     },
@@ -289,6 +298,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
       conversionBatches = 0;
       newKeyedTasks = 0;
       unfinishedTasks.counts.clear();
+      jobs = new JobCounter();
       taskCounts = { ...counts };
       betweenEntries = true;
     },

@@ -16,6 +16,12 @@ export const isReceiverUrl = (url: string): boolean => url.startsWith(SCHEME);
 export const qualifyReceiverName = (namespace: string | undefined, name: string): string =>
   namespace === undefined ? name : `${name}.${namespace}`;
 
+/** The inverse of `qualifyReceiverName`. */
+export function splitReceiverName(receiver: string): { readonly app: string; readonly namespace: string | null } {
+  const [app = ''] = receiver.split('.', 1);
+  return { app, namespace: app === receiver ? null : receiver.slice(app.length + 1) };
+}
+
 /** Returns the URL of a receiver, given its internal name. */
 export const formatReceiverUrl = (receiver: string): string => `${SCHEME}${receiver}`;
 

@@ -1,6 +1,6 @@
 // Generated from the API schemas by ops/manual/response-types.ts. Do not edit: run `npm run manual`.
 
-import type { BulkActionResult, FailureCause, NamedTask, RunOfTask } from '../../client/responses.ts';
+import type { BulkActionResult, FailureCause, ItemError, NamedTask, RunOfTask } from '../../client/responses.ts';
 
 export interface ActiveRunsResponse {
   readonly items: readonly RunOfTask[];
@@ -40,6 +40,15 @@ export interface RetryResponse {
   readonly matched: number;
   /** Number of runs that were retried or discarded. */
   readonly done: number;
+  /**
+   * Tasks that the action could not change; it continued past them. A task that has finished, or is already in the
+   * wanted state, is not listed. Absent if there are none.
+   */
+  readonly refused?: readonly {
+    /** The id of the task. */
+    readonly task_id: string;
+    readonly error: ItemError;
+  }[];
   /** Send it with the same filter to continue; null after the last run. */
   readonly next_cursor: string | null;
 }

@@ -1,3 +1,4 @@
+import { JobCounter } from '../../../src/store/state/job-counter.ts';
 import {
   compareByCodePoint,
   compareDuePositions,
@@ -211,6 +212,14 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
         .map(({ definition, nextAtMs }) => ({ schedule: definition.schedule, dueAtMs: nextAtMs, tasks: 1 })),
       through: null,
     }),
+    countJobs() {
+      const counter = new JobCounter();
+      for (const task of tasks.values()) counter.add(task.definition, task.state, 1);
+      counter.through = 'all';
+      return counter;
+    },
+    countRunsByTarget: (refs) =>
+      refs.flatMap(({ taskId }) => tasks.get(taskId) ?? []).map(({ definition }) => ({ target: definition, runs: 1 })),
     listNamespaces: (limit) =>
       [...new Set([...tasks.values()].flatMap(({ definition }) => definition.namespace ?? []))].sort().slice(0, limit),
     dueMinutes: (afterMs, untilMs) => ({

@@ -4,6 +4,7 @@ import type { WorkerRequest } from '../projection-protocol.ts';
 import { DUE_QUERIES } from './due.ts';
 import { EXECUTION_QUERIES } from './executions.ts';
 import { FAILURE_QUERIES } from './failures.ts';
+import { JOB_COUNT_QUERIES } from './job-counts.ts';
 import type { Query, QueryContext, QueryHost } from './query.ts';
 import { listFirstRuns, RETENTION_QUERIES } from './retention.ts';
 import { COUNT_QUERIES, countUnfinishedTasks } from './task-counts.ts';
@@ -13,6 +14,7 @@ import { TASK_QUERIES } from './tasks.ts';
 export const QUERIES = {
   ...TASK_QUERIES,
   ...COUNT_QUERIES,
+  ...JOB_COUNT_QUERIES,
   ...EXECUTION_QUERIES,
   ...DUE_QUERIES,
   ...FAILURE_QUERIES,

@@ -1,0 +1,75 @@
+import type { Clock } from '../base/clock.ts';
+import type { WorkerPoll } from '../rpc/poll-messages.ts';
+import type { HeldLease, WorkerProcess } from '../rpc/worker-status.ts';
+import type { AttemptRef } from '../tasks/evolve/event.ts';
+import { BUSY_WORKER_PRESENCE_MS, IDLE_WORKER_PRESENCE_MS } from './limits.ts';
+
+/** How long a process stays listed after it has disconnected. */
+const DISCONNECTED_LISTED_MS = 300_000;
+/** Past these limits, the entries that were silent longest are forgotten. Their next poll adds them again. */
+const PROCESSES_MAX = 10_000;
+const LEASES_MAX = 50_000;
+
+interface Registration {
+  process: Omit<WorkerProcess, 'isConnected' | 'leases'>;
+  openPolls: number;
+  /** Monotonic. */
+  presentUntilMs: number;
+}
+
+/** The worker processes that have polled this leader, and their leases. Only reads depend on it. */
+export class WorkerRegistry {
+  readonly #clock: Clock;
+  readonly #processes = new Map<string, Registration>();
+  readonly #leases = new Map<string, HeldLease & { readonly holder: Registration }>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Records a poll that takes jobs or renews leases. Call `end` with the number of jobs that the worker then has. */
+  recordPoll({ receiver, worker, concurrency, take, ...poll }: WorkerPoll) {
+    const key = `${receiver} ${worker}`;
+    const known = this.#processes.get(key);
+    const identity = poll.identity ?? known?.process.identity ?? {};
+    // A poll that takes nothing need not declare its job types.
+    const jobs = poll.jobs ?? (take === 0 ? known?.process.jobs : null) ?? null;
+    const process = { receiver, worker, concurrency, identity, jobs, heartbeatAtMs: this.#clock.nowMs() };
+    const holder = known ?? { process, openPolls: 0, presentUntilMs: 0 };
+    holder.process = process;
+    holder.openPolls += 1;
+    setNewest(this.#processes, key, holder, PROCESSES_MAX);
+    return {
+      hold: (lease: string, attempt: AttemptRef): void =>
+        setNewest(this.#leases, lease, { attempt, heartbeatAtMs: this.#clock.nowMs(), holder }, LEASES_MAX),
+      end: (running: number): void => {
+        holder.openPolls -= 1;
+        holder.presentUntilMs =
+          this.#clock.monotonicMs() + (running > 0 ? BUSY_WORKER_PRESENCE_MS : IDLE_WORKER_PRESENCE_MS);
+      },
+    };
+  }
+
+  forgetLeases(leases: Iterable<string>): void {
+    for (const lease of leases) this.#leases.delete(lease);
+  }
+
+  /** Leases that have ended without a report are included, so check them against the state. */
+  list(): readonly WorkerProcess[] {
+    const nowMs = this.#clock.monotonicMs();
+    const leasesByHolder = Map.groupBy(this.#leases.values(), ({ holder }) => holder);
+    return [...this.#processes.values()]
+      .filter(({ openPolls, presentUntilMs }) => openPolls > 0 || nowMs < presentUntilMs + DISCONNECTED_LISTED_MS)
+      .map((holder) => ({
+        ...holder.process,
+        isConnected: holder.openPolls > 0 || nowMs < holder.presentUntilMs,
+        leases: (leasesByHolder.get(holder) ?? []).map(({ attempt, heartbeatAtMs }) => ({ attempt, heartbeatAtMs })),
+      }));
+  }
+}
+
+function setNewest<Value>(map: Map<string, Value>, key: string, value: Value, sizeMax: number): void {
+  map.delete(key);
+  map.set(key, value);
+  if (map.size > sizeMax) map.delete(map.keys().next().value ?? key);
+}

@@ -1,0 +1,108 @@
+import { resolveWithin } from '../../base/clock.ts';
+import { ok } from '../../base/result.ts';
+import type { WorkerScope, WorkerStatus } from '../../rpc/worker-status.ts';
+import type { RunRef } from '../../store/state/positions.ts';
+import type { Projection } from '../../store/state/projection.ts';
+import type { DeadLetter } from '../../store/state/queries/failures.ts';
+import { formatReceiverUrl, parseReceiverName, resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
+import { isJobPaused } from '../../tasks/cluster/settings.ts';
+import { getJobType } from '../../tasks/jobs/job-type.ts';
+import { isReceiverInScope } from '../worker-queries.ts';
+import { defineRead, type ReadContext, type ReadSources } from './definition.ts';
+import { ResultCache } from './result-cache.ts';
+import { narrowToNamespace } from './scope-rules.ts';
+
+const JOB_TYPES_LISTED_MAX = 1_000;
+const RUNS_COUNTED_MAX = 50_000;
+const RUN_PAGE_SIZE = 1_000;
+/** A count of dead letters is reused for this long per run, which is about 20 times what it costs. */
+const COUNT_TTL_MS_PER_RUN = 0.2;
+/** A read waits this long for the node's first scan of all tasks, and then returns partial counts. */
+const FIRST_SCAN_WAIT_MS = 500;
+
+export interface RunCounts {
+  readonly byUrl: ReadonlyMap<string, number>;
+  readonly scanned: number;
+}
+
+/** Both reads need the leader, and return its outcome: see `WorkerQueries.query`. */
+export const JOB_READS = {
+  jobTypes: defineRead({
+    async query(scope: WorkerScope, context: ReadContext) {
+      const status = await context.workers.query('types', scope);
+      return status?.ok ? ok(await listJobTypes(scope, status.value, context)) : status;
+    },
+    scope: narrowToNamespace,
+  }),
+  workers: defineRead({
+    query: (scope: WorkerScope, { workers }: ReadContext) => workers.query('processes', scope),
+    scope: narrowToNamespace,
+  }),
+};
+
+async function listJobTypes(scope: WorkerScope, status: WorkerStatus, context: ReadContext) {
+  const { projection, clock, signal, throttle } = context;
+  const counter = await projection.countJobs();
+  const [open, failed] = await Promise.all([
+    throttle(() => countRuns<RunRef>(projection, projection.openClaims)),
+    context.deadLetterCounts.read(signal),
+    counter.scan && resolveWithin(clock, FIRST_SCAN_WAIT_MS, counter.scan),
+  ]);
+  const namespaces = [...counter.namespaces].flatMap(([name, jobs]) =>
+    name === (scope.namespace ?? name) ? jobs : [],
+  );
+  const stored = new Map(namespaces.flatMap(({ types }) => [...types]));
+  const loads = new Map(status.types.map((load) => [load.url, load]));
+  const meta = projection.entities.meta();
+  const pausedUrls = Object.entries(meta.pausedJobs ?? {}).flatMap(([receiver, jobs]) =>
+    jobs.flatMap((job) => (job === null ? [] : `${formatReceiverUrl(receiver)}/${job}`)),
+  );
+  const types = [...new Set([...stored.keys(), ...loads.keys(), ...pausedUrls])].sort().flatMap((url) => {
+    const receiver = parseReceiverName(url) ?? '';
+    const job = url.slice(formatReceiverUrl(receiver).length + 1);
+    if (job === '' || !isReceiverInScope(receiver, scope)) return [];
+    const { scheduled: active = 0, paused = 0, completed = 0, cancelled = 0 } = stored.get(url) ?? {};
+    const { queued = 0, oldestDueAtMs = null, workers = 0 } = loads.get(url) ?? {};
+    const running = open.byUrl.get(url) ?? 0;
+    const scheduled = Math.max(0, active - queued - running);
+    return {
+      receiver,
+      job,
+      counts: { scheduled, queued, running, paused, completed, cancelled, failed: failed.byUrl.get(url) ?? 0 },
+      oldestDueAtMs,
+      workers: workers + (loads.get(formatReceiverUrl(receiver))?.workers ?? 0),
+      isPaused: isJobPaused(meta, receiver, job),
+    };
+  });
+  return {
+    types: types.slice(0, JOB_TYPES_LISTED_MAX),
+    isTruncated: types.length > JOB_TYPES_LISTED_MAX || [status, ...namespaces].some((part) => part.isTruncated),
+    isPartial: counter.through !== 'all' || Math.max(open.scanned, failed.scanned) >= RUNS_COUNTED_MAX,
+  };
+}
+
+export const createDeadLetterCounts = ({ projection, clock }: Pick<ReadSources, 'projection' | 'clock'>) =>
+  new ResultCache(
+    clock,
+    () => countRuns<DeadLetter>(projection, projection.newestDeadLetters),
+    ({ scanned }) => Math.floor(scanned * COUNT_TTL_MS_PER_RUN),
+  );
+
+/** Counts the first RUNS_COUNTED_MAX runs of a list by job type. */
+async function countRuns<Row extends RunRef>(
+  projection: Projection,
+  list: (after: Row | null, limit: number) => Promise<readonly Row[]>,
+): Promise<RunCounts> {
+  await projection.flush();
+  const byUrl = new Map<string, number>();
+  for (let after: Row | null = null, scanned = 0; ; ) {
+    const page = await list(after, RUN_PAGE_SIZE);
+    for (const { target, runs } of await projection.countRunsByTarget(page)) {
+      const url = resolveCallbackUrl(target);
+      if (getJobType(target) !== null) byUrl.set(url, (byUrl.get(url) ?? 0) + runs);
+    }
+    scanned += page.length;
+    after = page[RUN_PAGE_SIZE - 1] ?? null;
+    if (after === null || scanned >= RUNS_COUNTED_MAX) return { byUrl, scanned };
+  }
+}

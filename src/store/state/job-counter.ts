@@ -1,0 +1,46 @@
+import { resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
+import { getJobType } from '../../tasks/jobs/job-type.ts';
+import type { Task } from '../../tasks/task.ts';
+import type { TaskTarget } from './task-target.ts';
+import { isCovered, type NamespaceCount } from './task-usage.ts';
+
+const JOB_TYPES_PER_NAMESPACE_MAX = 1_000;
+
+interface NamespaceJobs {
+  /** The number of tasks in each state, by the resolved URL of their job type. */
+  readonly types: Map<string, Record<Task['state'], number>>;
+  /** Once a type is left out, none is added, because its count might lack earlier tasks. */
+  isTruncated: boolean;
+}
+
+/**
+ * The number of stored tasks of each job type. The first read starts one scan, and each change of a task that the scan
+ * has passed updates the numbers. An index would instead slow down every enqueue.
+ */
+export class JobCounter {
+  readonly namespaces = new Map<string | undefined, NamespaceJobs>();
+  through: NamespaceCount['through'] = null;
+  scan: Promise<void> | null = null;
+
+  onTaskChanged(before: Task | undefined, after: Task | undefined): void {
+    if (this.through === null || (before?.state === after?.state && before?.definition === after?.definition)) return;
+    if (after !== undefined && isCovered(this.through, after.taskId)) this.add(after.definition, after.state, 1);
+    if (before !== undefined && isCovered(this.through, before.taskId)) this.add(before.definition, before.state, -1);
+  }
+
+  add(target: TaskTarget, state: Task['state'], change: number): void {
+    if (change === 0 || getJobType(target) === null) return;
+    const jobs: NamespaceJobs = this.namespaces.get(target.namespace) ?? { types: new Map(), isTruncated: false };
+    const url = resolveCallbackUrl(target);
+    let counts = jobs.types.get(url);
+    if (counts === undefined) {
+      jobs.isTruncated ||= jobs.types.size >= JOB_TYPES_PER_NAMESPACE_MAX;
+      if (jobs.isTruncated) return;
+      counts = { scheduled: 0, paused: 0, completed: 0, cancelled: 0 };
+      jobs.types.set(url, counts);
+      this.namespaces.set(target.namespace, jobs);
+    }
+    counts[state] += change;
+    if (counts.scheduled + counts.paused + counts.completed + counts.cancelled === 0) jobs.types.delete(url);
+  }
+}

@@ -1,0 +1,76 @@
+import type Database from 'better-sqlite3';
+import type { Task, TaskId } from '../../../tasks/task.ts';
+import type { JobCounter } from '../job-counter.ts';
+import type { RunRef } from '../positions.ts';
+import { parseTaskTarget, selectTaskTarget } from '../task-target.ts';
+import { isCovered } from '../task-usage.ts';
+import { prepareKeyset } from './keyset.ts';
+import { defineFileQuery, defineQuery, type QueryContext } from './query.ts';
+
+const TASK_PAGE_SIZE = 1_000;
+
+export const JOB_COUNT_QUERIES = {
+  /** Returns the counter at once, and starts its scan if needed. */
+  countJobs: defineQuery({
+    prepare: prepareTaskPage,
+    async read(context): Promise<JobCounter> {
+      const counter = context.overlay.jobs;
+      if (counter.scan === null) {
+        counter.scan = scanTasks(counter, context);
+        // The readers that wait get the error, and the next one continues the scan.
+        counter.scan.catch(() => {
+          counter.scan = null;
+        });
+      }
+      return counter;
+    },
+  }),
+
+  /** Groups runs by the target and job type of their tasks, without loading the tasks. */
+  countRunsByTarget: defineFileQuery('last-flush', (database) => {
+    const count = database.prepare<[string], { readonly target: string | null; readonly runs: number }>(
+      `SELECT ${selectTaskTarget('ids.value')} AS target, count(*) AS runs FROM json_each(?) AS ids GROUP BY target`,
+    );
+    return (refs: readonly RunRef[]) =>
+      count
+        .all(`[${refs.map(({ taskId }) => taskId).join()}]`)
+        .map(({ target, runs }) => ({ target: parseTaskTarget(target), runs }));
+  }),
+};
+
+/** A page has the ids of each target and state, so that the main thread does little work per task. */
+function prepareTaskPage(database: Database.Database) {
+  type Row = Pick<Task, 'taskId' | 'state'> & { readonly target: string | null };
+  const columns = { state: 'state', target: selectTaskTarget('tasks.id') };
+  const scan = prepareKeyset<Row, Pick<Row, 'taskId'>>(database, { from: 'tasks', keys: { taskId: 'id' }, columns });
+  return (after: TaskId | null) => {
+    const { rows, through } = scan(after === null ? null : { taskId: after }, TASK_PAGE_SIZE);
+    const groups = [...Map.groupBy(rows, ({ target }) => target)].flatMap(([target, ofTarget]) =>
+      [...Map.groupBy(ofTarget, ({ state }) => state)].map(([state, tasks]) => ({
+        target: parseTaskTarget(target),
+        state,
+        taskIds: tasks.map(({ taskId }) => taskId),
+      })),
+    );
+    return { groups, through: through?.taskId ?? ('all' as const) };
+  };
+}
+
+type TaskPage = ReturnType<ReturnType<typeof prepareTaskPage>>;
+
+/** Each page merges the file with the unflushed changes. A snapshot replaces the counter, which ends the scan. */
+async function scanTasks(counter: JobCounter, { overlay, request }: QueryContext<[TaskId | null], TaskPage>) {
+  const { tasks } = overlay;
+  while (counter.through !== 'all' && overlay.jobs === counter) {
+    const after = counter.through;
+    await request([after], ({ groups, through }) => {
+      for (const { target, state, taskIds } of groups)
+        counter.add(target, state, taskIds.filter((taskId) => tasks.unflushedChange(taskId) === undefined).length);
+      tasks.forEachUnflushed((key, change) => {
+        const task = isCovered(through, key as TaskId) && !isCovered(after, key as TaskId) ? change.value : undefined;
+        if (task !== undefined) counter.add(task.definition, task.state, 1);
+      });
+      counter.through = through;
+    });
+  }
+}
