@@ -80,8 +80,11 @@ function planInstant(
 }
 
 /** A handler has run before a snooze, but not before a worker rejects the payload. */
-const mayHaveStarted = ({ deferral: _, ...run }: Execution): boolean =>
-  !isUnsent(run) || run.attempts.some(({ deferred }) => deferred === 'snoozed');
+function mayHaveStarted(run: Execution): boolean {
+  const { attempts, withheld = 0 } = run;
+  if (run.deferral === undefined) return !isUnsent(run);
+  return withheld !== attempts.at(-1)?.number || attempts.some(({ deferred }) => deferred === 'snoozed');
+}
 
 /** Plans a call that runs the job now or after a delay. It always leaves a run that has not been claimed (J1). */
 function planRelative(
