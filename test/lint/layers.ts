@@ -63,7 +63,11 @@ export const LAYER_RULES: Readonly<Record<string, LayerRule>> = {
   embedded: { values: [...SUBSYSTEMS, 'cli', 'client', 'http'], types: [], packages: 'any' },
   // Other programs import these layers, which must not load any other xcron code. The client loads Node's built-in
   // modules on demand, where they exist.
-  client: { values: [], types: [], packages: ['node:diagnostics_channel', 'node:http', 'node:https', 'node:stream'] },
+  client: {
+    values: [],
+    types: [],
+    packages: ['node:diagnostics_channel', 'node:http', 'node:https', 'node:os', 'node:stream'],
+  },
   webhook: { values: [], types: [], packages: 'any' },
   // Runs in the browser, and only talks to the node over HTTP.
   ui: {
@@ -139,6 +143,8 @@ export const IMPORT_EXCEPTIONS: Readonly<Record<string, string>> = {
   'src/store/state/queries/* → src/tasks/callbacks/target-filter.ts': 'the task search calls the predicate from SQL',
   'src/store/state/queries/retention.ts → src/tasks/occurrences/clock-jumps.ts':
     'the age of a run excludes forward clock steps',
+  'src/store/state/job-counter.ts → src/tasks/jobs/job-type.ts': 'the overlay counts tasks by job type',
+  'src/store/state/job-counter.ts → src/tasks/callbacks/receiver.ts': 'a job type is identified by its resolved URL',
   'src/store/state/compact-run.ts → src/tasks/execution.ts': 'a compact run omits the id that its due time implies',
   'src/store/state/projection-flush.ts → src/tasks/retention/run-conversion.ts':
     'the watermark decides the form of a row',

@@ -14,7 +14,6 @@ import type { QueueQueries } from '../queue-queries.ts';
 import type { TargetQueries } from '../target-queries.ts';
 import type { WorkerQueries } from '../worker-queries.ts';
 import type { ForecastCache } from './forecast.ts';
-import type { RunCounts } from './job-reads.ts';
 import type { ResultCache } from './result-cache.ts';
 import type { TaskHealthReader } from './task-health.ts';
 import type { TaskInventoryCache } from './task-inventory.ts';
@@ -25,6 +24,12 @@ import type { TaskInventoryCache } from './task-inventory.ts';
  * - A read returns replicated state, and is unavailable if the node cannot provide the wanted consistency.
  * - A view returns what a node has in memory, or what a peer tells it. It waits for no read barrier.
  */
+
+/** The number of runs of each job type, out of those that were scanned. */
+export interface RunCounts {
+  readonly byUrl: ReadonlyMap<string, number>;
+  readonly scanned: number;
+}
 
 /** What queries read from. */
 export interface ReadSources extends Pick<NodeContext, 'projection' | 'planner' | 'clock'> {

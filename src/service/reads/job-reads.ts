@@ -8,7 +8,7 @@ import { formatReceiverUrl, parseReceiverName, resolveCallbackUrl } from '../../
 import { isJobPaused } from '../../tasks/cluster/settings.ts';
 import { getJobType } from '../../tasks/jobs/job-type.ts';
 import { isReceiverInScope } from '../worker-queries.ts';
-import { defineRead, type ReadContext, type ReadSources } from './definition.ts';
+import { defineRead, type ReadContext, type ReadSources, type RunCounts } from './definition.ts';
 import { ResultCache } from './result-cache.ts';
 import { narrowToNamespace } from './scope-rules.ts';
 
@@ -19,11 +19,6 @@ const RUN_PAGE_SIZE = 1_000;
 const COUNT_TTL_MS_PER_RUN = 0.2;
 /** A read waits this long for the node's first scan of all tasks, and then returns partial counts. */
 const FIRST_SCAN_WAIT_MS = 500;
-
-export interface RunCounts {
-  readonly byUrl: ReadonlyMap<string, number>;
-  readonly scanned: number;
-}
 
 /** Both reads need the leader, and return its outcome: see `WorkerQueries.query`. */
 export const JOB_READS = {
