@@ -70,6 +70,12 @@ export class SnoozeError extends RetryAfterError {
     shareErrorClass(SnoozeError, 'SnoozeError');
   }
   override readonly name: string = 'SnoozeError';
+
+  /** The default message names the limit, because a longer snooze fails the attempt with this message. */
+  constructor(delay: number | string, message?: string, options?: ErrorOptions) {
+    const delayMs = parseDurationMs(delay, 'the snooze');
+    super(delayMs, message ?? `snooze for ${delayMs} ms (limit: give_up_after, or else seven days)`, options);
+  }
 }
 
 /** The worker's schema rejects a payload that the producer's accepted, so another version of the worker may run it. */

@@ -6,20 +6,33 @@ import { parsePayload, validatePayload } from './job-payload.ts';
 
 /** `input` is the payload as JSON. `pinned` also has the defaults that the schema chose, and no stripped fields. */
 export async function preparePayload(job: JobDefinition, data: unknown): Promise<Record<'input' | 'pinned', unknown>> {
-  const input = copyJson(data);
+  // This rejects a cycle, in which the search for losses would not end. A BigInt is rejected below, by its path.
+  const input = copyJson(data, (_, value) => (typeof value === 'bigint' ? null : value));
   const losses = [...findLosses(data, [])];
+  const bigInt = losses.find(({ type }) => type === 'BigInt');
+  if (bigInt !== undefined) throw toLossError(job, bigInt);
   const output = job.input && (await validatePayload(job, copyJson(input)));
   // The output of a transform may be cyclic, and a transform may throw on its own output.
   const pinned = job.input === undefined ? input : await pinPayload(job, input, output).catch(() => input);
   const loss = losses.find(({ fields }) => fields.reduce(getField, pinned) !== undefined);
   if (loss === undefined) return { input, pinned };
+  throw toLossError(job, loss);
+}
+
+interface Loss {
+  readonly fields: readonly string[];
+  readonly type: string;
+}
+
+function toLossError(job: JobDefinition, loss: Loss): XcronError {
   const path = loss.fields.map((field) => `/${field}`).join('');
   const message = `JSON cannot represent this ${loss.type}: convert it to an array, a plain object or a string`;
   const problem = { code: 'validation_failed', status: 400, errors: [{ path, message }] };
-  throw new XcronError(`the payload of the job ${job.name} is invalid: ${path && `${path}: `}${message}`, problem);
+  return new XcronError(`the payload of the job ${job.name} is invalid: ${path && `${path}: `}${message}`, problem);
 }
 
-export const copyJson = (value: unknown): unknown => JSON.parse(JSON.stringify({ value })).value;
+export const copyJson = (value: unknown, replacer?: (field: string, value: unknown) => unknown): unknown =>
+  JSON.parse(JSON.stringify({ value }, replacer)).value;
 
 const isObject = (value: unknown): value is Record<string, unknown> => typeof value === 'object' && value !== null;
 
@@ -35,9 +48,10 @@ const isPlain = (value: unknown): value is Record<string, unknown> =>
 const callToJson = (value: unknown): unknown =>
   isObject(value) && typeof value.toJSON === 'function' ? value.toJSON() : value;
 
-function* findLosses(given: unknown, fields: string[]): Generator<{ fields: string[]; type: string }> {
+function* findLosses(given: unknown, fields: string[]): Generator<Loss> {
   const value = callToJson(given);
   if (typeof value === 'number' && !Number.isFinite(value)) yield { fields, type: String(value) };
+  if (typeof value === 'bigint' && !('toJSON' in BigInt.prototype)) yield { fields, type: 'BigInt' };
   if (value === null && getType(given) === 'Date') yield { fields, type: 'invalid Date' };
   if (!isObject(value)) return;
   if (hasHiddenContent(value)) yield { fields, type: getType(value) };

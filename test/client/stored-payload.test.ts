@@ -44,7 +44,7 @@ test('fields that the schema strips are not stored, and may hold any value', asy
 test('a value whose content JSON would drop is rejected by its path', async () => {
   const foreignSet = runInNewContext('new Set([1])');
   const values = [new Set([1]), foreignSet, new Map([[1, 2]]), /a/, new Error('a'), Promise.resolve(), new Date('x')];
-  for (const value of [...values, Number.NaN, Infinity, new ArrayBuffer(1), new URLSearchParams('a=1')])
+  for (const value of [...values, Number.NaN, Infinity, 1n, new ArrayBuffer(1), new URLSearchParams('a=1')])
     for (const input of [undefined, z.object({ users: z.any() })])
       await assert.rejects(store({ users: [value] }, input), {
         code: 'validation_failed',

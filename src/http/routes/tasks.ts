@@ -642,7 +642,7 @@ const pauseTask = createActionRoute('pause', 'PauseTask', 'Pause a task', ['task
 const resumeTask = createActionRoute(
   'resume',
   'ResumeTask',
-  'Resume a paused task; due times that passed in the meantime are skipped',
+  'Resume a paused task; due times that passed in the meantime are skipped, except that of a one-time job',
   ['task_not_paused', 'schedule_exhausted', 'schedule_refused'],
 );
 
