@@ -101,6 +101,18 @@ test('J5: after a cancellation, a silent worker delays the next run by one lease
   assert.deepEqual([await countJobs(), await countJobs()], [0, 1]);
 });
 
+test('J5: after a cancellation, the next run waits for a job that the previous leader handed out', async (t) => {
+  const { enqueue, take, poll, toResult, request, loseLeader, countJobs } = await start(t);
+  const { id } = await enqueue({ options: { timeout: '60s' } });
+  const job = await take();
+  await loseLeader();
+  await request('DELETE', `/v1/tasks/${id}`);
+  await enqueue({});
+  assert.equal(await countJobs(), 0);
+  await poll({ results: [toResult(job)] });
+  assert.equal(await countJobs(), 1);
+});
+
 test('each namespace has its own keys, request ids and quota', async (t) => {
   const { post, request } = await start(t);
   const quota = await request('POST', '/v1/cluster/set-quota', { json: { namespace: 'a', tasks: 1 } });
