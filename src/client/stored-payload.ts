@@ -50,9 +50,8 @@ const callToJson = (value: unknown): unknown =>
 
 function* findLosses(given: unknown, fields: string[]): Generator<Loss> {
   const value = callToJson(given);
-  if (typeof value === 'number' && !Number.isFinite(value)) yield { fields, type: String(value) };
   if (typeof value === 'bigint' && !('toJSON' in BigInt.prototype)) yield { fields, type: 'BigInt' };
-  if (value === null && getType(given) === 'Date') yield { fields, type: 'invalid Date' };
+  if (value === Infinity || value === -Infinity) yield { fields, type: String(value) };
   if (!isObject(value)) return;
   if (hasHiddenContent(value)) yield { fields, type: getType(value) };
   else for (const [field, member] of Object.entries(value)) yield* findLosses(member, [...fields, field]);
@@ -86,11 +85,40 @@ async function pinPayload(job: JobDefinition, input: unknown, output: unknown): 
       const pinned = overlay(input, output, '', { strips, unedited });
       if (JSON.stringify(pinned) === JSON.stringify(input)) return input;
       const conflicts = await findConflicts(pinned);
-      if (conflicts.every((path) => unstable.has(path) && unedited.has(path))) return pinned;
+      if (conflicts.every((path) => unstable.has(path) && unedited.has(path)))
+        return omitDerivedFields(input, pinned, findConflicts).catch(() => pinned);
       for (const path of conflicts) unedited.add(path);
     }
   }
   return input;
+}
+
+/**
+ * A field that a transform adds looks like a default, but may be large or secret. The schema ignores such a field in
+ * its input, so setting it to null causes no conflict.
+ */
+async function omitDerivedFields(
+  input: unknown,
+  pinned: unknown,
+  findConflicts: (candidate: unknown) => Promise<readonly string[]>,
+): Promise<unknown> {
+  const kept = new Set<string>();
+  function replaceAdded(given: unknown, value: unknown, path: string, by: null | undefined): unknown {
+    if (value == null || kept.has(path)) return value;
+    if (given === undefined) return by;
+    if (!isObject(value)) return value;
+    const fields = Object.keys(value);
+    const replace = (field: string) => replaceAdded(getField(given, field), value[field], `${path}/${field}`, by);
+    return Array.isArray(value) ? fields.map(replace) : Object.fromEntries(fields.map((one) => [one, replace(one)]));
+  }
+  for (let round = 0; round < PIN_ROUNDS_MAX; round += 1) {
+    const probe = replaceAdded(input, pinned, '', null);
+    if (JSON.stringify(probe) === JSON.stringify(pinned)) break;
+    const conflicts = await findConflicts(probe);
+    if (conflicts.every((path) => kept.has(path))) return replaceAdded(input, pinned, '', undefined);
+    for (const path of conflicts) kept.add(path);
+  }
+  return pinned;
 }
 
 interface OverlayRules {

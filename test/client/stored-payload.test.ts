@@ -43,8 +43,8 @@ test('fields that the schema strips are not stored, and may hold any value', asy
 
 test('a value whose content JSON would drop is rejected by its path', async () => {
   const foreignSet = runInNewContext('new Set([1])');
-  const values = [new Set([1]), foreignSet, new Map([[1, 2]]), /a/, new Error('a'), Promise.resolve(), new Date('x')];
-  for (const value of [...values, Number.NaN, Infinity, 1n, new ArrayBuffer(1), new URLSearchParams('a=1')])
+  const values = [new Set([1]), foreignSet, new Map([[1, 2]]), /a/, new Error('a'), Promise.resolve()];
+  for (const value of [...values, Infinity, 1n, new ArrayBuffer(1), new URLSearchParams('a=1')])
     for (const input of [undefined, z.object({ users: z.any() })])
       await assert.rejects(store({ users: [value] }, input), {
         code: 'validation_failed',
@@ -56,4 +56,17 @@ test('a value whose content JSON would drop is rejected by its path', async () =
 test('dates, empty collections and values with toJSON are accepted', async () => {
   const listed = Object.assign(new Set([1]), { toJSON: () => [1] });
   assert.deepEqual(await store([new Date(0), new Set(), listed, null]), ['1970-01-01T00:00:00.000Z', {}, [1], null]);
+});
+
+test('NaN and an invalid Date have no content to lose, and arrive as null', async () => {
+  assert.deepEqual(await store([Number.NaN, new Date('x')]), [null, null]);
+});
+
+test('fields that a transform adds are not stored, but the defaults beside them are', async () => {
+  const user = z
+    .object({ id, plan: z.string().default('free') })
+    .transform((fields) => ({ ...fields, apiKey: `secret-${fields.id}` }));
+  counter = 0;
+  assert.deepEqual(await store({}, user), { id: 1, plan: 'free' });
+  assert.deepEqual(await store([{ id: 7, plan: 'pro' }], z.array(user)), [{ id: 7, plan: 'pro' }]);
 });
