@@ -105,12 +105,12 @@ async function registerLater(
 ): Promise<void> {
   const pending = new Set(schedules);
   for (let delayMs = RETRY_MIN_MS; pending.size > 0; delayMs = Math.min(2 * delayMs, RETRY_MAX_MS)) {
-    await sleep(delayMs, [signal]);
+    await sleep(delayMs, [signal], false);
     for (const schedule of pending) {
       try {
         await register(context, schedule, { signal });
       } catch (error) {
-        if (signal.aborted) return;
+        if (signal.aborted || (error instanceof XcronError && error.code === 'node_stopped')) return;
         if (error instanceof XcronError && (error.code === QUOTA_FULL || isRetryable(error, true))) break;
         onError(`xcron: ${(error as Error).message}`, null);
       }

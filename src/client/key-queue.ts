@@ -20,13 +20,25 @@ export function createKeyQueue(): KeyQueue {
 
   return <T>(key: string, write: () => Promise<T>, group?: string) =>
     new Promise<unknown>((resolve, reject) => {
-      const queued = { group, write, resolve, reject };
+      const queued = { group, write: bindAsyncContext(write), resolve, reject };
       const waiting = waitingByKey.get(key);
       const last = waiting?.at(-1);
       if (waiting === undefined) void drain(key, [[queued]]);
       else if (group !== undefined && last?.[0]?.group === group) last.push(queued);
       else waiting.push([queued]);
     }) as Promise<T>;
+}
+
+/** A promise callback runs in the async context in which it was attached, and so in the trace of that caller. */
+function bindAsyncContext<T>(write: () => Promise<T>): () => Promise<T> {
+  let start: () => void;
+  const written = new Promise<void>((resolve) => {
+    start = resolve;
+  }).then(write);
+  return () => {
+    start();
+    return written;
+  };
 }
 
 /** A write that fails replaces nothing, so the one before it is sent instead. */

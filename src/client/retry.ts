@@ -170,10 +170,11 @@ function findTaskOfRepeatedAction({ path }: ClientRequest, { code }: XcronError)
 const systemErrorCodeOf = (error: unknown): unknown =>
   (error as { cause?: { code?: unknown } } | undefined)?.cause?.code;
 
-/** Sleeps for `ms`, or until one of the signals aborts. */
-export async function sleep(ms: number, signals: readonly (AbortSignal | undefined)[]): Promise<void> {
+/** Sleeps for `ms`, or until one of the signals aborts. Without `ref`, the process can exit meanwhile. */
+export async function sleep(ms: number, signals: readonly (AbortSignal | undefined)[], ref = true): Promise<void> {
   await new Promise<void>((resolve) => {
     const timer = setTimeout(done, ms);
+    if (!ref) timer.unref?.();
     function done(): void {
       clearTimeout(timer);
       for (const signal of signals) signal?.removeEventListener('abort', done);
