@@ -28,10 +28,12 @@ export interface ProjectionChannel {
 }
 
 /** The worker's entry point: the TypeScript source in a checkout, or a `.js` file in a compiled package. */
-export const PROJECTION_WORKER_URL = new URL(
-  `./projection-worker${import.meta.url.endsWith('.ts') ? '.ts' : '.js'}`,
-  import.meta.url,
-);
+const ENTRY_URL = new URL(`./projection-worker${import.meta.url.endsWith('.ts') ? '.ts' : '.js'}`, import.meta.url);
+
+/** A thread inherits `--input-type`, with which Node.js refuses a file as the entry point, but not as an import. */
+export const PROJECTION_WORKER_URL = process.execArgv.some((flag) => flag.startsWith('--input-type'))
+  ? new URL(`data:text/javascript,${encodeURIComponent(`import ${JSON.stringify(ENTRY_URL)}`)}`)
+  : ENTRY_URL;
 
 /**
  * Starts the worker thread on another core while the rest of the node is loading. Its startup takes a third of the
