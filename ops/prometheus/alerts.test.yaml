@@ -63,6 +63,7 @@ tests:
       - { series: 'xcron_worker_slots{job="xcron",instance="n1",worker="missing"}', values: "0+0x60" }
       - { series: 'xcron_worker_queue_oldest_age_seconds{job="xcron",instance="n1",worker="busy"}', values: "0+60x60" }
       - { series: 'xcron_worker_slots{job="xcron",instance="n1",worker="busy"}', values: "8+0x60" }
+      - { series: 'xcron_worker_undeclared_jobs{job="xcron",instance="n1",worker="busy"}', values: "8+0x60" }
       - { series: 'xcron_target_waiting_runs{job="xcron",instance="n1",target="https://api.example/billing"}', values: "0+5x60" }
       - { series: 'xcron_attempts_total{job="xcron",instance="n1",result="succeeded"}', values: "0+60x60" }
       - { series: 'xcron_attempts_total{job="xcron",instance="n1",result="failed"}', values: "0+20x60" }
@@ -104,6 +105,7 @@ tests:
           - { labels: '{alertname="XcronQueueBehind"}', value: 1 }
           - { labels: '{alertname="XcronTargetDown"}', value: 1 }
           - { labels: '{alertname="XcronWorkersMissing"}', value: 1 }
+          - { labels: '{alertname="XcronJobsUndeclared"}', value: 1 }
           - { labels: '{alertname="XcronAttemptsFail"}', value: 1 }
           - { labels: '{alertname="XcronDeadLetters"}', value: 1 }
           - { labels: '{alertname="XcronLogSlow"}', value: 1 }

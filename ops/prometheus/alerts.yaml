@@ -100,6 +100,15 @@ groups:
           summary: "no worker is connected as {{ $labels.worker }}, and its oldest run is {{ $value | humanizeDuration }} overdue"
           description: "Start the workers, and check their logs and tokens. `xcron target list` shows the backlog and the pollers of each name."
 
+      - alert: XcronJobsUndeclared
+        # A deploy may enqueue a new job type before its workers have started.
+        expr: max by (job, worker, task_namespace) (xcron_worker_undeclared_jobs{job="xcron"}) > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $value }} jobs of {{ $labels.worker }} wait for a worker that declares their type"
+          description: "`xcron target list` shows the types. Deploy a worker that has them, or the jobs fail after a day."
+
       - alert: XcronAttemptsFail
         expr: |
           sum by (job) (rate(xcron_attempts_total{job="xcron",result=~"failed|error"}[10m]))

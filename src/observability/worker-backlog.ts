@@ -30,6 +30,7 @@ export function sumWorkerBacklogs(
     backlogs.set(receiver, {
       ...known,
       depth: known.depth + depth,
+      ...(hold === 'undeclared' && { undeclared: (known.undeclared ?? 0) + depth }),
       oldestDueAtMs: Math.min(known.oldestDueAtMs ?? oldestDueAtMs, oldestDueAtMs),
     });
   }

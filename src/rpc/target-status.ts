@@ -51,6 +51,8 @@ export interface QueueBacklog {
 /** The due runs and the connected workers of one worker name. */
 export interface WorkerBacklog {
   readonly depth: number;
+  /** The part of `depth` whose job type no connected worker declares. Absent if there is none. */
+  readonly undeclared?: number;
   readonly oldestDueAtMs: number | null;
   /** The number of worker processes that poll. Workers of the Upgrade protocol count only in `slots`. */
   readonly pollers: number;

@@ -147,3 +147,11 @@ for (const returning of [undefined, ['ping']])
     await clock.advance(2_000);
     assert.deepEqual(await drain(), ['charge', 'charge']);
   });
+
+test('the metrics count undeclared jobs, also beside an older paused type', async (t) => {
+  const { enqueue, drain, operate, request } = await start(t);
+  await operate('pause', 'ping');
+  for (const job of ['ping', 'charge', 'refund']) await enqueue(job);
+  await drain(['ping']);
+  assert.match((await request('GET', '/metrics')).text, /^xcron_worker_undeclared_jobs\{worker="mail".* 2$/m);
+});

@@ -307,6 +307,7 @@ const WORKER_GAUGES: readonly (readonly [name: string, help: string, read: (work
     'How overdue the oldest waiting run of each worker name is.',
     ({ oldestAgeMs }) => oldestAgeMs / 1_000,
   ],
+  ['xcron_worker_undeclared_jobs', 'Due jobs whose type no worker declares.', ({ undeclared = 0 }) => undeclared],
   ['xcron_worker_pollers', 'Worker processes that poll under each name.', ({ pollers }) => pollers],
   ['xcron_worker_slots', 'Total concurrency of the connected workers of each name.', ({ slots }) => slots],
 ];
