@@ -1,5 +1,5 @@
-// Package xcron is a client for xcron, and a worker for its runs. Copy this file into a folder of your module. It needs
-// Go 1.19 or newer, and no other module. docs/go-sdk.md shows how to use it.
+// Package xcron is a client for xcron, with typed jobs (see App) and workers. It needs Go 1.19 or newer, and no other module.
+// A copy of xcron.go alone has everything but the job API. docs/go-sdk.md shows how to use it.
 package xcron
 
 import (
@@ -175,6 +175,9 @@ type Attempt struct {
 	Status    int        `json:"status"`
 	Error     string     `json:"error"`
 	Excerpt   string     `json:"excerpt"`
+	// The type and the stack of the handler's error.
+	ErrorType  string `json:"error_type,omitempty"`
+	ErrorStack string `json:"error_stack,omitempty"`
 }
 
 // Failure is a run that has failed permanently. Its Task has only the ID, namespace, key, name and state.
@@ -401,14 +404,9 @@ func (c *Client) send(ctx context.Context, req request, result any) (http.Header
 	}
 	var content []byte
 	if req.body != nil {
-		var text bytes.Buffer
-		writer := json.NewEncoder(&text)
-		// The target receives the body exactly as it is encoded here.
-		writer.SetEscapeHTML(false)
-		if err := writer.Encode(req.body); err != nil {
+		if content, err = encodeJSON(req.body); err != nil {
 			return nil, err
 		}
-		content = text.Bytes()
 	}
 	header := http.Header{"Content-Type": {"application/json"}}
 	if c.Token != "" {
@@ -427,7 +425,7 @@ func (c *Client) send(ctx context.Context, req request, result any) (http.Header
 	if !strings.HasPrefix(req.path, "/v1/") {
 		req.path = root + req.path
 	}
-	ctx, cancel := context.WithTimeout(ctx, orDefault(c.Timeout, 30*time.Second))
+	ctx, cancel := context.WithTimeout(ctx, orDefault(c.Timeout, callTimeout))
 	defer cancel()
 	backoff := 200 * time.Millisecond
 	for attempts := 1; ; attempts++ {
@@ -453,6 +451,17 @@ func (c *Client) send(ctx context.Context, req request, result any) (http.Header
 			return nil, apiErr
 		}
 	}
+}
+
+const callTimeout = 30 * time.Second
+
+// encodeJSON does not escape HTML, because the target receives a body exactly as it is encoded here.
+func encodeJSON(value any) ([]byte, error) {
+	var text bytes.Buffer
+	writer := json.NewEncoder(&text)
+	writer.SetEscapeHTML(false)
+	err := writer.Encode(value)
+	return bytes.TrimSpace(text.Bytes()), err
 }
 
 // notExecutedCodes are the error codes with which a node responds 503 before it executes a request.
@@ -523,6 +532,7 @@ func parseError(status int, text []byte, node string) *Error {
 var httpClient = func() *http.Client {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.IdleConnTimeout = 20 * time.Second
+	transport.MaxIdleConnsPerHost = 100
 	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return &http.Client{Transport: transport, CheckRedirect: noRedirect}
 }()
@@ -556,8 +566,9 @@ func (c *Client) endpoints() (nodes []string, root string, err error) {
 	return nodes, "/v1/namespaces/" + c.Namespace, nil
 }
 
-func orDefault(given, fallback time.Duration) time.Duration {
-	if given == 0 {
+func orDefault[T comparable](given, fallback T) T {
+	var zero T
+	if given == zero {
 		return fallback
 	}
 	return given
@@ -689,6 +700,12 @@ func RetryAfter(delay time.Duration, err error) error {
 	return &resultError{err, jobResult{Status: http.StatusServiceUnavailable, RetryAfterMs: retryAfterMs(delay)}}
 }
 
+// Snooze returns an error with which a handler runs again after the delay, without using an attempt.
+func Snooze(delay time.Duration) error {
+	result := jobResult{Status: http.StatusServiceUnavailable, Deferred: true, RetryAfterMs: longest(delay, time.Millisecond).Milliseconds()}
+	return &resultError{fmt.Errorf("snoozed for %v", delay), result}
+}
+
 func retryAfterMs(delay time.Duration) int64 {
 	return shortest(longest(delay, time.Millisecond), retryAfterMax).Milliseconds()
 }
@@ -785,6 +802,8 @@ const (
 	// How long a shutdown waits for cancelled handlers, and then for a node to accept the results.
 	cancelGrace  = 2 * time.Second
 	flushTimeout = 10 * time.Second
+	// How long a handler may continue after the node has ended its attempt, before it is reported.
+	stuckAfter = 5 * time.Second
 	// The number of open polls that offer slots.
 	offersMax = 4
 
@@ -792,6 +811,8 @@ const (
 	batchMax       = 1000
 	reportsMax     = 100
 	reportBytesMax = 128 << 10
+	stackMax       = 4096
+	causesMax      = 8
 	textMax        = 1000
 	retryAfterMax  = 24 * time.Hour
 
@@ -820,20 +841,23 @@ func (c *Client) Receive(ctx context.Context, name string, concurrency int, hand
 // accepting runs, waits for the handlers in flight, sends their results and returns nil. It returns an error only if the
 // configuration is invalid.
 func (c *Client) Work(ctx context.Context, worker Worker) error {
+	if worker.Name == "" || worker.Handler == nil {
+		return errors.New("a worker needs a name and a handler")
+	}
+	return c.work(ctx, worker, nil, func(run Run) ([]byte, error) { return nil, worker.Handler(run) })
+}
+
+func (c *Client) work(ctx context.Context, worker Worker, jobTypes []string, execute func(Run) ([]byte, error)) error {
 	nodes, root, err := c.endpoints()
 	switch {
 	case err != nil:
 		return err
-	case worker.Name == "" || worker.Handler == nil:
-		return errors.New("a worker needs a name and a handler")
 	case worker.Concurrency < 0:
 		return fmt.Errorf("concurrency must be at least 1, got %d", worker.Concurrency)
 	case worker.Concurrency == 0:
 		worker.Concurrency = 1
 	}
-	if worker.OnError == nil {
-		worker.OnError = logError
-	}
+	host, _ := os.Hostname() // The host is only informational.
 	id, err := randomID()
 	if err != nil {
 		return err
@@ -842,6 +866,7 @@ func (c *Client) Work(ctx context.Context, worker Worker) error {
 		Worker: worker, ctx: ctx, id: id, nodes: nodes, token: c.Token, path: root + "/receivers/" + url.PathEscape(worker.Name),
 		events: make(chan func()), done: make(chan struct{}), client: newWorkerClient(),
 		jobs: map[*job]bool{}, polls: map[*poll]bool{}, reportedErrors: map[string]bool{},
+		jobTypes: jobTypes, execute: execute, identity: map[string]any{"host": host, "pid": os.Getpid(), "sdk": "xcron-go"},
 	}
 	d.run()
 	return nil
@@ -872,11 +897,19 @@ type job struct {
 }
 
 type jobResult struct {
-	Lease        string `json:"lease"`
-	Status       int    `json:"status"`
-	Text         string `json:"text,omitempty"`
-	RetryAfterMs int64  `json:"retry_after_ms,omitempty"`
-	TookMs       int64  `json:"took_ms"`
+	Lease        string       `json:"lease"`
+	Status       int          `json:"status"`
+	Text         string       `json:"text,omitempty"`
+	RetryAfterMs int64        `json:"retry_after_ms,omitempty"`
+	TookMs       int64        `json:"took_ms"`
+	Output       string       `json:"output,omitempty"`
+	Deferred     bool         `json:"deferred,omitempty"`
+	Error        *errorReport `json:"error,omitempty"`
+}
+
+type errorReport struct {
+	Type  string `json:"type"`
+	Stack string `json:"stack,omitempty"`
 }
 
 // pollReport is an item that the worker resends until a poll that contains it succeeds.
@@ -924,6 +957,9 @@ type dispatcher struct {
 	nodes           []string
 	events          chan func()
 	done            chan struct{}
+	identity        map[string]any
+	jobTypes        []string // Nil for a worker that takes all types.
+	execute         func(Run) (output []byte, err error)
 
 	client         *http.Client
 	jobs           map[*job]bool
@@ -1040,6 +1076,9 @@ func (d *dispatcher) offerSlots() {
 		}
 	}
 	switch {
+	case free <= 0 && len(d.polls) == 0 && d.areJobsCancelled():
+		// The worker must count as connected while cancelled handlers occupy all slots.
+		d.startPoll(&poll{wait: pollWait})
 	case free <= 0 || d.isStopping():
 	case !d.probeAt.IsZero():
 		for ; free > 0; free-- {
@@ -1066,7 +1105,7 @@ func (d *dispatcher) offerSlots() {
 // sendReports sends the remaining reports, or the probe that ends the fallback. It returns the time until the next probe.
 func (d *dispatcher) sendReports() time.Duration {
 	for poll := range d.polls {
-		if poll.take == 0 && len(poll.jobs) == 0 {
+		if poll.take == 0 && poll.wait == 0 {
 			return forever
 		}
 	}
@@ -1167,6 +1206,10 @@ func (d *dispatcher) sendPoll(client *http.Client, p *poll, node string, resp *p
 	}
 	body := map[string]any{
 		"id": p.id, "worker": d.id, "concurrency": d.Concurrency, "take": p.take, "wait_ms": p.wait.Milliseconds(), "running": running,
+		"identity": d.identity,
+	}
+	if d.jobTypes != nil && len(d.jobTypes) <= batchMax {
+		body["jobs"] = d.jobTypes
 	}
 	for _, report := range p.reports {
 		values, _ := body[report.kind].([]json.RawMessage)
@@ -1228,9 +1271,10 @@ func (d *dispatcher) handleResponse(p *poll, resp pollResponse) {
 	}
 	for _, lease := range resp.Stop {
 		for _, job := range p.jobs {
-			if job.lease == lease {
+			if job.lease == lease && !job.isRevoked {
 				job.isRevoked = true
 				job.cancel()
+				go d.reportIfStuck(job)
 			}
 		}
 	}
@@ -1243,6 +1287,14 @@ func (d *dispatcher) handleResponse(p *poll, resp pollResponse) {
 		if !d.startJob(job, received.Method, received.Path, header, []byte(received.Body)) {
 			d.reports = append(d.reports, newPollReport("released", job.lease, job.leaseTime))
 		}
+	}
+}
+
+func (d *dispatcher) reportIfStuck(j *job) {
+	select {
+	case <-j.resultReady:
+	case <-time.After(stuckAfter):
+		d.reportError(errors.New("the handler ignores its cancelled context, and keeps its slot until it returns"), &j.run)
 	}
 }
 
@@ -1291,13 +1343,16 @@ func (d *dispatcher) failOver(p *poll, err *Error) {
 	}
 }
 
-func (d *dispatcher) reportError(err error, run *Run) {
+func (w Worker) reportError(err error, run *Run) {
 	defer func() {
 		if value := recover(); value != nil {
 			log.Printf("xcron: OnError panicked: %v\n%s", value, debug.Stack())
 		}
 	}()
-	d.OnError(err, run)
+	if w.OnError == nil {
+		w.OnError = logError
+	}
+	w.OnError(err, run)
 }
 
 // valuesOnly is a context that has the values of its parent, but not its cancellation.
@@ -1319,31 +1374,34 @@ func (d *dispatcher) startJob(j *job, method, path string, header http.Header, b
 	j.run, j.startedAt, j.resultReady = run, time.Now(), make(chan jobResult, 1)
 	d.jobs[j] = true
 	go func() {
+		var output []byte
 		err := errors.New("the handler called runtime.Goexit")
 		defer func() {
 			if value := recover(); value != nil {
 				err = &PanicError{value, debug.Stack()}
 			}
-			d.finishJob(j, err)
+			d.finishJob(j, output, err)
 		}()
 		if parseErr != nil {
 			err = parseErr
 			return
 		}
-		err = d.Handler(run)
+		output, err = d.execute(run)
 	}()
 	return true
 }
 
 // finishJob reports the handler's result and frees the slot. It runs on the handler's goroutine.
-func (d *dispatcher) finishJob(j *job, err error) {
-	result := jobResult{Status: http.StatusOK}
+func (d *dispatcher) finishJob(j *job, output []byte, err error) {
+	result := jobResult{Status: http.StatusOK, Output: string(output)}
 	if j.run.ctx.Err() != nil && (err == nil || errors.Is(err, context.Canceled)) {
 		// A cancelled handler may have returned early, so its run must not count as succeeded.
 		result = jobResult{Status: http.StatusInternalServerError, Text: "the worker stopped before the handler finished"}
 	} else if err != nil {
 		result = errorResult(err)
-		d.reportError(err, &j.run)
+		if isSnooze := result.Deferred && result.RetryAfterMs > 0; !isSnooze {
+			d.reportError(err, &j.run)
+		}
 	}
 	j.cancel()
 	result.Lease, result.TookMs = j.lease, time.Since(j.startedAt).Milliseconds()
@@ -1359,22 +1417,48 @@ func (d *dispatcher) finishJob(j *job, err error) {
 func errorResult(err error) jobResult {
 	result := jobResult{Status: http.StatusInternalServerError}
 	var explicit *resultError
-	if errors.Is(err, ErrGiveUp) {
-		result.Status = http.StatusUnprocessableEntity
-	} else if errors.As(err, &explicit) {
+	if errors.As(err, &explicit) {
 		result = explicit.result
 	}
-	// Unlike err.Error, Sprint tolerates a nil pointer.
-	if result.Text = fmt.Sprint(err); len(result.Text) > textMax {
-		result.Text = strings.ToValidUTF8(result.Text[:textMax], "")
+	if errors.Is(err, ErrGiveUp) && result.Status != http.StatusUnprocessableEntity {
+		result = jobResult{Status: http.StatusUnprocessableEntity}
 	}
+	// Unlike err.Error, Sprint tolerates a nil pointer.
+	result.Text, result.Error = truncate(fmt.Sprint(err), textMax), orDefault(result.Error, describeError(err))
 	return result
+}
+
+// genericErrorType matches the types that only carry a message or wrap another error.
+var genericErrorType = regexp.MustCompile(`^\*(errors|fmt)\.|\.resultError$`)
+
+// describeError returns the first specific type among err and its causes. They also serve as the stack, unless err is a panic.
+func describeError(err error) *errorReport {
+	if panicked, ok := err.(*PanicError); ok {
+		return &errorReport{"panic", truncate(string(panicked.Stack), stackMax)}
+	}
+	var errorType string
+	var causes []string
+	for ; err != nil && len(causes) < causesMax; err = errors.Unwrap(err) {
+		if name := fmt.Sprintf("%T", err); errorType == "" && !genericErrorType.MatchString(name) {
+			errorType = strings.TrimPrefix(name, "*")
+		}
+		causes = append(causes, truncate(fmt.Sprintf("%T: %+v", err, err), textMax))
+	}
+	return &errorReport{orDefault(errorType, "error"), truncate(strings.Join(causes, "\nCaused by: "), stackMax)}
+}
+
+// truncate marks the cut, so that the node also redacts a secret that was cut there.
+func truncate(text string, bytesMax int) string {
+	const mark = "[truncated]"
+	if len(text) <= bytesMax {
+		return text
+	}
+	return strings.ToValidUTF8(text[:bytesMax-len(mark)], "") + mark
 }
 
 // newWorkerClient returns a client with its own connection pool.
 func newWorkerClient() *http.Client {
 	transport := httpClient.Transport.(*http.Transport).Clone()
-	transport.MaxIdleConnsPerHost = 4 * offersMax
 	return &http.Client{Transport: transport, CheckRedirect: httpClient.CheckRedirect}
 }
 
@@ -1490,6 +1574,15 @@ func writeResult(connection io.Writer, result jobResult) bool {
 	head := fmt.Sprintf("HTTP/1.1 %d Result\r\ncontent-type: text/plain; charset=utf-8\r\n", result.Status)
 	if result.RetryAfterMs > 0 {
 		head += fmt.Sprintf("retry-after: %d\r\n", (result.RetryAfterMs+999)/1000)
+	}
+	if result.Deferred {
+		head += "xcron-deferred: yes\r\n"
+	}
+	if encode := base64.StdEncoding.EncodeToString; result.Error != nil {
+		head += fmt.Sprintf("xcron-error-type: %s\r\nxcron-error-stack: %s\r\n", encode([]byte(result.Error.Type)), encode([]byte(result.Error.Stack)))
+	}
+	if result.Output != "" {
+		head, result.Text = head+"xcron-result: json\r\n", result.Output
 	}
 	_, err := fmt.Fprintf(connection, "%scontent-length: %d\r\n\r\n%s", head, len(result.Text), result.Text)
 	return err == nil
