@@ -1,6 +1,6 @@
 """
-A client for xcron, and a worker for its runs. Copy this file into your project. It needs Python 3.9 or newer,
-and no packages. docs/python-sdk.md shows how to use it.
+Jobs, a client and a worker for xcron. Install it with pip, or copy this file into your project. It needs Python 3.9
+or newer, and no packages. docs/python-sdk.md shows how to use it.
 """
 
 from __future__ import annotations
@@ -20,21 +20,31 @@ import signal
 import socket
 import threading
 import time
+import traceback
+import types
+import typing
 import uuid
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import CancelledError, Future, wait
-from contextlib import closing, suppress
-from dataclasses import dataclass, field
-from datetime import datetime, timedelta, timezone
-from functools import cached_property
+from contextlib import closing, contextmanager, suppress
+from contextvars import ContextVar
+from dataclasses import dataclass, field, fields, is_dataclass
+from datetime import date, datetime, timedelta, timezone
+from enum import Enum, EnumMeta
+from functools import cached_property, partial, update_wrapper
 from http.client import HTTPConnection, HTTPException, HTTPSConnection, parse_headers
 from io import BufferedReader
 from itertools import accumulate
 from queue import SimpleQueue
-from typing import Any, Literal, NamedTuple, Protocol, TypedDict, Union, cast
+from typing import Any, Generic, Literal, NamedTuple, Protocol, TypedDict, TypeVar, Union, cast, overload
 from urllib.parse import quote, urlencode, urlsplit
+from weakref import WeakValueDictionary
+
+if typing.TYPE_CHECKING:
+    from typing_extensions import Unpack
 
 _log = logging.getLogger("xcron")
+_current_run: ContextVar[Run] = ContextVar("xcron.current_run")
 
 # The error codes with which a node responds 503 before it executes a request.
 _NOT_EXECUTED_CODES = (
@@ -64,6 +74,9 @@ _BATCH_MAX = 1000
 _REPORTS_MAX = 100
 _REPORT_BYTES_MAX = 128 * 1024
 _TEXT_MAX = 1000
+_CAUSES_MAX = 8
+_STACK_BYTES_MAX = 4096
+_RESULT_BYTES_MAX = 16 * 1024
 _RETRY_AFTER_MAX_SECONDS = 86_400
 
 # The interval at which a worker that uses the upgrade protocol tries polling again.
@@ -78,9 +91,15 @@ _KEEP_ALIVE_INTERVAL_SECONDS = 10
 # which the node immediately sends to another worker.
 _NOT_STARTED_RESPONSE = b"HTTP/1.1 503 Leaving\r\nxcron-begun: no\r\nconnection: close\r\ncontent-length: 0\r\n\r\n"
 
+# The settings that apply to every run of a job. The others apply only to its schedule.
+_RUN_FIELDS = {"retry", "timeout", "deadline", "delivery", "give_up_after", "limit", "tags", "on_failure", "on_success"}
+
 # The types of task definitions and responses. docs/http-api.md explains each field.
 
 Instant = Union[datetime, str]  # A datetime needs a time zone.
+Duration = Union[timedelta, float, str]  # A number is in seconds. A string has a unit, such as "30s".
+_Data = TypeVar("_Data")
+_Return = TypeVar("_Return")
 ExecutionState = Literal["attempting", "running", "waiting", "succeeded", "failed", "skipped", "cancelled", "unknown"]
 
 
@@ -156,6 +175,27 @@ class NewTask(_Settings, total=False):
     ends_at: Instant | None
 
 
+class _JobSettings(NewTask, total=False):
+    data: object  # The payload of the runs of `schedule`.
+
+
+class _Timing(TypedDict, total=False):
+    at: Instant
+    if_past: Literal["run", "skip"]
+    delay: Duration
+    debounce: Duration
+    max_wait: Duration
+    cron: str
+    timezone: str
+
+
+class _WorkOptions(TypedDict, total=False):
+    concurrency: int
+    sync: bool
+    on_error: Callable[[BaseException, Run | None], None]
+    loop: asyncio.AbstractEventLoop
+
+
 class LastRun(TypedDict):
     id: str
     state: ExecutionState
@@ -186,7 +226,12 @@ class Task(_Settings):
     finished_at: datetime | None
 
 
-class Attempt(TypedDict):
+class _Thrown(TypedDict, total=False):
+    error_type: str
+    error_stack: str
+
+
+class Attempt(_Thrown):
     number: int
     result: Literal["open", "succeeded", "failed", "lost", "withheld"]
     node_id: str
@@ -272,6 +317,7 @@ class Client:
         self._nodes = _parse_nodes(url)
         self._first = 0
         self._headers = _authorization(token)
+        self._namespace = namespace
         self._root = _path_prefix(namespace)
         self._timeout = timeout
         self._try_timeout = try_timeout
@@ -287,12 +333,7 @@ class Client:
 
     def get(self, task: str) -> Task | None:
         """Returns the task, or None if it does not exist."""
-        try:
-            return cast(Task, self.call("GET", self._path(task)))
-        except XcronError as error:
-            if error.code == "task_not_found":
-                return None
-            raise
+        return cast("Task | None", self._find(self._path(task)))
 
     def list(self, *, tag: str | None = None, state: str | None = None, name: str | None = None) -> Iterator[Task]:
         """Yields all matching tasks, fetching pages as needed. `name` matches a substring of the name."""
@@ -378,6 +419,14 @@ class Client:
     def _path(self, task: str) -> str:
         return f"{self._root}/tasks/{quote(task, safe='')}"
 
+    def _find(self, path: str) -> Any:
+        try:
+            return self.call("GET", path)
+        except XcronError as error:
+            if error.code in ("task_not_found", "execution_not_found"):
+                return None
+            raise
+
     def _paginate(self, path: str, query: Mapping[str, str | None]) -> Iterator[Any]:
         params = {name: value for name, value in query.items() if value is not None}
         while True:
@@ -388,11 +437,17 @@ class Client:
             params["cursor"] = page["next_cursor"]
 
     def _send(
-        self, method: str, path: str, body: object, headers: Mapping[str, str], repeatable: bool
+        self,
+        method: str,
+        path: str,
+        body: object,
+        headers: Mapping[str, str],
+        repeatable: bool,
+        within: float = math.inf,
     ) -> tuple[Any, Mapping[str, str]]:
         content = None if body is None else _encode_json(body)
         sent = {"content-type": "application/json", **self._headers, **headers}
-        deadline = time.monotonic() + self._timeout
+        deadline = time.monotonic() + min(self._timeout, within)
         attempts = 0
         while True:
             at = self._first
@@ -503,6 +558,14 @@ class RetryAfterError(Exception):
         return self.args[1] or f"retry after {self.delay:g} s"
 
 
+class SnoozeError(RetryAfterError):
+    """Raise this exception in a handler to run it again after the delay, without using an attempt."""
+
+
+class PayloadRejectedError(NonRetryableError):
+    """The worker rejects a payload that its producer accepted, so another version of the worker may run it."""
+
+
 @dataclass(eq=False)
 class _Job:
     """A run that occupies a slot until its handler returns."""
@@ -578,6 +641,8 @@ class Receiver:
         self._path = f"{_path_prefix(namespace)}/receivers/{quote(name, safe='')}"
         self._headers = _authorization(token)
         self._id = uuid.uuid4().hex
+        identity = {"host": socket.gethostname(), "pid": os.getpid(), "sdk": "xcron-python"}
+        self._description: dict[str, Any] = {"identity": identity}  # Every poll has these fields.
         self._queue: SimpleQueue[_Job | None] = SimpleQueue()
         self._dispatcher = threading.Thread(target=self._dispatch, daemon=True)
         self._threads = [threading.Thread(target=self._run_slot, daemon=True) for _ in range(self._concurrency)]
@@ -816,6 +881,7 @@ class Receiver:
 
     def _send_poll(self, poll: _Poll, node: str) -> None:
         body: dict[str, Any] = {
+            **self._description,
             "id": poll.id,
             "worker": self._id,
             "concurrency": self._concurrency,
@@ -889,15 +955,22 @@ class Receiver:
             returned = self._work(job.run)
             if inspect.isawaitable(returned):
                 loop = returned.get_loop() if asyncio.isfuture(returned) else self._event_loop()
-                failure = asyncio.run_coroutine_threadsafe(_await_handler(job, returned), loop).result()
+                returned, failure = asyncio.run_coroutine_threadsafe(_await_handler(job, returned), loop).result()
                 if failure is not None:
                     raise failure
+            if not job.run.cancelled.is_set():
+                return self._success_result(returned)
+        except SnoozeError as snooze:
+            return _error_result(snooze)
         except BaseException as error:
             if not (job.run.cancelled.is_set() and isinstance(error, (asyncio.CancelledError, CancelledError))):
                 self._report_error(error, job.run)
                 return _error_result(error)
         # A cancelled handler may have returned early, so its run must not count as succeeded.
-        return {"status": 500, "text": _CANCELLED_TEXT} if job.run.cancelled.is_set() else {"status": 200}
+        return {"status": 500, "text": _CANCELLED_TEXT}
+
+    def _success_result(self, returned: object) -> dict[str, Any]:
+        return {"status": 200}
 
     def _event_loop(self) -> asyncio.AbstractEventLoop:
         """Returns the loop that all handlers share, so that they can share connection pools and locks."""
@@ -966,12 +1039,352 @@ class Receiver:
                 job.result.result()
                 return False
             result = job.result.result()
-        text = result.get("text", "").encode()
+        text = result.get("output", result.get("text", "")).encode()
         head = f"HTTP/1.1 {result['status']} Result\r\ncontent-type: text/plain; charset=utf-8\r\n"
+        if "output" in result:
+            head += "xcron-result: json\r\n"
+        if "deferred" in result:
+            head += "xcron-deferred: yes\r\n"
+        for name, value in result.get("error", {}).items():
+            head += f"xcron-error-{name}: {base64.b64encode(value.encode()).decode()}\r\n"
         if "retry_after_ms" in result:
             head += f"retry-after: {math.ceil(result['retry_after_ms'] / 1000)}\r\n"
         sock.sendall(f"{head}content-length: {len(text)}\r\n\r\n".encode() + text)
         return True
+
+
+class JobFailedError(Exception):
+    """The job failed permanently, was cancelled or was skipped. `execution` is its last run, if it had one."""
+
+    def __init__(self, task: Task, execution: Execution | None) -> None:
+        super().__init__(task, execution)
+        self.task_id = task["id"]
+        self.execution = execution
+        self.state = "cancelled" if task["state"] == "cancelled" else execution["state"] if execution else "skipped"
+
+    def __str__(self) -> str:
+        attempts = self.execution["attempts"] if self.execution else ()
+        reason = attempts and (attempts[-1]["excerpt"] or attempts[-1]["error"])
+        return f"the job {self.args[0]['name']} ended in the state {self.state}" + (f": {reason}" if reason else "")
+
+
+@dataclass
+class EnqueuedJob:
+    """A job that has been written to disk."""
+
+    id: str  # The ID of its task.
+    next_at: datetime | None  # None if the job has started, has finished or is paused.
+    _run: int = field(repr=False)  # The first run that can have the result.
+    _client: Client = field(repr=False)
+
+    def result(self, timeout: float | None = None) -> Any:
+        """Returns the result as parsed JSON. Raises JobFailedError, or TimeoutError after `timeout` seconds."""
+        deadline = math.inf if timeout is None else time.monotonic() + timeout
+        while True:
+            left = max(0.001, deadline - time.monotonic())
+            path = f"{self._client._path(self.id)}?wait={_format_duration(min(left, self._client._try_timeout / 3, 2))}"
+            task, _ = self._client._send("GET", path, None, {}, True, within=left + 1)
+            execution = None
+            # A later run with the same key can supersede this one.
+            for run in range(self._run, task["run_count"] + 1):
+                self._run = run
+                execution = self._client._find(f"{self._client._path(self.id)}/executions/{run}")
+                if execution is not None and execution["state"] == "succeeded":
+                    return execution.get("result")
+                if execution is not None and execution["ended_at"] is None:
+                    break
+            else:
+                if task["finished_at"] is not None:
+                    raise JobFailedError(task, execution)
+            if time.monotonic() >= deadline:
+                raise TimeoutError(f"the job {task['name']} did not finish within {timeout} s, and was not cancelled")
+
+
+class Job(Generic[_Data, _Return]):
+    """A function that `App.job` has decorated. Calling it runs the function in this process."""
+
+    def __init__(self, app: App, handler: Callable[..., _Return], name: str, settings: Mapping[str, Any]) -> None:
+        update_wrapper(self, handler)
+        self.name = name
+        self._app = app
+        self._handler = handler
+        self._settings = settings
+        self._parameters = list(inspect.signature(handler).parameters.values())
+        if len(self._parameters) > 1 or any(one.kind > one.POSITIONAL_OR_KEYWORD for one in self._parameters):
+            raise TypeError(f"the job {name} can take only one positional parameter: put its fields into a dataclass")
+        if "schedule" not in settings and (unused := settings.keys() - _RUN_FIELDS):
+            raise TypeError(f"the option {min(unused)} of the job {name} is unknown or needs a schedule")
+
+    def __call__(self, *data: _Data) -> _Return:
+        return self._handler(*data)
+
+    def enqueue(self, data: _Data | None = None, *, key: str | None = None) -> EnqueuedJob:
+        """Runs the job as soon as possible. A later call with the same key replaces a run that has not started."""
+        return self._submit(data, key, {})
+
+    def schedule(self, data: _Data | None = None, *, key: str | None = None, **timing: Unpack[_Timing]) -> EnqueuedJob:
+        """Runs the job `at` a time, after a `delay`, after `debounce` without a call, or repeatedly by `cron`."""
+        given: dict[str, Any] = {name: value for name, value in timing.items() if value is not None}
+        if len(given.keys() & {"at", "delay", "debounce", "cron"}) != 1:
+            raise TypeError("schedule() needs exactly one of the options at, delay, debounce and cron")
+        if "debounce" in given:
+            if key is None:
+                raise TypeError("debounce needs a key")
+            given["delay"] = given.pop("debounce")
+        durations = {name: _format_duration(given[name]) for name in ("delay", "max_wait") if name in given}
+        return self._submit(data, key, given | durations)
+
+    def cancel(self, key: str) -> bool:
+        """Cancels the job with this key. Returns False if there is none, or if it has finished."""
+        client, address = self._app.client, f"key:{self._app.name}:{self.name}:{key}"
+        with self._app._in_order((self.name, key)):
+            task = client.get(address)
+            return task is not None and task["finished_at"] is None and client.cancel(address)["state"] == "cancelled"
+
+    def _submit(self, data: object, key: str | None, timing: Mapping[str, Any]) -> EnqueuedJob:
+        client, request_id = self._app.client, str(uuid.uuid4())
+        options = {name: value for name, value in self._settings.items() if name in _RUN_FIELDS}
+        item = {**timing, "app": self._app.name, "options": options, "request_id": request_id}
+        with self._app._in_order((self.name, key or request_id)):
+            item |= self._envelope(data, is_recurring="cron" in timing) | ({} if key is None else {"key": key})
+            [receipt] = client.call("POST", f"{client._root}/jobs", {"jobs": [item]}, repeatable=True)["items"]
+        if "error" in receipt:
+            raise XcronError(receipt["error"]["detail"], receipt["error"])
+        return EnqueuedJob(receipt["id"], receipt["next_at"], receipt["run"], client)
+
+    @cached_property
+    def _payload_type(self) -> Any:
+        """Resolved on first use, because the annotation may name a class that is defined after the job."""
+        return typing.get_type_hints(self._handler).get(self._parameters[0].name, Any) if self._parameters else Any
+
+    def _envelope(self, data: object, *, is_recurring: bool) -> dict[str, Any]:
+        """Validates a payload, and returns the callback body."""
+        payload_type = self._payload_type
+        try:
+            given = json.loads(_dump_payload(data))
+            parsed = _parse_payload(payload_type, given)
+            # All attempts of a run share a default such as a random ID, but the runs of a schedule must not.
+            stored = given if is_recurring else json.loads(_dump_payload(parsed))
+            if not is_recurring and json.loads(_dump_payload(_parse_payload(payload_type, stored))) != stored:
+                raise ValueError("it changes each time that it is validated")
+        except (TypeError, ValueError) as error:
+            detail = f"the payload of the job {self.name} is invalid: {error}"
+            raise XcronError(detail, {"code": "validation_failed", "status": 400}, was_sent=False) from error
+        envelope = {"job": self.name, "data": stored, "validated": None if payload_type is Any else True}
+        return {name: value for name, value in envelope.items() if value is not None}
+
+    def _register(self) -> str:
+        """Creates or updates the task of the job's schedule, and returns what happened to it."""
+        app, task = self._app, dict(self._settings)
+        key = f"{app.name}:{self.name}"
+        body = self._envelope(task.pop("data", None), is_recurring=True)
+        task["callback"] = {"url": f"xcron://{app.name}/{self.name}", "body": body}
+        task |= {"name": key, "tags": [f"app:{app.name}", *task.get("tags", ())]}
+        try:
+            stored, result = app.client.put(key, cast(NewTask, task))
+        except XcronError as error:
+            error.args = (f"the schedule of the job {key} is not registered: {error}",)
+            raise
+        if result == "changed":
+            _log.warning("sync changed the schedule of the job %s, which is now %s", key, stored["schedule"])
+        return result
+
+
+class _JobDecorator(Protocol):
+    @overload
+    def __call__(self, handler: Callable[[_Data], _Return], /) -> Job[_Data, _Return]: ...
+    @overload
+    def __call__(self, handler: Callable[[], _Return], /) -> Job[None, _Return]: ...
+
+
+class App:
+    """A set of jobs that share their workers. Pass a client to set the nodes, the token or the namespace."""
+
+    def __init__(self, name: str, client: Client | None = None) -> None:
+        if re.fullmatch(r"[a-z0-9]([a-z0-9-]{0,58}[a-z0-9])?", name) is None:
+            raise ValueError(f"{name!r} is not an app name: write up to 60 lowercase letters, digits and hyphens")
+        self.name = name
+        self.client = client or Client()
+        self._jobs: dict[str, Job[Any, Any]] = {}
+        self._lock = threading.Lock()
+        self._last_calls: WeakValueDictionary[tuple[str, str], threading.Event] = WeakValueDictionary()
+
+    @overload
+    def job(self, handler: Callable[[_Data], _Return], /) -> Job[_Data, _Return]: ...
+    @overload
+    def job(self, handler: Callable[[], _Return], /) -> Job[None, _Return]: ...
+    @overload
+    def job(self, /, **settings: Unpack[_JobSettings]) -> _JobDecorator: ...
+    def job(self, handler: Any = None, /, **settings: Any) -> Any:
+        """Decorates a function as a job. The annotation of its parameter validates the payload."""
+        if handler is None:
+            return partial(self.job, **settings)
+        if not callable(handler):
+            raise TypeError(f"job() takes only keyword options, such as name={handler!r}")
+        name = settings.pop("name", None) or handler.__name__
+        if re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,63}", name) is None:
+            raise ValueError(f"{name!r} is not a job name: write up to 64 letters, digits and inner . - _")
+        if name in self._jobs:
+            raise ValueError(f"the app {self.name} has two jobs with the name {name}")
+        self._jobs[name] = Job(self, handler, name, settings)
+        return self._jobs[name]
+
+    def sync(self, *, prune: bool = False) -> dict[str, list[str]]:
+        """Registers the schedules, and returns their keys by outcome. `prune` cancels those that no job defines."""
+        keys: dict[str, list[str]] = {"created": [], "changed": [], "unchanged": [], "pruned": []}
+        defined = {f"{self.name}:{name}": job for name, job in self._jobs.items() if "schedule" in job._settings}
+        for key, job in defined.items():
+            keys[job._register()].append(key)
+        for task in self.client.list(tag=f"app:{self.name}") if prune else ():
+            key = task["key"] or ""
+            # A client without a namespace lists the tasks of all namespaces.
+            is_own = task.get("namespace") == self.client._namespace and key.rpartition(":")[0] == self.name
+            if is_own and key not in defined and task["finished_at"] is None:
+                self.client.cancel(task["id"])
+                keys["pruned"].append(key)
+        return keys
+
+    def work(self, *, stop_timeout: float | None = None, **options: Unpack[_WorkOptions]) -> None:
+        """Registers the schedules, and runs jobs until SIGTERM or Ctrl-C."""
+        self.worker(**options).run(stop_timeout=stop_timeout)
+
+    def worker(self, **options: Unpack[_WorkOptions]) -> Receiver:
+        """Returns a worker to `start` and `stop` in the background. It registers the schedules when it starts."""
+        return _AppWorker(self, **options)
+
+    @contextmanager
+    def _in_order(self, job_key: tuple[str, str]) -> Iterator[None]:
+        """Waits for the previous call with this key, so that its retries cannot overwrite this call."""
+        with self._lock:
+            previous = self._last_calls.get(job_key)
+            done = self._last_calls[job_key] = threading.Event()
+        try:
+            if previous is not None:
+                previous.wait()
+            yield
+        finally:
+            done.set()
+
+
+def current_run() -> Run:
+    """Returns the run that the calling job handles. Raises LookupError outside a job's worker."""
+    return _current_run.get()
+
+
+class _AppWorker(Receiver):
+    def __init__(self, app: App, *, sync: bool = True, **options: Any) -> None:
+        super().__init__(app.name, self._run_job, url=app.client._nodes, namespace=app.client._namespace, **options)
+        self._headers = app.client._headers
+        # An annotation that cannot be resolved fails here, and not in every run.
+        self._definitions = {name: (job, job._payload_type) for name, job in app._jobs.items()}
+        self._schedules = [job for job in app._jobs.values() if sync and "schedule" in job._settings]
+        if len(app._jobs) <= _BATCH_MAX:  # Otherwise the worker gets all job types.
+            self._description["jobs"] = list(app._jobs)
+
+    def start(self) -> None:
+        for job in self._schedules:
+            try:
+                job._register()
+            except XcronError as error:
+                # A full quota must not stop the worker that frees it.
+                has_ended = any(one["path"] == "/ends_at" and "never fires" in one["message"] for one in error.errors)
+                if not has_ended and error.code != "quota_exceeded":
+                    raise
+                self._report_error(error, None)
+                if not has_ended:
+                    threading.Thread(target=self._register_later, args=(job,), daemon=True).start()
+        super().start()
+
+    def _register_later(self, job: Job[Any, Any]) -> None:
+        delay = 1
+        while not self._is_stopping:
+            with suppress(XcronError):
+                job._register()
+                return
+            time.sleep(delay)
+            delay = min(2 * delay, 60)
+
+    def _run_job(self, run: Run) -> object:
+        try:
+            body = run.json()
+            name = body["job"]
+        except (ValueError, TypeError, KeyError):
+            raise NonRetryableError('the body of a job must be {"job": NAME, "data": PAYLOAD}') from None
+        if name not in self._definitions:  # This is retried, because a newer version may know the job.
+            raise LookupError(f"the app has no job with the name {name!r}")
+        job, payload_type = self._definitions[name]
+        try:
+            data = _parse_payload(payload_type, body.get("data"))
+        except (TypeError, ValueError) as error:
+            rejection = PayloadRejectedError if body.get("validated") is True else NonRetryableError
+            raise rejection(f"the payload of the job {name} is invalid: {error}") from None
+        _current_run.set(run)  # The task of an async handler inherits the context of this thread.
+        return job(data) if job._parameters else job()
+
+    def _success_result(self, returned: object) -> dict[str, Any]:
+        try:
+            output = _dump_payload(returned)
+            if len(output.encode()) > _RESULT_BYTES_MAX:
+                raise ValueError(f"it exceeds {_RESULT_BYTES_MAX} bytes")
+        except Exception as error:  # A retry would only repeat the effects of the job.
+            raise NonRetryableError(f"the job ran, but its result cannot be stored: {error}") from None
+        return {"status": 204} if returned is None else {"status": 200, "output": output}
+
+
+def _dump_payload(value: object) -> str:
+    return json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_to_json)
+
+
+def _to_json(value: Any) -> object:
+    if hasattr(value, "model_dump_json"):
+        text = value.model_dump_json(by_alias=True, round_trip=True)
+        # Pydantic would replace a SecretStr with asterisks, for example.
+        if value.model_validate_json(text).model_dump() != value.model_dump():
+            raise ValueError(f"this {type(value).__name__} changes in a round trip through JSON")
+        return json.loads(text)
+    if is_dataclass(value):
+        return {one.name: getattr(value, one.name) for one in fields(value) if one.init}
+    if isinstance(value, date):
+        return value.isoformat().replace("+00:00", "Z")
+    if isinstance(value, (Enum, uuid.UUID)):
+        return value.value if isinstance(value, Enum) else str(value)
+    raise TypeError(f"JSON cannot represent a {type(value).__name__}")
+
+
+def _parse_payload(hint: Any, value: Any, path: str = "data") -> Any:
+    """Converts parsed JSON to the annotated type. Ignores unknown fields, which a newer producer may send."""
+    kind, args = typing.get_origin(hint) or hint, typing.get_args(hint)
+    if hasattr(kind, "model_validate_json"):
+        return kind.model_validate_json(json.dumps(value))
+    if kind in (Any, object) or (kind is Literal and value in args):
+        return value
+    if kind in (Union, getattr(types, "UnionType", Union)):
+        for option in sorted(args, key=lambda one: one is not type(value)):  # An exact match needs no conversion.
+            with suppress(TypeError, ValueError):
+                return _parse_payload(option, value, path)
+    elif isinstance(value, list) and kind in (list, Sequence):
+        return [_parse_payload(args[0] if args else Any, one, f"{path}/{at}") for at, one in enumerate(value)]
+    elif isinstance(value, dict) and kind in (dict, Mapping) and args[:1] in ((), (str,), (Any,)):
+        return {name: _parse_payload(args[1] if args else Any, one, f"{path}/{name}") for name, one in value.items()}
+    elif isinstance(value, dict) and is_dataclass(kind):
+        hints = typing.get_type_hints(kind)
+        names = [one.name for one in fields(kind) if one.init and one.name in value]
+        return hint(**{name: _parse_payload(hints[name], value[name], f"{path}/{name}") for name in names})
+    elif isinstance(value, dict) and hasattr(kind, "__total__"):  # A TypedDict.
+        hints = typing.get_type_hints(kind)
+        return {name: _parse_payload(hints.get(name, Any), one, f"{path}/{name}") for name, one in value.items()}
+    elif isinstance(value, str) and kind in (datetime, date, uuid.UUID):
+        return _parse_time(value) if kind is datetime else date.fromisoformat(value) if kind is date else hint(value)
+    elif isinstance(kind, EnumMeta):
+        return hint(value)
+    elif type(value) is hint or (hint is float and type(value) is int):
+        return value
+    raise ValueError(f"{path}: cannot convert this {type(value).__name__} to {inspect.formatannotation(hint)}")
+
+
+def _format_duration(duration: Duration) -> str:
+    seconds = duration.total_seconds() if isinstance(duration, timedelta) else duration
+    return seconds if isinstance(seconds, str) else f"{round(seconds * 1000)}ms"
 
 
 def _send_keep_alives(job: _Job, sock: socket.socket, ready: selectors.BaseSelector) -> bool:
@@ -989,7 +1402,7 @@ def _send_keep_alives(job: _Job, sock: socket.socket, ready: selectors.BaseSelec
     return True
 
 
-async def _await_handler(job: _Job, returned: object) -> BaseException | None:
+async def _await_handler(job: _Job, returned: object) -> tuple[object, BaseException | None]:
     """Returns the handler's exception instead of raising it, because SystemExit would stop the event loop."""
     job.task = asyncio.current_task()
     if job.task is not None and job.run.cancelled.is_set():
@@ -998,8 +1411,8 @@ async def _await_handler(job: _Job, returned: object) -> BaseException | None:
         while inspect.isawaitable(returned):
             returned = await returned
     except BaseException as error:
-        return error
-    return None
+        return None, error
+    return returned, None
 
 
 def _run_event_loop(loop: asyncio.AbstractEventLoop) -> None:
@@ -1018,16 +1431,33 @@ def _log_error(error: BaseException, run: Run | None) -> None:
 
 
 def _error_result(error: BaseException) -> dict[str, Any]:
-    result: dict[str, Any] = {"status": 500}
-    text = type(error).__name__
-    with suppress(Exception):  # A broken __str__ must not cost the slot.
-        text = str(error) if isinstance(error, (NonRetryableError, RetryAfterError)) else f"{text}: {error}"
-    if isinstance(error, NonRetryableError):
-        result = {"status": 422}
-    elif isinstance(error, RetryAfterError):
-        result = {"status": 503, "retry_after_ms": max(1, math.ceil(min(error.delay, _RETRY_AFTER_MAX_SECONDS) * 1000))}
-    # The node counts UTF-16 code units.
-    return {**result, "text": text.encode("utf-16-le", "replace")[: 2 * _TEXT_MAX].decode("utf-16-le", "ignore")}
+    result: dict[str, Any] = {"status": 422 if isinstance(error, NonRetryableError) else 500}
+    if isinstance(error, RetryAfterError):
+        delay = min(error.delay, 2**32 if isinstance(error, SnoozeError) else _RETRY_AFTER_MAX_SECONDS)
+        result = {"status": 503, "retry_after_ms": max(1, math.ceil(delay * 1000))}
+    if isinstance(error, (SnoozeError, PayloadRejectedError)):
+        result["deferred"] = True
+    texts: list[str] = []
+    stacks = []
+    cause: BaseException | None = error
+    while cause is not None and len(texts) < _CAUSES_MAX:
+        text = type(cause).__name__
+        with suppress(Exception):  # A broken __str__ must not cost the slot.
+            text = str(cause) if isinstance(cause, (NonRetryableError, RetryAfterError)) else f"{text}: {cause}"
+        # The innermost frame comes first, so that truncation keeps it.
+        stacks += [f"Caused by: {text}" if texts else text, "".join(traceback.format_tb(cause.__traceback__)[::-1])]
+        texts.append(text)
+        cause = cause.__cause__ if cause.__suppress_context__ else cause.__context__
+    thrown = {"type": type(error).__name__[:100], "stack": _join_within(stacks, "\n", _STACK_BYTES_MAX)}
+    return {**result, "text": _join_within(texts, ": ", _TEXT_MAX), "error": thrown}
+
+
+def _join_within(parts: Sequence[str], separator: str, bytes_max: int) -> str:
+    """Gives each part an equal share. The mark lets the node redact a secret that was cut."""
+    share, mark = bytes_max // len(parts) - len(separator), b"[truncated]"
+    encoded = [part.encode(errors="replace") for part in parts]
+    shortened = [part if len(part) <= share else part[: share - len(mark)] + mark for part in encoded]
+    return separator.join(part.decode(errors="ignore") for part in shortened)
 
 
 def _parse_poll_response(status: int, text: bytes, node: str) -> tuple[Sequence[_Job], set[str]]:
@@ -1144,7 +1574,8 @@ def _parse_times(value: Any) -> Any:
 
 
 def _parse_time(text: str) -> datetime:
-    # Before Python 3.11, fromisoformat does not accept the Z suffix.
+    # Before Python 3.11, fromisoformat accepts no Z suffix, and only fractions of three or six digits.
+    text = re.sub(r"\.\d+", lambda fraction: fraction[0][:7].ljust(7, "0"), text)
     return datetime.fromisoformat(text.replace("Z", "+00:00"))
 
 

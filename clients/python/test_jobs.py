@@ -1,0 +1,224 @@
+"""Tests the job API against the node at XCRON_URL. The Pydantic tests are in test_pydantic.py."""
+
+import asyncio
+import json
+import os
+import threading
+import unittest
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta, timezone
+from enum import Enum
+from typing import Any, Literal, Optional, TypedDict
+
+import xcron
+from test_xcron import TOKEN, URL, SilentHandler, nodes, serving, until
+
+
+class Size(Enum):
+    SMALL = "small"
+
+
+class Address(TypedDict):
+    city: str
+
+
+@dataclass
+class Item:
+    count: int
+    size: Size = Size.SMALL
+
+
+@dataclass
+class Order:
+    items: list[Item]
+    due_at: Optional[datetime] = None
+    currency: Literal["EUR", "USD"] = "EUR"
+    address: Optional[Address] = None
+    id: uuid.UUID = field(default_factory=uuid.uuid4)
+
+
+def echo(data: Any) -> Any:
+    return data
+
+
+class AppTestCase(unittest.TestCase):
+    def setUp(self) -> None:
+        self.app = xcron.App(self._testMethodName.replace("_", "-")[-60:].strip("-"), nodes)
+        self.errors: list[BaseException] = []
+
+    def start(self, app: xcron.App) -> xcron.Receiver:
+        worker = app.worker(concurrency=2, on_error=lambda error, _: self.errors.append(error))
+        worker.start()
+        self.addCleanup(worker.stop, 0)
+        return worker
+
+    def failure_of(self, job: xcron.EnqueuedJob) -> xcron.Attempt:
+        with self.assertRaises(xcron.JobFailedError) as failed:
+            job.result(60)
+        assert failed.exception.execution is not None
+        [attempt] = failed.exception.execution["attempts"]
+        return attempt
+
+
+class Payloads(AppTestCase):
+    def test_every_attempt_gets_the_same_dataclass(self) -> None:
+        seen = []
+
+        @self.app.job(retry={"backoff": "1s"})
+        async def ship(order: Order) -> Item:
+            await asyncio.sleep(0)
+            seen.append(order)
+            if xcron.current_run().attempt == 1:
+                raise OSError
+            return order.items[0]
+
+        self.start(self.app)
+        order = Order([Item(2)], datetime(2030, 1, 1, 0, 0, 0, 123456, timezone.utc), address={"city": "Köln"})
+        self.assertEqual(ship.enqueue(order).result(60), {"count": 2, "size": "small"})
+        self.assertEqual(seen, [order, order])
+
+    def test_an_invalid_payload_is_not_sent(self) -> None:
+        @self.app.job
+        def ship(order: Order) -> None: ...
+
+        cases: list[tuple[Any, str]] = [
+            (None, "NoneType"),
+            ({}, "missing.*items"),
+            ({"items": [{"count": True}]}, "data/items/0/count"),
+            ({"items": [], "currency": "GBP"}, "data/currency"),
+            ({"items": [], "address": {"city": 7}}, "data/address"),
+            ({"items": {1}}, "cannot represent a set"),
+        ]
+        for data, message in cases:
+            with self.subTest(message), self.assertRaisesRegex(xcron.XcronError, message):
+                ship.enqueue(data)
+        self.assertEqual(list(nodes.list(name=self.app.name)), [])
+
+    def test_only_a_validated_payload_waits_for_another_worker(self) -> None:
+        newer, untyped = xcron.App(self.app.name, nodes), xcron.App(self.app.name, nodes)
+
+        @self.app.job(name="echo")
+        def old(number: int) -> None: ...
+
+        @newer.job(name="echo")
+        def new(text: str) -> str:
+            return text
+
+        worker = self.start(self.app)
+        job = new.enqueue("a")
+        until(lambda: self.errors)
+        self.assertEqual(self.failure_of(untyped.job(echo).enqueue("a"))["status"], 422)
+        worker.stop()
+        self.start(newer)
+        self.assertEqual(job.result(60), "a")
+
+
+class Calls(AppTestCase):
+    def test_a_key_replaces_and_cancels_the_pending_run(self) -> None:
+        job = self.app.job(echo)
+        first = job.schedule(1, key="a", delay=timedelta(days=400))
+        with self.assertRaises(TimeoutError):
+            first.result(0)
+        job.schedule(2, key="a", debounce="1h", max_wait=1.5)
+        self.start(self.app)
+        self.assertEqual(first.result(60), 2)
+        self.assertEqual(job.schedule(0, delay=0).result(60), 0)
+        yearly = job.schedule(key="b/ä", cron="@yearly", timezone="Asia/Tokyo")
+        self.assertEqual([job.cancel(key) for key in ("b/ä", "b/ä", "c")], [True, False, False])
+        with self.assertRaisesRegex(xcron.JobFailedError, "cancelled"):
+            yearly.result(60)
+        with self.assertRaisesRegex(xcron.XcronError, "needs key"):
+            job.schedule(cron="@daily")
+
+    def test_a_retry_keeps_its_request_id_and_its_turn(self) -> None:
+        sent = []
+
+        class Proxy(SilentHandler):
+            def do_POST(self) -> None:
+                body = self.read_body()
+                sent.extend(json.loads(body)["jobs"])
+                self.respond(*(self.forward(body) if len(sent) > 1 else (502, b"")))
+
+        with serving(Proxy) as url, ThreadPoolExecutor() as pool:
+            job = xcron.App(self.app.name, xcron.Client(url, token=TOKEN)).job(echo)
+            pool.submit(job.enqueue, 1, key="a")
+            until(lambda: sent)
+            job.enqueue(2, key="a")
+        self.assertEqual([item["data"] for item in sent], [1, 1, 2])
+        self.assertEqual(sent[0]["request_id"], sent[1]["request_id"])
+
+    def test_invalid_definitions(self) -> None:
+        self.app.job(echo)
+        with self.assertRaisesRegex(ValueError, "two jobs"):
+            self.app.job(echo)
+        with self.assertRaisesRegex(TypeError, "needs a schedule"):
+            self.app.job(name="a", timezone="UTC")(echo)
+        with self.assertRaisesRegex(TypeError, "one positional parameter"):
+            self.app.job(name="a")(lambda a, b=1: None)
+
+
+class Workers(AppTestCase):
+    def check_outcomes(self, app: xcron.App) -> None:
+        has_snoozed = threading.Event()
+
+        @app.job(retry={"attempts": 1})
+        def act(action: str) -> object:
+            if action == "fail":
+                raise RuntimeError("ü" * 9000) from OSError("disk full")
+            if action == "snooze" and not has_snoozed.is_set():
+                has_snoozed.set()
+                raise xcron.SnoozeError(1)
+            return "x" * 20_000 if action == "large" else action
+
+        self.start(app)
+        self.assertEqual(act.enqueue("snooze").result(60), "snooze")
+        self.assertEqual(self.errors, [])
+        attempt = self.failure_of(act.enqueue("fail"))
+        self.assertEqual(attempt["error_type"], "RuntimeError")
+        self.assertRegex(attempt["error_stack"], r"(?s)\[truncated\].*in act.*Caused by: OSError: disk full")
+        self.assertIn("exceeds 16384 bytes", self.failure_of(act.enqueue("large"))["excerpt"] or "")
+
+    def test_outcomes_in_polls(self) -> None:
+        self.check_outcomes(self.app)
+        self.assertIn(str(os.getpid()), str(nodes.call("GET", "/v1/workers")))
+
+    def test_outcomes_in_the_upgrade_protocol(self) -> None:
+        class OldNode(SilentHandler):
+            def do_POST(self) -> None:
+                if "upgrade" in self.headers:
+                    return self.tunnel()
+                body = self.read_body()
+                missing = 404, b'{"code": "route_not_found", "detail": ""}'
+                self.respond(*(missing if self.path.endswith("/poll") else self.forward(body)))
+
+            do_GET = SilentHandler.tunnel
+
+        with serving(OldNode) as url:
+            self.check_outcomes(xcron.App(self.app.name, xcron.Client(url, token=TOKEN)))
+            self.doCleanups()
+
+
+class Schedules(AppTestCase):
+    def test_sync_logs_changes_and_prunes_only_its_own_schedules(self) -> None:
+        name, key = self.app.name, f"{self.app.name}:echo"
+        staging, newer = xcron.App(name, xcron.Client(URL, token=TOKEN, namespace="staging")), xcron.App(name, nodes)
+        for app in (self.app, staging):
+            app.job(schedule="@yearly", data=1)(echo)
+            self.assertEqual(app.sync()["created"], [key])
+        newer.job(schedule="@monthly")(echo)
+        with self.assertLogs("xcron") as logs:
+            self.assertEqual(newer.sync(prune=True)["changed"], [key])
+        self.assertIn("@monthly", logs.output[0])
+        self.assertEqual(xcron.App(name, nodes).sync(prune=True)["pruned"], [key])
+        self.assertEqual(staging.sync()["unchanged"], [key])
+
+    def test_an_ended_schedule_does_not_stop_the_worker(self) -> None:
+        job = self.app.job(schedule="@daily", ends_at="2020-01-01T00:00:00Z")(echo)
+        self.start(self.app)
+        self.assertEqual(job.enqueue(1).result(60), 1)
+
+
+if __name__ == "__main__":
+    unittest.main()
