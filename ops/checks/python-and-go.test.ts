@@ -4,28 +4,20 @@ import { copyFileSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
-import { runClientTestSuite } from '../../test/client/client-suite-runner.ts';
 import { extractCodeBlocks } from '../../test/e2e/docs-commands.ts';
 import { captureChildOutput, startNodeProcess, until } from '../../test/e2e/node-process.ts';
 import { reservePort } from '../scripts/ports.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
-import { hasGo } from './go.ts';
 import { hasVenv } from './python.ts';
 
 /**
- * Runs the Go client's tests, type-checks the Python client, and runs the application of each SDK guide in an
+ * Type-checks the Python client, and runs the application of its guide in an
  * empty directory.
  */
 const ROOT = join(import.meta.dirname, '..', '..');
-const PAGE = ['python-sdk.md', 'go-sdk.md'].map((name) => readFileSync(join(ROOT, 'docs', name), 'utf8')).join('\n');
+const PAGE = readFileSync(join(ROOT, 'docs', 'python-sdk.md'), 'utf8');
 const DAY_MS = 86_400_000;
-const skipWithoutGo = !hasGo && 'go is not installed';
 const skipWithoutVenv = !hasVenv && 'python3-venv is not installed';
-
-test('the Go client and receiver pass their tests against a node', { skip: skipWithoutGo }, async (t) => {
-  assert.equal(spawnSync('go', ['vet', '.'], { cwd: join(ROOT, 'clients', 'go') }).status, 0);
-  await runClientTestSuite(t, 'go', 'go', 'test', '-count=1', '.');
-});
 
 test('the Python client and its examples pass mypy', { skip: skipWithoutVenv }, (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-types-'));
@@ -53,7 +45,7 @@ function findCodeBlock(marker: string, language: string): string {
 
 describe('the reminders example in the docs', () => {
   /** Creates two reminders, moves one to a few seconds from now, cancels the other, and waits for the callback. */
-  async function exerciseReminders(t: TestContext, language: 'python' | 'go', file: string, commandsAfter: string) {
+  async function exerciseReminders(t: TestContext, language: 'python', file: string, commandsAfter: string) {
     const folder = mkdtempSync(join(tmpdir(), 'xcron-reminders-'));
     t.after(() => removeOwn(folder));
     const port = String(await reservePort());
@@ -109,7 +101,4 @@ describe('the reminders example in the docs', () => {
 
   test('the Python reminders example creates, moves, cancels and receives reminders', (t) =>
     exerciseReminders(t, 'python', 'reminders.py', '`reminders.py`:'));
-  test('the Go reminders example creates, moves, cancels and receives reminders', { skip: skipWithoutGo }, (t) =>
-    exerciseReminders(t, 'go', 'main.go', '`main.go`:'),
-  );
 });

@@ -25,6 +25,8 @@ export const COPIED_FILES = [
   'CHANGELOG.md',
   'docs',
   'clients/python/xcron.py',
+  'clients/go/go.mod',
+  'clients/go/jobs.go',
   'clients/go/xcron.go',
   'ops/systemd',
   'ops/prometheus',
