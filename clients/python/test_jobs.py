@@ -89,6 +89,7 @@ class Payloads(AppTestCase):
             ({"items": [{"count": True}]}, "data/items/0/count"),
             ({"items": [], "currency": "GBP"}, "data/currency"),
             ({"items": [], "address": {"city": 7}}, "data/address"),
+            ({"items": [], "address": {}}, "data/address"),
             ({"items": {1}}, "cannot represent a set"),
         ]
         for data, message in cases:
@@ -156,7 +157,7 @@ class Calls(AppTestCase):
         with self.assertRaisesRegex(TypeError, "needs a schedule"):
             self.app.job(name="a", timezone="UTC")(echo)
         with self.assertRaisesRegex(TypeError, "one positional parameter"):
-            self.app.job(name="a")(lambda a, b=1: None)
+            self.app.job(name="a")(json.dumps)
 
 
 class Workers(AppTestCase):
@@ -218,6 +219,15 @@ class Schedules(AppTestCase):
         job = self.app.job(schedule="@daily", ends_at="2020-01-01T00:00:00Z")(echo)
         self.start(self.app)
         self.assertEqual(job.enqueue(1).result(60), 1)
+
+    def test_a_schedule_is_registered_once_the_quota_has_room(self) -> None:
+        nodes.call("POST", "/v1/cluster/set-quota", {"namespace": "small", "tasks": 1})
+        app = xcron.App("full", xcron.Client(URL, token=TOKEN, namespace="small"))
+        job = app.job(schedule="@yearly")(echo).enqueue(1)
+        self.start(app)
+        self.assertIn("full:echo is not registered", str(self.errors[0]))
+        self.assertEqual(job.result(60), 1)
+        until(lambda: app.client.get("key:full:echo"))
 
 
 if __name__ == "__main__":

@@ -1161,15 +1161,17 @@ class Job(Generic[_Data, _Return]):
         """Validates a payload, and returns the callback body."""
         payload_type = self._payload_type
         try:
-            given = json.loads(_dump_payload(data))
+            given = _copy_payload(data)
             parsed = _parse_payload(payload_type, given)
-            # All attempts of a run share a default such as a random ID, but the runs of a schedule must not.
-            stored = given if is_recurring else json.loads(_dump_payload(parsed))
-            if not is_recurring and json.loads(_dump_payload(_parse_payload(payload_type, stored))) != stored:
+            complete = _copy_payload(parsed)
+            again = _parse_payload(payload_type, complete)
+            if again != parsed and _copy_payload(again) != complete:  # A class may not define equality.
                 raise ValueError("it changes each time that it is validated")
-        except (TypeError, ValueError) as error:
+        except (TypeError, ValueError, AssertionError) as error:
             detail = f"the payload of the job {self.name} is invalid: {error}"
             raise XcronError(detail, {"code": "validation_failed", "status": 400}, was_sent=False) from error
+        # All attempts of a run share a default such as a random ID, but the runs of a schedule must not.
+        stored = given if is_recurring else complete
         envelope = {"job": self.name, "data": stored, "validated": None if payload_type is Any else True}
         return {name: value for name, value in envelope.items() if value is not None}
 
@@ -1315,7 +1317,7 @@ class _AppWorker(Receiver):
         job, payload_type = self._definitions[name]
         try:
             data = _parse_payload(payload_type, body.get("data"))
-        except (TypeError, ValueError) as error:
+        except (TypeError, ValueError, AssertionError) as error:
             rejection = PayloadRejectedError if body.get("validated") is True else NonRetryableError
             raise rejection(f"the payload of the job {name} is invalid: {error}") from None
         _current_run.set(run)  # The task of an async handler inherits the context of this thread.
@@ -1323,7 +1325,7 @@ class _AppWorker(Receiver):
 
     def _success_result(self, returned: object) -> dict[str, Any]:
         try:
-            output = _dump_payload(returned)
+            output = json.dumps(returned, ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_to_json)
             if len(output.encode()) > _RESULT_BYTES_MAX:
                 raise ValueError(f"it exceeds {_RESULT_BYTES_MAX} bytes")
         except Exception as error:  # A retry would only repeat the effects of the job.
@@ -1331,15 +1333,15 @@ class _AppWorker(Receiver):
         return {"status": 204} if returned is None else {"status": 200, "output": output}
 
 
-def _dump_payload(value: object) -> str:
-    return json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_to_json)
+def _copy_payload(payload: object) -> Any:
+    return json.loads(json.dumps(payload, allow_nan=False, default=partial(_to_json, is_payload=True)))
 
 
-def _to_json(value: Any) -> object:
+def _to_json(value: Any, *, is_payload: bool = False) -> object:
     if hasattr(value, "model_dump_json"):
-        text = value.model_dump_json(by_alias=True, round_trip=True)
+        text = value.model_dump_json(by_alias=True, round_trip=is_payload)
         # Pydantic would replace a SecretStr with asterisks, for example.
-        if value.model_validate_json(text).model_dump() != value.model_dump():
+        if is_payload and value.model_validate_json(text).model_dump() != value.model_dump():
             raise ValueError(f"this {type(value).__name__} changes in a round trip through JSON")
         return json.loads(text)
     if is_dataclass(value):
@@ -1353,6 +1355,7 @@ def _to_json(value: Any) -> object:
 
 def _parse_payload(hint: Any, value: Any, path: str = "data") -> Any:
     """Converts parsed JSON to the annotated type. Ignores unknown fields, which a newer producer may send."""
+    hint = getattr(hint, "__supertype__", hint)  # Unwraps a NewType.
     kind, args = typing.get_origin(hint) or hint, typing.get_args(hint)
     if hasattr(kind, "model_validate_json"):
         return kind.model_validate_json(json.dumps(value))
@@ -1372,6 +1375,10 @@ def _parse_payload(hint: Any, value: Any, path: str = "data") -> Any:
         return hint(**{name: _parse_payload(hints[name], value[name], f"{path}/{name}") for name in names})
     elif isinstance(value, dict) and hasattr(kind, "__total__"):  # A TypedDict.
         hints = typing.get_type_hints(kind)
+        # With postponed annotations, __required_keys__ also has the keys that are NotRequired.
+        for name in kind.__required_keys__ - value.keys():
+            if "NotRequired" not in str(kind.__annotations__[name]):
+                raise ValueError(f"{path}/{name}: is missing")
         return {name: _parse_payload(hints.get(name, Any), one, f"{path}/{name}") for name, one in value.items()}
     elif isinstance(value, str) and kind in (datetime, date, uuid.UUID):
         return _parse_time(value) if kind is datetime else date.fromisoformat(value) if kind is date else hint(value)

@@ -100,7 +100,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     { name: 'deploy', lane: 'waits', command: faults('--scenario', 'deploy', '--rounds', '1'), needs: [FAKETIME] },
     { name: 'nats-servers', lane: 'waits', command: opsTests('nats-servers') },
     { name: 'receivers', lane: 'waits', command: opsTests('receivers'), needs: [GO] },
-    { name: 'python-and-go', lane: 'waits', command: opsTests('python-and-go') },
+    { name: 'python-sdk', lane: 'waits', command: opsTests('python-sdk') },
     { name: 'go-sdk', lane: 'waits', command: opsTests('go-sdk'), needs: [GO] },
     { name: 'containers', lane: 'waits', command: opsTests('containers') },
     { name: 'helm', lane: 'waits', command: opsTests('helm'), lock: CONDA_CACHE },
