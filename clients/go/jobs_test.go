@@ -1,9 +1,11 @@
 package xcron
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
@@ -171,4 +173,47 @@ func TestWorkToleratesEndedScheduleButNotInvalidOne(t *testing.T) {
 	reported, _ := startApp(t, app)
 	equal(t, IsCode(<-reported, "schedule_refused"), true)
 	equal(t, must(must(count.Enqueue(ctx, order{2}, nil)).Result(ctx)), int64(2))
+}
+
+func TestStuckHandlerIsReportedAndKeepsPolling(t *testing.T) {
+	var isPolling atomic.Bool
+	address := serveHTTP2(t, func(resp http.ResponseWriter, req *http.Request) {
+		body, _ := io.ReadAll(req.Body)
+		if bytes.Contains(body, []byte(`"running":[],"take":0,"wait_ms":10000`)) {
+			isPolling.Store(true)
+		}
+		req.Body = io.NopCloser(bytes.NewReader(body))
+		newProxy().ServeHTTP(resp, req)
+	})
+	app, step := NewApp(&Client{URL: address, Token: nodes.Token}, "stuck"), make(chan None)
+	hang := Define(app, "hang", func(context.Context, *Job[None]) error { <-step; <-step; return nil }, nil)
+	reported, _ := startApp(t, app)
+	must(hang.Enqueue(ctx, None{}, &EnqueueOptions{Key: "a"}))
+	step <- None{}
+	must(hang.Cancel(ctx, "a"))
+	equal(t, strings.Contains((<-reported).Error(), "keeps its slot"), true)
+	until(t, isPolling.Load)
+	close(step)
+	must(must(hang.Enqueue(ctx, None{}, nil)).Result(ctx))
+}
+
+func TestResultsAndErrorsOverTheUpgradeProtocol(t *testing.T) {
+	address := serveHTTP2(t, func(resp http.ResponseWriter, req *http.Request) {
+		if strings.HasSuffix(req.URL.Path, "/poll") {
+			http.Error(resp, `{"code": "route_not_found", "detail": "too old"}`, http.StatusNotFound)
+			return
+		}
+		newProxy().ServeHTTP(resp, req)
+	})
+	app := NewApp(&Client{URL: address, Token: nodes.Token}, "fallback")
+	var hasSnoozed atomic.Bool
+	parse := DefineWithResult(app, "parse", func(_ context.Context, job *Job[string]) (int, error) {
+		if !hasSnoozed.Swap(true) {
+			return 0, Snooze(0)
+		}
+		return strconv.Atoi(job.Data)
+	}, &JobOptions{Retry: &Retry{Attempts: 1}})
+	startApp(t, app)
+	equal(t, must(must(parse.Enqueue(ctx, "7", nil)).Result(ctx)), 7)
+	equal(t, failureOf(t, must(parse.Enqueue(ctx, "x", nil))).LastAttempt.ErrorType, "strconv.NumError")
 }
