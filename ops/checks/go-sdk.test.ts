@@ -34,7 +34,7 @@ async function buildAndRunApplication(t: TestContext, buildEnv: Readonly<Record<
   });
   const node = await startNode({ log: () => {} });
   t.after(node.stop);
-  const child = spawn('./clinic', { cwd, env: { XCRON_URL: node.url } });
+  const child = spawn(join(cwd, 'clinic'), { env: { XCRON_URL: node.url } });
   t.after(() => child.kill('SIGKILL'));
   const { output, ended } = captureChildOutput(child);
   await until(() => output().includes('reminding Ada'), output);
