@@ -49,7 +49,6 @@ export type SimulationRule =
   | 'One Handler A Key'
   | 'Declared Types Only'
   | 'Paused Type Waits'
-  | 'Deferral Is Free'
   | 'Audit As Told'
   | 'Nothing Left At Rest'
   | 'Ready Means Useful'
