@@ -25,6 +25,8 @@ interface KeyHistory {
   readonly starts: { readonly call: JobCall; readonly run: Run; readonly lease: string }[];
   /** The instants whose run has started, or was lost in a way that the leader cannot tell from a start. */
   readonly usedInstants: Set<number>;
+  /** The instants whose run was cancelled while its claim was open. */
+  readonly interruptedInstants: Set<number>;
   /** The greatest payload that has started, was cancelled, or was lost with the last attempt of its run. */
   settledSerial: number;
 }
@@ -43,6 +45,7 @@ interface Run {
   readonly atMs: number;
   /** The payload of the task at the latest claim. */
   claimedSerial: number;
+  hasOpenClaim?: boolean;
   hasStarted?: true;
   replacedBy?: JobCall;
 }
@@ -121,10 +124,11 @@ export class JobChecker {
 
   /** J1. All tasks must have finished. */
   checkPayloadsRan(): void {
-    for (const { acknowledged, usedInstants, settledSerial } of this.#histories.values()) {
-      const lost = acknowledged.find(
-        ({ serial, atMs }) => serial > settledSerial && (atMs === null || !usedInstants.has(atMs)),
-      );
+    for (const { acknowledged, usedInstants, interruptedInstants, settledSerial } of this.#histories.values()) {
+      const isUsed = (atMs: number): boolean =>
+        usedInstants.has(atMs) ||
+        this.#world.exemptions.excuse('cancelledClaimUsesInstant', interruptedInstants.has(atMs));
+      const lost = acknowledged.find(({ serial, atMs }) => serial > settledSerial && (atMs === null || !isUsed(atMs)));
       assertRule(lost === undefined, 'Latest Payload Runs', () => `no run follows ${JSON.stringify(lost)}`);
     }
   }
@@ -135,6 +139,7 @@ export class JobChecker {
       acknowledged: [],
       starts: [],
       usedInstants: new Set(),
+      interruptedInstants: new Set(),
       settledSerial: 0,
     };
     this.#histories.set(id, history);
@@ -151,10 +156,14 @@ export class JobChecker {
     if (event.type === 'TaskCreated' || event.type === 'TaskUpdated') this.#onWritten(event.taskId, event.definition);
     const task = 'taskId' in event ? this.#tasks.get(event.taskId) : undefined;
     if (task === undefined) return;
+    const run = 'run' in event ? task.runs.get(event.run) : undefined;
+    if (run !== undefined && 'attempt' in event && event.type !== 'JobAwaited') run.hasOpenClaim = false;
     switch (event.type) {
       case 'TaskCancelled':
         task.cancelledInTerm = this.#world.committed.term;
         this.#settle(task.call);
+        for (const { hasOpenClaim, atMs } of task.runs.values())
+          if (hasOpenClaim) this.#getHistory(task.call).interruptedInstants.add(atMs);
         return;
       case 'ExecutionClaimed':
       case 'AttemptClaimed':
@@ -164,7 +173,6 @@ export class JobChecker {
       case 'ExecutionFailed':
       case 'ExecutionDoubted': {
         // `LeaseChecker` judges whether the lease was allowed to expire.
-        const run = task.runs.get(event.run);
         if (run === undefined || (event.error !== 'job_silent' && event.error !== 'node_lost')) return;
         this.#getHistory(task.call).usedInstants.add(run.atMs);
         if (event.type !== 'AttemptFailed') this.#settle(task.call, run.claimedSerial);
@@ -201,6 +209,7 @@ export class JobChecker {
     const label = `${claim.taskId}/${claim.run}`;
     const run = runs.get(claim.run) ?? { label, task, atMs, claimedSerial: 0 };
     runs.set(claim.run, run);
+    run.hasOpenClaim = true;
     run.claimedSerial = call.serial;
     // J4
     assertRule(
