@@ -1,14 +1,14 @@
 /**
  * Every place where a checker excuses, or a workload avoids, a shortcoming of the product. A rule that states the
  * documented contract is not an exemption, and neither is a tolerance for latency. When a shortcoming is fixed, delete
- * its exemption and its row in docs/known-issues.md; the type checker then finds the code to delete.
+ * its exemption and its row in the manual; the type checker then finds the code to delete.
  */
 
 /** The modes of `npm run sim`, the randomized tests in test/scheduler, and `npm run faults`. */
 export type Harness = 'raft' | 'nodes' | 'polling' | 'edits' | 'owners' | 'scheduler' | 'faults';
 
 interface Exemption {
-  /** The first cell of its row in docs/known-issues.md. */
+  /** The first cell of its row in docs/known-issues.md or docs/delivery-guarantees.md. */
   readonly symptom: string;
   readonly harnesses: readonly Harness[];
 }
@@ -195,5 +195,6 @@ export function formatExemptions(harness: Harness, runs: readonly ExemptionCount
     const total = runs.reduce((sum, counts) => sum + (counts[name] ?? 0), 0);
     return total > 0 || harnesses.includes(harness) ? [`  ${name} ${total}: ${symptom}`] : [];
   });
-  return lines.length === 0 ? 'exemptions: none' : ['exemptions (docs/known-issues.md):', ...lines].join('\n');
+  const heading = 'exemptions (docs/known-issues.md, docs/delivery-guarantees.md):';
+  return lines.length === 0 ? 'exemptions: none' : [heading, ...lines].join('\n');
 }
