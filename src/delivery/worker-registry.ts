@@ -8,6 +8,7 @@ import { BUSY_WORKER_PRESENCE_MS, IDLE_WORKER_PRESENCE_MS } from './limits.ts';
 const DISCONNECTED_LISTED_MS = 300_000;
 /** Past these limits, the entries that were silent longest are forgotten. Their next poll adds them again. */
 const PROCESSES_MAX = 10_000;
+const DECLARED_JOBS_MAX = 500_000;
 const LEASES_MAX = 50_000;
 
 interface Registration {
@@ -22,6 +23,7 @@ export class WorkerRegistry {
   readonly #clock: Clock;
   readonly #processes = new Map<string, Registration>();
   readonly #leases = new Map<string, HeldLease & { readonly holder: Registration }>();
+  #declaredJobs = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -36,18 +38,34 @@ export class WorkerRegistry {
     const jobs = poll.jobs ?? (take === 0 ? known?.process.jobs : null) ?? null;
     const process = { receiver, worker, concurrency, identity, jobs, heartbeatAtMs: this.#clock.nowMs() };
     const holder = known ?? { process, openPolls: 0, presentUntilMs: 0 };
+    this.#forget(key);
     holder.process = process;
     holder.openPolls += 1;
-    setNewest(this.#processes, key, holder, PROCESSES_MAX);
+    this.#processes.set(key, holder);
+    this.#declaredJobs += jobs?.length ?? 0;
+    while (this.#processes.size > PROCESSES_MAX || this.#declaredJobs > DECLARED_JOBS_MAX)
+      this.#forget(this.#processes.keys().next().value ?? key);
     return {
-      hold: (lease: string, attempt: AttemptRef): void =>
-        setNewest(this.#leases, lease, { attempt, heartbeatAtMs: this.#clock.nowMs(), holder }, LEASES_MAX),
+      hold: (lease: string, attempt: AttemptRef): void => {
+        this.#leases.delete(lease);
+        this.#leases.set(lease, { attempt, heartbeatAtMs: this.#clock.nowMs(), holder });
+        if (this.#leases.size > LEASES_MAX) this.forgetLeases(this.#leases.keys().take(1));
+      },
       end: (running: number): void => {
         holder.openPolls -= 1;
         holder.presentUntilMs =
           this.#clock.monotonicMs() + (running > 0 ? BUSY_WORKER_PRESENCE_MS : IDLE_WORKER_PRESENCE_MS);
       },
     };
+  }
+
+  #forget(key: string): void {
+    const holder = this.#processes.get(key);
+    if (holder === undefined) return;
+    this.#processes.delete(key);
+    this.#declaredJobs -= holder.process.jobs?.length ?? 0;
+    // Its leases still refer to it.
+    holder.process = { ...holder.process, jobs: null };
   }
 
   forgetLeases(leases: Iterable<string>): void {
@@ -66,10 +84,4 @@ export class WorkerRegistry {
         leases: (leasesByHolder.get(holder) ?? []).map(({ attempt, heartbeatAtMs }) => ({ attempt, heartbeatAtMs })),
       }));
   }
-}
-
-function setNewest<Value>(map: Map<string, Value>, key: string, value: Value, sizeMax: number): void {
-  map.delete(key);
-  map.set(key, value);
-  if (map.size > sizeMax) map.delete(map.keys().next().value ?? key);
 }

@@ -29,3 +29,10 @@ test('past the limit, the process that was silent longest is forgotten', () => {
   const ids = new Set(registry.list().map(({ worker }) => worker));
   assert.deepEqual([ids.size, ids.has('0'), ids.has('1')], [10_000, true, false]);
 });
+
+test('the job lists of all processes are limited in total', () => {
+  const registry = new WorkerRegistry(createManualClock());
+  const jobs = Array.from({ length: 1_000 }, (_, at) => `job${at}`);
+  for (let id = 0; id < 2_000; id += 1) registry.recordPoll({ ...poll, jobs, worker: `${id >> 1}` }).end(0);
+  assert.deepEqual([registry.list().length, registry.list()[0].worker], [500, '500']);
+});
