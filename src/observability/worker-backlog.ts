@@ -1,6 +1,6 @@
 import type { ConnectedWorkers } from '../rpc/messages.ts';
 import type { QueueStats, WorkerBacklog } from '../rpc/target-status.ts';
-import { parseReceiverName } from '../tasks/callbacks/receiver.ts';
+import { parseReceiverName, splitReceiverName } from '../tasks/callbacks/receiver.ts';
 
 export interface WorkerMetrics extends WorkerBacklog {
   readonly name: string;
@@ -43,9 +43,9 @@ export function selectWorkerMetrics(
   nowMs: number,
 ): readonly WorkerMetrics[] {
   const all = [...backlogs].map(([receiver, backlog]): WorkerMetrics => {
-    const [name = '', ...namespace] = receiver.split('.');
+    const { app: name, namespace } = splitReceiverName(receiver);
     const oldestAgeMs = Math.max(0, nowMs - (backlog.oldestDueAtMs ?? nowMs));
-    return { ...backlog, name, namespace: namespace.join('.'), oldestAgeMs };
+    return { ...backlog, name, namespace: namespace ?? '', oldestAgeMs };
   });
   const topBy = (field: 'depth' | 'oldestAgeMs'): readonly WorkerMetrics[] =>
     all.toSorted((one, other) => other[field] - one[field]).slice(0, METRICS_WORKER_NAMES_MAX);

@@ -25,14 +25,8 @@ export interface QueueStats {
 export function mergeQueueStats(queues: readonly QueueStats[]): readonly QueueStats[] {
   const merged = new Map<string, QueueStats>();
   for (const stats of queues) {
-    const id = JSON.stringify([
-      stats.namespace,
-      stats.target,
-      stats.jobType,
-      stats.limit,
-      stats.kind,
-      stats.isSlowPath,
-    ]);
+    const { namespace, target, jobType, limit, kind, isSlowPath } = stats;
+    const id = JSON.stringify([namespace, target, jobType, limit, kind, isSlowPath]);
     const other = merged.get(id);
     const older = other !== undefined && other.oldestDueAtMs < stats.oldestDueAtMs ? other : stats;
     merged.set(id, { ...older, depth: stats.depth + (other?.depth ?? 0) });

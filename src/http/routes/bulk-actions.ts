@@ -1,7 +1,7 @@
 import { type Static, Type } from 'typebox';
 import { closedObject, countSchema, nullable, optionalText } from '../../admin/schema-builders.ts';
 import type { SchedulerNode } from '../../node/api.ts';
-import type { ReadOutcome, SubmitOutcome } from '../../rpc/outcomes.ts';
+import type { ReadOutcome } from '../../rpc/outcomes.ts';
 import type { ProjectionPage } from '../../store/state/positions.ts';
 import type { TaskFilter } from '../../store/state/task-filter.ts';
 import type {
@@ -29,16 +29,17 @@ import {
   parseIdempotencyKey,
 } from '../requests/shared-parameters.ts';
 import { enumSchema } from '../requests/task-schema.ts';
+import { type ApiError, apiError, fieldError, toProblemJson, unavailableError } from '../responses/api-error.ts';
+import type { ApiRoute } from '../route.ts';
 import {
-  type ApiError,
-  apiError,
-  fieldError,
-  submitOutcomeToApiError,
-  toProblemJson,
-  unavailableError,
-} from '../responses/api-error.ts';
-import type { ApiContext, ApiRoute } from '../route.ts';
-import { listRefusals, refusedSchema, type TaskOutcome, taskProblemSchema } from './bulk-refusals.ts';
+  countCommitted,
+  listFailures,
+  listRefusals,
+  refusedSchema,
+  submitAll,
+  type TaskOutcome,
+  taskProblemSchema,
+} from './bulk-refusals.ts';
 
 /**
  * Bulk actions on all tasks that match a filter. Each request processes a limited number of tasks and returns a cursor
@@ -210,11 +211,10 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
           bulkAction.appliesTo?.(task, nowMs) !== false,
       );
       matched += matching.length;
-      if (!isDryRun) outcomes.push(...(await submitBatch(matching, commandFor, context)));
-      const done = outcomes.filter(({ outcome }) => outcome.outcome === 'committed').length;
-      const failures = outcomes.flatMap(({ taskId, outcome }) =>
-        isSubmitFailure(outcome) ? [{ taskId, error: submitOutcomeToApiError(outcome) }] : [],
-      );
+      const commands = isDryRun ? [] : matching.map(({ taskId }) => commandFor(taskId));
+      outcomes.push(...(await submitAll(commands, context)));
+      const done = countCommitted(outcomes);
+      const failures = listFailures(outcomes);
       const [failure] = failures;
       const hasUnknownOutcome = outcomes.some(({ outcome }) => outcome.outcome === 'unknown');
       if (failure !== undefined && done === 0 && !hasUnknownOutcome) return failure.error;
@@ -289,20 +289,6 @@ async function readTasksById(
   }
   return { ok: true, value: tasks.slice(0, count) };
 }
-
-const submitBatch = (
-  tasks: readonly Task[],
-  commandFor: CommandBuilder,
-  { node, requestContext }: ApiContext,
-): Promise<readonly TaskOutcome[]> =>
-  Promise.all(
-    tasks.map(async ({ taskId }) => ({ taskId, outcome: await node.submit(commandFor(taskId), requestContext) })),
-  );
-
-const isSubmitFailure = (
-  outcome: SubmitOutcome,
-): outcome is Extract<SubmitOutcome, { outcome: 'unavailable' | 'unknown' }> =>
-  outcome.outcome === 'unavailable' || outcome.outcome === 'unknown';
 
 export const bulkActionRoutes: readonly ApiRoute[] = Object.entries(BULK_ACTIONS).map(([name, bulkAction]) =>
   createBulkActionRoute(name, bulkAction),

@@ -17,17 +17,18 @@ import { IF_MATCH_HEADER, parsePreconditions } from '../requests/preconditions.t
 import { NON_EMPTY_FILTER, parseConsistency } from '../requests/shared-parameters.ts';
 import { findTaskId } from '../requests/task-lookup.ts';
 import { emptyBodySchema } from '../requests/task-schema.ts';
-import {
-  type ApiError,
-  apiError,
-  fieldError,
-  submitOutcomeToApiError,
-  unavailableError,
-} from '../responses/api-error.ts';
+import { apiError, fieldError, submitOutcomeToApiError, unavailableError } from '../responses/api-error.ts';
 import { deadLetterSchema, failureGroupSchema, pageSchema, taskSchema } from '../responses/schemas.ts';
 import { toExecutionJson, toTaskReference, toTimestamp } from '../responses/task-json.ts';
-import type { ApiContext, ApiRoute, PageResponse } from '../route.ts';
-import { listRefusals, refusedSchema, type TaskOutcome } from './bulk-refusals.ts';
+import type { ApiRoute, PageResponse } from '../route.ts';
+import {
+  countCommitted,
+  listFailures,
+  listRefusals,
+  refusedSchema,
+  submitAll,
+  type TaskOutcome,
+} from './bulk-refusals.ts';
 import { failureCausesRoute } from './failure-causes.ts';
 import {
   FAILURE_FILTER_PARAMETERS,
@@ -287,13 +288,15 @@ function createBulkHandler(type: RunCommandType): ApiRoute['handle'] {
         ({ task, execution }) =>
           matchesFailureFilter(task, filter) && matchesLastAttempt(filter, execution.attempts.at(-1)),
       );
-      const submitted = await submitAll(type, isDryRun ? [] : matching, context);
-      done += submitted.done;
-      if (submitted.failure !== null) {
-        matched += submitted.done;
-        return done > 0 && below !== null ? respond(below) : submitted.failure;
+      const commands = matching.map(({ execution: { taskId, run } }) => ({ type, taskId, run, version: null }));
+      const submitted = isDryRun ? [] : await submitAll(commands, context);
+      done += countCommitted(submitted);
+      const [failure] = listFailures(submitted);
+      if (failure !== undefined) {
+        matched += countCommitted(submitted);
+        return done > 0 && below !== null ? respond(below) : failure.error;
       }
-      outcomes.push(...submitted.outcomes);
+      outcomes.push(...submitted);
       scanned += rows.length;
       matched += matching.length;
       below = through;
@@ -302,33 +305,6 @@ function createBulkHandler(type: RunCommandType): ApiRoute['handle'] {
       if (!isEnd && scanned < limit && rows.length === batchSize) continue;
       return respond(isEnd ? null : below);
     }
-  };
-}
-
-interface BatchResult {
-  readonly outcomes: readonly TaskOutcome[];
-  readonly done: number;
-  readonly failure: ApiError | null;
-}
-
-/** Submits the command for each run. A refusal is no failure: the action continues past it. */
-async function submitAll(
-  type: RunCommandType,
-  runs: readonly ExecutionWithTask[],
-  { node, requestContext }: ApiContext,
-): Promise<BatchResult> {
-  const outcomes = await Promise.all(
-    runs.map(async ({ execution: { taskId, run } }) => ({
-      taskId,
-      outcome: await node.submit({ type, taskId, run, version: null }, requestContext),
-    })),
-  );
-  const results = outcomes.map(({ outcome }) => outcome);
-  const failed = results.find(({ outcome }) => outcome === 'unavailable' || outcome === 'unknown');
-  return {
-    outcomes,
-    done: results.filter(({ outcome }) => outcome === 'committed').length,
-    failure: failed === undefined || failed.outcome === 'committed' ? null : submitOutcomeToApiError(failed),
   };
 }
 

@@ -1,5 +1,6 @@
 import { resolveWithin } from '../../base/clock.ts';
 import { ok } from '../../base/result.ts';
+import { addToCount } from '../../collections/count-map.ts';
 import type { WorkerScope, WorkerStatus } from '../../rpc/worker-status.ts';
 import type { RunRef } from '../../store/state/positions.ts';
 import type { Projection } from '../../store/state/projection.ts';
@@ -92,10 +93,8 @@ async function countRuns<Row extends RunRef>(
   const byUrl = new Map<string, number>();
   for (let after: Row | null = null, scanned = 0; ; ) {
     const page = await list(after, RUN_PAGE_SIZE);
-    for (const { target, runs } of await projection.countRunsByTarget(page)) {
-      const url = resolveCallbackUrl(target);
-      if (getJobType(target) !== null) byUrl.set(url, (byUrl.get(url) ?? 0) + runs);
-    }
+    for (const { target, runs } of await projection.countRunsByTarget(page))
+      if (getJobType(target) !== null) addToCount(byUrl, resolveCallbackUrl(target), runs);
     scanned += page.length;
     after = page[RUN_PAGE_SIZE - 1] ?? null;
     if (after === null || scanned >= RUNS_COUNTED_MAX) return { byUrl, scanned };

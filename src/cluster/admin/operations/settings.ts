@@ -118,11 +118,7 @@ export const SETTING_OPERATIONS = {
       summary: 'Pause a job type, or all jobs of a worker name; new jobs are accepted and wait',
       help: 'pause a job type, or all jobs of a worker name; new jobs are accepted and wait',
       fields: JOB_FIELDS,
-      toOperation: ({ namespace, app, job }) => ({
-        type: 'pause-jobs',
-        app: String(app),
-        ...omitUndefined({ job, namespace }),
-      }),
+      toOperation: (input) => ({ type: 'pause-jobs', ...toJobSelector(input) }),
     },
   },
 
@@ -135,11 +131,7 @@ export const SETTING_OPERATIONS = {
       summary: 'Resume a job type or a worker name; job types that were paused separately stay paused',
       help: 'resume a job type or a worker name; job types that were paused separately stay paused',
       fields: JOB_FIELDS,
-      toOperation: ({ namespace, app, job }) => ({
-        type: 'resume-jobs',
-        app: String(app),
-        ...omitUndefined({ job, namespace }),
-      }),
+      toOperation: (input) => ({ type: 'resume-jobs', ...toJobSelector(input) }),
     },
   },
 
@@ -398,6 +390,11 @@ function validateJobPause(
     return refuse('operation_refused', `only these jobs of ${app} are paused, so resume each: ${paused.join(', ')}`);
   return NO_CHANGE;
 }
+
+const toJobSelector = ({ namespace, app, job }: Readonly<Record<string, unknown>>): JobSelector => ({
+  app: String(app),
+  ...omitUndefined({ job, namespace }),
+});
 
 function describeJobs({ namespace, app, job }: JobSelector): string {
   const jobs = job === undefined ? `all jobs of ${app}` : `the job ${app}:${job}`;
