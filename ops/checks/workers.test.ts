@@ -1,4 +1,4 @@
-/** The conformance suite of the worker protocol: the workers of all SDKs against three nodes behind nginx. */
+/** The conformance suite of the worker protocol and the job API: all SDKs against three nodes behind nginx. */
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,7 +7,15 @@ import { removeOwn } from '../scripts/remove-own.mjs';
 import { ensureSystemTools, findProgram, localMachine, NGINX, OPENSSL } from '../scripts/system-tools.ts';
 import { hasGo } from './go.ts';
 import { missingHistoryReason } from './released/checkout.ts';
-import { buildGoWorker, checkOutReleasedWorker, findPythonWorker, TYPESCRIPT_WORKER } from './workers/commands.ts';
+import { APP_SCENARIOS, HANDLER_SCENARIOS, testProducers } from './workers/app-scenarios.ts';
+import {
+  buildGoWorker,
+  checkOutReleasedWorker,
+  findPythonWorker,
+  TYPESCRIPT_APP,
+  TYPESCRIPT_WORKER,
+} from './workers/commands.ts';
+import { DEPLOY_SCENARIOS } from './workers/deploy-scenarios.ts';
 import { CLUSTER_FAULTS, testFault } from './workers/fault-scenarios.ts';
 import {
   JOB_SCENARIOS,
@@ -38,17 +46,18 @@ test('workers behind nginx', { skip: !hasNginx && 'nginx or openssl is not insta
   const missingHistory = missingHistoryReason();
   const released = missingHistory === undefined ? checkOutReleasedWorker(directory) : null;
   if (released === null) await suite.test('the released worker', { skip: missingHistory ?? false });
-  const cases = listCases(commands, released);
+  const groups = { jobs: listCases(commands, released), 'the job API': listAppCases(directory) };
 
   await using cleanup = new AsyncDisposableStack();
   const testbed = await Testbed.start(cleanup, directory);
-  await suite.test('jobs', { concurrency: CONCURRENT_SCENARIOS }, async (group) => {
-    await Promise.all(
-      cases.map(([title, scenario, command]) =>
-        group.test(title, (t) => testbed.run(t, () => scenario(t, testbed, command))),
-      ),
-    );
-  });
+  for (const [name, cases] of Object.entries(groups))
+    await suite.test(name, { concurrency: CONCURRENT_SCENARIOS }, async (group) => {
+      await Promise.all(
+        cases.map(([title, scenario, command]) =>
+          group.test(title, (t) => testbed.run(t, () => scenario(t, testbed, command))),
+        ),
+      );
+    });
   for (const [title, fault] of Object.entries(CLUSTER_FAULTS))
     await suite.test(`workers continue when ${title}`, (t) =>
       testbed.run(t, () => testFault(t, testbed, commands, released, fault), fault.affects === 'leader' ? 1 : 0),
@@ -77,6 +86,26 @@ function listCases(commands: ReadonlyMap<string, Command>, released: Command | n
     const command = findPythonWorker('async');
     cases.push(['Python: an async handler is awaited, and its errors count', testErrors, command]);
     cases.push(['Python: an async handler is cancelled, and keeps its slot', testCancellation, command]);
+  }
+  return cases;
+}
+
+function listAppCases(directory: string): readonly Case[] {
+  const apps = new Map([['TypeScript', TYPESCRIPT_APP]]);
+  if (hasPython) apps.set('Python', findPythonWorker('sync', 'app'));
+  if (hasGo) apps.set('Go', buildGoWorker(directory, 'app'));
+  const scenarios = {
+    ...DEPLOY_SCENARIOS,
+    'the worker runs the jobs of producers in every language': testProducers([...apps.values()]),
+    ...APP_SCENARIOS,
+  };
+  const cases: Case[] = [];
+  for (const [title, scenario] of Object.entries(scenarios))
+    for (const [language, command] of apps) cases.push([`${language}: ${title}`, scenario, command]);
+  if (hasPython) {
+    const command = findPythonWorker('async', 'app');
+    for (const [title, scenario] of Object.entries(HANDLER_SCENARIOS))
+      cases.push([`async Python: ${title}`, scenario, command]);
   }
   return cases;
 }

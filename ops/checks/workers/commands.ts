@@ -10,17 +10,20 @@ const PROGRAMS = join(ROOT, 'ops', 'checks', 'workers', 'programs');
 const UPGRADE_RELEASE = '428038b2';
 
 export const TYPESCRIPT_WORKER: Command = [process.execPath, join(PROGRAMS, 'worker.ts')];
+export const TYPESCRIPT_APP: Command = [process.execPath, join(PROGRAMS, 'app.ts')];
 
-export function findPythonWorker(style: 'sync' | 'async'): Command {
+type Program = 'worker' | 'app';
+
+export function findPythonWorker(style: 'sync' | 'async', program: Program = 'worker'): Command {
   // A version manager's shim takes longer to start than the interpreter.
   const python = execFileSync('python3', ['-c', 'import sys; print(sys.executable)'], { encoding: 'utf8' }).trim();
-  return [python, '-B', join(PROGRAMS, 'worker.py'), join(ROOT, 'clients', 'python'), style];
+  return [python, '-B', join(PROGRAMS, `${program}.py`), join(ROOT, 'clients', 'python'), style];
 }
 
-export function buildGoWorker(directory: string): Command {
-  const cwd = join(directory, 'go');
+export function buildGoWorker(directory: string, program: Program = 'worker'): Command {
+  const cwd = join(directory, `go-${program}`);
   mkdirSync(cwd);
-  copyFileSync(join(PROGRAMS, 'worker.go'), join(cwd, 'worker.go'));
+  copyFileSync(join(PROGRAMS, `${program}.go`), join(cwd, 'worker.go'));
   const client = JSON.stringify(join(ROOT, 'clients', 'go'));
   writeFileSync(join(cwd, 'go.mod'), `module worker\ngo 1.19\nrequire xcron v0.0.0\nreplace xcron => ${client}\n`);
   execFileSync('go', ['build', '-buildvcs=false', '-o', 'worker', '.'], { cwd, stdio: 'pipe' });

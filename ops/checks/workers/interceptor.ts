@@ -11,12 +11,14 @@ export interface Fault {
   readonly loses: 'request' | 'response';
   /** The fault affects the first request or response whose body matches. */
   readonly body: RegExp;
+  /** Restricts a lost response to a request whose body matches. */
+  readonly request?: RegExp;
 }
 
 /** A proxy between nginx and the nodes that replaces chosen requests or responses with its own 503. */
 export interface Interceptor {
   readonly url: string;
-  /** Schedules a fault for a path that contains the name. Returns a function that reports whether it has occurred. */
+  /** Schedules a fault for a request that contains the name. Returns a function that reports whether it has occurred. */
   inject(name: string, fault: Fault): () => boolean;
 }
 
@@ -27,9 +29,11 @@ export async function startInterceptor(
   const pending = new Map<Fault, string>();
   let requestCount = 0;
 
-  function consumeFault(path: string, part: Fault['loses'], body: string): boolean {
-    for (const [fault, name] of pending)
-      if (path.includes(name) && fault.loses === part && fault.body.test(body)) return pending.delete(fault);
+  function consumeFault(request: string, part: Fault['loses'], body: string): boolean {
+    for (const [fault, name] of pending) {
+      const isSelected = request.includes(name) && (fault.request?.test(request) ?? true);
+      if (isSelected && fault.loses === part && fault.body.test(body)) return pending.delete(fault);
+    }
     return false;
   }
 
@@ -38,7 +42,7 @@ export async function startInterceptor(
     const abort = new AbortController();
     response.once('close', () => abort.abort());
     const body = await text(request);
-    if (consumeFault(path, 'request', body)) return reject(response);
+    if (consumeFault(path + body, 'request', body)) return reject(response);
     requestCount += 1;
     const upstream = await fetch(`${nodeUrls[requestCount % nodeUrls.length]}${path}`, {
       method,
@@ -46,7 +50,7 @@ export async function startInterceptor(
       ...(body === '' ? {} : { body, headers: { 'content-type': 'application/json' } }),
     });
     const responseBody = await upstream.text();
-    if (upstream.ok && consumeFault(path, 'response', responseBody)) return reject(response);
+    if (upstream.ok && consumeFault(path + body, 'response', responseBody)) return reject(response);
     response.writeHead(upstream.status, { 'content-type': upstream.headers.get('content-type') ?? 'text/plain' });
     response.end(responseBody);
   }

@@ -6,6 +6,7 @@ import type { Execution } from '../../../src/client/types.ts';
 import { type CallOptions, type CallResult, call } from '../../faults/call.ts';
 import { type ChaosCluster, type Machine, openCluster } from '../../faults/cluster.ts';
 import { cleanEnvironment } from '../clean-environment.ts';
+import { App } from './app.ts';
 import { type Interceptor, startInterceptor } from './interceptor.ts';
 import { type Nginx, startNginx } from './nginx.ts';
 import { waitFor } from './wait-for.ts';
@@ -133,6 +134,13 @@ export class Queue {
     const worker = this.spawn([...command, 'work', url, this.name, String(concurrency)]);
     this.workers.push(worker);
     return worker;
+  }
+
+  /** Starts an application of the job API, whose name is that of the queue. */
+  startApp({ version = 1, namespace = '', url = this.#testbed.nginx.url, command = this.#command } = {}): App {
+    const child = this.spawn([...command, url, this.name, String(version), namespace]);
+    this.workers.push(child);
+    return new App(child);
   }
 
   spawn(command: Command): WorkerProcess {

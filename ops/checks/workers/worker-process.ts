@@ -8,13 +8,17 @@ import { waitFor } from './wait-for.ts';
 
 /** A line that a worker program prints. `abort` means that the handler received its cancellation signal. */
 export interface WorkerEvent {
-  readonly event: 'launch' | 'start' | 'abort' | 'end';
+  readonly event: 'launch' | 'start' | 'abort' | 'end' | 'reply';
   readonly id: string;
   /** Only the worker of the `deploy` scenario prints it. */
   readonly taskId?: string;
   readonly attempt: number;
   readonly path: string;
   readonly traceparent: string;
+  /** Only the applications print these. */
+  readonly text?: string;
+  readonly value?: unknown;
+  readonly error?: object;
 }
 
 /** A process of one of the programs in `programs/`. programs/worker.ts describes their common behavior. */
@@ -29,11 +33,13 @@ export class WorkerProcess {
   constructor([program = '', ...args]: readonly string[], directory: string, env: NodeJS.ProcessEnv) {
     this.#directory = directory;
     this.#child = spawn(program, args, { cwd: directory, env });
-    const { pid, stdout, stderr } = this.#child;
+    const { pid, stdin, stdout, stderr } = this.#child;
     if (pid === undefined) throw new Error(`${program} could not be started`);
     killOnExit(pid);
     // Many workers start at the same time, which must not starve the nodes into an election.
     setPriority(pid, Math.min(getPriority() + 5, constants.priority.PRIORITY_LOW));
+    // A write to a process that has exited fails the test through its missing reply.
+    stdin.on('error', () => {});
     createInterface({ input: stdout }).on('line', (line) => this.events.push(JSON.parse(line) as WorkerEvent));
     stderr.setEncoding('utf8').on('data', (chunk: string) => {
       this.stderr += chunk;
@@ -50,10 +56,12 @@ export class WorkerProcess {
 
   /** Resolves to the event of this kind with this position, counted from 1. */
   waitForEvent(kind: WorkerEvent['event'], position = 1): Promise<WorkerEvent> {
-    return waitFor(
-      () => this.events.filter(({ event }) => event === kind)[position - 1],
-      () => `the worker did not print ${kind} number ${position}: ${this.describe()}`,
-    );
+    const describeFailure = (): string => `the worker did not print ${kind} number ${position}: ${this.describe()}`;
+    return waitFor(() => {
+      const found = this.events.filter(({ event }) => event === kind)[position - 1];
+      if (found === undefined && this.exitStatus !== null) throw new Error(describeFailure());
+      return found;
+    }, describeFailure);
   }
 
   waitForStderr(pattern: RegExp): Promise<boolean> {
@@ -73,6 +81,10 @@ export class WorkerProcess {
   /** Lets the handler of a `/hold` job return. */
   finish({ id, attempt }: WorkerEvent): void {
     writeFileSync(join(this.#directory, `${id}-${attempt}`), '');
+  }
+
+  send(message: object): void {
+    this.#child.stdin.write(`${JSON.stringify(message)}\n`);
   }
 
   signal(name: NodeJS.Signals): void {

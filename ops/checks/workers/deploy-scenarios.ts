@@ -1,0 +1,106 @@
+import assert from 'node:assert/strict';
+import type { Execution, Task } from '../../../src/client/types.ts';
+import type { Scenario } from './job-scenarios.ts';
+import { waitFor } from './wait-for.ts';
+
+interface ListedWorker {
+  readonly host: string | null;
+  readonly pid: number | null;
+  readonly sdk: string | null;
+  readonly jobs: readonly string[] | null;
+  readonly slots: number;
+}
+
+const wasRejected = ({ attempts }: Execution): boolean => attempts.some(({ deferred }) => deferred === 'rejected');
+
+/** The scenarios in which several versions of an application meet, by title. */
+export const DEPLOY_SCENARIOS: Readonly<Record<string, Scenario>> = {
+  'a new job type and a changed payload wait for the new version, and use no attempt': async (t, testbed, command) => {
+    const queue = testbed.createQueue(t, command);
+    const next = queue.startApp({ version: 2 });
+    const previous = await queue.startApp().work();
+    const added = await next.enqueue('added', null);
+    const changed = await next.enqueue('greet', { name: ['Ada'] });
+    await queue.waitForRun(changed.id, wasRejected);
+    assert.equal(await previous.run('greet', { name: 'Ada' }), 1);
+
+    await next.work();
+    assert.equal(await next.result(added), 2);
+    await previous.stop();
+    assert.equal(await next.result(changed), 2);
+    for (const { id } of [added, changed]) await queue.expectEnd(id, 'succeeded');
+  },
+
+  'a rollback runs the rejected jobs, and logs that it reverts a schedule': async (t, testbed, command) => {
+    const queue = testbed.createQueue(t, command);
+    const previous = queue.startApp();
+    const next = await queue.startApp({ version: 2 }).work({ sync: true });
+    const readSchedule = async (): Promise<string> =>
+      (await testbed.request<Task>('GET', `/v1/tasks/key:${queue.name}:report`)).schedule;
+    const rejected = await previous.enqueue('greet', { name: 'Ada' });
+    await queue.waitForRun(rejected.id, wasRejected);
+    assert.equal(await readSchedule(), '0 2 29 2 *');
+
+    await next.stop();
+    await previous.work({ sync: true });
+    assert.equal(await previous.result(rejected), 1);
+    await queue.expectEnd(rejected.id, 'succeeded');
+    assert.equal(await readSchedule(), '0 1 29 2 *');
+    await previous.process.waitForStderr(new RegExp(`${queue.name}:report`));
+  },
+
+  'sync registers the schedules, and prunes only removed ones of its namespace': async (t, testbed, command) => {
+    const queue = testbed.createQueue(t, command);
+    const [legacy, report] = [`${queue.name}:legacy`, `${queue.name}:report`];
+    const previous = queue.startApp();
+    const next = queue.startApp({ version: 2 });
+    const staging = queue.startApp({ namespace: 'staging' });
+    for (const app of [previous, staging]) assert.deepEqual(await app.sync(), { created: [legacy, report] });
+    await previous.enqueue('echo', 1, { key: 'customer', cron: '0 0 29 2 *' });
+    assert.deepEqual(await next.sync(), { changed: [report] });
+
+    await next.work({ sync: true });
+    const { id, timezone } = await testbed.request<Task>('GET', `/v1/tasks/key:${report}`);
+    assert.equal(timezone, 'Asia/Tokyo');
+    await testbed.request('POST', `/v1/tasks/${id}/run`);
+    assert.deepEqual((await queue.expectEnd(id, 'succeeded')).result, { pages: 3 });
+
+    assert.deepEqual(await next.sync({ prune: true }), { unchanged: [report], pruned: [legacy] });
+    assert.deepEqual(await next.sync({ prune: true }), { unchanged: [report] });
+    assert.deepEqual(await staging.sync({ prune: true }), { unchanged: [legacy, report] });
+    assert.equal(await staging.cancel('echo', 'customer'), false);
+    assert.equal(await next.cancel('echo', 'customer'), true);
+    await previous.sync();
+    assert.equal((await testbed.request<Task>('GET', `/v1/tasks/key:${legacy}`)).finished_at, null);
+  },
+
+  'a full quota or an ended schedule fails sync, but does not stop the worker': async (t, testbed, command) => {
+    const queue = testbed.createQueue(t, command);
+    const namespace = queue.name;
+    await testbed.request('POST', '/v1/cluster/set-quota', { namespace, tasks: 1 });
+    const app = queue.startApp({ version: 3, namespace });
+    const job = await app.enqueue('echo', 'backlog');
+    await assert.rejects(app.enqueue('echo', 'excess'), { kind: 'refused', code: 'quota_exceeded' });
+    await assert.rejects(app.sync(), { kind: 'refused', code: /quota_exceeded|schedule_refused/ });
+    await app.work({ sync: true });
+    assert.equal(await app.result(job), 'backlog');
+    for (const name of ['report', 'ended']) await app.process.waitForStderr(new RegExp(`${queue.name}:${name}`));
+    const path = `/v1/namespaces/${namespace}/tasks?name=${queue.name}:report`;
+    await waitFor(
+      async () => (await testbed.request<{ readonly items: readonly Task[] }>('GET', path)).items.length === 1,
+      () => `the schedule was not registered when the quota had room: ${app.process.describe()}`,
+    );
+  },
+
+  'a worker reports its identity and its job types': async (t, testbed, command) => {
+    const queue = testbed.createQueue(t, command);
+    const app = await queue.startApp().work();
+    const path = `/v1/workers?app=${queue.name}`;
+    const { host, pid, sdk, jobs, slots } = await waitFor(
+      async () => (await testbed.request<{ readonly items: readonly ListedWorker[] }>('GET', path)).items[0],
+      () => `the worker is not listed: ${app.process.describe()}`,
+    );
+    assert.ok(host && pid && sdk, JSON.stringify({ host, pid, sdk }));
+    assert.deepEqual([jobs?.toSorted(), slots], [['act', 'echo', 'greet', 'legacy', 'report'], 2]);
+  },
+};

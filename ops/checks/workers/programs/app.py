@@ -1,0 +1,131 @@
+"""Like app.ts, with two more arguments in front: the directory of xcron.py, and "sync" or "async"."""
+
+import asyncio
+import json
+import os
+import signal
+import sys
+from dataclasses import dataclass
+from datetime import datetime, timedelta, timezone
+
+directory, style, url, name, version_text, namespace = sys.argv[1:]
+sys.path.insert(0, directory)
+
+import xcron
+
+version = int(version_text)
+app = xcron.App(name, xcron.Client(url, namespace=namespace or None))
+handles = []
+
+
+class PaymentError(Exception):
+    pass
+
+
+@dataclass
+class Action:
+    action: str
+    text: str
+
+
+@dataclass
+class Greeting:
+    name: str if version == 1 else list[str]
+
+
+def print_event(event, **fields):
+    os.write(1, (json.dumps({"event": event, **fields}) + "\n").encode())
+
+
+def is_finished():
+    run = xcron.current_run()
+    return os.path.exists(f"{run.id}-{run.attempt}")
+
+
+def start(data):
+    run = xcron.current_run()
+    snoozes = data.action == "snooze" and not is_finished()
+    print_event("start", id=run.id, attempt=run.attempt, text=data.text)
+    if snoozes:
+        raise xcron.SnoozeError(1)
+    if data.action == "throw":
+        raise PaymentError("the payment failed") from ValueError("the card has expired")
+    if data.action == "give-up":
+        raise xcron.NonRetryableError("the order does not exist")
+    if data.action == "retry-after":
+        raise xcron.RetryAfterError(600)
+
+
+def act(data: Action):
+    start(data)
+    while data.action == "hold" and not is_finished():
+        if xcron.current_run().cancelled.wait(0.05):
+            print_event("abort")
+            break
+    return data.text
+
+
+async def act_async(data: Action):
+    start(data)
+    try:
+        while data.action == "hold" and not is_finished():
+            await asyncio.sleep(0.05)
+    except asyncio.CancelledError:
+        print_event("abort")
+        raise
+    return data.text
+
+
+def echo(data):
+    return data
+
+
+def greet(_: Greeting):
+    return version
+
+
+jobs = {"echo": app.job(echo), "greet": app.job(greet)}
+jobs["act"] = app.job(name="act", retry={"attempts": 2, "backoff": "100ms"})(act_async if style == "async" else act)
+app.job(name="report", schedule=f"0 {version} 29 2 *", timezone="Asia/Tokyo", data={"pages": 3})(echo)
+if version == 1:
+    app.job(name="legacy", schedule="0 0 29 2 *")(echo)
+if version == 2:
+    jobs["added"] = app.job(name="added")(lambda: version)
+if version == 3:
+    app.job(name="ended", schedule="0 0 29 2 *", ends_at=datetime.now(timezone.utc) - timedelta(hours=1))(echo)
+
+
+def execute(method, job=None, data=None, key=None, **call):
+    if method == "enqueue":
+        timing = {{"ifPast": "if_past", "maxWait": "max_wait"}.get(option, option): call[option] for option in call}
+        handle = jobs[job].schedule(data, key=key, **timing) if timing else jobs[job].enqueue(data, key=key)
+        handles.append(handle)
+        return {"handle": len(handles) - 1, "id": handle.id, "nextAt": handle.next_at and handle.next_at.isoformat()}
+    if method == "result":
+        return handles[call["handle"]].result(call["timeoutMs"] / 1000 if "timeoutMs" in call else None)
+    if method == "cancel":
+        return jobs[job].cancel(key)
+    if method == "sync":
+        return app.sync(prune=call["prune"])
+    worker = app.worker(concurrency=2, sync=call["sync"])
+    worker.start()
+
+    def stop(*_):
+        worker.stop()
+        sys.exit()
+
+    signal.signal(signal.SIGTERM, stop)
+    return None
+
+
+for line in sys.stdin.buffer:
+    try:
+        print_event("reply", value=execute(**json.loads(line)))
+    except xcron.JobFailedError as error:
+        attempts = error.execution and error.execution["attempts"]
+        error_type = attempts[-1].get("error_type", "") if attempts else ""
+        print_event("reply", error={"kind": "failed", "state": error.state, "type": error_type, "message": str(error)})
+    except xcron.XcronError as error:
+        print_event("reply", error={"kind": "refused", "code": error.code, "message": str(error)})
+    except TimeoutError:
+        print_event("reply", error={"kind": "timeout"})

@@ -1,0 +1,126 @@
+/**
+ * `app URL NAME VERSION NAMESPACE` is an application of the job API. It executes one `Call` for each JSON line of stdin,
+ * and prints a `reply` with its `value` or `error`. Handlers print `start` and `abort`. SIGTERM ends the program.
+ *
+ * | Job | Behavior |
+ * |---|---|
+ * | `echo` | Has no schema, and returns its payload |
+ * | `act` | Has two attempts. Does what its `action` says, and returns its `text` |
+ * | `greet` | Returns the version. Its `name` is a string in version 1, and a list in version 2 |
+ * | `added` | Only in version 2. Returns the version |
+ * | `report` | Has a schedule that depends on the version, and returns its payload |
+ * | `legacy` | Only in version 1. Has a schedule |
+ * | `ended` | Only in version 3. Has a schedule that has ended |
+ */
+import { existsSync, writeSync } from 'node:fs';
+import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { z } from 'zod';
+import {
+  connect,
+  defineJob,
+  type EnqueuedJob,
+  type JobClient,
+  JobFailedError,
+  type JobRun,
+  NonRetryableError,
+  RetryAfterError,
+  type ScheduleOptions,
+  SnoozeError,
+  XcronError,
+} from '../../../../src/client/client.ts';
+import type { Call, CallError } from '../app.ts';
+
+const [url = '', name = '', versionText, namespace] = process.argv.slice(2);
+const version = Number(versionText);
+
+class PaymentError extends Error {
+  override readonly name = 'PaymentError';
+}
+
+const print = (event: object): unknown => writeSync(1, `${JSON.stringify(event)}\n`);
+
+async function act({ id, attempt, signal, data }: JobRun<{ action: string; text: string }>): Promise<string> {
+  const { action, text } = data;
+  const isFinished = (): boolean => existsSync(`${id}-${attempt}`);
+  // The test reacts to `start`, so the decision to snooze comes first.
+  const snoozes = action === 'snooze' && !isFinished();
+  print({ event: 'start', id, attempt, text });
+  if (snoozes) throw new SnoozeError('1s');
+  if (action === 'throw') throw new PaymentError('the payment failed', { cause: new Error('the card has expired') });
+  if (action === 'give-up') throw new NonRetryableError('the order does not exist');
+  if (action === 'retry-after') throw new RetryAfterError('10m');
+  while (action === 'hold' && !isFinished() && !signal.aborted) await sleep(50);
+  if (signal.aborted) print({ event: 'abort', id, attempt, text });
+  return text;
+}
+
+const echo = ({ data }: JobRun<unknown>): unknown => data;
+const getVersion = (): number => version;
+
+const app = connect({ url, ...(namespace && { namespace }) }).app(name, {
+  echo: defineJob('echo', { run: echo }),
+  act: defineJob('act', {
+    input: z.object({ action: z.string(), text: z.string() }),
+    retry: { attempts: 2, backoff: '100ms' },
+    run: act,
+  }),
+  greet: defineJob('greet', {
+    input: z.object({ name: version === 1 ? z.string() : z.array(z.string()) }),
+    run: getVersion,
+  }),
+  report: defineJob('report', {
+    schedule: `0 ${version} 29 2 *`,
+    timezone: 'Asia/Tokyo',
+    data: { pages: 3 },
+    run: echo,
+  }),
+  ...(version === 1 && { legacy: defineJob('legacy', { schedule: '0 0 29 2 *', run: getVersion }) }),
+  ...(version === 2 && { added: defineJob('added', { run: getVersion }) }),
+  ...(version === 3 && {
+    ended: defineJob('ended', {
+      schedule: '0 0 29 2 *',
+      ends_at: new Date(Date.now() - 3_600_000).toISOString(),
+      run: getVersion,
+    }),
+  }),
+});
+const handles: EnqueuedJob[] = [];
+
+async function execute(call: Call): Promise<unknown> {
+  switch (call.method) {
+    case 'enqueue': {
+      const { method: _, job, data, key, ...timing } = call;
+      const client = app[job] as JobClient;
+      const handle = await (Object.keys(timing).length === 0
+        ? client.enqueue(data, { key })
+        : client.schedule(data, { key, ...timing } as ScheduleOptions));
+      return { handle: handles.push(handle) - 1, id: handle.id, nextAt: handle.nextAt };
+    }
+    case 'result':
+      return handles[call.handle]?.result({ timeoutMs: call.timeoutMs });
+    case 'cancel':
+      return (app[call.job] as JobClient).cancel(call.key);
+    case 'sync':
+      return app.sync({ prune: call.prune });
+    case 'work': {
+      const worker = await app.work({ concurrency: 2, sync: call.sync });
+      process.once('SIGTERM', () => worker.stop().then(() => process.exit()));
+      return null;
+    }
+  }
+}
+
+function describeError(error: unknown): CallError {
+  if (error instanceof JobFailedError)
+    return { kind: 'failed', state: error.state, type: error.cause?.name ?? '', message: error.message };
+  if (error instanceof XcronError) return { kind: 'refused', code: error.code, message: error.message };
+  if (error instanceof DOMException && error.name === 'TimeoutError') return { kind: 'timeout' };
+  throw error;
+}
+
+for await (const line of createInterface({ input: process.stdin }))
+  await execute(JSON.parse(line) as Call).then(
+    (value) => print({ event: 'reply', value }),
+    (error: unknown) => print({ event: 'reply', error: describeError(error) }),
+  );
