@@ -57,7 +57,11 @@ async function register(
 ): Promise<'created' | 'changed' | 'unchanged'> {
   const task = await buildTask();
   try {
-    return (await client.put(key, { ...task, tags: [`app:${app}`, ...(task.tags ?? [])] }, options)).result;
+    const { result } = await client.put(key, { ...task, tags: [`app:${app}`, ...(task.tags ?? [])] }, options);
+    // An old version of the app reverts the schedule whenever it starts.
+    if (result === 'changed')
+      console.warn(`xcron: changed the schedule or settings of ${key}; it runs at "${task.schedule}"`);
+    return result;
   } catch (error) {
     if (!(error instanceof XcronError) || error.status === null) throw error;
     error.message = `the schedule of the job ${key} is not registered: ${error.message}`;

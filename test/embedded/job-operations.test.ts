@@ -67,6 +67,14 @@ test('pruning stays within the namespace of the client', async (t) => {
     assert.deepEqual((await one.app('shop', {}).sync({ prune: true })).pruned, ['shop:bill']);
 });
 
+test('sync logs a schedule that it changes, and no other', async (t) => {
+  const { client } = await start(t);
+  const warn = t.mock.method(console, 'warn', () => {});
+  for (const schedule of ['@daily', '@daily', '@weekly'])
+    await client.app('shop', { bill: daily('bill', { schedule }) }).sync();
+  assert.match(warn.mock.calls.map((call) => call.arguments[0]).join('\n'), /^xcron: changed .* shop:bill.*"@weekly"$/);
+});
+
 test('a worker starts at a full quota, and registers its schedule once there is room', async (t) => {
   const { clock, client, sentAtMs, run, xcron } = await start(t, 'shop');
   await xcron('cluster', 'set-quota', 'shop', '--tasks', '3');
