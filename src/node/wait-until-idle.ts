@@ -57,6 +57,7 @@ export class IdleWaiter {
       if (!leadership.mayDecide) return null;
       wasBusy ||= await this.#waitForJobReports();
     }
+    if (clock.nowMs() >= untilMs) await this.#enforceRetention();
     const [next] = await projection.scanDue(lastDuePositionAt(clock.nowMs()), untilMs, 1);
     const recoveryAtMs = notifier.hasPendingRecovery
       ? Math.ceil(clock.nowMs() + Math.max(1, services.msUntilRun(notifier.name)))
@@ -67,6 +68,13 @@ export class IdleWaiter {
       ),
     );
     return nextAtMs <= untilMs ? nextAtMs : null;
+  }
+
+  /** Deletes what has expired by now. A run that is in progress may have started before the clock moved. */
+  async #enforceRetention(): Promise<void> {
+    const { services } = this.#options;
+    if (services.isRunning('retention')) await services.runNow('retention');
+    await services.runNow('retention');
   }
 
   /**

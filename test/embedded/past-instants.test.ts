@@ -33,7 +33,7 @@ test('if_past "run" runs a past instant once, however often it is put, and also 
   await put(HOUR_AGO, 'run', { misfire: 'skip' });
   const { state, last_run: run } = await put(HOUR_AGO, 'run', { name: 'renamed' });
   assert.deepEqual([state, run.state, run.scheduled_at], ['completed', 'succeeded', HOUR_AGO]);
-  for (const step of ['192h', '24h', '1h']) await clock.advance(step);
+  await clock.advance('8d');
   assert.equal((await request('GET', '/key:k')).code, 'task_not_found');
   assert.equal((await put(HOUR_AGO, 'run')).over, true);
   assert.equal(calls.length, 1);
