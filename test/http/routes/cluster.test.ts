@@ -18,6 +18,8 @@ test('admin routes return responses that match their output schemas', async () =
     trace: { on: true },
     'set-limit': { name: 'mail', rate: '10/s' },
     'remove-limit': { name: 'mail' },
+    'pause-jobs': { app: 'shop' },
+    'resume-jobs': { app: 'shop' },
     'set-retention': { runs: 5 },
     'set-quota': { namespace: 'mail', tasks: 5 },
     'set-target': { url: 'https://api.example', concurrency: 400 },

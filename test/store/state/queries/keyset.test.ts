@@ -58,6 +58,7 @@ test('every keyset statement of the catalog searches an index, without a full sc
   for (const sql of paged) {
     const unnamed = sql.replaceAll(/@\w+/g, '?');
     const plan = database.prepare(`EXPLAIN QUERY PLAN ${unnamed}`).all([...unnamed.matchAll(/\?/g)].fill(1));
-    for (const { detail } of plan) assert.match(detail, /^SEARCH /, sql);
+    // A subquery's row is a heading. Its table accesses have their own rows (sqlite.org/eqp.html, "Subqueries").
+    for (const { detail } of plan) assert.match(detail, /^(SEARCH|CORRELATED SCALAR SUBQUERY) /, sql);
   }
 });
