@@ -11,6 +11,8 @@ export interface TaskFilterOptions extends ServerOptions {
   readonly state?: string;
   readonly health?: string;
   readonly target?: string;
+  readonly job?: string;
+  readonly errorType?: string;
   readonly all?: true;
   readonly dryRun?: true;
   readonly cursor?: string;
@@ -41,8 +43,12 @@ const PRINTED_FAILURES_MAX = 20;
 const UNAVAILABLE_WAIT_MS_MAX = 60_000;
 const UNAVAILABLE_RETRY_MS = 500;
 
-export const hasTaskFilter = ({ tag, name, state, health, target, all, taskId }: TaskFilterOptions): boolean =>
-  [tag, name, state, health, target, all, taskId].some((given) => given !== undefined);
+function toApiFilter({ tag, name, state, health, target, job, errorType, all, taskId }: TaskFilterOptions): object {
+  return { tag, name, state, health, target, job, error_type: errorType, all, task_id: taskId };
+}
+
+export const hasTaskFilter = (options: TaskFilterOptions): boolean =>
+  Object.values(toApiFilter(options)).some((given) => given !== undefined);
 
 /**
  * Applies an action to all tasks that match a filter, one page per request. If the node becomes unavailable midway, the
@@ -54,13 +60,13 @@ export async function runBulkAction(
   context: CommandContext,
 ): Promise<ExitCode> {
   const { terminal } = context;
-  const { tag, name, state, health, target, all, taskId, dryRun = false } = options;
+  const { dryRun = false } = options;
   if (!hasTaskFilter(options))
     return printUsageError(terminal, `specify which ${BULK_ACTIONS[action].noun}: by id, --tag, --name or --all`);
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
   const { path, done: pastTense, noun } = BULK_ACTIONS[action];
-  const filter = { tag, name, state, health, target, all, task_id: taskId };
+  const filter = toApiFilter(options);
   let [matched, done, failed, refused] = [0, 0, 0, 0];
   let cursor: string | null = options.cursor ?? null;
   let unavailableMs = 0;

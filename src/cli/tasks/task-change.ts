@@ -101,7 +101,9 @@ export async function retryOrDiscardRuns(
 }
 
 async function retryMatching(options: TaskFilterOptions, context: CommandContext): Promise<ExitCode> {
-  const { waiting, target } = options;
+  const { waiting, target, job, errorType } = options;
+  if (waiting === true && (job ?? errorType) !== undefined)
+    return printUsageError(context.terminal, '--job and --error-type select dead letters: omit --waiting');
   if (waiting === true && target !== undefined)
     return printUsageError(context.terminal, 'for runs that wait for a target, use "xcron target retry URL"');
   const exit = await runBulkAction('retry', options, context);
