@@ -85,7 +85,8 @@ test('the sample application has at most 20 lines', () => {
 for (const [at, install] of installCommands.split('\n').entries())
   test(`after ${install}, mypy finds the types and the sample application runs`, { skip }, async (t) => {
     run(`pip -q uninstall -y xcron; ${install}`);
-    assert.match(run('pip show xcron'), new RegExp(`^Version: ${version}$.*^Requires: *$`, 'ms'));
+    // pip shows 1.2.3-rc.1 as 1.2.3rc1.
+    assert.match(run('pip show xcron'), new RegExp(`^Version: ${version.replace('-rc.', 'rc')}$.*^Requires: *$`, 'ms'));
     run('mypy --strict clinic.py worker.py misuse.py producer.py');
     const node = await startNodeProcess(join(folder, `node-${at}`));
     t.after(() => node.kill('SIGKILL'));

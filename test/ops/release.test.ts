@@ -21,6 +21,7 @@ describe('release preparation', () => {
       assert.ok(text.includes('7.8.9'), path);
       assert.equal(text.replaceAll('7.8.9', currentVersion), readProjectFile(path), 'nothing else changes');
     }
+    assert.match(files.get('clients/python/pyproject.toml') ?? '', /^version = "7\.8\.9"$/m);
     const lock = JSON.parse(files.get('package-lock.json') ?? '');
     assert.deepEqual([lock.version, lock.packages[''].version], ['7.8.9', '7.8.9']);
   });
