@@ -18,6 +18,9 @@ const resultBytesMax = 16 << 10
 // taskName matches APP:JOB.
 var taskName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,58}[a-z0-9])?:[A-Za-z0-9][\w.-]{0,63}$`)
 
+// noRunsLeft tells a schedule that has ended from a wrong one, which has the same error code.
+var noRunsLeft = regexp.MustCompile(`never fires with this ends_at|no due time in the future|has already run`)
+
 // App is a group of jobs that share workers. Once its jobs are defined, it is safe for concurrent use.
 type App struct {
 	client    *Client
@@ -405,7 +408,7 @@ func (a *App) Work(ctx context.Context, options *WorkOptions) error {
 		case IsCode(err, "quota_exceeded"):
 			worker.reportError(err, nil)
 			go a.registerLater(ctx, task, worker)
-		case IsCode(err, "schedule_refused") && task.EndsAt != nil && strings.Contains(err.Error(), "never fires"):
+		case IsCode(err, "instant_past"), IsCode(err, "schedule_refused") && noRunsLeft.MatchString(err.Error()):
 			worker.reportError(err, nil)
 		case err != nil:
 			return err

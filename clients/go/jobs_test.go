@@ -170,9 +170,13 @@ func TestWorkToleratesEndedScheduleButNotInvalidOne(t *testing.T) {
 	count.DefineSchedule(order{1}, NewTask{Schedule: "never"})
 	equal(t, IsCode(app.Work(ctx, nil), "schedule_refused"), true)
 	count.DefineSchedule(order{1}, NewTask{Schedule: "@daily", EndsAt: &past})
-	reported, _ := startApp(t, app)
+	reported, stop := startApp(t, app)
 	equal(t, IsCode(<-reported, "schedule_refused"), true)
 	equal(t, must(must(count.Enqueue(ctx, order{2}, nil)).Result(ctx)), int64(2))
+	stop()
+	count.DefineSchedule(order{1}, NewTask{Schedule: At(past)})
+	reported, _ = startApp(t, app)
+	equal(t, IsCode(<-reported, "instant_past"), true)
 }
 
 func TestStuckHandlerIsReportedAndKeepsPolling(t *testing.T) {

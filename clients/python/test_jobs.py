@@ -200,6 +200,36 @@ class Workers(AppTestCase):
             self.check_outcomes(xcron.App(self.app.name, xcron.Client(url, token=TOKEN)))
             self.doCleanups()
 
+    def test_stuck_handlers_are_reported_and_the_worker_keeps_polling(self) -> None:
+        is_polling, released, started = threading.Event(), threading.Event(), threading.Barrier(3)
+
+        class Proxy(SilentHandler):
+            def do_POST(self) -> None:
+                body = self.read_body()
+                poll = json.loads(body)
+                if poll["take"] == 0 and poll["wait_ms"] > 0 and not poll["running"]:
+                    is_polling.set()
+                self.respond(*self.forward(body))
+
+        def hang(is_stuck: bool) -> None:
+            if is_stuck:
+                started.wait()
+                released.wait()
+
+        job = self.app.job(hang)
+        with serving(Proxy) as url:
+            proxied = xcron.App(self.app.name, xcron.Client(url, token=TOKEN))
+            proxied.job(hang)
+            self.start(proxied)
+            stuck = [job.enqueue(True), job.enqueue(True)]
+            started.wait(60)
+            for one in stuck:
+                nodes.cancel(one.id)
+            until(lambda: is_polling.is_set() and str(self.errors).count("keeps its slot") == 2)
+            released.set()
+            job.enqueue(False).result(60)
+            self.doCleanups()
+
 
 class Schedules(AppTestCase):
     def test_sync_logs_changes_and_prunes_only_its_own_schedules(self) -> None:
@@ -216,9 +246,19 @@ class Schedules(AppTestCase):
         self.assertEqual(staging.sync()["unchanged"], [key])
 
     def test_an_ended_schedule_does_not_stop_the_worker(self) -> None:
-        job = self.app.job(schedule="@daily", ends_at="2020-01-01T00:00:00Z")(echo)
+        past = datetime.now(timezone.utc) - timedelta(hours=1)
+        job = self.app.job(schedule="@daily", ends_at=past)(echo)
+        self.app.job(name="once", schedule=past)(echo)
+        self.app.job(name="purged", schedule="@daily", ends_at=past - timedelta(days=8))(echo)
         self.start(self.app)
+        self.assertRegex(str(self.errors), "echo is not registered.*once is not registered")
+        self.assertEqual(len(self.errors), 2)
         self.assertEqual(job.enqueue(1).result(60), 1)
+
+    def test_a_wrong_schedule_stops_the_worker(self) -> None:
+        self.app.job(schedule="0 0 30 2 *")(echo)
+        with self.assertRaisesRegex(xcron.XcronError, "echo is not registered"):
+            self.start(self.app)
 
     def test_a_schedule_is_registered_once_the_quota_has_room(self) -> None:
         nodes.call("POST", "/v1/cluster/set-quota", {"namespace": "small", "tasks": 1})

@@ -64,6 +64,8 @@ _HEARTBEAT_DELAY_SECONDS = 0.5
 _CANCEL_GRACE_SECONDS = 2
 _FLUSH_TIMEOUT_SECONDS = 10
 _CANCELLED_TEXT = "the worker stopped before the handler finished"
+# How long a handler may continue after the node has ended its attempt, before it is reported.
+_STUCK_AFTER_SECONDS = 5
 # A proxy may have closed a connection that was idle for longer.
 _REUSE_SECONDS = 2
 # The number of open polls that offer slots.
@@ -90,6 +92,9 @@ _KEEP_ALIVE_INTERVAL_SECONDS = 10
 # A worker sends this response before it closes an upgraded connection. It also covers a callback that is in flight,
 # which the node immediately sends to another worker.
 _NOT_STARTED_RESPONSE = b"HTTP/1.1 503 Leaving\r\nxcron-begun: no\r\nconnection: close\r\ncontent-length: 0\r\n\r\n"
+
+# Tells a schedule that has ended from a wrong one, which has the same error code.
+_NO_RUNS_LEFT = re.compile("never fires with this ends_at|no due time in the future|has already run")
 
 # The settings that apply to every run of a job. The others apply only to its schedule.
 _RUN_FIELDS = {"retry", "timeout", "deadline", "delivery", "give_up_after", "limit", "tags", "on_failure", "on_success"}
@@ -732,6 +737,9 @@ class Receiver:
     def _offer_slots(self) -> None:
         offers = [poll.take for poll in self._polls if poll.take > 0]
         free = self._concurrency - sum(offers) - sum(job.lease is not None for job in self._jobs)
+        if free <= 0 and not self._polls and all(job.is_revoked for job in self._jobs):
+            # The worker must count as connected while cancelled handlers occupy all slots.
+            self._start_poll(_Poll(wait=_POLL_WAIT_SECONDS))
         if free <= 0 or self._is_stopping:
             return
         if self._probe_at is not None:
@@ -748,7 +756,7 @@ class Receiver:
 
     def _send_reports(self, now: float) -> float:
         """Sends the remaining reports, or the probe that ends the fallback. Returns the time of the next probe."""
-        if any(poll.take == 0 and not poll.jobs for poll in self._polls):
+        if any(poll.take == 0 and poll.wait == 0 for poll in self._polls):
             return math.inf
         probe_at = math.inf if self._probe_at is None or self._is_stopping else self._probe_at
         if not self._reports and now < probe_at:
@@ -924,9 +932,15 @@ class Receiver:
                 if job.lease in revoked:
                     job.is_revoked = True
                     job.cancel()
+                    threading.Thread(target=self._report_if_stuck, args=(job,), daemon=True).start()
             for job in jobs:
                 if not self._start_job(job):
                     self._reports.append(_Report("released", job.lease, job.lease_seconds))
+
+    def _report_if_stuck(self, job: _Job) -> None:
+        if wait([job.result], _STUCK_AFTER_SECONDS).not_done:
+            error = TimeoutError("the handler ignores its cancellation, and keeps its slot until it returns")
+            self._report_error(error, job.run)
 
     def _start_job(self, job: _Job) -> bool:
         """Passes the job to a slot. Returns False if the worker is stopping."""
@@ -1289,7 +1303,7 @@ class _AppWorker(Receiver):
                 job._register()
             except XcronError as error:
                 # A full quota must not stop the worker that frees it.
-                has_ended = any(one["path"] == "/ends_at" and "never fires" in one["message"] for one in error.errors)
+                has_ended = error.code == "instant_past" or _NO_RUNS_LEFT.search(error.detail)
                 if not has_ended and error.code != "quota_exceeded":
                     raise
                 self._report_error(error, None)
@@ -1300,9 +1314,12 @@ class _AppWorker(Receiver):
     def _register_later(self, job: Job[Any, Any]) -> None:
         delay = 1
         while not self._is_stopping:
-            with suppress(XcronError):
+            try:
                 job._register()
                 return
+            except XcronError as error:
+                if error.code != "quota_exceeded":
+                    self._report_error(error, None)
             time.sleep(delay)
             delay = min(2 * delay, 60)
 

@@ -97,9 +97,9 @@ export async function syncAndWork(
   };
 }
 
-const hasEnded = ({ code, errors }: XcronError): boolean =>
-  code === 'schedule_refused' &&
-  errors.some(({ path, message }) => path === '/ends_at' && message.includes('never fires'));
+/** Tells a schedule that has no runs left from a wrong one, which can have the same error code. */
+const hasEnded = ({ code, message }: XcronError): boolean =>
+  code === 'instant_past' || /never fires with this ends_at|no due time in the future|has already run/.test(message);
 
 async function registerLater(
   context: AppSchedules,

@@ -105,6 +105,21 @@ test('a worker reports a schedule that has ended, but rejects a wrong one', asyn
     await assert.rejects(client.app('shop', { wrong: daily('wrong', { schedule }) }).work(), /shop:wrong/);
 });
 
+for (const [settings, reason] of [
+  [{ schedule: '2027-03-11T00:00:00Z' }, /is in the past/],
+  [{ ends_at: '2020-01-01T00:00:00Z' }, /never fires/],
+  [{ max_runs: 1 }, /has already run/],
+] as const)
+  test(`a worker starts although ${JSON.stringify(settings)} leaves its schedule no runs`, async (t) => {
+    const { clock, client } = await start(t);
+    await client.app('shop', { sale: daily('sale', { max_runs: 9 }) }).work();
+    await clock.advance('2d');
+    const reports = [];
+    await client.app('shop', { sale: daily('sale', settings) }).work({ onError: (message) => reports.push(message) });
+    assert.match(reports.join(), reason);
+    assert.equal((await client.get({ key: 'shop:sale' })).state, 'scheduled');
+  });
+
 for (const concurrency of [1, 4])
   test(`a rate limit follows the test clock, at concurrency ${concurrency}`, async (t) => {
     const { clock, client, sentAtMs, run, xcron } = await start(t);
