@@ -8,7 +8,10 @@ export interface WorkerDirectoryOptions {
   /** The nodes that are eligible for claims. The workers of other nodes do not count. */
   readonly nodeIds: () => readonly string[];
   readonly receiverCapacity?: Pick<ReceiverCapacity, 'slotsAt' | 'workersAt'>;
-  readonly polls?: Pick<PollQueue, 'slotsOf' | 'reserve' | 'prefetchOf' | 'isConnected' | 'relaysOf' | 'workers'>;
+  readonly polls?: Pick<
+    PollQueue,
+    'slotsOf' | 'reserve' | 'prefetchOf' | 'isConnected' | 'relaysOf' | 'workers' | 'heartbeats'
+  >;
 }
 
 /** The leader's view of the workers of both protocols. With a job type, only the workers that can run it count. */

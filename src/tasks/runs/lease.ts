@@ -1,3 +1,4 @@
+import type { AttemptRef, JobAwaited } from '../evolve/event.ts';
 import { type Attempt, type Execution, hasOpenAttempt } from '../execution.ts';
 import type { LogDecision } from '../log/entry.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
@@ -59,6 +60,28 @@ export function classifyLease(
   return expiresAtMs < deadlineAtMs && expiresAtMs - nowMs < (1 - RENEW_AFTER_SHARE) * leaseMs ? 'renew' : 'valid';
 }
 
+function createRenewal(task: Task, execution: Execution, heartbeatAtMs: number, handedOutAtMs?: number): JobAwaited {
+  const attempt = execution.attempts.at(-1) as Attempt;
+  const startedAtMs = attempt.startedAtMs ?? handedOutAtMs ?? heartbeatAtMs;
+  const silentAtMs = Math.min(heartbeatAtMs + getLeaseMs(attempt), attemptDeadlineAtMs(task, attempt, startedAtMs));
+  return { ...createJobAwaited(task, execution, heartbeatAtMs, {}), silentAtMs, leasedAtMs: startedAtMs };
+}
+
+/** Logs the last heartbeat of a lease that has run out in the log. Returns null if that would not extend the lease. */
+export function decideLateRenewal(
+  task: Task,
+  execution: Execution,
+  heartbeatAgeMsOf: (attempt: AttemptRef) => number | undefined,
+  nowMs: number,
+): LogDecision | null {
+  const { taskId, run, attempts } = execution;
+  const attempt = attempts.at(-1)?.number ?? 0;
+  const ageMs = heartbeatAgeMsOf({ taskId, run, attempt });
+  if (ageMs === undefined || findLeasedAttempt(execution, attempt) === undefined) return null;
+  const event = createRenewal(task, execution, nowMs - ageMs);
+  return event.silentAtMs > nowMs ? { requires: [requireOpenJob(execution)], events: [event], by: 'job' } : null;
+}
+
 export function decideLeaseReport(
   task: Task,
   execution: Execution,
@@ -68,13 +91,8 @@ export function decideLeaseReport(
   const { nowMs, level = 0 } = context;
   const requires = [requireOpenJob(execution)];
   const attempt = execution.attempts.at(-1) as Attempt;
-  if (report.kind === 'heartbeat') {
-    const startedAtMs = attempt.startedAtMs ?? report.startedAtMs ?? nowMs;
-    const deadlineAtMs = attemptDeadlineAtMs(task, attempt, startedAtMs);
-    const silentAtMs = Math.min(nowMs + getLeaseMs(attempt), deadlineAtMs);
-    const event = { ...createJobAwaited(task, execution, nowMs, {}), silentAtMs, leasedAtMs: startedAtMs };
-    return [{ requires, events: [event], by: 'job' }];
-  }
+  if (report.kind === 'heartbeat')
+    return [{ requires, events: [createRenewal(task, execution, nowMs, report.startedAtMs)], by: 'job' }];
   if (report.kind === 'released') {
     if (attempt.startedAtMs !== null || (execution.state === 'running' && level < FEATURE_LEVELS.boundClaims))
       return [];
