@@ -85,7 +85,7 @@ class Payloads(AppTestCase):
 
         cases: list[tuple[Any, str]] = [
             (None, "NoneType"),
-            ({}, "missing.*items"),
+            ({"items": [{}]}, "data/items/0/count: is missing"),
             ({"items": [{"count": True}]}, "data/items/0/count"),
             ({"items": [], "currency": "GBP"}, "data/currency"),
             ({"items": [], "address": {"city": 7}}, "data/address"),
@@ -107,11 +107,13 @@ class Payloads(AppTestCase):
         def new(text: str) -> str:
             return text
 
-        worker = self.start(self.app)
-        job = new.enqueue("a")
-        until(lambda: self.errors)
-        self.assertEqual(self.failure_of(untyped.job(echo).enqueue("a"))["status"], 422)
-        worker.stop()
+        worker = self.app.worker()
+        with self.assertLogs("xcron") as logs:
+            worker.start()
+            job = new.enqueue("a")
+            until(lambda: "needs another version of the worker" in str(logs.output))
+            self.assertEqual(self.failure_of(untyped.job(echo).enqueue("a"))["status"], 422)
+            worker.stop()
         self.start(newer)
         self.assertEqual(job.result(60), "a")
 

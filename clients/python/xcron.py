@@ -28,7 +28,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import CancelledError, Future, wait
 from contextlib import closing, contextmanager, suppress
 from contextvars import ContextVar
-from dataclasses import dataclass, field, fields, is_dataclass
+from dataclasses import MISSING, dataclass, field, fields, is_dataclass
 from datetime import date, datetime, timedelta, timezone
 from enum import Enum, EnumMeta
 from functools import cached_property, partial, update_wrapper
@@ -1388,6 +1388,9 @@ def _parse_payload(hint: Any, value: Any, path: str = "data") -> Any:
         return {name: _parse_payload(args[1] if args else Any, one, f"{path}/{name}") for name, one in value.items()}
     elif isinstance(value, dict) and is_dataclass(kind):
         hints = typing.get_type_hints(kind)
+        for one in fields(kind):
+            if one.init and one.name not in value and one.default is MISSING and one.default_factory is MISSING:
+                raise ValueError(f"{path}/{one.name}: is missing")
         names = [one.name for one in fields(kind) if one.init and one.name in value]
         return hint(**{name: _parse_payload(hints[name], value[name], f"{path}/{name}") for name in names})
     elif isinstance(value, dict) and hasattr(kind, "__total__"):  # A TypedDict.
@@ -1450,6 +1453,8 @@ def _run_event_loop(loop: asyncio.AbstractEventLoop) -> None:
 def _log_error(error: BaseException, run: Run | None) -> None:
     if run is None:
         _log.warning("%s", error)
+    elif isinstance(error, PayloadRejectedError):
+        _log.warning("run %s needs another version of the worker: %s", run.id, error)
     else:
         _log.error("run %s failed", run.id, exc_info=error)
 
