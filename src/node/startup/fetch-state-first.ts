@@ -14,7 +14,6 @@ import { openLogStore } from '../../store/log/sqlite-log-store.ts';
 import { finishSnapshotInstall, writeInstallMarker } from '../../store/snapshots/snapshot-install.ts';
 import { enableWalInHeader, replaceStateFile } from '../../store/state/projection-copy.ts';
 import { quarantineStateFile } from '../../store/state/projection-repair.ts';
-import { INITIAL_STATE_META } from '../../store/state/rows.ts';
 import { groupPaths } from '../../store/store-layout.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { SchedulerNode } from '../api.ts';
