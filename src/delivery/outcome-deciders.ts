@@ -1,6 +1,8 @@
 import type { Clock } from '../base/clock.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import type { NodeContext } from '../replication/node-context.ts';
+import { parseReceiverName, resolveCallbackUrl } from '../tasks/callbacks/receiver.ts';
+import { jobsResumedAtMs } from '../tasks/cluster/settings.ts';
 import type { Execution } from '../tasks/execution.ts';
 import type { NotificationFormat } from '../tasks/fields/choices.ts';
 import type { LogDecision } from '../tasks/log/entry.ts';
@@ -81,16 +83,17 @@ export function createOutcomeDecider(
   options: DeciderOptions,
   appendNotifications: NotificationAppender,
 ): OutcomeDecider {
-  const { core, clock, random, health, isEmbedded } = options;
+  const { core, clock, random, health, meta, isEmbedded } = options;
   return (task, execution, outcome) => {
     const nowMs = clock.nowMs();
     const jitter = random();
     const level = featureLevelOf(core.configuration);
+    const resumedAtMs = jobsResumedAtMs(meta(), parseReceiverName(resolveCallbackUrl(task.definition)));
     // Until all members support outages, a failed run only uses its retries.
     const context =
       level < FEATURE_LEVELS.outages
         ? { nowMs, random: jitter, level, isEmbedded }
-        : { nowMs, random: jitter, level, isEmbedded, target: health.viewOf(task.definition) };
+        : { nowMs, random: jitter, level, isEmbedded, resumedAtMs, target: health.viewOf(task.definition) };
     const decisions =
       outcome.kind === 'job' || outcome.kind === 'silent'
         ? [decideJobOutcome(task, execution, outcome, context)]

@@ -155,3 +155,33 @@ test('the metrics count undeclared jobs, also beside an older paused type', asyn
   await drain(['ping']);
   assert.match((await request('GET', '/metrics')).text, /^xcron_worker_undeclared_jobs\{worker="mail".* 2$/m);
 });
+
+test('after a long pause, a started run has another day for its retries', async (t) => {
+  const { enqueue, take, poll, toResult, operate, clock, readRun } = await start(t);
+  const id = await enqueue('charge');
+  const job = await take();
+  await operate('pause');
+  await poll({ results: [toResult(job, 503)] });
+  await clock.advance(5_000);
+  await clock.jump(48 * HOUR_MS);
+  await clock.advance(5_000);
+  await operate('resume');
+  await poll({ results: [toResult(await take(), 503)] });
+  assert.equal((await readRun(id)).state, 'waiting');
+  await clock.advance(60_000);
+  await poll({ results: [toResult(await take())] });
+  assert.equal((await readRun(id)).state, 'succeeded');
+});
+
+test('a name that no poll can declare is not a job type, so any worker gets the task', async (t) => {
+  const { enqueue, drain, request } = await start(t);
+  const longest = 'a'.repeat(64);
+  const untyped = ['', '-a', 'a/b', `${longest}a`];
+  for (const job of [...untyped, longest]) await enqueue(job);
+  assert.deepEqual((await drain(['ping'])).sort(), untyped);
+  const { items } = (await request('GET', '/v1/job-types')).json;
+  assert.deepEqual(
+    items.map(({ job }) => job).filter((job) => job !== 'ping'),
+    [longest],
+  );
+});

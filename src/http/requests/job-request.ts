@@ -3,6 +3,7 @@ import { closedObject } from '../../admin/schema-builders.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
 import { formatReceiverUrl } from '../../tasks/callbacks/receiver.ts';
 import type { CreateTask, EnqueueJob, TaskDraft } from '../../tasks/decide/command.ts';
+import { JOB_TYPE_PATTERN } from '../../tasks/jobs/job-type.ts';
 import { TASK_KEY_CHARS_MAX } from '../../tasks/task-name.ts';
 import { DURATION_CHARS_MAX, parseDuration } from '../../text/duration.ts';
 import { type ApiError, apiError, fieldError } from '../responses/api-error.ts';
@@ -37,7 +38,7 @@ const jobSchema = closedObject({
     description: 'a name of up to 60 lowercase letters, digits and hyphens',
   }),
   job: Type.String({
-    pattern: '^[A-Za-z0-9][\\w.-]{0,63}$',
+    pattern: JOB_TYPE_PATTERN,
     description: 'a name of up to 64 letters, digits, dots, hyphens and underscores',
   }),
   data: Type.Optional(Type.Unknown()),

@@ -31,6 +31,8 @@ export interface OutcomeContext {
   readonly random: number;
   /** Absent until all members support outages. */
   readonly target?: TargetHealthView;
+  /** When jobs of the task's worker name were last resumed. The wait for the target starts again then. */
+  readonly resumedAtMs?: number;
   /** Whether the node shares its process with an application, which a callback can crash. */
   readonly isEmbedded?: boolean | undefined;
 }
@@ -108,12 +110,12 @@ function planRetry(
   task: Task,
   execution: Execution,
   { kind, startMs, backoffMs }: { readonly kind: FailureKind; readonly startMs: number; readonly backoffMs: number },
-  { nowMs, random, target }: Required<Pick<OutcomeContext, 'nowMs' | 'random' | 'target'>>,
+  { nowMs, random, target, resumedAtMs = 0 }: OutcomeContext & { readonly target: TargetHealthView },
 ): { readonly delayMs: number; readonly isFree: boolean } | null {
   const { retry } = task.definition;
   const streak = streakOf(execution, kind, nowMs);
   const downSinceMs = Math.min(streak.sinceMs, (kind === 'unreachable' ? target.unreachableSinceMs : null) ?? nowMs);
-  const endMs = outageWaitDeadlineMs(retry, waitStartedAtMs(execution), downSinceMs);
+  const endMs = outageWaitDeadlineMs(retry, Math.max(waitStartedAtMs(execution), resumedAtMs), downSinceMs);
   const remainingMs = Math.min(endMs, finalAttemptAtMs(task, execution)) - nowMs;
   if (isDefaultPolicy(retry) && startMs >= endMs) return null;
   if (kind === 'unreachable') {
@@ -139,7 +141,7 @@ function planRetry(
       delayMs: isDefaultPolicy(retry) ? Math.round(backoffCeilingMs(retry, streak.reached) * random) : backoffMs,
       isFree,
     };
-  const ageMs = nowMs - streak.sinceMs + RETRY_PACING_OFFSET_MS;
+  const ageMs = nowMs - Math.max(streak.sinceMs, Math.min(resumedAtMs, nowMs)) + RETRY_PACING_OFFSET_MS;
   const pacedMs = ageMs * ((1 + remainingMs / ageMs) ** ((0.5 + random) / attemptsLeft) - 1);
   return { delayMs: Math.max(Math.round(pacedMs), minimumMs), isFree };
 }

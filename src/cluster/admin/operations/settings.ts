@@ -4,6 +4,7 @@ import type { JobSelector } from '../../../tasks/cluster/operation.ts';
 import { findQuota, mergeQuota, QUOTA_VALUE_MAX, QUOTAS_MAX } from '../../../tasks/cluster/quotas.ts';
 import { listJobPauses } from '../../../tasks/cluster/settings.ts';
 import type { StateMeta } from '../../../tasks/entities.ts';
+import { JOB_TYPE_PATTERN } from '../../../tasks/jobs/job-type.ts';
 import { FINISHED_TASK_RETENTION_MS, LIMIT_NAME_PATTERN } from '../../../tasks/limits.ts';
 import { FEATURE_LEVELS } from '../../../tasks/log/entry-version.ts';
 import { NAMESPACE_PATTERN } from '../../../tasks/namespaced-key.ts';
@@ -50,7 +51,7 @@ const JOB_FIELDS: Readonly<Record<string, RequestField>> = {
   job: {
     schema: {
       type: 'string',
-      pattern: '^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$',
+      pattern: JOB_TYPE_PATTERN,
       description: 'the name of a job, without its app',
     },
     usage: '[JOB]',
