@@ -10,7 +10,7 @@ import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import { addNotifications } from '../tasks/notifications/notification.ts';
 import type { TargetHealthView } from '../tasks/retries/retry-policy.ts';
 import { decideJobOutcome, type JobOutcome } from '../tasks/runs/job.ts';
-import { decideLeaseReport, isLeaseReport, type LeaseReport } from '../tasks/runs/lease.ts';
+import { decideClaimReturn, decideLeaseReport, isLeaseReport, type LeaseReport } from '../tasks/runs/lease.ts';
 import { type AttemptOutcome, decideOutcome } from '../tasks/runs/outcome.ts';
 import type { EndedRun } from '../tasks/runs/unsent-runs.ts';
 import { extractTaskIdTimeMs, isLaterTaskId, nextTaskId, type Task, type TaskId } from '../tasks/task.ts';
@@ -88,6 +88,8 @@ export function createOutcomeDecider(
     const nowMs = clock.nowMs();
     const jitter = random();
     const level = featureLevelOf(core.configuration);
+    if (execution.state === 'cancelled' && (outcome.kind === 'withheld' || outcome.kind === 'released'))
+      return decideClaimReturn(execution, level);
     const resumedAtMs = jobsResumedAtMs(meta(), parseReceiverName(resolveCallbackUrl(task.definition)));
     // Until all members support outages, a failed run only uses its retries.
     const context =

@@ -4,6 +4,7 @@ import type { ProposeOutcome } from '../replication/proposal-queue.ts';
 import type { LeaderClient } from '../rpc/leader-rpc.ts';
 import type { AttemptReport } from '../rpc/messages.ts';
 import { type Execution, hasOpenAttempt } from '../tasks/execution.ts';
+import { findCancelledClaim, isCancelledKeyedJob } from '../tasks/jobs/cancelled-claims.ts';
 import { buildRunEntityRefs } from '../tasks/log/entry.ts';
 import { progressThrottleMs } from '../tasks/runs/job.ts';
 import { findLeasedAttempt, isLeaseReport } from '../tasks/runs/lease.ts';
@@ -165,6 +166,8 @@ export interface ResultHandlerOptions
   readonly onRequestEnded: (taskId: TaskId, run: number, didRespond: boolean, nodeId: string) => void;
 }
 
+const isClaimReturn = ({ kind }: AttemptReport['outcome']): boolean => kind === 'withheld' || kind === 'released';
+
 const isNotificationConflict = (outcome: ProposeOutcome): boolean =>
   outcome.kind === 'not-applied' &&
   (outcome.failed.type === 'failure-untold' || outcome.failed.type === 'failure-told');
@@ -231,9 +234,9 @@ export class ResultHandler {
         if (outcomes.push(outcome) < decisions.length) return;
         // Another execution of the task ended concurrently and changed its notification state first. Decide again after
         // the whole entry is applied.
-        // A result or a release is also decided again if a renewal of its lease came first.
+        // A result or a returned claim is also decided again if a lease renewal or a cancellation came first.
         const { kind } = report.outcome;
-        const isOvertaken = (kind === 'result' || kind === 'released') && outcomes[0]?.kind === 'not-applied';
+        const isOvertaken = (kind === 'result' || isClaimReturn(report.outcome)) && outcomes[0]?.kind === 'not-applied';
         if (isOvertaken || outcomes.some(isNotificationConflict))
           resolve(Promise.resolve().then(() => this.#decide(report)));
         else resolve(outcomes.every(({ kind }) => kind === 'applied' || kind === 'not-applied'));
@@ -262,11 +265,14 @@ export class ResultHandler {
     const { projection, replica, onRequestEnded } = this.#options;
     const task = projection.entities.task(taskId);
     const execution = projection.entities.execution(taskId, run);
-    // The task may have been cancelled or removed, or the attempt reclaimed as lost.
+    if (task === undefined || execution === undefined) return null;
+    if (isClaimReturn(outcome) && isCancelledKeyedJob(task) && findCancelledClaim(execution)?.number === attempt)
+      return { task, execution };
+    // The task may have been cancelled, or the attempt reclaimed as lost.
     const acceptsReport = isLeaseReport(outcome)
       ? findLeasedAttempt(execution, attempt) !== undefined
       : hasOpenAttempt(execution) || (execution?.state === 'running' && outcome.kind === 'job');
-    if (task === undefined || execution === undefined || !acceptsReport) return null;
+    if (!acceptsReport) return null;
     const lastAttempt = execution.attempts.at(-1);
     if (lastAttempt?.number !== attempt) return null;
     // During a leadership transfer nothing is committed, so the claim stays counted. If its node is lost before it

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Replica } from '../../src/replication/replica.ts';
+import { collectEntityRefs } from '../../src/tasks/log/entry.ts';
 import { withSteppedCluster } from '../support/stepped-cluster.ts';
 import { draft } from '../tasks/scenario.ts';
 import { startPolledCluster } from './polled-cluster.ts';
@@ -52,6 +53,63 @@ test('J1, J2: an instant has started after a snooze, but not after a rejected pa
     await enqueue({ key, at });
     assert.equal(await countJobs(), expected, key);
   }
+});
+
+for (const isReleased of [true, false])
+  test(`J1, J2: a cancelled instant ${isReleased ? 'runs if its worker releases' : 'is used if its worker keeps'} it`, async (t) => {
+    const { enqueue, clock, take, poll, request, loseLeader, countJobs } = await start(t);
+    const job = { at: new Date(clock.nowMs()).toISOString(), options: { timeout: '3s' } };
+    const { id } = await enqueue(job);
+    const { lease } = await take();
+    await request('DELETE', `/v1/tasks/${id}`);
+    await poll({ released: isReleased ? [lease, lease] : [] });
+    await loseLeader();
+    assert.equal((await enqueue(job)).id !== id, isReleased);
+    assert.equal(await countJobs(), Number(isReleased));
+  });
+
+test('J1: an instant runs after its prefetched claim was cancelled', async (t) => {
+  const { post, enqueue, clock, take, poll, toResult, request, readRun, countJobs } = await start(t);
+  const job = { at: new Date(clock.nowMs()).toISOString(), options: { timeout: '3s' } };
+  await post('/v1', job, job, job);
+  const { jobs } = await poll({ take: 2, waitMs: 1_000 });
+  await poll({ results: [toResult(await take({ results: jobs.map((one) => toResult(one)) }))] });
+  const { id } = await enqueue(job);
+  await clock.advance(50);
+  assert.equal((await readRun(id)).attempts[0].result, 'open');
+  await request('DELETE', `/v1/tasks/${id}`);
+  assert.notEqual((await enqueue(job)).id, id);
+  assert.equal(await countJobs(), 1);
+});
+
+test('J1: an instant runs after its claim and a cancellation were committed together', async (t) => {
+  const { enqueue, clock, poll, cluster, readRun, countJobs } = await start(t);
+  const job = { at: new Date(clock.nowMs()).toISOString(), options: { delivery: 'at_most_once' } };
+  const { id } = await enqueue(job);
+  const { propose } = Replica.prototype;
+  const held = [];
+  const { mock } = t.mock.method(Replica.prototype, 'propose', function (...args) {
+    const type = args[0].events[0]?.type;
+    if (type === 'TaskCancelled') return void held.push(args);
+    propose.apply(this, args);
+    if (type !== 'ExecutionClaimed') return;
+    // The return of the claim is slow, and later proposals stay behind it.
+    mock.mockImplementation((...later) => void clock.setTimer(2_000, () => propose.apply(this, later)));
+    propose.apply(this, held[0]);
+  });
+  const cancelled = cluster.leader().node.submit({ type: 'CancelTask', taskId: id, version: null }, { by: 'test' });
+  await clock.advance(100);
+  assert.deepEqual((await poll({ take: 1, waitMs: 100 })).jobs, []);
+  assert.equal((await cancelled).outcome, 'committed');
+  assert.equal((await readRun(id)).attempts[0].result, 'lost');
+  assert.notEqual((await enqueue(job)).id, id);
+  mock.restore();
+  assert.equal(await countJobs(), 1);
+});
+
+test('the return of a cancelled claim loads its run, although it has no precondition', () => {
+  const events = [{ type: 'CancelledClaimReturned', taskId: '1', run: 2 }];
+  assert.ok(collectEntityRefs({ pairs: [{ requires: [], events }] }).some(({ run }) => run === 2));
 });
 
 test('J2, J3: a new leader knows the instants and the request ids of a key', async (t) => {

@@ -32,14 +32,6 @@ export const EXEMPTIONS = {
     harnesses: ['scheduler'],
   },
 
-  // Workers
-
-  /** A call is ignored, because a run for its instant was cancelled while its claim was open. */
-  cancelledClaimUsesInstant: {
-    symptom: 'After `cancel`, a job with the same key and `at` does not run, although its handler never started',
-    harnesses: ['polling'],
-  },
-
   // Edits, calendars and pauses
 
   /** After an upload, a paused or overdue run may have either due time, or is optional if one calendar lacks it. */

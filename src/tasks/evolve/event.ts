@@ -308,6 +308,12 @@ export interface AttemptLost extends AttemptRef {
   readonly type: 'AttemptLost';
   readonly nextAttemptAtMs: number;
 }
+/** The attempt that a cancellation ended had not started (cancelled-claims.ts). Since entry version 11. */
+export interface CancelledClaimReturned {
+  readonly type: 'CancelledClaimReturned';
+  readonly taskId: TaskId;
+  readonly run: number;
+}
 /** The request was not sent, for example because the task had changed since the claim. */
 export interface AttemptWithheld extends AttemptResult {
   readonly type: 'AttemptWithheld';
@@ -501,6 +507,7 @@ export type TaskEvent =
   | JobAwaited
   | AttemptLost
   | AttemptWithheld
+  | CancelledClaimReturned
   | ExecutionsWithdrawn
   | ClockJumped
   | TaskReplanned

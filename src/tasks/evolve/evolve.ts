@@ -7,6 +7,7 @@ import { applySettingEvent } from '../cluster/settings.ts';
 import { type CommandId, formatCommandResultKey } from '../decide/command.ts';
 import type { EntityStore, IdempotencyRecord } from '../entities.ts';
 import { type Execution, nominalMsOf } from '../execution.ts';
+import { returnCancelledClaim } from '../jobs/cancelled-claims.ts';
 import { deleteLedgerPages, openLedger, type StoredOutcome } from '../ledger/ledger.ts';
 import { canTransitionTask, transitionTask } from '../lifecycle.ts';
 import { COMMAND_RESULT_RETENTION_MS, IDEMPOTENCY_KEY_RETENTION_MS, TASK_HISTORY_RECORDS_MAX } from '../limits.ts';
@@ -272,6 +273,12 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
     case 'AttemptWithheld':
       state.putExecution(requeueExecution(requireReportedRun(state, event, version), event, atMs, version));
       return;
+    case 'CancelledClaimReturned': {
+      // The run may have been pruned since the decision.
+      const execution = state.execution(event.taskId, event.run);
+      if (execution !== undefined) state.putExecution(returnCancelledClaim(execution));
+      return;
+    }
     case 'ExecutionsWithdrawn': {
       const transition = event.isSkipped === true ? 'SKIP' : 'CANCEL';
       // A skip has its own event, and an update plans the run again.

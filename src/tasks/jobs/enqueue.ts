@@ -14,7 +14,7 @@ import type { ClaimedInstant, KeyMemory, Task } from '../task.ts';
  * Calls with a job key.
  *
  * - J1: after an acknowledged call, a run starts with its payload or a later one, unless the run is cancelled, is
- *   skipped or expires, or the call names an instant that has started.
+ *   skipped or expires, or the call names an instant that may have started (cancelled-claims.ts).
  * - J2: an instant that has started does not run again, as long as the key remembers it.
  * - J3: a request id that has changed something has no second effect.
  * - J4: a replaced run is not retried (replaced-runs.ts).
@@ -82,8 +82,8 @@ function planInstant(
 /** A handler has run before a snooze, but not before a worker rejects the payload. */
 function mayHaveStarted(run: Execution): boolean {
   const { attempts, withheld = 0 } = run;
-  if (run.deferral === undefined) return !isUnsent(run);
-  return withheld !== attempts.at(-1)?.number || attempts.some(({ deferred }) => deferred === 'snoozed');
+  if (run.trigger !== 'schedule' || withheld !== attempts.at(-1)?.number) return !isUnsent(run);
+  return attempts.some(({ deferred }) => deferred === 'snoozed');
 }
 
 /** Plans a call that runs the job now or after a delay. It always leaves a run that has not been claimed (J1). */

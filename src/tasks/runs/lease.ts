@@ -106,3 +106,9 @@ export function decideLeaseReport(
   const decisions = decideOutcome(task, execution, isAccepted ? { ...outcome, isAccepted } : outcome, context);
   return decisions.map((decision, at) => (at === 0 ? { ...decision, requires } : decision));
 }
+
+/** Records that the claim of a cancelled run had not started (cancelled-claims.ts). */
+export function decideClaimReturn({ taskId, run }: Execution, level: number): readonly LogDecision[] {
+  if (level < FEATURE_LEVELS.jobs) return [];
+  return [{ requires: [], events: [{ type: 'CancelledClaimReturned', taskId, run }], by: 'job' }];
+}

@@ -25,8 +25,8 @@ interface KeyHistory {
   readonly starts: { readonly call: JobCall; readonly run: Run; readonly lease: string }[];
   /** The instants whose run has started, or was lost in a way that the leader cannot tell from a start. */
   readonly usedInstants: Set<number>;
-  /** The instants whose run was cancelled while its claim was open. */
-  readonly interruptedInstants: Set<number>;
+  /** The runs that were cancelled with an open claim, until a call follows the return of that claim. */
+  cancelledClaims: { readonly taskId: TaskId; readonly number: number; readonly run: Run }[];
   /** The greatest payload that has started, was cancelled, or was lost with the last attempt of its run. */
   settledSerial: number;
 }
@@ -83,10 +83,17 @@ export class JobChecker {
 
   onCalled(call: JobCall): void {
     this.#calls.set(call.serial, call);
+    const history = this.#getHistory(call);
+    history.cancelledClaims = history.cancelledClaims.filter(({ run }) => run.hasOpenClaim);
   }
 
   onAcknowledged(call: JobCall): void {
-    this.#getHistory(call).acknowledged.push(call);
+    const { acknowledged, cancelledClaims } = this.#getHistory(call);
+    // J2 forbids a second run while the leader cannot tell a cancelled claim from a start.
+    const mayHaveStarted = cancelledClaims.some(
+      ({ taskId, number, run }) => run.atMs === call.atMs && this.#leases.mayHaveStarted(taskId, number),
+    );
+    if (this.hasTakenEffect(call) || !mayHaveStarted) acknowledged.push(call);
   }
 
   hasTakenEffect(call: JobCall): boolean {
@@ -124,11 +131,10 @@ export class JobChecker {
 
   /** J1. All tasks must have finished. */
   checkPayloadsRan(): void {
-    for (const { acknowledged, usedInstants, interruptedInstants, settledSerial } of this.#histories.values()) {
-      const isUsed = (atMs: number): boolean =>
-        usedInstants.has(atMs) ||
-        this.#world.exemptions.excuse('cancelledClaimUsesInstant', interruptedInstants.has(atMs));
-      const lost = acknowledged.find(({ serial, atMs }) => serial > settledSerial && (atMs === null || !isUsed(atMs)));
+    for (const { acknowledged, usedInstants, settledSerial } of this.#histories.values()) {
+      const lost = acknowledged.find(
+        ({ serial, atMs }) => serial > settledSerial && (atMs === null || !usedInstants.has(atMs)),
+      );
       assertRule(lost === undefined, 'Latest Payload Runs', () => `no run follows ${JSON.stringify(lost)}`);
     }
   }
@@ -139,7 +145,7 @@ export class JobChecker {
       acknowledged: [],
       starts: [],
       usedInstants: new Set(),
-      interruptedInstants: new Set(),
+      cancelledClaims: [],
       settledSerial: 0,
     };
     this.#histories.set(id, history);
@@ -162,8 +168,11 @@ export class JobChecker {
       case 'TaskCancelled':
         task.cancelledInTerm = this.#world.committed.term;
         this.#settle(task.call);
-        for (const { hasOpenClaim, atMs } of task.runs.values())
-          if (hasOpenClaim) this.#getHistory(task.call).interruptedInstants.add(atMs);
+        for (const [number, run] of task.runs)
+          if (run.hasOpenClaim) this.#getHistory(task.call).cancelledClaims.push({ taskId: event.taskId, number, run });
+        return;
+      case 'CancelledClaimReturned':
+        if (run !== undefined) run.hasOpenClaim = false;
         return;
       case 'ExecutionClaimed':
       case 'AttemptClaimed':
