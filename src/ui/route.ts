@@ -45,6 +45,10 @@ export interface RunListFilter {
   readonly state: string;
   /** A task ID. */
   readonly task: string;
+  /** A part of the task's name. */
+  readonly name: string;
+  /** A job type. `target` selects its app. */
+  readonly job: string;
   readonly tag: string;
   readonly target: string;
   readonly from: string;
@@ -56,6 +60,8 @@ export interface RunListFilter {
 const EMPTY_RUN_FILTER: RunListFilter = {
   state: '',
   task: '',
+  name: '',
+  job: '',
   tag: '',
   target: '',
   from: '',
@@ -155,7 +161,7 @@ export function parseRoute(hash: string): Route {
 /** Returns the URL of the task list with its filter, so that searches can be bookmarked and the back button works. */
 export const taskListUrl = (filter: Partial<TaskListFilter>): string => appendFilter('#/tasks', filter);
 export const runsUrl = (filter: Partial<RunListFilter>): string => appendFilter('#/runs', filter);
-export const failuresUrl = (filter: Partial<FailureFilter>): string => appendFilter('#/failed', filter);
+export const failuresUrl = (filter: Partial<FailureFilter & RunListFilter>): string => appendFilter('#/failed', filter);
 
 function appendFilter(list: string, filter: Partial<TaskListFilter & RunListFilter & FailureFilter>): string {
   const params = new URLSearchParams();

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { FailureCause } from '../../src/ui/api/responses.ts';
-import { buildRetryConfirmation, describeFailureCause, sortByFirstFailure } from '../../src/ui/failed/causes.ts';
+import { buildRetryConfirmation, describeFailureCause, sortByFirstFailure } from '../../src/ui/runs/causes.ts';
 
 const CAUSE: FailureCause = {
   target: 'https://api.example',

@@ -3,13 +3,11 @@ import { useEffect, useState } from 'preact/hooks';
 import type { FailureCause, FailureCausesResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { ProblemAlert } from '../components/alert.tsx';
-import { Button } from '../components/button.tsx';
 import { scopePath, useSelectedNamespace } from '../components/namespace.tsx';
 import { pluralize } from '../components/numbers.ts';
 import { PageHeader } from '../components/page-header.tsx';
 import { getPagePosition, Pagination } from '../components/pagination.tsx';
 import { Panel } from '../components/panel.tsx';
-import { useHasRole } from '../components/permission.tsx';
 import { EmptyState, Skeleton } from '../components/placeholders.tsx';
 import { formatStartTime } from '../components/relative-time.ts';
 import { Timestamp, useNow } from '../components/timestamp.tsx';
@@ -17,11 +15,11 @@ import { LiveBadge } from '../live/live-badge.tsx';
 import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { type FailureFilter, failuresUrl, type PageCursors, paginatedUrl, targetUrl } from '../route.ts';
-import { describeFailureCause, formatCauseId, formatCauseTotals, sortByFirstFailure } from './causes.ts';
+import { describeFailureCause, formatCauseId, formatCauseTotals, sortByFirstFailure } from '../runs/causes.ts';
+import { FailureActions } from '../runs/failure-actions.tsx';
 import { FailureFilters } from './failure-filters.tsx';
 import { FailureGroups } from './failure-groups.tsx';
 import { FailureTabs } from './failure-tabs.tsx';
-import { RetryDialog, type RetrySelection } from './retry-dialog.tsx';
 import { resolveRangeStart } from './time-ranges.ts';
 
 const PAGE_SIZE = 50;
@@ -39,7 +37,6 @@ interface FailureCausesProps {
 export function FailureCauses({ page, filter, cursors }: FailureCausesProps) {
   const { client, events } = page;
   const nowMs = useNow();
-  const [retrySelection, setRetrySelection] = useState<RetrySelection | null>(null);
   const { open: _, ...search } = filter;
   const { name, tag, target, to } = filter;
   const apiFilter = omitEmpty({ name, tag, target, to, from: resolveRangeStart(filter, nowMs) });
@@ -58,15 +55,11 @@ export function FailureCauses({ page, filter, cursors }: FailureCausesProps) {
     RELOAD_THROTTLE_MS,
   );
   const isFiltered = failuresUrl(search) !== '#/failed';
-  const mayRetry = useHasRole('editor') && value !== null && value.items.length > 0;
+  const mayRetry = value !== null && value.items.length > 0;
   return (
     <>
       <PageHeader title="Failures" status={<LiveBadge events={events} />}>
-        {mayRetry ? (
-          <Button kind="main" onClick={() => setRetrySelection({ filter: apiFilter, description: null })}>
-            Retry all …
-          </Button>
-        ) : null}
+        {mayRetry ? <FailureActions client={client} filter={apiFilter} description={null} onDone={reload} /> : null}
       </PageHeader>
       <FailureTabs current="failed" />
       <FailureFilters filter={filter} />
@@ -85,21 +78,13 @@ export function FailureCauses({ page, filter, cursors }: FailureCausesProps) {
                 filter={filter}
                 cursors={cursors}
                 apiFilter={apiFilter}
-                onRetry={setRetrySelection}
+                onRetry={reload}
               />
             )}
           </div>
         </Panel>
       )}
       <Pagination position={position} next={value?.next_cursor ?? null} busy={!current} />
-      {retrySelection === null ? null : (
-        <RetryDialog
-          client={client}
-          selection={retrySelection}
-          onClose={() => setRetrySelection(null)}
-          onDone={reload}
-        />
-      )}
     </>
   );
 }
@@ -134,7 +119,7 @@ const ALL_COLLAPSED = 'none';
 interface CausesProps extends FailureCausesProps {
   readonly causes: readonly FailureCause[];
   readonly apiFilter: Readonly<Record<string, string>>;
-  readonly onRetry: (selection: RetrySelection) => void;
+  readonly onRetry: () => void;
 }
 
 function Causes({ page, causes, filter, cursors, apiFilter, onRetry }: CausesProps) {
@@ -197,13 +182,9 @@ function Cause({ page, cause, isOpen, toggle, apiFilter, onRetry }: CauseProps) 
         <a class="button button-plain" href={targetUrl(cause.target)} aria-label={`Target: ${description}`}>
           Target
         </a>
-        {useHasRole('editor') ? (
-          <Button label={`Retry …: ${description}`} onClick={() => onRetry({ filter: apiFilter, description })}>
-            Retry …
-          </Button>
-        ) : null}
+        <FailureActions client={page.client} filter={apiFilter} description={description} onDone={onRetry} />
       </div>
-      {isOpen ? <FailureGroups page={page} filter={apiFilter} tasks={tasks} onRetry={onRetry} /> : null}
+      {isOpen ? <FailureGroups page={page} filter={apiFilter} tasks={tasks} /> : null}
     </li>
   );
 }

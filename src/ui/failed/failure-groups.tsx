@@ -8,7 +8,6 @@ import { ResponseExcerpt } from '../components/copy-button.tsx';
 import { formatTaskLabel, isolateBidi } from '../components/names.ts';
 import { scopePath, useSelectedNamespace } from '../components/namespace.tsx';
 import { pluralize } from '../components/numbers.ts';
-import { useHasRole } from '../components/permission.tsx';
 import { SkeletonLines } from '../components/placeholders.tsx';
 import { formatStartTime } from '../components/relative-time.ts';
 import { TaskName } from '../components/task-name.tsx';
@@ -16,8 +15,7 @@ import { Timestamp } from '../components/timestamp.tsx';
 import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { runUrl } from '../route.ts';
-import { describeFailureReason } from '../tasks/run-labels.ts';
-import type { RetrySelection } from './retry-dialog.tsx';
+import { FailureActions } from '../runs/failure-actions.tsx';
 
 const COLLAPSED_TASKS = 10;
 /** The API's maximum page size. */
@@ -31,11 +29,10 @@ interface FailureGroupsProps {
   /** The filter that selects the runs of one failure cause. */
   readonly filter: Readonly<Record<string, string>>;
   readonly tasks: number;
-  readonly onRetry: (selection: RetrySelection) => void;
 }
 
 /** Lists the tasks that failed for one cause, each with its latest response. */
-export function FailureGroups({ page: { client, events }, filter, tasks, onRetry }: FailureGroupsProps) {
+export function FailureGroups({ page: { client, events }, filter, tasks }: FailureGroupsProps) {
   const [limit, setLimit] = useState(COLLAPSED_TASKS);
   const { value, problem, reload } = useFetch<PaginatedResponse<FailureGroup>>(
     client,
@@ -55,7 +52,7 @@ export function FailureGroups({ page: { client, events }, filter, tasks, onRetry
     <>
       <ol class="timeline cause-tasks" aria-label="Tasks">
         {value.items.map((group) => (
-          <Group key={group.task.id} group={group} filter={filter} onRetry={onRetry} />
+          <Group key={group.task.id} group={group} filter={filter} client={client} reload={reload} />
         ))}
       </ol>
       {remaining <= 0 || value.next_cursor === null ? null : limit < TASKS_MAX ? (
@@ -72,15 +69,16 @@ export function FailureGroups({ page: { client, events }, filter, tasks, onRetry
   );
 }
 
-interface GroupProps extends Pick<FailureGroupsProps, 'filter' | 'onRetry'> {
+interface GroupProps extends Pick<FailureGroupsProps, 'filter'> {
+  readonly client: PageContext['client'];
+  readonly reload: () => void;
   readonly group: FailureGroup;
 }
 
-function Group({ group, filter, onRetry }: GroupProps) {
-  const { task, reason, count, first_at, last_at, newest } = group;
+function Group({ group, filter, client, reload }: GroupProps) {
+  const { task, count, first_at, last_at, newest } = group;
   const last = newest?.attempts.at(-1);
   const name = isolateBidi(formatTaskLabel(task));
-  const mayRetry = useHasRole('editor') && task.state !== 'cancelled';
   return (
     <li class="execution">
       <div class="title-row">
@@ -107,14 +105,7 @@ function Group({ group, filter, onRetry }: GroupProps) {
           </span>
           {task.state === 'scheduled' ? null : <StateBadge state={task.state} />}
         </div>
-        {mayRetry ? (
-          <Button
-            label={`Retry …: ${name}, ${describeFailureReason(reason)}`}
-            onClick={() => onRetry({ filter: { ...filter, task_id: task.id }, description: name })}
-          >
-            Retry …
-          </Button>
-        ) : null}
+        <FailureActions client={client} filter={{ ...filter, task_id: task.id }} description={name} onDone={reload} />
       </div>
       {last?.excerpt == null || last.excerpt === '' ? null : <ResponseExcerpt text={last.excerpt} />}
     </li>

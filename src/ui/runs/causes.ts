@@ -32,10 +32,10 @@ export function formatCauseTotals({ items, next_cursor }: FailureCausesResponse)
 const formatRunAndTaskCounts = ({ runs, tasks }: RunAndTaskCounts): string =>
   `${pluralize(runs, 'run', 'runs')} of ${pluralize(tasks, 'task', 'tasks')}`;
 
-/** The content of the dialog that confirms a retry of failed runs. */
-export interface RetryConfirmation {
+/** The content of the dialog that confirms an action on failed runs. */
+interface Confirmation {
   readonly title: string;
-  /** The number of runs that are sent if the user confirms. */
+  /** The number of runs that are affected if the user confirms. */
   readonly runs: number;
   /** The label of the checkbox that includes at-most-once runs, or null if there are no such runs. */
   readonly atMostOnceLabel: string | null;
@@ -46,7 +46,7 @@ export interface RetryConfirmation {
 export function buildRetryConfirmation(
   { items, retriable, next_cursor }: FailureCausesResponse,
   includesAtMostOnce: boolean,
-): RetryConfirmation {
+): Confirmation {
   const { at_least_once: atLeastOnce, at_most_once: atMostOnce } = retriable;
   // Each task has exactly one delivery guarantee, so the sum counts no task twice.
   const chosen = includesAtMostOnce
@@ -67,5 +67,16 @@ export function buildRetryConfirmation(
       skipped === 0
         ? null
         : `${pluralize(skipped, 'run will not be retried, because its task is', 'runs will not be retried, because their tasks are')} paused or cancelled.`,
+  };
+}
+
+export function buildDiscardConfirmation({ items, next_cursor }: FailureCausesResponse): Confirmation {
+  const runs = items.reduce((sum, cause) => sum + cause.runs, 0);
+  const count = `${next_cursor === null ? '' : 'at least '}${pluralize(runs, 'failed run', 'failed runs')}`;
+  return {
+    title: runs === 0 ? 'No runs to discard' : `Discard ${count}?`,
+    runs,
+    atMostOnceLabel: null,
+    skippedLabel: null,
   };
 }

@@ -1,0 +1,177 @@
+import { useRef, useState } from 'preact/hooks';
+import { type ApiClient, BULK_BATCH_SIZE, sendWithRetries } from '../api/client.ts';
+import type { RequestProblem } from '../api/problem.ts';
+import type { FailureCausesResponse, RetryResponse } from '../api/responses.ts';
+import { useFetch } from '../api/use-fetch.ts';
+import { ProblemAlert } from '../components/alert.tsx';
+import { Button } from '../components/button.tsx';
+import { Dialog } from '../components/dialog.tsx';
+import { scopePath, useSelectedNamespace } from '../components/namespace.tsx';
+import { pluralize } from '../components/numbers.ts';
+import { useHasRole } from '../components/permission.tsx';
+import { SkeletonLines } from '../components/placeholders.tsx';
+import { buildDiscardConfirmation, buildRetryConfirmation } from './causes.ts';
+
+const CAUSES_MAX = 100;
+
+const ACTIONS = {
+  retry: {
+    verb: 'Retry',
+    past: 'retried',
+    kind: 'main',
+    effect: 'The runs start immediately, with their original IDs.',
+  },
+  discard: {
+    verb: 'Discard',
+    past: 'discarded',
+    kind: 'danger',
+    effect: 'The runs are deleted. This cannot be undone.',
+  },
+} as const;
+type Action = keyof typeof ACTIONS;
+
+interface FailureActionsProps {
+  readonly client: ApiClient;
+  /** The filter, in the form that the dead letter routes accept. */
+  readonly filter: Readonly<Record<string, string>>;
+  /** A description of the filter, or null if it selects everything in the list. */
+  readonly description: string | null;
+  /** Called when the dialog closes. */
+  readonly onDone: () => void;
+}
+
+/** The buttons that retry or discard the failed runs that match a filter. */
+export function FailureActions(props: FailureActionsProps) {
+  // The dialog keeps the filter that it was opened with, although a relative time range moves.
+  const [opened, setOpened] = useState<Pick<ActionDialogProps, 'action' | 'filter'> | null>(null);
+  const { filter, description, onDone } = props;
+  if (!useHasRole('editor')) return null;
+  const close = (): void => {
+    setOpened(null);
+    onDone();
+  };
+  return (
+    <div class="buttons row-actions">
+      {(['retry', 'discard'] as const).map((action) => (
+        <Button
+          key={action}
+          label={description === null ? undefined : `${ACTIONS[action].verb}: ${description}`}
+          onClick={() => setOpened({ action, filter })}
+        >
+          {ACTIONS[action].verb}
+          {description === null ? ' all' : ''}
+        </Button>
+      ))}
+      {opened === null ? null : <ActionDialog {...props} {...opened} onDone={close} />}
+    </div>
+  );
+}
+
+interface ActionDialogProps extends FailureActionsProps {
+  readonly action: Action;
+}
+
+/** Shows how many runs the action affects, and applies it after confirmation. */
+function ActionDialog({ client, action, filter, description, onDone }: ActionDialogProps) {
+  const { verb, past, kind, effect } = ACTIONS[action];
+  const namespace = useSelectedNamespace();
+  const query = { ...filter, limit: CAUSES_MAX };
+  const { value, problem: loadError } = useFetch<FailureCausesResponse>(
+    client,
+    scopePath(namespace, 'v1/dead-letters/causes'),
+    query,
+    0,
+  );
+  const [includesAtMostOnce, setIncludesAtMostOnce] = useState(false);
+  const [state, setState] = useState<'asking' | 'busy' | 'done'>('asking');
+  const [statusText, setStatusText] = useState('');
+  const [problem, setProblem] = useState<RequestProblem | null>(null);
+  // Only the user stops the action. It continues if its row leaves the list, which the action itself can cause.
+  const isClosed = useRef(false);
+  const onClose = (): void => {
+    isClosed.current = true;
+    onDone();
+  };
+  const apply = async (causes: FailureCausesResponse): Promise<void> => {
+    setState('busy');
+    setProblem(null);
+    // Excludes failures that are newer than the ones the user confirmed, including retried runs that fail again.
+    const newestMs = Math.max(...causes.items.map(({ last_at }) => Date.parse(last_at)));
+    const oldestMs = Math.min(...causes.items.map(({ first_at }) => Date.parse(first_at)));
+    const chosen = {
+      ...filter,
+      ...(causes.next_cursor === null ? { from: new Date(oldestMs).toISOString() } : {}),
+      to: new Date(newestMs + 1).toISOString(),
+      ...(includesAtMostOnce || action === 'discard' ? {} : { delivery: 'at_least_once' }),
+    };
+    let cursor: string | null = null;
+    let [matched, done] = [0, 0];
+    do {
+      const body: string = JSON.stringify({ filter: chosen, limit: BULK_BATCH_SIZE, cursor });
+      const result = await sendWithRetries<RetryResponse>(
+        client,
+        scopePath(namespace, `v1/dead-letters/${action}`),
+        body,
+      );
+      if (!result.ok) {
+        setProblem(result.problem);
+        break;
+      }
+      matched += result.value.matched;
+      done += result.value.done;
+      cursor = result.value.next_cursor;
+      setStatusText(`${pluralize(done, 'run was', 'runs were')} ${past}${cursor === null ? '' : ' so far'}.`);
+    } while (cursor !== null && !isClosed.current);
+    const skipped = matched - done;
+    if (skipped > 0 && action === 'retry')
+      setStatusText(
+        (before) =>
+          `${before} ${pluralize(skipped, 'run was', 'runs were')} not retried: the task is paused, cancelled or busy.`,
+      );
+    setState('done');
+  };
+  const confirmation =
+    value === null
+      ? null
+      : action === 'discard'
+        ? buildDiscardConfirmation(value)
+        : buildRetryConfirmation(value, includesAtMostOnce);
+  return (
+    <Dialog
+      title={confirmation === null || state !== 'asking' ? `${verb} failed runs` : confirmation.title}
+      onClose={onClose}
+    >
+      {description === null ? null : <p class="strong">{description}</p>}
+      <ProblemAlert problem={loadError} />
+      <ProblemAlert problem={problem} />
+      {state !== 'asking' ? (
+        <p role="status">{state === 'busy' && statusText === '' ? 'Working …' : statusText}</p>
+      ) : confirmation === null ? (
+        loadError === null && <SkeletonLines lines={2} />
+      ) : (
+        <div class="stack-small">
+          {confirmation.runs === 0 ? null : <p>{effect}</p>}
+          {confirmation.atMostOnceLabel === null ? null : (
+            <label class="check">
+              <input
+                type="checkbox"
+                checked={includesAtMostOnce}
+                onChange={(event) => setIncludesAtMostOnce(event.currentTarget.checked)}
+              />
+              {confirmation.atMostOnceLabel}
+            </label>
+          )}
+          {confirmation.skippedLabel === null ? null : <p class="quiet">{confirmation.skippedLabel}</p>}
+        </div>
+      )}
+      <div class="buttons">
+        <Button onClick={onClose}>{state === 'asking' ? 'Cancel' : state === 'busy' ? 'Stop' : 'Close'}</Button>
+        {state !== 'asking' || value === null || confirmation === null ? null : (
+          <Button kind={kind} disabled={confirmation.runs === 0} onClick={() => void apply(value)}>
+            {confirmation.runs === 0 ? verb : `${verb} ${pluralize(confirmation.runs, 'run', 'runs')}`}
+          </Button>
+        )}
+      </div>
+    </Dialog>
+  );
+}
