@@ -1,5 +1,4 @@
 import { isReceiverUrl, NOT_CONNECTED_REASON } from '../../tasks/callbacks/receiver.ts';
-import { getWorkerNamespace } from '../../tasks/callbacks/target-filter.ts';
 import type { PathLatencyResponse, QueueResponse, TargetUsageResponse } from '../api/responses.ts';
 import { pluralize } from '../components/numbers.ts';
 
@@ -9,13 +8,7 @@ const SLOW_PATH_MS = 1_000;
 export const isSlow = ({ p99_ms }: Pick<PathLatencyResponse, 'p99_ms'>): boolean => (p99_ms ?? 0) >= SLOW_PATH_MS;
 export const formatPath = ({ path }: Pick<PathLatencyResponse, 'path'>): string => path ?? 'other paths';
 
-/** Formats a worker as `NAMESPACE/NAME`, like a task. An origin keeps its scheme unless it is HTTPS. */
-export function formatTarget(target: string): string {
-  if (!isReceiverUrl(target)) return target.replace(/^https:\/\//, '');
-  const namespace = getWorkerNamespace(target);
-  const name = target.slice('xcron://'.length);
-  return namespace === null ? name : `${namespace}/${name.replace(`.${namespace}`, '')}`;
-}
+export { formatTarget } from '../../tasks/callbacks/target-filter.ts';
 
 export interface TargetCondition {
   readonly label: string;

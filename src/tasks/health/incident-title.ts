@@ -1,0 +1,69 @@
+import { formatTarget } from '../callbacks/target-filter.ts';
+import { describeAttemptError } from '../runs/attempt-errors.ts';
+import type { CauseKind } from './health-states.ts';
+
+/** The fields of an incident in `GET /v1/health` that its title is made of. */
+interface ReportedIncident {
+  readonly kind: CauseKind;
+  readonly target: string | null;
+  readonly limit: string | null;
+  readonly cause: string | null;
+  readonly job?: string;
+  readonly error_type?: string;
+  readonly task_count: number;
+  readonly tasks: readonly {
+    readonly id: string;
+    readonly namespace?: string | null;
+    readonly key: string | null;
+    readonly name: string | null;
+  }[];
+}
+
+/** Names the cause of an incident, for the dashboard and the CLI. The result contains users' text, unescaped. */
+export function formatIncident(incident: ReportedIncident): string {
+  const { kind, target, limit, job } = incident;
+  const name = target === null ? 'the target' : formatTarget(target);
+  const failure = describeFailure(incident);
+  const reason = failure === null ? '' : ` (${failure})`;
+  switch (kind) {
+    case 'missed_deadline':
+      return `Success deadline missed: ${describeTasks(incident)}`;
+    case 'target_down':
+      return `Target down: ${name}${reason}`;
+    case 'no_worker':
+      return `No worker connected: ${name}`;
+    case 'failed_runs':
+      return job === undefined ? `Runs failing: ${name}${reason}` : `Jobs failing: ${name}:${job}${reason}`;
+    case 'notification_failed':
+      return `Notification not delivered: ${name}${reason}`;
+    case 'limit':
+      return limit === null ? 'Queued behind a rate limit' : `Queued behind limit ${limit}`;
+    case 'target_concurrency':
+      return `Concurrency limit reached: ${name}`;
+    case 'namespace_quota':
+      return 'Queued behind the in-flight quota of a namespace';
+    case 'node_concurrency':
+      return 'All slots of the nodes are in use';
+    case 'scheduling_paused':
+      return target === null ? 'All scheduling is paused' : `Jobs paused: ${name}`;
+    case 'no_leader':
+      return 'The cluster has no leader';
+    case 'no_sender':
+      return 'No node is available to send callbacks';
+    case 'queued':
+      return 'Runs are late, and the cause is not known';
+  }
+}
+
+function describeFailure({ cause, job, error_type }: ReportedIncident): string | null {
+  if (error_type !== undefined) return error_type;
+  // The status of a job is only a detail of the worker protocol.
+  if (cause === null || (job !== undefined && cause.startsWith('HTTP '))) return null;
+  return describeAttemptError(cause);
+}
+
+function describeTasks({ task_count, tasks: [first] }: ReportedIncident): string {
+  if (task_count > 1 || first === undefined) return `${task_count.toLocaleString('en-US')} tasks`;
+  const { id, namespace, key, name } = first;
+  return `${namespace == null ? '' : `${namespace}/`}${name ?? key ?? id}`;
+}

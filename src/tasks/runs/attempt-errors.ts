@@ -1,0 +1,26 @@
+/** The description of each attempt error code. A newer node may send codes that are not listed here. */
+const ERROR_LABELS: Readonly<Record<string, string>> = {
+  blocked_address: 'callbacks to this address are not allowed',
+  dns_failed: 'the host name was not found',
+  connect_refused: 'the connection was refused',
+  not_connected: 'no worker is connected',
+  connect_timeout: 'the connection timed out',
+  connect_failed: 'the connection failed',
+  tls_failed: 'the secure connection (TLS) failed',
+  secret_missing: 'a secret that the task references is missing',
+  request_invalid: 'the request is not valid HTTP',
+  headers_timeout: 'the target did not respond in time',
+  total_timeout: 'the request timed out',
+  connection_closed: 'the target closed the connection',
+  response_invalid: 'the response was not valid HTTP',
+  cancelled: 'the request was cancelled',
+  result_invalid: 'the result was too large or not JSON',
+  job_failed: 'the target reported a failure',
+  node_lost: 'its node failed',
+  job_silent: 'the target did not report in time',
+  target_down: 'the target was down for too long',
+  given_up: 'the run did not succeed within the task’s time limit',
+};
+
+export const describeAttemptError = (error: string): string =>
+  Object.hasOwn(ERROR_LABELS, error) ? (ERROR_LABELS[error] ?? error) : error;
