@@ -66,6 +66,10 @@ const DASHBOARD_TYPES = {
   LimitResponse: 'listLimits.items[]',
   LimitListResponse: 'listLimits',
   CalendarListResponse: 'listCalendars',
+  JobTypeResponse: 'listJobTypes.items[]',
+  JobTypeListResponse: 'listJobTypes',
+  WorkerProcessResponse: 'listWorkers.items[]',
+  WorkerListResponse: 'listWorkers',
 };
 
 const HEADER = '// Generated from the API schemas by ops/manual/response-types.ts. Do not edit: run `npm run manual`.';

@@ -34,6 +34,7 @@ const jobTypeSchema = closedObject({
   oldest_queued_at: nullable('string', 'When the oldest queued run was due.'),
   workers: countSchema('Connected processes that poll and can run the job.'),
   paused: Type.Boolean({ description: 'The job type or its worker name is paused.' }),
+  app_paused: Type.Boolean({ description: 'Its worker name is paused, so it cannot be resumed separately.' }),
 });
 
 const listJobTypes: ApiRoute = {
@@ -56,11 +57,12 @@ const listJobTypes: ApiRoute = {
     const listed = read.ok ? read.value : read;
     if (!listed?.ok) return listed === null ? UNSUPPORTED : unavailableError(listed.reason, listed.retryAfterMs);
     const { types, isTruncated, isPartial } = listed.value;
-    const items = types.map(({ receiver, oldestDueAtMs, isPaused, ...type }) => ({
+    const items = types.map(({ receiver, oldestDueAtMs, isPaused, isAppPaused, ...type }) => ({
       ...splitReceiverName(receiver),
       ...type,
       oldest_queued_at: toTimestamp(oldestDueAtMs),
       paused: isPaused,
+      app_paused: isAppPaused,
     }));
     return { status: 200, body: JSON.stringify({ items, truncated: isTruncated, partial: isPartial }) };
   },

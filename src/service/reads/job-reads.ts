@@ -68,6 +68,7 @@ async function listJobTypes(scope: WorkerScope, status: WorkerStatus, context: R
       oldestDueAtMs,
       workers: workers + (loads.get(formatReceiverUrl(receiver))?.workers ?? 0),
       isPaused: isJobPaused(meta, receiver, job),
+      isAppPaused: isJobPaused(meta, receiver, null),
     };
   });
   return {

@@ -463,3 +463,84 @@ export interface CalendarListResponse {
   /** False if there are too many tasks to count. `tasks` is then a lower bound. */
   readonly complete?: boolean;
 }
+
+export interface JobTypeResponse {
+  /** The worker name. */
+  readonly app: string;
+  /** Its namespace. */
+  readonly namespace: string | null;
+  /** The name of the job. */
+  readonly job: string;
+  readonly counts: {
+    /** Jobs and schedules that wait for their time or for a retry. */
+    readonly scheduled: number;
+    /** Runs that are due and wait for a worker. */
+    readonly queued: number;
+    /** Runs that a worker has or is about to get. */
+    readonly running: number;
+    /** Jobs and schedules that are paused individually. */
+    readonly paused: number;
+    /** Retained jobs that have ended, including failed ones. */
+    readonly completed: number;
+    /** Retained jobs and schedules that were cancelled. */
+    readonly cancelled: number;
+    /** Dead letters. */
+    readonly failed: number;
+  };
+  /** When the oldest queued run was due. */
+  readonly oldest_queued_at: string | null;
+  /** Connected processes that poll and can run the job. */
+  readonly workers: number;
+  /** The job type or its worker name is paused. */
+  readonly paused: boolean;
+  /** Its worker name is paused, so it cannot be resumed separately. */
+  readonly app_paused: boolean;
+}
+
+export interface JobTypeListResponse {
+  readonly items: readonly JobTypeResponse[];
+  /** The list is incomplete. Select a namespace or an `app`. */
+  readonly truncated: boolean;
+  /** Counts may be too low: the node is still counting, or has hit a limit. */
+  readonly partial: boolean;
+}
+
+export interface WorkerProcessResponse {
+  /** The worker name. */
+  readonly app: string;
+  /** Its namespace. */
+  readonly namespace: string | null;
+  /** The `worker` field of its polls. */
+  readonly id: string;
+  /** From the `identity` field of its polls, like `pid` and `sdk`. */
+  readonly host: string | null;
+  /** The process id. */
+  readonly pid: number | null;
+  /** The library that polls. */
+  readonly sdk: string | null;
+  /** The job types that it declares. Null if it takes all. */
+  readonly jobs: readonly string[] | null;
+  /** How many jobs it can run at a time. */
+  readonly slots: number;
+  /** False if its polls have stopped. */
+  readonly connected: boolean;
+  /** When it last polled for jobs or renewed a lease. */
+  readonly last_heartbeat_at: string;
+  /** The number of its running jobs. */
+  readonly running: number;
+  /** Up to 20 of them, oldest heartbeat first. */
+  readonly runs: readonly {
+    /** The id of the task. */
+    readonly task_id: string;
+    /** The number of the run. */
+    readonly run: number;
+    /** When the worker got the job, or last listed it as running. */
+    readonly last_heartbeat_at: string;
+  }[];
+}
+
+export interface WorkerListResponse {
+  readonly items: readonly WorkerProcessResponse[];
+  /** The list is incomplete. Select a namespace or an `app`. */
+  readonly truncated: boolean;
+}
