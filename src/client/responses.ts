@@ -407,6 +407,21 @@ export interface NamedTask {
 
 export interface ListedExecution extends Execution {
   readonly task: NamedTask;
+  /** Present if the task is a job. */
+  readonly job?: {
+    /** The worker name. */
+    readonly app: string;
+    /** The job type. */
+    readonly name: string;
+    /** The key with which the job was enqueued. */
+    readonly key: string | null;
+    /**
+     * The first 200 characters of the run's `data`, as JSON text. Null if it has none, or if it is no longer stored.
+     */
+    readonly payload: string | null;
+    /** The payload is longer. */
+    readonly payload_truncated: boolean;
+  };
   /** Scheme, host and port of the current callback of the task. */
   readonly target: string;
 }
@@ -418,6 +433,21 @@ export interface RunOfTask {
 
 export interface FailureGroup {
   readonly task: NamedTask;
+  /** Present if the task is a job. */
+  readonly job?: {
+    /** The worker name. */
+    readonly app: string;
+    /** The job type. */
+    readonly name: string;
+    /** The key with which the job was enqueued. */
+    readonly key: string | null;
+    /**
+     * The first 200 characters of the run's `data`, as JSON text. Null if it has none, or if it is no longer stored.
+     */
+    readonly payload: string | null;
+    /** The payload is longer. */
+    readonly payload_truncated: boolean;
+  };
   /** Scheme, host and port of the callback. */
   readonly target: string;
   /** The HTTP status or the error of the last attempt. */

@@ -9,6 +9,7 @@ import { CALLBACK_METHODS } from '../../tasks/task.ts';
 import { DROPPED_RUNS_LISTED_MAX, FAILING_TASKS_SCAN_MAX } from '../limits.ts';
 import { enumSchema } from '../requests/task-schema.ts';
 import { ERROR_CODES } from './error-catalogue.ts';
+import { jobSummarySchema } from './job-summary.ts';
 
 /** Response schemas for /openapi.json and the generated response types. Tests verify that real responses match them. */
 
@@ -339,6 +340,7 @@ export const deadLetterSchema = closedObject({ task: taskReferenceSchema, execut
 
 export const failureGroupSchema = closedObject({
   task: taskReferenceSchema,
+  job: jobSummarySchema,
   target: Type.String({ description: 'Scheme, host and port of the callback.' }),
   reason: Type.String({ description: 'The HTTP status or the error of the last attempt.' }),
   error_type: errorTypeSchema,

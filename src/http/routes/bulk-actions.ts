@@ -56,6 +56,7 @@ const bulkActionBody = closedObject({
       ),
       state: Type.Optional(enumSchema<TaskState>(['scheduled', 'paused', 'completed'], 'Tasks in this state.')),
       health: Type.Optional(enumSchema<HealthState>(HEALTH_STATES, 'Tasks in this health state.')),
+      one_time_jobs: Type.Optional(Type.Literal(false, { description: 'Tasks other than one-time jobs.' })),
       ids: Type.Optional(
         Type.Array(Type.String({ pattern: '^[1-9][0-9]{0,18}$' }), {
           minItems: 1,
@@ -70,7 +71,16 @@ const bulkActionBody = closedObject({
       ...NON_EMPTY_FILTER,
       dependentSchemas: {
         ...NON_EMPTY_FILTER.dependentSchemas,
-        ids: { properties: { tag: false, name: false, state: false, health: false, all: { const: false } } },
+        ids: {
+          properties: {
+            tag: false,
+            name: false,
+            state: false,
+            health: false,
+            one_time_jobs: false,
+            all: { const: false },
+          },
+        },
       },
     },
   ),
@@ -183,7 +193,8 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
       cursor = null,
       dry_run: isDryRun = false,
     } = json.value as Static<typeof bulkActionBody>;
-    const { all = false, ids, ...criteria } = filter;
+    const { all = false, ids, one_time_jobs: oneTimeJobs, ...fields } = filter;
+    const criteria = { ...fields, ...(oneTimeJobs === false ? { excludesOneTimeJobs: true } : {}) };
     const hasCriteria = Object.keys(criteria).length > 0;
     if (ids !== undefined && (hasCriteria || all))
       return fieldError('validation_failed', '/filter/ids', 'cannot be combined with another filter');

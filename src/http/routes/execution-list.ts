@@ -4,7 +4,6 @@ import { ok, type Result, refused } from '../../base/result.ts';
 import { UNAVAILABLE_RETRY_AFTER_MS } from '../../service/limits.ts';
 import type { ExecutionState } from '../../tasks/execution.ts';
 import { originOf } from '../../tasks/health/health.ts';
-import { parseTargetKeys } from '../../tasks/retries/outage.ts';
 import type { ExecutionFilter } from '../../tasks/runs/execution-filter.ts';
 import { parseTaskId } from '../../tasks/task.ts';
 import { TAG_CHARS_MAX } from '../limits.ts';
@@ -16,10 +15,12 @@ import {
   encodeExecutionListCursor,
   parsePageQuery,
 } from '../requests/pagination.ts';
+import { NAME_FILTER_PARAMETERS, parseTargetParameter, TARGET_PARAMETER } from '../requests/run-filter-parameters.ts';
 import { parseConsistency } from '../requests/shared-parameters.ts';
 import { enumSchema } from '../requests/task-schema.ts';
 import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound, TIME_BOUND_CHARS_MAX, toUtcMs } from '../requests/time-bound.ts';
 import { type ApiError, fieldError, unavailableError } from '../responses/api-error.ts';
+import { jobSummarySchema, toJobSummary } from '../responses/job-summary.ts';
 import { EXECUTION_STATES, executionSchema, pageSchema, taskReferenceSchema } from '../responses/schemas.ts';
 import { toExecutionJson, toTaskReference } from '../responses/task-json.ts';
 import type { ApiRequest, ApiRoute } from '../route.ts';
@@ -31,6 +32,7 @@ const STATE_PATTERN = `(${EXECUTION_STATES.join('|')})`;
 const listedExecutionSchema = closedObject({
   ...executionSchema.properties,
   task: taskReferenceSchema,
+  job: jobSummarySchema,
   target: Type.String({ description: 'Scheme, host and port of the current callback of the task.' }),
 });
 
@@ -47,7 +49,8 @@ export const listAllExecutionsRoute: ApiRoute = {
     ),
     task_id: optionalText(19, 'The id of a task. Its runs are ordered by run number instead of due time.'),
     tag: optionalText(TAG_CHARS_MAX, 'Runs of tasks with this tag.'),
-    target: optionalText(300, 'Runs of tasks that call this target: an origin, a worker, a route or a URL prefix.'),
+    ...NAME_FILTER_PARAMETERS,
+    target: TARGET_PARAMETER,
     namespace: optionalText(64, 'the name of the namespace whose runs are listed', NAMESPACE_PATTERN),
     from: optionalText(
       TIME_BOUND_CHARS_MAX,
@@ -83,6 +86,7 @@ export const listAllExecutionsRoute: ApiRoute = {
     const items = rows.map(({ task, execution }, index) => ({
       ...toExecutionJson(execution, queued[index]),
       task: toTaskReference(task),
+      job: toJobSummary(task, execution),
       target: originOf(task) ?? task.definition.callback.url,
     }));
     return { page: { items }, nextCursor: through && encodeExecutionListCursor(through) };
@@ -93,19 +97,31 @@ function parseFilter(query: ApiRequest['query'], nowMs: number): Result<Executio
   const invalid = (name: string, message: string) => refused(fieldError('validation_failed', `/${name}`, message));
   const parseOptional = <T>(text: string | undefined, parse: (text: string) => T | null) =>
     text === undefined ? undefined : parse(text);
-  const { tag, namespace } = query;
+  const { tag, namespace, app, job, name } = query;
   const states = query.state === undefined ? undefined : parseStates(query.state);
   const taskId = parseOptional(query.task_id, parseTaskId);
   if (taskId === null) return invalid('task_id', 'must be the id of a task');
-  const target = parseOptional(query.target, parseTarget);
-  if (target === null) return invalid('target', 'must be a URL such as https://example.com or xcron://reports');
+  const target = parseTargetParameter(query.target);
+  if (!target.ok) return target;
   const [from, to] = [query.from, query.to].map((text) => parseOptional(text, (one) => parseTimeBound(one, nowMs)));
   if (from === null) return invalid('from', INVALID_TIME_BOUND_MESSAGE);
   if (to === null) return invalid('to', INVALID_TIME_BOUND_MESSAGE);
   const [fromMs, toMs] = [from && toUtcMs(from), to && toUtcMs(to)];
   if (fromMs !== undefined && toMs !== undefined && toMs <= fromMs) return invalid('to', 'must be later than from');
   const excludesNotifications = query.notifications === 'false';
-  return ok({ states, taskId, tag, target, namespace, fromMs, toMs, excludesNotifications });
+  return ok({
+    states,
+    taskId,
+    tag,
+    app,
+    job,
+    name,
+    target: target.value,
+    namespace,
+    fromMs,
+    toMs,
+    excludesNotifications,
+  });
 }
 
 function parseStates(text: string): readonly ExecutionState[] {
@@ -113,9 +129,4 @@ function parseStates(text: string): readonly ExecutionState[] {
   const states = EXECUTION_STATES.filter((state) => names.has(state));
   // The API shows a preclaimed run that has become due as `attempting`.
   return names.has('attempting') ? [...states, 'held'] : states;
-}
-
-function parseTarget(url: string): string | null {
-  const keys = URL.canParse(url) ? parseTargetKeys(url) : null;
-  return keys === null || keys.origin === 'null' ? null : keys.location.replace(/\/$/, '');
 }

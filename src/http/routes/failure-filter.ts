@@ -6,12 +6,13 @@ import type { Consistency } from '../../service/reads/dispatcher.ts';
 import type { DeadLetter, RunFailure } from '../../store/state/queries/failures.ts';
 import { resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
 import { DELIVERY_GUARANTEES } from '../../tasks/fields/choices.ts';
-import { getJobType } from '../../tasks/jobs/job-type.ts';
+import { matchesNameFilter } from '../../tasks/jobs/name-filter.ts';
 import { ERROR_TYPE_CHARS_MAX } from '../../tasks/limits.ts';
 import { matchesTagFilter } from '../../tasks/notifications/notification.ts';
 import { parseTargetKeys } from '../../tasks/retries/outage.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import { FAILURES_BATCH_SIZE, FAILURES_GROUPED_MAX, TAG_CHARS_MAX, TASK_NAME_CHARS_MAX } from '../limits.ts';
+import { FAILURES_BATCH_SIZE, FAILURES_GROUPED_MAX, TAG_CHARS_MAX } from '../limits.ts';
+import { NAME_FILTER_PARAMETERS } from '../requests/run-filter-parameters.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../requests/task-draft.ts';
 import { enumSchema, instantSchema } from '../requests/task-schema.ts';
 import { type ApiError, fieldError, unavailableError } from '../responses/api-error.ts';
@@ -21,16 +22,12 @@ import { type ApiError, fieldError, unavailableError } from '../responses/api-er
 export const FAILURE_FILTER_PARAMETERS = {
   task_id: Type.Optional(Type.String({ maxLength: 19, description: 'Runs of this task.' })),
   tag: optionalText(TAG_CHARS_MAX, 'Runs of tasks with this tag.'),
-  name: optionalText(
-    TASK_NAME_CHARS_MAX,
-    'Runs of tasks whose name contains this text, ignoring case. For a task without a name, the key is matched instead.',
-  ),
+  ...NAME_FILTER_PARAMETERS,
   target: optionalText(200, 'Runs whose callback URL begins with this text.'),
   reason: optionalText(
     100,
     'Runs whose last attempt ended with this HTTP status or error, such as `500` or `timeout`.',
   ),
-  job: optionalText(TASK_NAME_CHARS_MAX, 'Runs of this job type, or `-` for tasks that have none.'),
   error_type: optionalText(ERROR_TYPE_CHARS_MAX, 'Runs whose last attempt threw this type of error, or `-` for none.'),
   origin: optionalText(
     300,
@@ -54,15 +51,14 @@ export const getCallbackOrigin = ({ definition }: Task): string =>
 
 export function matchesFailureFilter(
   task: Task,
-  { task_id, tag, name, target, origin, delivery, job }: FailureFilter,
+  { task_id, tag, name, target, origin, delivery, app, job }: FailureFilter,
 ): boolean {
   const { taskId, definition } = task;
   return (
     (task_id === undefined || taskId === task_id) &&
     (tag === undefined || matchesTagFilter(tag, definition.tags)) &&
-    (name === undefined || (definition.name ?? definition.key ?? '').toLowerCase().includes(name.toLowerCase())) &&
+    matchesNameFilter(definition, { app, job, name }) &&
     (target === undefined || resolveCallbackUrl(definition).startsWith(target)) &&
-    (job === undefined || (getJobType(definition) ?? '-') === job) &&
     (delivery === undefined || definition.delivery === delivery) &&
     (origin === undefined || getCallbackOrigin(task) === origin)
   );

@@ -18,6 +18,7 @@ import { NON_EMPTY_FILTER, parseConsistency } from '../requests/shared-parameter
 import { findTaskId } from '../requests/task-lookup.ts';
 import { emptyBodySchema } from '../requests/task-schema.ts';
 import { apiError, fieldError, submitOutcomeToApiError, unavailableError } from '../responses/api-error.ts';
+import { toJobSummary } from '../responses/job-summary.ts';
 import { deadLetterSchema, failureGroupSchema, pageSchema, taskSchema } from '../responses/schemas.ts';
 import { toExecutionJson, toTaskReference, toTimestamp } from '../responses/task-json.ts';
 import type { ApiRoute, PageResponse } from '../route.ts';
@@ -130,6 +131,7 @@ async function groupJson(node: SchedulerNode, { task, newest, count, firstAtMs }
   const run = await node.read('execution', { taskId: newest.taskId, run: newest.run }, { consistency: 'stale' });
   return {
     task: toTaskReference(task),
+    job: toJobSummary(task, run.ok ? run.value : undefined),
     target: getCallbackOrigin(task),
     reason: formatFailureReason(newest),
     error_type: newest.errorType ?? undefined,

@@ -1,6 +1,8 @@
 import { optionalText } from '../../admin/schema-builders.ts';
 import type { WithTask } from '../../service/reads/definition.ts';
 import type { MissedDueTimes } from '../../store/state/projection-protocol.ts';
+import { matchesTarget } from '../../tasks/callbacks/target-filter.ts';
+import { matchesNameFilter } from '../../tasks/jobs/name-filter.ts';
 import { matchesTagFilter } from '../../tasks/notifications/notification.ts';
 import type { TaskRecord } from '../../tasks/task.ts';
 import { TASK_KEY_CHARS_MAX } from '../../tasks/task-name.ts';
@@ -13,6 +15,7 @@ import {
   encodeMissedRunsCursor,
   parsePageQuery,
 } from '../requests/pagination.ts';
+import { NAME_FILTER_PARAMETERS, parseTargetParameter, TARGET_PARAMETER } from '../requests/run-filter-parameters.ts';
 import { parseConsistency } from '../requests/shared-parameters.ts';
 import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound, TIME_BOUND_CHARS_MAX, toUtcMs } from '../requests/time-bound.ts';
 import { fieldError, unavailableError } from '../responses/api-error.ts';
@@ -29,6 +32,9 @@ export const listMissedRoute: ApiRoute = {
   summary:
     'List the due times of all tasks that the misfire policy skipped, most recent first (only among the newest 50 events of each task)',
   query: buildPageQuerySchema(EXECUTION_PAGE_LIMITS, {
+    task_id: optionalText(19, 'The id of a task.'),
+    ...NAME_FILTER_PARAMETERS,
+    target: TARGET_PARAMETER,
     key: optionalText(TASK_KEY_CHARS_MAX, 'Tasks with this key.'),
     tag: optionalText(TAG_CHARS_MAX, 'Tasks with this tag.'),
     reason: optionalText(40, 'Due times that were skipped for this reason, such as `no_sender`.'),
@@ -47,10 +53,13 @@ export const listMissedRoute: ApiRoute = {
     const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeMissedRunsCursor);
     if (!page.ok) return page.error;
     const { limit, after } = page.value;
-    const { key, tag, reason } = query;
+    const { task_id: taskId, key, tag, reason, app, job, name } = query;
+    const target = parseTargetParameter(query.target);
+    if (!target.ok) return target.error;
     const since = query.since === undefined ? undefined : parseTimeBound(query.since, clock.nowMs());
     if (since === null) return fieldError('validation_failed', '/since', INVALID_TIME_BOUND_MESSAGE);
-    const scanned = (key ?? tag ?? reason) === undefined ? limit : EXECUTION_PAGE_ITEMS_MAX;
+    const isFiltered = (taskId ?? key ?? tag ?? reason ?? app ?? job ?? name ?? target.value) !== undefined;
+    const scanned = isFiltered ? EXECUTION_PAGE_ITEMS_MAX : limit;
     const read = await node.read(
       'missed',
       { after, limit: scanned + 1 },
@@ -61,6 +70,9 @@ export const listMissedRoute: ApiRoute = {
     const recent = rows.filter(({ row }) => since === undefined || row.atMs >= toUtcMs(since));
     const matching = recent.filter(
       (row) =>
+        (taskId === undefined || row.task.taskId === taskId) &&
+        matchesNameFilter(row.task.definition, { app, job, name }) &&
+        (target.value === undefined || matchesTarget(target.value, row.task.definition)) &&
         (key === undefined || row.task.definition.key === key) &&
         (tag === undefined || matchesTagFilter(tag, row.task.definition.tags)) &&
         (reason === undefined || findRecord(row)?.reason === reason),

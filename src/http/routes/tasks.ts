@@ -356,6 +356,9 @@ const listTasks: ApiRoute = {
         '`false` omits notification tasks. A filter by namespace, by health or by another tag than `xcron:notice` always omits them.',
       ),
     ),
+    one_time_jobs: Type.Optional(
+      enumSchema(['true', 'false'], '`false` omits one-time jobs, which leaves schedules and HTTP tasks.'),
+    ),
     runs: buildCountParameterSchema(
       RECENT_RUNS_MAX,
       'the maximum number of `recent_runs` per task; by default, none are included',
@@ -375,6 +378,7 @@ const listTasks: ApiRoute = {
       ...(query.target === undefined ? {} : { target: query.target }),
       ...(query.limit_name === undefined ? {} : { limit: query.limit_name }),
       ...(query.calendar === undefined ? {} : { calendar: query.calendar }),
+      excludesOneTimeJobs: query.one_time_jobs === 'false',
       newestFirst: query.order === 'newest',
     };
     const display = {

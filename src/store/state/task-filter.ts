@@ -1,4 +1,5 @@
 import { matchesTarget } from '../../tasks/callbacks/target-filter.ts';
+import { isOneTimeJob } from '../../tasks/jobs/job-type.ts';
 import type { Task, TaskState } from '../../tasks/task.ts';
 import type { TaskKeyRef } from '../../tasks/task-name.ts';
 import { compareTaskIds } from './positions.ts';
@@ -18,6 +19,7 @@ export interface TaskFilter {
   readonly within?: readonly string[];
   /** Excludes tasks with this tag. */
   readonly without?: string;
+  readonly excludesOneTimeJobs?: boolean;
   readonly key?: TaskKeyRef;
   readonly namespace?: string;
   /**
@@ -70,6 +72,7 @@ export function createTaskPredicate(filter: TaskFilter): (task: Task) => boolean
       return false;
     if (within !== undefined && !task.definition.tags.some((one) => within.includes(one))) return false;
     if (without !== undefined && task.definition.tags.includes(without)) return false;
+    if (filter.excludesOneTimeJobs === true && isOneTimeJob(task)) return false;
     if (filter.limit !== undefined && task.definition.limit !== filter.limit) return false;
     if (filter.target !== undefined && !matchesTarget(filter.target, task.definition)) return false;
     const { callback, ...named } = task.definition;

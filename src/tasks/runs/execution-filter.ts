@@ -2,13 +2,14 @@ import { isInScope } from '../access/access-scope.ts';
 import { matchesTarget } from '../callbacks/target-filter.ts';
 import type { AccessScope } from '../decide/command.ts';
 import type { Execution, ExecutionState } from '../execution.ts';
+import { matchesNameFilter, type NameFilter } from '../jobs/name-filter.ts';
 import { matchesTagFilter, NOTIFICATION_TAG } from '../notifications/notification.ts';
 import type { Task, TaskId } from '../task.ts';
 import { isVisibleToClients } from './preclaim.ts';
 
 /** The filter of the list of all executions. The state file and the overlay use the same predicates. */
 
-export interface ExecutionFilter {
+export interface ExecutionFilter extends NameFilter {
   readonly states?: readonly ExecutionState[] | undefined;
   readonly taskId?: TaskId | undefined;
   /** The range of due times. `toMs` is exclusive. */
@@ -42,9 +43,12 @@ export function matchesExecutionTask(task: Pick<Task, 'definition'>, filter: Exe
     (namespace === undefined || definition.namespace === namespace) &&
     (tag === undefined || matchesTagFilter(tag, definition.tags)) &&
     !(excludesNotifications === true && definition.tags.includes(NOTIFICATION_TAG)) &&
+    matchesNameFilter(definition, filter) &&
     (target === undefined || matchesTarget(target, definition))
   );
 }
 
-export const dependsOnTask = ({ tag, target, namespace, excludesNotifications, scope }: ExecutionFilter): boolean =>
-  (tag ?? target ?? namespace ?? scope) !== undefined || excludesNotifications === true;
+export function dependsOnTask(filter: ExecutionFilter): boolean {
+  const { tag, app, job, name, target, namespace, excludesNotifications, scope } = filter;
+  return (tag ?? app ?? job ?? name ?? target ?? namespace ?? scope) !== undefined || excludesNotifications === true;
+}

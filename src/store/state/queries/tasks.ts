@@ -1,5 +1,6 @@
 import type Database from 'better-sqlite3';
 import { matchesTarget } from '../../../tasks/callbacks/target-filter.ts';
+import { getJobType } from '../../../tasks/jobs/job-type.ts';
 import type { Task, TaskId } from '../../../tasks/task.ts';
 import { TASKS_WITH_KEY_SQL, toKeyParameters } from '../key-tags.ts';
 import { estimateTaskBytes, type Overlay } from '../overlay.ts';
@@ -101,6 +102,9 @@ export function createTaskSearch(
     (target: string, namespace: string | null, url: string) =>
       Number(matchesTarget(target, { ...(namespace === null ? {} : { namespace }), callback: { url } })),
   );
+  database.function('job_type', { deterministic: true }, (name: string | null, url: string) =>
+    getJobType({ name, callback: { url } }),
+  );
 
   /** The SQL depends only on which fields a filter has, so the number of statements is bounded. */
   function select(sql: string, parameters: object): TaskId[] {
@@ -127,7 +131,7 @@ export function createTaskSearch(
       limitName: filter.limit ?? null,
       after: BigInt(after ?? start),
       rows:
-        (filter.search ?? filter.target ?? filter.limit) === undefined
+        (filter.search ?? filter.target ?? filter.limit) === undefined && filter.excludesOneTimeJobs !== true
           ? rowsMax
           : Math.min(rowsMax, SEARCH_DEFINITIONS_MAX),
     };
@@ -207,6 +211,11 @@ function buildScan(filter: TaskFilter): IndexScan {
   }
   const definitionMatches = (condition: string): string =>
     `EXISTS (SELECT 1 FROM definitions WHERE definitions.id = walk.id AND iif(json_valid(definition), ${condition}, 0))`;
+  if (filter.excludesOneTimeJobs === true)
+    conditions.push(
+      definitionMatches(`definition ->> '$.definition.schedule.kind' <> 'once'
+         OR job_type(definition ->> '$.definition.name', definition ->> '$.definition.callback.url') IS NULL`),
+    );
   if (filter.limit !== undefined)
     conditions.push(definitionMatches(`definition ->> '$.definition.limit' = @limitName`));
   if (filter.target !== undefined)

@@ -1,0 +1,48 @@
+import { Type } from 'typebox';
+import { closedObject, nullable } from '../../admin/schema-builders.ts';
+import { callbackAtLastAttempt } from '../../tasks/callbacks/callback-history.ts';
+import type { Execution } from '../../tasks/execution.ts';
+import { getJobType } from '../../tasks/jobs/job-type.ts';
+import type { Task } from '../../tasks/task.ts';
+import { extractRawJson } from '../requests/json-body.ts';
+
+/** What tells the jobs of one type apart in a list of runs. A caller who sees a run may also read its task's body. */
+
+const PAYLOAD_PREVIEW_CHARS_MAX = 200;
+
+export const jobSummarySchema = Type.Optional(
+  closedObject(
+    {
+      app: Type.String({ description: 'The worker name.' }),
+      name: Type.String({ description: 'The job type.' }),
+      key: nullable('string', 'The key with which the job was enqueued.'),
+      payload: nullable(
+        'string',
+        `The first ${PAYLOAD_PREVIEW_CHARS_MAX} characters of the run's \`data\`, as JSON text. Null if it has none, or if it is no longer stored.`,
+      ),
+      payload_truncated: Type.Boolean({ description: 'The payload is longer.' }),
+    },
+    { description: 'Present if the task is a job.' },
+  ),
+);
+
+export function toJobSummary(task: Task, execution: Execution | undefined): object | undefined {
+  const { name, key = null } = task.definition;
+  const job = getJobType(task.definition);
+  if (job === null || name === null) return undefined;
+  const payload = execution === undefined ? null : findPayload(task, execution);
+  return {
+    app: name.slice(0, name.indexOf(':')),
+    name: job,
+    key: key?.startsWith(`${name}:`) ? key.slice(name.length + 1) : key,
+    payload: payload?.slice(0, PAYLOAD_PREVIEW_CHARS_MAX).toWellFormed() ?? null,
+    payload_truncated: payload !== null && payload.length > PAYLOAD_PREVIEW_CHARS_MAX,
+  };
+}
+
+/** A later enqueue with the same key replaces the task's payload, but not the one that this run has received. */
+function findPayload(task: Task, execution: Execution): string | null {
+  const callback = execution.attempts.length === 0 ? task.definition.callback : callbackAtLastAttempt(task, execution);
+  const body = (execution.own ?? callback)?.body ?? null;
+  return body === null ? null : extractRawJson(body, ['data']);
+}

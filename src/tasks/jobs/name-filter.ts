@@ -1,0 +1,22 @@
+import type { TaskDefinition } from '../task.ts';
+import { getJobType } from './job-type.ts';
+
+/** Selects tasks by job type or name. All lists of runs share it. */
+export interface NameFilter {
+  readonly app?: string | undefined;
+  /** A job type, or `NO_JOB_TYPE`. */
+  readonly job?: string | undefined;
+  /** A part of the name, in any case. A task without a name is matched by its key. */
+  readonly name?: string | undefined;
+}
+
+export const NO_JOB_TYPE = '-';
+
+export function matchesNameFilter(definition: TaskDefinition, { app, job, name }: NameFilter): boolean {
+  const jobType = getJobType(definition);
+  return (
+    (app === undefined || (jobType !== null && definition.name === `${app}:${jobType}`)) &&
+    (job === undefined || (jobType ?? NO_JOB_TYPE) === job) &&
+    (name === undefined || (definition.name ?? definition.key ?? '').toLowerCase().includes(name.toLowerCase()))
+  );
+}
