@@ -30,6 +30,7 @@ const SECTION_BY_PAGE: Readonly<Record<Route['page'], NavSection | null>> = {
   run: 'tasks',
   edit: 'tasks',
   new: 'tasks',
+  jobs: 'jobs',
   runs: 'runs',
   targets: 'targets',
   target: 'targets',
@@ -38,8 +39,8 @@ const SECTION_BY_PAGE: Readonly<Record<Route['page'], NavSection | null>> = {
   limit: 'limits',
   calendars: 'calendars',
   calendar: 'calendars',
-  failed: 'failed',
-  missed: 'failed',
+  failed: 'runs',
+  missed: 'runs',
   cluster: 'cluster',
   nowhere: null,
 };
@@ -52,6 +53,7 @@ const TITLE_BY_PAGE: Readonly<Record<Route['page'], string | null>> = {
   run: null,
   edit: null,
   new: 'New task',
+  jobs: 'Jobs',
   runs: 'Runs',
   targets: 'Targets',
   target: null,
@@ -119,6 +121,7 @@ function Content({ page, route }: { readonly page: PageContext; readonly route: 
           <NewTaskPage key={route.like ?? ''} page={page} like={route.like} />
         </RequireEditor>
       );
+    case 'jobs':
     case 'targets':
     case 'target':
     case 'workers':

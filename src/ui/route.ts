@@ -13,7 +13,7 @@ export type Route =
   | { readonly page: 'failed'; readonly filter: FailureFilter; readonly cursors: PageCursors }
   | { readonly page: 'missed'; readonly cursors: PageCursors }
   | { readonly page: 'runs'; readonly filter: RunListFilter; readonly cursors: PageCursors }
-  | { readonly page: 'targets' | 'workers' | 'limits' | 'calendars' }
+  | { readonly page: 'jobs' | 'targets' | 'workers' | 'limits' | 'calendars' }
   | { readonly page: 'target' | 'limit' | 'calendar'; readonly name: string }
   | { readonly page: 'cluster' }
   | { readonly page: 'nowhere' };
@@ -153,7 +153,8 @@ export function parseRoute(hash: string): Route {
   if (page === 'failed') return { page, filter: parseFilter(EMPTY_FAILURE_FILTER), cursors };
   if (page === 'missed') return { page, cursors };
   if (page === 'runs') return { page, filter: parseFilter(EMPTY_RUN_FILTER), cursors };
-  if (page === 'cluster' || page === 'targets' || page === 'workers' || page === 'limits' || page === 'calendars')
+  if (page === 'cluster') return { page };
+  if (page === 'jobs' || page === 'targets' || page === 'workers' || page === 'limits' || page === 'calendars')
     return { page };
   return { page: 'nowhere' };
 }

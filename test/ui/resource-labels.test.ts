@@ -1,13 +1,22 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { describeExpiry, findNextDay, listMonthCells, parseDayRange } from '../../src/ui/resources/calendar-days.ts';
+import { describeExpiry, findNextDay, parseDayRange } from '../../src/ui/resources/calendar-days.ts';
 import { describeCondition, formatTarget } from '../../src/ui/resources/resource-labels.ts';
 
 const SINCE = '2027-01-04T21:50:00.000Z';
 
 test('a target is shown as up only if there is evidence for it', () => {
   const target = 'https://api.example';
-  const up = { target, state: 'up', outages: [], queued: 0, in_flight: 0, requests: 1, connected_since: null } as const;
+  const up = {
+    target,
+    state: 'up',
+    outages: [],
+    queued: 0,
+    queues: [],
+    in_flight: 0,
+    requests: 1,
+    connected_since: null,
+  } as const;
   const outage = { target, state: 'down', since: SINCE, reason: '502' } as const;
   const worker = { ...up, target: 'xcron://mail' };
   assert.deepEqual(
@@ -21,6 +30,8 @@ test('a target is shown as up only if there is evidence for it', () => {
       worker,
       { ...worker, queued: 2 },
       { ...worker, connected_since: SINCE },
+      { ...worker, queued: 2, queues: [{ hold: 'paused', depth: 2 }] },
+      { ...worker, in_flight: 1 },
     ].map((usage) => Object.values(describeCondition(usage))),
     [
       ['up', 'good', null],
@@ -31,7 +42,9 @@ test('a target is shown as up only if there is evidence for it', () => {
       ['1 path down', 'bad', SINCE],
       ['not connected', 'idle', null],
       ['disconnected', 'bad', null],
-      ['connected', 'good', SINCE],
+      ['connected', 'good', null],
+      ['not connected', 'idle', null],
+      ['disconnected', 'bad', null],
     ],
   );
 });
@@ -56,9 +69,4 @@ test('the next excluded day is today within a range', () => {
     ['2027-05-02', '2027-12-25', '2027-12-27'].map((today) => findNextDay(ranges, today)),
     ['2027-12-24', '2027-12-25', null],
   );
-});
-
-test('a month starts in the column of its weekday, and has its leap day', () => {
-  const cells = listMonthCells(2028, 1);
-  assert.deepEqual([cells[0], cells[1], cells.at(-1)], [null, '2028-02-01', '2028-02-29']);
 });

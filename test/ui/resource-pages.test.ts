@@ -114,17 +114,20 @@ describe('the resource pages in a browser', () => {
     await page.getByRole('link', { name: 'holidays' }).click();
     await row(page, 'Tasks', 'Report').waitFor();
     assert.equal(await row(page, 'Tasks', /./).count(), 1);
-    assert.deepEqual(await page.locator('.day-excluded').allInnerTexts(), ['1', '24', '25', '26']);
-    assert.deepEqual(await page.locator('.day-workday').allInnerTexts(), ['8']);
+    await page.getByText(/24 Dec \d+ – \w+ 26 Dec/).waitFor();
+    await page
+      .locator('section', { hasText: 'Extra workdays' })
+      .getByText(/ 8 May/)
+      .waitFor();
     assert.deepEqual(await page.locator('.day-name').allInnerTexts(), ['<b>May Day', 'Kite Day (marked "Observance")']);
     await assertAccessible(page, 'a calendar');
   });
 
   test('the namespace switcher filters the workers', async (t) => {
     const page = await signIn(t, '#/workers');
-    await row(page, 'Workers', /billing\/invoices.*no worker connected.*disconnected/).waitFor();
+    await row(page, 'Apps', /billing\/invoices.*no worker connected.*disconnected/).waitFor();
     await page.getByLabel('Show namespace').selectOption('mail');
-    await row(page, 'Workers', 'billing/invoices').waitFor({ state: 'detached' });
+    await row(page, 'Apps', 'billing/invoices').waitFor({ state: 'detached' });
     await page.getByRole('link', { name: 'mail/sender' }).click();
     await page.getByText('1 run is queued until a worker with this name connects.').waitFor();
     await row(page, 'Tasks', 'Newsletter').waitFor();

@@ -15,7 +15,6 @@ import { formatDateTime, formatStartTime } from '../components/relative-time.ts'
 import { type Column, Table } from '../components/table.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
 import { replayUrl } from '../debug/replay-link.ts';
-import { LiveBadge } from '../live/live-badge.tsx';
 import { type LiveEvent, useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { inspectorUrl, runUrl } from '../route.ts';
@@ -54,7 +53,7 @@ export function ClusterPage({ page }: { readonly page: PageContext }) {
   const mayOperate = useHasRole('operator');
   return (
     <>
-      <PageHeader title="Cluster" status={<LiveBadge events={events} />}>
+      <PageHeader title="Cluster">
         {value?.scheduling === 'running' && mayOperate ? (
           <Button kind="danger" onClick={() => setOperation(pauseScheduling)}>
             Pause all scheduling

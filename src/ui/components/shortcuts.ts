@@ -12,6 +12,7 @@ export interface Shortcut {
 export const SHORTCUTS: readonly Shortcut[] = [
   { keys: 'g n', description: 'Overview', url: '#/' },
   { keys: 'g t', description: 'Tasks', url: '#/tasks' },
+  { keys: 'g j', description: 'Jobs', url: '#/jobs' },
   { keys: 'g r', description: 'Runs', url: '#/runs' },
   { keys: 'g f', description: 'Failures', url: '#/failed' },
   { keys: 'g c', description: 'Cluster', url: '#/cluster' },

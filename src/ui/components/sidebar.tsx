@@ -5,6 +5,7 @@ import {
   FlaskConical,
   Gauge,
   Globe,
+  Layers,
   LayoutDashboard,
   ListChecks,
   LogOut,
@@ -14,11 +15,11 @@ import {
   Server,
   Sun,
   SunMoon,
-  TriangleAlert,
   UserRound,
   Workflow,
 } from 'lucide-preact';
 import { useState } from 'preact/hooks';
+import { ConnectionStatus } from '../live/connection-status.tsx';
 import { isStandaloneFile, type PageContext } from '../page.ts';
 import { openSearch } from '../search/open-search.ts';
 import { Button } from './button.tsx';
@@ -32,8 +33,8 @@ const LINK_GROUPS = [
   [
     ['now', 'Overview', './#/', LayoutDashboard],
     ['tasks', 'Tasks', './#/tasks', CalendarClock],
+    ['jobs', 'Jobs', './#/jobs', Layers],
     ['runs', 'Runs', './#/runs', ListChecks],
-    ['failed', 'Failures', './#/failed', TriangleAlert],
   ],
   [
     ['targets', 'Targets', './#/targets', Globe],
@@ -55,10 +56,13 @@ export function Sidebar({ page, section }: { readonly page: PageContext; readonl
   const isDashboard = !isStandaloneFile && section !== 'debugger' && section !== 'sandbox';
   return (
     <header class="sidebar">
-      <a class="brand" {...(isStandaloneFile ? {} : { href: './#/' })}>
-        <img src="./icon.svg" alt="" width="22" height="22" />
-        xcron
-      </a>
+      <div class="sidebar-head">
+        <a class="brand" {...(isStandaloneFile ? {} : { href: './#/' })}>
+          <img src="./icon.svg" alt="" width="22" height="22" />
+          xcron
+        </a>
+        {isDashboard && page.session.refusal() === null ? <ConnectionStatus events={page.events} /> : null}
+      </div>
       {isDashboard ? <NamespaceSwitcher client={page.client} /> : null}
       {isStandaloneFile || section === 'sandbox' ? null : (
         <button type="button" class="button search-button" aria-label="Search" onClick={() => openSearch('')}>

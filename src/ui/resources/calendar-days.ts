@@ -31,16 +31,6 @@ export function describeExpiry(lastDay: string, today: string) {
   return { label: `expires ${when}`, tone: 'warn' } as const;
 }
 
-/** Returns the cells of a month whose weeks start on Monday, with null before its first day. January is month 0. */
-export function listMonthCells(year: number, month: number): readonly (string | null)[] {
-  const firstMs = Date.UTC(year, month, 1);
-  const length = (Date.UTC(year, month + 1, 1) - firstMs) / DAY_MS;
-  return [
-    ...new Array<null>((new Date(firstMs).getUTCDay() + 6) % 7).fill(null),
-    ...Array.from({ length }, (_, at) => new Date(firstMs + at * DAY_MS).toISOString().slice(0, 10)),
-  ];
-}
-
 const dayFormat = new Intl.DateTimeFormat('en-GB', {
   weekday: 'short',
   day: 'numeric',

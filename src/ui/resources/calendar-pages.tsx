@@ -1,4 +1,4 @@
-import { Briefcase, CalendarDays, CalendarOff, ChevronLeft, ChevronRight, List } from 'lucide-preact';
+import { Briefcase, CalendarDays, CalendarOff, ChevronLeft, ChevronRight } from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import type { CalendarListResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
@@ -16,21 +16,11 @@ import { type Column, Table } from '../components/table.tsx';
 import { useTitle } from '../components/title.ts';
 import type { PageContext } from '../page.ts';
 import { calendarUrl } from '../route.ts';
-import {
-  countDays,
-  type DayRange,
-  describeExpiry,
-  findNextDay,
-  formatDay,
-  listMonthCells,
-  parseDayRange,
-} from './calendar-days.ts';
+import { countDays, type DayRange, describeExpiry, findNextDay, formatDay, parseDayRange } from './calendar-days.ts';
 import { FetchStatus, Missing } from './resource-parts.tsx';
 import { ResourceTasks } from './resource-tasks.tsx';
 
 const REFRESH_INTERVAL_MS = 30_000;
-const MONTHS = 'January February March April May June July August September October November December'.split(' ');
-const WEEKDAYS = ['Mo', 'Tu', 'We', 'Th', 'Fr', 'Sa', 'Su'];
 
 type Calendar = CalendarListResponse['items'][number];
 
@@ -190,15 +180,10 @@ function CalendarDetails({ calendar }: { readonly calendar: Calendar }) {
           { label: 'Tasks', value: formatCount(calendar.tasks ?? 0) },
         ]}
       />
-      <div class="calendar-layout">
-        <Panel title={String(year)} icon={CalendarDays} actions={yearButtons}>
-          <YearGrid year={year} ranges={inYear} workdays={workdaysInYear} today={today} />
-        </Panel>
-        <Panel title={`Excluded days in ${year}`} icon={List}>
-          {inYear.length === 0 ? <p class="card-body quiet">None.</p> : null}
-          <DayList items={inYear.map(withNames('day_off'))} today={today} />
-        </Panel>
-      </div>
+      <Panel title={`Excluded days in ${year}`} icon={CalendarDays} actions={yearButtons}>
+        {inYear.length === 0 ? <p class="card-body quiet">None.</p> : null}
+        <DayList items={inYear.map(withNames('day_off'))} today={today} />
+      </Panel>
       {workdaysInYear.length === 0 ? null : (
         <Panel title={`Extra workdays in ${year}`} icon={Briefcase}>
           <DayList items={workdaysInYear.map(withNames('workday'))} today={today} />
@@ -232,48 +217,5 @@ function DayList({ items, today }: DayListProps) {
         </li>
       ))}
     </ul>
-  );
-}
-
-interface YearGridProps {
-  readonly year: number;
-  readonly ranges: readonly DayRange[];
-  readonly workdays: readonly DayRange[];
-  readonly today: string;
-}
-
-/** Screen readers get the list beside the grid instead of 365 cells. */
-function YearGrid({ year, ranges, workdays, today }: YearGridProps) {
-  const renderDay = (day: string | null) => {
-    if (day === null) return <span />;
-    const hasDay = ({ from, through }: DayRange): boolean => from <= day && day <= through;
-    const workdayClass = workdays.some(hasDay) ? 'day-workday' : '';
-    return (
-      <span
-        key={day}
-        class={`${ranges.some(hasDay) ? 'day-excluded' : workdayClass} ${day === today ? 'day-today' : ''}`}
-      >
-        {Number(day.slice(8))}
-      </span>
-    );
-  };
-  return (
-    <div
-      class="year-grid"
-      role="img"
-      aria-label={`The months of ${year}, with the excluded days and extra workdays marked`}
-    >
-      {MONTHS.map((name, month) => (
-        <div key={name} class="month-grid">
-          <span class="month-name">{name}</span>
-          {WEEKDAYS.map((weekday) => (
-            <span key={weekday} class="quiet">
-              {weekday[0]}
-            </span>
-          ))}
-          {listMonthCells(year, month).map(renderDay)}
-        </div>
-      ))}
-    </div>
   );
 }

@@ -7,6 +7,7 @@ import { useSelectedNamespace } from '../components/namespace.tsx';
 import { formatCount, pluralize } from '../components/numbers.ts';
 import { PageHeader } from '../components/page-header.tsx';
 import { Panel } from '../components/panel.tsx';
+import { useUser } from '../components/permission.tsx';
 import { EmptyState } from '../components/placeholders.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import { TaskName } from '../components/task-name.tsx';
@@ -33,10 +34,16 @@ function useLimits({ client }: PageContext, name?: string) {
 
 function LimitBadge({ limit }: { readonly limit: LimitResponse }) {
   const { concurrency, in_use: inUse, queued, queues } = limit;
+  const [namespace, user] = [useSelectedNamespace(), useUser()];
   if (concurrency !== null && inUse >= concurrency) return <Badge tone={queued ? 'warn' : 'accent'}>full</Badge>;
   if (queues.some(({ blocked_by: blocker }) => blocker === 'rate_limit'))
     return <Badge tone="warn">rate limited</Badge>;
-  return queued === null ? <Badge tone="idle">unknown</Badge> : <Badge tone="good">available</Badge>;
+  if (queued === null) return <Badge tone="idle">unknown</Badge>;
+  if (queued > 0) return <Badge tone="warn">runs queued</Badge>;
+  // The queues of other namespaces are not listed, and they may be using up the rate.
+  if (limit.rate !== null && (namespace || user?.namespace))
+    return <Badge tone="idle">none queued in this namespace</Badge>;
+  return <Badge tone="good">available</Badge>;
 }
 
 function HeldBy({ limit: { holders, in_use: inUse } }: { readonly limit: LimitResponse }) {

@@ -13,7 +13,13 @@ interface MergedQueue extends QueueResponse {
 export function mergeQueues(queues: readonly QueueResponse[]): readonly MergedQueue[] {
   const merged = new Map<string, MergedQueue>();
   for (const queue of queues) {
-    const key = JSON.stringify([queue.target, queue.blocked_by, getBlockingLimit(queue)]);
+    const key = JSON.stringify([
+      queue.target,
+      queue.blocked_by,
+      getBlockingLimit(queue),
+      queue.hold,
+      queue.hold && queue.job,
+    ]);
     const previous = merged.get(key) ?? { ...queue, key, depth: 0, namespaces: [] };
     const isOlder = Date.parse(queue.oldest_scheduled_at) < Date.parse(previous.oldest_scheduled_at);
     merged.set(key, {

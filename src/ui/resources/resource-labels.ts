@@ -1,4 +1,9 @@
-import { isReceiverUrl, NOT_CONNECTED_REASON } from '../../tasks/callbacks/receiver.ts';
+import {
+  formatReceiverUrl,
+  isReceiverUrl,
+  NOT_CONNECTED_REASON,
+  qualifyReceiverName,
+} from '../../tasks/callbacks/receiver.ts';
 import type { PathLatencyResponse, QueueResponse, TargetUsageResponse } from '../api/responses.ts';
 import { pluralize } from '../components/numbers.ts';
 
@@ -10,24 +15,50 @@ export const formatPath = ({ path }: Pick<PathLatencyResponse, 'path'>): string 
 
 export { formatTarget } from '../../tasks/callbacks/target-filter.ts';
 
+export const getAppTarget = ({ namespace, app }: { readonly namespace: string | null; readonly app: string }): string =>
+  formatReceiverUrl(qualifyReceiverName(namespace ?? undefined, app));
+
+/** Counts the queued runs that need a worker now. Paused jobs do not. */
+export const countUnpaused = ({ queued, queues }: Pick<TargetUsageResponse, 'queued' | 'queues'>): number =>
+  queues.reduce((count, { hold, depth }) => (hold === 'paused' ? count - depth : count), queued ?? 0);
+
+/** Jobs are described without HTTP terms. */
+export const HTTP_TERMS = {
+  target: 'Target',
+  inFlight: 'In flight',
+  requests: 'Requests',
+  path: 'Path',
+  latency: 'Latency',
+};
+export const JOB_TERMS = { target: 'App', inFlight: 'Running', requests: 'Attempts', path: 'Job', latency: 'Duration' };
+export type TargetTerms = typeof HTTP_TERMS;
+
 export interface TargetCondition {
   readonly label: string;
   readonly tone: 'good' | 'warn' | 'bad' | 'idle';
   readonly since: string | null;
 }
 
-type ConditionFields = 'target' | 'state' | 'outages' | 'queued' | 'in_flight' | 'requests' | 'connected_since';
+type ConditionFields =
+  | 'target'
+  | 'state'
+  | 'outages'
+  | 'queued'
+  | 'queues'
+  | 'in_flight'
+  | 'requests'
+  | 'connected_since';
 
 /** Summarizes a target's state. A target counts as up only if it has had requests, or a worker is connected. */
 export function describeCondition(usage: Pick<TargetUsageResponse, ConditionFields>): TargetCondition {
-  const { target, state, outages, queued, requests, connected_since: connectedSince } = usage;
+  const { target, state, outages, requests, connected_since: connectedSince } = usage;
   if (state === null) return { label: 'unknown', tone: 'idle', since: null };
   const isWorker = isReceiverUrl(target);
   const outage = outages.find((one) => one.target === target);
   const since = outage?.since ?? null;
   if (isWorker && connectedSince === null) {
-    const isMissed = (queued ?? 0) > 0;
-    return { label: isMissed ? 'disconnected' : 'not connected', tone: isMissed ? 'bad' : 'idle', since };
+    const isNeeded = countUnpaused(usage) > 0 || Boolean(usage.in_flight);
+    return { label: isNeeded ? 'disconnected' : 'not connected', tone: isNeeded ? 'bad' : 'idle', since };
   }
   if (state === 'down' && outage?.reason !== NOT_CONNECTED_REASON) return { label: 'down', tone: 'bad', since };
   if (state === 'returning') return { label: 'recovering', tone: 'warn', since: null };
@@ -36,7 +67,8 @@ export function describeCondition(usage: Pick<TargetUsageResponse, ConditionFiel
     const [earliest = null] = downPaths.flatMap((one) => one.since ?? []).sort();
     return { label: pluralize(downPaths.length, 'path down', 'paths down'), tone: 'bad', since: earliest };
   }
-  if (isWorker) return { label: 'connected', tone: 'good', since: connectedSince };
+  // `connected_since` restarts with each leader, so it is not shown.
+  if (isWorker) return { label: 'connected', tone: 'good', since: null };
   if (requests > 0) return { label: 'up', tone: 'good', since: null };
   return { label: usage.in_flight ? 'no response yet' : 'no requests', tone: 'idle', since: null };
 }
@@ -59,7 +91,7 @@ export function describeBlocker(
   hasNoWorker = false,
 ): string {
   if (blocker === null) return 'not blocked';
-  if (hold !== undefined) return hold === 'paused' ? 'paused' : `no worker declares ${job}`;
+  if (hold !== undefined) return hold === 'paused' ? `${job} is paused` : `no worker declares ${job}`;
   if (isReceiverUrl(target ?? '') && (blocker === 'target_down' || blocker === 'target_concurrency')) {
     if (hasNoWorker) return 'no worker connected';
     if (blocker === 'target_concurrency') return 'all workers busy';

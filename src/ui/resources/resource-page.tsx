@@ -2,17 +2,20 @@ import { getTargetOrigin } from '../../tasks/callbacks/target-filter.ts';
 import type { PageContext } from '../page.ts';
 import type { Route } from '../route.ts';
 import { CalendarList, CalendarPage } from './calendar-pages.tsx';
+import { JobList } from './job-list.tsx';
 import { LimitList, LimitPage } from './limit-pages.tsx';
 import { TargetList } from './target-list.tsx';
 import { TargetPage } from './target-page.tsx';
 
 export interface ResourcePageProps {
   readonly page: PageContext;
-  readonly route: Extract<Route, { page: 'targets' | 'workers' | 'limits' | 'calendars' } | { name: string }>;
+  readonly route: Extract<Route, { page: 'jobs' | 'targets' | 'workers' | 'limits' | 'calendars' } | { name: string }>;
 }
 
 export function ResourcePage({ page, route }: ResourcePageProps) {
   switch (route.page) {
+    case 'jobs':
+      return <JobList page={page} />;
     case 'targets':
     case 'workers':
       return <TargetList page={page} kind={route.page} />;

@@ -1,11 +1,11 @@
 import { ListOrdered } from 'lucide-preact';
 import type { QueueResponse } from '../api/responses.ts';
 import type { FetchState } from '../api/use-fetch.ts';
-import { Alert, ProblemAlert } from '../components/alert.tsx';
+import { Alert } from '../components/alert.tsx';
+import { Fetched } from '../components/fetched.tsx';
 import type { KeyFigure } from '../components/key-figures.tsx';
 import { formatCount } from '../components/numbers.ts';
 import { Panel } from '../components/panel.tsx';
-import { Skeleton } from '../components/placeholders.tsx';
 import { formatDateTimeWithZone, formatDuration } from '../components/relative-time.ts';
 import { type Column, Table } from '../components/table.tsx';
 import { useNow } from '../components/timestamp.tsx';
@@ -60,12 +60,17 @@ interface Backlog {
   readonly queues: readonly QueueResponse[];
 }
 
-export const OLDEST_COLUMN: Column<Pick<Backlog, 'oldest_scheduled_at'>> = {
-  title: 'Oldest',
+export const ageColumn = <Row,>(title: string, sinceOf: (row: Row) => string | null): Column<Row> => ({
+  title,
   isNumeric: true,
-  sortBy: ({ oldest_scheduled_at: at }) => (at === null ? null : -Date.parse(at)),
-  cell: ({ oldest_scheduled_at: at }) => <Age since={at} />,
-};
+  sortBy: (row) => -Date.parse(sinceOf(row) ?? '') || null,
+  cell: (row) => <Age since={sinceOf(row)} />,
+});
+
+export const OLDEST_COLUMN = ageColumn(
+  'Oldest',
+  (row: Pick<Backlog, 'oldest_scheduled_at'>) => row.oldest_scheduled_at,
+);
 
 export const listBacklogFigures = ({ queued, oldest_scheduled_at: oldest }: Backlog): readonly KeyFigure[] => [
   { label: 'Queued', value: queued === null ? null : formatCount(queued), tone: queued ? 'warn' : undefined },
@@ -123,20 +128,17 @@ export function QueuesPanel({ backlog, hasNoWorker }: { readonly backlog: Backlo
   );
 }
 
-interface FetchStatusProps {
-  readonly state: FetchState<{ readonly complete?: boolean; readonly items: readonly object[] }>;
+interface ResourceList {
+  readonly complete?: boolean;
+  readonly items: readonly object[];
 }
 
 /** Shows that a page is loading or has failed, or that its data is incomplete. */
-export function FetchStatus({ state: { value, problem } }: FetchStatusProps) {
-  if (problem?.code === 'forbidden')
-    return (
-      <Alert kind="quiet" title="This page is not available with your token">
-        {problem.detail}
-      </Alert>
-    );
-  if (problem !== null) return <ProblemAlert problem={problem} />;
-  if (value === null) return <Skeleton lines={6} />;
+export const FetchStatus = ({ state }: { readonly state: FetchState<ResourceList> }) => (
+  <Fetched state={state}>{renderIncompleteNote}</Fetched>
+);
+
+function renderIncompleteNote(value: ResourceList) {
   if (value.items.some((item) => 'queued' in item && item.queued === null))
     return (
       <Alert kind="warn" title="Queue depths are not known">

@@ -3,13 +3,12 @@ import { useState } from 'preact/hooks';
 import type { QueryParams } from '../api/client.ts';
 import type { PaginatedResponse, TaskWithRuns } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
-import { ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
+import { Fetched } from '../components/fetched.tsx';
 import { HealthBadge } from '../components/health-badge.tsx';
 import { scopePath } from '../components/namespace.tsx';
 import { Pagination } from '../components/pagination.tsx';
 import { Panel } from '../components/panel.tsx';
-import { SkeletonLines } from '../components/placeholders.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import { TaskName } from '../components/task-name.tsx';
 import type { PageContext } from '../page.ts';
@@ -72,17 +71,16 @@ export function ResourceTasks({ page, namespace, filter, isUser = () => true }: 
   ));
   const tasks = current ? value?.items.filter(isUser) : undefined;
   const next = value?.next_cursor ?? null;
+  const emptyText = `No ${state} tasks${(cursor ?? next) === null ? '' : ' on this page'}.`;
   return (
     <Panel title="Tasks" icon={CalendarClock} actions={stateButtons}>
-      <ProblemAlert problem={problem} />
-      {tasks === undefined && problem === null ? <SkeletonLines lines={3} /> : null}
-      {tasks === undefined ? null : tasks.length === 0 ? (
-        <p class="card-body quiet">
-          No {state} tasks{(cursor ?? next) === null ? '' : ' on this page'}.
-        </p>
-      ) : (
-        <Table label="Tasks" columns={COLUMNS} rows={tasks} keyOf={({ id }) => id} />
-      )}
+      <Fetched
+        state={{ value: tasks ?? null, problem }}
+        lines={3}
+        empty={(rows) => rows.length === 0 && <p class="card-body quiet">{emptyText}</p>}
+      >
+        {(rows) => <Table label="Tasks" columns={COLUMNS} rows={rows} keyOf={({ id }) => id} />}
+      </Fetched>
       {(cursor ?? next) === null ? null : (
         <div class="card-body">
           <Pagination position={position} next={next} busy={!current} />

@@ -1,4 +1,4 @@
-import { Cpu, Globe } from 'lucide-preact';
+import { Boxes, Globe } from 'lucide-preact';
 import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
 import type { TargetUsageResponse } from '../api/responses.ts';
 import { formatMilliseconds } from '../components/numbers.ts';
@@ -8,16 +8,25 @@ import { EmptyState } from '../components/placeholders.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import type { PageContext } from '../page.ts';
 import { targetUrl } from '../route.ts';
-import { describeCondition, formatPath, formatTarget, isSlow } from './resource-labels.ts';
+import {
+  describeCondition,
+  formatPath,
+  formatTarget,
+  HTTP_TERMS,
+  isSlow,
+  JOB_TERMS,
+  type TargetTerms,
+} from './resource-labels.ts';
 import { Blocker, countColumn, FetchStatus, OLDEST_COLUMN, SlotUsage } from './resource-parts.tsx';
 import { Condition, hasNoWorker, latencyColumn, Since, useTargetStats } from './target-stats.tsx';
+import { WorkerProcesses } from './worker-processes.tsx';
 
 const TONES_WORST_FIRST = ['bad', 'warn', 'idle', 'good'];
 
 /** Shows what blocks the target's largest queue, and its slowest path if that is slow. */
 function Details({ usage }: { readonly usage: TargetUsageResponse }) {
   const queue = usage.queues.find(({ blocked_by: blocker }) => blocker !== null);
-  const path = usage.paths.find(isSlow);
+  const path = isReceiverUrl(usage.target) ? undefined : usage.paths.find(isSlow);
   if (queue === undefined && path === undefined) return null;
   return (
     <span class="resource-details small quiet">
@@ -35,9 +44,9 @@ function Details({ usage }: { readonly usage: TargetUsageResponse }) {
   );
 }
 
-const buildColumns = (title: string): readonly Column<TargetUsageResponse>[] => [
+const buildColumns = (terms: TargetTerms): readonly Column<TargetUsageResponse>[] => [
   {
-    title,
+    title: terms.target,
     sortBy: ({ target }) => formatTarget(target),
     cell: (usage) => (
       <span class="resource-name">
@@ -55,10 +64,10 @@ const buildColumns = (title: string): readonly Column<TargetUsageResponse>[] => 
   countColumn('Queued', ({ queued }) => queued, 'warn'),
   OLDEST_COLUMN,
   {
-    ...countColumn('In flight', ({ in_flight }: TargetUsageResponse) => in_flight),
+    ...countColumn(terms.inFlight, ({ in_flight }: TargetUsageResponse) => in_flight),
     cell: ({ in_flight, concurrency }) => <SlotUsage used={in_flight} slots={concurrency} />,
   },
-  countColumn('Requests', ({ requests }) => requests),
+  countColumn(terms.requests, ({ requests }) => requests),
   countColumn('Failed', ({ failures }) => failures, 'bad'),
   latencyColumn('p50', 'p50_ms'),
   latencyColumn('p99', 'p99_ms'),
@@ -68,41 +77,43 @@ const KINDS = {
   targets: {
     title: 'Targets',
     icon: Globe,
-    columns: buildColumns('Target'),
+    terms: HTTP_TERMS,
     description: 'The hosts that tasks call over HTTP.',
     hint: 'A host appears here when a task has its URL as the callback.',
   },
   workers: {
     title: 'Workers',
-    icon: Cpu,
-    columns: buildColumns('Worker'),
-    description: 'Programs that connect to xcron and receive their runs over that connection.',
-    hint: 'A worker appears here when it connects, or when a task has a callback URL such as xcron://mail/send.',
+    icon: Boxes,
+    terms: JOB_TERMS,
+    description: 'The processes that run your jobs. Those of one app share its queues.',
+    hint: 'An app appears here when one of its workers connects, or when it has a job.',
   },
 };
 
 export function TargetList({ page, kind }: { readonly page: PageContext; readonly kind: keyof typeof KINDS }) {
-  const { title, icon, columns, description, hint } = KINDS[kind];
+  const { title, icon, terms, description, hint } = KINDS[kind];
+  const label = `${terms.target}s`;
   const { state, windowButtons } = useTargetStats(page);
   const rows = state.value?.items.filter(({ target }) => isReceiverUrl(target) === (kind === 'workers'));
   const note = (
     <>
-      requests of all nodes <Since at={state.value?.since ?? null} />
+      {terms.requests.toLowerCase()} of all nodes <Since at={state.value?.since ?? null} />
     </>
   );
   return (
     <>
       <PageHeader title={title} description={description} />
+      {kind === 'workers' && state.problem?.code !== 'forbidden' ? <WorkerProcesses page={page} /> : null}
       <FetchStatus state={state} />
       {rows === undefined ? null : (
-        <Panel title={`All ${kind}`} icon={icon} note={note} actions={windowButtons}>
+        <Panel title={`All ${label.toLowerCase()}`} icon={icon} note={note} actions={windowButtons}>
           {rows.length === 0 ? (
-            <EmptyState title={`No ${kind}`}>
+            <EmptyState title={`No ${label.toLowerCase()}`}>
               <p>{hint}</p>
             </EmptyState>
           ) : (
             <div class="resource-table">
-              <Table label={title} columns={columns} rows={rows} keyOf={({ target }) => target} />
+              <Table label={label} columns={buildColumns(terms)} rows={rows} keyOf={({ target }) => target} />
             </div>
           )}
         </Panel>

@@ -15,11 +15,20 @@ import { useTitle } from '../components/title.ts';
 import type { PageContext } from '../page.ts';
 import { inspectorUrl, runsUrl } from '../route.ts';
 import { describeFailureReason } from '../tasks/run-labels.ts';
-import { formatPath, formatTarget, isSlow } from './resource-labels.ts';
+import {
+  countUnpaused,
+  formatPath,
+  formatTarget,
+  HTTP_TERMS,
+  isSlow,
+  JOB_TERMS,
+  type TargetTerms,
+} from './resource-labels.ts';
 import { Bar, countColumn, FetchStatus, listBacklogFigures, QueuesPanel } from './resource-parts.tsx';
 import { ResourceTasks } from './resource-tasks.tsx';
 import { TargetActions } from './target-actions.tsx';
 import { Condition, hasNoWorker, latencyColumn, Since, useTargetStats } from './target-stats.tsx';
+import { WorkerProcesses } from './worker-processes.tsx';
 
 /** The page of one origin or worker. */
 export function TargetPage({ page, target }: { readonly page: PageContext; readonly target: string }) {
@@ -27,13 +36,14 @@ export function TargetPage({ page, target }: { readonly page: PageContext; reado
   const namespace = useSelectedNamespace();
   const canInspect = useUser()?.namespace === null;
   const [usage] = state.value?.items ?? [];
-  const parent = isReceiverUrl(target)
-    ? { label: 'Workers', href: '#/workers' }
-    : { label: 'Targets', href: '#/targets' };
+  const isApp = isReceiverUrl(target);
+  const terms = isApp ? JOB_TERMS : HTTP_TERMS;
+  const pathsTitle = `${terms.latency} by ${terms.path.toLowerCase()}`;
+  const parent = isApp ? { label: 'Workers', href: '#/workers' } : { label: 'Targets', href: '#/targets' };
   useTitle(formatTarget(target));
   const note = (
     <>
-      requests of all nodes <Since at={state.value?.since ?? null} />
+      {terms.requests.toLowerCase()} of all nodes <Since at={state.value?.since ?? null} />
     </>
   );
   return (
@@ -53,17 +63,18 @@ export function TargetPage({ page, target }: { readonly page: PageContext; reado
       {state.value !== null && usage === undefined ? (
         <div class="card">
           <EmptyState title="No activity">
-            <p>There are no queues or recent requests{namespace === '' ? '' : ` in the namespace ${namespace}`}.</p>
+            <p>There are no queues or recent attempts{namespace === '' ? '' : ` in the namespace ${namespace}`}.</p>
           </EmptyState>
         </div>
       ) : null}
       {usage && (
         <>
           <Outages usage={usage} />
-          <KeyFigures label="Key figures" figures={listFigures(usage)} />
+          <KeyFigures label="Key figures" figures={listFigures(usage, terms)} />
+          {isApp ? <WorkerProcesses page={page} target={target} /> : null}
           <QueuesPanel backlog={usage} hasNoWorker={hasNoWorker(usage)} />
-          <Panel title="Latency by path" icon={Timer} note={note} actions={windowButtons}>
-            <PathTable paths={usage.paths} />
+          <Panel title={pathsTitle} icon={Timer} note={note} actions={windowButtons}>
+            <PathTable label={pathsTitle} terms={terms} paths={usage.paths} />
           </Panel>
         </>
       )}
@@ -79,7 +90,7 @@ function findInspectedTarget({ target, state, outages }: TargetUsageResponse): s
 }
 
 function Outages({ usage }: { readonly usage: TargetUsageResponse }) {
-  const { queued } = usage;
+  const queued = countUnpaused(usage);
   if (hasNoWorker(usage))
     return (
       <Alert kind={queued ? 'bad' : 'quiet'} title="No worker is connected">
@@ -101,20 +112,20 @@ function Outages({ usage }: { readonly usage: TargetUsageResponse }) {
   );
 }
 
-function listFigures(usage: TargetUsageResponse): readonly KeyFigure[] {
+function listFigures(usage: TargetUsageResponse, terms: TargetTerms): readonly KeyFigure[] {
   const { in_flight: inFlight, concurrency, requests, failures, p50_ms: p50, p99_ms: p99 } = usage;
   return [
     ...listBacklogFigures(usage),
     {
-      label: 'In flight',
+      label: terms.inFlight,
       value: inFlight === null ? null : formatCount(inFlight),
       detail: concurrency ? `of ${pluralize(concurrency, 'slot', 'slots')}` : undefined,
     },
-    { label: 'Requests', value: formatCount(requests) },
+    { label: terms.requests, value: formatCount(requests) },
     { label: 'Failed', value: formatCount(failures), tone: failures > 0 ? 'bad' : undefined },
-    { label: 'Latency p50', value: p50 === null ? null : formatMilliseconds(p50) },
+    { label: `${terms.latency} p50`, value: p50 === null ? null : formatMilliseconds(p50) },
     {
-      label: 'Latency p99',
+      label: `${terms.latency} p99`,
       value: p99 === null ? null : formatMilliseconds(p99),
       tone: isSlow(usage) ? 'warn' : undefined,
     },
@@ -122,21 +133,28 @@ function listFigures(usage: TargetUsageResponse): readonly KeyFigure[] {
   ];
 }
 
-function PathTable({ paths }: { readonly paths: readonly PathLatencyResponse[] }) {
-  if (paths.length === 0) return <p class="card-body quiet">No request has ended in this period.</p>;
+interface PathTableProps {
+  readonly label: string;
+  readonly terms: TargetTerms;
+  readonly paths: readonly PathLatencyResponse[];
+}
+
+function PathTable({ label, terms, paths }: PathTableProps) {
+  if (paths.length === 0) return <p class="card-body quiet">No attempt has ended in this period.</p>;
   const slowestMs = Math.max(1, ...paths.map(({ p99_ms: ms }) => ms ?? 0));
   const p99Column = latencyColumn('p99', 'p99_ms');
   const columns: readonly Column<PathLatencyResponse>[] = [
     {
-      title: 'Path',
+      title: terms.path,
       sortBy: formatPath,
       cell: (path) => (
         <span class="resource-name">
-          <code>{formatPath(path)}</code> {isSlow(path) ? <Badge tone="warn">slow</Badge> : null}
+          <code>{terms === JOB_TERMS ? (path.path?.slice(1) ?? 'other jobs') : formatPath(path)}</code>{' '}
+          {isSlow(path) ? <Badge tone="warn">slow</Badge> : null}
         </span>
       ),
     },
-    countColumn('Requests', ({ requests }) => requests),
+    countColumn(terms.requests, ({ requests }) => requests),
     countColumn('Failed', ({ failures }) => failures, 'bad'),
     latencyColumn('p50', 'p50_ms'),
     {
@@ -150,5 +168,5 @@ function PathTable({ paths }: { readonly paths: readonly PathLatencyResponse[] }
     },
     latencyColumn('Max', 'max_ms'),
   ];
-  return <Table label="Latency by path" columns={columns} rows={paths} keyOf={formatPath} />;
+  return <Table label={label} columns={columns} rows={paths} keyOf={formatPath} />;
 }

@@ -41,6 +41,7 @@ const STATIC_ENTRIES: readonly StaticEntry[] = [
   action('New task', '#/new', 'editor', 'create add'),
   page('Overview', '#/', 'home start now incidents'),
   page('Tasks', '#/tasks', 'list'),
+  page('Jobs', '#/jobs', 'types queues'),
   page('Runs', '#/runs', 'executions'),
   page('Failing tasks', taskListUrl({ health: 'failing' }), 'errors'),
   page('Failures', '#/failed', 'errors dead letters retry'),

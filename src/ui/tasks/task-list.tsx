@@ -18,7 +18,6 @@ import { EmptyState, NoTasksPlaceholder, Skeleton } from '../components/placehol
 import { loadPreference, savePreference } from '../components/preferences.ts';
 import { type Column, Table } from '../components/table.tsx';
 import { TaskName } from '../components/task-name.tsx';
-import { LiveBadge } from '../live/live-badge.tsx';
 import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { limitUrl, type PageCursors, type TaskListFilter, targetUrl, taskListUrl } from '../route.ts';
@@ -85,7 +84,7 @@ export function TaskList({ page, filter, cursors }: TaskListProps) {
   const hasMore = value?.next_cursor != null || position.cursor !== null;
   return (
     <>
-      <PageHeader title="Tasks" status={<LiveBadge events={page.events} />}>
+      <PageHeader title="Tasks">
         <NewTaskLink>New task</NewTaskLink>
       </PageHeader>
       <SavedViews filter={filter} health={health.problem === null ? health.value : null} />

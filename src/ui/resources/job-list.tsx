@@ -1,0 +1,106 @@
+import { useState } from 'preact/hooks';
+import { formatTarget } from '../../tasks/callbacks/target-filter.ts';
+import type { RequestProblem } from '../api/problem.ts';
+import type { JobTypeListResponse, JobTypeResponse } from '../api/responses.ts';
+import { useFetch } from '../api/use-fetch.ts';
+import { SchedulingPausedAlert, useSchedulingPaused } from '../cluster/scheduling-paused.tsx';
+import { ProblemAlert } from '../components/alert.tsx';
+import { Badge } from '../components/badge.tsx';
+import { Button } from '../components/button.tsx';
+import { Fetched } from '../components/fetched.tsx';
+import { useNamespacedPath } from '../components/namespace.tsx';
+import { PageHeader } from '../components/page-header.tsx';
+import { useHasRole, useUser } from '../components/permission.tsx';
+import { EmptyState } from '../components/placeholders.tsx';
+import { type Column, Table } from '../components/table.tsx';
+import type { PageContext } from '../page.ts';
+import { runsUrl, targetUrl } from '../route.ts';
+import { getAppTarget } from './resource-labels.ts';
+import { ageColumn, countColumn, REFRESH_INTERVAL_MS } from './resource-parts.tsx';
+
+/** Workers of the Upgrade protocol are not counted, so the badge does not claim that there is no worker at all. */
+function JobTypeBadge({ type: { paused, workers, counts } }: { readonly type: JobTypeResponse }) {
+  if (paused) return <Badge tone="warn">paused</Badge>;
+  return workers === 0 && counts.queued + counts.running > 0 ? <Badge tone="bad">no worker polls</Badge> : null;
+}
+
+const COLUMNS: readonly Column<JobTypeResponse>[] = [
+  {
+    title: 'Job',
+    sortBy: ({ job }) => job,
+    cell: (type) => (
+      <span class="resource-name">
+        <a href={runsUrl({ target: getAppTarget(type), job: type.job })}>{type.job}</a> <JobTypeBadge type={type} />
+        <a class="resource-details small quiet" href={targetUrl(getAppTarget(type))}>
+          {formatTarget(getAppTarget(type))}
+        </a>
+      </span>
+    ),
+  },
+  // A process can run several job types, so this column has no total.
+  { ...countColumn('Workers', ({ workers }: JobTypeResponse) => workers), total: () => null },
+  countColumn('Scheduled', ({ counts }) => counts.scheduled),
+  countColumn('Paused', ({ counts }) => counts.paused),
+  countColumn('Queued', ({ counts }) => counts.queued, 'warn'),
+  ageColumn('Oldest', ({ oldest_queued_at }) => oldest_queued_at),
+  countColumn('Running', ({ counts }) => counts.running),
+  countColumn('Failed', ({ counts }) => counts.failed, 'bad'),
+  countColumn('Finished', ({ counts }) => counts.completed + counts.cancelled),
+];
+
+const NO_JOBS = (
+  <EmptyState title="No jobs">
+    <p>A job type appears here when a worker declares it, or when you enqueue a job with an SDK.</p>
+  </EmptyState>
+);
+
+export function JobList({ page }: { readonly page: PageContext }) {
+  const state = useFetch<JobTypeListResponse>(page.client, useNamespacedPath('v1/job-types'), {}, REFRESH_INTERVAL_MS);
+  const [problem, setProblem] = useState<RequestProblem | null>(null);
+  const [isOperator, user, isSchedulingPaused] = [useHasRole('operator'), useUser(), useSchedulingPaused(page)];
+  async function togglePause({ namespace, app, job, paused, app_paused }: JobTypeResponse): Promise<void> {
+    const body = JSON.stringify({ namespace: namespace ?? undefined, app, job: app_paused ? undefined : job });
+    const result = await page.client.send('POST', `v1/cluster/${paused ? 'resume' : 'pause'}-jobs`, { body });
+    setProblem(result.ok ? null : result.problem);
+    state.reload();
+  }
+  const actionColumn: Column<JobTypeResponse> = {
+    title: 'Action',
+    isNumeric: true,
+    cell(type) {
+      const verb = type.app_paused ? 'Resume app' : type.paused ? 'Resume' : 'Pause';
+      return (
+        <Button label={`${verb} ${type.app_paused ? type.app : type.job}`} onClick={() => void togglePause(type)}>
+          {verb}
+        </Button>
+      );
+    },
+  };
+  const columns = isOperator && user?.namespace === null ? [...COLUMNS, actionColumn] : COLUMNS;
+  return (
+    <>
+      <PageHeader title="Jobs" description="The job types that workers run. Select one to see its runs." />
+      {isSchedulingPaused ? <SchedulingPausedAlert /> : null}
+      <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />
+      <Fetched state={state} lines={6} empty={({ items, partial }) => items.length === 0 && !partial && NO_JOBS}>
+        {({ items, partial, truncated }) => (
+          <>
+            {partial ? <p class="quiet small">Not all jobs have been counted. The numbers are lower bounds.</p> : null}
+            {truncated ? <p class="quiet small">There are too many job types to list them all.</p> : null}
+            <div class="card resource-table count-table">
+              <Table
+                label="Jobs"
+                columns={columns}
+                rows={items}
+                keyOf={(type) => `${getAppTarget(type)}/${type.job}`}
+              />
+            </div>
+            <p class="quiet small">
+              Failed runs count until they are retried or discarded. Finished includes failed and cancelled jobs.
+            </p>
+          </>
+        )}
+      </Fetched>
+    </>
+  );
+}
