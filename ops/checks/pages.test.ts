@@ -228,13 +228,19 @@ describe('the dashboard, full checks', () => {
     await page.getByRole('link', { name: 'after' }).waitFor({ timeout: 30_000 });
     assert.equal(await page.getByText('The node is unreachable').count(), 0);
     await page.goto(`${restarted.url}/#/missed`);
-    const missed = page.getByRole('table', { name: 'Skipped runs' });
+    const missed = page.getByRole('table', { name: 'Missed runs' });
     await missed.getByRole('link', { name: 'frequent' }).first().waitFor();
     await missed
       .getByText(/^(no node could send it|its node was down)/)
       .first()
       .waitFor();
     await assertAccessible(page, 'missed due times');
+    await page.getByRole('button', { name: 'Backfill all' }).click();
+    await page.getByRole('button', { name: /^Backfill \d+ runs$/ }).click();
+    await page.getByText(/^[1-9]\d* runs queued\.$/).waitFor();
+    await page.getByRole('button', { name: 'Close' }).click();
+    await missed.getByRole('button', { name: 'Backfill: frequent' }).last().click();
+    await page.getByText(/^0 runs to backfill/).waitFor();
   });
 
   describe('the dashboard on a cluster', () => {
@@ -349,7 +355,7 @@ function listViews(taskId: string, target: string): Readonly<Record<string, View
     failures: { path: '/#/failed', heading: 'Failures' },
     'retry failures': { path: '/#/failed', heading: 'Failures', open: openDialog('Retry all') },
     'no failure': { path: '/#/failed?name=none', heading: 'No matching failures' },
-    missed: { path: '/#/missed', heading: 'No skipped runs' },
+    missed: { path: '/#/missed', heading: 'No missed runs' },
     cluster: { path: '/#/cluster', heading: 'Members' },
     'add a node': { path: '/#/cluster', heading: 'Members', open: openDialog('Add a node') },
     'pause all scheduling': { path: '/#/cluster', heading: 'Members', open: openDialog('Pause all scheduling') },

@@ -220,6 +220,21 @@ export interface RecentRun extends LastRun {
 export interface ListedTask extends Task {
   /** The schedule in words. Present if `runs` was given. */
   readonly schedule_text?: string;
+  /** Present for a job if `runs` was given. */
+  readonly job?: {
+    /** The worker name. */
+    readonly app: string;
+    /** The job type. */
+    readonly name: string;
+    /** The key with which the job was enqueued. */
+    readonly key: string | null;
+    /**
+     * The first 200 characters of the run's `data`, as JSON text. Null if it has none, or if it is no longer stored.
+     */
+    readonly payload: string | null;
+    /** The payload is longer. */
+    readonly payload_truncated: boolean;
+  };
   /** Newest first. Present if `runs` was given. */
   readonly recent_runs?: readonly RecentRun[];
   /** Present in the list of failing tasks. */

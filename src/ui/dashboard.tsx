@@ -10,8 +10,6 @@ import { handleUrlChange, restoreScrollPosition, trackScrollPositions } from './
 import type { NavSection } from './components/sidebar.tsx';
 import { useDisplayZone } from './components/time-zone.ts';
 import { useTitle } from './components/title.ts';
-import { FailureCauses } from './failed/failure-causes.tsx';
-import { MissedRunsList } from './failed/missed-list.tsx';
 import { OverviewPage } from './now/now-page.tsx';
 import { createPageContext, type PageContext } from './page.ts';
 import { LazyResourcePage } from './resources/lazy-resource-page.tsx';
@@ -108,7 +106,9 @@ function Content({ page, route }: { readonly page: PageContext; readonly route: 
     case 'run':
       return <RunPage key={`${route.taskId}/${route.run}`} page={page} taskId={route.taskId} run={route.run} />;
     case 'runs':
-      return <RunsPage page={page} filter={route.filter} cursors={route.cursors} />;
+    case 'failed':
+    case 'missed':
+      return <RunsPage key={route.page} page={page} view={route.page} filter={route.filter} cursors={route.cursors} />;
     case 'edit':
       return (
         <RequireEditor>
@@ -132,10 +132,6 @@ function Content({ page, route }: { readonly page: PageContext; readonly route: 
       return <LazyResourcePage page={page} route={route} />;
     case 'cluster':
       return <ClusterPage page={page} />;
-    case 'failed':
-      return <FailureCauses page={page} filter={route.filter} cursors={route.cursors} />;
-    case 'missed':
-      return <MissedRunsList page={page} cursors={route.cursors} />;
     default:
       return (
         <>

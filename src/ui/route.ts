@@ -10,9 +10,7 @@ export type Route =
   | { readonly page: 'edit'; readonly taskId: string }
   /** `like` is the ID of the task whose fields prefill the form. */
   | { readonly page: 'new'; readonly like: string | null }
-  | { readonly page: 'failed'; readonly filter: FailureFilter; readonly cursors: PageCursors }
-  | { readonly page: 'missed'; readonly cursors: PageCursors }
-  | { readonly page: 'runs'; readonly filter: RunListFilter; readonly cursors: PageCursors }
+  | { readonly page: RunView; readonly filter: RunListFilter; readonly cursors: PageCursors }
   | { readonly page: 'jobs' | 'targets' | 'workers' | 'limits' | 'calendars' }
   | { readonly page: 'target' | 'limit' | 'calendar'; readonly name: string }
   | { readonly page: 'cluster' }
@@ -41,6 +39,9 @@ export interface TaskListFilter {
 
 export const EMPTY_TASK_FILTER: TaskListFilter = { name: '', state: '', health: '', tag: '', target: '', order: '' };
 
+export type RunView = 'runs' | 'failed' | 'missed';
+
+/** The filter that all views of the Runs page share. */
 export interface RunListFilter {
   readonly state: string;
   /** A task ID. */
@@ -51,13 +52,16 @@ export interface RunListFilter {
   readonly job: string;
   readonly tag: string;
   readonly target: string;
+  /** A duration before now, a timestamp, or `yesterday`. */
   readonly from: string;
   readonly to: string;
   /** `true` includes the runs of notification tasks. */
   readonly notifications: string;
+  /** The failure cause that is expanded to show its tasks. */
+  readonly open: string;
 }
 
-const EMPTY_RUN_FILTER: RunListFilter = {
+export const EMPTY_RUN_FILTER: RunListFilter = {
   state: '',
   task: '',
   name: '',
@@ -67,33 +71,15 @@ const EMPTY_RUN_FILTER: RunListFilter = {
   from: '',
   to: '',
   notifications: '',
-};
-
-export interface FailureFilter {
-  readonly name: string;
-  readonly tag: string;
-  /** A prefix of the callback URL. */
-  readonly target: string;
-  /**
-   * A preset time range: `hour`, `yesterday` or `week`. With any other value, `from` and `to` define the range, if they
-   * are set.
-   */
-  readonly since: string;
-  readonly from: string;
-  readonly to: string;
-  /** The failure cause that is expanded to show its tasks. */
-  readonly open: string;
-}
-
-export const EMPTY_FAILURE_FILTER: FailureFilter = {
-  name: '',
-  tag: '',
-  target: '',
-  since: '',
-  from: '',
-  to: '',
   open: '',
 };
+
+/** Bookmarks may have `since` in place of `from`. */
+const FROM_BY_SINCE: ReadonlyMap<string, string> = new Map([
+  ['hour', '1h'],
+  ['yesterday', 'yesterday'],
+  ['week', '7d'],
+]);
 
 export const TASK_ID_PATTERN = /^[1-9][0-9]{0,18}$/;
 export const RUN_NUMBER_PATTERN = /^[1-9][0-9]{0,14}$/;
@@ -150,9 +136,10 @@ export function parseRoute(hash: string): Route {
   if (page === '' || page === 'now') return { page: 'now' };
   if (page === 'tasks') return { page, filter: parseFilter(EMPTY_TASK_FILTER), cursors };
   if (page === 'new') return { page, like: TASK_ID_PATTERN.test(text('like')) ? text('like') : null };
-  if (page === 'failed') return { page, filter: parseFilter(EMPTY_FAILURE_FILTER), cursors };
-  if (page === 'missed') return { page, cursors };
-  if (page === 'runs') return { page, filter: parseFilter(EMPTY_RUN_FILTER), cursors };
+  if (page === 'runs' || page === 'failed' || page === 'missed') {
+    const from = FROM_BY_SINCE.get(text('since')) ?? text('from');
+    return { page, filter: { ...parseFilter(EMPTY_RUN_FILTER), from }, cursors };
+  }
   if (page === 'cluster') return { page };
   if (page === 'jobs' || page === 'targets' || page === 'workers' || page === 'limits' || page === 'calendars')
     return { page };
@@ -161,10 +148,11 @@ export function parseRoute(hash: string): Route {
 
 /** Returns the URL of the task list with its filter, so that searches can be bookmarked and the back button works. */
 export const taskListUrl = (filter: Partial<TaskListFilter>): string => appendFilter('#/tasks', filter);
-export const runsUrl = (filter: Partial<RunListFilter>): string => appendFilter('#/runs', filter);
-export const failuresUrl = (filter: Partial<FailureFilter & RunListFilter>): string => appendFilter('#/failed', filter);
+export const runsUrl = (filter: Partial<RunListFilter>, view: RunView = 'runs'): string =>
+  appendFilter(`#/${view}`, filter);
+export const failuresUrl = (filter: Partial<RunListFilter>): string => appendFilter('#/failed', filter);
 
-function appendFilter(list: string, filter: Partial<TaskListFilter & RunListFilter & FailureFilter>): string {
+function appendFilter(list: string, filter: Partial<TaskListFilter & RunListFilter>): string {
   const params = new URLSearchParams();
   for (const [name, value] of Object.entries(filter)) if (value !== '') params.set(name, value);
   return params.size === 0 ? list : `${list}?${params}`;

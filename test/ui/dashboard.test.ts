@@ -51,12 +51,12 @@ describe('the dashboard in a browser', () => {
     await assertAccessible(page, 'now');
     assert.equal(await page.title(), 'Overview · xcron');
     await page.getByRole('link', { name: 'Failures since yesterday' }).click();
-    await page.getByRole('heading', { name: 'Dead letters by cause' }).waitFor();
+    await page.getByRole('heading', { name: 'Failures by cause' }).waitFor();
     // A single cause is expanded automatically.
     await page.getByRole('link', { name: 'doomed' }).waitFor();
     await page.getByText('1 task, 1 run').waitFor();
     await assertAccessible(page, 'failures');
-    await page.getByRole('button', { name: 'Custom range' }).click();
+    await page.getByLabel('Failed', { exact: true }).selectOption('Custom range');
     const end = page.getByLabel(/^Until/);
     await end.fill('2020-01-01T05:30');
     await page.getByText('No matching failures').waitFor();
@@ -65,7 +65,7 @@ describe('the dashboard in a browser', () => {
     await page.getByLabel('From (UTC)').fill('2021-01-01T00:00');
     await page.getByText('must be later than the start time').waitFor();
     await end.fill('');
-    await page.getByRole('button', { name: 'Retry …: doomed, 503' }).click();
+    await page.getByRole('button', { name: 'Retry: doomed' }).click();
     await page.getByRole('heading', { name: 'Retry 1 run of 1 task?' }).waitFor();
     assert.equal(sink.received.length, 1, 'nothing is sent before the confirmation');
     await assertAccessible(page, 'the retry dialog');
@@ -77,7 +77,7 @@ describe('the dashboard in a browser', () => {
       () => `${sink.received.length} callbacks`,
     );
     await page.getByRole('link', { name: 'Missed' }).click();
-    await page.getByText('No skipped runs').waitFor();
+    await page.getByText('No missed runs').waitFor();
     await assertAccessible(page, 'missed');
     assert.deepEqual(pageErrors, []);
   });

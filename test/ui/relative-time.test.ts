@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { formatDuration, formatRelativeTime, formatStartTime } from '../../src/ui/components/relative-time.ts';
 import { setDisplayZone } from '../../src/ui/components/time-zone.ts';
-import { resolveRangeStart } from '../../src/ui/failed/time-ranges.ts';
+import { resolveTimeBound } from '../../src/ui/runs/run-query.ts';
 
 const NOW_MS = Date.UTC(2027, 0, 1);
 for (const [offsetMs, expected] of [
@@ -43,13 +43,12 @@ test('a start time includes the day unless it is today', () => {
 const NOON_MS = Date.UTC(2027, 0, 1, 12);
 
 test('preset time ranges start at the expected time in the display time zone', () => {
-  const none = { from: '' };
-  assert.equal(resolveRangeStart({ ...none, since: 'hour' }, NOON_MS + 999), '2027-01-01T11:00:00.000Z');
-  assert.equal(resolveRangeStart({ ...none, since: '' }, NOON_MS), '');
-  assert.equal(resolveRangeStart({ since: '', from: 'x' }, NOON_MS), 'x');
-  const yesterday = new Date(resolveRangeStart({ ...none, since: 'yesterday' }, NOON_MS));
+  assert.equal(resolveTimeBound('1h', NOON_MS + 999), '2027-01-01T11:00:00.000Z');
+  assert.equal(resolveTimeBound('', NOON_MS), '');
+  assert.equal(resolveTimeBound('x', NOON_MS), 'x');
+  const yesterday = new Date(resolveTimeBound('yesterday', NOON_MS));
   assert.deepEqual([yesterday.getHours(), yesterday.getMinutes()], [0, 0]);
   setDisplayZone('utc');
-  assert.equal(resolveRangeStart({ ...none, since: 'yesterday' }, NOON_MS), '2026-12-31T00:00:00.000Z');
+  assert.equal(resolveTimeBound('yesterday', NOON_MS), '2026-12-31T00:00:00.000Z');
   setDisplayZone('local');
 });

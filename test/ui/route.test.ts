@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { createShortcutMatcher } from '../../src/ui/components/shortcuts.ts';
 import {
-  EMPTY_FAILURE_FILTER,
+  EMPTY_RUN_FILTER,
   EMPTY_TASK_FILTER,
   failuresUrl,
   paginatedUrl,
@@ -49,8 +49,9 @@ describe('dashboard routes', () => {
     assert.deepEqual(parseRoute('#/limits/%'), { page: 'nowhere' });
   });
   test('failed runs and missed runs have separate routes', () => {
-    assert.deepEqual(parseRoute('#/failed'), { page: 'failed', filter: EMPTY_FAILURE_FILTER, cursors: [] });
-    assert.deepEqual(parseRoute('#/missed'), { page: 'missed', cursors: [] });
+    assert.deepEqual(parseRoute('#/failed'), { page: 'failed', filter: EMPTY_RUN_FILTER, cursors: [] });
+    assert.deepEqual(parseRoute('#/missed'), { page: 'missed', filter: EMPTY_RUN_FILTER, cursors: [] });
+    assert.deepEqual(parseRoute('#/failed?since=week'), parseRoute('#/failed?from=7d'));
   });
   test('pagination cursors round-trip through the URL, up to CURSORS_MAX', () => {
     const filter = { ...EMPTY_TASK_FILTER, name: 'a b' };
@@ -58,14 +59,14 @@ describe('dashboard routes', () => {
     assert.deepEqual(parseRoute(paginatedUrl(taskListUrl(filter), cursors)), { page: 'tasks', filter, cursors });
     assert.deepEqual(parseRoute(paginatedUrl('#/failed', cursors)), {
       page: 'failed',
-      filter: EMPTY_FAILURE_FILTER,
+      filter: EMPTY_RUN_FILTER,
       cursors,
     });
     assert.equal(paginatedUrl('#/missed', []), '#/missed');
     const far = Array.from({ length: URL_CURSORS_MAX + 1 }, (_, at) => `${at}`);
     assert.deepEqual(parseRoute(paginatedUrl('#/failed', far)), {
       page: 'failed',
-      filter: EMPTY_FAILURE_FILTER,
+      filter: EMPTY_RUN_FILTER,
       cursors: far.slice(1),
     });
   });
@@ -80,7 +81,7 @@ describe('dashboard routes', () => {
     };
     assert.deepEqual(parseRoute(taskListUrl(filter)), { page: 'tasks', filter, cursors: [] });
     assert.equal(taskListUrl(NO_FILTER), '#/tasks');
-    const failures = { ...EMPTY_FAILURE_FILTER, since: 'hour', target: 'https://a.b:1' };
+    const failures = { ...EMPTY_RUN_FILTER, from: '1h', target: 'https://a.b:1' };
     assert.deepEqual(parseRoute(failuresUrl(failures)), { page: 'failed', filter: failures, cursors: [] });
   });
 });

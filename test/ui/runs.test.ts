@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import type { Browser } from 'playwright-core';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
-import { connect, type Xcron } from '../../src/client/client.ts';
+import { connect, defineJob, NonRetryableError, type Xcron } from '../../src/client/client.ts';
 import { type NodeProcess, startNodeProcess } from '../e2e/node-process.ts';
 import { type CallbackTarget, startCallbackTarget } from '../embedded/callback-target.ts';
 import { assertAccessible } from './accessibility.ts';
@@ -56,11 +56,38 @@ describe('the Runs page and the task page in a browser', () => {
     assert.match((await rows.allInnerTexts()).join('|'), /^bad[^|]*failed[^|]*HTTP 404[^|]*$/);
 
     await page.getByRole('link', { name: 'Clear filters' }).click();
-    await page.getByLabel('Task', { exact: true }).fill('goo');
-    await page.locator('option[value^="good"]').waitFor({ state: 'attached' });
-    await page.keyboard.press('Enter');
-    await page.getByRole('button', { name: 'Remove the filter by good' }).waitFor();
+    await page.getByRole('link', { name: 'good' }).waitFor();
+    await page.getByLabel('Name', { exact: true }).fill('goo');
     await page.getByRole('cell', { name: 'HTTP 404' }).waitFor({ state: 'detached' });
+    assert.deepEqual(pageErrors, []);
+  });
+
+  test('jobs are listed with key and payload, and failed ones are discarded singly or by cause', async (t) => {
+    const mail = defineJob('mail', { run: () => Promise.reject(new NonRetryableError('no address')) });
+    const app = client.app('shop', { mail });
+    for (const key of ['ann', 'bob', 'eve']) await app.mail.enqueue({ to: key }, { key });
+    const { page, pageErrors } = await openPage(t, browser, `${node.url}/#/runs?target=xcron://shop&job=mail`);
+    await page.getByRole('row', { name: /^eve {"to":"eve"} .*queued/ }).waitFor();
+    const worker = await app.work({ onError() {} });
+    t.after(() => worker.stop());
+    await page
+      .getByRole('row', { name: /{"to":.* failed .*NonRetryableError$/ })
+      .nth(2)
+      .waitFor();
+
+    await page.getByRole('link', { name: 'Failures' }).click();
+    for (const [name, runs] of [
+      ['Discard: mail bob', '1 run'],
+      [/^Discard: .* threw/, '2 runs'],
+    ] as const) {
+      const opener = page.getByRole('button', { name });
+      await opener.click();
+      await page.getByRole('button', { name: `Discard ${runs}` }).click();
+      await opener.waitFor({ state: 'detached' });
+      await page.getByText(new RegExp(`^${runs} (was|were) discarded`)).waitFor();
+      await page.getByRole('button', { name: 'Close' }).click();
+    }
+    await page.getByText('No matching failures').waitFor();
     assert.deepEqual(pageErrors, []);
   });
 

@@ -26,7 +26,8 @@ export const jobSummarySchema = Type.Optional(
   ),
 );
 
-export function toJobSummary(task: Task, execution: Execution | undefined): object | undefined {
+/** `next` stands for the run that has not started yet. */
+export function toJobSummary(task: Task, execution: Execution | 'next' | undefined): object | undefined {
   const { name, key = null } = task.definition;
   const job = getJobType(task.definition);
   if (job === null || name === null) return undefined;
@@ -41,7 +42,8 @@ export function toJobSummary(task: Task, execution: Execution | undefined): obje
 }
 
 /** A later enqueue with the same key replaces the task's payload, but not the one that this run has received. */
-function findPayload(task: Task, execution: Execution): string | null {
+function findPayload(task: Task, execution: Execution | 'next'): string | null {
+  if (execution === 'next') return extractRawJson(task.definition.callback.body ?? '{}', ['data']);
   const callback = execution.attempts.length === 0 ? task.definition.callback : callbackAtLastAttempt(task, execution);
   const body = (execution.own ?? callback)?.body ?? null;
   return body === null ? null : extractRawJson(body, ['data']);

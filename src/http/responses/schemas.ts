@@ -206,6 +206,9 @@ export const taskSchema = closedObject({
 export const listedTaskSchema = closedObject({
   ...taskSchema.properties,
   schedule_text: Type.Optional(Type.String({ description: 'The schedule in words. Present if `runs` was given.' })),
+  job: Type.Optional(
+    closedObject(jobSummarySchema.properties, { description: 'Present for a job if `runs` was given.' }),
+  ),
   recent_runs: Type.Optional(
     Type.Array(
       toSchema({

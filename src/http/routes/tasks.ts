@@ -71,6 +71,7 @@ import {
   unavailableError,
 } from '../responses/api-error.ts';
 import type { ErrorCode } from '../responses/error-catalogue.ts';
+import { toJobSummary } from '../responses/job-summary.ts';
 import { appendMembers, RawJson } from '../responses/raw-json.ts';
 import { taskPageSchema, taskSchema } from '../responses/schemas.ts';
 import { serializeTask, summarizeRun, toTimestamp } from '../responses/task-json.ts';
@@ -592,6 +593,7 @@ function listedTaskJson(
       ? {}
       : {
           schedule_text: describeSchedule(task.definition.schedule),
+          job: toJobSummary(task, 'next'),
           recent_runs: newest.map((execution) => ({ run: execution.run, ...summarizeRun(execution) })),
         }),
     ...(failingSinceMs === undefined ? {} : { failing_since: toTimestamp(failingSinceMs) }),

@@ -1,4 +1,4 @@
-import type { ComponentChildren } from 'preact';
+import { type ComponentChildren, render } from 'preact';
 import { useId, useLayoutEffect, useRef } from 'preact/hooks';
 
 export interface DialogProps {
@@ -28,4 +28,16 @@ export function Dialog({ title, onClose, children }: DialogProps) {
       </div>
     </dialog>
   );
+}
+
+/** Opens a dialog that outlives its opener, such as a row that the dialog's action removes. Navigation closes it. */
+export function openDialog(build: (close: () => void) => ComponentChildren): void {
+  const host = document.body.appendChild(document.createElement('div'));
+  const close = (): void => {
+    removeEventListener('hashchange', close);
+    render(null, host);
+    host.remove();
+  };
+  addEventListener('hashchange', close);
+  render(build(close), host);
 }

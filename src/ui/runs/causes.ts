@@ -15,19 +15,13 @@ export function describeFailureCause({ target, reason, job, error_type }: CauseK
   const subject = `${formatTargetName({ target })}${job === undefined ? '' : `/${job}`}`;
   if (error_type !== undefined) return `${subject} threw ${error_type}`;
   const isStatus = /^\d+$/.test(reason);
+  if (isStatus && job !== undefined) return `${subject} failed`;
   return `${subject}${isStatus ? ' returned ' : ': '}${describeFailureReason(reason)}`;
 }
 
 /** Sorts causes by first occurrence, newest first, so that a row keeps its position while its count grows. */
 export const sortByFirstFailure = (causes: readonly FailureCause[]): readonly FailureCause[] =>
   causes.toSorted((one, other) => Date.parse(other.first_at) - Date.parse(one.first_at));
-
-/** Sums up one page of causes, such as "49 runs, 6 causes". */
-export function formatCauseTotals({ items, next_cursor }: FailureCausesResponse): string | undefined {
-  if (items.length === 0) return undefined;
-  const runs = items.reduce((sum, cause) => sum + cause.runs, 0);
-  return `${pluralize(runs, 'run', 'runs')}, ${pluralize(items.length, 'cause', 'causes')}${next_cursor === null ? '' : ' on this page'}`;
-}
 
 const formatRunAndTaskCounts = ({ runs, tasks }: RunAndTaskCounts): string =>
   `${pluralize(runs, 'run', 'runs')} of ${pluralize(tasks, 'task', 'tasks')}`;

@@ -1,11 +1,11 @@
-import { useRef, useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import { type ApiClient, BULK_BATCH_SIZE, sendWithRetries } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
 import type { FailureCausesResponse, RetryResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
-import { Dialog } from '../components/dialog.tsx';
+import { Dialog, openDialog } from '../components/dialog.tsx';
 import { scopePath, useSelectedNamespace } from '../components/namespace.tsx';
 import { pluralize } from '../components/numbers.ts';
 import { useHasRole } from '../components/permission.tsx';
@@ -28,7 +28,6 @@ const ACTIONS = {
     effect: 'The runs are deleted. This cannot be undone.',
   },
 } as const;
-type Action = keyof typeof ACTIONS;
 
 interface FailureActionsProps {
   readonly client: ApiClient;
@@ -36,43 +35,36 @@ interface FailureActionsProps {
   readonly filter: Readonly<Record<string, string>>;
   /** A description of the filter, or null if it selects everything in the list. */
   readonly description: string | null;
-  /** Called when the dialog closes. */
   readonly onDone: () => void;
 }
 
 /** The buttons that retry or discard the failed runs that match a filter. */
 export function FailureActions(props: FailureActionsProps) {
-  // The dialog keeps the filter that it was opened with, although a relative time range moves.
-  const [opened, setOpened] = useState<Pick<ActionDialogProps, 'action' | 'filter'> | null>(null);
-  const { filter, description, onDone } = props;
+  const { description } = props;
   if (!useHasRole('editor')) return null;
-  const close = (): void => {
-    setOpened(null);
-    onDone();
-  };
   return (
     <div class="buttons row-actions">
       {(['retry', 'discard'] as const).map((action) => (
         <Button
           key={action}
           label={description === null ? undefined : `${ACTIONS[action].verb}: ${description}`}
-          onClick={() => setOpened({ action, filter })}
+          onClick={() => openDialog((close) => <ActionDialog {...props} action={action} onClose={close} />)}
         >
           {ACTIONS[action].verb}
           {description === null ? ' all' : ''}
         </Button>
       ))}
-      {opened === null ? null : <ActionDialog {...props} {...opened} onDone={close} />}
     </div>
   );
 }
 
 interface ActionDialogProps extends FailureActionsProps {
-  readonly action: Action;
+  readonly action: keyof typeof ACTIONS;
+  readonly onClose: () => void;
 }
 
 /** Shows how many runs the action affects, and applies it after confirmation. */
-function ActionDialog({ client, action, filter, description, onDone }: ActionDialogProps) {
+function ActionDialog({ client, action, filter, description, onClose, onDone }: ActionDialogProps) {
   const { verb, past, kind, effect } = ACTIONS[action];
   const namespace = useSelectedNamespace();
   const query = { ...filter, limit: CAUSES_MAX };
@@ -86,12 +78,8 @@ function ActionDialog({ client, action, filter, description, onDone }: ActionDia
   const [state, setState] = useState<'asking' | 'busy' | 'done'>('asking');
   const [statusText, setStatusText] = useState('');
   const [problem, setProblem] = useState<RequestProblem | null>(null);
-  // Only the user stops the action. It continues if its row leaves the list, which the action itself can cause.
-  const isClosed = useRef(false);
-  const onClose = (): void => {
-    isClosed.current = true;
-    onDone();
-  };
+  const [closed] = useState(() => new AbortController());
+  useEffect(() => () => closed.abort(), []);
   const apply = async (causes: FailureCausesResponse): Promise<void> => {
     setState('busy');
     setProblem(null);
@@ -121,7 +109,7 @@ function ActionDialog({ client, action, filter, description, onDone }: ActionDia
       done += result.value.done;
       cursor = result.value.next_cursor;
       setStatusText(`${pluralize(done, 'run was', 'runs were')} ${past}${cursor === null ? '' : ' so far'}.`);
-    } while (cursor !== null && !isClosed.current);
+    } while (cursor !== null && !closed.signal.aborted);
     const skipped = matched - done;
     if (skipped > 0 && action === 'retry')
       setStatusText(
@@ -129,6 +117,7 @@ function ActionDialog({ client, action, filter, description, onDone }: ActionDia
           `${before} ${pluralize(skipped, 'run was', 'runs were')} not retried: the task is paused, cancelled or busy.`,
       );
     setState('done');
+    onDone();
   };
   const confirmation =
     value === null

@@ -1,15 +1,15 @@
 import { resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
-import { targetMatchesUrl } from '../../tasks/callbacks/target-filter.ts';
-import { parseDuration } from '../../text/duration.ts';
+import { getTargetOrigin, targetMatchesUrl } from '../../tasks/callbacks/target-filter.ts';
+import { getJobType } from '../../tasks/jobs/job-type.ts';
 import type { ApiClient } from '../api/client.ts';
-import type { PaginatedResponse, Task } from '../api/responses.ts';
+import type { ListedTask, PaginatedResponse, Task } from '../api/responses.ts';
 import { type FetchState, useFetch } from '../api/use-fetch.ts';
 import { scopePath, useSelectedNamespace } from '../components/namespace.tsx';
 import { type RunListFilter, TASK_ID_PATTERN } from '../route.ts';
-import { showsNotifications } from './run-query.ts';
+import { QUEUED_STATE, resolveTimeBound, showsNotifications } from './run-query.ts';
 
 /** A due occurrence that has no execution yet, and therefore no run number. */
-export interface QueuedOccurrence {
+export interface QueuedOccurrence extends Pick<ListedTask, 'job'> {
   readonly run: null;
   readonly task: Task;
   readonly task_id: string;
@@ -25,6 +25,8 @@ interface QueuedOccurrences extends Pick<FetchState<unknown>, 'problem' | 'reloa
 }
 
 const OCCURRENCES_MAX = 50;
+/** In a list of several states, a backlog must not bury the runs that have started. */
+const MIXED_OCCURRENCES_MAX = 5;
 
 /** Polls the oldest queued occurrences that match the filter, at most one per task. */
 export function useQueuedOccurrences(
@@ -33,22 +35,24 @@ export function useQueuedOccurrences(
   isEnabled: boolean,
   intervalMs: number,
 ): QueuedOccurrences {
-  const { task, tag, target } = filter;
+  const { task, name, job, tag } = filter;
+  const target = job === '' || filter.target === '' ? filter.target : `${getTargetOrigin(filter.target)}/${job}`;
+  const limit = filter.state === QUEUED_STATE ? OCCURRENCES_MAX : MIXED_OCCURRENCES_MAX;
   const listPath = scopePath(useSelectedNamespace(), 'v1/tasks');
   const taskPath = TASK_ID_PATTERN.test(task) ? `v1/tasks/${task}` : null;
   const path = !isEnabled ? null : task === '' ? listPath : taskPath;
   const notifications = showsNotifications(filter) ? '' : 'false';
-  const query = task === '' ? { tag, target, notifications, order: 'next', runs: 1, limit: OCCURRENCES_MAX + 1 } : {};
+  const query = task === '' ? { name, tag, target, notifications, order: 'next', runs: 1, limit: limit + 1 } : {};
   const { value, problem, current, reload } = useFetch<PaginatedResponse<Task> | Task>(client, path, query, intervalMs);
   const loaded = current ? value : null;
   const tasks = loaded === null ? [] : 'items' in loaded ? loaded.items : matchesTask(filter, loaded) ? [loaded] : [];
-  const all = tasks.flatMap((one) => toOccurrence(one) ?? []);
+  const all = tasks.filter((one) => job === '' || getJobType(one) === job).flatMap((one) => toOccurrence(one) ?? []);
   const fromMs = parseTimeBound(filter.from) ?? Number.NEGATIVE_INFINITY;
   const toMs = parseTimeBound(filter.to) ?? Number.POSITIVE_INFINITY;
-  const firstOmitted = all[OCCURRENCES_MAX];
+  const firstOmitted = all[limit];
   return {
     items: all
-      .slice(0, OCCURRENCES_MAX)
+      .slice(0, limit)
       .filter(({ scheduled_at }) => Date.parse(scheduled_at) >= fromMs && Date.parse(scheduled_at) < toMs),
     hasMore: firstOmitted !== undefined && Date.parse(firstOmitted.scheduled_at) < toMs,
     isLoading: path !== null && !current && problem === null,
@@ -60,16 +64,19 @@ export function useQueuedOccurrences(
 const resolveUrl = ({ namespace, callback }: Task): string =>
   resolveCallbackUrl({ callback, ...(namespace === null ? {} : { namespace }) });
 
-const matchesTask = ({ tag, target }: RunListFilter, task: Task): boolean =>
-  (tag === '' || task.tags.includes(tag)) && (target === '' || targetMatchesUrl(target, resolveUrl(task)));
+const matchesTask = ({ name, tag, target }: RunListFilter, task: Task): boolean =>
+  (task.name ?? task.key ?? '').toLowerCase().includes(name.toLowerCase()) &&
+  (tag === '' || task.tags.includes(tag)) &&
+  (target === '' || targetMatchesUrl(target, resolveUrl(task)));
 
-function toOccurrence(task: Task): QueuedOccurrence | null {
-  const { id, queued, next_at } = task;
+function toOccurrence(task: ListedTask): QueuedOccurrence | null {
+  const { id, queued, next_at, job } = task;
   if (queued == null) return null;
   const { protocol, host } = new URL(resolveUrl(task));
   return {
     run: null,
     task,
+    ...(job && { job }),
     task_id: id,
     target: `${protocol}//${host}`,
     scheduled_at: next_at ?? queued.since,
@@ -77,9 +84,5 @@ function toOccurrence(task: Task): QueuedOccurrence | null {
   };
 }
 
-/** Parses a duration before now, a date or a timestamp. */
-function parseTimeBound(text: string): number | null {
-  if (text === '') return null;
-  const agoMs = parseDuration(text);
-  return agoMs === null ? Date.parse(text) : Date.now() - agoMs;
-}
+const parseTimeBound = (text: string): number | null =>
+  text === '' ? null : Date.parse(resolveTimeBound(text, Date.now()));

@@ -1,15 +1,14 @@
 import { X } from 'lucide-preact';
-import { useId, useState } from 'preact/hooks';
+import { useLayoutEffect, useState } from 'preact/hooks';
 import type { ApiClient } from '../api/client.ts';
-import type { ListedTask, PaginatedResponse, Task } from '../api/responses.ts';
+import type { Task } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { useDebouncedFilter } from '../components/debounced-filter.ts';
 import { FormField } from '../components/field.tsx';
 import { formatTaskLabel } from '../components/names.ts';
-import { useSelectedNamespace } from '../components/namespace.tsx';
 import { parseDateTimeInput, toDateTimeInput } from '../components/relative-time.ts';
-import { formatDisplayZoneName } from '../components/time-zone.ts';
-import { type RunListFilter, runsUrl, TASK_ID_PATTERN } from '../route.ts';
+import { formatDisplayZoneName, getDisplayZone } from '../components/time-zone.ts';
+import { type RunListFilter, type RunView, runsUrl, TASK_ID_PATTERN } from '../route.ts';
 import { IN_PROGRESS_STATES, isValidTargetFilter, QUEUED_STATE } from './run-query.ts';
 
 type Options = readonly (readonly [value: string, label: string])[];
@@ -21,61 +20,67 @@ const STATES: Options = [
   ['succeeded', 'Succeeded'],
   ['failed', 'Failed'],
   ['unknown', 'Outcome unknown'],
-  ['skipped', 'Skipped'],
+  ['skipped', 'Missed'],
   ['cancelled', 'Cancelled'],
 ];
 
 const CUSTOM_RANGE = 'custom';
-/** The API resolves these durations on each request, so the range moves with the clock. */
 const RANGES: Options = [
   ['', 'Any time'],
   ['15m', 'Last 15 minutes'],
   ['1h', 'Last hour'],
   ['24h', 'Last 24 hours'],
+  ['yesterday', 'Since yesterday'],
   ['7d', 'Last 7 days'],
   [CUSTOM_RANGE, 'Custom range'],
 ];
 
+const TIME_LABELS: Readonly<Record<RunView, string>> = { runs: 'Due time', failed: 'Failed', missed: 'Recorded' };
+
 interface RunFiltersProps {
   readonly client: ApiClient;
   readonly filter: RunListFilter;
-  /** The targets that the target field suggests. */
-  readonly targets: readonly string[];
+  readonly view: RunView;
 }
 
-export function RunFilters({ client, filter, targets }: RunFiltersProps) {
-  const [typed, setTyped] = useDebouncedFilter(filter, runsUrl);
+export function RunFilters({ client, filter, view }: RunFiltersProps) {
+  const [typed, setTyped] = useDebouncedFilter(filter, (next) => runsUrl(next, view));
   const [wantsCustomRange, setWantsCustomRange] = useState(false);
-  const targetListId = useId();
   const change = (changes: Partial<RunListFilter>): void => setTyped({ ...typed, ...changes });
-  const isCustomRange = wantsCustomRange || typed.to !== '' || !Number.isNaN(parseInstant(typed.from));
+  const isCustomRange = wantsCustomRange || typed.to !== '' || isInstant(typed.from);
+  const isReversed = isInstant(typed.from) && Date.parse(typed.from) >= Date.parse(typed.to);
+  const task = useFetch<Task>(client, TASK_ID_PATTERN.test(typed.task) ? `v1/tasks/${typed.task}` : null, {}, 0);
+  const taskLabel = task.current && task.value !== null ? formatTaskLabel(task.value) : typed.task;
+  const renderInput = (field: 'name' | 'tag' | 'target', label: string, placeholder: string, problem?: string) => (
+    <FormField label={label} problem={problem}>
+      {(control) => (
+        <input
+          {...control}
+          type="search"
+          placeholder={placeholder}
+          value={typed[field]}
+          onInput={({ currentTarget: { value } }) => change({ [field]: field === 'name' ? value : value.trim() })}
+        />
+      )}
+    </FormField>
+  );
   return (
     <search class="run-filters" aria-label="Filter runs">
-      <Select label="State" options={STATES} value={typed.state} onSelect={(state) => change({ state })} />
-      <TaskFilter client={client} taskId={typed.task} onSelect={(task) => change({ task })} />
-      <FormField label="Tag">
-        {(control) => (
-          <input {...control} value={typed.tag} onInput={(event) => change({ tag: event.currentTarget.value })} />
-        )}
-      </FormField>
-      <FormField label="Target" problem={isValidTargetFilter(filter.target) ? undefined : 'must be a URL'}>
-        {(control) => (
-          <input
-            {...control}
-            list={targetListId}
-            placeholder="https://example.com"
-            value={typed.target}
-            onInput={(event) => change({ target: event.currentTarget.value.trim() })}
-          />
-        )}
-      </FormField>
-      <datalist id={targetListId}>
-        {targets.map((target) => (
-          <option key={target} value={target} />
-        ))}
-      </datalist>
+      {typed.task === '' ? null : <Chip label="Task" value={taskLabel} onRemove={() => change({ task: '' })} />}
+      {typed.job === '' ? null : <Chip label="Job" value={typed.job} onRemove={() => change({ job: '' })} />}
+      {renderInput('name', 'Name', 'Task or job')}
+      {view === 'runs' ? (
+        <Select label="State" options={STATES} value={typed.state} onSelect={(state) => change({ state })} />
+      ) : null}
+      {renderInput('tag', 'Tag', '')}
+      {renderInput(
+        'target',
+        'Target',
+        'https://example.com',
+        isValidTargetFilter(filter.target) ? undefined : 'must be a URL',
+      )}
       <Select
-        label="Due time"
+        label={TIME_LABELS[view]}
         options={RANGES}
         value={isCustomRange ? CUSTOM_RANGE : typed.from}
         onSelect={(range) => {
@@ -85,18 +90,25 @@ export function RunFilters({ client, filter, targets }: RunFiltersProps) {
       />
       {isCustomRange ? (
         <>
-          <TimeField label="From" value={typed.from} onChange={(from) => change({ from })} />
-          <TimeField label="Until" value={typed.to} onChange={(to) => change({ to })} />
+          <DateTimeField label="From" at={typed.from} onPick={(from) => change({ from })} />
+          <DateTimeField
+            label="Until"
+            at={typed.to}
+            problem={isReversed ? 'must be later than the start time' : undefined}
+            onPick={(to) => change({ to })}
+          />
         </>
       ) : null}
-      <label class="run-filters-check">
-        <input
-          type="checkbox"
-          checked={typed.notifications === 'true'}
-          onChange={(event) => change({ notifications: event.currentTarget.checked ? 'true' : '' })}
-        />
-        Show notifications
-      </label>
+      {view === 'runs' ? (
+        <label class="run-filters-check">
+          <input
+            type="checkbox"
+            checked={typed.notifications === 'true'}
+            onChange={(event) => change({ notifications: event.currentTarget.checked ? 'true' : '' })}
+          />
+          Show notifications
+        </label>
+      ) : null}
     </search>
   );
 }
@@ -126,95 +138,68 @@ function Select({ label, options, value, onSelect }: SelectProps) {
   );
 }
 
-/** Returns `NaN` for a duration, which `Date.parse` might accept as a date. */
-const parseInstant = (text: string): number => (/^\d{4}-/.test(text) ? Date.parse(text) : Number.NaN);
+/** `Date.parse` cannot tell, because it accepts some durations as dates. */
+const isInstant = (text: string): boolean => /^\d{4}-/.test(text);
 
-interface TimeFieldProps {
+interface ChipProps {
   readonly label: string;
   readonly value: string;
-  readonly onChange: (value: string) => void;
+  readonly onRemove: () => void;
 }
 
-function TimeField({ label, value, onChange }: TimeFieldProps) {
-  const atMs = parseInstant(value);
-  const isSet = !Number.isNaN(atMs);
-  return (
-    <FormField label={`${label} (${formatDisplayZoneName(isSet ? atMs : Date.now())})`}>
-      {(control) => (
-        <input
-          {...control}
-          type="datetime-local"
-          value={isSet ? toDateTimeInput(atMs) : ''}
-          onChange={(event) => {
-            const typedMs = parseDateTimeInput(event.currentTarget.value);
-            onChange(Number.isNaN(typedMs) ? '' : new Date(typedMs).toISOString());
-          }}
-        />
-      )}
-    </FormField>
-  );
+/** Shows a filter that a link has set, as a button that removes it. */
+const Chip = ({ label, value, onRemove }: ChipProps) => (
+  <div class="field">
+    <span class="field-label">{label}</span>
+    <button type="button" class="button" aria-label={`Remove the filter by ${value}`} onClick={onRemove}>
+      <bdi>{value}</bdi>
+      <X size={14} aria-hidden="true" />
+    </button>
+  </div>
+);
+
+interface DateTimeFieldProps {
+  readonly label: string;
+  /** An ISO 8601 timestamp as the API writes it, or an empty string. */
+  readonly at: string;
+  readonly problem?: string | undefined;
+  readonly onPick: (at: string) => void;
 }
 
-interface TaskFilterProps {
-  readonly client: ApiClient;
-  readonly taskId: string;
-  readonly onSelect: (taskId: string) => void;
-}
-
-const SUGGESTIONS_MAX = 10;
-const formatSuggestion = (task: ListedTask): string => `${formatTaskLabel(task)} (${task.id})`;
-
-/** Suggests tasks by name, and shows the selected task with a button that removes it. */
-function TaskFilter({ client, taskId, onSelect }: TaskFilterProps) {
-  const [text, setText] = useState('');
-  const listId = useId();
-  const query = { name: text, namespace: useSelectedNamespace(), notifications: 'false', limit: SUGGESTIONS_MAX };
-  const found = useFetch<PaginatedResponse<ListedTask>>(client, text === '' ? null : 'v1/tasks', query, 0);
-  const selected = useFetch<Task>(client, TASK_ID_PATTERN.test(taskId) ? `v1/tasks/${taskId}` : null, {}, 0);
-  const suggestions = found.value?.items ?? [];
-  const select = (id: string): void => {
-    setText('');
-    onSelect(id);
+/** An optional date and time input in the display time zone, which its label names. */
+function DateTimeField({ label, at, problem, onPick }: DateTimeFieldProps) {
+  const zone = getDisplayZone();
+  // The input text is left alone while the user types. It is replaced only if it denotes a different time than `at`.
+  const [typed, setTyped] = useState(() => toInputText(at));
+  useLayoutEffect(() => {
+    if (parseInputText(typed) !== at) setTyped(toInputText(at));
+  }, [at, zone]);
+  const type = (next: string): void => {
+    setTyped(next);
+    const picked = parseInputText(next);
+    if (picked !== null) onPick(picked);
   };
-  if (taskId !== '') {
-    const label = selected.current && selected.value !== null ? formatTaskLabel(selected.value) : taskId;
-    return (
-      <div class="field">
-        <span class="field-label">Task</span>
-        <button type="button" class="button" aria-label={`Remove the filter by ${label}`} onClick={() => select('')}>
-          <bdi>{label}</bdi>
-          <X size={14} aria-hidden="true" />
-        </button>
-      </div>
-    );
-  }
-  const hasNoMatch = text !== '' && found.current && suggestions.length === 0 && !TASK_ID_PATTERN.test(text);
+  const atMs = Date.parse(at);
   return (
-    <FormField label="Task" problem={hasNoMatch ? 'no task has this name' : undefined}>
+    <FormField label={`${label} (${formatDisplayZoneName(Number.isNaN(atMs) ? Date.now() : atMs)})`} problem={problem}>
       {(control) => (
-        <>
-          <input
-            {...control}
-            list={listId}
-            placeholder="Name or id"
-            value={text}
-            onInput={({ currentTarget: { value } }) => {
-              const picked = suggestions.find((task) => formatSuggestion(task) === value);
-              if (picked === undefined) setText(value);
-              else select(picked.id);
-            }}
-            onKeyDown={({ key }) => {
-              const id = (found.current ? suggestions[0]?.id : undefined) ?? text;
-              if (key === 'Enter' && TASK_ID_PATTERN.test(id)) select(id);
-            }}
-          />
-          <datalist id={listId}>
-            {suggestions.map((task) => (
-              <option key={task.id} value={formatSuggestion(task)} />
-            ))}
-          </datalist>
-        </>
+        <input {...control} type="datetime-local" value={typed} onInput={(event) => type(event.currentTarget.value)} />
       )}
     </FormField>
   );
+}
+
+function toInputText(at: string): string {
+  const atMs = Date.parse(at);
+  return Number.isNaN(atMs) ? '' : toDateTimeInput(atMs);
+}
+
+/**
+ * Parses the input text to an ISO timestamp. Returns null while the year is incomplete: typing 2027 starts with the
+ * year 2.
+ */
+function parseInputText(typed: string): string | null {
+  const atMs = parseDateTimeInput(typed);
+  if (Number.isNaN(atMs)) return '';
+  return atMs < 0 ? null : new Date(atMs).toISOString();
 }

@@ -1,6 +1,7 @@
+import { describeAttemptError } from '../../tasks/runs/attempt-errors.ts';
 import type { WaitReason } from '../../tasks/runs/waits.ts';
 import type { Execution } from '../api/responses.ts';
-import { describeAttemptError } from '../tasks/run-labels.ts';
+import { buildRunTimeline } from '../tasks/run-timeline.ts';
 
 /** The values that a table of runs shows for one run. */
 
@@ -8,33 +9,42 @@ export interface WaitSummary {
   readonly durationMs: number;
   /** The current reason of a queued run, or else the reason of the longest wait. Null if none was recorded. */
   readonly cause: { readonly reason: WaitReason | null; readonly name: string | null } | null;
-  /** The number of further reasons that `durationMs` includes. */
-  readonly otherReasons: number;
+  /** Whether `cause` explains only a part of `durationMs`. */
+  readonly isPartlyExplained: boolean;
 }
 
 /** A shorter delay without a recorded reason is ordinary latency. */
 const UNEXPLAINED_DELAY_MIN_MS = 1_000;
 
-export const summarizeQueuedWait = (queued: NonNullable<Execution['queued']>, nowMs: number): WaitSummary => ({
-  durationMs: Math.max(0, nowMs - Date.parse(queued.since)),
-  cause: queued,
-  otherReasons: 0,
+const toSummary = (durationMs: number, cause: WaitSummary['cause'], explainedMs: number): WaitSummary => ({
+  durationMs,
+  cause,
+  isPartlyExplained: cause !== null && durationMs - explainedMs >= UNEXPLAINED_DELAY_MIN_MS,
 });
 
-/** Summarizes the wait of a run. Returns null if the run has not waited. */
+/** Counts from the due time, because a leader change resets `queued.since`. */
+export const summarizeQueuedWait = (
+  queued: NonNullable<Execution['queued']>,
+  dueAt: string,
+  nowMs: number,
+): WaitSummary => toSummary(Math.max(0, nowMs - Date.parse(dueAt)), queued, nowMs - Date.parse(queued.since));
+
+/** Sums all the time that a run has spent outside its attempts, with or without a reason. Null if it has not waited. */
 export function summarizeWait(execution: Execution, nowMs: number): WaitSummary | null {
-  const { queued, waits, attempts, trigger, scheduled_at } = execution;
-  if (queued !== null) return summarizeQueuedWait(queued, nowMs);
+  const { queued, waits } = execution;
+  const gaps = buildRunTimeline(execution, nowMs).filter(({ kind }) => kind === 'wait' || kind === 'unexplained');
+  const gapsMs = gaps.reduce((sum, { fromMs, toMs, isOpen }) => sum + Math.max(0, (isOpen ? nowMs : toMs) - fromMs), 0);
+  // The recorded waits also cover attempts that are no longer retained.
+  const durationMs = Math.max(
+    gapsMs,
+    waits.reduce((sum, { duration_ms }) => sum + duration_ms, 0),
+  );
+  if (queued !== null) return toSummary(durationMs, queued, nowMs - Date.parse(queued.since));
   const [longest] = waits.toSorted((a, b) => b.duration_ms - a.duration_ms);
-  if (longest !== undefined) {
-    const durationMs = waits.reduce((sum, { duration_ms }) => sum + duration_ms, 0);
-    return { durationMs, cause: longest, otherReasons: waits.length - 1 };
-  }
-  // A backfill run is due in the past, and the first attempts of a run with many retries are not retained.
-  if (trigger === 'backfill' || attempts[0]?.number !== 1) return null;
-  const startedAt = attempts.find(({ started_at }) => started_at !== null)?.started_at;
-  const durationMs = startedAt == null ? 0 : Date.parse(startedAt) - Date.parse(scheduled_at);
-  return durationMs < UNEXPLAINED_DELAY_MIN_MS ? null : { durationMs, cause: null, otherReasons: 0 };
+  if (longest !== undefined) return toSummary(durationMs, longest, longest.duration_ms);
+  const backoff = gaps.find((span) => span.kind === 'wait');
+  if (backoff !== undefined) return toSummary(durationMs, backoff, nowMs - backoff.fromMs);
+  return durationMs === 0 ? null : toSummary(durationMs, null, 0);
 }
 
 /** Returns the duration of the last attempt, or null if that attempt was not sent or has no reported start yet. */
@@ -46,10 +56,11 @@ export function lastAttemptDurationMs({ attempts, state }: Execution, nowMs: num
 }
 
 /** Describes the result of the last attempt that was sent and has ended. Returns null if there is none. */
-export function describeResult({ attempts }: Execution): string | null {
+export function describeResult({ attempts }: Execution, isJob = false): string | null {
   const last = attempts.findLast(({ result }) => result !== 'open' && result !== 'withheld');
   if (last === undefined) return null;
   if (last.result === 'lost') return 'the sending node failed';
-  const parts = [last.status && `HTTP ${last.status}`, last.error && describeAttemptError(last.error)];
+  if (last.error_type != null) return last.error_type;
+  const parts = [!isJob && last.status && `HTTP ${last.status}`, last.error && describeAttemptError(last.error)];
   return parts.filter(Boolean).join(': ') || null;
 }

@@ -1,6 +1,7 @@
 import { formatWaitDuration } from '../../tasks/runs/waits.ts';
 import type { Execution, ListedExecution } from '../api/responses.ts';
 import { Badge, StateBadge } from '../components/badge.tsx';
+import { escapeBidiOverrides } from '../components/names.ts';
 import { formatDateTime } from '../components/relative-time.ts';
 import { type Column, Table } from '../components/table.tsx';
 import { TaskName } from '../components/task-name.tsx';
@@ -14,9 +15,15 @@ import { WaitCause } from './wait-cause.tsx';
 type ListedRun = ListedExecution | QueuedOccurrence;
 type Run = Execution | QueuedOccurrence;
 
+interface RunTableProps {
+  readonly runs: readonly ListedRun[];
+  readonly isOneJobType: boolean;
+}
+
 /** Lists runs of several tasks. */
-export function RunTable({ runs }: { readonly runs: readonly ListedRun[] }) {
-  const columns = [TASK_COLUMN, ...buildRunColumns(useNow()), TARGET_COLUMN];
+export function RunTable({ runs, isOneJobType }: RunTableProps) {
+  const shared = buildRunColumns(useNow(), false);
+  const columns = isOneJobType ? [...JOB_COLUMNS, ...shared] : [TASK_COLUMN, ...shared, TARGET_COLUMN];
   return (
     <div class="run-table">
       <Table<ListedRun> label="Runs" columns={columns} rows={runs} keyOf={keyOf} />
@@ -25,24 +32,65 @@ export function RunTable({ runs }: { readonly runs: readonly ListedRun[] }) {
 }
 
 /** Lists runs of one task. */
-export function TaskRunTable({ runs }: { readonly runs: readonly Execution[] }) {
+export function TaskRunTable({
+  runs,
+  isJob = false,
+}: {
+  readonly runs: readonly Execution[];
+  readonly isJob?: boolean;
+}) {
   return (
     <div class="run-table">
-      <Table<Run> label="Runs" columns={buildRunColumns(useNow())} rows={runs} keyOf={keyOf} />
+      <Table<Run> label="Runs" columns={buildRunColumns(useNow(), isJob)} rows={runs} keyOf={keyOf} />
     </div>
   );
 }
 
 const keyOf = ({ task_id, run }: Run): string => `${task_id}/${run}`;
 
-const TASK_COLUMN: Column<ListedRun> = {
+/** Shows the start of a user's text on one line. */
+export const Excerpt = ({ text }: { readonly text: string | null | undefined }) =>
+  text ? (
+    <bdi class="run-table-excerpt mono small" title={text}>
+      {escapeBidiOverrides(text)}
+    </bdi>
+  ) : null;
+
+type TaskRow = Pick<ListedExecution, 'task' | 'job'>;
+
+export const TASK_COLUMN: Column<TaskRow> = {
   title: 'Task',
-  cell: ({ task }) => (
-    <a class="run-table-task" href={`#/tasks/${task.id}`}>
-      <TaskName task={task} />
-    </a>
+  cell: ({ task, job }) => (
+    <>
+      <a class="run-table-task" href={`#/tasks/${task.id}`}>
+        <TaskName task={task} />
+      </a>
+      <Excerpt text={job?.key ?? job?.payload} />
+    </>
   ),
 };
+
+/** These replace the task's name in a list of one job type. A job without a key shows its ID. */
+export const JOB_COLUMNS: readonly Column<TaskRow>[] = [
+  {
+    title: 'Key',
+    cell: ({ task, job }) => (
+      <a class="run-table-task" href={`#/tasks/${task.id}`}>
+        <bdi>{escapeBidiOverrides(job?.key ?? task.id)}</bdi>
+      </a>
+    ),
+  },
+  { title: 'Payload', cell: ({ job }) => <Excerpt text={job?.payload} /> },
+];
+
+export const RunLink = ({ run: { task_id, run, trigger } }: { readonly run: Execution }) => (
+  <span class="run-table-run">
+    <a class="number" href={runUrl(task_id, run)}>
+      Run {run}
+    </a>
+    {trigger === 'schedule' ? null : <span class="quiet small"> {trigger}</span>}
+  </span>
+);
 
 const TARGET_COLUMN: Column<ListedRun> = {
   title: 'Target',
@@ -53,21 +101,8 @@ const TARGET_COLUMN: Column<ListedRun> = {
   ),
 };
 
-const buildRunColumns = (nowMs: number): readonly Column<Run>[] => [
-  {
-    title: 'Run',
-    cell: (row) =>
-      row.run === null ? (
-        <span class="quiet">not started</span>
-      ) : (
-        <span class="run-table-run">
-          <a class="number" href={runUrl(row.task_id, row.run)}>
-            Run {row.run}
-          </a>
-          {row.trigger === 'schedule' ? null : <span class="quiet small"> {row.trigger}</span>}
-        </span>
-      ),
-  },
+const buildRunColumns = (nowMs: number, isJob: boolean): readonly Column<Run>[] => [
+  { title: 'Run', cell: (row) => (row.run === null ? <span class="quiet">not started</span> : <RunLink run={row} />) },
   { title: 'State', cell: (row) => <RunStateBadge row={row} /> },
   {
     title: 'Due',
@@ -88,7 +123,7 @@ const buildRunColumns = (nowMs: number): readonly Column<Run>[] => [
     },
   },
   { title: 'Attempts', isNumeric: true, cell: (row) => (row.run === null ? 0 : (row.attempts.at(-1)?.number ?? 0)) },
-  { title: 'Result', cell: (row) => (row.run === null ? null : describeResult(row)) },
+  { title: 'Result', cell: (row) => (row.run === null ? null : describeResult(row, isJob || 'job' in row)) },
 ];
 
 /** The state `attempting` includes runs that wait in the queue of their sender, so `queued` takes precedence. */
@@ -99,14 +134,14 @@ function RunStateBadge({ row }: { readonly row: Run }) {
 }
 
 function WaitCell({ row, nowMs }: { readonly row: Run; readonly nowMs: number }) {
-  const wait = row.run === null ? summarizeQueuedWait(row.queued, nowMs) : summarizeWait(row, nowMs);
+  const wait = row.run === null ? summarizeQueuedWait(row.queued, row.scheduled_at, nowMs) : summarizeWait(row, nowMs);
   if (wait === null) return null;
-  const { durationMs, cause, otherReasons } = wait;
+  const { durationMs, cause, isPartlyExplained } = wait;
   return (
     <span>
       <span class="number">{formatWaitDuration(durationMs)}</span>
       <span class="quiet">
-        {otherReasons === 0 ? ' ' : ', longest '}
+        {isPartlyExplained ? ', partly ' : ' '}
         {cause === null ? '(reason not recorded)' : <WaitCause reason={cause.reason} name={cause.name} />}
       </span>
     </span>

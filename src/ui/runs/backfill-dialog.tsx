@@ -1,0 +1,74 @@
+import { useEffect, useState } from 'preact/hooks';
+import { type ApiClient, sendWithRetries } from '../api/client.ts';
+import type { BackfillResponse, MissedRuns } from '../api/responses.ts';
+import { Alert } from '../components/alert.tsx';
+import { Button } from '../components/button.tsx';
+import { Dialog } from '../components/dialog.tsx';
+import { formatTaskLabel, isolateBidi } from '../components/names.ts';
+import { pluralize } from '../components/numbers.ts';
+
+interface BackfillDialogProps {
+  readonly client: ApiClient;
+  readonly rows: readonly MissedRuns[];
+  readonly onClose: () => void;
+}
+
+/** Counts the missed due times that have not run since, and backfills them after confirmation. */
+export function BackfillDialog({ client, rows, onClose }: BackfillDialogProps) {
+  const [state, setState] = useState<'counting' | 'asking' | 'busy' | 'done'>('counting');
+  const [runs, setRuns] = useState(0);
+  const [refusals, setRefusals] = useState<readonly string[]>([]);
+  const [closed] = useState(() => new AbortController());
+  const backfill = async (isDryRun: boolean): Promise<void> => {
+    setState(isDryRun ? 'counting' : 'busy');
+    setRuns(0);
+    setRefusals([]);
+    for (const row of rows.toReversed()) {
+      const to = new Date(Date.parse(row.through) + 1).toISOString();
+      for (let from: string | null = row.from; from !== null && !closed.signal.aborted; ) {
+        const body: string = JSON.stringify({ from, to, dry_run: isDryRun });
+        // Repeating the request is safe, because a backfill omits due times that have run or are queued.
+        const result = await sendWithRetries<BackfillResponse>(client, `v1/tasks/${row.task.id}/backfill`, body);
+        if (result.ok) setRuns((before) => before + result.value.matched);
+        else
+          setRefusals((before) => [...before, `${isolateBidi(formatTaskLabel(row.task))}: ${result.problem.detail}`]);
+        from = result.ok ? result.value.next_from : null;
+      }
+    }
+    setState(isDryRun ? 'asking' : 'done');
+  };
+  useEffect(() => {
+    void backfill(true);
+    return () => closed.abort();
+  }, []);
+  const count = pluralize(runs, 'run', 'runs');
+  const status = {
+    counting: 'Counting …',
+    asking: `${count} to backfill. Due times that have run or are queued are left out.`,
+    busy: `${count} queued so far …`,
+    done: `${count} queued.`,
+  };
+  return (
+    <Dialog title="Backfill missed runs" onClose={onClose}>
+      <p role="status">{status[state]}</p>
+      {rows.some(({ reason }) => reason === 'node_lost') ? (
+        <p>Runs whose node was down may have been sent already.</p>
+      ) : null}
+      {refusals.length === 0 ? null : (
+        <Alert kind="warn" title="Some runs cannot be backfilled">
+          {[...new Set(refusals)].map((text) => (
+            <div key={text}>{text}</div>
+          ))}
+        </Alert>
+      )}
+      <div class="buttons">
+        <Button onClick={onClose}>{state === 'done' ? 'Close' : state === 'busy' ? 'Stop' : 'Cancel'}</Button>
+        {state === 'asking' && runs > 0 ? (
+          <Button kind="main" onClick={() => void backfill(false)}>
+            Backfill {count}
+          </Button>
+        ) : null}
+      </div>
+    </Dialog>
+  );
+}
