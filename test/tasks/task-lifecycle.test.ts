@@ -39,6 +39,14 @@ describe('task creation', () => {
     assert.equal(given.task.version, 1);
   });
 
+  test('a run that starts within a second is late only in entries before version 11', () => {
+    for (const version of [10, 11]) {
+      const given = Object.assign(new Scenario(), { version }).create({ schedule: once(START_MS - 5) });
+      given.claim();
+      assert.equal(given.run(1).late, version === 10);
+    }
+  });
+
   test('an instant up to 60 s in the past is due immediately and marked late', () => {
     const given = new Scenario().create({ schedule: once(START_MS - INSTANT_PAST_MAX_MS) });
     given.claim();

@@ -55,13 +55,14 @@ export function beginExecution(
   version: number,
 ): Execution {
   const isPreclaim = begin.atMs < begin.scheduledAtMs && version >= FEATURE_LEVELS.preclaimState;
+  const isLateByCreation = begin.scheduledAtMs < task.createdAtMs && version < FEATURE_LEVELS.lateByDelay;
   return {
     executionId: begin.executionId,
     taskId: task.taskId,
     run: begin.run,
     trigger: 'schedule',
     scheduledAtMs: begin.scheduledAtMs,
-    late: begin.atMs - begin.scheduledAtMs > LATE_AFTER_MS || begin.scheduledAtMs < task.createdAtMs,
+    late: begin.atMs - begin.scheduledAtMs > LATE_AFTER_MS || isLateByCreation,
     state: transitionExecution('due', isPreclaim ? 'HOLD' : 'CLAIM'),
     attempts: [openAttempt(task, 1, begin.sender, begin.atMs)],
     failures: 0,

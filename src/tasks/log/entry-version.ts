@@ -94,4 +94,6 @@ export const FEATURE_LEVELS = {
   boundClaims: 11,
   /** Jobs have keyed calls, deferred results and typed errors, and a job type can be paused. */
   jobs: 11,
+  /** Only its delay makes a run late, even if it was due before its task was created. */
+  lateByDelay: 11,
 } as const;
