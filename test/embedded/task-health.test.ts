@@ -106,17 +106,20 @@ test('eight tasks of one dead target are one incident, whether they failed or we
   await clock.advance('1m');
   assert.deepEqual(summarize(await report())[0], ['target_down', 'failing', dead, 'connect_refused', 8]);
   // The next due time supersedes the only run that has failed.
-  await clock.advance('2m');
+  for (let step = 0; step < 40; step += 1) {
+    await clock.advance('3s');
+    assert.deepEqual(summarize(await client.health())[0], ['target_down', 'failing', dead, 'connect_refused', 8]);
+  }
   const read = await report();
   assert.deepEqual(summarize(read), [
+    ['target_down', 'failing', dead, 'connect_refused', 8],
     ['failed_runs', 'failing', target.url, 'HTTP 400', 1],
-    ['target_down', 'blocked', dead, 'connect_refused', 8],
     ['no_worker', 'blocked', 'xcron://billing', null, 1],
   ]);
-  assert.deepEqual(read.tasks, { total: 11, overdue: 0, failing: 1, blocked: 9, paused: 0, healthy: 1 });
+  assert.deepEqual(read.tasks, { total: 11, overdue: 0, failing: 2, blocked: 8, paused: 0, healthy: 1 });
   assert.deepEqual(
     read.incidents.map(({ since, tasks }) => [since.slice(0, 16), tasks.length]),
-    [1, 5, 1].map((named) => ['2027-01-01T00:01', named]),
+    [5, 1, 1].map((named) => ['2027-01-01T00:01', named]),
   );
 });
 

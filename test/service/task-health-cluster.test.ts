@@ -112,9 +112,9 @@ test('every node reports the same blocked tasks and causes, and reports the lack
   await pass(12_000);
   for (const one of cluster.nodes())
     assert.deepEqual(await listIncidents(one.node), [
+      ['no_worker', 'xcron://billing', 'blocked', 1],
       ['target_concurrency', 'https://narrow.example', 'blocked', 4],
       ['limit', 'db', 'blocked', 2],
-      ['no_worker', 'xcron://billing', 'blocked', 1],
     ]);
 
   const survivor = followerOf(cluster);

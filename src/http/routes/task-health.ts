@@ -18,8 +18,12 @@ export const incidentSchema = closedObject({
   target: nullable('string', 'The target or the worker. For a notification, only the origin of its URL.'),
   limit: nullable('string', 'The name of the limit.'),
   cause: nullable('string', 'The status or the error, such as `HTTP 503` or `timeout`.'),
+  job: Type.Optional(Type.String({ description: 'For `failed_runs` of jobs: the job type.' })),
+  error_type: Type.Optional(Type.String({ description: 'The type of the error that the handler threw.' })),
   since: timestampSchema('When the outage began, or the first task was affected.'),
   task_count: countSchema('The number of affected tasks.'),
+  blocked: countSchema('How many of them are held back, but have not failed.'),
+  dead_letters: countSchema('For `failed_runs`: how many of them have a dead letter as their newest failing run.'),
   queued: countSchema('The number of their runs that are held back. At most 11 are counted for one task.'),
   tasks: Type.Array(taskReferenceSchema, { description: `The first ${INCIDENT_TASKS_MAX} affected tasks.` }),
 });
@@ -28,7 +32,7 @@ export const healthReportSchema = closedObject({
   tasks: closedObject({
     total: countSchema('All tasks, including finished ones, but without notification tasks.'),
     overdue: countSchema('Tasks that have not succeeded since they missed a success deadline.'),
-    failing: countSchema('Tasks whose newest result is a failure.'),
+    failing: countSchema('Tasks that have not succeeded since an attempt failed.'),
     blocked: countSchema('Tasks with a due run that is held back.'),
     paused: countSchema('Paused tasks that are neither overdue nor failing.'),
     healthy: countSchema('All other tasks.'),
@@ -77,14 +81,27 @@ export const taskHealthRoute: ApiRoute = {
   },
 };
 
-const toIncidentJson = ({ cause, state, sinceMs, taskCount, queued, tasks }: Incident) => ({
+const toIncidentJson = ({
+  cause,
+  state,
+  sinceMs,
+  taskCount,
+  blockedCount,
+  deadLetterCount,
+  queued,
+  tasks,
+}: Incident) => ({
   kind: cause.kind,
   health: state,
   target: cause.target,
   limit: cause.limit,
   cause: cause.detail,
+  job: cause.job,
+  error_type: cause.errorType,
   since: toTimestamp(sinceMs),
   task_count: taskCount,
+  blocked: blockedCount,
+  dead_letters: deadLetterCount,
   queued,
   tasks: tasks.map(toTaskReference),
 });

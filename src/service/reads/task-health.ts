@@ -169,10 +169,14 @@ export class TaskHealthReader {
 
   async #findUnhealthy(signal: AbortSignal): Promise<UnhealthyTasks> {
     const { projection, clock, readOutages } = this.#options;
+    const isAnyDue = (await projection.scanDue(null, clock.nowMs(), 1)).length > 0;
+    let outages = isAnyDue ? readOutages() : undefined;
+    const known = (await outages) ?? projection.entities.meta().outages ?? [];
+    const graceMs = known.length === 0 ? BLOCKED_AFTER_MS : 0;
     const sources = await Promise.all([
       projection.missedDeadlines(HEALTH_CANDIDATES_MAX),
       projection.newestFailing(null, HEALTH_CANDIDATES_MAX).then(toTaskIds),
-      projection.scanDue(null, clock.nowMs() - BLOCKED_AFTER_MS, HEALTH_CANDIDATES_MAX).then(toTaskIds),
+      projection.scanDue(null, clock.nowMs() - graceMs, HEALTH_CANDIDATES_MAX).then(toTaskIds),
     ]);
     signal.throwIfAborted();
     // A claimed run may wait for a slot on its node, which returns the claim from time to time.
@@ -182,11 +186,10 @@ export class TaskHealthReader {
     ]);
     const ids = [...new Set([...sources, ...claims].flat())].sort(compareTaskIds);
     const tasks: AssessedTask[] = [];
-    let outages: ReturnType<typeof readOutages> | undefined;
     for (let at = 0; at < ids.length; at += BATCH_SIZE) {
       signal.throwIfAborted();
       const batch = await this.#readTasks(ids.slice(at, at + BATCH_SIZE));
-      const healths = await this.assess(batch, () => (outages ??= readOutages()));
+      const healths = await this.assess(batch, () => (outages ??= readOutages()), known);
       for (const [index, health] of healths.entries())
         if (health.problems.length > 0) tasks.push({ task: stripTask(batch[index] as Task), health });
     }
@@ -206,10 +209,14 @@ export class TaskHealthReader {
   }
 
   /** Assesses tasks from the local state. The leader is only needed for the cause of a problem. */
-  async assess(tasks: readonly Task[], readOutages = this.#options.readOutages): Promise<readonly TaskHealth[]> {
+  async assess(
+    tasks: readonly Task[],
+    readOutages = this.#options.readOutages,
+    knownOutages = this.#options.projection.entities.meta().outages ?? [],
+  ): Promise<readonly TaskHealth[]> {
     const { projection, clock, planner } = this.#options;
     const stored = await readRuns(projection, tasks);
-    const { outages: recorded = [], healthChecks = {}, schedulingPaused } = projection.entities.meta();
+    const { healthChecks = {}, schedulingPaused } = projection.entities.meta();
     const common = {
       nowMs: clock.nowMs(),
       planner,
@@ -218,15 +225,15 @@ export class TaskHealthReader {
     };
     const assessAll = (live: Pick<HealthFacts, 'queued' | 'outages' | 'hasLeader'>): readonly TaskHealth[] =>
       tasks.map((task, at) => assessHealth(task, { ...common, ...(stored[at] as StoredFacts), ...live }));
-    const local = assessAll({ queued: new Map(), outages: recorded, hasLeader: false });
+    const local = assessAll({ queued: new Map(), outages: knownOutages, hasLeader: false });
     const late = tasks
-      .flatMap((task, at) => listLateRuns(task, { nowMs: common.nowMs, runs: stored[at]?.runs ?? [] }))
+      .flatMap((task, at) => listLateRuns(task, { ...common, outages: knownOutages, runs: stored[at]?.runs ?? [] }))
       .map(({ subject }) => subject);
     if (late.length === 0 && local.every(({ problems }) => problems.every(({ state }) => state === 'overdue')))
       return local;
     const [outages, statuses] = await Promise.all([readOutages(), this.#options.queues.statusOf(late)]);
     const queued = new Map(late.map((subject, at) => [subject, statuses[at] ?? null]));
-    return assessAll({ queued, outages: outages ?? recorded, hasLeader: this.#options.hasLeader() });
+    return assessAll({ queued, outages: outages ?? knownOutages, hasLeader: this.#options.hasLeader() });
   }
 }
 
@@ -245,17 +252,13 @@ async function readRuns(projection: Projection, tasks: readonly Task[]): Promise
   const first = await readAll(({ runCount, openRuns }) =>
     runCount === 0 ? [] : [runCount, ...openRuns.slice(0, RUNS_PER_END), ...openRuns.slice(-RUNS_PER_END)],
   );
-  // A task whose newest run has succeeded is not failing, so its earlier runs do not matter.
-  const unclear = new Set(
-    tasks.filter(({ runCount }, at) => {
-      const newest = first[at]?.[0];
-      return runCount > 1 && (newest?.run !== runCount || newest.state !== 'succeeded');
-    }),
-  );
-  if (unclear.size === 0) return first.map((runs) => ({ runs, failingSinceMs: undefined }));
-  const rows = new Map((await projection.failingOf(toTaskIds([...unclear]))).map((row) => [row.taskId, row]));
+  const repeated = tasks.filter(({ runCount }) => runCount > 1);
+  if (repeated.length === 0) return first.map((runs) => ({ runs, failingSinceMs: undefined }));
+  const rows = new Map((await projection.failingOf(toTaskIds(repeated))).map((row) => [row.taskId, row]));
   const earlier = await readAll((task, at) => {
-    if (!unclear.has(task)) return [];
+    // After a success, an earlier run matters only if it has failed since.
+    const hasSucceeded = first[at]?.some(({ run, state }) => run === task.runCount && state === 'succeeded');
+    if (hasSucceeded && !rows.has(task.taskId)) return [];
     const newest = Array.from({ length: RUNS_PER_END }, (_, back) => task.runCount - 1 - back);
     return [...newest, rows.get(task.taskId)?.run ?? 0].filter(
       (run) => run > 0 && first[at]?.some((one) => one.run === run) !== true,

@@ -116,7 +116,7 @@ export function createProjectionWrites(
       if (old !== undefined) executionIndex.remove(old[3], id, run);
       executionIndex.added.add(row.scheduledAtMs, id, run);
     }
-    failingRows.put(id, run, to, row.failingSinceMs);
+    failingRows.put(id, run, to, row.failure);
     changeHistory(taskId, Number(countsAsHistory({ state: to, endedAtMs })) - historyContribution(old));
   }
 
@@ -128,7 +128,7 @@ export function createProjectionWrites(
     executionIndex.remove(old[3], id, run);
     replaceHash(old[0], 0n);
     executions -= 1;
-    if (old[1] === 'failed' || old[1] === 'unknown') failingRows.removeRun(id, run);
+    if (old[1] !== 'succeeded') failingRows.removeRun(id, run);
     changeHistory(taskId, -historyContribution(old));
   }
 
@@ -147,7 +147,7 @@ export function createProjectionWrites(
       const { openRuns } = JSON.parse(row.status) as { readonly openRuns: readonly number[] };
       for (const run of openRuns) (scheduled ? statements.unparkRun : statements.parkRun).run(id, run);
     }
-    // A cancelled task needs no attention, so it is not listed as failing. Its runs were written earlier in this flush.
+    // A cancelled task needs no attention, so it is not listed as failing.
     if (row.state === 'cancelled') failingRows.remove(id);
     if (row.definitionRow !== null) putDefinition(row.taskId, id, row.definitionRow);
   }
@@ -288,6 +288,7 @@ export function createProjectionWrites(
     commit({ index, meta, lastIncluded, refused }) {
       begin();
       keyTags.writePending();
+      failingRows.writePending();
       const nextMeta = decodeMeta(meta);
       if (nextMeta.retention?.runs !== storedMeta.retention?.runs) updatePrunableIndex(database, nextMeta);
       for (const [taskId, delta] of historyChanges) statements.changeHistory.run(delta, BigInt(taskId));

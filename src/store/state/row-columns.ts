@@ -1,5 +1,5 @@
 import type { Execution } from '../../tasks/execution.ts';
-import { failingSinceMs } from '../../tasks/health/failing-run.ts';
+import { findFailureSpan } from '../../tasks/health/failing-run.ts';
 import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
 import type { Task, TaskDefinition } from '../../tasks/task.ts';
 import type { TaskKeyRef } from '../../tasks/task-name.ts';
@@ -41,7 +41,7 @@ export function toExecutionRow(execution: Execution, isNew: boolean, isCompact: 
     state: toStateColumn(execution),
     nextAttemptAtMs: getExecutionDueAtMs(execution),
     endedAtMs,
-    failingSinceMs: failingSinceMs(execution),
+    failure: findFailureSpan(execution),
     nodeId: sender?.nodeId ?? null,
     incarnation: sender?.incarnation ?? null,
     document: encodeExecution(execution, isCompact),

@@ -1,14 +1,37 @@
-import type { Execution } from '../execution.ts';
+import type { Attempt, Execution } from '../execution.ts';
+
+/** The times of the first and the last failure of a run. */
+export interface FailureSpan {
+  readonly sinceMs: number;
+  readonly lastMs: number;
+}
+
+export const isFailedAttempt = ({ result }: Attempt): boolean => result === 'failed' || result === 'lost';
 
 /**
- * Returns the time since which a run has been failing, or null if it is not failing. A run that is waiting for a retry
- * counts as failing.
+ * Returns null if the run has succeeded or has never failed. A failure still counts while the run is retried, and after
+ * a newer run has replaced it.
  */
-export function failingSinceMs({ state, failures, attempts, endedAtMs, revivedAtMs = 0 }: Execution): number | null {
-  // Failed connections and spare attempts do not count in `failures`.
-  const hasFailed = failures > 0 || attempts.some((one) => one.isAway === true && (one.endedAtMs ?? 0) > revivedAtMs);
-  const isFailing =
-    state === 'failed' || state === 'unknown' || (hasFailed && ['waiting', 'attempting', 'running'].includes(state));
-  if (!isFailing) return null;
-  return attempts.find(({ result }) => result === 'failed' || result === 'lost')?.endedAtMs ?? endedAtMs;
+export function findFailureSpan({ state, attempts, failures, createdAtMs, endedAtMs }: Execution): FailureSpan | null {
+  if (state === 'succeeded') return null;
+  const isFinal = state === 'failed' || state === 'unknown';
+  if (!isFinal && failures === 0 && attempts.every(({ result }) => result !== 'failed')) return null;
+  const sinceMs = attempts.find(isFailedAttempt)?.endedAtMs ?? endedAtMs ?? createdAtMs;
+  const lastMs = attempts.findLast(isFailedAttempt)?.endedAtMs ?? sinceMs;
+  // The sender's clock, which times an attempt, may be ahead of the leader's.
+  return { sinceMs, lastMs: Math.min(lastMs, endedAtMs ?? lastMs) };
+}
+
+/** Lists the runs of one task that have failed without a newer run succeeding afterwards, newest first. */
+export function listFailingRuns(
+  runs: readonly Execution[],
+): readonly (FailureSpan & { readonly execution: Execution })[] {
+  let succeededAtMs = -Infinity;
+  return runs
+    .toSorted((a, b) => b.run - a.run)
+    .flatMap((execution) => {
+      if (execution.state === 'succeeded') succeededAtMs = Math.max(succeededAtMs, execution.endedAtMs ?? 0);
+      const span = findFailureSpan(execution);
+      return span !== null && span.lastMs > succeededAtMs ? [{ ...span, execution }] : [];
+    });
 }

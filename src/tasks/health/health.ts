@@ -1,12 +1,13 @@
 import { NOT_CONNECTED_REASON, resolveCallbackUrl } from '../callbacks/receiver.ts';
 import { type Execution, hasOpenAttempt } from '../execution.ts';
+import { getJobType } from '../jobs/job-type.ts';
 import { BLOCKED_AFTER_MS, NO_FREE_SLOT_RETRY_MS, TASK_HISTORY_RECORDS_MAX } from '../limits.ts';
 import { nextDeadlineWatch } from '../notifications/success-deadline.ts';
 import { nextPollAtMs, type SchedulePlanner } from '../occurrences/due-times.ts';
 import { isPathOfOrigin, isUnreachable, type Outage, parseTargetKeys } from '../retries/outage.ts';
 import type { QueuedStatus, WaitReason } from '../runs/waits.ts';
 import type { Task } from '../task.ts';
-import { failingSinceMs } from './failing-run.ts';
+import { isFailedAttempt, listFailingRuns } from './failing-run.ts';
 import type { CauseKind, HealthState } from './health-states.ts';
 
 /** Computes the health state of a task. The API, the CLI, the dashboard and the metrics all show this result. */
@@ -17,6 +18,9 @@ export interface HealthCause {
   readonly limit: string | null;
   /** The status or the error, such as `HTTP 503` or `timeout`. */
   readonly detail: string | null;
+  /** For failed runs: the job type, and the type of the error that the handler threw. */
+  readonly job?: string | undefined;
+  readonly errorType?: string | undefined;
 }
 
 /** One reason why a task is not healthy. */
@@ -26,6 +30,8 @@ export interface HealthProblem {
   readonly cause: HealthCause;
   /** The start of the outage, if the cause is one. */
   readonly downSinceMs?: number;
+  /** For failed runs: whether the newest one has failed permanently. */
+  readonly isDeadLetter?: boolean;
 }
 
 export interface TaskHealth {
@@ -109,26 +115,33 @@ function findOverdue(task: Task, { runs, planner }: HealthFacts): HealthProblem 
 }
 
 function findFailing(task: Task, blocked: HealthProblem | null, facts: HealthFacts): HealthProblem | null {
-  const goodRun = Math.max(0, ...facts.runs.map(({ state, run }) => (state === 'succeeded' ? run : 0)));
-  const failing = facts.runs
-    .filter((execution) => execution.run > goodRun && failingSinceMs(execution) !== null)
-    .sort((a, b) => b.run - a.run);
-  const [newest] = failing;
+  const failing = listFailingRuns(facts.runs).filter(({ execution }) => !isDismissed(task, execution, facts));
+  const newest = failing[0]?.execution;
   if (newest === undefined) return null;
   // A row that predates the last success describes earlier failures.
   const { failingSinceMs: recordedMs = 0 } = facts;
   const sinceMs = Math.min(
     recordedMs > (task.lastSuccessMs ?? 0) ? recordedMs : Infinity,
-    ...failing.map((execution) => failingSinceMs(execution) ?? Infinity),
+    ...failing.map((run) => run.sinceMs),
   );
   if (blocked?.downSinceMs !== undefined) return { ...blocked, state: 'failing', sinceMs };
-  const attempt = newest.attempts.findLast(({ result }) => result === 'failed' || result === 'lost');
+  const attempt = newest.attempts.findLast(isFailedAttempt);
   const outage = attempt?.isAway === true || attempt?.startedAtMs == null ? findOutage(task, facts) : undefined;
   if (outage !== undefined) return { state: 'failing', sinceMs, ...describeOutage(outage) };
   const reason = attempt?.error ?? attempt?.status ?? null;
   const detail = reason === null ? null : describeFailure(String(reason));
-  return { state: 'failing', sinceMs, cause: createCause('failed_runs', { target: originOf(task), detail }) };
+  const job = getJobType(task.definition) ?? undefined;
+  const cause = createCause('failed_runs', { target: originOf(task), detail, job, errorType: attempt?.errorType });
+  return { state: 'failing', sinceMs, cause, isDeadLetter: newest.state === 'failed' };
 }
+
+/** Discarding the last run of a completed task also dismisses the runs that it replaced. Nothing else could. */
+const isDismissed = (task: Task, { state }: Execution, { runs }: HealthFacts): boolean =>
+  task.state === 'completed' &&
+  (state === 'skipped' || state === 'cancelled') &&
+  runs.every(({ run }) => run !== task.runCount);
+
+type OutageFacts = Pick<HealthFacts, 'outages' | 'checkedPrefixes'>;
 
 /** A task's next due time, or one of its runs, that may have been held back for longer than the grace period. */
 interface LateRun {
@@ -136,15 +149,18 @@ interface LateRun {
   readonly sinceMs: number;
 }
 
-export function listLateRuns(task: Task, { runs, nowMs }: Pick<HealthFacts, 'runs' | 'nowMs'>): readonly LateRun[] {
+/** There is no grace period while the task's target is down. */
+export function listLateRuns(task: Task, facts: OutageFacts & Pick<HealthFacts, 'runs' | 'nowMs'>): readonly LateRun[] {
   if (task.state !== 'scheduled') return [];
+  const { runs, nowMs } = facts;
+  const graceMs = findOutage(task, facts) === undefined ? BLOCKED_AFTER_MS : 0;
   // With `overlap: queue`, a run waits for the previous one by design.
   const isSerial = task.definition.overlap === 'queue' && task.openRuns.length > 0;
   const due = runs
     .filter(({ run }) => !isSerial || run === task.openRuns[0])
     .map((run) => ({ subject: run, sinceMs: unsentSinceMs(run, nowMs) }));
   return [{ subject: task, sinceMs: (isSerial ? null : nextPollAtMs(task)) ?? Infinity }, ...due].filter(
-    ({ sinceMs }) => sinceMs <= nowMs - BLOCKED_AFTER_MS,
+    ({ sinceMs }) => sinceMs <= nowMs - graceMs,
   );
 }
 
@@ -214,7 +230,7 @@ function findBlocked(task: Task, held: readonly HeldRun[], facts: HealthFacts): 
 }
 
 /** Returns the widest outage that covers the task's URL. */
-function findOutage({ definition }: Task, { outages, checkedPrefixes }: HealthFacts): Outage | undefined {
+function findOutage({ definition }: Task, { outages, checkedPrefixes }: OutageFacts): Outage | undefined {
   const url = resolveCallbackUrl(definition);
   if (outages.length === 0 || !URL.canParse(url)) return undefined;
   const { origin, path, location } = parseTargetKeys(url);

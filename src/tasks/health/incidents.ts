@@ -19,6 +19,9 @@ export interface Incident {
   readonly state: HealthProblem['state'];
   readonly sinceMs: number;
   readonly taskCount: number;
+  /** How many of the tasks have not failed themselves, and how many have failed permanently. */
+  readonly blockedCount: number;
+  readonly deadLetterCount: number;
   readonly queued: number;
   /** The tasks that were affected first. */
   readonly tasks: readonly Task[];
@@ -82,11 +85,12 @@ function listProblems({ task, health: { problems, queued } }: AssessedTask): rea
 }
 
 const rankOf = ({ state }: Pick<HealthProblem, 'state'>): number => HEALTH_STATES.indexOf(state);
+const isOutage = ({ cause }: Incident): boolean => cause.kind === 'target_down' || cause.kind === 'no_worker';
 
 function groupIncidents(tasks: readonly AssessedTask[]): readonly Incident[] {
   const problems = tasks.flatMap(listProblems).sort((a, b) => a.sinceMs - b.sinceMs);
   const groups = Map.groupBy(problems, ({ cause }) =>
-    JSON.stringify([cause.kind, cause.target, cause.limit, cause.detail]),
+    JSON.stringify([cause.kind, cause.target, cause.limit, cause.job, cause.errorType ?? cause.detail]),
   );
   const incidents = [...groups.values()].map((group): Incident => {
     const { cause, state } = group.reduce((worst, one) => (rankOf(one) < rankOf(worst) ? one : worst));
@@ -95,6 +99,8 @@ function groupIncidents(tasks: readonly AssessedTask[]): readonly Incident[] {
       state,
       sinceMs: group.reduce((first, one) => Math.min(first, one.downSinceMs ?? one.sinceMs), Infinity),
       taskCount: group.length,
+      blockedCount: group.filter((one) => one.state === 'blocked').length,
+      deadLetterCount: group.filter(({ isDeadLetter }) => isDeadLetter).length,
       queued: group.reduce((sum, { queued }) => sum + queued, 0),
       tasks: group.slice(0, INCIDENT_TASKS_MAX).map(({ task }) => task),
     };
@@ -102,6 +108,7 @@ function groupIncidents(tasks: readonly AssessedTask[]): readonly Incident[] {
   return incidents.sort(
     (a, b) =>
       rankOf(a) - rankOf(b) ||
+      Number(isOutage(b)) - Number(isOutage(a)) ||
       b.taskCount - a.taskCount ||
       CAUSE_KINDS.indexOf(a.cause.kind) - CAUSE_KINDS.indexOf(b.cause.kind) ||
       a.sinceMs - b.sinceMs,

@@ -18,7 +18,7 @@ import { createTaskPredicate, getTaskComparator } from '../../../src/store/state
 import { isInScope } from '../../../src/tasks/access/access-scope.ts';
 import type { IdempotencyRecord } from '../../../src/tasks/entities.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
-import { failingSinceMs } from '../../../src/tasks/health/failing-run.ts';
+import { listFailingRuns } from '../../../src/tasks/health/failing-run.ts';
 import { NOTIFICATION_TAG } from '../../../src/tasks/notifications/notification.ts';
 import { nextPollAtMs } from '../../../src/tasks/occurrences/due-times.ts';
 import { matchesExecution, matchesExecutionTask } from '../../../src/tasks/runs/execution-filter.ts';
@@ -167,12 +167,7 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
       return [...tasks.values()]
         .filter(({ state }) => state !== 'cancelled')
         .flatMap(({ taskId }) => {
-          const found = executionsOf(taskId);
-          const [goodRun = 0] = runsOf(found, ({ state }) => state === 'succeeded').reverse();
-          const sinceMs = found
-            .filter(({ run }) => run > goodRun)
-            .map(failingSinceMs)
-            .filter((ms) => ms !== null);
+          const sinceMs = listFailingRuns(executionsOf(taskId)).map((run) => run.sinceMs);
           return sinceMs.length === 0 ? [] : [{ taskId, sinceMs: Math.min(...sinceMs) }];
         })
         .filter((task) => below === null || compareFailingTasks(task, below) < 0)
@@ -185,7 +180,7 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
         .filter(({ taskId }) => taskIds.includes(taskId))
         .map((row) => ({
           ...row,
-          run: runsOf(executionsOf(row.taskId), (one) => failingSinceMs(one) !== null).at(-1) ?? 0,
+          run: listFailingRuns(executionsOf(row.taskId))[0]?.execution.run ?? 0,
         }));
     },
     missedDeadlines: (limit) =>
