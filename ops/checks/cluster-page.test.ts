@@ -133,8 +133,8 @@ test('the dashboard pauses a single task, and pauses and resumes all scheduling'
   await dialog.getByRole('button', { name: 'Close' }).click();
   await page.getByText('succeeded: 200').first().waitFor();
   await page.getByRole('link', { name: 'Overview' }).click();
-  await page.getByRole('button', { name: 'Table: Throughput' }).click();
-  await page.getByRole('table', { name: 'Throughput' }).waitFor();
+  await page.getByRole('button', { name: 'Table: Activity' }).click();
+  await page.getByRole('table', { name: 'Activity' }).waitFor();
   await assertAccessible(page, 'figures');
   assert.deepEqual(pageErrors, []);
 });

@@ -14,7 +14,7 @@ import { removeOwn } from '../scripts/remove-own.mjs';
 
 const TOKEN = 'correct-horse-battery-staple';
 const YEARLY = '0 0 1 1 *';
-const DELAY_MS_BY_PATH: Readonly<Record<string, number>> = { '/hanging': 600_000, '/slow': 1_100 };
+const DELAY_MS_BY_PATH: Readonly<Record<string, number>> = { '/hanging': 600_000 };
 
 const folder = mkdtempSync(join(tmpdir(), 'xcron-overview-'));
 let browser: Browser;
@@ -43,10 +43,7 @@ before(async () => {
   await request('cluster/set-limit', { name: 'warehouse-db', concurrency: 1 });
   for (const name of ['vacuum', 'export', 'analyze'])
     await runOnce(name, '/hanging', { limit: 'warehouse-db', timeout: '10m' });
-  await runOnce('invoices', '/slow');
   await runOnce('prices', '/bad', { retry: { attempts: 1 }, on_failure: { url: `${sink.url}/bad` } });
-  // This notification stays in flight, and must not be listed as running.
-  await runOnce('stock', '/bad', { retry: { attempts: 1 }, on_failure: { url: `${sink.url}/hanging` } });
   await runOnce('newsletter', '/', {}, 'namespaces/mail/tasks');
   const backup = await request('tasks', {
     name: 'backup',
@@ -76,19 +73,15 @@ async function signIn(t: TestContext, token: string) {
 
 const findPanel = (page: Page, name: string) => page.getByRole('region', { name, exact: true });
 
-test('the overview lists the overdue task first, names each cause, and separates running from queued runs', async (t) => {
+test('the overview lists the overdue task first, and names each cause', async (t) => {
   const { page, pageErrors } = await signIn(t, TOKEN);
   const incidents = findPanel(page, 'Incidents');
   await incidents.locator('tbody tr').first().getByRole('link', { name: 'Success deadline missed: backup' }).waitFor();
   await incidents.getByRole('link', { name: /^Notification not delivered: .+ \(HTTP 404\)$/ }).waitFor();
   assert.equal(await page.getByRole('link', { name: 'Overdue 1' }).getAttribute('href'), '#/tasks?health=overdue');
-  await findPanel(page, 'Running').getByRole('link', { name: 'vacuum' }).waitFor();
-  assert.equal(await findPanel(page, 'Running').locator('tbody tr').count(), 1);
-  const queue = findPanel(page, 'Queued').getByRole('row', { name: /warehouse-db 2 / });
-  assert.equal(await queue.getByRole('link', { name: 'warehouse-db' }).getAttribute('href'), '#/limits/warehouse-db');
-  await findPanel(page, 'Slow paths')
-    .getByRole('link', { name: /\/slow$/ })
-    .waitFor();
+  const queue = incidents.getByRole('link', { name: 'Queued behind limit warehouse-db' });
+  assert.equal(await queue.getAttribute('href'), '#/limits/warehouse-db');
+  await page.getByRole('link', { name: '1 of 1 node reachable' }).waitFor();
   await assertAccessible(page, 'overview');
   assert.deepEqual(pageErrors, []);
 });
@@ -97,14 +90,13 @@ test('a namespace shows only its own problems, and missing data is not an all-cl
   const { page } = await signIn(t, TOKEN);
   await page.getByLabel('Show namespace').selectOption('mail');
   await page.getByText('No incidents').waitFor();
-  await page.getByText('No runs are running.').waitFor();
   await page.getByRole('link', { name: 'Failures since yesterday' }).click();
   await page.getByText('No matching failures').waitFor();
 
   const { token } = await request('tokens', { name: 'mail-team', role: 'viewer', namespace: 'mail' });
   const { page: scoped, pageErrors } = await signIn(t, token);
   await scoped.getByRole('link', { name: 'Healthy 1 of 1' }).waitFor();
-  await scoped.getByText('No runs are queued.').waitFor();
+  await scoped.getByText('No incidents').waitFor();
   assert.equal(await scoped.getByRole('alert').count(), 0);
   assert.deepEqual(pageErrors, []);
   await scoped.route('**/v1/health*', (route) => route.abort());
@@ -116,7 +108,7 @@ test('a namespace shows only its own problems, and missing data is not an all-cl
 
 test('a chart shows tooltips in the display time zone, zooms, resizes and lists its values', async (t) => {
   const { page, pageErrors } = await signIn(t, TOKEN);
-  const chart = page.getByRole('figure', { name: 'Throughput' });
+  const chart = page.getByRole('figure', { name: 'Activity' });
   const area = chart.locator('.u-over');
   await area.hover({ position: { x: 20, y: 20 } });
   await chart.getByRole('tooltip').getByText('No data').waitFor();
@@ -128,20 +120,19 @@ test('a chart shows tooltips in the display time zone, zooms, resizes and lists 
   await area.hover({ position: { x: 20, y: 20 } });
   await chart.getByRole('tooltip').getByText(/UTC$/).waitFor();
 
-  await chart.getByRole('button', { name: 'Table: Throughput' }).click();
+  await chart.getByRole('button', { name: 'Table: Activity' }).click();
   await chart.locator('tbody tr').first().waitFor();
   // The node did not run yet in the zoomed range, so the table becomes empty.
   await area.dragTo(area, { sourcePosition: { x: 10, y: 20 }, targetPosition: { x: 60, y: 20 } });
   await chart.locator('tbody tr').first().waitFor({ state: 'detached' });
-  await page.getByRole('figure', { name: 'Errors' }).getByRole('button', { name: 'Reset zoom' }).click();
+  await chart.getByRole('button', { name: 'Reset zoom' }).click();
   await chart.locator('tbody tr').first().waitFor();
 
   await page.getByRole('button', { name: '24 h' }).click();
-  await findPanel(page, 'Throughput').getByText('per 10 min').waitFor();
+  await findPanel(page, 'Activity').getByText('per 10 min').waitFor();
   await page.setViewportSize({ width: 390, height: 800 });
   await until(
-    async () =>
-      ((await page.getByRole('figure', { name: 'Forecast' }).locator('canvas').boundingBox())?.width ?? 390) < 390,
+    async () => ((await chart.locator('canvas').boundingBox())?.width ?? 390) < 390,
     () => 'the chart does not shrink',
   );
   assert.deepEqual(pageErrors, []);

@@ -47,12 +47,10 @@ const CLIENT_TYPES = {
 
 /** The response types that only the dashboard uses. They have their own file, which is not published. */
 const DASHBOARD_TYPES = {
-  ActiveRunsResponse: 'listRunning',
   BackfillResponse: 'backfillTask',
   BulkResponse: 'pauseTasks',
   RetryResponse: 'retryDeadLetters',
   FailureCausesResponse: 'listFailureCauses',
-  ForecastResponse: 'readForecast',
   MemberResponse: 'readCluster.members[]',
   ClusterResponse: 'readCluster',
   ClusterHistoryResponse: 'historyCluster',

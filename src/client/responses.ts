@@ -756,10 +756,18 @@ export interface Incident {
   readonly limit: string | null;
   /** The status or the error, such as `HTTP 503` or `timeout`. */
   readonly cause: string | null;
+  /** For `failed_runs` of jobs: the job type. */
+  readonly job?: string;
+  /** The type of the error that the handler threw. */
+  readonly error_type?: string;
   /** When the outage began, or the first task was affected. */
   readonly since: string;
   /** The number of affected tasks. */
   readonly task_count: number;
+  /** How many of them are held back, but have not failed. */
+  readonly blocked: number;
+  /** For `failed_runs`: how many of them have a dead letter as their newest failing run. */
+  readonly dead_letters: number;
   /** The number of their runs that are held back. At most 11 are counted for one task. */
   readonly queued: number;
   /** The first 5 affected tasks. */
@@ -772,7 +780,7 @@ export interface HealthReport {
     readonly total: number;
     /** Tasks that have not succeeded since they missed a success deadline. */
     readonly overdue: number;
-    /** Tasks whose newest result is a failure. */
+    /** Tasks that have not succeeded since an attempt failed. */
     readonly failing: number;
     /** Tasks with a due run that is held back. */
     readonly blocked: number;

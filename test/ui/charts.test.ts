@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { computeValueTicks, formatValueTick, snapRange, stackSeries } from '../../src/ui/charts/chart-data.ts';
-import { bucketForecast, findPeakMinutes } from '../../src/ui/now/forecast-buckets.ts';
 import { randomizedTest } from '../randomized.ts';
 
 randomizedTest('value ticks are whole numbers in their unit, start at zero and cover the largest value', () => {
@@ -40,26 +39,4 @@ test('stacked series keep their gaps', () => {
 test('a dragged range is widened to whole buckets', () => {
   const chart = { kind: 'bars', unit: 'count', timesMs: [5, 35, 65], bucketMs: 30, series: [] } as const;
   assert.deepEqual(snapRange({ fromMs: 40, toMs: 41 }, chart), { fromMs: 35, toMs: 65 });
-});
-
-const NOON_MS = Date.UTC(2027, 0, 1, 12);
-
-test('the forecast lists the minutes above the usual load, busiest first', () => {
-  const minutes = Array.from({ length: 1_440 }, (_, minute) => (minute % 15 === 0 ? 3 : 1));
-  const forecast = { from: new Date(NOON_MS).toISOString(), minutes, complete: true };
-  assert.deepEqual(findPeakMinutes(forecast), []);
-  const even = { ...forecast, minutes: minutes.map((_, minute) => (minute % 100 === 0 ? 70 : 68)) };
-  assert.deepEqual(findPeakMinutes(even), [], 'two more runs are not a peak');
-  minutes[60] = 40;
-  minutes[61] = 50;
-  assert.deepEqual(
-    findPeakMinutes(forecast).map(({ atMs, runs }) => [(atMs - NOON_MS) / 60_000, runs]),
-    [
-      [61, 50],
-      [60, 40],
-    ],
-  );
-  const buckets = bucketForecast(forecast, 15);
-  assert.equal(buckets.length, 96);
-  assert.equal(buckets[4]?.peakRuns, 50);
 });

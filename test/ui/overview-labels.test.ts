@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { formatIncident } from '../../src/tasks/health/incident-title.ts';
 import type {
   ClusterHistoryResponse,
   CountsResponse,
@@ -7,7 +8,7 @@ import type {
   StatisticsResponse,
 } from '../../src/ui/api/responses.ts';
 import { findRecentElections } from '../../src/ui/cluster/cluster-labels.ts';
-import { describeIncident } from '../../src/ui/now/incident-labels.ts';
+import { incidentUrl } from '../../src/ui/now/incident-links.ts';
 import { formatStatisticsPeriod, formatSuccessRate, selectSeries } from '../../src/ui/now/statistics-series.ts';
 
 const toIso = (atMs: number): string => new Date(atMs).toISOString();
@@ -25,9 +26,10 @@ test('an incident names its cause and links to the page that explains it', () =>
     tasks,
   } as const;
   const describe = (fields: Partial<Incident> & Pick<Incident, 'kind'>): string => {
-    const { title, href } = describeIncident({ ...base, ...fields });
-    return `${title} -> ${decodeURIComponent(href)}`;
+    const incident = { ...base, ...fields };
+    return `${formatIncident(incident)} -> ${decodeURIComponent(incidentUrl(incident))}`;
   };
+  const job = { kind: 'failed_runs', target: 'xcron://shop', job: 'charge', cause: 'HTTP 500' } as const;
   const target = 'https://api.example';
   assert.deepEqual(
     [
@@ -38,6 +40,8 @@ test('an incident names its cause and links to the page that explains it', () =>
       describe({ kind: 'no_worker', target: 'xcron://mailer' }),
       describe({ kind: 'limit', limit: 'warehouse-db' }),
       describe({ kind: 'notification_failed', target, cause: 'HTTP 404' }),
+      describe({ ...job, error_type: 'TypeError', task_count: 2, dead_letters: 1 }),
+      describe(job),
     ],
     [
       'Success deadline missed: report -> #/tasks/7',
@@ -47,6 +51,8 @@ test('an incident names its cause and links to the page that explains it', () =>
       'No worker connected: mailer -> #/targets/xcron://mailer',
       'Queued behind limit warehouse-db -> #/limits/warehouse-db',
       'Notification not delivered: api.example (HTTP 404) -> #/tasks/7',
+      'Jobs failing: shop:charge (TypeError) -> #/failed?target=xcron://shop&job=charge',
+      'Jobs failing: shop:charge -> #/tasks/7',
     ],
   );
 });

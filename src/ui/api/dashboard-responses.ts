@@ -1,19 +1,6 @@
 // Generated from the API schemas by ops/manual/response-types.ts. Do not edit: run `npm run manual`.
 
-import type { BulkActionResult, FailureCause, ItemError, NamedTask, RunOfTask } from '../../client/responses.ts';
-
-export interface ActiveRunsResponse {
-  readonly items: readonly RunOfTask[];
-  /** Whether more runs than these are in progress. */
-  readonly more: boolean;
-  /** How many runs are in flight or executing at their target. Covers all scanned runs. */
-  readonly running_count: number;
-  /**
-   * How many due runs are queued, on a node or on the leader. Only those on a node are listed. Null if the leader
-   * cannot be reached, and for a token that is restricted to tags.
-   */
-  readonly queued_count: number | null;
-}
+import type { BulkActionResult, FailureCause, ItemError, NamedTask } from '../../client/responses.ts';
 
 export interface BackfillResponse {
   /** Number of due times that have not run yet. */
@@ -77,15 +64,6 @@ export interface FailureCausesResponse {
   };
   /** Null on the last page. */
   readonly next_cursor: string | null;
-}
-
-export interface ForecastResponse {
-  /** The first minute. */
-  readonly from: string;
-  /** One number for each minute of the next 24 hours; the first one includes overdue runs. */
-  readonly minutes: readonly number[];
-  /** False if there are too many tasks: for the tasks that are due later, only the next run is then counted. */
-  readonly complete: boolean;
 }
 
 export interface MemberResponse {

@@ -8,16 +8,11 @@ import { formatDisplayZoneName, useDisplayZone } from '../components/time-zone.t
 import { type ChartData, type ChartUnit, computeFullRange, snapRange, type TimeRange } from './chart-data.ts';
 import { buildPlotOptions, type ChartCursor, toPlotData } from './uplot-options.ts';
 
-/** The zoomed time range, or null for the full range, and its setter. */
-export type ZoomState = readonly [zoom: TimeRange | null, setZoom: (zoom: TimeRange | null) => void];
-
 export interface TimeSeriesChartProps extends ChartData {
   /** The name of the chart for screen readers. The surrounding panel shows the visible title. */
   readonly label: string;
   /** What the chart shows, in one or two sentences for screen readers. */
   readonly summary: string;
-  /** Lets several charts zoom together. By default, a chart has its own zoom state. */
-  readonly zoomState?: ZoomState;
   /** Returns the heading of a tooltip or table row. The default is the time. */
   readonly describePoint?: (index: number) => string;
   /** Returns the URL that a click on a value opens. The table has the same links. */
@@ -26,9 +21,8 @@ export interface TimeSeriesChartProps extends ChartData {
 
 /** A bar or line chart over time, with a tooltip, drag to zoom, and a table of its values as the text alternative. */
 export function TimeSeriesChart(props: TimeSeriesChartProps) {
-  const { label, summary, series, zoomState, pointUrl } = props;
-  const ownZoomState = useState<TimeRange | null>(null);
-  const [zoom, setZoom] = zoomState ?? ownZoomState;
+  const { label, summary, series, pointUrl } = props;
+  const [zoom, setZoom] = useState<TimeRange | null>(null);
   const [cursor, setCursor] = useState<ChartCursor | null>(null);
   const [isTableShown, setTableShown] = useState(false);
   const container = usePlot(props, zoom ?? computeFullRange(props), {

@@ -1,10 +1,12 @@
 import { CircleCheck, Siren } from 'lucide-preact';
 import { useState } from 'preact/hooks';
+import { formatIncident } from '../../tasks/health/incident-title.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { HealthReport, Incident, Task } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { Button } from '../components/button.tsx';
 import { HealthBadge } from '../components/health-badge.tsx';
+import { escapeBidiOverrides } from '../components/names.ts';
 import { formatCount } from '../components/numbers.ts';
 import { Panel } from '../components/panel.tsx';
 import { SkeletonLines } from '../components/placeholders.tsx';
@@ -12,8 +14,9 @@ import { formatStartTime } from '../components/relative-time.ts';
 import { type Column, Table } from '../components/table.tsx';
 import { TaskName } from '../components/task-name.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
-import { describeIncident, findDeadLettersUrl } from './incident-labels.ts';
-import { MissingData } from './missing-data.tsx';
+import { failuresUrl } from '../route.ts';
+import { FailureActions } from '../runs/failure-actions.tsx';
+import { incidentUrl, toDeadLetterFilter } from './incident-links.ts';
 
 const COLLAPSED_ROWS = 8;
 const NAMED_TASKS_MAX = 3;
@@ -24,10 +27,11 @@ interface IncidentsPanelProps {
   readonly report: HealthReport | null;
   /** Whether the node could not confirm the report. */
   readonly isStale: boolean;
+  readonly onChange: () => void;
 }
 
 /** Lists the incidents by cause, worst first. Only a current and complete report can show that there are none. */
-export function IncidentsPanel({ client, report, isStale }: IncidentsPanelProps) {
+export function IncidentsPanel({ client, report, isStale, onChange }: IncidentsPanelProps) {
   const [isExpanded, setExpanded] = useState(false);
   const incidents = report?.incidents ?? [];
   const count = `${report?.truncated ? 'at least ' : ''}${incidents.length}${isStale ? ', last known' : ''}`;
@@ -45,18 +49,20 @@ export function IncidentsPanel({ client, report, isStale }: IncidentsPanelProps)
       {incidents.length > 0 ? (
         <Table
           label="Incidents"
-          columns={buildColumns(client)}
+          columns={buildColumns(client, onChange)}
           rows={isExpanded ? incidents : incidents.slice(0, COLLAPSED_ROWS)}
-          keyOf={({ kind, target, limit, cause }) => JSON.stringify([kind, target, limit, cause])}
+          keyOf={({ kind, target, limit, cause, job, error_type }) =>
+            JSON.stringify([kind, target, limit, job, error_type ?? cause])
+          }
         />
       ) : isStale ? (
-        <MissingData />
+        <p class="card-body quiet">Unknown: the node has no current data.</p>
       ) : report === null ? (
         <SkeletonLines lines={2} />
       ) : report.truncated ? (
         <p class="card-body quiet">Unknown: the cluster has too many unhealthy tasks to check them all.</p>
       ) : (
-        <p class="no-incidents">
+        <p class="status-line">
           <CircleCheck size={16} class="tone-good" aria-hidden="true" />
           No incidents: no task is overdue, failing or blocked.
         </p>
@@ -70,22 +76,38 @@ export function IncidentsPanel({ client, report, isStale }: IncidentsPanelProps)
   );
 }
 
-function Cause({ incident }: { readonly incident: Incident }) {
-  const { title, href } = describeIncident(incident);
-  const deadLettersUrl = findDeadLettersUrl(incident);
+function Cause({
+  client,
+  incident,
+  onChange,
+}: Pick<IncidentsPanelProps, 'client' | 'onChange'> & { readonly incident: Incident }) {
+  const title = escapeBidiOverrides(formatIncident(incident));
+  const filter = toDeadLetterFilter(incident);
   return (
-    <span class="member">
-      <a class="row-link" href={href}>
+    <div class="incident-cause">
+      <a class="row-link" href={incidentUrl(incident)}>
         {title}
       </a>
-      {deadLettersUrl === null ? null : (
-        <a class="small quiet" href={deadLettersUrl} aria-label={`Dead letters: ${title}`}>
-          Dead letters
+      {!incident.dead_letters ? null : filter === null ? (
+        <a
+          class="small quiet"
+          href={failuresUrl({ target: incident.target ?? '' })}
+          aria-label={`Failed runs: ${title}`}
+        >
+          Failed runs
         </a>
+      ) : (
+        <FailureActions client={client} filter={filter} description={title} onDone={onChange} />
       )}
-    </span>
+    </div>
   );
 }
+
+/** Splits the count if the tasks have different states, so that it agrees with the health tiles. */
+const formatTaskCount = ({ health, task_count, blocked }: Incident): string =>
+  health === 'failing' && blocked > 0
+    ? `${formatCount(task_count - blocked)} failing, ${formatCount(blocked)} blocked`
+    : formatCount(task_count);
 
 /** Marks a task that is paused. The health report does not include the state of a task. */
 function PausedMark({ client, taskId }: { readonly client: ApiClient; readonly taskId: string }) {
@@ -95,7 +117,10 @@ function PausedMark({ client, taskId }: { readonly client: ApiClient; readonly t
 
 function AffectedTasks({ client, incident }: { readonly client: ApiClient; readonly incident: Incident }) {
   const { kind, tasks, task_count } = incident;
-  const named = tasks.slice(0, NAMED_TASKS_MAX);
+  // The jobs of one type all have the same name.
+  const named = tasks
+    .filter((task, at) => task.name === null || at === tasks.findIndex(({ name }) => name === task.name))
+    .slice(0, NAMED_TASKS_MAX);
   return (
     <span class="incident-tasks">
       {named.map((task) => (
@@ -111,11 +136,11 @@ function AffectedTasks({ client, incident }: { readonly client: ApiClient; reado
   );
 }
 
-const buildColumns = (client: ApiClient): readonly Column<Incident>[] => [
-  { title: 'Cause', cell: (incident) => <Cause incident={incident} /> },
+const buildColumns = (client: ApiClient, onChange: () => void): readonly Column<Incident>[] => [
+  { title: 'Cause', cell: (incident) => <Cause client={client} incident={incident} onChange={onChange} /> },
   { title: 'Health', cell: ({ health }) => <HealthBadge health={health} /> },
   { title: 'Affected', cell: (incident) => <AffectedTasks client={client} incident={incident} /> },
-  { title: 'Tasks', isNumeric: true, cell: ({ task_count }) => formatCount(task_count) },
+  { title: 'Tasks', isNumeric: true, cell: formatTaskCount },
   { title: 'Queued', isNumeric: true, cell: ({ queued }) => formatCount(queued) },
   { title: 'Since', isNumeric: true, cell: ({ since }) => <Timestamp at={since} format={formatStartTime} /> },
 ];

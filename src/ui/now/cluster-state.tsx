@@ -1,10 +1,11 @@
-import { Crown } from 'lucide-preact';
+import { Crown, Server } from 'lucide-preact';
 import type { ClusterHistoryResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { describeFaultTolerance, findRecentElections, listUnresponsiveNodeIds } from '../cluster/cluster-labels.ts';
 import { SchedulingPausedAlert } from '../cluster/scheduling-paused.tsx';
 import { Alert } from '../components/alert.tsx';
 import { useLastKnownStatus } from '../components/last-known-status.ts';
+import { pluralize } from '../components/numbers.ts';
 import { Timestamp, useNow } from '../components/timestamp.tsx';
 import { replayUrl } from '../debug/replay-link.ts';
 import { useReloadOnEvent } from '../live/live-events.ts';
@@ -29,11 +30,32 @@ export function ClusterWarnings() {
   );
 }
 
+export function ClusterState({ page }: { readonly page: PageContext }) {
+  const status = useLastKnownStatus();
+  if (status?.cluster.leader_id == null) return null;
+  const { members, leader_id } = status.cluster;
+  const reachable = members.length - listUnresponsiveNodeIds(members).length;
+  return (
+    <div class="card">
+      <div class="status-line">
+        <Server size={15} aria-hidden="true" />
+        <p>
+          <a class="row-link" href="#/cluster">
+            {reachable} of {pluralize(members.length, 'node', 'nodes')} reachable
+          </a>{' '}
+          <span class="quiet">· leader {leader_id}</span>
+        </p>
+      </div>
+      <RecentElection page={page} />
+    </div>
+  );
+}
+
 /** The history is reloaded on each election. Polling covers tokens whose event stream has no cluster events. */
 const HISTORY_REFRESH_INTERVAL_MS = 60_000;
 
 /** Shows the latest leader change of the last hour, with its cause. */
-export function RecentElection({ page: { client, events } }: { readonly page: PageContext }) {
+function RecentElection({ page: { client, events } }: { readonly page: PageContext }) {
   const { value, reload } = useFetch<ClusterHistoryResponse>(
     client,
     'v1/cluster/history',
@@ -46,7 +68,7 @@ export function RecentElection({ page: { client, events } }: { readonly page: Pa
   if (latest === undefined) return null;
   const count = elections.reduce((sum, { times }) => sum + times, 0);
   return (
-    <section class="card recent-election" aria-label="Leader election">
+    <section class="status-line" aria-label="Leader election">
       <Crown size={15} aria-hidden="true" />
       <p>
         <strong>{latest.what}</strong> <Timestamp at={latest.at} />
