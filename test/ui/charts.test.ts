@@ -37,6 +37,6 @@ test('stacked series keep their gaps', () => {
 });
 
 test('a dragged range is widened to whole buckets', () => {
-  const chart = { kind: 'bars', unit: 'count', timesMs: [5, 35, 65], bucketMs: 30, series: [] } as const;
+  const chart = { unit: 'count', timesMs: [5, 35, 65], bucketMs: 30, series: [] } as const;
   assert.deepEqual(snapRange({ fromMs: 40, toMs: 41 }, chart), { fromMs: 35, toMs: 65 });
 });

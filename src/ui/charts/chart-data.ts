@@ -15,8 +15,6 @@ export interface TimeRange {
 }
 
 export interface ChartData {
-  /** `bars` are stacked, `lines` are not. */
-  readonly kind: 'bars' | 'lines';
   readonly unit: ChartUnit;
   /** The time of each value, in ascending order. */
   readonly timesMs: readonly number[];

@@ -19,7 +19,7 @@ export interface TimeSeriesChartProps extends ChartData {
   readonly pointUrl?: (index: number) => string | null;
 }
 
-/** A bar or line chart over time, with a tooltip, drag to zoom, and a table of its values as the text alternative. */
+/** A stacked bar chart over time, with a tooltip, drag to zoom, and a table of its values as the text alternative. */
 export function TimeSeriesChart(props: TimeSeriesChartProps) {
   const { label, summary, series, pointUrl } = props;
   const [zoom, setZoom] = useState<TimeRange | null>(null);
@@ -83,7 +83,7 @@ function usePlot(data: ChartData, { fromMs, toMs }: TimeRange, listeners: ChartL
   const [plot, setPlot] = useState<uPlot | null>(null);
   const latest = useRef({ data, listeners });
   latest.current = { data, listeners };
-  const optionsKey = [data.kind, data.unit, data.series.map(({ tone }) => tone), useDisplayZone(), useStyleVersion()];
+  const optionsKey = [data.unit, data.series.map(({ tone }) => tone), useDisplayZone(), useStyleVersion()];
   useLayoutEffect(() => {
     const element = container.current;
     if (element === null) return;

@@ -38,15 +38,15 @@ const BAR_PIXELS_MAX = 28;
 const DAY_MS = 86_400_000;
 
 /** Places each value at the centre of its bucket. Stacked bars are drawn tallest first, so their order is reversed. */
-export function toPlotData({ kind, timesMs, bucketMs = 0, series }: ChartData): uPlot.AlignedData {
-  const rows = kind === 'bars' ? stackSeries(series).toReversed() : series.map(({ values }) => values);
+export function toPlotData({ timesMs, bucketMs = 0, series }: ChartData): uPlot.AlignedData {
+  const rows = stackSeries(series).toReversed();
   return [timesMs.map((atMs) => atMs + bucketMs / 2), ...rows.map((values) => [...values])];
 }
 
 /** Builds the options. A canvas cannot use CSS variables, so the design tokens are resolved on `container`. */
 export function buildPlotOptions(
   container: HTMLElement,
-  { kind, unit, series }: ChartData,
+  { unit, series }: ChartData,
   { onCursor, onSelect }: PlotListeners,
 ): uPlot.Options {
   const style = getComputedStyle(container);
@@ -55,8 +55,7 @@ export function buildPlotOptions(
   const toSeries = ({ tone }: ChartSeries): uPlot.Series => {
     const colour = token(TOKEN_BY_TONE[tone]);
     const bars = uPlot.paths.bars?.({ size: [0.75, BAR_PIXELS_MAX, 1] });
-    if (kind === 'bars' && bars !== undefined) return { fill: colour, width: 0, paths: bars, points: { show: false } };
-    return { stroke: colour, width: 1.5, points: { show: false, filter: findIsolatedPoints, size: 5, fill: colour } };
+    return { fill: colour, width: 0, ...(bars && { paths: bars }), points: { show: false } };
   };
   return {
     width: container.clientWidth,
@@ -67,7 +66,7 @@ export function buildPlotOptions(
     legend: { show: false },
     cursor: { y: false, points: { show: false }, drag: { x: true, y: false, setScale: false, dist: DRAG_PIXELS_MIN } },
     scales: { y: { range: (_plot, _min, max) => [0, computeValueTicks(max, unit).at(-1) ?? 1] } },
-    series: [{}, ...(kind === 'bars' ? series.toReversed() : series).map(toSeries)],
+    series: [{}, ...series.toReversed().map(toSeries)],
     axes: [
       {
         ...axis,
@@ -103,14 +102,6 @@ export function buildPlotOptions(
       ],
     },
   };
-}
-
-/** Returns the values that have a gap on both sides. A line cannot show them, so they are drawn as points. */
-function findIsolatedPoints({ data }: uPlot, seriesIndex: number): number[] {
-  const values: readonly (number | null | undefined)[] = Array.from(data[seriesIndex] ?? []);
-  return values.flatMap((value, index) =>
-    value != null && values[index - 1] == null && values[index + 1] == null ? [index] : [],
-  );
 }
 
 /** Formats a tick in the display time zone. A tick at midnight shows the date. */

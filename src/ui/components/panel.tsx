@@ -12,7 +12,7 @@ interface PanelProps {
   readonly children: ComponentChildren;
 }
 
-/** A titled section of a page. Panels inside an element of the class `panel-grid` stand side by side. */
+/** A titled section of a page. */
 export function Panel({ title, icon: Icon, note, actions, isPadded = false, children }: PanelProps) {
   return (
     <section class="card panel" aria-label={title}>

@@ -79,7 +79,6 @@ function ActivityChart({ stats, range }: { readonly stats: StatisticsResponse; r
       <TimeSeriesChart
         label="Activity"
         summary={`The results of runs in the last ${range}.`}
-        kind="bars"
         unit="count"
         timesMs={timesMs}
         bucketMs={bucketMs}

@@ -74,7 +74,6 @@ function DurationChart({ runs }: { readonly runs: readonly Execution[] }) {
       <TimeSeriesChart
         label="Duration of the last attempt of each run"
         summary={`${succeeded} of the last ${points.length} runs succeeded.`}
-        kind="bars"
         unit="milliseconds"
         timesMs={points.map(({ atMs }) => atMs)}
         series={[
