@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, type TestContext, test } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
+import { connect, defineJob } from '../../src/client/client.ts';
 import { type NodeProcess, startNodeProcess, until } from '../../test/e2e/node-process.ts';
 import { openSink, type Sink } from '../../test/e2e/sink.ts';
 import { assertAccessible } from '../../test/ui/accessibility.ts';
@@ -135,5 +136,35 @@ test('a chart shows tooltips in the display time zone, zooms, resizes and lists 
     async () => ((await chart.locator('canvas').boundingBox())?.width ?? 390) < 390,
     () => 'the chart does not shrink',
   );
+  assert.deepEqual(pageErrors, []);
+});
+
+test('failed jobs are one incident per error type, which Retry or Discard ends', async (t) => {
+  let isFixed = false;
+  const charge = defineJob('charge', {
+    retry: { attempts: 1 },
+    run({ data }) {
+      if (!isFixed) throw data === 'type' ? new TypeError('no card') : new RangeError('too much');
+    },
+  });
+  const shop = connect({ url: node.url, token: TOKEN }).app('shop', { charge });
+  const worker = await shop.work({ onError: () => {} });
+  t.after(() => worker.stop());
+  for (const data of ['type', 'type', 'range']) await shop.charge.enqueue(data);
+  await until(
+    async () => (await request<{ items: unknown[] }>('dead-letters/groups?job=charge')).items.length === 3,
+    () => 'the jobs have not failed',
+  );
+  const { page, pageErrors } = await signIn(t, TOKEN);
+  isFixed = true;
+  for (const [action, error, runs] of [
+    ['Discard', 'TypeError', '2 runs'],
+    ['Retry', 'RangeError', '1 run'],
+  ]) {
+    const title = `Jobs failing: shop:charge (${error})`;
+    await page.getByRole('button', { name: `${action}: ${title}` }).click();
+    await page.getByRole('button', { name: `${action} ${runs}` }).click();
+    await page.getByText(title).first().waitFor({ state: 'detached' });
+  }
   assert.deepEqual(pageErrors, []);
 });
