@@ -2,6 +2,7 @@ import { Type } from 'typebox';
 import type { ClusterStatus } from '../cluster/status.ts';
 import type { SchedulerNode } from '../node/api.ts';
 import { TRACE_PAGE_RECORDS_MAX, TRACE_WATCH_MS_MAX } from '../observability/limits.ts';
+import { splitReceiverName } from '../tasks/callbacks/receiver.ts';
 import { toLimitJson } from '../tasks/cluster/named-limits.ts';
 import type { OperationRecord } from '../tasks/cluster/operation.ts';
 import { toQuotaJson } from '../tasks/cluster/quotas.ts';
@@ -44,6 +45,16 @@ export const clusterStatusSchema = closedObject({
   commit_index: countSchema('The newest entry that is committed.'),
   applied_index: countSchema('The newest entry that this node has applied.'),
   scheduling: Type.Unsafe<string>({ type: 'string', enum: ['running', 'paused'] }),
+  paused_jobs: Type.Optional(
+    Type.Array(
+      closedObject({
+        app: Type.String({ description: 'The worker name.' }),
+        namespace: nullable('string', 'Its namespace.'),
+        job: nullable('string', 'The job type. Null if all jobs are paused.'),
+      }),
+      { description: 'The pauses set by `pause-jobs`. Absent if there are none.' },
+    ),
+  ),
   limits: Type.Unsafe<Readonly<Record<string, unknown>>>({
     type: 'object',
     additionalProperties: {
@@ -79,6 +90,9 @@ export const clusterStatusSchema = closedObject({
 export function toClusterStatusJson(node: SchedulerNode, host: HostProcessControls): Readonly<Record<string, unknown>> {
   const status = node.status();
   const { state, ready, reason, warnings } = node.health();
+  const pausedJobs = Object.entries(status.pausedJobs ?? {}).flatMap(([receiver, jobs]) =>
+    jobs.map((job) => ({ ...splitReceiverName(receiver), job })),
+  );
   return {
     cluster_id: status.clusterId,
     node_id: status.nodeId,
@@ -92,6 +106,7 @@ export function toClusterStatusJson(node: SchedulerNode, host: HostProcessContro
     commit_index: status.commitIndex,
     applied_index: status.appliedIndex,
     scheduling: status.schedulingPaused ? 'paused' : 'running',
+    ...(pausedJobs.length === 0 ? {} : { paused_jobs: pausedJobs }),
     limits: Object.fromEntries(Object.entries(status.limits ?? {}).map(([name, limit]) => [name, toLimitJson(limit)])),
     quotas: Object.fromEntries(Object.entries(status.quotas ?? {}).map(([name, quota]) => [name, toQuotaJson(quota)])),
     retention: toRetentionJson(status.retention),

@@ -24,8 +24,8 @@ export const EXIT_CODES = {
   unavailable: 3,
   /** The outcome is unknown: the request may or may not have been executed. */
   unknown: 4,
-  /** `xcron report` found runs that failed or were missed. */
-  runsMissing: 5,
+  /** `xcron report` found runs that failed or were missed, or `xcron status` found incidents. */
+  checkFailed: 5,
   /** EX_SOFTWARE of sysexits(3). */
   invariantBroken: 70,
   /** EX_IOERR of sysexits(3). */
@@ -36,4 +36,4 @@ export type ExitCode = (typeof EXIT_CODES)[keyof typeof EXIT_CODES];
 
 export const EXIT_CODES_HELP = `Exit codes:
   0 success · 1 rejected · 2 usage or configuration · 3 no node or no leader
-  4 outcome unknown · 5 report found missing runs · 70 invariant violated · 74 storage error`;
+  4 outcome unknown · 5 missing runs or incidents · 70 invariant violated · 74 storage error`;

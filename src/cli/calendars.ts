@@ -5,7 +5,8 @@ import { addTaskServerOptions, type OutputOptions, openClient, printFailure } fr
 import { formatTaskReference, getArrayField, getJsonField, getStringField, readPage } from './client/task-responses.ts';
 import { printWriteEffects } from './client/write-effects.ts';
 import { readTextFileWithLimit } from './read-text-file.ts';
-import { escapeControlCharacters, formatTable } from './terminal.ts';
+import { formatTable } from './table.ts';
+import { escapeControlCharacters } from './terminal.ts';
 
 /** The maximum size of a calendar file that a node accepts. */
 const FILE_BYTES_MAX = 1_024 * 1_024;
@@ -178,7 +179,7 @@ const listCalendars = (options: OutputOptions, context: CommandContext): Promise
     ]);
     return rows.length === 0
       ? ['there are no calendars']
-      : formatTable(['NAME', 'NAMESPACE', 'DAYS', 'LAST DAY'], rows);
+      : formatTable(['NAME', 'NAMESPACE', 'DAYS', 'LAST DAY'], rows, context.terminal.width);
   });
 
 async function sendAndPrint(

@@ -5,6 +5,7 @@ import { addCalendarCommands } from './calendars.ts';
 import { addClusterCommands } from './cluster/cluster-commands.ts';
 import { addDebugCommands } from './cluster/debug-commands.ts';
 import { addEventsCommand } from './cluster/events.ts';
+import { addStatusCommand } from './cluster/status.ts';
 import { addTargetCommands } from './cluster/target-commands.ts';
 import { addNotificationCommands } from './notifications.ts';
 import { addReportCommand } from './report/report-command.ts';
@@ -60,6 +61,7 @@ export function buildProgram(run: ActionRunner, terminal: Pick<Terminal, 'out' |
     })
     .showHelpAfterError('Run the same command with --help to see its options.');
   addServeCommand(program, run);
+  addStatusCommand(program, run);
   addTaskCommands(program, run);
   addApplyCommands(program, run);
   addReportCommand(program, run);

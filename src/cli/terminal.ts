@@ -2,6 +2,8 @@
 export interface Terminal {
   out(line: string): void;
   err(line: string): void;
+  /** The columns of `out`. Undefined if it is a pipe or a file, whose format must stay stable for scripts. */
+  readonly width?: number;
   /** Whether `err` is an interactive terminal. */
   readonly errIsTty: boolean;
   /** Writes a status line that the next output overwrites. Undefined if `err` is not an interactive terminal. */
@@ -33,7 +35,7 @@ export function openProcessTerminal(): Terminal {
   const redraw = (line: string): void => {
     if (line === '' && !isDrawn) return;
     // A line that is wider than the terminal would wrap, and could not be overwritten.
-    process.stderr.write(`${CLEAR_LINE}${line.slice(0, Math.max(0, (process.stderr.columns ?? 80) - 1))}`);
+    process.stderr.write(`${CLEAR_LINE}${line.slice(0, Math.max(0, (process.stderr.columns ?? DEFAULT_WIDTH) - 1))}`);
     isDrawn = line !== '';
   };
   return {
@@ -45,11 +47,15 @@ export function openProcessTerminal(): Terminal {
       redraw('');
       process.stderr.write(`${line}\n`);
     },
+    ...(process.stdout.isTTY ? { width: process.stdout.columns || DEFAULT_WIDTH } : {}),
     errIsTty,
     ...(errIsTty ? { redraw } : {}),
     stdoutClosed: stdoutClosed.signal,
   };
 }
+
+/** For a terminal that reports no size. */
+const DEFAULT_WIDTH = 80;
 
 /** The ANSI sequence that moves the cursor to the start of the line and erases the line. */
 const CLEAR_LINE = '\r\u001B[K';
@@ -79,29 +85,6 @@ export function truncateText(text: string, charsMax: number): string {
   if (text.length <= charsMax) return text;
   const characters = [...text.slice(0, (charsMax + 1) * 2)];
   return characters.length <= charsMax ? text : `${characters.slice(0, charsMax - 1).join('')}…`;
-}
-
-/** Formats rows as aligned columns separated by two spaces, without trailing whitespace. */
-export function formatTable(headers: readonly string[], rows: readonly (readonly string[])[]): readonly string[] {
-  const widths = headers.map((title, column) =>
-    rows.reduce((width, row) => Math.max(width, displayWidth(row[column] ?? '')), title.length),
-  );
-  return [headers, ...rows].map((row) =>
-    row
-      .map((cell, column) => cell + ' '.repeat(Math.max(0, (widths[column] ?? 0) - displayWidth(cell))))
-      .join('  ')
-      .trimEnd(),
-  );
-}
-
-/** East Asian characters and emoji are two columns wide in a terminal. */
-const WIDE_CHARACTER =
-  /[\u1100-\u115f\u2e80-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{1f300}-\u{1faff}]/u;
-
-function displayWidth(cell: string): number {
-  let width = 0;
-  for (const character of cell) width += WIDE_CHARACTER.test(character) ? 2 : 1;
-  return width;
 }
 
 /** The progress of a long-running command. */

@@ -5,7 +5,8 @@ import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } fro
 import type { ApiRequest, ApiResponse } from './client/api-client.ts';
 import { addServerOptions, type OutputOptions, openClient, printFailure } from './client/server-options.ts';
 import { getJsonField, getStringField } from './client/task-responses.ts';
-import { escapeControlCharacters, formatTable } from './terminal.ts';
+import { formatTable } from './table.ts';
+import { escapeControlCharacters } from './terminal.ts';
 
 export function addTokenCommands(program: Command, run: ActionRunner): void {
   const token = program.command('token').description('manage the API tokens of a cluster');
@@ -95,6 +96,8 @@ const listTokens = (options: OutputOptions, context: CommandContext): Promise<Ex
     return formatTable(
       headers,
       rows.map((row) => row.map(escapeControlCharacters)),
+      context.terminal.width,
+      ['BY', 'CREATED'],
     );
   });
 
@@ -119,6 +122,7 @@ const showOwnToken = (options: OutputOptions, context: CommandContext): Promise<
     formatTable(
       ['NAME', ...GRANT_COLUMNS],
       [[getStringField(json, 'name'), ...formatGrantCells(json)].map(escapeControlCharacters)],
+      context.terminal.width,
     ),
   );
 

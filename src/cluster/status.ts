@@ -15,7 +15,7 @@ import {
 } from '../rpc/messages.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
 import type { NodeIdentity } from '../store/data-directory.ts';
-import type { NamedLimit, TargetSettings } from '../tasks/cluster/operation.ts';
+import type { ClusterSettings, NamedLimit, TargetSettings } from '../tasks/cluster/operation.ts';
 import type { Quotas } from '../tasks/cluster/quotas.ts';
 import type { RetentionSettings } from '../tasks/retention/retention-policy.ts';
 import type { ClusterEvents } from './events.ts';
@@ -38,6 +38,7 @@ export interface ClusterStatus {
   readonly retention?: RetentionSettings;
   /** Quotas by namespace. Absent if there are none. */
   readonly quotas?: Quotas;
+  readonly pausedJobs?: ClusterSettings['pausedJobs'];
   readonly members: readonly {
     readonly nodeId: string;
     readonly instance: string;
@@ -61,7 +62,7 @@ export function buildClusterStatus(
   { core, identity, replica, meta }: StatusSource,
   peerStatuses: PeerStatusTracker,
 ): ClusterStatus {
-  const { schedulingPaused, limits, targets, retention, quotas, drained = [] } = meta();
+  const { schedulingPaused, limits, targets, retention, quotas, pausedJobs, drained = [] } = meta();
   const { term, leader } = core.role.context;
   const role = roleOf(core.role);
   return {
@@ -77,6 +78,7 @@ export function buildClusterStatus(
     ...(targets === undefined ? {} : { targets }),
     ...(retention === undefined ? {} : { retention }),
     ...(quotas === undefined ? {} : { quotas }),
+    ...(pausedJobs === undefined ? {} : { pausedJobs }),
     members: core.configuration.members.map((member) => {
       const { nodeId, instance, kind } = member;
       const id = memberIdOf(member);

@@ -5,6 +5,7 @@ import { refusedOutcome, toBulkItemOutcome } from '../service/command-handler.ts
 import { scopeReader } from '../service/reads/dispatcher.ts';
 import { namespaceField } from '../service/reads/scope-rules.ts';
 import { createOutOfScopeKeyRefusal, isInScope, pickAccessScope } from '../tasks/access/access-scope.ts';
+import { splitReceiverName } from '../tasks/callbacks/receiver.ts';
 import { type AccessScope, type Command, createRefusal, type Refusal } from '../tasks/decide/command.ts';
 import type { TaskId } from '../tasks/task.ts';
 import type { SchedulerNode } from './api.ts';
@@ -106,8 +107,14 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
     },
     health: () => node.health(),
     status() {
-      const { quotas = {}, ...status } = node.status();
-      return { ...status, quotas: Object.fromEntries(Object.entries(quotas).filter(([name]) => name === namespace)) };
+      const { quotas = {}, pausedJobs = {}, ...status } = node.status();
+      return {
+        ...status,
+        quotas: Object.fromEntries(Object.entries(quotas).filter(([name]) => name === namespace)),
+        pausedJobs: Object.fromEntries(
+          Object.entries(pausedJobs).filter(([receiver]) => splitReceiverName(receiver).namespace === namespace),
+        ),
+      };
     },
     metrics: () => node.metrics(),
     waitUntilIdle: (untilMs) => node.waitUntilIdle(untilMs),

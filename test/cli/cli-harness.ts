@@ -27,12 +27,15 @@ export interface CliResult {
 export async function runCliInProcess(
   args: readonly string[],
   environment: Readonly<Record<string, string>> = {},
+  /** The columns of the terminal. By default, the output is piped. */
+  width?: number,
 ): Promise<CliResult> {
   const out: string[] = [];
   const err: string[] = [];
   const terminal = {
     out: (line: string) => out.push(line),
     err: (line: string) => err.push(line),
+    ...(width === undefined ? {} : { width }),
     errIsTty: false,
     stdoutClosed: new AbortController().signal,
   };

@@ -3,13 +3,8 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { findClosestName } from '../../src/cli/did-you-mean.ts';
 import { prettyPrintLogLine } from '../../src/cli/serve/node-log.ts';
-import {
-  escapeControlCharacters,
-  formatProgress,
-  formatProgressBar,
-  formatTable,
-  truncateText,
-} from '../../src/cli/terminal.ts';
+import { formatTable } from '../../src/cli/table.ts';
+import { escapeControlCharacters, formatProgress, formatProgressBar, truncateText } from '../../src/cli/terminal.ts';
 import { anyCharacter } from '../any-character.ts';
 import { randomizedTest } from '../randomized.ts';
 
@@ -70,4 +65,19 @@ test('the progress bar shows a percentage, or only a count while the total is un
   // `done` exceeds `total` if other clients created tasks in the meantime, and `total` may be zero.
   assert.match(formatProgressBar({ done: 11, total: 10, label }), /^\[#{20}\] 100 %/);
   assert.match(formatProgressBar({ done: 0, total: 0, label }), /100 %/);
+});
+
+test('a table fits every width, keeps ids whole and names the columns that it hides', () => {
+  const id = '289057701458138645';
+  const headers = ['ID', 'EMPTY', 'AT', 'NAME'];
+  const rows = [[id, '-', '2027-01-01T09:00:00.000Z', `a b/${'日'.repeat(30)}`]];
+  for (let width = 20; width <= 130; width += 1) {
+    const lines = formatTable(headers, rows, width, ['AT']);
+    for (const line of lines) assert.ok(line.replaceAll('日', 'xx').length <= width, line);
+    const text = lines.join(' ');
+    assert.ok(text.includes(id), text);
+    assert.equal(text.match(/日/g)?.length, 30);
+    assert.notEqual(text.includes('2027-01-01'), text.includes('also shows AT'), text);
+  }
+  assert.deepEqual(formatTable(headers, rows, 130), formatTable(headers, rows));
 });

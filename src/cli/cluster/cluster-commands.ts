@@ -7,7 +7,8 @@ import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } fro
 import { type ApiClient, createPeerClient } from '../client/api-client.ts';
 import { addServerOptions, openClient, printFailure, type ServerOptions } from '../client/server-options.ts';
 import { getJsonField, getStringField } from '../client/task-responses.ts';
-import { escapeControlCharacters, formatTable } from '../terminal.ts';
+import { formatTable } from '../table.ts';
+import { escapeControlCharacters } from '../terminal.ts';
 
 /**
  * Adds `xcron cluster`, which exposes the admin operations over HTTP. A test checks that every operation is listed
@@ -202,26 +203,27 @@ async function showCluster(
   const response = await client.send({ method: 'GET', path: PATHS[view] });
   if (!response.ok) return printFailure(terminal, response);
   if (options.json === true) terminal.out(response.text.trimEnd());
-  else for (const line of formatView(view, response.json)) terminal.out(line);
+  else for (const line of formatView(view, response.json, terminal.width)) terminal.out(line);
   return EXIT_CODES.done;
 }
 
-function formatView(view: keyof typeof PATHS, json: unknown): readonly string[] {
+function formatView(view: keyof typeof PATHS, json: unknown, width?: number): readonly string[] {
   switch (view) {
     case 'status':
       return [
         ...formatStatusSummary(json),
         ...formatRetention(getJsonField(json, 'retention')),
         '',
-        ...formatMemberTable(getJsonField(json, 'members')),
-        ...formatLimitTable(getJsonField(json, 'limits')),
+        ...formatMemberTable(getJsonField(json, 'members'), width),
+        ...formatLimitTable(getJsonField(json, 'limits'), width),
+        ...formatJobPauseTable(getJsonField(json, 'paused_jobs'), width),
       ];
     case 'members':
-      return formatMemberTable(getJsonField(json, 'items'));
+      return formatMemberTable(getJsonField(json, 'items'), width);
     case 'audit':
-      return formatAuditTable(getJsonField(json, 'items'));
+      return formatAuditTable(getJsonField(json, 'items'), width);
     case 'history':
-      return formatHistoryTable(getJsonField(json, 'items'));
+      return formatHistoryTable(getJsonField(json, 'items'), width);
   }
 }
 
@@ -249,7 +251,7 @@ function formatRetention(json: unknown): readonly string[] {
 const toArray = (items: unknown): readonly unknown[] => (Array.isArray(items) ? items : []);
 const formatCell = (json: unknown, name: string): string => escapeControlCharacters(getStringField(json, name)) || '-';
 
-function formatMemberTable(items: unknown): readonly string[] {
+function formatMemberTable(items: unknown, width?: number): readonly string[] {
   const rows = toArray(items).map((item) => [
     formatCell(item, 'node_id'),
     formatCell(item, 'kind'),
@@ -261,20 +263,32 @@ function formatMemberTable(items: unknown): readonly string[] {
     formatCell(item, 'http_url'),
     formatCell(item, 'instance'),
   ]);
-  return formatTable(['NODE', 'KIND', 'ROLE', 'ALIVE', 'DRAINED', 'MATCH', 'LAG_MS', 'HTTP', 'INSTANCE'], rows);
+  return formatTable(['NODE', 'KIND', 'ROLE', 'ALIVE', 'DRAINED', 'MATCH', 'LAG_MS', 'HTTP', 'INSTANCE'], rows, width, [
+    'INSTANCE',
+    'MATCH',
+  ]);
 }
 
 /** Formats the table of named limits. Returns no lines if there are no limits. */
-function formatLimitTable(limits: unknown): readonly string[] {
+function formatLimitTable(limits: unknown, width?: number): readonly string[] {
   const rows = Object.entries(limits ?? {}).map(([name, limit]) => [
     escapeControlCharacters(name),
     formatCell(limit, 'concurrency'),
     formatCell(limit, 'rate'),
   ]);
-  return rows.length === 0 ? [] : ['', ...formatTable(['LIMIT', 'CONCURRENCY', 'RATE'], rows)];
+  return rows.length === 0 ? [] : ['', ...formatTable(['LIMIT', 'CONCURRENCY', 'RATE'], rows, width)];
 }
 
-function formatAuditTable(items: unknown): readonly string[] {
+function formatJobPauseTable(pauses: unknown, width?: number): readonly string[] {
+  const rows = toArray(pauses).map((pause) => [
+    getJsonField(pause, 'job') === null ? '(all)' : formatCell(pause, 'job'),
+    formatCell(pause, 'app'),
+    formatCell(pause, 'namespace'),
+  ]);
+  return rows.length === 0 ? [] : ['', ...formatTable(['PAUSED JOB', 'APP', 'NAMESPACE'], rows, width)];
+}
+
+function formatAuditTable(items: unknown, width?: number): readonly string[] {
   const rows = toArray(items).map((item) => [
     formatCell(item, 'at'),
     formatCell(item, 'by'),
@@ -282,10 +296,10 @@ function formatAuditTable(items: unknown): readonly string[] {
     formatAuditOutcome(item),
     escapeControlCharacters(JSON.stringify(getJsonField(item, 'details') ?? {})),
   ]);
-  return formatTable(['AT', 'BY', 'OPERATION', 'OUTCOME', 'DETAILS'], rows);
+  return formatTable(['AT', 'BY', 'OPERATION', 'OUTCOME', 'DETAILS'], rows, width);
 }
 
-function formatHistoryTable(items: unknown): readonly string[] {
+function formatHistoryTable(items: unknown, width?: number): readonly string[] {
   const rows = toArray(items).map((item) => {
     const repetitions =
       Number(getJsonField(item, 'times')) > 1
@@ -297,7 +311,7 @@ function formatHistoryTable(items: unknown): readonly string[] {
       [escapeControlCharacters(getStringField(item, 'why')), repetitions].filter(Boolean).join('; '),
     ];
   });
-  return formatTable(['AT', 'EVENT', 'CAUSE OR OUTCOME'], rows);
+  return formatTable(['AT', 'EVENT', 'CAUSE OR OUTCOME'], rows, width);
 }
 
 function formatAuditOutcome(record: unknown): string {

@@ -2,7 +2,8 @@ import type { Command } from 'commander';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { addServerOptions, openClient, printFailure, type ServerOptions } from '../client/server-options.ts';
 import { getJsonField, getStringField, readPage } from '../client/task-responses.ts';
-import { escapeControlCharacters, formatTable } from '../terminal.ts';
+import { formatTable } from '../table.ts';
+import { escapeControlCharacters } from '../terminal.ts';
 import { type ClusterOptions, runAdminOperation } from './cluster-commands.ts';
 
 /** Adds `xcron target`, which inspects and configures callback targets. */
@@ -78,6 +79,7 @@ async function listTargets(options: TargetOptions, context: CommandContext): Pro
     targets,
     getJsonField(response.json, 'overflow'),
     getJsonField(response.json, 'health_checks'),
+    terminal.width,
   );
   if (options.json === true) terminal.out(response.text.trimEnd());
   else if (lines.length === 0)
@@ -93,8 +95,15 @@ const QUEUE_COLUMNS = ['TARGET', 'NAMESPACE', 'LIMIT', 'QUEUE', 'DEPTH', 'OLDEST
 
 const WORKER_COLUMNS = ['WORKER', 'DEPTH', 'OLDEST', 'POLLERS', 'SLOTS'];
 
+const OPTIONAL_COLUMNS = ['OLDEST', 'CONNECTED', 'WAITING', 'SINCE', 'QUEUE'];
+
 /** Formats the tables of targets, of worker names, of queues and of health checks. An empty table is omitted. */
-function formatTables(targets: readonly unknown[], overflow: unknown, healthChecks: unknown): readonly string[] {
+function formatTables(
+  targets: readonly unknown[],
+  overflow: unknown,
+  healthChecks: unknown,
+  width?: number,
+): readonly string[] {
   const queueRows = [
     ...targets.flatMap((target) => formatQueueRows(getStringField(target, 'target'), target)),
     ...formatQueueRows('(overflow)', overflow),
@@ -111,7 +120,10 @@ function formatTables(targets: readonly unknown[], overflow: unknown, healthChec
     { columns: ['PREFIX', 'HEALTH CHECK'], rows: checkRows },
   ]
     .filter(({ rows }) => rows.length > 0)
-    .flatMap(({ columns, rows }, index) => [...(index === 0 ? [] : ['']), ...formatTable(columns, rows)]);
+    .flatMap(({ columns, rows }, index) => [
+      ...(index === 0 ? [] : ['']),
+      ...formatTable(columns, rows, width, OPTIONAL_COLUMNS),
+    ]);
 }
 
 function formatWorkerRows(target: unknown): readonly (readonly string[])[] {
@@ -121,6 +133,10 @@ function formatWorkerRows(target: unknown): readonly (readonly string[])[] {
   return [[getStringField(target, 'target'), ...cells].map((cell) => escapeControlCharacters(cell) || '-')];
 }
 
+/** The API reports jobs on hold as `circuit_breaker`, because older clients know no other kind for them. */
+const formatQueueKind = (queue: unknown): string =>
+  getJsonField(queue, 'hold') === undefined ? getStringField(queue, 'kind') : 'on_hold';
+
 /** The response contains only the largest queues, so a last row accounts for the rest of the backlog. */
 function formatQueueRows(target: string, backlog: unknown): readonly (readonly string[])[] {
   const listed = getJsonField(backlog, 'queues');
@@ -129,7 +145,7 @@ function formatQueueRows(target: string, backlog: unknown): readonly (readonly s
     getJsonField(queue, 'job') === undefined ? target : `${target}/${getStringField(queue, 'job')}`,
     getStringField(queue, 'namespace'),
     getStringField(queue, 'limit'),
-    `${getStringField(queue, 'kind')}${getJsonField(queue, 'slow_path') === true ? ' (slow path)' : ''}`,
+    `${formatQueueKind(queue)}${getJsonField(queue, 'slow_path') === true ? ' (slow path)' : ''}`,
     getStringField(queue, 'depth'),
     getStringField(queue, 'oldest_scheduled_at'),
     getStringField(queue, getJsonField(queue, 'hold') === undefined ? 'blocked_by' : 'hold'),

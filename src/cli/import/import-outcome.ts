@@ -3,7 +3,8 @@ import type { ApiFailure } from '../client/api-client.ts';
 import { formatNamespaceFlag } from '../client/server-options.ts';
 import { formatSetTag, getTaskSetNames } from '../client/sets.ts';
 import { ACTIVE_TASK_STATES } from '../client/task-requests.ts';
-import { escapeControlCharacters, formatNameList, formatTable, type Terminal, truncateText } from '../terminal.ts';
+import { formatTable } from '../table.ts';
+import { escapeControlCharacters, formatNameList, type Terminal, truncateText } from '../terminal.ts';
 import type { ImportLinePreview } from './dry-run.ts';
 import { IMPORT_KIND_LABELS, type ImportFile, type LineDiagnostic } from './import-entry.ts';
 import type { ImportedTask, ImportPlan, RemovedTask } from './import-plan.ts';
@@ -118,7 +119,8 @@ export function printImportOutcome(outcome: ImportOutcome, options: ImportOutput
       );
     }
   }
-  if (isDryRun || outcome.created > 0) for (const row of formatSettings(file.settings, isDryRun)) terminal.out(row);
+  if (isDryRun || outcome.created > 0)
+    for (const row of formatSettings(file.settings, isDryRun, terminal.width)) terminal.out(row);
 }
 
 /** If the dry-run table would be wider than this, the NEXT column is omitted. */
@@ -136,8 +138,8 @@ function printDryRunTable({ previews = [], plan, removedTasks, file }: ImportOut
     return [String(line.line), when, next, command, ...(hasTasks ? [escapeControlCharacters(now)] : [])];
   });
   const head = ['LINE', 'WHEN', 'NEXT', IMPORT_KIND_LABELS[file.kind].column, ...(hasTasks ? ['CURRENT'] : [])];
-  const fullTable = formatTable(head, rows);
-  const isWide = fullTable.some((row) => row.length > TABLE_CHARS_MAX);
+  const fullTable = formatTable(head, rows, terminal.width, ['NEXT']);
+  const isWide = terminal.width === undefined && fullTable.some((row) => row.length > TABLE_CHARS_MAX);
   const shown = isWide ? formatTable(omitNextColumn(head), rows.map(omitNextColumn)) : fullTable;
   if (rows.length > 0) for (const row of shown) terminal.out(row);
   if (previews.length > rows.length) terminal.out(`… and ${previews.length - rows.length} more lines`);
@@ -271,7 +273,7 @@ function formatDroppedSettings(reports: readonly SettingReport[]): readonly stri
 }
 
 /** Formats the settings that are not dropped: all of them as a table for a dry run, otherwise the approximated ones. */
-function formatSettings(reports: readonly SettingReport[], isDryRun: boolean): readonly string[] {
+function formatSettings(reports: readonly SettingReport[], isDryRun: boolean, width?: number): readonly string[] {
   const groups = groupSettings(
     reports.filter(({ handling }) => (isDryRun ? handling !== 'dropped' : handling === 'approximated')),
   );
@@ -281,5 +283,7 @@ function formatSettings(reports: readonly SettingReport[], isDryRun: boolean): r
       groups.map((one) => `${formatLocation(one.lines)}: ${label(one)} is approximated: ${formatEffect(one.effect)}`),
     );
   const rows = groups.map((one) => [formatLines(one.lines), label(one), one.handling, formatEffect(one.effect)]);
-  return rows.length === 0 ? [] : ['', ...limitRows(formatTable(['LINES', 'SETTING', 'HANDLING', 'TASK'], rows))];
+  return rows.length === 0
+    ? []
+    : ['', ...limitRows(formatTable(['LINES', 'SETTING', 'HANDLING', 'TASK'], rows, width))];
 }

@@ -1,10 +1,20 @@
 import type { OccurrenceCounts, TaskReport } from '../../client/responses.ts';
 import { formatTaskReference } from '../client/task-responses.ts';
-import { escapeControlCharacters, formatTable } from '../terminal.ts';
+import { formatTable } from '../table.ts';
+import { escapeControlCharacters } from '../terminal.ts';
 
 export const COUNT_COLUMNS = ['due', 'succeeded', 'failed', 'skipped', 'missed', 'pending'] as const;
 const COUNT_HEADERS = COUNT_COLUMNS.map((column) => column.toUpperCase());
 const EXCEPTIONS_SHOWN_MAX = 100;
+
+/** The report of a task, or the sum over the jobs of one type. */
+export type ReportRow = TaskReport & { readonly isJobType?: true };
+
+function formatLabel({ task, isJobType }: ReportRow, namespace: string | null): string {
+  if (!isJobType) return formatTaskReference(task, namespace);
+  const prefix = task.namespace === null || namespace !== null ? '' : `${task.namespace}/`;
+  return escapeControlCharacters(`${prefix}${task.name}`);
+}
 
 const formatCounts = (counts: OccurrenceCounts): readonly string[] =>
   COUNT_COLUMNS.map((column) => String(counts[column]));
@@ -23,50 +33,58 @@ const joinNotes = (...notes: readonly string[]): string => notes.filter((note) =
 const formatNotes = (counts: OccurrenceCounts): string =>
   joinNotes(formatOutcomes(counts), counts.counts_only ? 'counts only' : '');
 
-export function formatDayTable(report: TaskReport, namespace: string | null): readonly string[] {
-  const { task, timezone, days = [] } = report;
+export function formatDayTable(report: ReportRow, namespace: string | null, width?: number): readonly string[] {
+  const { timezone, days = [] } = report;
   if (days.length === 0) return [];
   const rows = days.map((day) => [day.date, ...formatCounts(day), formatNotes(day)]);
-  const title = `${formatTaskReference(task, namespace)} (${escapeControlCharacters(timezone)})`;
-  return [title, ...formatTable(['DATE', ...COUNT_HEADERS, 'NOTES'], rows), ''];
+  const title = `${formatLabel(report, namespace)} (${escapeControlCharacters(timezone)})`;
+  return [title, ...formatTable(['DATE', ...COUNT_HEADERS, 'NOTES'], rows, width, ['DUE']), ''];
 }
 
 /** Formats the totals of each task, the exceptions, and the sum over all tasks. */
-export function formatSummary(reports: readonly TaskReport[], namespace: string | null): readonly string[] {
+export function formatSummary(
+  reports: readonly ReportRow[],
+  namespace: string | null,
+  width?: number,
+): readonly string[] {
   const shown = reports.filter(({ total, unknown_period }) => total.due > 0 || unknown_period !== null);
   const rows = shown.map((report) => [
-    formatTaskReference(report.task, namespace),
+    formatLabel(report, namespace),
     ...formatCounts(report.total),
     joinNotes(formatNotes(report.total), formatUnknownPeriod(report)),
   ]);
   const sums = COUNT_COLUMNS.map((column) => `${reports.reduce((sum, { total }) => sum + total[column], 0)} ${column}`);
   const idle = shown.length === reports.length ? '' : ` (${reports.length - shown.length} with nothing due)`;
-  const unknown = reports.filter(({ unknown_period }) => unknown_period !== null).length;
+  const unknown = reports.filter(({ unknown_period }) => unknown_period !== null);
   return [
-    ...(rows.length === 0 ? [] : [...formatTable(['TASK', ...COUNT_HEADERS, 'NOTES'], rows), '']),
-    ...formatExceptions(reports, namespace),
-    `${countTasks(reports.length)}${idle}: ${sums.join(' · ')}`,
-    ...(unknown === 0 ? [] : [`Part of the period is unknown for ${countTasks(unknown)}, and is not counted.`]),
+    ...(rows.length === 0 ? [] : [...formatTable(['TASK', ...COUNT_HEADERS, 'NOTES'], rows, width, ['DUE']), '']),
+    ...formatExceptions(reports, namespace, width),
+    `${countRows(reports)}${idle}: ${sums.join(' · ')}`,
+    ...(unknown.length === 0 ? [] : [`Part of the period is unknown for ${countRows(unknown)}, and is not counted.`]),
   ];
 }
 
-const countTasks = (count: number): string => `${count} ${count === 1 ? 'task' : 'tasks'}`;
+function countRows(reports: readonly ReportRow[]): string {
+  const count = (number: number, noun: string): string => `${number} ${noun}${number === 1 ? '' : 's'}`;
+  const types = reports.filter(({ isJobType }) => isJobType).length;
+  return `${count(reports.length - types, 'task')}${types === 0 ? '' : ` and ${count(types, 'job type')}`}`;
+}
 
-function formatExceptions(reports: readonly TaskReport[], namespace: string | null): readonly string[] {
-  const all = reports.flatMap(({ task, exceptions }) => exceptions.map((exception) => ({ task, ...exception })));
+function formatExceptions(reports: readonly ReportRow[], namespace: string | null, width?: number): readonly string[] {
+  const all = reports.flatMap((report) => report.exceptions.map((exception) => ({ report, ...exception })));
   if (all.length === 0) return [];
   all.sort((one, other) => Date.parse(other.through) - Date.parse(one.through));
   const rows = all
     .slice(0, EXCEPTIONS_SHOWN_MAX)
-    .map(({ task, from, through, count, category, outcome, counts_only }) => [
-      formatTaskReference(task, namespace),
+    .map(({ report, from, through, count, category, outcome, counts_only }) => [
+      formatLabel(report, namespace),
       escapeControlCharacters(outcome === category ? outcome : `${category}: ${outcome}`),
       String(count),
       `${from === through ? from : `${from} to ${through}`}${counts_only ? ' (counts only)' : ''}`,
     ]);
   const more = reports.reduce((sum, report) => sum + report.more_exceptions, all.length - rows.length);
   return [
-    ...formatTable(['TASK', 'EXCEPTION', 'COUNT', 'NOMINAL TIME'], rows),
+    ...formatTable(['TASK', 'EXCEPTION', 'COUNT', 'NOMINAL TIME'], rows, width),
     ...(more === 0 ? [] : [`… and ${more} more; select fewer tasks or a shorter period`]),
     '',
   ];

@@ -6,7 +6,15 @@ import { type OutputOptions, openClient, printFailure, printUsageError } from '.
 import { toQueryString } from '../client/task-requests.ts';
 import { readPage } from '../client/task-responses.ts';
 import { escapeControlCharacters } from '../terminal.ts';
-import { COUNT_COLUMNS, formatDayTable, formatOutcomes, formatSummary, formatUnknownPeriod } from './report-table.ts';
+import { addJobReport, fetchJobTypeKeys, toJobTypeKey } from './job-type-reports.ts';
+import {
+  COUNT_COLUMNS,
+  formatDayTable,
+  formatOutcomes,
+  formatSummary,
+  formatUnknownPeriod,
+  type ReportRow,
+} from './report-table.ts';
 
 export interface ReportOptions extends OutputOptions {
   readonly since: string;
@@ -31,7 +39,15 @@ export async function printReport(options: ReportOptions, context: CommandContex
   if (client === null) return EXIT_CODES.usage;
   const isTable = (options.json ?? options.csv) === undefined;
   const days = String(!isTable || options.days === true);
-  const reports: TaskReport[] = [];
+  const reports: ReportRow[] = [];
+  const addRow = (row: ReportRow): void => {
+    const lines =
+      options.csv === true ? formatCsvRows(row) : isTable ? formatDayTable(row, client.namespace, terminal.width) : [];
+    if (lines.length > 0) terminal.out(lines.join('\n'));
+    reports.push({ ...row, days: [] });
+  };
+  const jobTypes = isTable && terminal.width !== undefined && key === undefined ? await fetchJobTypeKeys(client) : null;
+  const jobSums = new Map<string, ReportRow>();
   let cursor: string | undefined;
   do {
     const path = `/v1/report${toQueryString({ since, until, timezone, key, tag, days, cursor })}`;
@@ -44,21 +60,22 @@ export async function printReport(options: ReportOptions, context: CommandContex
     if (options.csv === true && cursor === undefined) terminal.out(CSV_HEADER);
     const page = readPage(response.json);
     for (const report of page.items as readonly TaskReport[]) {
-      const lines =
-        options.csv === true ? formatCsvRows(report) : isTable ? formatDayTable(report, client.namespace) : [];
-      if (lines.length > 0) terminal.out(lines.join('\n'));
-      reports.push({ ...report, days: [] });
+      const type = toJobTypeKey(report.task.namespace, report.task.name);
+      if (jobTypes?.has(type)) jobSums.set(type, addJobReport(jobSums.get(type), report));
+      else addRow(report);
     }
     cursor = page.nextCursor ?? undefined;
   } while (cursor !== undefined);
+  for (const sum of jobSums.values()) addRow(sum);
   // A mistyped filter must not make a check pass.
   if (reports.length === 0 && (key ?? tag) !== undefined) {
     terminal.err(`xcron: no task matches the filter. ${COVERAGE_NOTE}`);
     return EXIT_CODES.refused;
   }
-  if (isTable) for (const line of [...formatSummary(reports, client.namespace), COVERAGE_NOTE]) terminal.out(line);
+  if (isTable)
+    for (const line of [...formatSummary(reports, client.namespace, terminal.width), COVERAGE_NOTE]) terminal.out(line);
   else terminal.err(COVERAGE_NOTE);
-  return reports.some(({ total }) => total.failed + total.missed > 0) ? EXIT_CODES.runsMissing : EXIT_CODES.done;
+  return reports.some(({ total }) => total.failed + total.missed > 0) ? EXIT_CODES.checkFailed : EXIT_CODES.done;
 }
 
 /** The byte order mark makes Excel read the file as UTF-8. */

@@ -3,7 +3,8 @@ import { ok, type Result, refused } from '../../base/result.ts';
 import type { NatsConnectionConfig, NatsCredential, NatsSecretFiles } from '../../node/startup/start-node.ts';
 import { findPasteArtifact, formatNameSuggestion } from '../did-you-mean.ts';
 import { readSmallTextFile } from '../read-text-file.ts';
-import { escapeControlCharacters, formatTable, type Terminal, truncateText } from '../terminal.ts';
+import { formatTable } from '../table.ts';
+import { escapeControlCharacters, type Terminal, truncateText } from '../terminal.ts';
 import { type FileSettings, type RawSetting, readConfigurationFile } from './configuration-file.ts';
 import { validateSettingCombinations } from './configuration-rules.ts';
 import {
@@ -275,16 +276,16 @@ const messageOf = (error: unknown): string =>
  * Formats the output of `xcron serve --print-config`: every effective setting and its source. Secrets are redacted
  * (invariant I11).
  */
-export function formatConfiguration({
-  values,
-  sources,
-}: Extract<LoadConfigurationResult, { ok: true }>): readonly string[] {
+export function formatConfiguration(
+  { values, sources }: Extract<LoadConfigurationResult, { ok: true }>,
+  width?: number,
+): readonly string[] {
   const rows = SETTING_NAMES.map((name) => {
     const isRedacted = isSecretSetting(name) && values[name] !== null;
     const shown = isRedacted ? '(set, not shown)' : escapeControlCharacters(formatSettingValue(name, values[name]));
     return [toTomlKey(name), shown, sources[name]];
   });
-  return formatTable(['SETTING', 'VALUE', 'FROM'], rows);
+  return formatTable(['SETTING', 'VALUE', 'FROM'], rows, width);
 }
 
 /**

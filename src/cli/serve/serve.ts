@@ -22,7 +22,8 @@ const POOL_THREADS_MIN = 32;
 export async function serve(flags: NodeFlags, printConfig: boolean, context: CommandContext): Promise<ExitCode> {
   const configuration = loadConfigurationOrReport(flags, context.environment, context.terminal);
   if (configuration === null) return EXIT_CODES.usage;
-  if (printConfig) for (const line of formatConfiguration(configuration)) context.terminal.out(line);
+  if (printConfig)
+    for (const line of formatConfiguration(configuration, context.terminal.width)) context.terminal.out(line);
   const problems = checkNewNode(configuration, {
     environment: context.environment,
     workingDirectory: process.cwd(),

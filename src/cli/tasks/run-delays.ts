@@ -38,14 +38,14 @@ export function describeRunDelays(execution: unknown): readonly string[] {
     const number = getStringField(attempt, 'number');
     // NaN if the previous attempt is no longer retained.
     const fromMs = number === '1' ? dueAtMs : Math.max(dueAtMs, timeOf(attempts[index - 1], 'ended_at'));
-    const facts = describeAttempt(attempt, fromMs);
+    const facts = describeAttempt(attempt, fromMs, getStringField(attempts[index - 1], 'deferred'));
     return facts.length === 0 ? [] : [`${run}, attempt ${number}: ${facts.join('; ')}`];
   });
   const queued = describeQueued(execution);
   return [...lines, ...(queued === '' ? [] : [`${run} is queued ${queued}`])].map(escapeControlCharacters);
 }
 
-function describeAttempt(attempt: unknown, fromMs: number): readonly string[] {
+function describeAttempt(attempt: unknown, fromMs: number, previousDeferral: string): readonly string[] {
   const deferred = getStringField(attempt, 'deferred');
   const isWithheld = deferred === '' && getStringField(attempt, 'result') === 'withheld';
   const sentAtMs = timeOf(attempt, isWithheld ? 'ended_at' : 'started_at');
@@ -55,11 +55,12 @@ function describeAttempt(attempt: unknown, fromMs: number): readonly string[] {
     const { reason, name } = readCause(wait);
     const durationMs = Number(getJsonField(wait, 'duration_ms'));
     unrecordedMs -= durationMs;
-    facts.push(
-      reason === null
-        ? `queued ${formatWaitDuration(durationMs)} (${getStringField(wait, 'reason')})`
-        : describeWait({ reason, name, duration_ms: durationMs }),
-    );
+    const duration = formatWaitDuration(durationMs);
+    if (reason === null) facts.push(`queued ${duration} (${getStringField(wait, 'reason')})`);
+    // The wait after a deferral is stored as a backoff, although nothing has failed.
+    else if (reason === 'backoff' && previousDeferral !== '')
+      facts.push(`waited ${duration} after the ${previousDeferral === 'snoozed' ? 'snooze' : 'deferral'}`);
+    else facts.push(describeWait({ reason, name, duration_ms: durationMs }));
   }
   if (unrecordedMs > LATE_AFTER_MS) facts.push(`delayed ${formatWaitDuration(unrecordedMs)} with no recorded reason`);
   if (!isWithheld) return deferred === '' ? facts : [...facts, describeDeferral(deferred)];

@@ -5,7 +5,8 @@ import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type OutputOptions, openClient, printFailure, printUsageError } from '../client/server-options.ts';
 import { toQueryString } from '../client/task-requests.ts';
 import { formatTaskReference, getJsonField, getStringField, readPage } from '../client/task-responses.ts';
-import { escapeControlCharacters, formatTable } from '../terminal.ts';
+import { formatTable } from '../table.ts';
+import { escapeControlCharacters } from '../terminal.ts';
 
 export interface MissedOptions extends OutputOptions {
   readonly key?: string;
@@ -65,7 +66,9 @@ export async function listMissed(options: MissedOptions, context: CommandContext
     formatTaskReference(getJsonField(item, 'task'), client.namespace),
   ]);
   if (rows.length === 0) terminal.err(describeEmptyList(options));
-  else for (const line of formatTable(['FROM', 'THROUGH', 'NOMINAL', 'REASON', 'TASK'], rows)) terminal.out(line);
+  else
+    for (const line of formatTable(['FROM', 'THROUGH', 'NOMINAL', 'REASON', 'TASK'], rows, terminal.width, ['NOMINAL']))
+      terminal.out(line);
   if (cursor !== undefined) terminal.err(`showing the newest ${rows.length}; for more, give --limit N or --all`);
   return EXIT_CODES.done;
 }

@@ -2,7 +2,8 @@ import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type OutputOptions, openClient, printFailure, printJson, printUsageError } from '../client/server-options.ts';
 import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
 import { getJsonField, getStringField } from '../client/task-responses.ts';
-import { escapeControlCharacters, formatTable } from '../terminal.ts';
+import { formatTable } from '../table.ts';
+import { escapeControlCharacters } from '../terminal.ts';
 import { readFieldOptions } from './field-options.ts';
 import type { TaskFieldOptions } from './task-request.ts';
 
@@ -44,6 +45,6 @@ export async function previewSchedule(
   const note = getStringField(response.json, 'note');
   if (note !== '') terminal.err(escapeControlCharacters(note));
   if (rows.length === 0) terminal.err('the schedule never fires again');
-  else for (const row of formatTable(['AT', 'LOCAL', ''], rows)) terminal.out(row);
+  else for (const row of formatTable(['AT', 'LOCAL', ''], rows, terminal.width)) terminal.out(row);
   return EXIT_CODES.done;
 }

@@ -1,4 +1,5 @@
 import { EXECUTION_PAGE_ITEMS_MAX, PAGE_ITEMS_MAX } from '../../http/limits.ts';
+import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
 import { formatFieldValue } from '../../tasks/fields/field-codecs.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { isPathOfOrigin, parseTargetKeys, targetCoversUrl } from '../../tasks/retries/outage.ts';
@@ -15,8 +16,16 @@ import {
   readTask,
   type TaskView,
 } from '../client/task-responses.ts';
-import { escapeControlCharacters, formatTable, type Terminal, truncateText } from '../terminal.ts';
+import { formatTable } from '../table.ts';
+import { escapeControlCharacters, type Terminal, truncateText } from '../terminal.ts';
 import { describeQueued, describeRunDelays } from './run-delays.ts';
+import {
+  type FieldRow,
+  fetchJobRows,
+  fetchMissedReasons,
+  readTerminalExecution,
+  readTerminalTask,
+} from './terminal-views.ts';
 
 export interface ListOptions extends OutputOptions {
   readonly state?: string;
@@ -61,9 +70,14 @@ export async function listTasks(options: ListOptions, context: CommandContext): 
     cursor = page.nextCursor;
     if (options.json === true) terminal.out(response.text.trimEnd());
     else if (page.items.length > 0) {
-      const lines = formatTaskTable(page.items.map(readTask), client.namespace);
-      // Print the header row only once.
-      for (const line of shown === 0 ? lines : lines.slice(1)) terminal.out(line);
+      const isPiped = terminal.width === undefined;
+      const lines = formatTaskTable(
+        page.items.map(isPiped ? readTask : readTerminalTask),
+        client.namespace,
+        terminal.width,
+      );
+      // A pipe gets the header row only once. On a terminal, each page may have other columns.
+      for (const line of shown === 0 || !isPiped ? lines : lines.slice(1)) terminal.out(line);
     }
     if (terminal.stdoutClosed.aborted) return EXIT_CODES.done;
     shown += page.items.length;
@@ -84,7 +98,11 @@ function formatTaskName({ namespace, name, key }: TaskView, selectedNamespace: s
   return namespace === '' || selectedNamespace !== null ? shown : `${escapeControlCharacters(namespace)}/${shown}`;
 }
 
-function formatTaskTable(tasks: readonly TaskView[], selectedNamespace: string | null): readonly string[] {
+function formatTaskTable(
+  tasks: readonly TaskView[],
+  selectedNamespace: string | null,
+  width?: number,
+): readonly string[] {
   const rows = tasks.map((task) => [
     escapeControlCharacters(task.id),
     escapeControlCharacters(task.state),
@@ -94,7 +112,11 @@ function formatTaskTable(tasks: readonly TaskView[], selectedNamespace: string |
     formatCell(task.health.state, '-'),
     formatCell(`${task.lastRun.state} ${task.lastRun.response}`.trim(), '-'),
   ]);
-  return formatTable(['ID', 'STATE', 'NEXT', 'SCHEDULE', 'NAME', 'HEALTH', 'LAST RUN'], rows);
+  return formatTable(['ID', 'STATE', 'NEXT', 'SCHEDULE', 'NAME', 'HEALTH', 'LAST RUN'], rows, width, [
+    'SCHEDULE',
+    'LAST RUN',
+    'NEXT',
+  ]);
 }
 
 export async function showTask(id: string, options: OutputOptions, context: CommandContext): Promise<ExitCode> {
@@ -103,9 +125,11 @@ export async function showTask(id: string, options: OutputOptions, context: Comm
   const response = await client.send({ method: 'GET', path: buildTaskPath(id) });
   if (!response.ok) return printFailure(context.terminal, response);
   if (options.json === true) return printJson(context.terminal, response);
-  const task = readTask(response.json);
+  const isPiped = context.terminal.width === undefined;
+  const task = (isPiped ? readTask : readTerminalTask)(response.json);
+  const jobRows = !isPiped && isReceiverUrl(task.url) ? await fetchJobRows(task, response.text, client) : [];
   const downTarget = task.state === 'scheduled' ? await findDownTarget(task, client) : undefined;
-  printTask(context.terminal, task, downTarget, formatFieldRows(response.json));
+  printTask(context.terminal, task, downTarget, formatFieldRows(response.json), jobRows);
   return EXIT_CODES.done;
 }
 
@@ -140,20 +164,24 @@ function formatLastRun({ lastRun: { state, at, response, attempts } }: TaskView)
   return [state, at, response, attemptCount].filter((part) => part !== '').join(' · ');
 }
 
-type Row = readonly [label: string, value: string];
-
 /**
  * Formats the fields from the table in `task-fields.ts`: those that are set, and those that are relevant to every task.
  */
-const formatFieldRows = (response: unknown): readonly Row[] =>
+const formatFieldRows = (response: unknown): readonly FieldRow[] =>
   TASK_FIELD_ENTRIES.flatMap(([name, { label, show }]) => {
     const value = formatFieldValue(getJsonField(response, name));
     const isShown = value !== '' && (label === undefined || value !== formatFieldValue(show(undefined)));
     return isShown ? [[name.replaceAll('_', ' '), value]] : [];
   });
 
-function printTask(terminal: Terminal, task: TaskView, downTarget: unknown, fields: readonly Row[]): void {
-  const rows: readonly Row[] = [
+function printTask(
+  terminal: Terminal,
+  task: TaskView,
+  downTarget: unknown,
+  fields: readonly FieldRow[],
+  jobRows: readonly FieldRow[],
+): void {
+  const rows: readonly FieldRow[] = [
     ['task', task.id],
     ...(task.namespace === '' ? [] : [['namespace', task.namespace] as const]),
     ['key', task.key],
@@ -171,6 +199,7 @@ function printTask(terminal: Terminal, task: TaskView, downTarget: unknown, fiel
     ...fields,
     ['version', task.version],
     ['created', task.createdAt],
+    ...jobRows,
   ];
   const width = Math.max(...rows.map(([label]) => label.length));
   for (const [label, value] of rows) terminal.out(`${label.padEnd(width)}  ${formatCell(value, '-')}`);
@@ -192,17 +221,34 @@ export async function showHistory(
   if (!response.ok) return printFailure(terminal, response);
   if (options.json === true) return printJson(terminal, response);
   const page = readPage(response.json);
-  const executions = page.items.map(readExecution);
+  const task = await client.send({ method: 'GET', path: buildTaskPath(id) });
+  const isPiped = terminal.width === undefined;
+  const isJob = !isPiped && task.ok && isReceiverUrl(readTask(task.json).url);
+  const executions = page.items.map((item) => (isPiped ? readExecution(item) : readTerminalExecution(item, isJob)));
   const lines = formatTable(
-    ['RUN', 'SCHEDULED', 'EXECUTION', 'STATE', 'ATTEMPT', 'RESULT', 'RESPONSE', 'STARTED', 'TOOK', 'NODE'],
+    [
+      'RUN',
+      'SCHEDULED',
+      'EXECUTION',
+      'STATE',
+      'ATTEMPT',
+      'RESULT',
+      isJob ? 'DETAILS' : 'RESPONSE',
+      'STARTED',
+      'TOOK',
+      'NODE',
+    ],
     executions.flatMap(formatHistoryRows),
+    terminal.width,
+    ['EXECUTION', 'NODE', 'STARTED', 'TOOK'],
   );
   if (page.items.length === 0) terminal.err('no runs yet');
   else for (const line of lines) terminal.out(line);
   for (const line of page.items.flatMap(describeRunDelays)) terminal.err(line);
-  const task = await client.send({ method: 'GET', path: buildTaskPath(id) });
   const queued = task.ok ? describeQueued(task.json) : '';
   if (queued !== '') terminal.err(`The next run is queued ${escapeControlCharacters(queued)}`);
+  const missed = task.ok ? await fetchMissedReasons(readTask(task.json).id, executions, client) : [];
+  for (const line of missed) terminal.err(escapeControlCharacters(line));
   if (page.nextCursor !== null) terminal.err('there are older runs; for more, give --limit N');
   const reason = describeLatestFailure(page.items);
   if (reason !== null) terminal.err(reason);

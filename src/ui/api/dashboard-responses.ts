@@ -110,6 +110,15 @@ export interface ClusterResponse {
   /** The newest entry that this node has applied. */
   readonly applied_index: number;
   readonly scheduling: 'running' | 'paused';
+  /** The pauses set by `pause-jobs`. Absent if there are none. */
+  readonly paused_jobs?: readonly {
+    /** The worker name. */
+    readonly app: string;
+    /** Its namespace. */
+    readonly namespace: string | null;
+    /** The job type. Null if all jobs are paused. */
+    readonly job: string | null;
+  }[];
   /** Limits that tasks can share, by their names. */
   readonly limits: Readonly<
     Record<

@@ -1,0 +1,46 @@
+import type { Command } from 'commander';
+import type { HealthReport } from '../../client/responses.ts';
+import { HEALTH_STATES } from '../../tasks/health/health-states.ts';
+import { formatIncident } from '../../tasks/health/incident-title.ts';
+import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import {
+  addTaskServerOptions,
+  type OutputOptions,
+  openClient,
+  printFailure,
+  printJson,
+} from '../client/server-options.ts';
+import { toQueryString } from '../client/task-requests.ts';
+import { formatTable } from '../table.ts';
+import { escapeControlCharacters } from '../terminal.ts';
+
+export function addStatusCommand(program: Command, run: ActionRunner): void {
+  addTaskServerOptions(program.command('status'))
+    .description('list the incidents, worst first, and exit with code 5 if there are any')
+    .option('--json', "print the API's JSON")
+    .action((options: OutputOptions) => run((context) => showStatus(options, context)));
+}
+
+async function showStatus(options: OutputOptions, context: CommandContext): Promise<ExitCode> {
+  const { terminal } = context;
+  const client = openClient(options, context);
+  if (client === null) return EXIT_CODES.usage;
+  const path = `/v1/health${toQueryString({ namespace: client.namespace ?? undefined })}`;
+  const response = await client.send({ method: 'GET', path, expectedField: 'incidents' });
+  if (!response.ok) return printFailure(terminal, response);
+  const report = response.json as HealthReport;
+  if (options.json === true) printJson(terminal, response);
+  else for (const line of formatStatus(report, terminal.width)) terminal.out(line);
+  if (report.truncated) terminal.err('The list is incomplete: the cluster has too many unhealthy tasks.');
+  if (report.incidents.length > 0) return EXIT_CODES.checkFailed;
+  return report.truncated ? EXIT_CODES.unknown : EXIT_CODES.done;
+}
+
+function formatStatus({ tasks, incidents, truncated }: HealthReport, width?: number): readonly string[] {
+  const counts = `Tasks: ${HEALTH_STATES.map((state) => `${tasks[state]} ${state}`).join(' · ')}`;
+  if (incidents.length === 0) return truncated ? [counts] : ['No incidents.', counts];
+  const rows = incidents.map((one) =>
+    [one.health, formatIncident(one), `${one.task_count}`, `${one.queued}`, one.since].map(escapeControlCharacters),
+  );
+  return [...formatTable(['HEALTH', 'INCIDENT', 'TASKS', 'QUEUED', 'SINCE'], rows, width), '', counts];
+}

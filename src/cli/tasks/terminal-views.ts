@@ -1,0 +1,92 @@
+import type { MissedRuns } from '../../client/responses.ts';
+import { EXECUTION_PAGE_ITEMS_MAX } from '../../http/limits.ts';
+import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { getJobType } from '../../tasks/jobs/job-type.ts';
+import type { ApiClient } from '../client/api-client.ts';
+import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
+import {
+  type ExecutionView,
+  getArrayField,
+  getJsonField,
+  getStringField,
+  readExecution,
+  readPage,
+  readTask,
+  type TaskView,
+} from '../client/task-responses.ts';
+
+/** Tasks and runs in the dashboard's words, for a terminal. Piped output keeps the values of the API. */
+
+export type FieldRow = readonly [label: string, value: string];
+
+/** Only a policy ends a run as `skipped`. A due time that a person skips has no run. */
+const formatRunState = (state: string): string => (state === 'skipped' ? 'missed' : state);
+
+export function readTerminalTask(json: unknown): TaskView {
+  const task = readTask(json);
+  const lastRun = { ...task.lastRun, state: formatRunState(task.lastRun.state) };
+  if (!isReceiverUrl(task.url)) return { ...task, lastRun };
+  return {
+    ...task,
+    method: '',
+    lastRun: { ...lastRun, response: getStringField(getJsonField(json, 'last_run'), 'error') },
+  };
+}
+
+export function readTerminalExecution(json: unknown, isJob: boolean): ExecutionView {
+  const execution = readExecution(json);
+  const attempts = execution.attempts.map((view, index) => {
+    const attempt = getArrayField(json, 'attempts')[index];
+    const deferred = getStringField(attempt, 'deferred');
+    if (deferred !== '') return { ...view, result: deferred === 'snoozed' ? deferred : 'deferred', response: '' };
+    return isJob && view.result !== 'open' ? { ...view, response: formatJobError(attempt) } : view;
+  });
+  return { ...execution, state: formatRunState(execution.state), attempts };
+}
+
+/** Returns a line for each missed run whose reason the node still knows. The run itself does not store it. */
+export async function fetchMissedReasons(
+  taskId: string,
+  executions: readonly ExecutionView[],
+  client: ApiClient,
+): Promise<readonly string[]> {
+  const missed = executions.filter(({ state }) => state === 'missed');
+  if (missed.length === 0) return [];
+  const response = await client.send({
+    method: 'GET',
+    path: `/v1/missed${toQueryString({ task_id: taskId, limit: String(EXECUTION_PAGE_ITEMS_MAX) })}`,
+  });
+  const ranges = (response.ok ? readPage(response.json).items : []) as readonly MissedRuns[];
+  return missed.flatMap(({ run, scheduledAt }) => {
+    const reason = ranges.find(({ from, through }) => from <= scheduledAt && scheduledAt <= through)?.reason;
+    return reason === undefined ? [] : [`Run ${run} was missed: ${reason}`];
+  });
+}
+
+function formatJobError(attempt: unknown): string {
+  if (getStringField(attempt, 'result') === 'succeeded') return '';
+  const type = getStringField(attempt, 'error_type') || getStringField(attempt, 'error');
+  return [type, getStringField(attempt, 'excerpt')].filter((part) => part !== '').join(': ');
+}
+
+/** Returns the payload of a job, and the result or the error of its latest run. `taskText` is the task's JSON. */
+export async function fetchJobRows(task: TaskView, taskText: string, client: ApiClient): Promise<readonly FieldRow[]> {
+  // Raw JSON keeps the digits of large numbers. Its module loads the schema compiler, which other commands do not need.
+  const { extractRawJson, extractRawJsonItems } = await import('../../http/requests/json-body.ts');
+  const hasEnvelope = getJobType({ name: task.name, callback: task }) !== null;
+  const payload = toRows('payload', extractRawJson(taskText, ['callback', 'body', ...(hasEnvelope ? ['data'] : [])]));
+  const runs = await client.send({ method: 'GET', path: `${buildTaskPath(task.id)}/executions?limit=1` });
+  if (!runs.ok) return [...payload, ...toRows('result', `could not be read: ${runs.message}`)];
+  const [runText = '{}'] = extractRawJsonItems(runs.text, ['items']);
+  const attempt = getArrayField(readPage(runs.json).items[0], 'attempts').findLast(
+    (one) => getStringField(one, 'result') !== 'open' && getStringField(one, 'deferred') !== 'snoozed',
+  );
+  return [
+    ...payload,
+    ...toRows('result', extractRawJson(runText, ['result'])),
+    ...toRows('error', getStringField(attempt, 'error_stack') || formatJobError(attempt)),
+  ];
+}
+
+const toRows = (label: string, text: string | null): readonly FieldRow[] =>
+  (text?.match(/[^\r\n]+/g) ?? []).map((line, index) => [index === 0 ? label : '', line]);
