@@ -35,9 +35,19 @@ export interface TaskListFilter {
   readonly target: string;
   /** `next` sorts by the next run. Otherwise the newest tasks come first. */
   readonly order: string;
+  /** `true` or `false` shows or hides one-time jobs. Otherwise the other filters decide. */
+  readonly jobs: string;
 }
 
-export const EMPTY_TASK_FILTER: TaskListFilter = { name: '', state: '', health: '', tag: '', target: '', order: '' };
+export const EMPTY_TASK_FILTER: TaskListFilter = {
+  name: '',
+  state: '',
+  health: '',
+  tag: '',
+  target: '',
+  order: '',
+  jobs: '',
+};
 
 export type RunView = 'runs' | 'failed' | 'missed';
 

@@ -78,6 +78,7 @@ describe('dashboard routes', () => {
       tag: '%',
       target: 'https://a',
       order: 'next',
+      jobs: 'true',
     };
     assert.deepEqual(parseRoute(taskListUrl(filter)), { page: 'tasks', filter, cursors: [] });
     assert.equal(taskListUrl(NO_FILTER), '#/tasks');

@@ -4,7 +4,7 @@ import type { RequestProblem } from '../api/problem.ts';
 import type { BulkResponse, PaginatedResponse } from '../api/responses.ts';
 import { pluralize } from '../components/numbers.ts';
 import type { TaskListFilter } from '../route.ts';
-import { toListQuery } from './list-filters.ts';
+import { showsOneTimeJobs, toListQuery } from './list-filters.ts';
 
 export type BulkAction = 'pause' | 'resume' | 'run' | 'cancel';
 
@@ -88,6 +88,7 @@ export function toBulkFilter(chosen: BulkActionScope): Readonly<Record<string, u
     ...(name === '' ? {} : { name }),
     ...(tag === '' ? {} : { tag }),
     ...(state === '' ? {} : { state }),
+    ...(showsOneTimeJobs(chosen.matching) ? {} : { one_time_jobs: false }),
   };
   return Object.keys(wanted).length === 0 ? { all: true } : wanted;
 }

@@ -4,9 +4,21 @@ import type { QueryParams } from '../api/client.ts';
 import type { LiveEvent } from '../live/live-events.ts';
 import { type TaskListFilter, taskListUrl } from '../route.ts';
 
+/** One-time jobs would bury the schedules. Filters that other pages link to include them, so that the counts agree. */
+export const showsOneTimeJobs = ({ jobs, state, health, tag, target }: TaskListFilter): boolean =>
+  jobs === '' ? state === 'failing' || health !== '' || tag !== '' || target !== '' : jobs === 'true';
+
 /** Returns the API query of a list filter. Notification tasks are listed only if the filter names their tag. */
-export function toListQuery({ name, state, health, tag, target, order }: TaskListFilter): QueryParams {
-  const shared = { name, tag, target, health, notifications: tag === NOTIFICATION_TAG ? null : 'false' };
+export function toListQuery(filter: TaskListFilter): QueryParams {
+  const { name, state, health, tag, target, order } = filter;
+  const shared = {
+    name,
+    tag,
+    target,
+    health,
+    notifications: tag === NOTIFICATION_TAG ? null : 'false',
+    one_time_jobs: showsOneTimeJobs(filter) ? null : 'false',
+  };
   if (state === 'failing') return { ...shared, failing: 'true' };
   return { ...shared, state, order: order === 'next' || order === 'oldest' ? order : 'newest' };
 }
@@ -33,8 +45,9 @@ export function parseSavedViews(text: string | null): readonly SavedView[] {
 
 /** Appends a saved view whose name is derived from its filter. */
 export function addSavedView(views: readonly SavedView[], filter: TaskListFilter): readonly SavedView[] {
-  const { name, state, health, tag, target, order } = filter;
+  const { name, state, health, tag, target, order, jobs } = filter;
   const parts = [name === '' ? '' : `“${name}”`, tag, target, state, health, ORDER_LABELS[order] ?? ''];
+  if (jobs !== '') parts.push(jobs === 'true' ? 'with jobs' : 'without jobs');
   return [...views, { name: parts.filter((part) => part !== '').join(', '), address: taskListUrl(filter) }];
 }
 

@@ -3,10 +3,10 @@ import { type CauseKind, HEALTH_STATES } from '../../tasks/health/health-states.
 import type { HealthReport, PaginatedResponse, Task, TaskWithRuns } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { SchedulingPausedAlert, useSchedulingPaused } from '../cluster/scheduling-paused.tsx';
-import { ProblemAlert } from '../components/alert.tsx';
 import { StateBadge } from '../components/badge.tsx';
 import { Button } from '../components/button.tsx';
 import { useDebouncedFilter } from '../components/debounced-filter.ts';
+import { Fetched } from '../components/fetched.tsx';
 import { FormField } from '../components/field.tsx';
 import { HealthBadge } from '../components/health-badge.tsx';
 import { formatTaskLabel, isolateBidi } from '../components/names.ts';
@@ -14,7 +14,7 @@ import { useNamespacedPath } from '../components/namespace.tsx';
 import { PageHeader } from '../components/page-header.tsx';
 import { getPagePosition, Pagination } from '../components/pagination.tsx';
 import { NewTaskLink, useHasRole } from '../components/permission.tsx';
-import { EmptyState, NoTasksPlaceholder, Skeleton } from '../components/placeholders.tsx';
+import { EmptyState, NoTasksPlaceholder } from '../components/placeholders.tsx';
 import { loadPreference, savePreference } from '../components/preferences.ts';
 import { type Column, Table } from '../components/table.tsx';
 import { TaskName } from '../components/task-name.tsx';
@@ -30,6 +30,7 @@ import {
   parseSavedViews,
   SAVED_VIEWS_MAX,
   type SavedView,
+  showsOneTimeJobs,
   toListQuery,
 } from './list-filters.ts';
 import { NextRun } from './next-run.tsx';
@@ -57,7 +58,7 @@ export function TaskList({ page, filter, cursors }: TaskListProps) {
     query,
     FALLBACK_POLL_INTERVAL_MS,
   );
-  const { value, problem, current } = fetched;
+  const { value, current } = fetched;
   const health = useFetch<HealthReport>(page.client, useNamespacedPath('v1/health'), {}, FALLBACK_POLL_INTERVAL_MS);
   const isSchedulingPaused = useSchedulingPaused(page);
   // While a new list is loading, the rows of the previous list cannot be selected.
@@ -89,21 +90,24 @@ export function TaskList({ page, filter, cursors }: TaskListProps) {
       </PageHeader>
       <SavedViews filter={filter} health={health.problem === null ? health.value : null} />
       <FilterBar filter={filter} />
-      <ProblemAlert problem={problem} />
       {isSchedulingPaused ? <SchedulingPausedAlert /> : null}
       <SelectionBar bulk={bulk} selection={selection} filter={filter} hasMore={hasMore} />
       {bulk.feedback}
-      {value === null ? (
-        problem === null && <Skeleton lines={8} />
-      ) : (
-        <div class="card" aria-busy={!current}>
-          {value.items.length === 0 ? (
-            <EmptyTaskList filter={filter} hasMore={value.next_cursor !== null} />
-          ) : (
-            <Table label="Tasks" columns={columns} rows={value.items} keyOf={(task) => task.id} />
-          )}
-        </div>
-      )}
+      <Fetched state={fetched} lines={8}>
+        {(value) => (
+          <div class="card" aria-busy={!current}>
+            {value.items.length === 0 ? (
+              <EmptyTaskList
+                filter={filter}
+                hasMore={value.next_cursor !== null}
+                hasTasks={Boolean(health.value?.tasks.total)}
+              />
+            ) : (
+              <Table label="Tasks" columns={columns} rows={value.items} keyOf={(task) => task.id} />
+            )}
+          </div>
+        )}
+      </Fetched>
       <Pagination
         position={position}
         next={value?.next_cursor ?? null}
@@ -212,7 +216,18 @@ const columnsOf = (
   },
 ];
 
-function EmptyTaskList({ filter, hasMore }: { readonly filter: TaskListFilter; readonly hasMore: boolean }) {
+interface EmptyTaskListProps {
+  readonly filter: TaskListFilter;
+  readonly hasMore: boolean;
+  readonly hasTasks: boolean;
+}
+
+function EmptyTaskList({ filter, hasMore, hasTasks }: EmptyTaskListProps) {
+  const jobsHint = showsOneTimeJobs(filter) ? null : (
+    <p>
+      One-time jobs are on the <a href="#/jobs">Jobs page</a>.
+    </p>
+  );
   if (hasMore) {
     return (
       <EmptyState title="No matches on this page">
@@ -224,6 +239,7 @@ function EmptyTaskList({ filter, hasMore }: { readonly filter: TaskListFilter; r
     return (
       <EmptyState title="No matching tasks">
         <p>The name may contain your text anywhere, in upper or lower case. A tag must match exactly.</p>
+        {jobsHint}
         {filter.name === '' ? null : (
           <Button onClick={() => openSearch(filter.name)}>Search in keys, URLs and ids</Button>
         )}
@@ -233,7 +249,7 @@ function EmptyTaskList({ filter, hasMore }: { readonly filter: TaskListFilter; r
       </EmptyState>
     );
   }
-  return <NoTasksPlaceholder />;
+  return hasTasks ? <EmptyState title="No schedules or HTTP tasks">{jobsHint}</EmptyState> : <NoTasksPlaceholder />;
 }
 
 const VIEWS_STORAGE_KEY = 'xcron-views';
@@ -282,7 +298,8 @@ function listBuiltInViews(health: HealthReport | null): readonly SavedView[] {
       ? ''
       : ` ${health.truncated && key !== 'total' ? '~' : ''}${health.tasks[key].toLocaleString('en')}`;
   return [
-    { name: `All${count('total')}`, address: taskListUrl({}) },
+    { name: 'Schedules and HTTP', address: taskListUrl({}) },
+    { name: `All${count('total')}`, address: taskListUrl({ jobs: 'true' }) },
     ...HEALTH_STATES.map((state) => ({
       name: `${state.charAt(0).toUpperCase()}${state.slice(1)}${count(state)}`,
       address: taskListUrl({ health: state }),
@@ -347,6 +364,18 @@ function FilterBar({ filter }: { readonly filter: TaskListFilter }) {
           </select>
         )}
       </FormField>
+      <FormField label="One-time jobs">
+        {(control) => (
+          <select
+            {...control}
+            value={String(showsOneTimeJobs(typed))}
+            onChange={(event) => setTyped({ ...typed, jobs: event.currentTarget.value })}
+          >
+            <option value="false">hidden</option>
+            <option value="true">shown</option>
+          </select>
+        )}
+      </FormField>
       <FormField label="Order">
         {(control) => (
           <select
@@ -387,5 +416,6 @@ function HealthCause({ cause }: { readonly cause: Task['health_cause'] | undefin
   const { kind, name } = cause;
   const label = CAUSE_LABELS[kind];
   if (name === null) return <>{label}</>;
+  if (kind === 'scheduling_paused') return <a href="#/jobs">job type paused</a>;
   return kind === 'limit' ? <a href={limitUrl(name)}>{`${label} ${name}`}</a> : <a href={targetUrl(name)}>{label}</a>;
 }
