@@ -4,7 +4,7 @@ import type { HeldLease, WorkerProcess } from '../rpc/worker-status.ts';
 import type { AttemptRef } from '../tasks/evolve/event.ts';
 import { BUSY_WORKER_PRESENCE_MS, IDLE_WORKER_PRESENCE_MS } from './limits.ts';
 
-/** How long a process stays listed after it has disconnected. */
+/** How long a process without leases stays listed after it has disconnected. */
 const DISCONNECTED_LISTED_MS = 300_000;
 /** Past these limits, the entries that were silent longest are forgotten. Their next poll adds them again. */
 const PROCESSES_MAX = 10_000;
@@ -17,6 +17,9 @@ interface Registration {
   /** Monotonic. */
   presentUntilMs: number;
 }
+
+const isRecent = ({ openPolls, presentUntilMs }: Registration, nowMs: number): boolean =>
+  openPolls > 0 || nowMs < presentUntilMs + DISCONNECTED_LISTED_MS;
 
 /** The worker processes that have polled this leader, and their leases. Only reads depend on it. */
 export class WorkerRegistry {
@@ -72,12 +75,19 @@ export class WorkerRegistry {
     for (const lease of leases) this.#leases.delete(lease);
   }
 
+  /** A dead process reports nothing, so only the state shows when its leases stop keeping it in the list. */
+  async forgetAbandonedLeases(isValid: (attempt: AttemptRef) => Promise<boolean>): Promise<void> {
+    const nowMs = this.#clock.monotonicMs();
+    const abandoned = [...this.#leases].filter(([, { holder }]) => !isRecent(holder, nowMs));
+    for (const [lease, { attempt }] of abandoned) if (!(await isValid(attempt))) this.#leases.delete(lease);
+  }
+
   /** Leases that have ended without a report are included, so check them against the state. */
   list(): readonly WorkerProcess[] {
     const nowMs = this.#clock.monotonicMs();
     const leasesByHolder = Map.groupBy(this.#leases.values(), ({ holder }) => holder);
     return [...this.#processes.values()]
-      .filter(({ openPolls, presentUntilMs }) => openPolls > 0 || nowMs < presentUntilMs + DISCONNECTED_LISTED_MS)
+      .filter((holder) => isRecent(holder, nowMs) || leasesByHolder.has(holder))
       .map((holder) => ({
         ...holder.process,
         isConnected: holder.openPolls > 0 || nowMs < holder.presentUntilMs,

@@ -45,7 +45,7 @@ interface RequestServicesOptions extends NodeContext, Pick<NodeDeps, 'events' | 
   readonly leaderClient: LeaderClient;
   readonly send: (to: MemberId, message: SizedRpcMessage) => void;
   readonly scheduler: Scheduler;
-  readonly listWorkers: () => readonly WorkerProcess[];
+  readonly listWorkers: () => Promise<readonly WorkerProcess[]>;
   readonly dispatcher: Dispatcher;
   readonly leader: Leader;
   readonly resultHandler: ResultHandler;

@@ -10,6 +10,8 @@ export interface WorkerScope {
 
 export interface HeldLease {
   readonly attempt: AttemptRef;
+  /** The job type. It is looked up only for the leases that are listed. */
+  readonly job?: string | null;
   readonly heartbeatAtMs: number;
 }
 

@@ -6,6 +6,7 @@ import type { ReadOutcome, Unavailable } from '../rpc/outcomes.ts';
 import type { HeldLease, JobTypeLoad, WorkerProcess, WorkerScope, WorkerStatus } from '../rpc/worker-status.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import { formatReceiverUrl, parseReceiverName, splitReceiverName } from '../tasks/callbacks/receiver.ts';
+import { getJobType } from '../tasks/jobs/job-type.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import { findLeasedAttempt } from '../tasks/runs/lease.ts';
 import { unavailableOutcome } from './command-handler.ts';
@@ -16,7 +17,7 @@ export const LEASES_LISTED_MAX = 20;
 interface WorkerQueriesOptions extends Pick<NodeContext, 'core' | 'projection' | 'nextRpcId'> {
   readonly leaderForwarder: LeaderForwarder;
   readonly scheduler: Pick<Scheduler, 'queueStats'>;
-  readonly listWorkers: () => readonly WorkerProcess[];
+  readonly listWorkers: () => Promise<readonly WorkerProcess[]>;
 }
 
 export function isReceiverInScope(receiver: string, { namespace, app }: WorkerScope): boolean {
@@ -49,7 +50,7 @@ export class WorkerQueries {
 
   /** Executes the query on the leader. */
   async queryLocally(list: 'processes' | 'types', scope: WorkerScope): Promise<WorkerStatus> {
-    const workers = this.#options.listWorkers().filter(({ receiver }) => isReceiverInScope(receiver, scope));
+    const workers = (await this.#options.listWorkers()).filter(({ receiver }) => isReceiverInScope(receiver, scope));
     const fits = createByteBudget();
     if (list === 'types') {
       const loads = this.#sumLoads(workers, scope);
@@ -62,10 +63,16 @@ export class WorkerQueries {
     const processes: WorkerStatus['processes'][number][] = [];
     for (const worker of workers) {
       const leases = await this.#keepValid(worker.leases);
-      const process = { ...worker, running: leases.length, leases: leases.slice(0, LEASES_LISTED_MAX) };
+      const listed = await Promise.all(leases.slice(0, LEASES_LISTED_MAX).map((lease) => this.#addJobType(lease)));
+      const process = { ...worker, running: leases.length, leases: listed };
       if (fits(process)) processes.push(process);
     }
     return { processes, types: [], isTruncated: processes.length < workers.length };
+  }
+
+  async #addJobType(lease: HeldLease): Promise<HeldLease> {
+    const task = await this.#options.projection.readTask(lease.attempt.taskId);
+    return { ...lease, job: task === undefined ? null : getJobType(task.definition) };
   }
 
   async #keepValid(leases: readonly HeldLease[]): Promise<readonly HeldLease[]> {

@@ -5,7 +5,7 @@ import { createManualClock } from '../http/manual-clock.ts';
 
 const poll = { receiver: 'shop', worker: 'w', concurrency: 2, take: 1 };
 
-test('a silent process is listed as disconnected with its leases, and is dropped after five minutes', () => {
+test('a silent process is listed as disconnected for five minutes, and until its leases end', async () => {
   const time = createManualClock();
   const clock = { ...time, monotonicMs: time.nowMs };
   const registry = new WorkerRegistry(clock);
@@ -18,8 +18,12 @@ test('a silent process is listed as disconnected with its leases, and is dropped
   assert.deepEqual(show(), [[true, ['mail'], 1]]);
   heartbeat.end(1);
   clock.advance(15_000);
+  await registry.forgetAbandonedLeases(async () => false);
   assert.deepEqual(show(), [[false, ['mail'], 1]]);
   clock.advance(300_000);
+  await registry.forgetAbandonedLeases(async () => true);
+  assert.deepEqual(show(), [[false, ['mail'], 1]]);
+  await registry.forgetAbandonedLeases(async () => false);
   assert.deepEqual(show(), []);
 });
 

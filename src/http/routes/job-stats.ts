@@ -71,6 +71,7 @@ const listJobTypes: ApiRoute = {
 const leaseSchema = closedObject({
   task_id: Type.String({ description: 'The id of the task.' }),
   run: countSchema('The number of the run.'),
+  job: nullable('string', 'The job type, if the task has one.'),
   last_heartbeat_at: timestampSchema('When the worker got the job, or last listed it as running.'),
 });
 
@@ -95,7 +96,8 @@ const listWorkers: ApiRoute = {
   summary: 'List the worker processes that poll, with their running jobs',
   success: {
     status: 200,
-    description: 'The connected processes, and then those that have disconnected in the last five minutes.',
+    description:
+      'The connected processes, and then those that hold a lease or were connected in the last five minutes.',
     schema: closedObject({ items: Type.Array(workerSchema), truncated }),
   },
   async handle({ query, signal }, { node, caller }) {
@@ -114,9 +116,10 @@ const listWorkers: ApiRoute = {
       connected: worker.isConnected,
       last_heartbeat_at: toTimestamp(worker.heartbeatAtMs),
       running: worker.running,
-      runs: leases.map(({ attempt, heartbeatAtMs }) => ({
+      runs: leases.map(({ attempt, job = null, heartbeatAtMs }) => ({
         task_id: attempt.taskId,
         run: attempt.run,
+        job,
         last_heartbeat_at: toTimestamp(heartbeatAtMs),
       })),
     }));

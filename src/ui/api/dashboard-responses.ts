@@ -521,6 +521,8 @@ export interface WorkerProcessResponse {
     readonly task_id: string;
     /** The number of the run. */
     readonly run: number;
+    /** The job type, if the task has one. */
+    readonly job: string | null;
     /** When the worker got the job, or last listed it as running. */
     readonly last_heartbeat_at: string;
   }[];

@@ -14,7 +14,7 @@ import { useHasRole, useUser } from '../components/permission.tsx';
 import { EmptyState } from '../components/placeholders.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import type { PageContext } from '../page.ts';
-import { runsUrl, targetUrl } from '../route.ts';
+import { failuresUrl, runsUrl, targetUrl } from '../route.ts';
 import { getAppTarget } from './resource-labels.ts';
 import { ageColumn, countColumn, REFRESH_INTERVAL_MS } from './resource-parts.tsx';
 
@@ -24,13 +24,16 @@ function JobTypeBadge({ type: { paused, workers, counts } }: { readonly type: Jo
   return workers === 0 && counts.queued + counts.running > 0 ? <Badge tone="bad">no worker polls</Badge> : null;
 }
 
+const toFilter = (type: JobTypeResponse) => ({ target: getAppTarget(type), job: type.job });
+
+const FAILED_COLUMN = countColumn<JobTypeResponse>('Failed', ({ counts }) => counts.failed, 'bad');
 const COLUMNS: readonly Column<JobTypeResponse>[] = [
   {
     title: 'Job',
     sortBy: ({ job }) => job,
     cell: (type) => (
       <span class="resource-name">
-        <a href={runsUrl({ target: getAppTarget(type), job: type.job })}>{type.job}</a> <JobTypeBadge type={type} />
+        <a href={runsUrl(toFilter(type))}>{type.job}</a> <JobTypeBadge type={type} />
         <a class="resource-details small quiet" href={targetUrl(getAppTarget(type))}>
           {formatTarget(getAppTarget(type))}
         </a>
@@ -44,7 +47,15 @@ const COLUMNS: readonly Column<JobTypeResponse>[] = [
   countColumn('Queued', ({ counts }) => counts.queued, 'warn'),
   ageColumn('Oldest', ({ oldest_queued_at }) => oldest_queued_at),
   countColumn('Running', ({ counts }) => counts.running),
-  countColumn('Failed', ({ counts }) => counts.failed, 'bad'),
+  {
+    ...FAILED_COLUMN,
+    cell: (type) =>
+      type.counts.failed === 0 ? (
+        FAILED_COLUMN.cell(type)
+      ) : (
+        <a href={failuresUrl(toFilter(type))}>{FAILED_COLUMN.cell(type)}</a>
+      ),
+  },
   countColumn('Finished', ({ counts }) => counts.completed + counts.cancelled),
 ];
 
@@ -96,7 +107,8 @@ export function JobList({ page }: { readonly page: PageContext }) {
               />
             </div>
             <p class="quiet small">
-              Failed runs count until they are retried or discarded. Finished includes failed and cancelled jobs.
+              Jobs of a paused type stay queued. Failed runs count until they are retried or discarded. Finished
+              includes failed and cancelled jobs.
             </p>
           </>
         )}

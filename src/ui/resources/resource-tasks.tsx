@@ -73,7 +73,12 @@ export function ResourceTasks({ page, namespace, filter, isUser = () => true }: 
   const next = value?.next_cursor ?? null;
   const emptyText = `No ${state} tasks${(cursor ?? next) === null ? '' : ' on this page'}.`;
   return (
-    <Panel title="Tasks" icon={CalendarClock} actions={stateButtons}>
+    <Panel
+      title="Tasks"
+      note={filter.one_time_jobs ? 'without one-time jobs' : undefined}
+      icon={CalendarClock}
+      actions={stateButtons}
+    >
       <Fetched
         state={{ value: tasks ?? null, problem }}
         lines={3}

@@ -78,7 +78,7 @@ export function TargetPage({ page, target }: { readonly page: PageContext; reado
           </Panel>
         </>
       )}
-      <ResourceTasks page={page} namespace={namespace} filter={{ target }} />
+      <ResourceTasks page={page} namespace={namespace} filter={{ target, one_time_jobs: isApp ? 'false' : null }} />
     </>
   );
 }

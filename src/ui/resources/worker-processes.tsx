@@ -8,7 +8,6 @@ import { Fetched } from '../components/fetched.tsx';
 import { useNamespacedPath } from '../components/namespace.tsx';
 import { formatCount } from '../components/numbers.ts';
 import { Panel } from '../components/panel.tsx';
-import { EmptyState } from '../components/placeholders.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
 import type { PageContext } from '../page.ts';
@@ -33,9 +32,9 @@ function RunningJobs({ worker: { runs, running, connected } }: { readonly worker
   if (runs[0] === undefined) return <Missing />;
   return (
     <div class="running-jobs">
-      {runs.map(({ task_id: taskId, run }) => (
+      {runs.map(({ task_id: taskId, run, job }) => (
         <a key={`${taskId}/${run}`} class="tag" href={runUrl(taskId, run)}>
-          {taskId}/{run}
+          {job ?? taskId}
         </a>
       ))}
       {running > runs.length ? <span class="quiet small">and {formatCount(running - runs.length)} more</span> : null}
@@ -76,11 +75,7 @@ const COLUMNS: readonly Column<WorkerProcessResponse>[] = [
   { title: 'Last heartbeat', isNumeric: true, cell: ({ last_heartbeat_at: at }) => <Timestamp at={at} /> },
 ];
 
-const NO_PROCESSES = (
-  <EmptyState title="No worker polls for jobs">
-    <p>A process is listed from its first poll until five minutes after its last, or until the leader changes.</p>
-  </EmptyState>
-);
+const NO_PROCESSES = <p class="card-body quiet">No process has polled the current leader recently.</p>;
 
 /** Lists the worker processes of one app, or of all. */
 export function WorkerProcesses({ page, target }: { readonly page: PageContext; readonly target?: string }) {
