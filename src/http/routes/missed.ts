@@ -4,7 +4,7 @@ import type { MissedDueTimes } from '../../store/state/projection-protocol.ts';
 import { matchesTarget } from '../../tasks/callbacks/target-filter.ts';
 import { matchesNameFilter } from '../../tasks/jobs/name-filter.ts';
 import { matchesTagFilter } from '../../tasks/notifications/notification.ts';
-import type { TaskRecord } from '../../tasks/task.ts';
+import type { TaskId, TaskRecord } from '../../tasks/task.ts';
 import { TASK_KEY_CHARS_MAX } from '../../tasks/task-name.ts';
 import { EXECUTION_PAGE_ITEMS_MAX, TAG_CHARS_MAX } from '../limits.ts';
 import {
@@ -42,6 +42,7 @@ export const listMissedRoute: ApiRoute = {
       TIME_BOUND_CHARS_MAX,
       'Due times that were skipped since then: a duration such as `7d`, a date in UTC, or a timestamp.',
     ),
+    until: optionalText(TIME_BOUND_CHARS_MAX, 'The end of that range (exclusive), in the same forms.'),
   }),
   success: {
     status: 200,
@@ -52,12 +53,16 @@ export const listMissedRoute: ApiRoute = {
   async handle({ query, signal }, { node, clock }) {
     const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeMissedRunsCursor);
     if (!page.ok) return page.error;
-    const { limit, after } = page.value;
+    const { limit } = page.value;
     const { task_id: taskId, key, tag, reason, app, job, name } = query;
     const target = parseTargetParameter(query.target);
     if (!target.ok) return target.error;
     const since = query.since === undefined ? undefined : parseTimeBound(query.since, clock.nowMs());
     if (since === null) return fieldError('validation_failed', '/since', INVALID_TIME_BOUND_MESSAGE);
+    const until = query.until === undefined ? undefined : parseTimeBound(query.until, clock.nowMs());
+    if (until === null) return fieldError('validation_failed', '/until', INVALID_TIME_BOUND_MESSAGE);
+    const end = until === undefined ? null : { atMs: toUtcMs(until), taskId: '1' as TaskId, fromMs: 0 };
+    const after = page.value.after ?? end;
     const isFiltered = (taskId ?? key ?? tag ?? reason ?? app ?? job ?? name ?? target.value) !== undefined;
     const scanned = isFiltered ? EXECUTION_PAGE_ITEMS_MAX : limit;
     const read = await node.read(

@@ -323,6 +323,8 @@ const listTasks: ApiRoute = {
       TASK_NAME_CHARS_MAX,
       'Tasks whose name contains this text, ignoring case. For a task without a name, the key is matched instead.',
     ),
+    app: optionalText(64, 'Jobs of this worker name.'),
+    job: optionalText(TASK_NAME_CHARS_MAX, 'Jobs of this type, or `-` for tasks that have none.'),
     search: optionalText(
       SEARCH_CHARS_MAX,
       'Tasks whose name, key or callback URL contains this text. The match is case-insensitive for ASCII letters only. It is slower than `name`: a few seconds with a million tasks.',
@@ -379,6 +381,8 @@ const listTasks: ApiRoute = {
       ...(query.target === undefined ? {} : { target: query.target }),
       ...(query.limit_name === undefined ? {} : { limit: query.limit_name }),
       ...(query.calendar === undefined ? {} : { calendar: query.calendar }),
+      app: query.app,
+      job: query.job,
       excludesOneTimeJobs: query.one_time_jobs === 'false',
       newestFirst: query.order === 'newest',
     };

@@ -1,14 +1,12 @@
 import type { ProjectionPage, RunRef } from '../../store/state/positions.ts';
 import type { MissedDueTimes } from '../../store/state/projection-protocol.ts';
-import { type ExecutionPosition, toExecutionPosition } from '../../store/state/queries/executions.ts';
 import type { DeadLetter, MissedRunsCursor } from '../../store/state/queries/failures.ts';
 import { isInScope, pickAccessScope } from '../../tasks/access/access-scope.ts';
 import { type Execution, hasOpenAttempt } from '../../tasks/execution.ts';
-import type { ExecutionFilter } from '../../tasks/runs/execution-filter.ts';
 import { isVisibleToClients } from '../../tasks/runs/preclaim.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import { EXECUTION_SCAN_STEPS_MAX } from '../limits.ts';
 import { defineRead, joinTasks, type PageParams, type ReadContext, type WithTask } from './definition.ts';
+import { listAllRuns } from './run-list.ts';
 import { fillPage, requireTaskInScope } from './scope-rules.ts';
 
 export interface ExecutionWithTask {
@@ -20,10 +18,6 @@ interface TaskRunsParams extends PageParams<number> {
   readonly taskId: TaskId;
   /** Includes runs that were claimed ahead of their due time and are not due yet. */
   readonly withPreclaimed?: true;
-}
-
-interface AllRunsParams extends PageParams<ExecutionPosition> {
-  readonly filter: ExecutionFilter;
 }
 
 type DeadLetterPage = ProjectionPage<WithTask<DeadLetter> & ExecutionWithTask, DeadLetter>;
@@ -58,22 +52,7 @@ export const RUN_READS = {
 
   /** The runs of all tasks, or null while their index is being built. */
   allExecutions: defineRead({
-    async query({ filter, after, limit }: AllRunsParams, { projection, clock, throttle }: ReadContext) {
-      const nowMs = clock.nowMs();
-      const rows: ExecutionWithTask[] = [];
-      let below = after;
-      for (let step = 0; step < EXECUTION_SCAN_STEPS_MAX; step += 1) {
-        // One extra row shows whether another page follows.
-        const page = await throttle(() => projection.scanExecutions({ filter, below, limit: limit + 1, nowMs }));
-        if (page === null) return null;
-        rows.push(...page.rows);
-        const last = rows.length > limit ? rows[limit - 1] : undefined;
-        if (last !== undefined) return { rows: rows.slice(0, limit), through: toExecutionPosition(last.execution) };
-        below = page.through;
-        if (below === null) break;
-      }
-      return { rows, through: below };
-    },
+    query: listAllRuns,
     scope: (params, scope, query) => query({ ...params, filter: { ...params.filter, scope: pickAccessScope(scope) } }),
   }),
 

@@ -7,6 +7,7 @@ import { newerFormatError } from '../store-format.ts';
 import { DERIVED_TABLES, rebuildStaleDerivedTables } from './derived-tables.ts';
 import { formatHash, hashRow } from './entity-hash.ts';
 import { EXECUTION_INDEX_MARKER } from './execution-index.ts';
+import { LISTED_TASKS_MARKER } from './listed-tasks.ts';
 import { SQLITE_CACHE_KIB, WAL_RETAINED_BYTES_MAX } from './projection-limits.ts';
 import { updatePrunableIndex } from './queries/retention.ts';
 import { decodeMeta, EMPTY_COUNTS, encodeMeta, INITIAL_STATE_META, type ProjectionCounts } from './rows.ts';
@@ -226,7 +227,9 @@ export function writeStateFileMetadata(database: Database.Database, state: State
   write.run(FORMAT_KEY, String(PROJECTION_FORMAT_VERSION));
   write.run('applied_index', String(state.index));
   for (const { marker } of DERIVED_TABLES) write.run(marker, String(state.index));
-  database.prepare('UPDATE meta SET value = ? WHERE name = ?').run(String(state.index), EXECUTION_INDEX_MARKER);
+  database
+    .prepare('UPDATE meta SET value = ? WHERE name IN (?, ?)')
+    .run(String(state.index), EXECUTION_INDEX_MARKER, LISTED_TASKS_MARKER);
   write.run('state', state.meta);
   write.run('state_hash', formatHash(state.hash));
   write.run('counts', JSON.stringify(state.counts));

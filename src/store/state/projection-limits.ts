@@ -93,7 +93,8 @@ export const WAL_RETAINED_BYTES_MAX = 64 * 2 ** 20;
 
 /** The number of stored runs that the worker converts to the compact form between two reads, in about 10 ms. */
 export const RUN_CONVERSION_STEP_ROWS = 500;
-/** The backfill of `execution_times`. A step takes up to 30 ms. A small file is complete before it is open. */
+/** The backfill of an index table. A step takes up to 30 ms. A small file is complete before it is open. */
 export const INDEX_BACKFILL_STEP_ROWS = 2_500;
+export const INDEX_BACKFILL_STEP_CHARS = 2 * 2 ** 20;
 export const INDEX_BACKFILL_STEPS_AT_OPEN = 12;
 export const INDEX_BACKFILL_CACHE_KIB = 16 * 1_024;

@@ -4,6 +4,7 @@ import Database from 'better-sqlite3';
 import { StorageFailed, StorageRefused } from '../log/log-store.ts';
 import { formatHash } from './entity-hash.ts';
 import { ExecutionIndex } from './execution-index.ts';
+import { ListedTaskIndex } from './listed-tasks.ts';
 import { createStateCopier, enableWalInHeader, replaceStateFile } from './projection-copy.ts';
 import {
   corruptProjectionError,
@@ -59,7 +60,9 @@ function openState(path: string): StateFile {
   const database = openStateFile(path);
   const opened = readStateFileMetadata(database, path);
   const executionIndex = new ExecutionIndex(database);
-  const writes = createProjectionWrites(database, opened, executionIndex);
+  const listedTasks = new ListedTaskIndex(database);
+  const findIncompleteIndex = () => [executionIndex, listedTasks].find((index) => !index.isComplete);
+  const writes = createProjectionWrites(database, opened, executionIndex, listedTasks);
   const copier = createStateCopier(database, path);
   let lastCopy: Promise<unknown> = Promise.resolve();
   /** Resolves at the next commit. A copy that is requested during a flush waits for it. */
@@ -98,7 +101,7 @@ function openState(path: string): StateFile {
   /** Performs one step of the backfill between two flushes. The next flush or copy reports an error. */
   function continueBackfill(): void {
     try {
-      write(() => executionIndex.continueBackfill());
+      write(() => findIncompleteIndex()?.continueBackfill());
     } catch {
       // `write` has stored the error.
     }
@@ -106,7 +109,7 @@ function openState(path: string): StateFile {
 
   /** Uses up to half of the worker's time. */
   async function backfillInBackground(): Promise<void> {
-    for (let stepMs = 0; !executionIndex.isComplete && writeError === undefined; ) {
+    for (let stepMs = 0; findIncompleteIndex() !== undefined && writeError === undefined; ) {
       await pause(stepMs);
       const startedMs = performance.now();
       continueBackfill();

@@ -5,6 +5,7 @@ import { type MessagePort, Worker } from 'node:worker_threads';
 import Database from 'better-sqlite3';
 import type { LogIndex } from '../../raft/types.ts';
 import type { Execution } from '../../tasks/execution.ts';
+import { isOneTimeJob } from '../../tasks/jobs/job-type.ts';
 import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
 import { isCompactRun, readCompactOutcome } from './compact-run.ts';
@@ -12,6 +13,7 @@ import { MISSED_RUNS_TABLE } from './derived-tables.ts';
 import { formatHash, hashRow, type RowKind, sumHashes } from './entity-hash.ts';
 import { isExecutionIndexIntact } from './execution-index.ts';
 import { hasKey, prepareKeyLookupCheck } from './key-tags.ts';
+import { isListedTaskIndexComplete } from './listed-tasks.ts';
 import { PROJECTION_WORKER_URL } from './projection-client.ts';
 import { corruptProjectionError, openStateFileReadOnly, readStateFileMetadata } from './projection-file.ts';
 import {
@@ -204,21 +206,23 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
     const isTagged = one<[string, bigint], number>('SELECT 1 FROM tags WHERE tag = ? AND task_id = ?');
     const isFoundByKey = prepareKeyLookupCheck(database);
     const missedOf = createMissedRowsCheck(database, appliedIndex);
-    const scan = rows<[], readonly [bigint, string, bigint, bigint, bigint | null]>(
-      `SELECT definitions.id, definition, definitions.hash, labelled, tasks.id
+    const listedSql = isListedTaskIndexComplete(database) ? 'definitions.id IN listed_tasks' : 'NULL';
+    const scan = rows<[], readonly [bigint, string, bigint, bigint, bigint | null, bigint | null]>(
+      `SELECT definitions.id, definition, definitions.hash, labelled, tasks.id, ${listedSql}
        FROM definitions LEFT JOIN tasks ON tasks.id = definitions.id`,
     );
-    for (const [id, text, hash, labelled, taskId] of scan.iterate())
+    for (const [id, text, hash, labelled, taskId, listed] of scan.iterate())
       yield checkRow('definition', String(id), text, hash, () => {
         if (taskId === null) return false;
         // Most definitions have no name, tags or skipped due times. Not parsing those halves the total verification
         // time.
-        if (text.startsWith(UNLABELLED_PREFIX) && !INDEXED_CONTENT.test(text)) return labelled === 0n;
+        if (text.startsWith(UNLABELLED_PREFIX) && !INDEXED_CONTENT.test(text)) return labelled === 0n && listed !== 0n;
         const task = decodeTask(String(id) as TaskId, '{}', text);
         const labels = toTaskLabels(task.definition);
         const name = getSearchableName(labels);
         return (
           equalsColumn(labelled, hasLabels(labels) ? 1 : 0) &&
+          (listed === null || equalsColumn(listed, isOneTimeJob(task) ? 0 : 1)) &&
           nameOf.get(id) === (name === null ? undefined : caseFoldName(name)) &&
           buildIndexTags(labels).every((tag) => isTagged.get(tag, id) === 1) &&
           (!hasKey(labels) || isFoundByKey(id, labels)) &&

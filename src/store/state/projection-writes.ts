@@ -1,11 +1,13 @@
 import type Database from 'better-sqlite3';
 import { invariant } from '../../base/invariant.ts';
+import { isOneTimeJob } from '../../tasks/jobs/job-type.ts';
 import { decodeCreatedTasks } from '../../tasks/log/entry-codec.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { createFailingTasksWriter, createMissedDeadlinesWriter, createMissedRunsWriter } from './derived-tables.ts';
 import { hashRow, sumHashes } from './entity-hash.ts';
 import { type ExecutionIndex, SCHEDULED_AT_SQL } from './execution-index.ts';
 import { KeyTagWriter, REPLACES_TAG_SQL } from './key-tags.ts';
+import type { ListedTaskIndex } from './listed-tasks.ts';
 import { compareTaskIds, type RunRef } from './positions.ts';
 import { type StateFileMetadata, writeStateFileMetadata } from './projection-file.ts';
 import type {
@@ -50,6 +52,7 @@ export function createProjectionWrites(
   database: Database.Database,
   opened: StateFileMetadata,
   executionIndex: ExecutionIndex,
+  listedTasks: ListedTaskIndex,
 ): ProjectionWrites {
   const statements = prepareWrites(database);
   const missedRows = createMissedRunsWriter(database);
@@ -177,6 +180,7 @@ export function createProjectionWrites(
     const labels = toTaskLabels(definition);
     newDefinitions.add(id, hasLabels(labels) ? 1 : 0, definitionHash, definitionRow);
     putLabels(taskId, id, labels);
+    if (!isOneTimeJob(task)) listedTasks.added.add(id);
     replaceHash(undefined, newHash + definitionHash);
     tasks[state] += 1;
   }
@@ -192,6 +196,8 @@ export function createProjectionWrites(
     statements.putDefinition.run(id, hasLabels(labels) ? 1 : 0, newHash, definition);
     replaceHash(old?.[0], newHash);
     if (!labelsUnchanged) putLabels(taskId, id, labels);
+    if (!definitionRow.isOneTimeJob) listedTasks.added.add(id);
+    else if (old !== undefined) listedTasks.remove(id);
     if (old !== undefined || missed.length > 0) missedRows.put(id, missed);
     putMissedDeadline(id, definitionRow.deadlineMissedAtMs);
   }
@@ -224,6 +230,7 @@ export function createProjectionWrites(
     if (labels !== undefined) removeLabels(id, labels);
     statements.removeTask.run(id);
     statements.removeDefinition.run(id);
+    listedTasks.remove(id);
     missedRows.remove(id);
     putMissedDeadline(id, null);
     failingRows.remove(id);
@@ -270,6 +277,7 @@ export function createProjectionWrites(
       newTasks.write();
       newDefinitions.write();
       for (const row of slice.tasks) putTask(row);
+      listedTasks.added.write();
       for (const taskId of slice.removedTasks) removeTask(taskId);
       for (const row of slice.keys) putKey(row);
       for (const key of slice.removedKeys) removeKey(key);
@@ -316,6 +324,7 @@ export function createProjectionWrites(
       newTasks.drop();
       newDefinitions.drop();
       executionIndex.added.drop();
+      listedTasks.added.drop();
     },
   };
 }

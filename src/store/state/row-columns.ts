@@ -1,5 +1,6 @@
 import type { Execution } from '../../tasks/execution.ts';
 import { findFailureSpan } from '../../tasks/health/failing-run.ts';
+import { isOneTimeJob } from '../../tasks/jobs/job-type.ts';
 import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
 import type { Task, TaskDefinition } from '../../tasks/task.ts';
 import type { TaskKeyRef } from '../../tasks/task-name.ts';
@@ -23,6 +24,7 @@ export function toTaskRow(task: Task, withDefinition: boolean): TaskRow {
       ? {
           definition: encodeTaskDefinition(task),
           labels: toTaskLabels(definition),
+          isOneTimeJob: isOneTimeJob(task),
           missed: listMissedDueTimes(task),
           deadlineMissedAtMs: lastMissedDeadlineMs(task),
         }

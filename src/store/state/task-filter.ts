@@ -1,18 +1,12 @@
 import { matchesTarget } from '../../tasks/callbacks/target-filter.ts';
 import { isOneTimeJob } from '../../tasks/jobs/job-type.ts';
+import { matchesNameFilter, type NameFilter } from '../../tasks/jobs/name-filter.ts';
 import type { Task, TaskState } from '../../tasks/task.ts';
 import type { TaskKeyRef } from '../../tasks/task-name.ts';
 import { compareTaskIds } from './positions.ts';
-import {
-  buildIndexTags,
-  caseFoldAscii,
-  caseFoldName,
-  encodeCalendarAsTag,
-  getSearchableName,
-  toTaskLabels,
-} from './row-columns.ts';
+import { buildIndexTags, caseFoldAscii, encodeCalendarAsTag, toTaskLabels } from './row-columns.ts';
 
-export interface TaskFilter {
+export interface TaskFilter extends NameFilter {
   readonly state?: TaskState;
   readonly tag?: string;
   /** Matches tasks with at least one of these tags. */
@@ -31,8 +25,6 @@ export interface TaskFilter {
   readonly target?: string;
   /** Matches tasks that use this named limit. */
   readonly limit?: string;
-  /** Matches names that contain this text, case-insensitively. A task without a name is matched by its key. */
-  readonly name?: string;
   /**
    * Matches tasks whose name, key or callback URL contains this text. The match is case-insensitive for ASCII letters
    * only.
@@ -56,8 +48,7 @@ export const getTaskComparator = ({ newestFirst }: TaskFilter): typeof compareTa
  * equivalent for the file.
  */
 export function createTaskPredicate(filter: TaskFilter): (task: Task) => boolean {
-  const { state, tag, name, key, calendar, namespace, within, without } = filter;
-  const folded = name === undefined ? undefined : caseFoldName(name);
+  const { state, tag, key, calendar, namespace, within, without } = filter;
   const search = filter.search === undefined ? undefined : caseFoldAscii(filter.search);
   return (task) => {
     if (state !== undefined && task.state !== state) return false;
@@ -78,7 +69,6 @@ export function createTaskPredicate(filter: TaskFilter): (task: Task) => boolean
     const { callback, ...named } = task.definition;
     const texts = [callback.url, named.key, named.name];
     if (search !== undefined && !texts.some((text) => caseFoldAscii(text ?? '').includes(search))) return false;
-    const searched = getSearchableName(task.definition);
-    return folded === undefined || (searched !== null && caseFoldName(searched).includes(folded));
+    return matchesNameFilter(task.definition, filter);
   };
 }

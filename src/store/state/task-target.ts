@@ -12,3 +12,13 @@ export function parseTaskTarget(selected: string | null): TaskTarget {
   const [namespace, name = null, url] = JSON.parse(selected ?? '[]') as readonly (string | null)[];
   return { ...(namespace == null ? {} : { namespace }), name, callback: { url: url ?? '' } };
 }
+
+const NAME_SQL = `(definition ->> '$.definition.name')`;
+const COLON_SQL = `instr(${NAME_SQL}, ':')`;
+export const APP_SQL = `substr(${NAME_SQL}, 1, ${COLON_SQL} - 1)`;
+const JOB_SQL = `substr(${NAME_SQL}, ${COLON_SQL} + 1)`;
+
+/** `getJobType` and `isOneTimeJob` for a row of `definitions`. */
+export const JOB_TYPE_SQL = `iif(${COLON_SQL} > 1
+  AND definition ->> '$.definition.callback.url' = 'xcron://' || ${APP_SQL} || '/' || ${JOB_SQL}, ${JOB_SQL}, NULL)`;
+export const IS_ONE_TIME_JOB_SQL = `(definition ->> '$.definition.schedule.kind' IS 'once' AND ${JOB_TYPE_SQL} IS NOT NULL)`;

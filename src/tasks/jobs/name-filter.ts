@@ -20,3 +20,13 @@ export function matchesNameFilter(definition: TaskDefinition, { app, job, name }
     (name === undefined || (definition.name ?? definition.key ?? '').toLowerCase().includes(name.toLowerCase()))
   );
 }
+
+/** Returns a text that the name of every matching task contains, if there is one. */
+export function getRequiredNamePart({ app, job, name }: NameFilter): string | undefined {
+  if (job !== undefined && job !== NO_JOB_TYPE) return `${app ?? ''}:${job}`;
+  return name ?? (app === undefined ? undefined : `${app}:`);
+}
+
+/** Returns the name of every matching task, if the filter selects one job type. */
+export const getRequiredName = ({ app, job }: NameFilter): string | undefined =>
+  app === undefined || job === undefined ? undefined : `${app}:${job}`;

@@ -223,6 +223,13 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
         .map(({ nextAtMs }) => ({ atMs: Math.floor(nextAtMs / 60_000) * 60_000, tasks: 1 })),
       through: null,
     }),
+    scanNamedRuns(filter) {
+      const runs = [...executions.values()].filter(({ taskId }) => {
+        const task = tasks.get(taskId);
+        return task !== undefined && matchesExecutionTask(task, filter);
+      });
+      return { rows: runs.map(toExecutionPosition), scanned: runs.length, through: null };
+    },
     scanExecutions({ filter, below, limit, nowMs }) {
       const compare = getExecutionComparator(filter);
       const rows = [...executions.values()]

@@ -5,6 +5,7 @@ import { DUE_QUERIES } from './due.ts';
 import { EXECUTION_QUERIES } from './executions.ts';
 import { FAILURE_QUERIES } from './failures.ts';
 import { JOB_COUNT_QUERIES } from './job-counts.ts';
+import { scanNamedRuns } from './named-runs.ts';
 import type { Query, QueryContext, QueryHost } from './query.ts';
 import { listFirstRuns, RETENTION_QUERIES } from './retention.ts';
 import { COUNT_QUERIES, countUnfinishedTasks } from './task-counts.ts';
@@ -20,6 +21,7 @@ export const QUERIES = {
   ...FAILURE_QUERIES,
   ...RETENTION_QUERIES,
   listFirstRuns,
+  scanNamedRuns,
 };
 
 /** Includes the queries that only the store runs. */

@@ -1,8 +1,9 @@
 import type Database from 'better-sqlite3';
 import { matchesTarget } from '../../../tasks/callbacks/target-filter.ts';
-import { getJobType } from '../../../tasks/jobs/job-type.ts';
+import { getRequiredName, getRequiredNamePart, NO_JOB_TYPE } from '../../../tasks/jobs/name-filter.ts';
 import type { Task, TaskId } from '../../../tasks/task.ts';
 import { TASKS_WITH_KEY_SQL, toKeyParameters } from '../key-tags.ts';
+import { isListedTaskIndexComplete } from '../listed-tasks.ts';
 import { estimateTaskBytes, type Overlay } from '../overlay.ts';
 import type { ProjectionPage } from '../positions.ts';
 import {
@@ -15,6 +16,7 @@ import { caseFoldName, encodeCalendarAsTag, encodeNamespaceAsTag } from '../row-
 import { prepareEntityReader } from '../row-reader.ts';
 import { decodeTask } from '../rows.ts';
 import { createTaskPredicate, getTaskComparator, type TaskFilter } from '../task-filter.ts';
+import { APP_SQL, IS_ONE_TIME_JOB_SQL, JOB_TYPE_SQL } from '../task-target.ts';
 import { defineQuery, type PageRequest, type PartialRange, readMerged } from './query.ts';
 
 type SerializedTask = readonly [taskId: TaskId, status: string, definition: string];
@@ -82,7 +84,7 @@ function changedTasks(
 
 /**
  * Creates the task search, which returns tasks from the file in id order. It scans the most selective index that
- * matches the filter (key, then tag, name, state), at most `SEARCH_ROWS_MAX` rows per page, and SQLite evaluates the
+ * matches the filter (`chooseIndex`), at most `SEARCH_ROWS_MAX` rows per page, and SQLite evaluates the
  * rest of the filter for each row. Filtering in JavaScript would take ten times as long for a million names.
  *
  * Names are compared as lowercase text, which needs no escaping and, unlike LIKE, works for non-ASCII letters. A
@@ -102,9 +104,6 @@ export function createTaskSearch(
     (target: string, namespace: string | null, url: string) =>
       Number(matchesTarget(target, { ...(namespace === null ? {} : { namespace }), callback: { url } })),
   );
-  database.function('job_type', { deterministic: true }, (name: string | null, url: string) =>
-    getJobType({ name, callback: { url } }),
-  );
 
   /** The SQL depends only on which fields a filter has, so the number of statements is bounded. */
   function select(sql: string, parameters: object): TaskId[] {
@@ -113,8 +112,20 @@ export function createTaskSearch(
     return statement.all(parameters);
   }
 
+  function planJobExclusion({ excludesOneTimeJobs }: TaskFilter): JobExclusion {
+    if (excludesOneTimeJobs !== true) return 'none';
+    if (!isListedTaskIndexComplete(database)) return 'definitions';
+    const beyondOneStep = select('SELECT id FROM listed_tasks LIMIT 1 OFFSET @rowsMax', { rowsMax });
+    return beyondOneStep.length === 0 ? 'small-index' : 'large-index';
+  }
+
   return (after, limit, filter) => {
-    const scan = buildScan(filter);
+    const exclusion = planJobExclusion(filter);
+    const scan = buildScan(filter, exclusion);
+    const readsDefinitions =
+      (filter.search ?? filter.target ?? filter.limit) !== undefined ||
+      exclusion === 'definitions' ||
+      ((filter.app ?? filter.job) !== undefined && getRequiredName(filter) === undefined);
     const start = filter.newestFirst === true ? TASK_ID_UPPER_BOUND : 0n;
     const parameters = {
       tag: filter.tag ?? null,
@@ -127,13 +138,13 @@ export function createTaskSearch(
       name: filter.name === undefined ? null : caseFoldName(filter.name),
       search: filter.search === undefined ? null : toContainsPattern(filter.search),
       searchInJson: filter.search === undefined ? null : toContainsPattern(JSON.stringify(filter.search).slice(1, -1)),
+      namePart: caseFoldName(getRequiredNamePart(filter) ?? ''),
+      app: filter.app ?? null,
+      job: filter.job ?? null,
       target: filter.target ?? null,
       limitName: filter.limit ?? null,
       after: BigInt(after ?? start),
-      rows:
-        (filter.search ?? filter.target ?? filter.limit) === undefined && filter.excludesOneTimeJobs !== true
-          ? rowsMax
-          : Math.min(rowsMax, SEARCH_DEFINITIONS_MAX),
+      rows: readsDefinitions ? Math.min(rowsMax, SEARCH_DEFINITIONS_MAX) : rowsMax,
     };
     const found = select(scan.matching, { ...parameters, limit });
     const rows: SerializedTask[] = [];
@@ -161,35 +172,55 @@ interface IndexScan {
   readonly end: string;
 }
 
-function buildScan(filter: TaskFilter): IndexScan {
+/** How a search omits one-time jobs. It reads the definitions while `listed_tasks` is being backfilled. */
+type JobExclusion = 'none' | 'definitions' | 'small-index' | 'large-index';
+
+/** The labels are ordered by selectivity, so the first one yields the fewest tasks. */
+const LABELS = ['calendar', 'tag', 'namespace'] as const;
+
+/** The table, the column with the task id, and the condition that selects the range. */
+const INDEXES = {
+  key: [`(${TASKS_WITH_KEY_SQL})`, 'task_id', 'true'],
+  calendar: ['tags', 'task_id', 'tag = @calendar'],
+  tag: ['tags', 'task_id', 'tag = @tag'],
+  namespace: ['tags', 'task_id', 'tag = @namespace'],
+  name: ['names', 'task_id', 'true'],
+  state: ['tasks', 'id', 'state = @state'],
+  listed: ['listed_tasks', 'id', 'true'],
+  all: ['tasks', 'id', 'true'],
+} as const;
+
+function chooseIndex(filter: TaskFilter, exclusion: JobExclusion): keyof typeof INDEXES {
+  if (filter.key !== undefined) return 'key';
+  if (exclusion === 'small-index') return 'listed';
+  const label = LABELS.find((one) => filter[one] !== undefined);
+  if (label !== undefined) return label;
+  if (getRequiredNamePart(filter) !== undefined) return 'name';
+  if (filter.state !== undefined) return 'state';
+  return exclusion === 'large-index' ? 'listed' : 'all';
+}
+
+function buildScan(filter: TaskFilter, exclusion: JobExclusion): IndexScan {
   const { within, without, state, name, search, newestFirst = false } = filter;
   const [comparison, order] = newestFirst ? ['<', 'DESC'] : ['>', 'ASC'];
-  const scanClause = (table: string, id: string, rest: string): string =>
-    `FROM ${table} WHERE ${rest} ${id} ${comparison} @after ORDER BY ${id} ${order}`;
-  const nameCondition = 'instr(folded, @name) > 0';
+  const isNamed = getRequiredNamePart(filter) !== undefined;
+  const nameCondition = [
+    getRequiredName(filter) === undefined ? 'instr(folded, @namePart) > 0' : 'folded = @namePart',
+    ...(name === undefined || filter.job === undefined ? [] : ['instr(folded, @name) > 0']),
+  ].join(' AND ');
+  const index = chooseIndex(filter, exclusion);
+  const [table, column, bound] = INDEXES[index];
+  const source = `FROM ${table} WHERE ${bound} AND ${column} ${comparison} @after ORDER BY ${column} ${order}`;
   const conditions: string[] = [];
-  let [column, source] = ['id', scanClause('tasks', 'id', '')];
-  // The labels are ordered by selectivity, so the first one yields the fewest tasks.
-  const [first, ...others] = (['key', 'calendar', 'tag', 'namespace'] as const).filter(
-    (label) => filter[label] !== undefined,
-  );
-  const isTagged = first !== undefined;
-  if (isTagged) {
-    column = 'task_id';
-    source =
-      first === 'key'
-        ? scanClause(`(${TASKS_WITH_KEY_SQL})`, column, '')
-        : scanClause('tags', column, `tag = @${first} AND`);
-    for (const other of others)
-      conditions.push(`EXISTS (SELECT 1 FROM tags WHERE tags.tag = @${other} AND tags.task_id = walk.id)`);
-    if (name !== undefined)
-      conditions.push(`EXISTS (SELECT 1 FROM names WHERE names.task_id = walk.id AND ${nameCondition})`);
-  } else if (name !== undefined) {
-    [column, source] = ['task_id', scanClause('names', 'task_id', '')];
-    conditions.push(nameCondition);
-  } else if (state !== undefined) source = scanClause('tasks', 'id', 'state = @state AND');
+  if (exclusion === 'large-index' || exclusion === 'small-index')
+    conditions.push('EXISTS (SELECT 1 FROM listed_tasks WHERE listed_tasks.id = walk.id)');
+  for (const label of LABELS)
+    if (filter[label] !== undefined && label !== index)
+      conditions.push(`EXISTS (SELECT 1 FROM tags WHERE tags.tag = @${label} AND tags.task_id = walk.id)`);
+  if (index === 'name') conditions.push(nameCondition);
+  else if (isNamed) conditions.push(`EXISTS (SELECT 1 FROM names WHERE names.task_id = walk.id AND ${nameCondition})`);
   // Uses the narrow state index. The table rows are wide and would require many random reads.
-  if (state !== undefined && (isTagged || name !== undefined))
+  if (state !== undefined && index !== 'state')
     conditions.push(
       'EXISTS (SELECT 1 FROM tasks INDEXED BY tasks_by_state WHERE tasks.state = @state AND tasks.id = walk.id)',
     );
@@ -211,11 +242,10 @@ function buildScan(filter: TaskFilter): IndexScan {
   }
   const definitionMatches = (condition: string): string =>
     `EXISTS (SELECT 1 FROM definitions WHERE definitions.id = walk.id AND iif(json_valid(definition), ${condition}, 0))`;
-  if (filter.excludesOneTimeJobs === true)
-    conditions.push(
-      definitionMatches(`definition ->> '$.definition.schedule.kind' <> 'once'
-         OR job_type(definition ->> '$.definition.name', definition ->> '$.definition.callback.url') IS NULL`),
-    );
+  if (exclusion === 'definitions') conditions.push(definitionMatches(`NOT ${IS_ONE_TIME_JOB_SQL}`));
+  if (filter.app !== undefined) conditions.push(definitionMatches(`${APP_SQL} = @app AND ${JOB_TYPE_SQL} IS NOT NULL`));
+  if (filter.job !== undefined)
+    conditions.push(definitionMatches(`coalesce(${JOB_TYPE_SQL}, '${NO_JOB_TYPE}') = @job`));
   if (filter.limit !== undefined)
     conditions.push(definitionMatches(`definition ->> '$.definition.limit' = @limitName`));
   if (filter.target !== undefined)
@@ -224,7 +254,7 @@ function buildScan(filter: TaskFilter): IndexScan {
         `matches_target(@target, definition ->> '$.definition.namespace', definition ->> '$.definition.callback.url')`,
       ),
     );
-  const columns = `${column} AS id${!isTagged && name !== undefined ? ', folded' : ''}`;
+  const columns = `${column} AS id${index === 'name' ? ', folded' : ''}`;
   const only = conditions.length === 0 ? '' : `WHERE ${conditions.join(' AND ')}`;
   return {
     matching: `SELECT CAST(id AS TEXT) FROM (SELECT ${columns} ${source} LIMIT @rows) AS walk ${only} LIMIT @limit`,

@@ -1,0 +1,117 @@
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { LISTED_TASKS_MARKER, ListedTaskIndex } from '../../../src/store/state/listed-tasks.ts';
+import { openStateFile } from '../../../src/store/state/projection-file.ts';
+import { INDEX_BACKFILL_STEP_ROWS } from '../../../src/store/state/projection-limits.ts';
+import { verifyStateFile } from '../../../src/store/state/projection-verify.ts';
+import { createTaskSearch } from '../../../src/store/state/queries/tasks.ts';
+import { createTaskPredicate, type TaskFilter } from '../../../src/store/state/task-filter.ts';
+import { groupPaths } from '../../../src/store/store-layout.ts';
+import { applyToProjection } from '../../contract/projection.ts';
+import { draft, Scenario, START_MS } from '../../tasks/scenario.ts';
+import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
+
+const ONCE = new Date(START_MS + 60_000).toISOString();
+const task = (name, url, schedule = ONCE) => ({ name, schedule, callback: { ...draft().callback, url } });
+const JOB = task('app:send', 'xcron://app/send');
+const OTHERS = [
+  task('app:send', 'xcron://app/send', '@hourly'),
+  task('app:send', 'https://example.com/send'),
+  task('app:Send', 'xcron://app/send'),
+  task(null, 'xcron://app/send'),
+];
+const LISTED = { excludesOneTimeJobs: true };
+
+async function createStore(t: TestContext, jobs: number) {
+  const directory = temporaryDirectory();
+  t.after(() => removeDirectory(directory));
+  const path = groupPaths(directory).state;
+  const given = new Scenario();
+  const ids = [...OTHERS, ...Array(jobs).fill(JOB), ...OTHERS].map((fields) => given.create(fields).taskId);
+  async function write(): Promise<void> {
+    const projection = await openManualFlushProjection(directory);
+    for (let at = projection.appliedIndex; at < given.entries.length; at += 1)
+      await applyToProjection(projection, at + 1, given.entries[at]);
+    await projection.close();
+  }
+  function withFile(use) {
+    const database = openStateFile(path);
+    try {
+      return use(database);
+    } finally {
+      database.close();
+    }
+  }
+  /** Compares a search of the file with the tasks in memory, and returns the number of its steps. */
+  const check = (filter: TaskFilter, rowsMax = 100): number =>
+    withFile((database) => {
+      const search = createTaskSearch(database, rowsMax);
+      const pages = [search(null, 100, filter)];
+      while (pages.at(-1).through !== null) pages.push(search(pages.at(-1).through, 100, filter));
+      const expected = [...given.state.tasks.values()].filter(createTaskPredicate(filter)).map(({ taskId }) => taskId);
+      assert.deepEqual(
+        pages.flatMap(({ rows }) => rows.map(([taskId]) => taskId)),
+        expected,
+        JSON.stringify(filter),
+      );
+      return pages.length;
+    });
+  function update(taskId, changes): void {
+    given.taskId = taskId;
+    given.when({ type: 'UpdateTask', version: null, changes });
+  }
+  await write();
+  return { path, given, ids, write, withFile, check, update };
+}
+
+test('the list follows tasks that become or cease to be one-time jobs, with every other filter', async (t) => {
+  const { given, ids, write, check, update, withFile } = await createStore(t, 5);
+  update(ids[0], { schedule: ONCE });
+  update(ids[4], { schedule: '@daily', tags: ['ops'] });
+  update(ids[5], { name: 'renamed' });
+  given.taskId = ids[1];
+  given.when({ type: 'CancelTask', version: null });
+  given.apply({
+    requires: [{ type: 'task-finished', taskId: ids[1] }],
+    events: [{ type: 'TaskRemoved', taskId: ids[1], runs: [] }],
+    by: 'test',
+  });
+  await write();
+  const stored = withFile((file) => file.prepare('SELECT CAST(id AS TEXT) FROM listed_tasks').pluck().all());
+  assert.deepEqual(stored, [...ids.slice(2, 6), ...ids.slice(-4)]);
+  const byJob = [{ app: 'app' }, { app: 'pp' }, { job: '-' }, { job: 'send', name: 'x' }, { app: 'app', job: 'send' }];
+  for (const filter of [{}, { tag: 'ops' }, { name: 'SEND' }, { state: 'scheduled' }, ...byJob])
+    for (const rowsMax of [2, 100]) {
+      check(filter, rowsMax);
+      check({ ...filter, ...LISTED }, rowsMax);
+    }
+});
+
+for (const [state, sql] of Object.entries({
+  missing: `DROP TABLE listed_tasks; DELETE FROM meta WHERE name = '${LISTED_TASKS_MARKER}'`,
+  outdated: `UPDATE listed_tasks SET id = -id; UPDATE meta SET value = '1' WHERE name = '${LISTED_TASKS_MARKER}'`,
+}))
+  test(`a table that an older xcron left ${state} is filled after the start, and lists stay correct`, async (t) => {
+    const { path, ids, write, withFile, check, update } = await createStore(t, INDEX_BACKFILL_STEP_ROWS);
+    withFile((file) => file.exec(sql));
+    assert.ok(verifyStateFile(path).isIntact);
+    assert.equal(
+      withFile((file) => new ListedTaskIndex(file).isComplete),
+      false,
+    );
+    assert.ok(check(LISTED) > 1);
+    // The interrupted backfill starts again. Its last step follows the commit at the latest.
+    for (const at of [0, -4]) update(ids.at(at), { schedule: ONCE });
+    for (const at of [4, -5]) update(ids.at(at), { schedule: '@daily' });
+    await write();
+    assert.equal(check(LISTED), 1);
+    assert.ok(verifyStateFile(path).isIntact);
+  });
+
+test('verification detects a missing and an extra row', async (t) => {
+  const { path, withFile } = await createStore(t, 1);
+  withFile((file) => file.exec('DELETE FROM listed_tasks'));
+  assert.equal(verifyStateFile(path).corruptRows, 2 * OTHERS.length);
+  withFile((file) => file.exec('INSERT INTO listed_tasks SELECT id FROM tasks'));
+  assert.equal(verifyStateFile(path).corruptRows, 1);
+});
