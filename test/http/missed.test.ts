@@ -24,7 +24,7 @@ test('/v1/missed lists missed due times with their tasks, newest first, with pag
     server.node.fire(id as Parameters<typeof server.node.fire>[0], ok);
     ids.push(id);
   }
-  const listed: { task: { id: string; name: string }; from: string; through: string }[] = [];
+  const listed: { task: { id: string; name: string }; at: string; from: string; through: string }[] = [];
   for (let cursor: string | null = ''; cursor !== null; ) {
     const response = await server.inject('GET', `/v1/missed?limit=2${cursor === '' ? '' : `&cursor=${cursor}`}`);
     assert.ok(conforms.Check(response.json), response.text);
@@ -37,6 +37,20 @@ test('/v1/missed lists missed due times with their tasks, newest first, with pag
     ids.toReversed(),
   );
   for (const { from, through } of listed) assert.ok(from < through, `${from} … ${through}`);
+  for (const [query, expected] of Object.entries({
+    [`until=${listed[1].at}`]: [ids[0]],
+    [`task_id=${ids[1]}`]: [ids[1]],
+    'name=job+2&target=https://example.com': [ids[2]],
+    'target=https://example.org': [],
+    'job=send': [],
+  })) {
+    const { json } = await server.inject('GET', `/v1/missed?${query}`);
+    assert.deepEqual(
+      json.items.map(({ task }) => task.id),
+      expected,
+      query,
+    );
+  }
   for (const bad of ['x', Buffer.from('letters:1-2-3').toString('base64url')])
     assertProblem(await server.inject('GET', `/v1/missed?cursor=${bad}`), 'cursor_refused', '/cursor');
 });
