@@ -1,6 +1,5 @@
 import type Database from 'better-sqlite3';
 import { INDEX_BACKFILL_STEP_CHARS, INDEX_BACKFILL_STEP_ROWS } from './projection-limits.ts';
-import { createRowBatch, type RowBatch } from './row-batch.ts';
 import { IS_ONE_TIME_JOB_SQL } from './task-target.ts';
 
 /**
@@ -20,8 +19,8 @@ export const isListedTaskIndexComplete = (database: Database.Database): boolean 
 /** Maintains and backfills `listed_tasks`. */
 export class ListedTaskIndex {
   readonly #database: Database.Database;
-  /** Takes the id of each task that is not a one-time job. */
-  readonly added: RowBatch;
+  #added: bigint[] = [];
+  readonly #insert: Database.Statement<[string]>;
   readonly #delete: Database.Statement<[bigint]>;
   /** The backfill goes down from the highest id, so that it never has to catch up with new tasks. */
   #backfillFrom: bigint | null = null;
@@ -35,13 +34,23 @@ export class ListedTaskIndex {
       })();
       this.#backfillFrom = 2n ** 63n - 1n;
     }
-    this.added = createRowBatch(database, 'INSERT OR IGNORE INTO listed_tasks (id)', 1);
+    this.#insert = database.prepare('INSERT OR IGNORE INTO listed_tasks (id) SELECT value FROM json_each(?)');
     this.#delete = database.prepare('DELETE FROM listed_tasks WHERE id = ?');
     this.continueBackfill();
   }
 
   get isComplete(): boolean {
     return this.#backfillFrom === null;
+  }
+
+  add(id: bigint): void {
+    this.#added.push(id);
+  }
+
+  /** Inserts the added ids with one statement. Call this at the end of each slice. */
+  writeAdded(): void {
+    if (this.#added.length > 0) this.#insert.run(`[${this.#added.join()}]`);
+    this.#added = [];
   }
 
   remove(id: bigint): void {
@@ -54,8 +63,8 @@ export class ListedTaskIndex {
     if (this.#backfillFrom === null || database.inTransaction) return;
     const { ids, next } = this.#scanFrom(this.#backfillFrom);
     database.transaction(() => {
-      for (const id of ids) this.added.add(id);
-      this.added.write();
+      for (const id of ids) this.add(id);
+      this.writeAdded();
       if (next !== null) return;
       database
         .prepare(`INSERT INTO meta (name, value) SELECT ?, value FROM meta WHERE name = 'applied_index'`)

@@ -180,7 +180,7 @@ export function createProjectionWrites(
     const labels = toTaskLabels(definition);
     newDefinitions.add(id, hasLabels(labels) ? 1 : 0, definitionHash, definitionRow);
     putLabels(taskId, id, labels);
-    if (!isOneTimeJob(task)) listedTasks.added.add(id);
+    if (!isOneTimeJob(task)) listedTasks.add(id);
     replaceHash(undefined, newHash + definitionHash);
     tasks[state] += 1;
   }
@@ -196,7 +196,7 @@ export function createProjectionWrites(
     statements.putDefinition.run(id, hasLabels(labels) ? 1 : 0, newHash, definition);
     replaceHash(old?.[0], newHash);
     if (!labelsUnchanged) putLabels(taskId, id, labels);
-    if (!definitionRow.isOneTimeJob) listedTasks.added.add(id);
+    if (!definitionRow.isOneTimeJob) listedTasks.add(id);
     else if (old !== undefined) listedTasks.remove(id);
     if (old !== undefined || missed.length > 0) missedRows.put(id, missed);
     putMissedDeadline(id, definitionRow.deadlineMissedAtMs);
@@ -277,7 +277,7 @@ export function createProjectionWrites(
       newTasks.write();
       newDefinitions.write();
       for (const row of slice.tasks) putTask(row);
-      listedTasks.added.write();
+      listedTasks.writeAdded();
       for (const taskId of slice.removedTasks) removeTask(taskId);
       for (const row of slice.keys) putKey(row);
       for (const key of slice.removedKeys) removeKey(key);
@@ -324,7 +324,6 @@ export function createProjectionWrites(
       newTasks.drop();
       newDefinitions.drop();
       executionIndex.added.drop();
-      listedTasks.added.drop();
     },
   };
 }
