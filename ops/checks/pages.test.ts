@@ -106,9 +106,11 @@ describe('the dashboard, full checks', () => {
     const { taskId: hourly } = await createTask(node.url, { schedule: '@hourly', callback });
     const address = `${node.url}/#/tasks/${hourly}`;
     const { page, pageErrors } = await openPage(t, browser, address, { timezoneId: 'UTC' });
+    await page.getByRole('button', { name: 'More actions' }).click();
     await page.getByRole('button', { name: 'Skip the next run' }).click();
     await page.getByText('Skipped manually').waitFor();
     const chooseDay = async (): Promise<void> => {
+      await page.getByRole('button', { name: 'More actions' }).click();
       await page.getByRole('button', { name: 'Custom run or backfill' }).click();
       await page.getByText('Choose the start and end of the range.').waitFor();
       await page.getByLabel('Backfill from').fill('2026-01-01T00:30');
@@ -304,6 +306,10 @@ function listViews(taskId: string, target: string): Readonly<Record<string, View
     await press(page, name);
     await page.getByRole('dialog').waitFor();
   };
+  const openFromMenu = (name: string) => async (page: Page) => {
+    await press(page, 'More actions');
+    await openDialog(name)(page);
+  };
   const longName = /^a+name/;
   return {
     now: {
@@ -344,8 +350,8 @@ function listViews(taskId: string, target: string): Readonly<Record<string, View
         await page.getByRole('heading', { name: /^Run \d+ of/ }).waitFor();
       },
     },
-    'manual runs': { path: task, heading: longName, open: openDialog('Custom run or backfill') },
-    'cancel a task': { path: task, heading: longName, open: openDialog('Cancel the task') },
+    'manual runs': { path: task, heading: longName, open: openFromMenu('Custom run or backfill') },
+    'cancel a task': { path: task, heading: longName, open: openFromMenu('Cancel the task') },
     edit: {
       path: `${task}/edit`,
       heading: /^Edit/,

@@ -161,7 +161,7 @@ describe('the dashboard in a browser', () => {
     await assertAccessible(page, 'new task');
     await press('Create the task');
     await page.getByRole('heading', { name: 'made in the form' }).waitFor();
-    await page.getByText('No runs yet').waitFor();
+    await page.getByRole('heading', { name: 'No runs' }).waitFor();
     await page.getByText('"n": 1.0').waitFor();
 
     await press('Run now');
@@ -181,10 +181,12 @@ describe('the dashboard in a browser', () => {
     await page.getByRole('heading', { name: 'changed in the form' }).waitFor();
     await assertAccessible(page, 'a task');
 
+    await press('More actions');
     await press('Cancel the task');
     await page.getByRole('dialog').locator('bdi', { hasText: 'changed in the form' }).waitFor();
     await assertAccessible(page, 'a dialog');
     await page.keyboard.press('Escape');
+    await press('More actions');
     await press('Cancel the task');
     await page.getByRole('dialog').getByRole('button', { name: 'Cancel the task' }).click();
     await page.getByText('cancelled', { exact: true }).waitFor();
@@ -329,6 +331,7 @@ describe('the dashboard in a browser', () => {
           .getByRole('button', { name: /^Pause|^Add a node/ })
           .first()
           .waitFor();
+      if (role === 'editor') await page.getByRole('button', { name: 'More actions' }).click();
       const acts = /^(?:Run now|Cancel|Drain|Remove|Add a node|Pause all|Actions)|^Select /;
       const buttons = await page.getByRole('button', { name: acts }).allTextContents();
       const others = await page.getByRole('link', { name: /^(?:New task|Edit|Duplicate)$/ }).allTextContents();

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { buildHeatMapDays } from '../../src/ui/tasks/heat-map-days.ts';
+import { buildHeatMapDays, describeCounts, hasWeeksToShow } from '../../src/ui/tasks/heat-map-days.ts';
 
 const NONE = { due: 0, succeeded: 0, failed: 0, skipped: 0, missed: 0, pending: 0, outcomes: {}, counts_only: false };
 
@@ -48,4 +48,13 @@ test('the heat map has 53 weeks that begin on Monday', () => {
       ['2027-03-10', 52, 2],
     ],
   );
+});
+
+test('the heat map is shown once an outcome is two weeks old', () => {
+  const withOutcome = (daysAgo: number) => days.with(-1 - daysAgo, { ...days[0], kind: 'succeeded' });
+  assert.deepEqual([days, withOutcome(13), withOutcome(14)].map(hasWeeksToShow), [false, false, true]);
+});
+
+test('a due time that an overlap prevented is missed, not skipped', () => {
+  assert.equal(describeCounts({ ...NONE, skipped: 3, outcomes: { overlap: 2, manual: 1 } }), '2 missed, 1 skipped');
 });

@@ -101,9 +101,9 @@ test('attempts that are no longer retained are not drawn as a wait', () => {
 
 test('an attempt’s description gives the time since the previous attempt', () => {
   const first = attempt('00.000', '00.010', '01.000');
-  assert.equal(describeSendTime(first, undefined), 'sent at 03:00:00');
+  assert.equal(describeSendTime(first.started_at, undefined), 'sent at 03:00:00');
   assert.equal(
-    describeSendTime(attempt('03.000', '03.500', null, 2), first),
+    describeSendTime(attempt('03.000', '03.500', null, 2).started_at, first),
     'sent at 03:00:03, 2.5 s after the previous attempt',
   );
 });

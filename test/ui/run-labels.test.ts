@@ -92,13 +92,13 @@ test('task history records have labels, and missed due times are flagged', () =>
   assert.equal(describeHistoryRecord(record('TaskPaused')), 'Paused');
   assert.equal(describeHistoryRecord(record('SuccessMissed')), 'Success deadline missed');
   assert.match(describeHistoryRecord(record('TaskPausedAsGone')), /^Paused automatically.*410$/);
-  assert.equal(describeHistoryRecord(record('DueTimesSkipped')), 'Skipped: the reason was not recorded');
+  assert.equal(describeHistoryRecord(record('DueTimesSkipped')), 'Missed: the reason was not recorded');
   const doubtful = { ...record('DueTimesSkipped'), reason: 'node_lost' };
-  assert.equal(describeHistoryRecord(doubtful), 'Skipped: its node was down; it may have been sent');
+  assert.equal(describeHistoryRecord(doubtful), 'Missed: its node was down; it may have been sent');
   const busy = { ...record('DueTimesSkipped'), reason: 'overlap' };
-  assert.equal(describeHistoryRecord(busy), 'Skipped: the previous run was still in progress');
+  assert.equal(describeHistoryRecord(busy), 'Missed: the previous run was still in progress');
   const changed = { ...record('DueTimesSkipped', 'token'), reason: 'changed' };
-  assert.equal(describeHistoryRecord(changed), 'Skipped: the task was changed');
+  assert.equal(describeHistoryRecord(changed), 'Missed: the task was changed');
   assert.equal(describeHistoryRecord(record('DueTimesSkipped', 'token')), 'Skipped manually');
   assert.equal(describeHistoryRecord(record('OfANewerVersion')), 'OfANewerVersion');
   const change = { changed: ['max_runs', 'schedule'], before: { schedule: '0 9 * * *' } };

@@ -33,13 +33,15 @@ export const parseTaskResponse = (text: string): TaskWithBody => ({
   bodyText: extractJsonMemberText(text, ['callback', 'body']) ?? null,
 });
 
-/** A single run, with the exact text of its body. */
+/** A single run, with the exact text of its body and its result. */
 export interface RunWithBody extends Execution {
   /** The exact text of the body that was sent, or of the run's own body override. Null if no body is known. */
   readonly bodyText: string | null;
+  readonly resultText: string | null;
 }
 
 export const parseRunResponse = (text: string): RunWithBody => ({
   ...(JSON.parse(text) as Execution),
   bodyText: extractJsonMemberText(text, ['sent', 'body']) ?? extractJsonMemberText(text, ['body']) ?? null,
+  resultText: extractJsonMemberText(text, ['result']) ?? null,
 });

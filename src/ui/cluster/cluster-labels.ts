@@ -40,7 +40,7 @@ export function describeEvent(event: LiveEvent): EventLabel {
     case 'DueTimeHurried':
       return { label: 'the waiting run is being sent now', tone: 'accent' };
     case 'DueTimesSkipped':
-      return { label: 'due times were skipped', tone: 'warn' };
+      return { label: 'due times did not run', tone: 'warn' };
     case 'ExecutionClaimed':
       return { label: `${run} is due and was claimed by ${field('node_id')}`, tone: 'idle' };
     case 'AttemptClaimed':

@@ -2,15 +2,15 @@ import { Activity, Crown, History, Server } from 'lucide-preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { ClusterHistoryResponse, ClusterResponse, MemberResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
-import { Alert, ProblemAlert } from '../components/alert.tsx';
+import { Alert } from '../components/alert.tsx';
 import { Badge } from '../components/badge.tsx';
 import { Button } from '../components/button.tsx';
+import { Fetched } from '../components/fetched.tsx';
 import { KeyFigures } from '../components/key-figures.tsx';
 import { isLeaderless, useLastKnownStatus } from '../components/last-known-status.ts';
 import { PageHeader } from '../components/page-header.tsx';
 import { Panel } from '../components/panel.tsx';
 import { useHasRole } from '../components/permission.tsx';
-import { Skeleton, SkeletonLines } from '../components/placeholders.tsx';
 import { formatDateTime, formatStartTime } from '../components/relative-time.ts';
 import { type Column, Table } from '../components/table.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
@@ -60,27 +60,28 @@ export function ClusterPage({ page }: { readonly page: PageContext }) {
           </Button>
         ) : null}
       </PageHeader>
-      <ProblemAlert problem={problem} />
-      {value === null ? (
-        problem === null && <Skeleton lines={6} />
-      ) : (
-        <>
-          {problem === null ? <ClusterAlerts cluster={value} onOperation={setOperation} /> : null}
-          <Summary cluster={value} isCurrent={problem === null} />
-          <Panel
-            title="Members"
-            icon={Server}
-            note={
-              <>
-                Programs that poll for jobs are on the <a href="#/workers">Workers page</a>.
-              </>
-            }
-            actions={mayOperate ? <AddMemberForm onOperation={setOperation} command={value.join_command} /> : undefined}
-          >
-            <Members cluster={value} isCurrent={problem === null} onOperation={setOperation} />
-          </Panel>
-        </>
-      )}
+      <Fetched state={{ value, problem }}>
+        {(value) => (
+          <>
+            {problem === null ? <ClusterAlerts cluster={value} onOperation={setOperation} /> : null}
+            <Summary cluster={value} isCurrent={problem === null} />
+            <Panel
+              title="Members"
+              icon={Server}
+              note={
+                <>
+                  Programs that poll for jobs are on the <a href="#/workers">Workers page</a>.
+                </>
+              }
+              actions={
+                mayOperate ? <AddMemberForm onOperation={setOperation} command={value.join_command} /> : undefined
+              }
+            >
+              <Members cluster={value} isCurrent={problem === null} onOperation={setOperation} />
+            </Panel>
+          </>
+        )}
+      </Fetched>
       <div class="cluster-columns">
         <ClusterHistory page={page} />
         <div class="stack">
@@ -329,21 +330,22 @@ function ClusterHistory({ page }: { readonly page: PageContext }) {
   const items = value?.items ?? [];
   return (
     <Panel title="History" icon={History}>
-      {value === null && problem === null ? <SkeletonLines lines={4} /> : null}
-      {problem === null || problem.kind === 'unreachable' ? null : (
-        <div class="card-body">
-          <ProblemAlert problem={problem} />
-        </div>
-      )}
-      {value?.items.length === 0 ? (
-        <p class="card-body quiet">Elections, membership changes and admin operations appear here.</p>
-      ) : (
-        <ol class="cluster-history" aria-label="History">
-          {items.slice(0, isExpanded ? items.length : HISTORY_COLLAPSED_ROWS).map((item, at) => (
-            <HistoryItem key={`${item.at} ${item.what} ${items.length - at}`} item={item} />
-          ))}
-        </ol>
-      )}
+      <Fetched
+        state={{ value, problem: problem?.kind === 'unreachable' ? null : problem }}
+        empty={() =>
+          items.length === 0 && (
+            <p class="card-body quiet">Elections, membership changes and admin operations appear here.</p>
+          )
+        }
+      >
+        {() => (
+          <ol class="cluster-history" aria-label="History">
+            {items.slice(0, isExpanded ? items.length : HISTORY_COLLAPSED_ROWS).map((item, at) => (
+              <HistoryItem key={`${item.at} ${item.what} ${items.length - at}`} item={item} />
+            ))}
+          </ol>
+        )}
+      </Fetched>
       {items.length > HISTORY_COLLAPSED_ROWS ? (
         <div class="card-foot">
           <Button onClick={() => setExpanded(!isExpanded)}>

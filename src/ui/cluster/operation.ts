@@ -117,7 +117,7 @@ export const resumeScheduling: ClusterOperation = {
   input: {},
   title: 'Resume all scheduling?',
   consequences: [
-    'Tasks fire again. If due times were missed, the misfire policy of each task decides which of them are sent. Skipped ones are listed under Missed.',
+    'Tasks fire again. If due times were missed, the misfire policy of each task decides which of them are sent. The others are listed in the Missed view of Runs.',
   ],
   confirmLabel: 'Resume all scheduling',
   successMessage: 'Scheduling is resumed.',

@@ -17,7 +17,8 @@ const TONE_BY_STATE: Readonly<Record<TaskState | ExecutionState, Tone>> = {
 };
 
 const LABEL_BY_STATE: Partial<Record<TaskState | ExecutionState, string>> = {
-  attempting: 'sending',
+  attempting: 'running',
+  skipped: 'missed',
   waiting: 'waiting to retry',
 };
 

@@ -38,6 +38,6 @@ export function CopyButton({ text, subject, showsSubject = false }: CopyButtonPr
 export const ResponseExcerpt = ({ text }: { readonly text: string }) => (
   <div class="answer-text">
     <pre class="code">{text}</pre>
-    <CopyButton text={text} subject="the response" />
+    <CopyButton text={text} subject="the text" />
   </div>
 );

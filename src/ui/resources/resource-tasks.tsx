@@ -35,7 +35,7 @@ const COLUMNS: readonly Column<TaskWithRuns>[] = [
     cell: ({ callback }) => <code class="resource-name quiet">{callback.url.split('?', 1)[0]}</code>,
   },
   { title: 'Schedule', cell: (task) => <span title={task.schedule}>{task.schedule_text ?? task.schedule}</span> },
-  { title: 'Last runs', cell: (task) => <RunMarks runs={task.recent_runs} /> },
+  { title: 'Last runs', cell: (task) => <RunMarks task={task} /> },
   { title: 'Next run', isNumeric: true, cell: (task) => <NextRun task={task} /> },
 ];
 

@@ -1,6 +1,6 @@
 import { formatWaitDuration } from '../../tasks/runs/waits.ts';
 import type { Execution, ListedExecution } from '../api/responses.ts';
-import { Badge, StateBadge } from '../components/badge.tsx';
+import { Badge } from '../components/badge.tsx';
 import { escapeBidiOverrides } from '../components/names.ts';
 import { formatDateTime } from '../components/relative-time.ts';
 import { type Column, Table } from '../components/table.tsx';
@@ -8,6 +8,7 @@ import { TaskName } from '../components/task-name.tsx';
 import { formatDisplayZoneName } from '../components/time-zone.ts';
 import { useNow } from '../components/timestamp.tsx';
 import { runUrl, targetUrl } from '../route.ts';
+import { RunBadge } from '../tasks/executions.tsx';
 import type { QueuedOccurrence } from './queued-occurrences.ts';
 import { describeResult, lastAttemptDurationMs, summarizeQueuedWait, summarizeWait } from './run-summary.ts';
 import { WaitCause } from './wait-cause.tsx';
@@ -103,7 +104,7 @@ const TARGET_COLUMN: Column<ListedRun> = {
 
 const buildRunColumns = (nowMs: number, isJob: boolean): readonly Column<Run>[] => [
   { title: 'Run', cell: (row) => (row.run === null ? <span class="quiet">not started</span> : <RunLink run={row} />) },
-  { title: 'State', cell: (row) => <RunStateBadge row={row} /> },
+  { title: 'State', cell: (row) => (row.run === null ? <Badge tone="warn">queued</Badge> : <RunBadge run={row} />) },
   {
     title: 'Due',
     head: `Due (${formatDisplayZoneName(nowMs)})`,
@@ -126,23 +127,24 @@ const buildRunColumns = (nowMs: number, isJob: boolean): readonly Column<Run>[] 
   { title: 'Result', cell: (row) => (row.run === null ? null : describeResult(row, isJob || 'job' in row)) },
 ];
 
-/** The state `attempting` includes runs that wait in the queue of their sender, so `queued` takes precedence. */
-function RunStateBadge({ row }: { readonly row: Run }) {
-  if (row.run === null || row.queued !== null) return <Badge tone="warn">queued</Badge>;
-  const { state, attempts } = row;
-  return <StateBadge state={state === 'attempting' ? 'running' : state} attempts={attempts.length} />;
-}
-
 function WaitCell({ row, nowMs }: { readonly row: Run; readonly nowMs: number }) {
   const wait = row.run === null ? summarizeQueuedWait(row.queued, row.scheduled_at, nowMs) : summarizeWait(row, nowMs);
   if (wait === null) return null;
   const { durationMs, cause, isPartlyExplained } = wait;
+  const isSnooze =
+    cause?.reason === 'backoff' && row.run !== null && row.attempts.some((one) => one.deferred === 'snoozed');
   return (
     <span>
       <span class="number">{formatWaitDuration(durationMs)}</span>
       <span class="quiet">
         {isPartlyExplained ? ', partly ' : ' '}
-        {cause === null ? '(reason not recorded)' : <WaitCause reason={cause.reason} name={cause.name} />}
+        {cause === null ? (
+          '(reason not recorded)'
+        ) : isSnooze ? (
+          'snoozed'
+        ) : (
+          <WaitCause reason={cause.reason} name={cause.name} />
+        )}
       </span>
     </span>
   );

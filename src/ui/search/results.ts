@@ -1,10 +1,11 @@
 import { hasRole, type Role } from '../../tasks/access/grant.ts';
-import type { Execution, NamedTask, Task } from '../api/responses.ts';
+import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import type { Execution, Task } from '../api/responses.ts';
 import { type ClusterOperation, pauseScheduling, resumeScheduling } from '../cluster/operation.ts';
 import { formatTaskLabel } from '../components/names.ts';
 import { formatDateTimeWithZone } from '../components/relative-time.ts';
 import { runUrl, taskListUrl } from '../route.ts';
-import { formatRunState } from '../tasks/run-labels.ts';
+import { formatRunState, withoutStatus } from '../tasks/run-labels.ts';
 
 /** One search result: a task or run that the node found, or a page or action from this file's static list. */
 export interface SearchResult {
@@ -94,7 +95,7 @@ export function parseRunId(text: string): ParsedRunId | null {
   return id === undefined ? null : { taskId, id, run: run === undefined ? null : Number(run) };
 }
 
-export const toRunResult = (task: NamedTask, execution: Execution): SearchResult => {
+export const toRunResult = (task: Task, execution: Execution): SearchResult => {
   const { id, run, scheduled_at, ended_at, state, attempts } = execution;
   const { status = null, error = null } = attempts.at(-1) ?? {};
   const summary = { id, state, scheduled_at, ended_at, status, error, attempts: attempts.length };
@@ -102,7 +103,7 @@ export const toRunResult = (task: NamedTask, execution: Execution): SearchResult
     id: `run-${id}`,
     kind: 'Run',
     title: `Run ${run} of ${formatTaskLabel(task)}`,
-    detail: `${formatDateTimeWithZone(Date.parse(scheduled_at))}, ${formatRunState(summary)}`,
+    detail: `${formatDateTimeWithZone(Date.parse(scheduled_at))}, ${formatRunState(isReceiverUrl(task.callback.url) ? withoutStatus(summary) : summary)}`,
     destination: runUrl(task.id, run),
   };
 };

@@ -1,5 +1,5 @@
 import type { Attempt, Execution } from '../api/responses.ts';
-import { Badge } from '../components/badge.tsx';
+import { Badge, StateBadge } from '../components/badge.tsx';
 import { ResponseExcerpt } from '../components/copy-button.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
 import { describeSendTime } from './run-delays.ts';
@@ -12,8 +12,14 @@ import {
   getRetryAdvice,
 } from './run-labels.ts';
 
+interface NextAttemptProps {
+  readonly execution: Execution;
+  readonly isPaused: boolean;
+  readonly isJob: boolean;
+}
+
 /** Shows when a run will be retried. */
-export function NextAttempt({ execution, isPaused }: { readonly execution: Execution; readonly isPaused: boolean }) {
+export function NextAttempt({ execution, isPaused, isJob }: NextAttemptProps) {
   const { state, attempts, next_attempt_at, deadline_at } = execution;
   const last = attempts.at(-1);
   return (
@@ -23,13 +29,20 @@ export function NextAttempt({ execution, isPaused }: { readonly execution: Execu
           Next attempt <Timestamp at={next_attempt_at} format={createNextAttemptFormatter(last)} />
         </p>
       )}
-      {deadline_at == null ? null : (
+      {deadline_at == null || isJob ? null : (
         <p class="small quiet">
           Next attempt unless the target reports first: <Timestamp at={deadline_at} />
         </p>
       )}
     </>
   );
+}
+
+/** The state `attempting` includes runs that wait in the queue of their sender, so `queued` takes precedence. */
+export function RunBadge({ run: { state, queued, attempts } }: { readonly run: Execution }) {
+  if (queued != null) return <Badge tone="warn">queued</Badge>;
+  if (state === 'waiting' && attempts.at(-1)?.deferred === 'snoozed') return <Badge tone="idle">snoozed</Badge>;
+  return <StateBadge state={state} attempts={attempts.length} />;
 }
 
 /** Shows badges for a manual or backfill run, and for a run that started late. */
@@ -42,46 +55,41 @@ export const TriggerBadges = ({ execution: { trigger, late } }: { readonly execu
 
 interface AttemptListProps {
   readonly attempts: readonly Attempt[];
-  /** Whether the response of the latest attempt is expanded. */
-  readonly showsReason: boolean;
-  /** Whether all responses are expanded and shown with their send times. */
-  readonly isExpanded?: boolean;
+  readonly isJob: boolean;
 }
 
-export function AttemptList({ attempts, showsReason, isExpanded = false }: AttemptListProps) {
-  return (
-    <ol class="attempts">
-      {attempts.map((attempt, at) => (
-        <AttemptItem
-          key={attempt.number}
-          attempt={attempt}
-          isOpen={isExpanded || (showsReason && attempt === attempts.at(-1))}
-          times={isExpanded ? describeSendTime(attempt, attempts[at - 1]) : null}
-        />
-      ))}
-    </ol>
-  );
-}
+export const AttemptList = ({ attempts, isJob }: AttemptListProps) => (
+  <ol class="attempts">
+    {attempts.map((attempt, at) => (
+      <AttemptItem key={attempt.number} attempt={attempt} previous={attempts[at - 1]} isJob={isJob} />
+    ))}
+  </ol>
+);
 
 interface AttemptItemProps {
   readonly attempt: Attempt;
-  readonly isOpen: boolean;
-  readonly times: string | null;
+  readonly previous: Attempt | undefined;
+  readonly isJob: boolean;
 }
 
-function AttemptItem({ attempt, isOpen, times }: AttemptItemProps) {
+function AttemptItem({ attempt, previous, isJob }: AttemptItemProps) {
+  // A stack often includes the message. The result of a job has its own panel.
+  const isError = attempt.result !== 'succeeded' && attempt.deferred !== 'snoozed';
+  const { excerpt, error_stack: stack = '' } = attempt;
+  const parts = stack.includes(excerpt ?? '') ? [stack] : [excerpt, stack];
+  const text = isJob && !isError ? '' : parts.filter(Boolean).join('\n\n');
   const took = attemptDurationMs(attempt);
   const remedy = getRetryAdvice(attempt);
   return (
     <li class="attempt">
       <span class={`attempt-mark attempt-${attempt.result}`} aria-hidden="true" />
       <div>
-        <span class="number">Attempt {attempt.number}</span> {describeAttempt(attempt)}
+        <span class="number">Attempt {attempt.number}</span> {describeAttempt(attempt, isJob)}
         <span class="quiet small">
           {' '}
           · from {attempt.node_id}
           {took === null ? '' : ` · took ${formatElapsed(took)}`}
-          {times === null ? '' : ` · ${times}`}
+          {attempt.started_at === null ? '' : ` · ${describeSendTime(attempt.started_at, previous)}`}
         </span>
         {remedy === null ? null : (
           <p class="small">
@@ -90,11 +98,10 @@ function AttemptItem({ attempt, isOpen, times }: AttemptItemProps) {
         )}
         {/* Hides the last progress report of a successful job, which would make the job look unfinished. */}
         {attempt.report == null || attempt.result === 'succeeded' ? null : <Report report={attempt.report} />}
-        {attempt.excerpt === null || attempt.excerpt === '' ? null : (
-          <details class="excerpt" open={isOpen}>
-            <summary class="small">{formatExcerptTitle(attempt)}</summary>
-            <ResponseExcerpt text={attempt.excerpt} />
-            {attempt.error_stack === undefined ? null : <ResponseExcerpt text={attempt.error_stack} />}
+        {text === '' ? null : (
+          <details class="excerpt" open>
+            <summary class="small">{isJob ? 'Error' : formatExcerptTitle(attempt)}</summary>
+            <ResponseExcerpt text={text} />
           </details>
         )}
       </div>

@@ -56,15 +56,25 @@ export function buildHeatMapDays({ report, createdAtMs, today, startOfDayMs }: H
   });
 }
 
+/** Whether the outcomes go back two weeks. For less, the list of runs says more than a nearly empty year. */
+export const hasWeeksToShow = (days: readonly HeatMapDay[]): boolean =>
+  days.slice(0, -14).some(({ kind }) => kind !== 'no-data' && kind !== 'idle');
+
+/** The report counts overlaps as skipped, but the task's history and the list of runs show them as missed. */
+function countCategory(counts: OccurrenceCounts, category: (typeof CATEGORIES)[number]): number {
+  const { overlap = 0 } = counts.outcomes;
+  return { ...counts, missed: counts.missed + overlap, skipped: counts.skipped - overlap }[category];
+}
+
 /** A day shows its worst outcome, so that one failure among many successes stays visible. */
 function classify(counts: OccurrenceCounts): DayKind {
-  const worst = CATEGORIES.find((category) => counts[category] > 0) ?? 'idle';
+  const worst = CATEGORIES.find((category) => countCategory(counts, category) > 0) ?? 'idle';
   return worst === 'failed' && counts.succeeded > 0 ? 'some-failed' : worst;
 }
 
 export function describeCounts(counts: OccurrenceCounts): string {
-  const parts = CATEGORIES.filter((category) => counts[category] > 0).map(
-    (category) => `${counts[category].toLocaleString('en')} ${category}`,
+  const parts = CATEGORIES.filter((category) => countCategory(counts, category) > 0).map(
+    (category) => `${countCategory(counts, category).toLocaleString('en')} ${category}`,
   );
   return `${parts.join(', ')}${counts.counts_only ? ' (approximate)' : ''}`;
 }

@@ -4,13 +4,12 @@ import type { PaginatedResponse, Task, TaskReport } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { ProblemAlert } from '../components/alert.tsx';
 import { Panel } from '../components/panel.tsx';
-import { SkeletonLines } from '../components/placeholders.tsx';
 import { formatDateTime, parseDateTimeInput } from '../components/relative-time.ts';
 import { useDisplayZone } from '../components/time-zone.ts';
 import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { runsUrl } from '../route.ts';
-import { buildHeatMapDays, type DayKind, describeCounts, type HeatMapDay } from './heat-map-days.ts';
+import { buildHeatMapDays, type DayKind, describeCounts, type HeatMapDay, hasWeeksToShow } from './heat-map-days.ts';
 
 const POLL_INTERVAL_MS = 60_000;
 const RELOAD_THROTTLE_MS = 15_000;
@@ -46,16 +45,13 @@ export function HeatMapPanel({ page, task }: { readonly page: PageContext; reado
       }),
     [report, task.created_at],
   );
-  const note = report && (report.total.due === 0 ? 'No due times recorded' : describeCounts(report.total));
+  // The page already shows an alert if the node is unreachable.
+  if (report === undefined || days === undefined)
+    return problem?.kind === 'unreachable' ? null : <ProblemAlert problem={problem} />;
+  if (!hasWeeksToShow(days)) return null;
   return (
-    <Panel title="Scheduled runs in the last year" icon={CalendarDays} note={note}>
-      {/* The page already shows an alert if the node is unreachable. */}
-      {problem === null || problem.kind === 'unreachable' ? null : <ProblemAlert problem={problem} />}
-      {days === undefined ? (
-        problem === null && <SkeletonLines lines={5} />
-      ) : (
-        <HeatMap taskId={task.id} days={days} timezone={timezone} />
-      )}
+    <Panel title="Scheduled runs in the last year" icon={CalendarDays} note={describeCounts(report.total)}>
+      <HeatMap taskId={task.id} days={days} timezone={timezone} />
     </Panel>
   );
 }

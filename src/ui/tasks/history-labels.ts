@@ -24,7 +24,7 @@ export function describeHistoryRecord(record: TaskRecord): string {
     `${field.replaceAll('_', ' ')}${before[field] === undefined ? '' : ` (was ${before[field]})`}`;
   if (changed.length > 0) return `Updated: ${changed.map(describeField).join(', ')}`;
   if (type !== SKIPPED_RECORD_TYPE) return RECORD_LABELS[type] ?? type;
-  if (isMissedRunsRecord(record) || record.reason !== undefined) return `Skipped: ${describeSkipReason(record.reason)}`;
+  if (isMissedRunsRecord(record) || record.reason !== undefined) return `Missed: ${describeSkipReason(record.reason)}`;
   return 'Skipped manually';
 }
 
@@ -48,10 +48,10 @@ const SKIP_REASON_LABELS: Readonly<Record<string, string>> = {
   calendar_changed: 'a calendar was changed',
 };
 
-/** Describes why due times were skipped. The reason is missing in records from older versions. */
+/** Describes why due times were missed. The reason is missing in records from older versions. */
 export const describeSkipReason = (reason = ''): string => SKIP_REASON_LABELS[reason] ?? 'the reason was not recorded';
 
-/** Formats a range of skipped due times, such as `2027-01-01 21:51:00–21:53:00 UTC`. Their number is not stored. */
+/** Formats a range of missed due times, such as `2027-01-01 21:51:00–21:53:00 UTC`. Their number is not stored. */
 export function formatDueTimeRange(fromMs: number, throughMs: number): string {
   if (throughMs - fromMs < SECOND_MS) return formatDateTimeWithZone(fromMs);
   const [from, through] = [formatDateTime(fromMs), formatDateTimeWithZone(throughMs)];

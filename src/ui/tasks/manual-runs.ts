@@ -10,17 +10,20 @@ export interface ManualRunRequest {
 
 /**
  * Builds a manual run request. As in the task form, JSON is sent exactly as typed, and other text is sent as a string.
+ * The input of a typed job is wrapped in its envelope.
  */
-export function buildRunRequest(typed: string): ManualRunRequest {
+export function buildRunRequest(typed: string, job: string | null = null): ManualRunRequest {
+  const wrap = (json: string): string =>
+    `{"body":${job === null ? json : `{"job":${JSON.stringify(job)},"data":${json}}`}}`;
   const body = typed.trim();
   if (body === '') return { text: '{}', problem: undefined };
   try {
     JSON.parse(body);
-    return { text: `{"body":${body}}`, problem: undefined };
+    return { text: wrap(body), problem: undefined };
   } catch (error) {
     const isMeantAsJson = /^[[{]/.test(body);
     const problem = isMeantAsJson ? `is not valid JSON: ${error instanceof Error ? error.message : ''}` : undefined;
-    return { text: JSON.stringify({ body: typed }), problem };
+    return { text: wrap(JSON.stringify(typed)), problem };
   }
 }
 

@@ -18,9 +18,8 @@ export function describeRunStart(run: Execution, nowMs: number): string {
 }
 
 /** Describes when an attempt was sent, and how long after the previous attempt. */
-export function describeSendTime({ started_at }: Attempt, before: Attempt | undefined): string {
-  if (started_at === null) return 'not sent yet, or send time unknown';
-  const sent = `sent at ${formatTime(started_at)}`;
+export function describeSendTime(startedAt: string, before: Attempt | undefined): string {
+  const sent = `sent at ${formatTime(startedAt)}`;
   if (before?.ended_at == null) return sent;
-  return `${sent}, ${formatElapsed(Date.parse(started_at) - Date.parse(before.ended_at))} after the previous attempt`;
+  return `${sent}, ${formatElapsed(Date.parse(startedAt) - Date.parse(before.ended_at))} after the previous attempt`;
 }

@@ -44,9 +44,18 @@ export function describeLatestRun(
     case 'unknown':
       return `outcome unknown ${when}`;
     default:
-      return `${run.state} ${when}${reason === null ? '' : `: ${reason}`}`;
+      return `${nameState(run)} ${when}${reason === null ? '' : `: ${reason}`}`;
   }
 }
+
+/** Replaces the status of a job's run, which is a detail of the worker protocol. */
+export const withoutStatus = <Run extends LastRun>(run: Run): Run => ({
+  ...run,
+  status: null,
+  error: run.error ?? ((run.status ?? 0) >= 300 ? 'job_failed' : null),
+});
+
+const nameState = ({ state }: LastRun): string => (state === 'skipped' ? 'missed' : state);
 
 /** Returns the last response status, or the reason why there was no response. */
 const describeReason = ({ status, error }: Pick<LastRun, 'status' | 'error'>): string | null =>
@@ -58,11 +67,13 @@ export const describeFailureReason = (reason: string): string =>
 
 export function formatRunState(run: LastRun): string {
   const reason = run.state === 'succeeded' ? null : describeReason(run);
-  return `${run.state}${reason === null ? '' : `: ${reason}`}`;
+  return `${nameState(run)}${reason === null ? '' : `: ${reason}`}`;
 }
 
-/** Describes the result of an attempt. */
-export function describeAttempt({ result, status, error, withheld_reason, deferred, error_type }: Attempt): string {
+/** Describes the result of an attempt. A job's status is a detail of the worker protocol, so it is left out. */
+export function describeAttempt(attempt: Attempt, isJob = false): string {
+  const { result, error, withheld_reason, deferred, error_type } = attempt;
+  const status = isJob ? null : attempt.status;
   if (deferred !== undefined) return describeDeferral(deferred);
   if (error_type !== undefined) return `threw ${error_type}`;
   switch (result) {
@@ -71,11 +82,13 @@ export function describeAttempt({ result, status, error, withheld_reason, deferr
     case 'succeeded':
       return `succeeded${status === null ? '' : ` with ${status}`}`;
     case 'failed':
+      if (isJob && error === null) return 'failed';
+      if (isJob && error === 'job_silent') return 'failed: its lease or deadline expired';
       return status === null
         ? `failed: ${describeAttemptError(error ?? 'no response')}`
         : `returned ${status}${error === null ? '' : `: ${describeAttemptError(error)}`}`;
     case 'lost':
-      return 'lost because its node failed; the outcome of the request is unknown';
+      return `lost because its node failed; the outcome of the ${isJob ? 'job' : 'request'} is unknown`;
     case 'withheld':
       return `not sent: ${describeWithheld(withheld_reason ?? null)}`;
   }

@@ -1,10 +1,15 @@
-import type { RecentRun } from '../api/responses.ts';
+import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import type { RecentRun, TaskWithRuns } from '../api/responses.ts';
 import { formatDateTimeWithZone, formatRelativeTime } from '../components/relative-time.ts';
 import { useNow } from '../components/timestamp.tsx';
-import { describeLatestRun, formatRunState, type RunBlockers } from './run-labels.ts';
+import { describeLatestRun, formatRunState, type RunBlockers, withoutStatus } from './run-labels.ts';
+
+const listRecentRuns = ({ callback, recent_runs }: TaskWithRuns): readonly RecentRun[] =>
+  isReceiverUrl(callback.url) ? recent_runs.map(withoutStatus) : recent_runs;
 
 /** Shows one mark per recent run, with the latest on the right. A failure differs in shape as well as in colour. */
-export function RunMarks({ runs }: { readonly runs: readonly RecentRun[] }) {
+export function RunMarks({ task }: { readonly task: TaskWithRuns }) {
+  const runs = listRecentRuns(task);
   if (runs.length === 0) return null;
   const failed = runs.filter(({ state }) => state === 'failed' || state === 'unknown').length;
   return (
@@ -21,9 +26,9 @@ export function RunMarks({ runs }: { readonly runs: readonly RecentRun[] }) {
 }
 
 /** Summarizes a task's latest run, such as "failed 3 min ago: 500". */
-export function NewestRun({ runs, ...blockers }: RunBlockers & { readonly runs: readonly RecentRun[] }) {
+export function NewestRun({ task, ...blockers }: RunBlockers & { readonly task: TaskWithRuns }) {
   const nowMs = useNow();
-  const [newest] = runs;
+  const [newest] = listRecentRuns(task);
   if (newest === undefined) return <span class="quiet">no runs yet</span>;
   const atMs = Date.parse(newest.ended_at ?? newest.scheduled_at);
   return (

@@ -1,13 +1,13 @@
 import { ChartNoAxesGantt, Reply, Send, Workflow } from 'lucide-preact';
 import { useEffect, useState } from 'preact/hooks';
+import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
 import type { ApiClient } from '../api/client.ts';
 import { prettyPrintJson } from '../api/json-text.ts';
 import type { RequestProblem } from '../api/problem.ts';
-import { type Execution, parseRunResponse, type RunWithBody, type Task } from '../api/responses.ts';
+import { type Execution, parseRunResponse, parseTaskResponse, type RunWithBody } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { SchedulingPausedAlert, useSchedulingPaused } from '../cluster/scheduling-paused.tsx';
 import { ProblemAlert } from '../components/alert.tsx';
-import { Badge, StateBadge } from '../components/badge.tsx';
 import { Button } from '../components/button.tsx';
 import { CopyButton } from '../components/copy-button.tsx';
 import { escapeBidiOverrides, formatTaskLabel, isolateBidi } from '../components/names.ts';
@@ -17,15 +17,17 @@ import { useHasRole } from '../components/permission.tsx';
 import { LoadingPage, SkeletonLines } from '../components/placeholders.tsx';
 import { useNow } from '../components/timestamp.tsx';
 import { useTitle } from '../components/title.ts';
-import { LiveBadge } from '../live/live-badge.tsx';
 import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { inspectorUrl, runUrl } from '../route.ts';
 import { deriveRunPath } from '../statechart/run-path.ts';
-import { AttemptList, NextAttempt, TriggerBadges } from './executions.tsx';
+import { AttemptList, NextAttempt, RunBadge, TriggerBadges } from './executions.tsx';
+import { getJobInput, JobHeartbeats, JsonPanel } from './job-panels.tsx';
 import { describeRunStart } from './run-delays.ts';
 import { buildRunTimeline, getRunStartMs } from './run-timeline.ts';
 import { RunWaterfall, WithResourceLinks } from './run-waterfall.tsx';
+import { DiscardDialog, isRetryable } from './task-actions.tsx';
+import { getParentPage } from './task-page.tsx';
 
 /** The run is also polled, because the live event stream may disconnect. */
 const FALLBACK_POLL_INTERVAL_MS = 15_000;
@@ -38,11 +40,11 @@ interface RunPageProps {
   readonly run: number;
 }
 
-/** The shareable page of one run: the request, the responses, and the reasons for any delay. */
+/** The shareable page of one run: its input, its outcome, and the reasons for any delay. */
 export function RunPage({ page, taskId, run }: RunPageProps) {
   const { client, events } = page;
   const path = `v1/tasks/${taskId}`;
-  const task = useFetch<Task>(client, path, {}, FALLBACK_POLL_INTERVAL_MS);
+  const task = useFetch(client, path, {}, FALLBACK_POLL_INTERVAL_MS, parseTaskResponse);
   const fetchedRun = useFetch<RunWithBody>(
     client,
     `${path}/executions/${run}`,
@@ -65,13 +67,13 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
   const name = task.value === null ? `task ${taskId}` : formatTaskLabel(task.value);
   useTitle(`Run ${run} of ${isolateBidi(name)}`);
   const problem = fetchedRun.problem ?? task.problem;
-  if (fetchedRun.value === null) {
+  if (fetchedRun.value === null || task.value === null || problem?.code === 'execution_not_found') {
     if (problem === null) return <LoadingPage title={`Run ${run}`} />;
     return problem.code === 'execution_not_found' ? (
       <>
         <h1>Run not found</h1>
         <p>
-          It may have been deleted: each task keeps only its newest runs.{' '}
+          It may have been discarded or deleted: each task keeps only its newest runs.{' '}
           <a href={`#/tasks/${taskId}`}>Show the task</a>
         </p>
       </>
@@ -82,14 +84,14 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
   const execution = fetchedRun.value;
   const { state, attempts } = execution;
   const isOpen = execution.ended_at === null;
-  const isPaused = task.value?.state === 'paused';
+  const isPaused = task.value.state === 'paused';
+  const isJob = isReceiverUrl(execution.sent?.url ?? task.value.callback.url);
+  // A run that is still to be sent will use the current body of its task.
+  const bodyText = execution.bodyText ?? (isOpen && execution.sent === undefined ? task.value.bodyText : null);
   return (
     <>
       <PageHeader
-        breadcrumbs={[
-          { label: 'Tasks', href: '#/tasks' },
-          { label: isolateBidi(name), href: `#/tasks/${taskId}` },
-        ]}
+        breadcrumbs={[getParentPage(task.value), { label: isolateBidi(name), href: `#/tasks/${taskId}` }]}
         title={
           <>
             Run {run} of <bdi>{escapeBidiOverrides(name)}</bdi>
@@ -97,9 +99,8 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
         }
         status={
           <>
-            {isQueued ? <Badge tone="warn">queued</Badge> : <StateBadge state={state} attempts={attempts.length} />}
+            <RunBadge run={execution} />
             <TriggerBadges execution={execution} />
-            <LiveBadge events={events} />
           </>
         }
         description={<WithResourceLinks text={describeRunStart(execution, nowMs)} />}
@@ -108,26 +109,34 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
       </PageHeader>
       <ProblemAlert problem={problem} />
       {isOpen && isSchedulingPaused ? <SchedulingPausedAlert /> : null}
-      <div class="run-columns">
+      <JobHeartbeats client={client} task={task.value} runs={[execution]} />
+      <Panel title="Timeline" icon={ChartNoAxesGantt} note="Waits are summed per reason">
+        <RunWaterfall startMs={getRunStartMs(execution)} spans={buildRunTimeline(execution, nowMs)} isJob={isJob} />
+      </Panel>
+      <div class="task-page-columns">
         <div class="stack">
-          <Panel title="Timeline" icon={ChartNoAxesGantt} note="Waits are summed per reason">
-            <RunWaterfall startMs={getRunStartMs(execution)} spans={buildRunTimeline(execution, nowMs)} />
-          </Panel>
+          {execution.resultText === null ? null : <JsonPanel title="Result" text={execution.resultText} />}
           <Panel title="Attempts" icon={Reply} isPadded>
             {attempts.length === 0 ? (
               <p class="quiet">No attempts.</p>
             ) : (
-              <AttemptList attempts={attempts} showsReason isExpanded />
+              <AttemptList attempts={attempts} isJob={isJob} />
             )}
             {state === 'waiting' && isPaused ? <p>The run is waiting because the task is paused.</p> : null}
-            <NextAttempt execution={execution} isPaused={isSchedulingPaused || isPaused} />
+            <NextAttempt execution={execution} isPaused={isSchedulingPaused || isPaused} isJob={isJob} />
           </Panel>
-          <SentRequest run={execution} />
         </div>
-        <Panel title="Statechart" icon={Workflow} note="The path that this run took">
-          <RunStatechart run={execution} completion={task.value?.completion} />
-        </Panel>
+        {!isJob ? (
+          <SentRequest run={execution} />
+        ) : bodyText === null && execution.sent == null ? (
+          <p class="quiet">No input is stored for this run.</p>
+        ) : (
+          <JsonPanel title="Input" text={getJobInput(task.value, bodyText)} />
+        )}
       </div>
+      <Panel title="Statechart" icon={Workflow} note="The path that this run took">
+        <RunStatechart run={execution} completion={task.value.completion} />
+      </Panel>
     </>
   );
 }
@@ -138,23 +147,32 @@ interface RunActionsProps {
   readonly onDone: () => void;
 }
 
-function RunActions({ client, execution: { task_id, run, state }, onDone }: RunActionsProps) {
+function RunActions({ client, execution, onDone }: RunActionsProps) {
+  const { task_id, run, state } = execution;
+  const [isDiscarding, setDiscarding] = useState(false);
   const [busy, setBusy] = useState(false);
   const [problem, setProblem] = useState<RequestProblem | null>(null);
-  const mayRetry = useHasRole('editor') && (state === 'failed' || state === 'waiting');
-  const retry = async (): Promise<void> => {
+  const isEditor = useHasRole('editor');
+  const act = async (action: 'retry' | 'discard'): Promise<void> => {
+    setDiscarding(false);
     setBusy(true);
-    const result = await client.send('POST', `v1/tasks/${task_id}/executions/${run}/retry`);
+    const result = await client.send('POST', `v1/tasks/${task_id}/executions/${run}/${action}`);
     setProblem(result.ok ? null : result.problem);
     setBusy(false);
-    onDone();
+    if (result.ok && action === 'discard') location.replace(`#/tasks/${task_id}`);
+    else onDone();
   };
   return (
     <div class="stack">
       <div class="buttons">
-        {mayRetry ? (
-          <Button kind="main" disabled={busy} onClick={() => void retry()}>
+        {isEditor && isRetryable(execution) ? (
+          <Button kind="main" disabled={busy} onClick={() => void act('retry')}>
             Retry
+          </Button>
+        ) : null}
+        {isEditor && state === 'failed' ? (
+          <Button disabled={busy} onClick={() => setDiscarding(true)}>
+            Discard
           </Button>
         ) : null}
         <CopyButton text={new URL(runUrl(task_id, run), location.href).href} subject="the link" showsSubject />
@@ -163,6 +181,9 @@ function RunActions({ client, execution: { task_id, run, state }, onDone }: RunA
         </a>
       </div>
       <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />
+      {isDiscarding ? (
+        <DiscardDialog onConfirm={() => void act('discard')} onClose={() => setDiscarding(false)} />
+      ) : null}
     </div>
   );
 }
@@ -245,5 +266,9 @@ function RunStatechart({ run, completion }: RunStatechartProps) {
   if (module === 'loading') return <SkeletonLines lines={6} />;
   if (module === 'failed') return <p class="card-body quiet">The statechart could not be loaded. Reload the page.</p>;
   const { current, path } = deriveRunPath(run, completion);
-  return <module.Statechart machine="execution" current={current} path={path} />;
+  return (
+    <div class="run-statechart">
+      <module.Statechart machine="execution" current={current} path={path} />
+    </div>
+  );
 }

@@ -74,7 +74,9 @@ export function buildRunTimeline(run: Execution, nowMs: number): readonly Timeli
 
 /** Explains the delay before the run's first request: "queued 45 s behind limit `warehouse-db`". Null if there was none. */
 export function describeStartDelay(spans: readonly TimelineSpan[]): string | null {
-  const firstSent = spans.findIndex((span) => span.kind === 'attempt' && span.attempt.result !== 'withheld');
+  const firstSent = spans.findIndex(
+    (span) => span.kind === 'attempt' && (span.attempt.result !== 'withheld' || span.attempt.deferred !== undefined),
+  );
   const before = firstSent < 0 ? spans : spans.slice(0, firstSent);
   if (before.some(({ kind }) => kind === 'not_retained')) return null;
   const sums = new Map<string, Wait>();

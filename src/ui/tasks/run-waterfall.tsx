@@ -7,10 +7,11 @@ import type { TimelineSpan } from './run-timeline.ts';
 interface RunWaterfallProps {
   readonly startMs: number;
   readonly spans: readonly TimelineSpan[];
+  readonly isJob: boolean;
 }
 
 /** Draws the spans of a run on one time axis. The text of each row carries the same facts as its bar. */
-export function RunWaterfall({ startMs, spans }: RunWaterfallProps) {
+export function RunWaterfall({ startMs, spans, isJob }: RunWaterfallProps) {
   const totalMs = Math.max(1, ...spans.map(({ toMs }) => toMs - startMs));
   const percent = (ms: number): string => `${(100 * ms) / totalMs}%`;
   return (
@@ -25,7 +26,7 @@ export function RunWaterfall({ startMs, spans }: RunWaterfallProps) {
       {spans.map((span, at) => (
         <li key={at}>
           <span>
-            <SpanLabel span={span} />
+            <SpanLabel span={span} previous={spans[at - 1]} isJob={isJob} />
           </span>
           <span class="waterfall-track" title={`${formatTime(span.fromMs)} to ${formatTime(span.toMs)}`}>
             <span
@@ -54,12 +55,19 @@ const toneOf = (span: TimelineSpan): string =>
         ? 'backoff'
         : 'queued';
 
-function SpanLabel({ span }: { readonly span: TimelineSpan }) {
+interface SpanLabelProps {
+  readonly span: TimelineSpan;
+  readonly previous: TimelineSpan | undefined;
+  readonly isJob: boolean;
+}
+
+function SpanLabel({ span, previous, isJob }: SpanLabelProps) {
+  const isSnooze = previous?.kind === 'attempt' && previous.attempt.deferred === 'snoozed';
   switch (span.kind) {
     case 'attempt':
       return (
         <>
-          <span class="strong">Attempt {span.attempt.number}</span> {describeAttempt(span.attempt)}
+          <span class="strong">Attempt {span.attempt.number}</span> {describeAttempt(span.attempt, isJob)}
         </>
       );
     case 'unexplained':
@@ -67,7 +75,7 @@ function SpanLabel({ span }: { readonly span: TimelineSpan }) {
     case 'not_retained':
       return <span class="quiet">Earlier attempts, no longer retained</span>;
     case 'wait':
-      if (span.reason === 'backoff') return <span class="strong">Backoff</span>;
+      if (span.reason === 'backoff') return <span class="strong">{isSnooze ? 'Snoozed' : 'Backoff'}</span>;
       return (
         <>
           <span class="strong">Queued</span> <WithResourceLinks text={describeWaitCause(span)} />

@@ -1,31 +1,38 @@
 import { useEffect, useState } from 'preact/hooks';
+import { getJobType } from '../../tasks/jobs/job-type.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
-import type { BackfillResponse, Task, TaskWithBody } from '../api/responses.ts';
+import type { BackfillResponse, Execution, Task, TaskWithBody } from '../api/responses.ts';
 import { Alert, ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
 import { Dialog } from '../components/dialog.tsx';
 import { FormField } from '../components/field.tsx';
+import { Menu } from '../components/menu.tsx';
 import { pluralize } from '../components/numbers.ts';
 import { useHasRole } from '../components/permission.tsx';
 import { formatDateTimeWithZone } from '../components/relative-time.ts';
 import { TaskName } from '../components/task-name.tsx';
 import { formatDisplayZoneName } from '../components/time-zone.ts';
+import { getJobInput } from './job-panels.tsx';
 import { buildBackfillRequest, buildRunRequest, describeBackfill, validateBackfillRange } from './manual-runs.ts';
 
 interface TaskActionsProps {
   readonly client: ApiClient;
   readonly task: TaskWithBody;
+  /** The run of a one-time task that has started. */
+  readonly onlyRun: Execution | undefined;
   /** Called after an action, because the task may have changed. */
   readonly onDone: () => void;
 }
 
-/** The action buttons of a task. A completed task can be run again; a cancelled task can only be duplicated. */
-export function TaskActions({ client, task, onDone }: TaskActionsProps) {
+type Action = { readonly label: string } & ({ readonly href: string } | { readonly onClick: () => void });
+
+/** Shows the two most likely actions of a task as buttons, and the rest in a menu. */
+export function TaskActions({ client, task, onlyRun, onDone }: TaskActionsProps) {
   const [problem, setProblem] = useState<RequestProblem | null>(null);
   const [busy, setBusy] = useState(false);
   const [statusText, setStatusText] = useState('');
-  const [dialog, setDialog] = useState<'cancel' | 'run' | null>(null);
+  const [dialog, setDialog] = useState<'cancel' | 'discard' | 'run' | null>(null);
   const act = async (method: 'POST' | 'DELETE', path: string, successMessage: string, body?: string): Promise<void> => {
     setDialog(null);
     setBusy(true);
@@ -38,70 +45,55 @@ export function TaskActions({ client, task, onDone }: TaskActionsProps) {
     if (result.ok) setStatusText(successMessage);
     onDone();
   };
-  const finished = task.finished_at !== null;
   if (!useHasRole('editor')) return null;
+  const post = (label: string, path: string, successMessage: string, body?: string): Action => ({
+    label,
+    onClick: () => void act('POST', path, successMessage, body),
+  });
+  const { state, next_at: nextAt } = task;
+  const isOpen = task.finished_at === null;
+  const mayRun = state === 'scheduled' || state === 'completed';
+  const runPath = `/executions/${onlyRun?.run}`;
+  const isUnderWay = onlyRun?.ended_at === null;
+  const cancel = isOpen && { label: 'Cancel the task', onClick: () => setDialog('cancel') };
+  const run = mayRun && post(isOpen ? 'Run now' : 'Run again', '/run', 'Run started.');
+  // In order of likelihood. A one-time task that is under way is more often cancelled than run a second time.
+  const actions: readonly Action[] = [
+    mayRun && onlyRun !== undefined && isRetryable(onlyRun) && post('Retry', `${runPath}/retry`, 'Retry requested.'),
+    onlyRun?.state === 'failed' && { label: 'Discard', onClick: () => setDialog('discard') },
+    !isUnderWay && run,
+    task.backfills.length > 0 && {
+      label: 'Stop the backfill',
+      onClick: () => void act('DELETE', '/backfill', 'Stopped. Runs that have already started will continue.'),
+    },
+    state === 'scheduled' && post('Pause', '/pause', 'Paused. No runs start until you resume it.'),
+    state === 'paused' && post('Resume', '/resume', 'Resumed.'),
+    isUnderWay && cancel,
+    isOpen && { label: 'Edit', href: `#/tasks/${task.id}/edit` },
+    { label: 'Duplicate', href: `#/new?like=${task.id}` },
+    mayRun &&
+      nextAt !== null &&
+      post('Skip the next run', '/skip', 'The next run is skipped.', JSON.stringify({ at: nextAt })),
+    mayRun && { label: 'Custom run or backfill …', onClick: () => setDialog('run') },
+    isUnderWay ? run : cancel,
+  ].filter((action) => action !== false);
+  const controls = actions.map(({ label, ...action }, at) => {
+    const style = ['button button-main', 'button'][at] ?? 'button button-plain';
+    return 'href' in action ? (
+      <a key={label} class={style} href={action.href}>
+        {label}
+      </a>
+    ) : (
+      <button key={label} type="button" class={style} disabled={busy} onClick={action.onClick}>
+        {label}
+      </button>
+    );
+  });
   return (
     <div class="stack">
       <div class="buttons">
-        {task.state === 'scheduled' ? (
-          <>
-            <Button kind="main" disabled={busy} onClick={() => void act('POST', '/run', 'Run started.')}>
-              Run now
-            </Button>
-            {task.next_at === null ? null : (
-              <Button
-                disabled={busy}
-                onClick={() =>
-                  void act('POST', '/skip', 'The next run is skipped.', JSON.stringify({ at: task.next_at }))
-                }
-              >
-                Skip the next run
-              </Button>
-            )}
-            <Button
-              disabled={busy}
-              onClick={() => void act('POST', '/pause', 'Paused. No callbacks are sent until you resume it.')}
-            >
-              Pause
-            </Button>
-          </>
-        ) : null}
-        {task.state === 'completed' ? (
-          <Button kind="main" disabled={busy} onClick={() => void act('POST', '/run', 'Run started.')}>
-            Run again
-          </Button>
-        ) : null}
-        {task.state === 'paused' ? (
-          <Button kind="main" disabled={busy} onClick={() => void act('POST', '/resume', 'Resumed.')}>
-            Resume
-          </Button>
-        ) : null}
-        {task.state === 'scheduled' || task.state === 'completed' ? (
-          <Button disabled={busy} onClick={() => setDialog('run')}>
-            Custom run or backfill …
-          </Button>
-        ) : null}
-        {task.backfills.length === 0 ? null : (
-          <Button
-            disabled={busy}
-            onClick={() => void act('DELETE', '/backfill', 'Stopped. Runs that have already started will continue.')}
-          >
-            Stop the backfill
-          </Button>
-        )}
-        {finished ? null : (
-          <a class="button" href={`#/tasks/${task.id}/edit`}>
-            Edit
-          </a>
-        )}
-        <a class="button" href={`#/new?like=${task.id}`}>
-          Duplicate
-        </a>
-        {finished ? null : (
-          <Button kind="danger" disabled={busy} onClick={() => setDialog('cancel')}>
-            Cancel the task
-          </Button>
-        )}
+        {controls.slice(0, 2)}
+        {controls.length > 2 ? <Menu label="More actions">{controls.slice(2)}</Menu> : null}
       </div>
       <div class="small quiet said" role="status">
         {statusText}
@@ -115,14 +107,20 @@ export function TaskActions({ client, task, onDone }: TaskActionsProps) {
           onClose={() => setDialog(null)}
         />
       ) : null}
+      {dialog === 'discard' ? (
+        <DiscardDialog
+          onConfirm={() => void act('POST', `${runPath}/discard`, 'Discarded.')}
+          onClose={() => setDialog(null)}
+        />
+      ) : null}
       {dialog === 'cancel' ? (
         <Dialog title="Cancel the task?" onClose={() => setDialog(null)}>
           <p>
-            No more callbacks of{' '}
+            No more runs of{' '}
             <strong>
               <TaskName task={task} />
             </strong>{' '}
-            are sent. This cannot be undone. The task can still be viewed for at least seven days.
+            will start. This cannot be undone. The task can still be viewed for at least seven days.
           </p>
           <div class="buttons">
             <Button onClick={() => setDialog(null)}>Keep it</Button>
@@ -136,6 +134,20 @@ export function TaskActions({ client, task, onDone }: TaskActionsProps) {
   );
 }
 
+export const isRetryable = ({ state }: Execution): boolean => state === 'failed' || state === 'waiting';
+
+export const DiscardDialog = ({ onConfirm, onClose }: Readonly<Record<'onConfirm' | 'onClose', () => void>>) => (
+  <Dialog title="Discard the failed run?" onClose={onClose}>
+    <p>The run and its error are deleted. This cannot be undone.</p>
+    <div class="buttons">
+      <Button onClick={onClose}>Keep it</Button>
+      <Button kind="danger" onClick={onConfirm}>
+        Discard
+      </Button>
+    </div>
+  </Dialog>
+);
+
 const DEBOUNCE_MS = 300;
 
 interface RunDialogProps {
@@ -148,11 +160,17 @@ interface RunDialogProps {
 
 /** The dialog for manual runs: one run with a different body, or a backfill of past due times. */
 function RunDialog({ client, task, act, onClose }: RunDialogProps) {
-  const [body, setBody] = useState(task.bodyText ?? '');
-  const request = buildRunRequest(body);
+  const [body, setBody] = useState(getJobInput(task, task.bodyText) ?? '');
+  const job = getJobType(task);
+  const noun = job === null ? 'body' : 'input';
+  const request = buildRunRequest(body, job);
   return (
     <Dialog title="Manual run or backfill" onClose={onClose}>
-      <FormField label="Body for a manual run" problem={request.problem} hint="The task’s own body does not change.">
+      <FormField
+        label={`${job === null ? 'Body' : 'Input'} for a manual run`}
+        problem={request.problem}
+        hint="The task does not change."
+      >
         {(control) => (
           <textarea
             {...control}
@@ -164,11 +182,8 @@ function RunDialog({ client, task, act, onClose }: RunDialogProps) {
         )}
       </FormField>
       <div class="buttons">
-        <Button
-          disabled={request.problem !== undefined}
-          onClick={() => act('/run', request.text, 'Run started with this body.')}
-        >
-          Run with this body
+        <Button disabled={request.problem !== undefined} onClick={() => act('/run', request.text, 'Run started.')}>
+          Run with this {noun}
         </Button>
       </div>
       <BackfillForm client={client} task={task} act={act} />

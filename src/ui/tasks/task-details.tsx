@@ -1,7 +1,8 @@
 import { Settings2 } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
-import { resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
+import { isReceiverUrl, resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
 import { CALENDAR_NAME_PATTERN } from '../../tasks/fields/field-codecs.ts';
+import { getJobType } from '../../tasks/jobs/job-type.ts';
 import { DEFAULT_JOB_DEADLINE_MS, DEFAULT_RETRY_POLICY } from '../../tasks/limits.ts';
 import { parseTargetKeys } from '../../tasks/retries/outage.ts';
 import { serializeDuration } from '../../text/duration.ts';
@@ -12,7 +13,7 @@ import { useFetch } from '../api/use-fetch.ts';
 import { CopyButton } from '../components/copy-button.tsx';
 import { Panel } from '../components/panel.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
-import { calendarUrl, limitUrl, targetUrl, taskListUrl } from '../route.ts';
+import { calendarUrl, limitUrl, runsUrl, targetUrl, taskListUrl } from '../route.ts';
 import { POLICY_FIELDS, toPolicyForm } from './policy-form.ts';
 
 interface TaskDetailsProps {
@@ -23,18 +24,25 @@ interface TaskDetailsProps {
 /** Shows the definition of a task, without the settings that have their default value. */
 export function TaskDetails({ client, task }: TaskDetailsProps) {
   const { callback, namespace } = task;
+  const [isJob, job] = [isReceiverUrl(callback.url), getJobType(task)];
   const headers = Object.entries(callback.headers);
   const url = resolveCallbackUrl(namespace === null ? { callback } : { namespace, callback });
   const target = URL.canParse(url) ? parseTargetKeys(url).origin : url;
   return (
     <Panel title="Task details" icon={Settings2} note="defaults are hidden" isPadded>
       <dl class="facts">
-        <Fact label="Target">
+        <Fact label={isJob ? 'Worker' : 'Target'}>
           <a href={targetUrl(target)}>{target}</a>
         </Fact>
-        <Fact label="Callback" isCode>
-          {callback.method} {callback.url} <CopyButton text={callback.url} subject="the URL" />
-        </Fact>
+        {job === null ? (
+          <Fact label="Callback" isCode>
+            {callback.method} {callback.url} <CopyButton text={callback.url} subject="the URL" />
+          </Fact>
+        ) : (
+          <Fact label="Job">
+            <a href={runsUrl({ target, job })}>{job}</a>
+          </Fact>
+        )}
         {headers.length === 0 ? null : (
           <Fact label="Headers" isCode>
             {headers.map(([name, value]) => (
@@ -44,7 +52,7 @@ export function TaskDetails({ client, task }: TaskDetailsProps) {
             ))}
           </Fact>
         )}
-        {task.bodyText === null ? null : (
+        {task.bodyText === null || isJob ? null : (
           <Fact label="Body">
             <pre class="code small">{prettyPrintJson(task.bodyText)}</pre>
           </Fact>

@@ -189,9 +189,9 @@ const columnsOf = (
     title: 'Last runs',
     cell: (task) => (
       <span class="runs-cell">
-        <RunMarks runs={task.recent_runs} />
+        <RunMarks task={task} />
         <NewestRun
-          runs={task.recent_runs}
+          task={task}
           isPaused={task.state === 'paused'}
           isTargetDown={task.health_cause?.kind === 'target_down'}
           isQueued={task.health === 'blocked' && task.queued == null}

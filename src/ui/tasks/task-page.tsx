@@ -1,5 +1,7 @@
 import { CalendarClock, History } from 'lucide-preact';
 import { useEffect } from 'preact/hooks';
+import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { getJobType } from '../../tasks/jobs/job-type.ts';
 import {
   type Execution,
   type PaginatedResponse,
@@ -14,18 +16,19 @@ import { findDownTarget, TargetDownAlert, useDownTargets } from '../cluster/down
 import { SchedulingPausedAlert, useSchedulingPaused } from '../cluster/scheduling-paused.tsx';
 import { ProblemAlert } from '../components/alert.tsx';
 import { StateBadge } from '../components/badge.tsx';
+import { Fetched } from '../components/fetched.tsx';
 import { HealthBadge } from '../components/health-badge.tsx';
 import { formatTaskLabel, isolateBidi } from '../components/names.ts';
 import { PageHeader } from '../components/page-header.tsx';
 import { Panel } from '../components/panel.tsx';
-import { LoadingPage, Skeleton } from '../components/placeholders.tsx';
+import { LoadingPage } from '../components/placeholders.tsx';
 import { TaskName } from '../components/task-name.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
 import { useTitle } from '../components/title.ts';
-import { LiveBadge } from '../live/live-badge.tsx';
 import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { inspectorUrl, taskListUrl } from '../route.ts';
+import { RunBadge } from './executions.tsx';
 import { HeatMapPanel } from './heat-map.tsx';
 import {
   describeHistoryRecord,
@@ -33,6 +36,7 @@ import {
   formatDueTimeRange,
   isMissedRunsRecord,
 } from './history-labels.ts';
+import { getJobInput, JobHeartbeats, JsonPanel } from './job-panels.tsx';
 import { NextRun } from './next-run.tsx';
 import { parseOneOffScheduleMs } from './schedule-text.ts';
 import { SchedulePreview, ScheduleText } from './schedule-views.tsx';
@@ -73,24 +77,32 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
   const isFinished = task.finished_at !== null;
   const downTarget = isFinished ? undefined : findDownTarget(task, downTargets);
   const isOneOff = task.timezone === null && parseOneOffScheduleMs(task.schedule) !== null;
+  const isJob = isReceiverUrl(task.callback.url);
+  const latestRuns = runs.value?.items ?? [];
+  // Once a one-time task has started, its run says more than its own state.
+  const onlyRun = isOneOff && task.next_at === null ? latestRuns[0] : undefined;
   return (
     <>
       <PageHeader
         title={<TaskName task={task} />}
-        breadcrumbs={[{ label: 'Tasks', href: taskListUrl({}) }]}
+        breadcrumbs={[getParentPage(task)]}
         status={
-          <>
-            {isFinished && task.health === 'healthy' ? null : <HealthBadge health={task.health} />}
-            {task.state === 'scheduled' || task.state === task.health ? null : <StateBadge state={task.state} />}
-            <LiveBadge events={events} />
-          </>
+          onlyRun !== undefined && task.state !== 'paused' ? (
+            <RunBadge run={onlyRun} />
+          ) : (
+            <>
+              {isFinished && task.health === 'healthy' ? null : <HealthBadge health={task.health} />}
+              {task.state === 'scheduled' || task.state === task.health ? null : <StateBadge state={task.state} />}
+            </>
+          )
         }
         description={<ScheduleSummary task={task} description={isOneOff ? undefined : preview?.text} />}
       >
-        <TaskActions client={client} task={task} onDone={reload} />
+        <TaskActions client={client} task={task} onlyRun={onlyRun} onDone={reload} />
       </PageHeader>
       <ProblemAlert problem={problem} />
-      <TaskStatus task={task} runs={runs.value?.items ?? []} />
+      <TaskStatus task={task} runs={latestRuns} />
+      <JobHeartbeats client={client} task={task} runs={latestRuns} />
       {isSchedulingPaused && task.health_cause?.kind !== 'scheduling_paused' ? <SchedulingPausedAlert /> : null}
       {downTarget === undefined ? null : (
         <TargetDownAlert page={page} target={downTarget} onDone={downTargets.reload} />
@@ -98,16 +110,18 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
       {isOneOff ? null : <HeatMapPanel page={page} task={task} />}
       <div class="task-page-columns">
         <div class="stack">
-          {runs.problem === null || problem !== null ? null : <ProblemAlert problem={runs.problem} />}
-          {runs.value === null ? (
-            runs.problem === null && <Skeleton lines={6} />
-          ) : (
-            <TaskRuns
-              taskId={taskId}
-              runs={runs.value.items}
-              isPaused={isSchedulingPaused || task.state === 'paused'}
-            />
-          )}
+          {isJob ? <JsonPanel title="Input" text={getJobInput(task, task.bodyText)} /> : null}
+          <Fetched state={problem === null ? runs : { ...runs, problem: null }}>
+            {({ items }) => (
+              <TaskRuns
+                client={client}
+                taskId={taskId}
+                runs={items}
+                isJob={isJob}
+                isPaused={isSchedulingPaused || task.state === 'paused'}
+              />
+            )}
+          </Fetched>
         </div>
         <div class="stack">
           <TaskDetails client={client} task={task} />
@@ -118,6 +132,9 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
     </>
   );
 }
+
+export const getParentPage = (task: Task) =>
+  getJobType(task) === null ? { label: 'Tasks', href: taskListUrl({}) } : { label: 'Jobs', href: '#/jobs' };
 
 const TaskNotFound = () => (
   <>

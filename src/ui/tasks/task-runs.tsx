@@ -1,12 +1,16 @@
 import { ChartColumn, List, Send } from 'lucide-preact';
-import type { Execution } from '../api/responses.ts';
+import type { ApiClient } from '../api/client.ts';
+import { type Execution, parseRunResponse } from '../api/responses.ts';
+import { useFetch } from '../api/use-fetch.ts';
 import { TimeSeriesChart } from '../charts/time-series-chart.tsx';
+import { Fetched } from '../components/fetched.tsx';
 import { Panel } from '../components/panel.tsx';
 import { EmptyState } from '../components/placeholders.tsx';
 import { formatDateTimeWithZone } from '../components/relative-time.ts';
 import { runsUrl, runUrl } from '../route.ts';
 import { TaskRunTable } from '../runs/run-table.tsx';
 import { AttemptList, NextAttempt } from './executions.tsx';
+import { JsonPanel } from './job-panels.tsx';
 import { attemptDurationMs } from './run-labels.ts';
 
 /** On a phone, each run takes a card, and the rest of the page is below the list. */
@@ -15,23 +19,23 @@ const countListedRuns = (): number => (matchMedia('(max-width: 40rem)').matches 
 const CHART_RUNS_MIN = 5;
 
 interface TaskRunsProps {
+  readonly client: ApiClient;
   readonly taskId: string;
+  readonly isJob: boolean;
   /** The latest runs, newest first. */
   readonly runs: readonly Execution[];
   readonly isPaused: boolean;
 }
 
-export function TaskRuns({ taskId, runs, isPaused }: TaskRunsProps) {
+export function TaskRuns({ client, taskId, runs, isPaused, isJob }: TaskRunsProps) {
   return (
     <>
-      <LatestAttempt runs={runs} isPaused={isPaused} />
+      <LatestAttempt client={client} runs={runs} isPaused={isPaused} isJob={isJob} />
       <Panel title="Runs" icon={List} actions={<a href={runsUrl({ task: taskId })}>All runs</a>}>
         {runs.length === 0 ? (
-          <EmptyState title="No runs yet">
-            <p>Each run of the task appears here, with its target’s response.</p>
-          </EmptyState>
+          <EmptyState title="No runs" />
         ) : (
-          <TaskRunTable runs={runs.slice(0, countListedRuns())} />
+          <TaskRunTable runs={runs.slice(0, countListedRuns())} isJob={isJob} />
         )}
       </Panel>
       <DurationChart runs={runs} />
@@ -39,20 +43,28 @@ export function TaskRuns({ taskId, runs, isPaused }: TaskRunsProps) {
   );
 }
 
-/** Shows the response of the latest request if it failed, or the progress that its target has reported. */
-function LatestAttempt({ runs, isPaused }: Omit<TaskRunsProps, 'taskId'>) {
-  const isInformative = ({ result, report }: Execution['attempts'][number]): boolean =>
-    result !== 'withheld' && (result !== 'open' || report !== null);
+/** Shows the error, the progress or the result of the latest attempt. */
+function LatestAttempt({ client, runs, isPaused, isJob }: Omit<TaskRunsProps, 'taskId'>) {
+  const isInformative = ({ result, report, deferred }: Execution['attempts'][number]): boolean =>
+    (result !== 'withheld' || deferred !== undefined) && (result !== 'open' || report !== null);
   const execution = runs.find(({ attempts }) => attempts.some(isInformative));
   const attempt = execution?.attempts.findLast(isInformative);
-  if (execution === undefined || attempt === undefined || attempt.result === 'succeeded') return null;
+  if (execution === undefined || attempt === undefined) return null;
+  if (attempt.result === 'succeeded')
+    return 'result' in execution ? <RunResult client={client} run={execution} /> : null;
   const link = <a href={runUrl(execution.task_id, execution.run)}>Open run {execution.run}</a>;
   return (
     <Panel title="Latest attempt" icon={Send} actions={link} isPadded>
-      <AttemptList attempts={[attempt]} showsReason />
-      <NextAttempt execution={execution} isPaused={isPaused} />
+      <AttemptList attempts={[attempt]} isJob={isJob} />
+      <NextAttempt execution={execution} isPaused={isPaused} isJob={isJob} />
     </Panel>
   );
+}
+
+/** Fetches the run on its own, for the exact text of its result. */
+function RunResult({ client, run }: { readonly client: ApiClient; readonly run: Execution }) {
+  const fetched = useFetch(client, `v1/tasks/${run.task_id}/executions/${run.run}`, {}, 0, parseRunResponse);
+  return <Fetched state={fetched}>{({ resultText }) => <JsonPanel title="Result" text={resultText} />}</Fetched>;
 }
 
 /** Charts the duration of each run's last attempt at the time of its start. */

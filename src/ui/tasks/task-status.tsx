@@ -1,4 +1,5 @@
 import type { ComponentChildren } from 'preact';
+import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
 import { formatWaitDuration } from '../../tasks/runs/waits.ts';
 import type { Execution, TaskWithHealth } from '../api/responses.ts';
 import { HEALTH_STYLES } from '../components/health-badge.tsx';
@@ -16,7 +17,11 @@ export function TaskStatus({ task, runs }: { readonly task: TaskWithHealth; read
   const [oldest] = queued.toSorted((a, b) => Date.parse(a.since) - Date.parse(b.since));
   if (health_cause === null && oldest === undefined) return null;
   const { tone, icon: Icon } = HEALTH_STYLES[health_cause === null ? 'blocked' : health];
-  const since = health_since === null ? '' : ` since ${formatStartTime(Date.parse(health_since), nowMs)}`;
+  // The alert about the target gives the start of an outage.
+  const since =
+    health_since === null || health_cause?.kind === 'target_down'
+      ? ''
+      : ` since ${formatStartTime(Date.parse(health_since), nowMs)}`;
   return (
     <section class={`notice notice-${tone}`} aria-label="Health">
       <div class="task-status">
@@ -60,7 +65,9 @@ function describeHealthCause({ kind, name }: NonNullable<TaskWithHealth['health_
     case 'no_worker':
       return [link('worker'), ' is not connected'];
     case 'failed_runs':
-      return ['the latest request to ', link('target'), ' failed'];
+      return name !== null && isReceiverUrl(name)
+        ? 'the latest attempt failed'
+        : ['the latest request to ', link('target'), ' failed'];
     case 'notification_failed':
       return 'this notification was not delivered';
     case 'scheduling_paused':

@@ -1,0 +1,79 @@
+import { LogIn, LogOut } from 'lucide-preact';
+import { parseReceiverName } from '../../tasks/callbacks/receiver.ts';
+import { getJobType } from '../../tasks/jobs/job-type.ts';
+import { formatWaitDuration } from '../../tasks/runs/waits.ts';
+import type { ApiClient } from '../api/client.ts';
+import { extractJsonMemberText, prettyPrintJson } from '../api/json-text.ts';
+import type { Attempt, Execution, Task, WorkerListResponse } from '../api/responses.ts';
+import { useFetch } from '../api/use-fetch.ts';
+import { Alert } from '../components/alert.tsx';
+import { CopyButton } from '../components/copy-button.tsx';
+import { Panel } from '../components/panel.tsx';
+import { Timestamp, useNow } from '../components/timestamp.tsx';
+
+/** Returns the JSON text that a handler receives. The body of a typed job wraps it in an envelope. */
+export const getJobInput = (task: Task, bodyText: string | null): string | null =>
+  bodyText === null || getJobType(task) === null ? bodyText : (extractJsonMemberText(bodyText, ['data']) ?? null);
+
+/** Takes JSON text instead of a value, because parsing would round large numbers. */
+export function JsonPanel({ title, text }: { readonly title: 'Input' | 'Result'; readonly text: string | null }) {
+  const copy = text === null ? undefined : <CopyButton text={text} subject={`the ${title.toLowerCase()}`} />;
+  return (
+    <Panel title={title} icon={title === 'Input' ? LogIn : LogOut} actions={copy} isPadded>
+      {text === null ? <p class="quiet">None</p> : <pre class="code">{prettyPrintJson(text)}</pre>}
+    </Panel>
+  );
+}
+
+/** With `completion: report`, an attempt stays open after its handler has returned a status. */
+const isLeased = ({ result, status }: Attempt): boolean => result === 'open' && status === null;
+
+const POLL_INTERVAL_MS = 5_000;
+
+interface JobHeartbeatProps {
+  readonly client: ApiClient;
+  readonly task: Task;
+  readonly runs: readonly Execution[];
+}
+
+/** Names the worker process of each running job, and warns if its heartbeats have stopped. */
+export function JobHeartbeats({ client, task, runs }: JobHeartbeatProps) {
+  const nowMs = useNow();
+  const app = parseReceiverName(task.callback.url) ?? '';
+  const running = runs.filter(({ attempts, queued }) => queued == null && attempts.some(isLeased));
+  const path = app === '' || running.length === 0 ? null : 'v1/workers';
+  const { value, problem } = useFetch<WorkerListResponse>(client, path, { app }, POLL_INTERVAL_MS);
+  if (value === null || problem !== null) return null;
+  const workers = value.items.filter(({ namespace }) => namespace === task.namespace);
+  const isComplete = !value.truncated && workers.every((one) => !one.connected || one.runs.length === one.running);
+  const leases = workers.flatMap((worker) => worker.runs.map((lease) => ({ ...lease, worker })));
+  return running.map(({ run, state, attempts }) => {
+    const warn = (title: string, detail: string) => (
+      <Alert key={run} kind="warn" title={title}>
+        {detail} The attempt fails when its lease expires. <a href="#/workers">Show the workers</a>
+      </Alert>
+    );
+    const lease = leases.find((one) => one.task_id === task.id && one.run === run);
+    if (lease === undefined) {
+      // A new leader does not list a process that died before the election.
+      const isOlderThanList = nowMs - Date.parse(attempts.at(-1)?.claimed_at ?? '') > 2 * POLL_INTERVAL_MS;
+      if (!isComplete || !isOlderThanList) return null;
+      // Only a renewal proves that the job went to a worker that polls.
+      if (state === 'running') return warn('No heartbeat', `No connected worker reports run ${run}.`);
+      return (
+        <Alert key={run} kind="quiet" title="No heartbeat">
+          No connected worker reports run {run}. That is normal only for embedded handlers and the upgrade protocol.
+        </Alert>
+      );
+    }
+    const { worker, last_heartbeat_at } = lease;
+    const name = `${worker.host ?? worker.id}${worker.pid === null ? '' : ` (pid ${worker.pid})`}`;
+    const silence = formatWaitDuration(Math.max(0, nowMs - Date.parse(last_heartbeat_at)));
+    if (!worker.connected) return warn(`No heartbeat for ${silence}`, `Worker ${name} disconnected during run ${run}.`);
+    return (
+      <p key={run} class="quiet">
+        Run {run} is on <a href="#/workers">{name}</a>. Last heartbeat: <Timestamp at={last_heartbeat_at} />
+      </p>
+    );
+  });
+}
