@@ -75,6 +75,11 @@ describe('the Runs page and the task page in a browser', () => {
       .nth(2)
       .waitFor();
 
+    // The same job type in another namespace is not part of the list.
+    const other = connect({ url: node.url, namespace: 'eu' }).app('shop', { mail });
+    const otherWorker = await other.work({ onError() {} });
+    t.after(() => otherWorker.stop());
+    await assert.rejects((await other.mail.enqueue({})).result());
     await page.getByRole('link', { name: 'Failures' }).click();
     for (const [name, runs] of [
       ['Discard: mail bob', '1 run'],

@@ -1,5 +1,7 @@
 import { ChevronRight, CircleX } from 'lucide-preact';
 import { useEffect, useState } from 'preact/hooks';
+import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { getTargetOrigin } from '../../tasks/callbacks/target-filter.ts';
 import type { FailureCause, FailureCausesResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { Fetched } from '../components/fetched.tsx';
@@ -26,7 +28,9 @@ const RELOAD_THROTTLE_MS = 3_000;
 /** Lists the causes of permanently failed runs: one row per cause, which expands to show its tasks. */
 export function FailureList(props: RunListProps) {
   const { page, filter, cursors } = props;
-  const apiFilter = toSharedQuery(filter, Date.now());
+  // Here `target` is a text prefix, so `xcron://shop` alone would also select `xcron://shop.eu` of another namespace.
+  const origin = isReceiverUrl(filter.target) ? { origin: getTargetOrigin(filter.target) } : {};
+  const apiFilter = { ...toSharedQuery(filter, Date.now()), ...origin };
   const position = getPagePosition(failuresUrl({ ...filter, open: '' }), cursors);
   const query = { ...apiFilter, limit: PAGE_SIZE, cursor: position.cursor };
   const path = scopePath(useSelectedNamespace(), 'v1/dead-letters/causes');
