@@ -1,6 +1,5 @@
 import { resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
-import { getTargetOrigin, targetMatchesUrl } from '../../tasks/callbacks/target-filter.ts';
-import { getJobType } from '../../tasks/jobs/job-type.ts';
+import { targetMatchesUrl } from '../../tasks/callbacks/target-filter.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { ListedTask, PaginatedResponse, Task } from '../api/responses.ts';
 import { type FetchState, useFetch } from '../api/use-fetch.ts';
@@ -35,25 +34,26 @@ export function useQueuedOccurrences(
   isEnabled: boolean,
   intervalMs: number,
 ): QueuedOccurrences {
-  const { task, name, job, tag } = filter;
-  const target = job === '' || filter.target === '' ? filter.target : `${getTargetOrigin(filter.target)}/${job}`;
+  const { task, name, job, tag, target } = filter;
   const limit = filter.state === QUEUED_STATE ? OCCURRENCES_MAX : MIXED_OCCURRENCES_MAX;
   const listPath = scopePath(useSelectedNamespace(), 'v1/tasks');
   const taskPath = TASK_ID_PATTERN.test(task) ? `v1/tasks/${task}` : null;
   const path = !isEnabled ? null : task === '' ? listPath : taskPath;
   const notifications = showsNotifications(filter) ? '' : 'false';
-  const query = task === '' ? { name, tag, target, notifications, order: 'next', runs: 1, limit: limit + 1 } : {};
+  const query =
+    task === '' ? { name, job, tag, target, notifications, order: 'next', runs: 1, limit: OCCURRENCES_MAX + 1 } : {};
   const { value, problem, current, reload } = useFetch<PaginatedResponse<Task> | Task>(client, path, query, intervalMs);
   const loaded = current ? value : null;
   const tasks = loaded === null ? [] : 'items' in loaded ? loaded.items : matchesTask(filter, loaded) ? [loaded] : [];
-  const all = tasks.filter((one) => job === '' || getJobType(one) === job).flatMap((one) => toOccurrence(one) ?? []);
+  const all = tasks.flatMap((one) => toOccurrence(one) ?? []);
   const fromMs = parseTimeBound(filter.from) ?? Number.NEGATIVE_INFINITY;
   const toMs = parseTimeBound(filter.to) ?? Number.POSITIVE_INFINITY;
-  const firstOmitted = all[limit];
+  const inRange = all.filter(
+    ({ scheduled_at }) => Date.parse(scheduled_at) >= fromMs && Date.parse(scheduled_at) < toMs,
+  );
+  const firstOmitted = inRange[limit] ?? all[OCCURRENCES_MAX];
   return {
-    items: all
-      .slice(0, limit)
-      .filter(({ scheduled_at }) => Date.parse(scheduled_at) >= fromMs && Date.parse(scheduled_at) < toMs),
+    items: inRange.slice(0, limit),
     hasMore: firstOmitted !== undefined && Date.parse(firstOmitted.scheduled_at) < toMs,
     isLoading: path !== null && !current && problem === null,
     problem: path === null || problem?.status === 404 ? null : problem,
