@@ -23,7 +23,7 @@ export function BackfillDialog({ client, rows, onClose }: BackfillDialogProps) {
     setState(isDryRun ? 'counting' : 'busy');
     setRuns(0);
     setRefusals([]);
-    for (const row of mergeAdjacent(rows)) {
+    for (const row of rows.toReversed()) {
       const to = new Date(Date.parse(row.through) + 1).toISOString();
       for (let from: string | null = row.from; from !== null && !closed.signal.aborted; ) {
         const body: string = JSON.stringify({ from, to, dry_run: isDryRun });
@@ -71,15 +71,4 @@ export function BackfillDialog({ client, rows, onClose }: BackfillDialogProps) {
       </div>
     </Dialog>
   );
-}
-
-/** Joins the adjacent ranges of each task, oldest first, because a task accepts a limited number of backfills. */
-function mergeAdjacent(rows: readonly MissedRuns[]): readonly MissedRuns[] {
-  const merged: MissedRuns[] = [];
-  for (const row of rows.toSorted((a, b) => a.task.id.localeCompare(b.task.id) || a.from.localeCompare(b.from))) {
-    const last = merged.at(-1);
-    if (last?.task.id !== row.task.id || Date.parse(row.from) > Date.parse(last.through) + 1) merged.push(row);
-    else if (row.through > last.through) merged[merged.length - 1] = { ...last, through: row.through };
-  }
-  return merged;
 }
