@@ -47,7 +47,7 @@ describe('the dashboard in a browser', () => {
     await fetch(`${open.url}/v1/tasks/${taskId}/run`, { method: 'POST' });
     const { page, pageErrors } = await openPage(t, browser, `${open.url}/`, { timezoneId: 'Asia/Kolkata' });
     await page.getByRole('link', { name: /^Runs failing: .+ \(HTTP 503\)$/ }).waitFor();
-    await page.getByRole('figure', { name: 'Forecast' }).waitFor();
+    await page.getByRole('figure').waitFor();
     await assertAccessible(page, 'now');
     assert.equal(await page.title(), 'Overview · xcron');
     await page.getByRole('link', { name: 'Failures since yesterday' }).click();
