@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { formatTarget } from '../../src/tasks/callbacks/target-filter.ts';
 import { describeExpiry, findNextDay, parseDayRange } from '../../src/ui/resources/calendar-days.ts';
-import { describeCondition, formatTarget } from '../../src/ui/resources/resource-labels.ts';
+import { describeCondition } from '../../src/ui/resources/resource-labels.ts';
 
 const SINCE = '2027-01-04T21:50:00.000Z';
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { CALLBACK_ERROR_CODES } from '../../src/delivery/http/callback.ts';
+import { describeAttemptError } from '../../src/tasks/runs/attempt-errors.ts';
 import type { Attempt } from '../../src/ui/api/responses.ts';
 import { parseDateTimeInput, toDateTimeInput } from '../../src/ui/components/relative-time.ts';
 import { setDisplayZone } from '../../src/ui/components/time-zone.ts';
@@ -15,7 +16,6 @@ import {
   attemptDurationMs,
   createNextAttemptFormatter,
   describeAttempt,
-  describeAttemptError,
   describeLatestRun,
   formatElapsed,
   formatExcerptTitle,

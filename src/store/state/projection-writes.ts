@@ -56,10 +56,10 @@ export function createProjectionWrites(
 ): ProjectionWrites {
   const statements = prepareWrites(database);
   const missedRows = createMissedRunsWriter(database);
-  const failingRows = createFailingTasksWriter(database);
+  const verifyRow = createRowVerifier(database.name);
+  const failingRows = createFailingTasksWriter(database, verifyRow);
   const putMissedDeadline = createMissedDeadlinesWriter(database);
   const keyTags = new KeyTagWriter(database, labelsInFile);
-  const verifyRow = createRowVerifier(database.name);
   const convertRuns = prepareRunConversion(database);
   const newTasks = createRowBatch(
     database,

@@ -63,7 +63,7 @@ function describeFailure({ cause, job, error_type }: ReportedIncident): string |
 }
 
 function describeTasks({ task_count, tasks: [first] }: ReportedIncident): string {
-  if (task_count > 1 || first === undefined) return `${task_count.toLocaleString('en-US')} tasks`;
+  if (task_count > 1 || first === undefined) return `${task_count} tasks`;
   const { id, namespace, key, name } = first;
   return `${namespace == null ? '' : `${namespace}/`}${name ?? key ?? id}`;
 }

@@ -13,8 +13,6 @@ const SLOW_PATH_MS = 1_000;
 export const isSlow = ({ p99_ms }: Pick<PathLatencyResponse, 'p99_ms'>): boolean => (p99_ms ?? 0) >= SLOW_PATH_MS;
 export const formatPath = ({ path }: Pick<PathLatencyResponse, 'path'>): string => path ?? 'other paths';
 
-export { formatTarget } from '../../tasks/callbacks/target-filter.ts';
-
 export const getAppTarget = ({ namespace, app }: { readonly namespace: string | null; readonly app: string }): string =>
   formatReceiverUrl(qualifyReceiverName(namespace ?? undefined, app));
 

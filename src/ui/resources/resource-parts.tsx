@@ -1,4 +1,5 @@
 import { ListOrdered } from 'lucide-preact';
+import { formatTarget } from '../../tasks/callbacks/target-filter.ts';
 import type { QueueResponse } from '../api/responses.ts';
 import type { FetchState } from '../api/use-fetch.ts';
 import { Alert } from '../components/alert.tsx';
@@ -11,7 +12,7 @@ import { type Column, Table } from '../components/table.tsx';
 import { useNow } from '../components/timestamp.tsx';
 import { limitUrl, targetUrl } from '../route.ts';
 import { getBlockingLimit, mergeQueues } from './merge-queues.ts';
-import { describeBlocker, formatTarget } from './resource-labels.ts';
+import { describeBlocker } from './resource-labels.ts';
 
 /** Components that the pages of several resources share. */
 

@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { formatTarget } from '../../tasks/callbacks/target-filter.ts';
 import { TARGET_CONCURRENCY_MAX } from '../../tasks/cluster/named-limits.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
@@ -10,7 +11,6 @@ import { Dialog } from '../components/dialog.tsx';
 import { FormField } from '../components/field.tsx';
 import { useHasRole, useUser } from '../components/permission.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
-import { formatTarget } from './resource-labels.ts';
 import { hasNoWorker } from './target-stats.tsx';
 
 interface TargetActionProps {

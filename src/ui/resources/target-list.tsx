@@ -1,5 +1,6 @@
 import { Boxes, Globe } from 'lucide-preact';
 import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { formatTarget } from '../../tasks/callbacks/target-filter.ts';
 import type { TargetUsageResponse } from '../api/responses.ts';
 import { formatMilliseconds } from '../components/numbers.ts';
 import { PageHeader } from '../components/page-header.tsx';
@@ -8,15 +9,7 @@ import { EmptyState } from '../components/placeholders.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import type { PageContext } from '../page.ts';
 import { targetUrl } from '../route.ts';
-import {
-  describeCondition,
-  formatPath,
-  formatTarget,
-  HTTP_TERMS,
-  isSlow,
-  JOB_TERMS,
-  type TargetTerms,
-} from './resource-labels.ts';
+import { describeCondition, formatPath, HTTP_TERMS, isSlow, JOB_TERMS, type TargetTerms } from './resource-labels.ts';
 import { Blocker, countColumn, FetchStatus, OLDEST_COLUMN, SlotUsage } from './resource-parts.tsx';
 import { Condition, hasNoWorker, latencyColumn, Since, useTargetStats } from './target-stats.tsx';
 import { WorkerProcesses } from './worker-processes.tsx';

@@ -1,5 +1,6 @@
 import { Timer } from 'lucide-preact';
 import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { formatTarget } from '../../tasks/callbacks/target-filter.ts';
 import type { PathLatencyResponse, TargetUsageResponse } from '../api/responses.ts';
 import { Alert } from '../components/alert.tsx';
 import { Badge } from '../components/badge.tsx';
@@ -15,15 +16,7 @@ import { useTitle } from '../components/title.ts';
 import type { PageContext } from '../page.ts';
 import { inspectorUrl, runsUrl } from '../route.ts';
 import { describeFailureReason } from '../tasks/run-labels.ts';
-import {
-  countUnpaused,
-  formatPath,
-  formatTarget,
-  HTTP_TERMS,
-  isSlow,
-  JOB_TERMS,
-  type TargetTerms,
-} from './resource-labels.ts';
+import { countUnpaused, formatPath, HTTP_TERMS, isSlow, JOB_TERMS, type TargetTerms } from './resource-labels.ts';
 import { Bar, countColumn, FetchStatus, listBacklogFigures, QueuesPanel } from './resource-parts.tsx';
 import { ResourceTasks } from './resource-tasks.tsx';
 import { TargetActions } from './target-actions.tsx';

@@ -4,8 +4,6 @@ import { describeDeferral, describeWithheld, formatWaitDuration } from '../../ta
 import type { Attempt, LastRun } from '../api/responses.ts';
 import { formatRelativeTime } from '../components/relative-time.ts';
 
-export { describeAttemptError };
-
 const REMEDIES: Readonly<Record<string, string>> = {
   target_down: 'When the target has recovered, retry the run under',
   given_up: 'If the run is still needed, retry it under',
