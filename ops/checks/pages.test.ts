@@ -195,7 +195,7 @@ describe('the dashboard, full checks', () => {
     );
     const { page } = await openPage(t, browser, `${node.url}/#/tasks/${id}`);
     await page.getByRole('button', { name: 'Pause' }).click();
-    await page.getByText('Paused. No callbacks are sent until you resume it.').waitFor();
+    await page.getByText('Paused. No runs start until you resume it.').waitFor();
     const [atPause, beats] = [count('silent'), count('beat')];
     await until(
       () => count('beat') > beats + 2,
