@@ -168,7 +168,7 @@ test('the cluster page shows killed nodes as unresponsive, and finally its own n
     .waitFor();
   await page.getByText(/^n\d is unreachable$/).waitFor();
   assert.notEqual(await cluster.leader(), leader);
-  await page.getByRole('row').getByText('leader').waitFor();
+  await page.getByRole('row').getByText('leader', { exact: true }).waitFor();
   assert.equal(await page.getByRole('alert').count(), 0, 'one lost node is a warning');
   await cluster.kill(other, 'SIGKILL');
   const age = new RegExp(`^Showing the state of ${viewer} as of \\d\\d:\\d\\d\\.$`);
