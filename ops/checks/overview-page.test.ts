@@ -164,6 +164,7 @@ test('failed jobs are one incident per error type, which Retry or Discard ends',
     const title = `Jobs failing: shop:charge (${error})`;
     await page.getByRole('button', { name: `${action}: ${title}` }).click();
     await page.getByRole('button', { name: `${action} ${runs}` }).click();
+    await page.getByRole('dialog').getByRole('button', { name: 'Close' }).click();
     await page.getByText(title).first().waitFor({ state: 'detached' });
   }
   assert.deepEqual(pageErrors, []);
