@@ -17,8 +17,12 @@ const NAME_SQL = `(definition ->> '$.definition.name')`;
 const COLON_SQL = `instr(${NAME_SQL}, ':')`;
 export const APP_SQL = `substr(${NAME_SQL}, 1, ${COLON_SQL} - 1)`;
 const JOB_SQL = `substr(${NAME_SQL}, ${COLON_SQL} + 1)`;
+/** `JOB_TYPE_PATTERN`, because SQLite has no regular expressions. */
+const IS_VALID_JOB_SQL = `length(${JOB_SQL}) <= 64
+  AND ${JOB_SQL} GLOB '[A-Za-z0-9]*' AND ${JOB_SQL} NOT GLOB '*[^A-Za-z0-9._-]*'`;
 
 /** `getJobType` and `isOneTimeJob` for a row of `definitions`. */
 export const JOB_TYPE_SQL = `iif(${COLON_SQL} > 1
-  AND definition ->> '$.definition.callback.url' = 'xcron://' || ${APP_SQL} || '/' || ${JOB_SQL}, ${JOB_SQL}, NULL)`;
+  AND definition ->> '$.definition.callback.url' = 'xcron://' || ${APP_SQL} || '/' || ${JOB_SQL}
+  AND ${IS_VALID_JOB_SQL}, ${JOB_SQL}, NULL)`;
 export const IS_ONE_TIME_JOB_SQL = `(definition ->> '$.definition.schedule.kind' IS 'once' AND ${JOB_TYPE_SQL} IS NOT NULL)`;

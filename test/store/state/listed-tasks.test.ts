@@ -22,12 +22,12 @@ const OTHERS = [
 ];
 const LISTED = { excludesOneTimeJobs: true };
 
-async function createStore(t: TestContext, jobs: number) {
+async function createStore(t: TestContext, jobs: number, others = OTHERS) {
   const directory = temporaryDirectory();
   t.after(() => removeDirectory(directory));
   const path = groupPaths(directory).state;
   const given = new Scenario();
-  const ids = [...OTHERS, ...Array(jobs).fill(JOB), ...OTHERS].map((fields) => given.create(fields).taskId);
+  const ids = [...others, ...Array(jobs).fill(JOB), ...others].map((fields) => given.create(fields).taskId);
   async function write(): Promise<void> {
     const projection = await openManualFlushProjection(directory);
     for (let at = projection.appliedIndex; at < given.entries.length; at += 1)
@@ -114,4 +114,14 @@ test('verification detects a missing and an extra row', async (t) => {
   assert.equal(verifyStateFile(path).corruptRows, 2 * OTHERS.length);
   withFile((file) => file.exec('INSERT INTO listed_tasks SELECT id FROM tasks'));
   assert.equal(verifyStateFile(path).corruptRows, 1);
+});
+
+test('the backfill and the search agree with getJobType on which names are job types', async (t) => {
+  const names = ['mail/send', 'a:b', '_send', '-', '', 'é', 'x'.repeat(65), 'x'.repeat(64), '0A.b_c-d'];
+  const tasks = names.map((name) => task(`app:${name}`, `xcron://app/${name}`));
+  const { path, write, withFile, check } = await createStore(t, 1, tasks);
+  withFile((file) => file.exec(`DELETE FROM meta WHERE name = '${LISTED_TASKS_MARKER}'`));
+  await write();
+  assert.equal(verifyStateFile(path).corruptRows, 0);
+  for (const filter of [LISTED, { app: 'app' }, { job: '-' }, { job: 'mail/send' }]) check(filter);
 });
