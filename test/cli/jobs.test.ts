@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { defineJob, type JobRun, SnoozeError } from '../../src/client/client.ts';
+import { connect, defineJob, type JobRun, SnoozeError } from '../../src/client/client.ts';
 import { startNode } from '../../src/embedded/embedded.ts';
 import { createScopedNode } from '../../src/node/scoped-node.ts';
 import { until } from '../e2e/node-process.ts';
@@ -105,4 +105,35 @@ test('a run that a policy skipped is missed on a terminal, with its reason', asy
   assert.match(out, / missed /);
   assert.match(err, /^Run 1 was missed: target_down$/m);
   assert.match((await piped('task history key:sync')).out, / skipped /);
+});
+
+/** Leaves one dead letter of the job type `mail` in each app. */
+async function startWithDeadLetters(t: TestContext, apps: readonly { name: string; namespace?: string }[]) {
+  const { url, stop } = await startNode({});
+  t.after(stop);
+  const mail = defineJob('mail', { retry: { attempts: 1 }, run: () => Promise.reject(new Error('no address')) });
+  for (const { name, ...scope } of apps) {
+    const app = connect({ url, ...scope }).app(name, { mail });
+    const worker = await app.work({ onError: () => {} });
+    await assert.rejects((await app.mail.enqueue({})).result());
+    await worker.stop();
+  }
+  return async (command: string) => (await connectCli(url).piped(command)).out;
+}
+
+test('--job selects the dead letters of one app’s job type', async (t) => {
+  const xcron = await startWithDeadLetters(t, [{ name: 'shop' }, { name: 'blog' }]);
+  assert.equal(await xcron('task discard --job shop:mail'), '1 run discarded');
+  assert.equal(await xcron('task retry --job blog:mail'), '1 run retried');
+});
+
+test('discarding by a worker name keeps the dead letters of longer names and other namespaces', async (t) => {
+  const xcron = await startWithDeadLetters(t, [
+    { name: 'shop' },
+    { name: 'shop-2' },
+    { name: 'shop', namespace: 'eu' },
+  ]);
+  assert.equal(await xcron('task retry --target xcron://shop --dry-run'), '3 runs would be retried');
+  for (const worker of ['shop', 'shop-2', 'shop.eu'])
+    assert.equal(await xcron(`task discard --target xcron://${worker}`), '1 run discarded');
 });

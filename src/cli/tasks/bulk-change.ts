@@ -44,7 +44,13 @@ const UNAVAILABLE_WAIT_MS_MAX = 60_000;
 const UNAVAILABLE_RETRY_MS = 500;
 
 function toApiFilter({ tag, name, state, health, target, job, errorType, all, taskId }: TaskFilterOptions): object {
-  return { tag, name, state, health, target, job, error_type: errorType, all, task_id: taskId };
+  return { tag, name, state, health, target, ...toJobFilter(job), error_type: errorType, all, task_id: taskId };
+}
+
+/** The API takes the two parts of `APP:NAME` separately. */
+function toJobFilter(job: string | undefined): object {
+  const colon = job?.indexOf(':') ?? -1;
+  return job === undefined || colon < 0 ? { job } : { app: job.slice(0, colon), job: job.slice(colon + 1) };
 }
 
 export const hasTaskFilter = (options: TaskFilterOptions): boolean =>

@@ -37,6 +37,7 @@ import {
   getCallbackOrigin,
   matchesFailureFilter,
   matchesLastAttempt,
+  narrowToWorker,
   parseFailureRange,
   scanFailures,
 } from './failure-filter.ts';
@@ -266,6 +267,7 @@ function createBulkHandler(type: RunCommandType): ApiRoute['handle'] {
     const { all = false, ...criteria } = filter;
     if (Object.keys(criteria).length === 0 && !all)
       return fieldError('validation_failed', '/filter', 'must select runs, or be {"all": true}');
+    const taskFilter = type === 'DiscardRun' ? narrowToWorker(filter) : filter;
     const range = parseFailureRange(filter);
     if (!range.ok) return range.error;
     const { fromMs } = range.value;
@@ -288,7 +290,7 @@ function createBulkHandler(type: RunCommandType): ApiRoute['handle'] {
       const inRange = rows.filter(({ execution }) => (execution.endedAtMs ?? 0) >= fromMs);
       const matching = inRange.filter(
         ({ task, execution }) =>
-          matchesFailureFilter(task, filter) && matchesLastAttempt(filter, execution.attempts.at(-1)),
+          matchesFailureFilter(task, taskFilter) && matchesLastAttempt(filter, execution.attempts.at(-1)),
       );
       const commands = matching.map(({ execution: { taskId, run } }) => ({ type, taskId, run, version: null }));
       const submitted = isDryRun ? [] : await submitAll(commands, context);

@@ -109,7 +109,7 @@ describe('bulk task actions', () => {
   test('--job and --error-type select dead letters exactly', async (t) => {
     const node = await startFakeNode(t, () => bulkResponse(3, 3));
     await runCliInProcess(['task', 'discard', '--job', 'shop:mail', '--error-type', 'TypeError', '--server', node.url]);
-    assert.deepEqual(JSON.parse(node.requests[0].body).filter, { job: 'shop:mail', error_type: 'TypeError' });
+    assert.deepEqual(JSON.parse(node.requests[0].body).filter, { app: 'shop', job: 'mail', error_type: 'TypeError' });
   });
 
   test('task retry retries one dead letter by run number, or all dead letters of a target', async (t) => {
