@@ -142,7 +142,10 @@ export const IMPORT_EXCEPTIONS: Readonly<Record<string, string>> = {
   'src/store/state/queries/* → src/tasks/callbacks/target-filter.ts': 'the task search calls the predicate from SQL',
   'src/store/state/queries/retention.ts → src/tasks/occurrences/clock-jumps.ts':
     'the age of a run excludes forward clock steps',
-  'src/store/state/job-counter.ts → src/tasks/jobs/job-type.ts': 'the overlay counts tasks by job type',
+  'src/store/state/* → src/tasks/jobs/job-type.ts': 'tasks are counted by job type, and listed without one-time jobs',
+  'src/store/state/task-filter.ts → src/tasks/jobs/name-filter.ts': 'tasks and runs match names with one predicate',
+  'src/store/state/queries/* → src/tasks/jobs/name-filter.ts':
+    'a search scans for the name that the predicate requires',
   'src/store/state/job-counter.ts → src/tasks/callbacks/receiver.ts': 'a job type is identified by its resolved URL',
   'src/store/state/compact-run.ts → src/tasks/execution.ts': 'a compact run omits the id that its due time implies',
   'src/store/state/projection-flush.ts → src/tasks/retention/run-conversion.ts':
