@@ -56,9 +56,6 @@ export function formatDateTime(atMs: number): string {
 export const formatDateTimeWithZone = (atMs: number): string =>
   `${formatDateTime(atMs)} ${formatDisplayZoneName(atMs)}`;
 
-/** Formats hours and minutes, for views that show the time zone separately. */
-export const formatTimeOfDay = (atMs: number): string => formatDateTime(atMs).slice(11, 16);
-
 /** Formats the start of a condition as a time of day, with the day if it was not today. */
 export function formatStartTime(atMs: number, nowMs: number): string {
   const [day = '', time = ''] = formatDateTime(atMs).split(' ');
