@@ -17,13 +17,13 @@ const PACKAGED = /^(?:package\.json|npm-shrinkwrap\.json|[A-Z]+\.md|LICENSE|docs
 const LINKED_PAGES = /^(?:ops|src|test)\/[\w/-]+\.md$/;
 const OPERATIONS = /^ops\/(?:runbook\.md|(?:systemd|prometheus|grafana)\/[\w.-]+)$/;
 /** The client files that users of other languages copy. */
-const CLIENTS = /^clients\/(?:python\/xcron\.py|go\/xcron\.go)$/;
+const CLIENTS = /^clients\/(?:python\/xcron\.py|go\/(?:xcron\.go|jobs\.go|go\.mod))$/;
 const COMPILED = /^dist\/(?:src|machines)\/.+\.js$/;
 const PAGES = /^dist\/ui\/(?:[\w-]+\.(?:html|js|svg)|licenses\.txt|alone\/(?:debugger|sandbox)\.html|assets\/[\w.-]+)$/;
 const LAUNCHER =
   /^src\/cli\/(?:xcron\.mjs|launch\/(?:build|child|install|launch|runtime)\.mjs|launch\/follow-launcher\.cjs)$/;
 /** The type declarations of the public modules. */
-const TYPES = /^dist\/types\/(?:(?:client|embedded|webhook)\/)?[\w-]+\.d\.ts$/;
+const TYPES = /^dist\/types\/(?:(?:(?:client|embedded|webhook)\/)?[\w-]+|text\/try-parse-json)\.d\.ts$/;
 const NOT_IN_PRODUCTION = /^dist\/src\/sim\//;
 
 const INSTALL = ['install', '--no-audit', '--no-fund', '--prefer-offline'];
