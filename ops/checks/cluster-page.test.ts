@@ -91,7 +91,7 @@ test('the dashboard pauses a single task, and pauses and resumes all scheduling'
   await waitForFires(pausedTask.taskId, 1);
   const { page, pageErrors } = await openPage(t, browser, `${url}/#/tasks/${pausedTask.taskId}`);
   await page.getByRole('button', { name: 'Pause', exact: true }).click();
-  await page.getByText('Paused. No callbacks are sent until you resume it.').waitFor();
+  await page.getByText('Paused. No runs start until you resume it.').waitFor();
   const paused = countFires(pausedTask.taskId);
   await waitForFires(other.taskId, 2);
   assert.equal(countFires(pausedTask.taskId), paused);

@@ -315,7 +315,7 @@ function listViews(taskId: string, target: string): Readonly<Record<string, View
     now: {
       path: '/',
       heading: 'Incidents',
-      open: (page) => press(page, 'Table: Errors'),
+      open: (page) => press(page, 'Table: Activity'),
     },
     shortcuts: { path: '/', heading: 'Overview', open: openDialog('Keyboard shortcuts') },
     search: { path: '/', heading: 'Overview', open: openDialog('Search') },
