@@ -2,7 +2,7 @@ import { render } from 'preact';
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
 import { isReceiverUrl } from '../tasks/callbacks/receiver.ts';
 import { ClusterPage } from './cluster/cluster-page.tsx';
-import { ClusterStatusProvider } from './cluster/cluster-status-provider.tsx';
+import { ClusterStatusMonitor, ClusterStatusProvider } from './cluster/cluster-status-provider.tsx';
 import { PageLayout } from './components/layout.tsx';
 import { useSelectedNamespace } from './components/namespace.tsx';
 import { RequireEditor, RoleProvider } from './components/permission.tsx';
@@ -85,12 +85,13 @@ function Dashboard({ page }: { readonly page: PageContext }) {
   const isWorkerPage = route.page === 'target' && isReceiverUrl(route.name);
   return (
     <RoleProvider page={page}>
-      <PageLayout page={page} section={isWorkerPage ? 'workers' : SECTION_BY_PAGE[route.page]}>
-        <ClusterStatusProvider page={page}>
+      <ClusterStatusProvider>
+        <PageLayout page={page} section={isWorkerPage ? 'workers' : SECTION_BY_PAGE[route.page]}>
+          <ClusterStatusMonitor page={page} />
           <Content key={namespace} page={page} route={route} />
           <GlobalSearch page={page} />
-        </ClusterStatusProvider>
-      </PageLayout>
+        </PageLayout>
+      </ClusterStatusProvider>
     </RoleProvider>
   );
 }

@@ -1,5 +1,5 @@
-import type { ComponentChildren } from 'preact';
-import { useEffect, useMemo, useState } from 'preact/hooks';
+import { type ComponentChildren, createContext } from 'preact';
+import { type Dispatch, type StateUpdater, useContext, useEffect, useMemo, useState } from 'preact/hooks';
 import type { RequestProblem } from '../api/problem.ts';
 import type { ClusterResponse, StatisticsResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
@@ -24,16 +24,24 @@ const DEGRADED_REFRESH_INTERVAL_MS = 1_000;
 
 const mayChangeLeader = ({ kind }: LiveEvent): boolean => kind === 'TermStarted' || kind === 'MembersChanged';
 
-/** Polls the cluster status for all components of a page, and shows a banner if there is no leader. */
-export function ClusterStatusProvider({
-  page,
-  children,
-}: {
-  readonly page: PageContext;
-  readonly children: ComponentChildren;
-}) {
-  const { client, events } = page;
+const SetStatusContext = createContext<Dispatch<StateUpdater<LastKnownStatus | null>>>(() => {});
+
+/** Holds the cluster status for all components of a page, including the sidebar. */
+export function ClusterStatusProvider({ children }: { readonly children: ComponentChildren }) {
   const [status, setStatus] = useState<LastKnownStatus | null>(null);
+  return (
+    <SetStatusContext.Provider value={setStatus}>
+      <ClusterStatusContext.Provider value={status}>{children}</ClusterStatusContext.Provider>
+    </SetStatusContext.Provider>
+  );
+}
+
+/** Polls the cluster status while the user is signed in, and shows a banner if there is no leader. */
+export function ClusterStatusMonitor({ page }: { readonly page: PageContext }) {
+  const { client, events } = page;
+  const status = useContext(ClusterStatusContext);
+  const setStatus = useContext(SetStatusContext);
+  useEffect(() => () => setStatus(null), []);
   const { leader_id = '', members = [] } = status?.cluster ?? {};
   const isHealthy = leader_id !== null && members.every(({ alive }) => alive);
   const intervalMs = isHealthy ? REFRESH_INTERVAL_MS : DEGRADED_REFRESH_INTERVAL_MS;
@@ -43,11 +51,10 @@ export function ClusterStatusProvider({
     if (value !== null) setStatus((before) => nextLastKnownStatus(before, value, Date.now()));
   }, [value]);
   return (
-    <ClusterStatusContext.Provider value={status}>
+    <>
       {isLeaderless(status) && problem === null ? <NoLeaderAlert page={page} status={status} /> : null}
       {problem?.code === 'no_leader' ? <UnverifiedTokenAlert problem={problem} /> : null}
-      {children}
-    </ClusterStatusContext.Provider>
+    </>
   );
 }
 

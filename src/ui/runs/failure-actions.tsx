@@ -157,7 +157,9 @@ function ActionDialog({ client, action, filter, description, onClose, onDone }: 
         <Button onClick={onClose}>{state === 'asking' ? 'Cancel' : state === 'busy' ? 'Stop' : 'Close'}</Button>
         {state !== 'asking' || value === null || confirmation === null ? null : (
           <Button kind={kind} disabled={confirmation.runs === 0} onClick={() => void apply(value)}>
-            {confirmation.runs === 0 ? verb : `${verb} ${pluralize(confirmation.runs, 'run', 'runs')}`}
+            {confirmation.runs === 0 || value.next_cursor !== null
+              ? verb
+              : `${verb} ${pluralize(confirmation.runs, 'run', 'runs')}`}
           </Button>
         )}
       </div>
