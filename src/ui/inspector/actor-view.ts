@@ -7,6 +7,8 @@ export interface ActorView {
   readonly status:
     | { readonly kind: 'state'; readonly state: string }
     | { readonly kind: 'no actor' | 'unreachable' | 'no data'; readonly explanation: string };
+  /** Why the actor is in its current state, and what it waits for. */
+  readonly why?: Explanation;
   /** Oldest first. */
   readonly events: readonly ActorEvent[];
   /** Describes what `events` omits. */
@@ -24,6 +26,18 @@ export interface ActorEvent {
   readonly to: string | null;
   readonly detail?: string;
   readonly href?: string;
+  /** The data of the event, without bodies or headers. */
+  readonly payload?: readonly ContextEntry[];
+  /** The context after the event. An entry is omitted if its value at that time is unknown. */
+  readonly context?: readonly ContextEntry[];
+  /** Why the actor was in the state after this event. */
+  readonly why?: Explanation;
+}
+
+/** One sentence, with links to the actors that it refers to. */
+export interface Explanation {
+  readonly text: string;
+  readonly links: readonly { readonly label: string; readonly href: string }[];
 }
 
 export type ContextEntry = readonly [name: string, value: string | number | boolean | null, href?: string];
