@@ -70,7 +70,7 @@ describe('the task page and the run page of a job', () => {
     await page.goBack();
     await press(page, 'More actions');
     await press(page, 'Custom run');
-    await page.getByLabel('Input for a manual run').fill('{"who": "Grace"}');
+    await page.getByLabel('Payload for a manual run').fill('{"who": "Grace"}');
     await press(page, 'Run with this input');
     await page.getByText('"greeted": "Grace"').waitFor();
   });

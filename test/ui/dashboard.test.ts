@@ -94,7 +94,7 @@ describe('the dashboard in a browser', () => {
     await page.goto(`${open.url}/#/tasks`);
     await page.getByText('waiting for its target: 502').first().waitFor();
     await page.goto(`${open.url}/#/tasks/${first?.taskId}`);
-    await page.getByText('Waiting runs will be sent').waitFor();
+    await page.getByText('Queued runs will be sent').waitFor();
     await page
       .getByText(/^Next attempt/)
       .first()
@@ -107,7 +107,7 @@ describe('the dashboard in a browser', () => {
     });
     await page.getByRole('button', { name: /^Retry now/ }).click();
     await page.getByRole('cell', { name: 'HTTP 200' }).waitFor();
-    await page.getByText('Waiting runs will be sent').waitFor({ state: 'hidden' });
+    await page.getByText('Queued runs will be sent').waitFor({ state: 'hidden' });
     assert.deepEqual(pageErrors, []);
   });
 

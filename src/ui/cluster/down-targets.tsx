@@ -53,8 +53,8 @@ export function TargetDownAlert({
   return (
     <Alert kind="warn" title={`${formatTargetName(target)} ${describeOutage(target, nowMs)}`}>
       {target.state === 'down'
-        ? 'Waiting runs will be sent when the target recovers.'
-        : 'Waiting runs are being sent now.'}{' '}
+        ? 'Queued runs will be sent when the target recovers.'
+        : 'Queued runs are being sent now.'}{' '}
       <RetryTargetButton client={page.client} target={target} onDone={onDone} />
     </Alert>
   );

@@ -76,7 +76,7 @@ export function JobList({ page }: { readonly page: PageContext }) {
     state.reload();
   }
   const actionColumn: Column<JobTypeResponse> = {
-    title: 'Action',
+    title: 'Actions',
     isNumeric: true,
     cell(type) {
       const verb = type.app_paused ? 'Resume app' : type.paused ? 'Resume' : 'Pause';

@@ -1,3 +1,4 @@
+import { formatTarget } from '../../tasks/callbacks/target-filter.ts';
 import type { FailureCause, FailureCausesResponse } from '../api/responses.ts';
 import { formatTargetName } from '../cluster/target-labels.ts';
 import { pluralize } from '../components/numbers.ts';
@@ -12,7 +13,7 @@ export const formatCauseId = ({ target, reason, job, error_type }: CauseKey): st
 
 /** Describes a failure cause, such as `api.example returned 500`. */
 export function describeFailureCause({ target, reason, job, error_type }: CauseKey): string {
-  const subject = `${formatTargetName({ target })}${job === undefined ? '' : `/${job}`}`;
+  const subject = job === undefined ? formatTargetName({ target }) : `${formatTarget(target)}:${job}`;
   if (error_type !== undefined) return `${subject} threw ${error_type}`;
   const isStatus = /^\d+$/.test(reason);
   if (isStatus && job !== undefined) return `${subject} failed`;

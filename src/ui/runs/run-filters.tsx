@@ -68,15 +68,15 @@ export function RunFilters({ client, filter, view }: RunFiltersProps) {
     <search class="run-filters" aria-label="Filter runs">
       {typed.task === '' ? null : <Chip label="Task" value={taskLabel} onRemove={() => change({ task: '' })} />}
       {typed.job === '' ? null : <Chip label="Job" value={typed.job} onRemove={() => change({ job: '' })} />}
-      {renderInput('name', 'Name', 'Task or job')}
+      {renderInput('name', 'Name', 'contains …')}
       {view === 'runs' ? (
         <Select label="State" options={STATES} value={typed.state} onSelect={(state) => change({ state })} />
       ) : null}
-      {renderInput('tag', 'Tag', '')}
+      {renderInput('tag', 'Tag', 'is …')}
       {renderInput(
         'target',
         'Target',
-        'https://example.com',
+        'https://api.example',
         isValidTargetFilter(filter.target) ? undefined : 'must be a URL',
       )}
       <Select

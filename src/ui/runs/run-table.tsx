@@ -33,13 +33,7 @@ export function RunTable({ runs, isOneJobType }: RunTableProps) {
 }
 
 /** Lists runs of one task. */
-export function TaskRunTable({
-  runs,
-  isJob = false,
-}: {
-  readonly runs: readonly Execution[];
-  readonly isJob?: boolean;
-}) {
+export function TaskRunTable({ runs, isJob }: { readonly runs: readonly Execution[]; readonly isJob: boolean }) {
   return (
     <div class="run-table">
       <Table<Run> label="Runs" columns={buildRunColumns(useNow(), isJob)} rows={runs} keyOf={keyOf} />
@@ -124,7 +118,7 @@ const buildRunColumns = (nowMs: number, isJob: boolean): readonly Column<Run>[] 
     },
   },
   { title: 'Attempts', isNumeric: true, cell: (row) => (row.run === null ? 0 : (row.attempts.at(-1)?.number ?? 0)) },
-  { title: 'Result', cell: (row) => (row.run === null ? null : describeResult(row, isJob || 'job' in row)) },
+  { title: 'Outcome', cell: (row) => (row.run === null ? null : describeResult(row, isJob || 'job' in row)) },
 ];
 
 function WaitCell({ row, nowMs }: { readonly row: Run; readonly nowMs: number }) {

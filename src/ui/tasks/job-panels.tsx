@@ -12,14 +12,14 @@ import { Panel } from '../components/panel.tsx';
 import { Timestamp, useNow } from '../components/timestamp.tsx';
 
 /** Returns the JSON text that a handler receives. The body of a typed job wraps it in an envelope. */
-export const getJobInput = (task: Task, bodyText: string | null): string | null =>
+export const getJobPayload = (task: Task, bodyText: string | null): string | null =>
   bodyText === null || getJobType(task) === null ? bodyText : (extractJsonMemberText(bodyText, ['data']) ?? null);
 
 /** Takes JSON text instead of a value, because parsing would round large numbers. */
-export function JsonPanel({ title, text }: { readonly title: 'Input' | 'Result'; readonly text: string | null }) {
+export function JsonPanel({ title, text }: { readonly title: 'Payload' | 'Result'; readonly text: string | null }) {
   const copy = text === null ? undefined : <CopyButton text={text} subject={`the ${title.toLowerCase()}`} />;
   return (
-    <Panel title={title} icon={title === 'Input' ? LogIn : LogOut} actions={copy} isPadded>
+    <Panel title={title} icon={title === 'Payload' ? LogIn : LogOut} actions={copy} isPadded>
       {text === null ? <p class="quiet">None</p> : <pre class="code">{prettyPrintJson(text)}</pre>}
     </Panel>
   );

@@ -22,7 +22,7 @@ import type { PageContext } from '../page.ts';
 import { inspectorUrl, runUrl } from '../route.ts';
 import { deriveRunPath } from '../statechart/run-path.ts';
 import { AttemptList, NextAttempt, RunBadge, TriggerBadges } from './executions.tsx';
-import { getJobInput, JobHeartbeats, JsonPanel } from './job-panels.tsx';
+import { getJobPayload, JobHeartbeats, JsonPanel } from './job-panels.tsx';
 import { describeRunStart } from './run-delays.ts';
 import { buildRunTimeline, getRunStartMs } from './run-timeline.ts';
 import { RunWaterfall, WithResourceLinks } from './run-waterfall.tsx';
@@ -131,7 +131,7 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
         ) : bodyText === null && execution.sent == null ? (
           <p class="quiet">No input is stored for this run.</p>
         ) : (
-          <JsonPanel title="Input" text={getJobInput(task.value, bodyText)} />
+          <JsonPanel title="Payload" text={getJobPayload(task.value, bodyText)} />
         )}
       </div>
       <Panel title="Statechart" icon={Workflow} note="The path that this run took">

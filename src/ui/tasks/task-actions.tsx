@@ -13,7 +13,7 @@ import { useHasRole } from '../components/permission.tsx';
 import { formatDateTimeWithZone } from '../components/relative-time.ts';
 import { TaskName } from '../components/task-name.tsx';
 import { formatDisplayZoneName } from '../components/time-zone.ts';
-import { getJobInput } from './job-panels.tsx';
+import { getJobPayload } from './job-panels.tsx';
 import { buildBackfillRequest, buildRunRequest, describeBackfill, validateBackfillRange } from './manual-runs.ts';
 
 interface TaskActionsProps {
@@ -160,14 +160,14 @@ interface RunDialogProps {
 
 /** The dialog for manual runs: one run with a different body, or a backfill of past due times. */
 function RunDialog({ client, task, act, onClose }: RunDialogProps) {
-  const [body, setBody] = useState(getJobInput(task, task.bodyText) ?? '');
+  const [body, setBody] = useState(getJobPayload(task, task.bodyText) ?? '');
   const job = getJobType(task);
   const noun = job === null ? 'body' : 'input';
   const request = buildRunRequest(body, job);
   return (
     <Dialog title="Manual run or backfill" onClose={onClose}>
       <FormField
-        label={`${job === null ? 'Body' : 'Input'} for a manual run`}
+        label={`${job === null ? 'Body' : 'Payload'} for a manual run`}
         problem={request.problem}
         hint="The task does not change."
       >

@@ -1,6 +1,7 @@
 import { Settings2 } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
 import { isReceiverUrl, resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
+import { formatTarget } from '../../tasks/callbacks/target-filter.ts';
 import { CALENDAR_NAME_PATTERN } from '../../tasks/fields/field-codecs.ts';
 import { getJobType } from '../../tasks/jobs/job-type.ts';
 import { DEFAULT_JOB_DEADLINE_MS, DEFAULT_RETRY_POLICY } from '../../tasks/limits.ts';
@@ -31,8 +32,8 @@ export function TaskDetails({ client, task }: TaskDetailsProps) {
   return (
     <Panel title="Task details" icon={Settings2} note="defaults are hidden" isPadded>
       <dl class="facts">
-        <Fact label={isJob ? 'Worker' : 'Target'}>
-          <a href={targetUrl(target)}>{target}</a>
+        <Fact label={isJob ? 'App' : 'Target'}>
+          <a href={targetUrl(target)}>{isJob ? formatTarget(target) : target}</a>
         </Fact>
         {job === null ? (
           <Fact label="Callback" isCode>

@@ -36,7 +36,7 @@ import {
   formatDueTimeRange,
   isMissedRunsRecord,
 } from './history-labels.ts';
-import { getJobInput, JobHeartbeats, JsonPanel } from './job-panels.tsx';
+import { getJobPayload, JobHeartbeats, JsonPanel } from './job-panels.tsx';
 import { NextRun } from './next-run.tsx';
 import { parseOneOffScheduleMs } from './schedule-text.ts';
 import { SchedulePreview, ScheduleText } from './schedule-views.tsx';
@@ -110,7 +110,7 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
       {isOneOff ? null : <HeatMapPanel page={page} task={task} />}
       <div class="task-page-columns">
         <div class="stack">
-          {isJob ? <JsonPanel title="Input" text={getJobInput(task, task.bodyText)} /> : null}
+          {isJob ? <JsonPanel title="Payload" text={getJobPayload(task, task.bodyText)} /> : null}
           <Fetched state={problem === null ? runs : { ...runs, problem: null }}>
             {({ items }) => (
               <TaskRuns
@@ -125,7 +125,9 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
         </div>
         <div class="stack">
           <TaskDetails client={client} task={task} />
-          {isFinished || preview === null ? null : <UpcomingRuns preview={preview} schedule={task.schedule} />}
+          {isFinished || onlyRun || preview === null ? null : (
+            <UpcomingRuns preview={preview} schedule={task.schedule} />
+          )}
           <TaskHistory page={page} taskId={taskId} />
         </div>
       </div>
