@@ -10,3 +10,10 @@ export function useHash(): string {
   }, []);
   return location.hash;
 }
+
+/** Changes the URL fragment without a history entry, and without moving the focus. */
+export function replaceHash(hash: string): void {
+  const oldURL = location.href;
+  history.replaceState(history.state, '', hash);
+  dispatchEvent(new HashChangeEvent('hashchange', { oldURL, newURL: location.href }));
+}

@@ -7,7 +7,6 @@ import type { PageContext } from '../page.ts';
 import { type ActorRef, parseActorLink } from './actor-link.ts';
 import { ActorList } from './actor-list.tsx';
 import { ActorPlaceholder, NodeActor, RunActor, TargetActor, TaskActor } from './actors.tsx';
-import './inspector.css';
 import type { MemberActorsResponse } from './responses.ts';
 import { type TargetStates, toScopedTargetStates } from './target-view.ts';
 
