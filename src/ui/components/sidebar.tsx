@@ -2,7 +2,6 @@ import {
   CalendarClock,
   CalendarDays,
   Cpu,
-  FlaskConical,
   Gauge,
   Globe,
   Layers,
@@ -45,11 +44,10 @@ const LINK_GROUPS = [
   [
     ['cluster', 'Cluster', './#/cluster', Server],
     ['debugger', 'Debugger', './debug', Workflow],
-    ['sandbox', 'Sandbox', './sandbox', FlaskConical],
   ],
 ] as const;
 
-export type NavSection = (typeof LINK_GROUPS)[number][number][0];
+export type NavSection = (typeof LINK_GROUPS)[number][number][0] | 'sandbox';
 
 /** The navigation, the signed-in user and the display settings. On a narrow screen, it is a bar at the top. */
 export function Sidebar({ page, section }: { readonly page: PageContext; readonly section: NavSection | null }) {

@@ -53,7 +53,6 @@ const STATIC_ENTRIES: readonly StaticEntry[] = [
   page('Calendars', '#/calendars', 'holidays'),
   page('Cluster', '#/cluster', 'members nodes leader'),
   page('Debugger', './debug', 'trace'),
-  page('Sandbox', './sandbox', 'raft election learn'),
   action('Pause all scheduling', pauseScheduling, 'operator', 'stop'),
   action('Resume all scheduling', resumeScheduling, 'operator', 'start continue'),
 ];
