@@ -1,4 +1,5 @@
-import type { TracedMessage, TraceRecord } from '../../trace/format.ts';
+import type { TraceRecord } from '../../trace/format.ts';
+import { listMessages } from '../sandbox/message-arrows.ts';
 
 interface MessageCounts {
   total: number;
@@ -17,14 +18,14 @@ export function sortCausally(lines: readonly TraceRecord[]): readonly number[] {
     const queue = queues.get(line.node ?? '') ?? [];
     queues.set(line.node ?? '', queue);
     queue.push(lineIndex);
-    for (const key of sentMessageKeys(line)) {
+    for (const { key } of listMessages(line).sent) {
       const counts = messages.get(key) ?? { total: 0, sent: 0, got: 0 };
       counts.total += 1;
       messages.set(key, counts);
     }
   }
   const isTooEarly = (line: TraceRecord): boolean =>
-    receivedMessageKeys(line).some((key) => {
+    listMessages(line).got.some(({ key }) => {
       const { total, sent, got } = messages.get(key) ?? { total: 0, sent: 0, got: 0 };
       return sent <= got && sent < total;
     });
@@ -41,19 +42,11 @@ export function sortCausally(lines: readonly TraceRecord[]): readonly number[] {
     first.next += 1;
     order.push(lineIndex);
     const line = lines[lineIndex] as TraceRecord;
-    for (const key of sentMessageKeys(line)) (messages.get(key) as MessageCounts).sent += 1;
-    for (const key of receivedMessageKeys(line)) {
+    for (const { key } of listMessages(line).sent) (messages.get(key) as MessageCounts).sent += 1;
+    for (const { key } of listMessages(line).got) {
       const counts = messages.get(key);
       if (counts !== undefined) counts.got += 1;
     }
   }
   return order;
 }
-
-const sentMessageKeys = (line: TraceRecord): readonly string[] =>
-  line.what === 'step' ? keysOf(line.sent, (peer) => `${line.node} ${peer}`) : [];
-const receivedMessageKeys = (line: TraceRecord): readonly string[] =>
-  line.what === 'step' ? keysOf(line.got, (peer) => `${peer} ${line.node}`) : [];
-
-const keysOf = (messages: readonly TracedMessage[] = [], route: (peer: string) => string): readonly string[] =>
-  messages.map(({ kind, peer, term, says }) => `${route(peer)} ${kind} ${term} ${JSON.stringify(says)}`);

@@ -2,8 +2,8 @@ import type { TraceHeader, TraceRecord } from '../../trace/format.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { Execution } from '../api/responses.ts';
 import { toTraceParams } from './live-trace.ts';
-import type { ElectionCoverage } from './replay-arrows.ts';
 import type { ReplayLink } from './replay-link.ts';
+import type { ElectionCoverage } from './replay-narration.ts';
 
 /** The trace lines that the nodes have retained for a past time range. */
 export interface HistoricalTrace {

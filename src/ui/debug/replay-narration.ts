@@ -1,23 +1,28 @@
 import type { RaftRole } from '../../raft/role.ts';
-import type { StepRecord, TracedRole, TraceRecord, TransitionRecord } from '../../trace/format.ts';
-import type { MessageArrow } from '../sandbox/message-arrows.ts';
+import type { StepRecord, TracedRole, TraceRecord } from '../../trace/format.ts';
+import { ELECTION_MESSAGE_KINDS } from '../../trace/step-kinds.ts';
+import type { TraceTimeRange } from '../../trace/trace-page.ts';
+import { ArrowMatcher, type MessageArrow } from '../sandbox/message-arrows.ts';
 import { extractMemberNodeId, Narrator } from '../sandbox/narrator.ts';
-import type { SandboxNodeStatus } from '../sandbox/sandbox.ts';
+import type { NarratedMoment, SandboxNodeStatus } from '../sandbox/sandbox.ts';
 import { sortCausally } from './causal-order.ts';
-import { type ElectionCoverage, ReplayArrowMatcher } from './replay-arrows.ts';
 
-/** The narrated leadership changes of a real cluster. The lines of a node that has exited since then are missing. */
+/** For each node, the time range in which its trace has every election message. Other nodes may lack any record. */
+export type ElectionCoverage = ReadonlyMap<string, TraceTimeRange>;
+
+/**
+ * A message is lost only if the receiver's trace is complete from this long before it was sent until this long after,
+ * and does not have it. The margin covers clock skew and network latency.
+ */
+const LOSS_MARGIN_MS = 2_000;
+
+/** The narrated leadership changes of a real cluster. The lines of a node that is down are missing. */
 export interface ReplayNarration {
   readonly moments: readonly ReplayMoment[];
   readonly arrows: readonly MessageArrow[];
 }
 
-export interface ReplayMoment {
-  readonly atMs: number;
-  /** The node that the moment concerns, or null if it concerns the whole cluster. */
-  readonly node: string | null;
-  readonly sentence: string;
-  readonly nodes: readonly SandboxNodeStatus[];
+export interface ReplayMoment extends NarratedMoment {
   /** The index of the trace record that this step of the replay describes. */
   readonly line: number;
 }
@@ -32,7 +37,7 @@ export function narrateReplay(
   const lineIndexes = selectNarratedLines(allLines);
   const lines = lineIndexes.map((at) => allLines[at] as TraceRecord);
   const narrator = new Narrator('leaders');
-  const arrows = new ReplayArrowMatcher(coverage);
+  const arrows = new ArrowMatcher();
   const tracker = new NodeStatusTracker(nodes, lines);
   if (lines.length === 0) return { moments: [], arrows: [] };
   let last: ReplayMoment = {
@@ -46,7 +51,7 @@ export function narrateReplay(
   for (const at of sortCausally(lines)) {
     const line = lines[at] as TraceRecord;
     tracker.apply(line);
-    const sentence = line.what === 'move' ? describeLifecycleEvent(line) : narrator.narrate(line);
+    const sentence = narrator.narrate(line);
     arrows.add(line, moments.length, sentence !== null);
     if (sentence === null) continue;
     const atMs = Math.max(line.atMs, last.atMs);
@@ -63,7 +68,15 @@ export function narrateReplay(
     );
     moments.push({ ...last, node: null, sentence: `At the end, ${leader} is the leader.`, nodes: statuses });
   }
-  return { moments, arrows: arrows.finish() };
+  arrows.resolveUndelivered((arrow) => (isCovered(arrow, coverage) ? 'lost' : 'no-data'));
+  return { moments, arrows: arrows.all };
+}
+
+/** Whether the receiver's trace would have the message if it had arrived. */
+function isCovered({ kind, to, sentMs }: MessageArrow, coverage: ElectionCoverage): boolean {
+  const complete = coverage.get(to);
+  if (complete === undefined || !ELECTION_MESSAGE_KINDS.has(kind)) return false;
+  return complete.fromMs <= sentMs - LOSS_MARGIN_MS && complete.untilMs >= sentMs + LOSS_MARGIN_MS;
 }
 
 /**
@@ -83,18 +96,6 @@ function describeInitialLeader(nodes: readonly SandboxNodeStatus[]): string {
   const leader = nodes.find(({ role }) => role === 'leader')?.node;
   return leader === undefined ? 'At this time, there is no known leader.' : `At this time, ${leader} is the leader.`;
 }
-
-function describeLifecycleEvent({ machine, node, event }: TransitionRecord): string | null {
-  if (machine !== 'node') return null;
-  return Object.hasOwn(LIFECYCLE_LABELS, event) ? `${node} ${LIFECYCLE_LABELS[event]}.` : null;
-}
-
-const LIFECYCLE_LABELS: Readonly<Record<string, string>> = {
-  'xstate.init': 'starts with only the state on its disk',
-  READY: 'has caught up and accepts requests',
-  STOP: 'is shutting down',
-  STORAGE_FAILED: 'cannot write to its disk any more',
-};
 
 interface NodeStatus {
   readonly role: RaftRole | null;

@@ -1,19 +1,12 @@
 import type { ComponentChildren } from 'preact';
-import { useEffect, useMemo, useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import { Alert } from '../components/alert.tsx';
-import { pluralize } from '../components/numbers.ts';
-import { formatDateTime } from '../components/relative-time.ts';
 import type { PageContext } from '../page.ts';
-import { SequenceDiagram } from '../sandbox/moments.tsx';
-import { NodeHeader } from '../sandbox/node-card.tsx';
-import { getNodeStyle } from '../sandbox/node-labels.ts';
-import { PlaybackControls } from '../sandbox/playback-controls.tsx';
 import type { Debugger } from './debugger.ts';
 import { fetchHistoricalTrace, type HistoricalTrace, type TraceLoadError } from './historical-trace.ts';
 import type { PendingNavigation } from './leave-warning.ts';
 import { parseReplayLink } from './replay-link.ts';
-import { narrateReplay } from './replay-narration.ts';
-import { formatTraceTime } from './timestamps.ts';
+import { formatTimeRange, Replay } from './replay-view.tsx';
 
 /** The loading state of the historical trace that the page URL selects, or null if the URL selects none. */
 export type ReplayState = HistoricalTrace | TraceLoadError | 'reading' | null;
@@ -72,9 +65,6 @@ export function useHistoricalTrace(
   return past;
 }
 
-const formatTimeRange = ({ fromMs, toMs }: Pick<HistoricalTrace, 'fromMs' | 'toMs'>): string =>
-  `${formatDateTime(fromMs)} to ${formatDateTime(toMs).slice(11)}`;
-
 interface ReplayProps {
   readonly debug: Debugger;
   readonly past: Exclude<ReplayState, null>;
@@ -91,97 +81,15 @@ export function ReplayView({ debug, past, children }: ReplayProps) {
         {past.detail}
       </Alert>
     );
-  const { unreachableNodes, skipped, lines } = past;
-  const isRunRetained = past.run === null || debug.matches.length > 0;
   return (
     <>
-      {unreachableNodes.length === 0 ? null : (
-        <Alert
-          kind="warn"
-          title={`${unreachableNodes.join(', ')} ${unreachableNodes.length === 1 ? 'is' : 'are'} currently unreachable`}
-        >
-          What {unreachableNodes.length === 1 ? 'it' : 'they'} did is known only from the traces of the other nodes.
-        </Alert>
+      <Replay past={past} onSelect={(line) => debug.goToLine(line)} />
+      {past.lines.length === 0 ? null : (
+        <details class="inside" open={past.run !== null}>
+          <summary>Details: state machines and all retained messages</summary>
+          <div class="debugger">{children}</div>
+        </details>
       )}
-      {skipped === 0 ? null : (
-        <Alert kind="quiet" title={`${pluralize(skipped, 'line', 'lines')} omitted because of the size limit`}>
-          Elections and votes have priority, so mostly ordinary steps are missing.
-        </Alert>
-      )}
-      {lines.length > 0 && isRunRetained ? null : (
-        <Alert
-          kind="quiet"
-          title={`No trace is retained for ${past.run === null ? formatTimeRange(past) : 'this run'}`}
-        >
-          Nodes retain election traces for a day and other traces for a few minutes, until they restart.
-          {past.run === null ? '' : ' A busy node retains only a sample, without the data of large entries.'}
-        </Alert>
-      )}
-      {lines.length === 0 ? null : (
-        <NarratedReplay key={`${past.fromMs} ${past.toMs}`} debug={debug} past={past}>
-          {children}
-        </NarratedReplay>
-      )}
-    </>
-  );
-}
-
-function NarratedReplay({ debug, past, children }: ReplayProps & { readonly past: HistoricalTrace }) {
-  const { header, lines, run, coverage, fromMs } = past;
-  const { moments, arrows } = useMemo(
-    () => narrateReplay(header.nodes, lines, coverage, fromMs),
-    [header, lines, coverage, fromMs],
-  );
-  const [shown, setShown] = useState(1);
-  const [isPlaying, setPlaying] = useState(false);
-  const hasNarration = moments.length > 1;
-  const [isOpen, setOpen] = useState(run !== null || !hasNarration);
-  const { trace } = debug;
-  const last = moments[shown - 1] ?? moments.at(-1);
-  const show = (count: number): void => {
-    setShown(count);
-    debug.goToLine(moments[count - 1]?.line ?? 0);
-  };
-  if (trace === null) return null;
-  return (
-    <>
-      {last === undefined || (run !== null && !hasNarration) ? null : (
-        <div class="card world world-past" style={{ '--lanes': last.nodes.length }}>
-          <div class="nodes">
-            {last.nodes.map((seen) => (
-              <section key={seen.node} class={`node look-${getNodeStyle(seen)}`} aria-labelledby={`node-${seen.node}`}>
-                <NodeHeader status={seen} />
-              </section>
-            ))}
-          </div>
-          <SequenceDiagram
-            moments={moments.slice(0, shown)}
-            arrows={arrows}
-            clock={(atMs) => formatTraceTime(trace, atMs)}
-          />
-          <PlaybackControls
-            sentence={last.sentence}
-            isAtStart={shown === 1}
-            isAtEnd={shown >= moments.length}
-            isFinished={shown >= moments.length}
-            isPlaying={isPlaying}
-            setPlaying={setPlaying}
-            next={() => show(shown + 1)}
-            back={() => show(shown - 1)}
-            restart={() => show(1)}
-          />
-        </div>
-      )}
-      {arrows.some(({ hasNoData, isLost, sentAt }) => (hasNoData === true || isLost) && sentAt < shown) ? (
-        <p class="quiet small">
-          A grey dotted line means no data: the receiver’s trace is missing, so the message may have arrived. A cross
-          marks a lost message: the receiver’s trace is complete and does not contain it.
-        </p>
-      ) : null}
-      <details class="inside" open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}>
-        <summary>Details: state machines and all retained messages</summary>
-        {isOpen ? <div class="debugger">{children}</div> : null}
-      </details>
     </>
   );
 }

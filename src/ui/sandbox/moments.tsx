@@ -1,11 +1,9 @@
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { ArrowLayer } from './arrow-layer.tsx';
 import type { MessageArrow } from './message-arrows.ts';
+import { TARGET_LANE } from './message-arrows.ts';
 import { getNodeStyle, type NodeStyle } from './node-labels.ts';
-import type { NarratedStep } from './sandbox.ts';
-import { TARGET_LANE } from './simulated-target.ts';
-
-type NarratedMoment = Pick<NarratedStep, 'atMs' | 'node' | 'sentence' | 'nodes'>;
+import type { NarratedMoment } from './sandbox.ts';
 
 interface SequenceDiagramProps {
   readonly moments: readonly NarratedMoment[];
@@ -104,7 +102,7 @@ function MomentRow({ moment, time, hint, hasTarget }: MomentRowProps) {
 }
 
 /** Renders a sentence with the node's name in bold, because on a phone all sentences share one column. */
-function Sentence({ sentence, node }: Pick<NarratedStep, 'sentence' | 'node'>) {
+function Sentence({ sentence, node }: Pick<NarratedMoment, 'sentence' | 'node'>) {
   // A non-breaking space keeps a task's name on one line.
   const text = sentence.replace(/\b(task) (?=\d)/gi, '$1\u00a0');
   if (node === null || !text.startsWith(`${node} `)) return <>{text}</>;

@@ -26,6 +26,8 @@ export class Narrator {
   /** Returns the narration of a line, or null if the line is not significant. */
   narrate(line: TraceRecord): string | null {
     if (line.what === 'note') return this.#describeNote(line);
+    if (line.what === 'move' && line.machine === 'node' && Object.hasOwn(LIFECYCLE_LABELS, line.event))
+      return `${line.node} ${LIFECYCLE_LABELS[line.event]}.`;
     if (line.what !== 'step') return null;
     const state = this.#getOrCreateState(line.node);
     if (state.hasRestarted) for (const index of state.log.keys()) if (index > line.last) state.log.delete(index);
@@ -263,6 +265,13 @@ function explainVoteRejection(
     ? `the log of ${peer} is behind its own`
     : 'it knows of a later election';
 }
+
+const LIFECYCLE_LABELS: Readonly<Record<string, string>> = {
+  'xstate.init': 'starts with only the state on its disk',
+  READY: 'has caught up and accepts requests',
+  STOP: 'is shutting down',
+  STORAGE_FAILED: 'cannot write to its disk any more',
+};
 
 type NoteFields = NoteRecord['says'];
 

@@ -3,15 +3,15 @@ import type { Host } from '../../sim/host.ts';
 import { createTraceFile } from '../../sim/trace-file.ts';
 import { World } from '../../sim/world.ts';
 import type { Task } from '../../tasks/task.ts';
-import type { NoteRecord, TraceHeader, TraceRecord } from '../../trace/format.ts';
+import type { TraceHeader, TraceRecord } from '../../trace/format.ts';
 import { EntryDescriber, type EntryDescription } from './entry-describer.ts';
-import { type MessageArrow, MessageArrowMatcher } from './message-arrows.ts';
+import { ArrowMatcher, type MessageArrow, TARGET_LANE } from './message-arrows.ts';
 import { extractMemberNodeId, Narrator } from './narrator.ts';
 import type { PresetAction, PresetScenario } from './preset-scenarios.ts';
 import type { SandboxAction, SandboxActionKind, SandboxScenario } from './scenario.ts';
 import { SimulatedClients } from './simulated-clients.ts';
 import { canReach, SimulatedNode } from './simulated-node.ts';
-import { type Delivery, SimulatedTarget, TARGET_LANE } from './simulated-target.ts';
+import { type Delivery, SimulatedTarget } from './simulated-target.ts';
 import { describeIdleCluster, describeOpening } from './summaries.ts';
 
 /**
@@ -49,24 +49,26 @@ export interface SandboxNode extends SandboxNodeStatus {
   readonly log: readonly EntryDescription[];
 }
 
-/** One narrated step of a scenario. */
-export interface NarratedStep {
+/** One narrated step of a scenario or a replay. */
+export interface NarratedMoment {
   readonly atMs: number;
   /** The node that the moment concerns, `TARGET_LANE` for the target, or null if it concerns the whole cluster. */
   readonly node: string | null;
   readonly sentence: string;
-  /** Whether the cluster is idle, so that nothing more happens until the user acts. */
-  readonly isIdle: boolean;
   /** The state of all nodes after this moment. */
   readonly nodes: readonly SandboxNodeStatus[];
+}
+
+interface NarratedStep extends NarratedMoment {
+  /** Whether the cluster is idle, so that nothing more happens until the user acts. */
+  readonly isIdle: boolean;
 }
 
 export class Sandbox {
   readonly header: TraceHeader;
   readonly lines: TraceRecord[] = [];
   readonly moments: NarratedStep[] = [];
-  #messageArrows = new MessageArrowMatcher();
-  #callbackArrows = new CallbackArrows();
+  #arrows = new ArrowMatcher();
   readonly #world: World;
   readonly #cluster: SimulatedCluster;
   readonly #entries = new EntryDescriber();
@@ -119,8 +121,7 @@ export class Sandbox {
     this.#nowUs = fromUs;
     this.#fromUs = fromUs;
     this.moments.length = 0;
-    this.#messageArrows = new MessageArrowMatcher();
-    this.#callbackArrows = new CallbackArrows();
+    this.#arrows = new ArrowMatcher();
     this.#narrator.resetExplanations();
     this.#addMoment(null, describeOpening(this.nodes, this.#cluster.unfinishedTasks));
   }
@@ -137,7 +138,7 @@ export class Sandbox {
   }
 
   get arrows(): readonly MessageArrow[] {
-    return [...this.#messageArrows.all, ...this.#callbackArrows.all];
+    return this.#arrows.all;
   }
 
   /** The scenario: the actions executed so far, followed by the planned ones. */
@@ -226,26 +227,24 @@ export class Sandbox {
     const before = this.moments.length;
     const lines = this.lines.slice(this.#narratedLines);
     for (const line of lines) {
-      this.#messageArrows.trackDeliveries(line, this.moments.length);
       const sentence = this.#narrator.narrate(line);
+      this.#arrows.add(line, this.moments.length, sentence !== null);
       if (sentence === null) continue;
-      const moment = this.moments.length;
       this.#addMoment(
         line.what === 'note' && line.kind === 'callback received' ? TARGET_LANE : (line.node ?? null),
         sentence,
       );
-      this.#messageArrows.addArrows(line, moment, (to) => this.#canReach(line.node, to));
-      if (line.what === 'note') this.#callbackArrows.track(line, moment, (to) => this.#canReach(to, to));
     }
+    this.#arrows.resolveUndelivered((arrow) => (this.#canArrive(arrow) ? 'in-flight' : 'lost'));
     this.#lastNotes = lines.flatMap((line) => (line.what === 'note' ? [line.kind] : []));
     this.#narratedLines = this.lines.length;
     return this.moments.length > before;
   }
 
-  #canReach(from: string | undefined, to: string): boolean {
-    const { hosts } = this.#world;
-    const isReachable = (host: Host): boolean => host.process !== null && !this.#world.isCutOff(host);
-    return hosts.every((host) => (host.nodeId !== from && host.nodeId !== to) || isReachable(host));
+  /** The sandbox loses a message only if the network of either end is cut, or if the receiver is stopped. */
+  #canArrive({ from, to }: MessageArrow): boolean {
+    const ends = this.#world.hosts.filter(({ nodeId }) => nodeId === from || nodeId === to);
+    return !ends.some((host) => this.#world.isCutOff(host) || (host.nodeId === to && host.process === null));
   }
 
   #addMoment(node: string | null, sentence: string, isIdle = false): void {
@@ -292,40 +291,6 @@ export class Sandbox {
       case 'schedule':
         this.#requests.createTask(host, DUE_IN_MS[what]);
     }
-  }
-}
-
-/** Builds the arrows of callback requests and their responses, between the nodes and the target. */
-class CallbackArrows {
-  readonly all: MessageArrow[] = [];
-  /** The request or the response that is in flight, by attempt. */
-  readonly #inFlight = new Map<string, MessageArrow>();
-
-  /** Handles a note that was narrated as `moment`. */
-  track({ kind, node, atMs, says = {} }: NoteRecord, moment: number, isReachable: (node: string) => boolean): void {
-    const key = `${says.webhookId}/${says.attempt}`;
-    const sender = String(says.sender);
-    const add = (from: string, to: string): void => {
-      const arrow: MessageArrow = {
-        from,
-        to,
-        category: 'task',
-        sentAt: moment,
-        sentMs: atMs,
-        arrivedAt: null,
-        isLost: !isReachable(sender),
-      };
-      this.all.push(arrow);
-      this.#inFlight.set(key, arrow);
-    };
-    const arrow = this.#inFlight.get(key);
-    this.#inFlight.delete(key);
-    if (arrow !== undefined && kind === 'callback timed out') arrow.isLost = true;
-    else if (arrow !== undefined) Object.assign(arrow, { arrivedAt: moment, isLost: false });
-    if (kind === 'callback sent') add(sender, TARGET_LANE);
-    if (kind === 'callback received') add(TARGET_LANE, sender);
-    if (kind === 'stopped')
-      for (const response of this.#inFlight.values()) if (response.to === node) response.isLost = true;
   }
 }
 

@@ -2,9 +2,6 @@ import type { Host } from '../../sim/host.ts';
 import type { World } from '../../sim/world.ts';
 import type { AttemptOutcome } from '../../tasks/runs/outcome.ts';
 
-/** The name of the target's lane in the sequence diagram. */
-export const TARGET_LANE = 'target';
-
 const LATENCY_MS = 4;
 const PROCESSING_MS = 10;
 const TIMEOUT_MS = 200;
