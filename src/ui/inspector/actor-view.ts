@@ -26,7 +26,7 @@ export interface ActorEvent {
   readonly to: string | null;
   readonly detail?: string;
   readonly href?: string;
-  /** The data of the event, without bodies or headers. */
+  /** The data of the event, without header values. */
   readonly payload?: readonly ContextEntry[];
   /** The context after the event. An entry is omitted if its value at that time is unknown. */
   readonly context?: readonly ContextEntry[];

@@ -21,7 +21,7 @@ import {
   type TargetStates,
   toObservedEvent,
 } from './target-view.ts';
-import { buildAttemptView, buildExecutionView, buildTaskView } from './task-views.ts';
+import { buildAttemptView, buildExecutionView, buildTaskView, findAttemptTarget } from './task-views.ts';
 
 /** One component per kind of actor. Each loads the actor's state and keeps it current. */
 
@@ -143,7 +143,10 @@ export function RunActor({ page, actor, link }: ActorProps<Extract<ActorRef, { k
   if (run.value === null || task.value === null) return <ActorPlaceholder problem={run.problem ?? task.problem} />;
   const report =
     sender.problem === null ? sender.value?.items.find(({ node_id }) => node_id === attempt?.node_id) : undefined;
-  const views = [buildExecutionView(run.value, task.value), buildAttemptView(attempt, report ?? null)];
+  const views = [
+    buildExecutionView(run.value, task.value),
+    buildAttemptView(attempt, report ?? null, findAttemptTarget(task.value, run.value, attempt)),
+  ];
   const title = (
     <>
       Run {actor.run} of <TaskName task={task.value} />
@@ -152,7 +155,6 @@ export function RunActor({ page, actor, link }: ActorProps<Extract<ActorRef, { k
   return (
     <ActorPanel actor={actor} title={title} views={views} machine={link.machine} isOutdated={run.problem !== null}>
       <a href={`./${runUrl(actor.taskId, actor.run)}`}>Run page</a>
-      <a href={`#task=${actor.taskId}&run=${actor.run}`}>Trace of this run</a>
     </ActorPanel>
   );
 }

@@ -1,12 +1,29 @@
 import { resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
-import { describeWaitCause } from '../../tasks/runs/waits.ts';
 import type { Attempt, Execution, Task, TaskRecord } from '../api/responses.ts';
 import { formatTaskLabel } from '../components/names.ts';
 import { deriveAttemptPath, deriveRunPath, RELEASED, RESPONSE_STARTED } from '../statechart/run-path.ts';
 import { describeHistoryRecord } from '../tasks/history-labels.ts';
 import { formatActorLink } from './actor-link.ts';
 import { type ActorEvent, type ActorView, type ContextEntry, inState } from './actor-view.ts';
+import {
+  describeAttemptResult,
+  explain,
+  explainAttempt,
+  explainRun,
+  explainTask,
+  explainTransition,
+  formatTime,
+  linkToRun,
+} from './explanations.ts';
 import { describeMissingMember } from './node-views.ts';
+import {
+  deriveRunContexts,
+  deriveRunPayload,
+  deriveTaskContexts,
+  toNodeEntry,
+  toPayload,
+  toResultPayload,
+} from './past-context.ts';
 import type { MemberActors } from './responses.ts';
 
 /** The views of a task, a run and an attempt, derived from their stored state. */
@@ -27,11 +44,13 @@ export function buildTaskView(task: Task, records: readonly TaskRecord[], runs: 
   return {
     machine: 'task',
     status: inState(task.state),
-    events: deriveTaskEvents(records, runs),
+    why: explainTask(task, records, runs, findTargetName(task)),
+    events: deriveTaskEvents(task, records, runs),
     ...(task.run_count > runs.length ? { eventsNote: 'FIRE is listed only for the newest runs.' } : {}),
     context: [
       ['id', task.id],
       ['schedule', task.schedule],
+      ['timezone', task.timezone],
       ['next_at', task.next_at],
       ['version', task.version],
       ['run_count', task.run_count],
@@ -42,37 +61,52 @@ export function buildTaskView(task: Task, records: readonly TaskRecord[], runs: 
 }
 
 /** The history is bounded and does not record reopening, so the state between two events is null where it is not certain. */
-function deriveTaskEvents(records: readonly TaskRecord[], runs: readonly Execution[]): readonly ActorEvent[] {
+function deriveTaskEvents(
+  task: Task,
+  records: readonly TaskRecord[],
+  runs: readonly Execution[],
+): readonly ActorEvent[] {
   const rankOf = (item: TaskRecord | Execution): number => ('run' in item ? 1 : item.type === 'TaskCreated' ? 0 : 2);
   const timeOf = (item: TaskRecord | Execution): number => Date.parse('run' in item ? item.created_at : item.at);
   let state: string | null = null;
-  return [...records.filter(({ type }) => type !== 'ExecutionRequested'), ...runs.toReversed()]
-    .sort((one, other) => timeOf(one) - timeOf(other) || rankOf(one) - rankOf(other))
-    .map((item): ActorEvent => {
-      const event = 'run' in item ? toFireEvent(item, state) : toTaskEvent(item, state);
-      if (event.to !== null || event.event === 'UPDATE' || event.event === 'TaskReplanned')
-        state = event.to ?? (state === 'completed' ? null : state);
-      return event;
-    });
+  const history = [...records, ...runs.toReversed()].sort(
+    (one, other) => timeOf(one) - timeOf(other) || rankOf(one) - rankOf(other),
+  );
+  const contexts = deriveTaskContexts(task, history);
+  return history.flatMap((item, index): readonly ActorEvent[] => {
+    if ('type' in item && item.type === 'ExecutionRequested') return [];
+    const event = 'run' in item ? toFireEvent(item, state) : toTaskEvent(item, state);
+    if (event.to !== null || event.event === 'UPDATE' || event.event === 'TaskReplanned')
+      state = event.to ?? (state === 'completed' ? null : state);
+    return [{ ...event, context: contexts[index] ?? [] }];
+  });
 }
 
-const toFireEvent = ({ task_id, run, created_at }: Execution, state: string | null): ActorEvent => ({
-  at: created_at,
-  event: 'FIRE',
-  from: state === 'completed' ? state : 'scheduled',
-  to: 'scheduled',
-  detail: `run ${run}`,
-  href: formatActorLink({ kind: 'run', id: `${task_id}/${run}` }),
-});
+function toFireEvent(execution: Execution, state: string | null): ActorEvent {
+  const { task_id, run, created_at, trigger, scheduled_at } = execution;
+  const cause = trigger === 'schedule' ? 'The schedule created' : 'A client requested';
+  return {
+    at: created_at,
+    event: 'FIRE',
+    from: state === 'completed' ? state : 'scheduled',
+    to: 'scheduled',
+    detail: `run ${run}`,
+    href: formatActorLink({ kind: 'run', id: `${task_id}/${run}` }),
+    payload: toPayload({ run, trigger, scheduled_at }),
+    why: explain(`${cause} run ${run}, due at ${formatTime(scheduled_at)}.`, linkToRun(execution)),
+  };
+}
 
 function toTaskEvent(record: TaskRecord, state: string | null): ActorEvent {
-  const { at, type, by } = record;
+  const { at, type, by, changed, reason, through } = record;
   const take = (event: string, from: string | null, to: string | null, detail = `by ${by}`): ActorEvent => ({
     at,
     event,
     from,
     to,
     detail,
+    payload: toPayload({ by, changed: changed?.join(', '), reason, from: record.from, through }),
+    why: explain(`${describeHistoryRecord(record)}.`),
   });
   // A completed task that is finished or cancelled again has been reopened in between.
   const unfinished = state === 'completed' ? 'scheduled' : state;
@@ -99,37 +133,46 @@ function toTaskEvent(record: TaskRecord, state: string | null): ActorEvent {
 export function buildExecutionView(run: Execution, task: Task): ActorView {
   const { current, path, isPartial } = deriveRunPath(run, task.completion);
   const actor = { kind: 'run', id: `${run.task_id}/${run.run}` } as const;
-  const describe = (number: number, event: string): string => {
+  const target = findTargetName(task);
+  const contexts = deriveRunContexts(run, path);
+  const identity: readonly ContextEntry[] = [
+    ['task', formatTaskLabel(task), formatActorLink({ kind: 'task', id: task.id })],
+    ['trigger', run.trigger],
+    ['scheduled_at', run.scheduled_at],
+  ];
+  const events = path.map((step, index): ActorEvent => {
+    const { attempt: number, ...transition } = step;
     const attempt = run.attempts.find((one) => one.number === number);
-    if (attempt === undefined || event === 'AWAIT') return '';
-    if (event === 'CLAIM' || event === 'HOLD') return ` on ${attempt.node_id}`;
-    const result = attempt.status === null ? attempt.error : `HTTP ${attempt.status}`;
-    return result === null ? '' : `: ${result}`;
-  };
+    const calledTarget = findAttemptTarget(task, run, attempt);
+    const event = {
+      ...transition,
+      payload: deriveRunPayload(run, step, attempt),
+      context: [...(contexts[index] ?? []), ...identity],
+      why: explainTransition(step, attempt, calledTarget),
+    };
+    if (attempt === undefined) return event;
+    const result = step.event === 'AWAIT' ? null : describeAttemptResult(attempt, calledTarget);
+    const suffix = step.event === 'CLAIM' || step.event === 'HOLD' ? ` on ${attempt.node_id}` : result && `: ${result}`;
+    return {
+      ...event,
+      detail: `attempt ${number}${suffix ?? ''}`,
+      href: formatActorLink(actor, 'attempt', attempt.number),
+    };
+  });
   return {
     machine: 'execution',
     status: inState(current),
-    events: path.map(({ attempt, ...event }) =>
-      attempt === null
-        ? event
-        : {
-            ...event,
-            detail: `attempt ${attempt}${describe(attempt, event.event)}`,
-            href: formatActorLink(actor, 'attempt', attempt),
-          },
-    ),
+    why: explainRun(run, run.state === 'waiting' ? target : findAttemptTarget(task, run, run.attempts.at(-1))),
+    events,
     ...(isPartial ? { eventsNote: 'The oldest attempts are no longer retained.' } : {}),
-    context: [
-      ['task', formatTaskLabel(task), formatActorLink({ kind: 'task', id: task.id })],
-      ...targetEntry(task),
-      ['trigger', run.trigger],
-      ['scheduled_at', run.scheduled_at],
-      ...(run.queued == null ? [] : [['queued', describeWaitCause(run.queued).replaceAll('`', '')] as const]),
-      ['failures', run.failures],
-      ['next_attempt_at', run.next_attempt_at],
-      ['ended_at', run.ended_at],
-    ],
+    context: [...(contexts.at(-1) ?? []), ...identity, ...targetEntry(task)],
   };
+}
+
+/** Returns null if the task has changed since the attempt, and the callback of that version is not known. */
+export function findAttemptTarget(task: Task, { sent }: Execution, attempt: Attempt | undefined): string | null {
+  if (attempt === undefined || attempt.task_version === task.version) return findTargetName(task);
+  return sent?.task_version === attempt.task_version ? findTargetName({ ...task, callback: sent }) : null;
 }
 
 const LIVE_ATTEMPT_PATHS: Readonly<Record<string, readonly Omit<ActorEvent, 'at'>[]>> = {
@@ -138,28 +181,43 @@ const LIVE_ATTEMPT_PATHS: Readonly<Record<string, readonly Omit<ActorEvent, 'at'
 };
 
 /** `sender` is the report of the member that has the open attempt, or null until it has arrived. */
-export function buildAttemptView(attempt: Attempt | undefined, sender: MemberActors | null): ActorView {
+export function buildAttemptView(
+  attempt: Attempt | undefined,
+  sender: MemberActors | null,
+  target: string | null = null,
+): ActorView {
   const machine = 'attempt';
   if (attempt === undefined) {
     const explanation = 'This attempt has not been claimed, or is no longer retained.';
     return { machine, status: { kind: 'no actor', explanation }, events: [], context: [] };
   }
-  const context: readonly ContextEntry[] = [
+  const claim: readonly ContextEntry[] = [
     ['number', attempt.number],
-    ['node', attempt.node_id, formatActorLink({ kind: 'node', id: attempt.node_id })],
-    ...(['result', 'status', 'error', 'claimed_at', 'started_at', 'ended_at'] as const).map(
-      (name) => [name, attempt[name]] as const,
-    ),
+    toNodeEntry(attempt.node_id),
+    ['claimed_at', attempt.claimed_at],
   ];
+  const measured = ['status', 'error', 'started_at', 'ended_at'] as const;
+  const context: readonly ContextEntry[] = [
+    ...claim,
+    ['result', attempt.result],
+    ...measured.map((name) => [name, attempt[name]] as const),
+  ];
+  // The measurements are stored together, when the request has ended.
+  const openContext: readonly ContextEntry[] = [
+    ...claim,
+    ['result', 'open'],
+    ...measured.map((name) => [name, null] as const),
+  ];
+  const why = explainAttempt(attempt, target);
   const stored = deriveAttemptPath(attempt);
-  if (stored !== null) {
-    const endedAt = attempt.result === 'open' ? null : attempt.ended_at;
-    const events = stored.path.map((step) => ({ ...step, at: step.to === stored.current ? endedAt : null }));
-    return { machine, status: inState(stored.current), events, context };
-  }
-  const status = getLiveAttemptStatus(attempt, sender);
-  const path = status.kind === 'state' ? (LIVE_ATTEMPT_PATHS[status.state] ?? []) : [];
-  return { machine, status, events: path.map((step) => ({ ...step, at: null })), context };
+  const status = stored === null ? getLiveAttemptStatus(attempt, sender) : inState(stored.current);
+  const path = stored?.path ?? (status.kind === 'state' ? LIVE_ATTEMPT_PATHS[status.state] : undefined) ?? [];
+  const events = path.map((step): ActorEvent => {
+    if (step.to !== stored?.current) return { ...step, at: null, context: openContext };
+    const at = attempt.result === 'open' ? null : attempt.ended_at;
+    return { ...step, at, payload: toResultPayload(attempt), context, why };
+  });
+  return { machine, status, why, events, context };
 }
 
 function getLiveAttemptStatus({ result, node_id }: Attempt, sender: MemberActors | null): ActorView['status'] {

@@ -1,0 +1,44 @@
+import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import type { Task } from '../api/responses.ts';
+
+/** A part of a phrase that can be linked. The label of a limit or a target is its name. */
+export interface Subject {
+  readonly kind: 'limit' | 'target' | 'cluster';
+  readonly label: string;
+}
+
+/** Describes why a task is not healthy, as the parts of one phrase. */
+export function describeHealthCause({ kind, name }: NonNullable<Task['health_cause']>): readonly (string | Subject)[] {
+  const named = (noun: string, subject: Subject['kind'] = 'target'): readonly (string | Subject)[] =>
+    name === null ? [`its ${noun}`] : [`${noun} `, { kind: subject, label: name }];
+  switch (kind) {
+    case 'missed_deadline':
+      return ['no run succeeded before the success deadline'];
+    case 'target_down':
+      return [...named('target'), ' is down'];
+    case 'no_worker':
+      return [...named('worker'), ' is not connected'];
+    case 'failed_runs':
+      return name !== null && isReceiverUrl(name)
+        ? ['the latest attempt failed']
+        : ['the latest request to ', ...named('target'), ' failed'];
+    case 'notification_failed':
+      return ['this notification was not delivered'];
+    case 'scheduling_paused':
+      return name === null ? ['all scheduling is paused'] : ['this job of ', ...named('worker'), ' is paused'];
+    case 'no_leader':
+      return [{ kind: 'cluster', label: 'the cluster has no leader' }];
+    case 'no_sender':
+      return [{ kind: 'cluster', label: 'no node is available to send' }];
+    case 'limit':
+      return [...named('limit', 'limit'), ' is exhausted'];
+    case 'target_concurrency':
+      return [...named('target'), ' has no free slot'];
+    case 'namespace_quota':
+      return ['the namespace has reached its in-flight quota'];
+    case 'node_concurrency':
+      return [{ kind: 'cluster', label: 'the nodes have no free slot' }];
+    case 'queued':
+      return ['a due run has not been sent'];
+  }
+}
