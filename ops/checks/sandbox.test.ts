@@ -86,6 +86,17 @@ describe('the sandbox in a browser', () => {
     assert.deepEqual([...pageErrors, ...again.pageErrors], []);
   });
 
+  test('the arrow keys step through the narration, also after the focused button is disabled', async (t) => {
+    const { page } = await openPage(t, browser, sandboxUrl());
+    const second = page.getByRole('list', { name: 'What happens' }).getByRole('listitem').nth(1);
+    await page.getByRole('button', { name: 'Next step' }).press('ArrowRight');
+    await second.waitFor();
+    await page.getByRole('button', { name: 'Back' }).press('ArrowLeft');
+    await second.waitFor({ state: 'detached' });
+    await page.keyboard.press('ArrowRight');
+    await second.waitFor();
+  });
+
   test('a built-in sandbox scenario plays automatically and can be paused', async (t) => {
     const { page, pageErrors } = await openPage(t, browser, sandboxUrl());
     const [first] = PRESET_SCENARIOS;

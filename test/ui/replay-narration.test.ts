@@ -79,6 +79,27 @@ describe('the narration of an election', () => {
     assert.deepEqual(first.slice(0, -1), ['n1 is the leader', ...Array(6).fill('n1 is down'), 'n1 has no leader']);
   });
 
+  const n1Leads: Role = { role: 'leader', term: 1, vote: 'n1/i1', leader: 'n1/i1' };
+  const rolesAt = (sentence: RegExp, lines: readonly TraceRecord[]) =>
+    narrateReplay(['n1', 'n2', 'n3'], [step(50, 'n1', n1Leads, n1Leads), ...lines])
+      .moments.find((moment) => sentence.test(moment.sentence))
+      ?.nodes.map(describeNodeRole);
+
+  test('a killed leader whose own lines have survived is not shown as a second leader', () => {
+    assert.deepEqual(rolesAt(/^n2 follows/, KILLED), ['is down', 'follows n3', 'is the leader']);
+    assert.deepEqual(rolesAt(/^n2 follows/, KILLED.slice(1)), ['status unknown', 'follows n3', 'is the leader']);
+  });
+
+  test('a partitioned leader keeps its role until its own trace shows that it steps down', () => {
+    const lines = [...KILLED.slice(0, -1), step(500, 'n1', n1Leads, follows(null, 1))];
+    assert.equal(rolesAt(/^n2 follows/, lines)?.[0], 'is the leader');
+  });
+
+  test('a node is down after it has shut down', () => {
+    const stopped = { ...started(60, 'n1'), event: 'STOP', to: 'stopped' };
+    assert.equal(rolesAt(/^n1 has stopped/, [stopped])?.[0], 'is down');
+  });
+
   const outcomesOf = (drawn: typeof arrows): readonly string[] =>
     drawn.map(
       ({ from, to, isLost, hasNoData }) => `${from} ${to} ${isLost ? 'lost' : hasNoData ? 'no data' : 'arrived'}`,

@@ -105,6 +105,16 @@ describe('sandbox scenarios', () => {
     assert.equal(narrationOf(player.sandbox), before);
   });
 
+  test('cutting the sender’s network loses the response, but not the callback that has already left', () => {
+    const player = new ScenarioPlayer('#sender-dies', VERSION);
+    const findArrow = (end: 'from' | 'to') => player.sandbox.arrows.find((arrow) => arrow[end] === TARGET_LANE);
+    while (findArrow('to') === undefined) player.next();
+    player.act('cut', 0);
+    assert.equal(findArrow('to')?.isLost, false);
+    while (findArrow('from') === undefined) player.next();
+    assert.equal(findArrow('from')?.isLost, true);
+  });
+
   test('the sandbox draws messages as delivered unless a node is stopped or partitioned', () => {
     const { arrows } = playToEnd('#slow-disk');
     assert.ok(arrows.length >= 8);

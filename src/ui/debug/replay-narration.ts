@@ -3,7 +3,7 @@ import type { StepRecord, TracedRole, TraceRecord } from '../../trace/format.ts'
 import { ELECTION_MESSAGE_KINDS } from '../../trace/step-kinds.ts';
 import type { TraceTimeRange } from '../../trace/trace-page.ts';
 import { ArrowMatcher, type MessageArrow } from '../sandbox/message-arrows.ts';
-import { extractMemberNodeId, Narrator } from '../sandbox/narrator.ts';
+import { extractMemberNodeId, hasExited, Narrator } from '../sandbox/narrator.ts';
 import type { NarratedMoment, SandboxNodeStatus } from '../sandbox/sandbox.ts';
 import { sortCausally } from './causal-order.ts';
 
@@ -115,11 +115,19 @@ class NodeStatusTracker {
   /** The highest term whose leader is known to any node. */
   #term = -1;
   #termLeader: string | null = null;
+  /** The last line of each process. After it, only the peers know what became of the node. */
+  readonly #lastLines = new Set<TraceRecord>();
+  readonly #silentNodes = new Set<string | undefined>();
 
   constructor(nodes: readonly string[], lines: readonly TraceRecord[]) {
     for (const node of [...nodes].sort()) this.#statuses.set(node, UNKNOWN_NODE_STATUS);
     for (const node of nodes) {
-      const first = lines.find((line) => line.node === node);
+      const own = lines.filter((line) => line.node === node);
+      for (const [at, line] of own.entries()) {
+        const next = own[at + 1];
+        if (next === undefined || isStart(next)) this.#lastLines.add(line);
+      }
+      const first = own.find((line) => line.what === 'step' || isStart(line));
       if (first?.what === 'step') this.#recordRole(node, first.before ?? first);
     }
   }
@@ -142,9 +150,12 @@ class NodeStatusTracker {
   }
 
   apply(line: TraceRecord): void {
+    if (this.#lastLines.has(line)) this.#silentNodes.add(line.node);
+    else this.#silentNodes.delete(line.node);
     if (line.what === 'step') this.#applyStep(line);
-    else if (line.what === 'move' && line.event === 'xstate.init')
-      this.#statuses.set(line.node, { role: 'follower', leader: null, isSelfReported: true });
+    if (line.what !== 'move') return;
+    if (isStart(line)) this.#statuses.set(line.node, { role: 'follower', leader: null, isSelfReported: true });
+    else if (hasExited(line)) this.#statuses.set(line.node, { role: null, leader: null, isSelfReported: true });
   }
 
   #applyStep(line: StepRecord): void {
@@ -162,7 +173,7 @@ class NodeStatusTracker {
     if (leaderId === null || term < this.#term || term <= (this.#missingInTerm.get(leaderId) ?? -1)) return;
     if (term > this.#term)
       for (const [other, { role: was }] of this.#statuses)
-        if (was === 'leader') this.#recordPeerReport(other, UNKNOWN_NODE_STATUS);
+        if (was === 'leader' && other !== leaderId) this.#recordPeerReport(other, UNKNOWN_NODE_STATUS);
     this.#term = term;
     this.#termLeader = leaderId;
     this.#recordPeerReport(leaderId, { role: 'leader', leader: leaderId, isSelfReported: false });
@@ -173,10 +184,14 @@ class NodeStatusTracker {
     this.#missingInTerm.set(node, term);
   }
 
-  /** A peer's report counts only if the node has no trace lines of its own so far. */
+  /** A node's own lines take precedence over a peer's report, unless they end without showing that it failed. */
   #recordPeerReport(node: string, status: NodeStatus): void {
-    if (this.#statuses.get(node)?.isSelfReported !== true) this.#statuses.set(node, status);
+    const own = this.#statuses.get(node);
+    const isFailure = status.role === null || (own?.role === 'leader' && status.role !== 'leader');
+    if (own?.isSelfReported !== true || (isFailure && this.#silentNodes.has(node))) this.#statuses.set(node, status);
   }
 }
+
+const isStart = (line: TraceRecord): boolean => line.what === 'move' && line.event === 'xstate.init';
 
 const UNKNOWN_NODE_STATUS: NodeStatus = { role: 'follower', leader: null, isSelfReported: false };

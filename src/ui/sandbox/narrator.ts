@@ -1,4 +1,11 @@
-import type { NoteRecord, StepRecord, TracedEntry, TracedMessage, TraceRecord } from '../../trace/format.ts';
+import type {
+  NoteRecord,
+  StepRecord,
+  TracedEntry,
+  TracedMessage,
+  TraceRecord,
+  TransitionRecord,
+} from '../../trace/format.ts';
 import { EntryDescriber, type EntryDescription, formatEntry, UNKNOWN_ENTRY } from './entry-describer.ts';
 
 /**
@@ -26,8 +33,7 @@ export class Narrator {
   /** Returns the narration of a line, or null if the line is not significant. */
   narrate(line: TraceRecord): string | null {
     if (line.what === 'note') return this.#describeNote(line);
-    if (line.what === 'move' && line.machine === 'node' && Object.hasOwn(LIFECYCLE_LABELS, line.event))
-      return `${line.node} ${LIFECYCLE_LABELS[line.event]}.`;
+    if (line.what === 'move' && line.machine === 'node') return describeLifecycleEvent(line);
     if (line.what !== 'step') return null;
     const state = this.#getOrCreateState(line.node);
     if (state.hasRestarted) for (const index of state.log.keys()) if (index > line.last) state.log.delete(index);
@@ -264,6 +270,13 @@ function explainVoteRejection(
   return lastEntryTerm === undefined && lastIndex < last
     ? `the log of ${peer} is behind its own`
     : 'it knows of a later election';
+}
+
+export const hasExited = ({ to }: TransitionRecord): boolean => to === 'stopped' || to === 'halted';
+
+function describeLifecycleEvent(line: TransitionRecord): string | null {
+  if (hasExited(line)) return `${line.node} has ${line.to}.`;
+  return Object.hasOwn(LIFECYCLE_LABELS, line.event) ? `${line.node} ${LIFECYCLE_LABELS[line.event]}.` : null;
 }
 
 const LIFECYCLE_LABELS: Readonly<Record<string, string>> = {

@@ -1,5 +1,5 @@
 import { Pause, Play, RotateCcw, StepBack, StepForward } from 'lucide-preact';
-import { useEffect } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
 import { Button } from '../components/button.tsx';
 
 /** During autoplay, each sentence is shown for this time plus a time per character. */
@@ -20,7 +20,7 @@ interface PlaybackControlsProps {
   readonly restart: () => void;
 }
 
-/** The buttons that step through a narration or play it automatically. */
+/** The buttons that step through a narration or play it automatically. The left and right arrow keys also step. */
 export function PlaybackControls(props: PlaybackControlsProps) {
   const { sentence, isAtStart, isAtEnd, isFinished = false, isPlaying, setPlaying, next, back, restart } = props;
   useEffect(() => {
@@ -32,8 +32,22 @@ export function PlaybackControls(props: PlaybackControlsProps) {
     const timer = setTimeout(next, READING_BASE_MS + READING_PER_CHAR_MS * sentence.length);
     return () => clearTimeout(timer);
   });
+  const controls = useRef<HTMLDivElement | null>(null);
+  const focused = document.activeElement;
+  // A button is disabled at either end of the narration, and would take the keyboard focus with it.
+  useLayoutEffect(() => {
+    if (controls.current?.contains(focused) && focused?.matches(':disabled'))
+      controls.current.querySelector<HTMLElement>('button:enabled')?.focus();
+  });
+  const onKeyDown = (event: KeyboardEvent): void => {
+    if (event.altKey || event.ctrlKey || event.metaKey || !['ArrowLeft', 'ArrowRight'].includes(event.key)) return;
+    event.preventDefault();
+    if (event.key === 'ArrowRight' && !isFinished) next();
+    if (event.key === 'ArrowLeft' && !isAtStart) back();
+  };
   return (
-    <div class="steps">
+    // biome-ignore lint/a11y/noStaticElementInteractions: the key events come from the buttons inside
+    <div class="steps" ref={controls} onKeyDown={onKeyDown}>
       <Button kind="main" disabled={isFinished} onClick={next}>
         <StepForward size={14} aria-hidden="true" />
         Next step

@@ -235,14 +235,16 @@ export class Sandbox {
         sentence,
       );
     }
-    this.#arrows.resolveUndelivered((arrow) => (this.#canArrive(arrow) ? 'in-flight' : 'lost'));
+    this.#arrows.resolveUndelivered((arrow) => (this.#canArrive(arrow, before) ? 'in-flight' : 'lost'));
     this.#lastNotes = lines.flatMap((line) => (line.what === 'note' ? [line.kind] : []));
     this.#narratedLines = this.lines.length;
     return this.moments.length > before;
   }
 
   /** The sandbox loses a message only if the network of either end is cut, or if the receiver is stopped. */
-  #canArrive({ from, to }: MessageArrow): boolean {
+  #canArrive({ from, to, sentAt }: MessageArrow, firstNewMoment: number): boolean {
+    // A callback that has left its sender always arrives.
+    if (to === TARGET_LANE && sentAt < firstNewMoment) return true;
     const ends = this.#world.hosts.filter(({ nodeId }) => nodeId === from || nodeId === to);
     return !ends.some((host) => this.#world.isCutOff(host) || (host.nodeId === to && host.process === null));
   }
