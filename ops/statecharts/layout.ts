@@ -2,10 +2,17 @@ import type { ELK, ElkEdgeSection, ElkExtendedEdge, ElkNode } from 'elkjs/lib/el
 import elkModule from 'elkjs/lib/elk.bundled.js';
 import type { Chart, ChartState, ChartTransition } from '../../machines/chart.ts';
 import { formatTransition } from '../../machines/chart.ts';
-import type { ArrowLayout, ChartLayout, LabelLayout, StateLayout } from '../../src/ui/statechart/chart-layout.ts';
+import type {
+  ArrowLayout,
+  ChartLayout,
+  LabelLayout,
+  LayoutBox,
+  StateLayout,
+} from '../../src/ui/statechart/chart-layout.ts';
+import type { Point } from './routing.ts';
 
 /**
- * Lays out a statechart. xcron renders it itself, but ELK positions the boxes and arrows, so that few arrows cross and
+ * Lays out the detailed diagram of a machine. ELK positions the boxes and arrows, so that few arrows cross and
  * labels cover nothing (ops/decisions/0001-packages.md).
  */
 
@@ -16,8 +23,9 @@ const TITLE_CHAR_WIDTH = 8.2;
 const TITLE_HEIGHT = 26;
 const PAD = 10;
 const START = 'start';
-const ANY = '';
+export const ANY = '';
 const ANY_TITLE = 'any state';
+export const ANY_SIZE = { width: ANY_TITLE.length * CHAR_WIDTH + 2 * PAD, height: LINE_HEIGHT + PAD };
 
 const OPTIONS = {
   'elk.algorithm': 'layered',
@@ -53,7 +61,7 @@ export async function drawChart(chart: Chart): Promise<ChartLayout> {
   }));
   const nodes: ElkNode[] = boxes.map(({ id, width, height }) => ({ id: `state-${id}`, width, height }));
   if (arrows.some(({ from }) => from === ANY)) {
-    nodes.push({ id: `state-${ANY}`, width: ANY_TITLE.length * CHAR_WIDTH + 2 * PAD, height: LINE_HEIGHT + PAD });
+    nodes.push({ id: `state-${ANY}`, ...ANY_SIZE });
   }
   const graph: ElkNode = {
     id: chart.name,
@@ -84,11 +92,7 @@ export async function drawChart(chart: Chart): Promise<ChartLayout> {
       from: arrow.from,
       to: arrow.to,
       path: pathOf(edge),
-      lines: arrow.lines.map((line, at) => ({
-        ...line,
-        x: roundToTenth(label?.x),
-        y: roundToTenth(label?.y) + (at + 0.75) * LINE_HEIGHT,
-      })),
+      lines: placeLines(arrow.lines, { x: roundToTenth(label?.x), y: roundToTenth(label?.y) }),
     };
   });
   return {
@@ -111,27 +115,38 @@ interface Box {
 
 type Line = Omit<LabelLayout, 'x' | 'y'>;
 
-function boxOf(state: ChartState): Box {
+export function boxOf(state: ChartState): Box {
   const lines = [
     ...state.entry.map((action) => ({ text: `entry / ${action}`, event: null })),
     ...state.selfTransitions.flatMap(linesOf),
     ...state.exit.map((action) => ({ text: `exit / ${action}`, event: null })),
   ];
   const width = Math.max(widthOf(lines), state.id.length * TITLE_CHAR_WIDTH, 70) + 2 * PAD;
-  const height = TITLE_HEIGHT + (lines.length === 0 ? 4 : lines.length * LINE_HEIGHT + PAD);
+  const height = TITLE_HEIGHT + lines.length * LINE_HEIGHT + 4;
   return { id: state.id, state, width: Math.ceil(width), height, lines };
 }
 
-const linesOf = (move: ChartTransition): readonly Line[] =>
+export const linesOf = (move: ChartTransition): readonly Line[] =>
   formatTransition(move).map((text) => ({ text, event: move.event }));
 
-const widthOf = (lines: readonly { readonly text: string }[]): number =>
+export const widthOf = (lines: readonly { readonly text: string }[]): number =>
   Math.max(0, ...lines.map(({ text }) => text.length * CHAR_WIDTH));
 
-function toDrawnState({ x, y, width = 0, height = 0 }: ElkNode, box: Box | undefined): StateLayout {
+export const placeLines = (lines: readonly Line[], { x, y }: Point): readonly LabelLayout[] =>
+  lines.map((line, row) => ({ ...line, x, y: y + (row + 0.75) * LINE_HEIGHT }));
+
+/** Without a `box`, returns the "any state" box. */
+export function toDrawnState({ x, y, width = 0, height = 0 }: Partial<LayoutBox>, box?: Box): StateLayout {
   const at = { x: roundToTenth(x), y: roundToTenth(y), width, height };
   if (box === undefined)
-    return { ...at, id: ANY, title: ANY_TITLE, description: 'Wherever it stands.', isFinal: false, lines: [] };
+    return {
+      ...at,
+      id: ANY,
+      title: ANY_TITLE,
+      description: 'These transitions apply in every state.',
+      isFinal: false,
+      lines: [],
+    };
   const { state, lines } = box;
   return {
     ...at,
@@ -142,7 +157,7 @@ function toDrawnState({ x, y, width = 0, height = 0 }: ElkNode, box: Box | undef
     lines: lines.map((line, row) => ({
       ...line,
       x: at.x + PAD,
-      y: at.y + TITLE_HEIGHT + (row + 0.95) * LINE_HEIGHT,
+      y: at.y + TITLE_HEIGHT + (row + 0.7) * LINE_HEIGHT,
     })),
   };
 }
@@ -180,11 +195,6 @@ function stepToward(from: Point, to: Point): Point {
   const length = Math.hypot(to.x - from.x, to.y - from.y);
   const step = length === 0 ? 0 : Math.min(CORNER_RADIUS, length / 2) / length;
   return { x: from.x + (to.x - from.x) * step, y: from.y + (to.y - from.y) * step };
-}
-
-interface Point {
-  readonly x: number;
-  readonly y: number;
 }
 
 const roundToTenth = (value: number | undefined): number => Math.round((value ?? 0) * 10) / 10;

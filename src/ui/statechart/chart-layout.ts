@@ -1,3 +1,14 @@
+/** The size limit of a compact diagram, in pixels. It fits the debugger's chart area in a 1440 × 900 window. */
+export const COMPACT_SIZE_MAX = { width: 860, height: 390 };
+
+export interface MachineLayouts {
+  readonly name: string;
+  /** States and events only. */
+  readonly compact: ChartLayout;
+  /** Also actions and guards. Its size has no limit. */
+  readonly detailed: ChartLayout;
+}
+
 /**
  * The layout of a statechart diagram. It is generated from the state machine when the dashboard is built
  * (ops/statecharts).
@@ -12,7 +23,7 @@ export interface ChartLayout {
   readonly start: { readonly x: number; readonly y: number };
 }
 
-interface LayoutBox {
+export interface LayoutBox {
   readonly x: number;
   readonly y: number;
   readonly width: number;
@@ -43,6 +54,8 @@ export interface ArrowLayout {
   readonly to: string;
   /** The `d` attribute of an SVG path. */
   readonly path: string;
+  /** The background of a label that lies on its arrow. */
+  readonly labelBox?: LayoutBox;
   readonly lines: readonly LabelLayout[];
 }
 

@@ -1,23 +1,45 @@
 import { charts as generatedCharts } from 'virtual:statecharts';
-import { useId, useLayoutEffect, useRef } from 'preact/hooks';
-import { type ArrowLayout, type ChartLayout, getStateBounds, type LabelLayout } from './chart-layout.ts';
+import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import {
+  type ArrowLayout,
+  type ChartLayout,
+  getStateBounds,
+  type LabelLayout,
+  type MachineLayouts,
+} from './chart-layout.ts';
 import './statechart.css';
 import type { Transition } from './transition.ts';
 
-const charts = generatedCharts as readonly ChartLayout[];
+const charts = generatedCharts as readonly MachineLayouts[];
 
 /** The names of all state machines. */
 export const MACHINE_NAMES: readonly string[] = charts.map(({ name }) => name);
 
-/** Below this scale the labels are unreadable, so the diagram scrolls instead of shrinking. */
-const SCALE_MIN = 0.62;
+/** A diagram grows with its container up to this scale. It never shrinks, so that labels keep at least 11 px. */
+const SCALE_MAX = 1.2;
+
+/** The states that are a success, a failure or in doubt, in every machine that has them. */
+const STATE_TONES: Readonly<Record<string, 'good' | 'bad' | 'warn'>> = {
+  succeeded: 'good',
+  completed: 'good',
+  complete: 'good',
+  repaired: 'good',
+  up: 'good',
+  serving: 'good',
+  failed: 'bad',
+  down: 'bad',
+  storageFailed: 'bad',
+  halted: 'bad',
+  unknown: 'warn',
+  returning: 'warn',
+};
 
 export interface StatechartProps {
   /** A name in machines/all.ts. */
   readonly machine: string;
   /** Null if there is no actor, or no data about it. */
   readonly current: string | null;
-  /** The transitions that were taken, oldest first. The last one is animated. */
+  /** The transitions to highlight, oldest first. The last one is animated. */
   readonly path?: readonly Transition[];
   /** A guard or the current state rejected the event of the last transition. */
   readonly isRejected?: boolean;
@@ -28,29 +50,46 @@ export interface StatechartProps {
 }
 
 /**
- * The diagram of a state machine, with the current state and the path to it. It fits the width of its container, and
- * also its height if the container has one. A diagram that does not fit is scrolled to the current state.
+ * The diagram of a state machine, with the current state and the path to it. Actions and guards are hidden until the
+ * user asks for them.
  */
 export function Statechart(props: StatechartProps) {
-  const { machine, current, path = [], isRejected = false, animationKey, isFullSize = false } = props;
-  const chart = charts.find(({ name }) => name === machine);
+  const [isDetailed, setDetailed] = useState(false);
+  const layouts = charts.find(({ name }) => name === props.machine);
+  if (layouts === undefined) return null;
+  return (
+    <div class="statechart-frame">
+      <Diagram {...props} chart={isDetailed ? layouts.detailed : layouts.compact} />
+      <label class="statechart-toggle">
+        <input type="checkbox" checked={isDetailed} onChange={() => setDetailed(!isDetailed)} />
+        Actions and guards
+      </label>
+    </div>
+  );
+}
+
+/** A diagram that does not fit its container is scrolled to the current state. */
+function Diagram(props: StatechartProps & { readonly chart: ChartLayout }) {
+  const { machine, chart, current, path = [], isRejected = false, animationKey } = props;
   const viewport = useRef<HTMLElement>(null);
   const panHandlers = useDragToPan();
   const markerId = useId();
   useLayoutEffect(() => {
     const element = viewport.current;
-    if (chart === undefined || element === null) return;
+    if (element === null) return;
     const center = (): void => scrollToState(element, chart, current);
     center();
     const observer = new ResizeObserver(center);
     observer.observe(element);
     return () => observer.disconnect();
-  }, [chart, current, isFullSize]);
-  if (chart === undefined) return null;
+  }, [chart, current]);
   const last = path.at(-1);
   const taken = isRejected ? path.slice(0, -1) : path;
+  const arrows = chart.arrows.map((arrow) => ({
+    arrow,
+    along: taken.filter((one) => followsArrow(chart, arrow, one)),
+  }));
   const visited = new Set(taken.flatMap(({ from, to }) => [from, to]));
-  const scale = isFullSize ? 1 : SCALE_MIN;
   return (
     <section
       ref={viewport}
@@ -63,10 +102,10 @@ export function Statechart(props: StatechartProps) {
       <svg
         viewBox={`0 0 ${chart.width} ${chart.height}`}
         style={{
-          minWidth: `${chart.width * scale}px`,
-          minHeight: `${chart.height * scale}px`,
-          maxWidth: `${chart.width * (isFullSize ? 1 : 1.2)}px`,
-          maxHeight: `${chart.height * (isFullSize ? 1 : 1.2)}px`,
+          minWidth: `${chart.width}px`,
+          minHeight: `${chart.height}px`,
+          maxWidth: `${chart.width * SCALE_MAX}px`,
+          maxHeight: `${chart.height * SCALE_MAX}px`,
         }}
         role="img"
         aria-label={`Statechart of ${machine}: ${chart.states.map(({ title }) => title).join(', ')}. ${current === null ? 'No state is highlighted.' : `Current state: ${current}.`}`}
@@ -76,8 +115,7 @@ export function Statechart(props: StatechartProps) {
           <ArrowHead id={`${markerId}-taken`} size={5} class="statechart-head-taken" />
         </defs>
         <circle cx={chart.start.x} cy={chart.start.y} r={5} class="statechart-head" />
-        {chart.arrows.map((arrow) => {
-          const along = taken.filter((transition) => followsArrow(chart, arrow, transition));
+        {arrows.map(({ arrow, along }) => {
           const isLast = last !== undefined && along.includes(last);
           return (
             <g key={`${arrow.from}→${arrow.to}`} class="statechart-arrow" data-taken={along.length > 0}>
@@ -91,10 +129,16 @@ export function Statechart(props: StatechartProps) {
                   marker-end={`url(#${markerId}-taken)`}
                 />
               )}
-              <Labels lines={arrow.lines} taken={along} />
             </g>
           );
         })}
+        {/* Labels come after all arrows, so that no arrow is drawn over one. */}
+        {arrows.map(({ arrow, along }) => (
+          <g key={`${arrow.from}→${arrow.to}`} class="statechart-label">
+            {arrow.labelBox === undefined ? null : <rect {...arrow.labelBox} />}
+            <Labels lines={arrow.lines} taken={along} />
+          </g>
+        ))}
         {chart.states.map((state) => {
           const isSelfTransition = ({ from, to }: Transition): boolean => from === state.id && to === state.id;
           const kind = state.id === '' ? ' statechart-any' : state.isFinal ? ' statechart-final' : '';
@@ -103,6 +147,7 @@ export function Statechart(props: StatechartProps) {
               key={state.id}
               class={`statechart-state${kind}`}
               data-state={state.id}
+              data-outcome={STATE_TONES[state.id]}
               data-highlighted={state.id === current}
               data-visited={visited.has(state.id)}
             >
@@ -126,7 +171,7 @@ export function Statechart(props: StatechartProps) {
 
 /** Returns the description of a state in its machine's definition. */
 export const describeState = (machine: string, state: string): string =>
-  charts.find(({ name }) => name === machine)?.states.find(({ id }) => id === state)?.description ?? '';
+  charts.find(({ name }) => name === machine)?.compact.states.find(({ id }) => id === state)?.description ?? '';
 
 /** A transition follows the arrow from "any state" only if its source has no arrow of its own. */
 const followsArrow = ({ arrows }: ChartLayout, arrow: ArrowLayout, { from, to }: Transition): boolean =>
