@@ -27,7 +27,7 @@ async function buildAndRunApplication(t: TestContext, buildEnv: Readonly<Record<
   const cwd = createFolder(t);
   writeFileSync(join(cwd, 'main.go'), APPLICATION);
   const commands = extractCodeBlocks(PAGE).find(({ source }) => source.startsWith('go mod init'))?.source;
-  execFileSync('bash', ['-ec', `${commands}\ngo vet`], {
+  execFileSync('bash', ['--norc', '-ec', `${commands}\ngo vet`], {
     cwd,
     env: { ...process.env, GOPROXY: 'off', ...buildEnv },
     stdio: 'pipe',
@@ -66,7 +66,7 @@ describe('the Go SDK', { skip: !hasGo && 'go is not installed' }, () => {
       `[url "file://${folder}/"]\ninsteadOf = https://git.example.com/\n` +
         '[protocol]\nallow = never\n[protocol "file"]\nallow = always\n[user]\nname = Test\nemail = test@example.com\n',
     );
-    execFileSync('bash', ['-ec', 'git init -qb main; git add .; git commit -qm "Add the SDK"'], {
+    execFileSync('bash', ['--norc', '-ec', 'git init -qb main; git add .; git commit -qm "Add the SDK"'], {
       cwd: repository,
       env: { ...process.env, ...gitEnv },
     });

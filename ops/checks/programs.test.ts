@@ -92,7 +92,10 @@ describe('the TypeScript examples in the docs', () => {
       .join('\n')
       .replaceAll('http://127.0.0.1:9000/appointments/7', `${url()}/appointments/6`)
       .replace('2027', '2099');
-    assert.match(spawnSync('bash', ['-ec', script], { encoding: 'utf8' }).stdout, /reminder_at.*"cancelled":true/s);
+    assert.match(
+      spawnSync('bash', ['--norc', '-ec', script], { encoding: 'utf8' }).stdout,
+      /reminder_at.*"cancelled":true/s,
+    );
     app.process.kill('SIGTERM');
     assert.equal(await app.ended, 0, 'the process exits cleanly');
     assert.equal(app.output().trim().split('\n').length, 3, 'the node prints nothing');

@@ -26,6 +26,7 @@ const env = {
   // Inside a git hook, the GIT_ variables would point git at the checkout.
   ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(GIT_|XCRON_|PYTHONPATH)/.test(name))),
   PATH: `${bin}${delimiter}${process.env.PATH}`,
+  PIP_REQUIRE_VIRTUALENV: 'true',
   CLONE: clone,
   REPOSITORY_URL: pathToFileURL(clone).href,
 };
@@ -47,7 +48,7 @@ assert clinic.app.client.run("key:clinic:report")["timezone"] == "Europe/London"
 `;
 
 function run(command: string, cwd = folder): string {
-  const { status, stdout, stderr } = spawnSync('bash', ['-ec', command], { cwd, env, encoding: 'utf8' });
+  const { status, stdout, stderr } = spawnSync('bash', ['--norc', '-ec', command], { cwd, env, encoding: 'utf8' });
   assert.equal(status, 0, `${command}\n${stdout}${stderr}`);
   return stdout;
 }
@@ -90,7 +91,10 @@ for (const [at, install] of installCommands.split('\n').entries())
     run('mypy --strict clinic.py worker.py misuse.py producer.py');
     const node = await startNodeProcess(join(folder, `node-${at}`));
     t.after(() => node.kill('SIGKILL'));
-    const worker = spawn('bash', ['-c', `exec ${workCommand}`], { cwd: folder, env: { ...env, XCRON_URL: node.url } });
+    const worker = spawn('bash', ['--norc', '-c', `exec ${workCommand}`], {
+      cwd: folder,
+      env: { ...env, XCRON_URL: node.url },
+    });
     t.after(() => worker.kill('SIGKILL'));
     const { output, ended } = captureChildOutput(worker);
     run(`XCRON_URL=${node.url} python producer.py`);
