@@ -5,6 +5,7 @@ import type { SecretStore } from '../delivery/http/secrets.ts';
 import type { Sender } from '../delivery/http/sender.ts';
 import type { TraceContextMode } from '../delivery/trace-context.ts';
 import type { LeaderEvents } from '../leader/events.ts';
+import type { JournalStore } from '../observability/journal.ts';
 import type { JoinIntent } from '../raft/bootstrap.ts';
 import type { RaftRole } from '../raft/role.ts';
 import type { IndexedConfiguration } from '../raft/types.ts';
@@ -98,11 +99,13 @@ export interface NodeDeps extends NodeSettings {
   readonly stageBackup?: BackupStager;
   /** Omitted if the state cannot become corrupt, as with an in-memory state. */
   readonly stateRepairer?: StateRepairer;
+  /** Omitted if the node has no data directory. */
+  readonly journal?: JournalStore;
   readonly group: number;
   /** Persists that the next incarnation must be higher than this one. */
   readonly setIncarnationFloor: (incarnation: number) => void;
   /** Called after the log and the state have been closed. */
-  readonly onClosed: () => void;
+  readonly onClosed: () => void | Promise<void>;
 }
 
 export interface NodeEvents extends LeaderEvents, RecoveryEvents, ClusterEvents {
@@ -111,6 +114,8 @@ export interface NodeEvents extends LeaderEvents, RecoveryEvents, ClusterEvents 
   roleChanged(role: RaftRole, term: number): void;
   /** Log compaction was postponed because the state snapshot failed. */
   compactionPostponed(error: Error): void;
+  /** The journal cannot be written. The node continues without it. */
+  journalFailed?(error: Error): void;
   /**
    * The node has failed. After a `storage` failure, reads still work. After an `invariant` failure, the process must
    * exit (code 70).

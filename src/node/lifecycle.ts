@@ -2,12 +2,14 @@ import type { Actor } from 'xstate';
 import { createHostedActor, type MachineHost } from '../../machines/host.ts';
 import { nodeMachine } from '../../machines/node.ts';
 import { isBug } from '../base/invariant.ts';
+import type { Tracer } from '../observability/tracer.ts';
 import { StorageRefused } from '../store/log/log-store.ts';
 import type { NodeEvents } from './dependencies.ts';
 import type { NodeHealth } from './health.ts';
 
 interface LifecycleOptions {
   readonly machineHost: MachineHost;
+  readonly tracer: Pick<Tracer, 'setReason'>;
   readonly events: Pick<NodeEvents, 'failed'>;
 }
 
@@ -72,6 +74,9 @@ export class Lifecycle {
     if (this.hasFailed) return;
     this.halt();
     const reason = error instanceof StorageRefused ? `${error.message}. ${error.remedy}` : error.message;
+    // Other messages, such as a parser's, can quote a body.
+    const isStorageError = error instanceof StorageRefused || 'code' in error;
+    this.#options.tracer.setReason('STORAGE_FAILED', isStorageError ? error.message : 'see the process log');
     this.#actor.send({ type: isBug(error) ? 'INVARIANT_BROKEN' : 'STORAGE_FAILED', reason });
     this.#options.events.failed(isBug(error) ? 'invariant' : 'storage', error);
   };

@@ -14,7 +14,9 @@ export const ELECTION_WINDOW_MS = 5_000;
 /** A longer pause between two Raft steps means that the process stalled. The history tracks the newest stalls. */
 export const TRACE_STALL_MS = 1_000;
 export const TRACE_STALLS_MAX = 256;
-export const ELECTION_HISTORY_RETENTION_MS = 24 * 3_600_000;
+export const ELECTION_HISTORY_RETENTION_MS = 7 * 24 * 3_600_000;
+/** The limit for transitions of the machines that can repeat them, such as a state transfer that keeps failing. */
+export const LIFECYCLE_HISTORY_BYTES_MAX = 128 * 1_024;
 export const TRACE_HISTORY_RECORDS_PER_SECOND = 100;
 export const TRACE_HISTORY_DATA_CHARS_MAX = 1_024;
 /** The limit for the data of all entries in one election record, so that a whole election fits in one page. */

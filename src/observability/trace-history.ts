@@ -3,11 +3,13 @@ import { stripEntryData } from '../trace/sanitize-line.ts';
 import { estimateStepRecordBytes } from '../trace/step-line.ts';
 import type { TraceTimeRange } from '../trace/trace-page.ts';
 import type { TraceSelection } from '../trace/trace-query.ts';
+import type { JournalStore } from './journal.ts';
 import {
   ELECTION_HISTORY_BYTES_MAX,
   ELECTION_HISTORY_RETENTION_MS,
   ELECTION_RECORD_DATA_CHARS_MAX,
   ELECTION_WINDOW_MS,
+  LIFECYCLE_HISTORY_BYTES_MAX,
   STRAY_ELECTION_BYTES_MAX,
   TRACE_HISTORY_BYTES_MAX,
   TRACE_HISTORY_DATA_CHARS_MAX,
@@ -22,12 +24,15 @@ export type TraceHistoryRecord = StepRecord | TransitionRecord;
 /** Applies a query to the records of one node. */
 export type RecordSelector = (records: readonly TraceHistoryRecord[]) => TraceSelection;
 
-/** `change` is a change of the role or of the node's lifecycle, and `message` is any other step of an election. */
-export type RetentionClass = 'change' | 'message' | 'other';
+/**
+ * `change` is a change of the role or of the node's state, `message` is any other step of an election, and `lifecycle`
+ * is a transition of another lifecycle machine.
+ */
+export type RetentionClass = 'change' | 'message' | 'lifecycle' | 'other';
 
 /**
  * An always-on history of recent Raft steps, so that an operator can replay a leader change hours later. Every step of
- * an election is retained for a day, and other steps up to a few megabytes. A busy node samples the other steps, which
+ * an election is retained for a week, and other steps up to a few megabytes. A busy node samples the other steps, which
  * keeps the overhead negligible.
  */
 export class TraceHistory {
@@ -35,16 +40,26 @@ export class TraceHistory {
   /** Election messages far from any change. A partitioned node sends them endlessly, so they have their own limit. */
   readonly #strays = new RecordBuffer(STRAY_ELECTION_BYTES_MAX);
   readonly #others = new RecordBuffer(TRACE_HISTORY_BYTES_MAX);
+  readonly #lifecycle = new RecordBuffer(LIFECYCLE_HISTORY_BYTES_MAX);
+  readonly #journal: JournalStore | undefined;
+  /** The records of earlier processes. Their timestamps are final. */
+  readonly #restored: readonly TraceHistoryRecord[];
   #changedAtMs = Number.NEGATIVE_INFINITY;
   /** The time since which all stalls are known, which is the first step unless there were too many. */
   #observedFromMs = Number.POSITIVE_INFINITY;
   #lastStepMs = Number.POSITIVE_INFINITY;
   readonly #stalls: TraceTimeRange[] = [];
-  #next = 1;
+  #next: number;
   #second = 0;
   #countInSecond = 0;
   /** Cluster time minus monotonic time, to correct startup timestamps. NaN at first, null once the node is serving. */
   #clockOffsetMs: number | null = Number.NaN;
+
+  constructor(journal?: JournalStore) {
+    this.#journal = journal;
+    this.#restored = journal?.restored.records ?? [];
+    this.#next = (this.#restored.at(-1)?.line ?? 0) + 1;
+  }
 
   /** Whether the per-second rate limit allows another ordinary step to be recorded. */
   hasCapacity(nowMs: number): boolean {
@@ -77,8 +92,16 @@ export class TraceHistory {
       this.#changedAtMs = line.atMs;
       for (const earlier of this.#strays.takeSince(line.atMs - ELECTION_WINDOW_MS)) this.#elections.add(earlier);
     }
-    (line.atMs - this.#changedAtMs <= ELECTION_WINDOW_MS ? this.#elections : this.#strays).add(record);
+    if (retention === 'message' && line.atMs - this.#changedAtMs > ELECTION_WINDOW_MS) {
+      this.#strays.add(record);
+      return;
+    }
+    (retention === 'lifecycle' ? this.#lifecycle : this.#elections).add(record);
+    this.#journal?.scheduleWrite(this.#collectJournal);
   }
+
+  readonly #collectJournal = (): readonly TraceHistoryRecord[] =>
+    [...this.#restored, ...this.#elections.records, ...this.#lifecycle.records].sort(byLineNumber);
 
   /**
    * At startup, cluster time resumes from the end of the log until a peer supplies it (`cluster-clock.ts`). This
@@ -90,18 +113,25 @@ export class TraceHistory {
     if (Math.abs(byMs) < TIMESTAMP_CORRECTION_THRESHOLD_MS) return;
     this.#clockOffsetMs = clockOffsetMs;
     if (Number.isNaN(byMs)) return;
-    for (const lines of [this.#elections, this.#strays, this.#others]) lines.shiftTimestamps(Math.round(byMs));
+    for (const lines of [this.#elections, this.#strays, this.#lifecycle, this.#others])
+      lines.shiftTimestamps(Math.round(byMs));
     this.#changedAtMs += Math.round(byMs);
     this.#observedFromMs += Math.round(byMs);
+    this.#journal?.scheduleWrite(this.#collectJournal);
   }
 
   /**
    * Returns the selected records in a time range that fit in `bytesMax`, oldest first, and the number skipped. Elections
-   * have priority.
+   * have priority. A query without an end prefers the newest records.
    */
   between(fromMs: number, untilMs: number, bytesMax: number, select?: RecordSelector): TraceHistoryPage {
-    const elections = [this.#elections, this.#strays].flatMap((lines) => lines.between(fromMs, untilMs));
-    const all = [...elections, ...this.#others.between(fromMs, untilMs)];
+    const prefersNewest = select !== undefined && untilMs === Number.MAX_SAFE_INTEGER;
+    const inRange = (records: readonly TraceHistoryRecord[]): readonly TraceHistoryRecord[] => {
+      const found = records.filter(({ atMs }) => atMs >= fromMs && atMs <= untilMs);
+      return prefersNewest ? found.reverse() : found;
+    };
+    const elections = [this.#collectJournal(), this.#strays.records].flatMap(inRange);
+    const all = [...elections, ...inRange(this.#others.records)];
     const selection = select?.(all.toSorted(byLineNumber));
     const selected = new Set(selection?.lines ?? all);
     let bytesLeft = bytesMax;
@@ -178,8 +208,8 @@ class RecordBuffer {
     this.#lines = this.#lines.map((line) => ({ ...line, atMs: line.atMs + byMs }));
   }
 
-  between(fromMs: number, untilMs: number): readonly TraceHistoryRecord[] {
-    return this.#lines.slice(this.#first).filter(({ atMs }) => atMs >= fromMs && atMs <= untilMs);
+  get records(): readonly TraceHistoryRecord[] {
+    return this.#lines.slice(this.#first);
   }
 
   #dropFirst(): void {

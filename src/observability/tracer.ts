@@ -11,7 +11,14 @@ import { isHeartbeatStep } from '../trace/step-kinds.ts';
 import { estimateStepRecordBytes, isIdleStep, type ObservedStep, toStepRecord } from '../trace/step-line.ts';
 import type { TracePage, TraceTimeRange } from '../trace/trace-page.ts';
 import { ElectionDetector } from './election-detector.ts';
-import { TRACE_BYTES_MAX, TRACE_PAGE_BYTES_MAX, TRACE_RECORDS_MAX, TRACE_TRIM_BATCH_SIZE } from './limits.ts';
+import { explainPreviousExit, type JournalStore } from './journal.ts';
+import {
+  ACTOR_CONTEXT_CHARS_MAX,
+  TRACE_BYTES_MAX,
+  TRACE_PAGE_BYTES_MAX,
+  TRACE_RECORDS_MAX,
+  TRACE_TRIM_BATCH_SIZE,
+} from './limits.ts';
 import { type RecordSelector, TRANSITION_RECORD_BYTES, TraceHistory } from './trace-history.ts';
 
 /**
@@ -20,7 +27,10 @@ import { type RecordSelector, TRANSITION_RECORD_BYTES, TraceHistory } from './tr
  */
 export class Tracer {
   readonly node: string;
-  readonly #history = new TraceHistory();
+  readonly #history: TraceHistory;
+  readonly #journal: JournalStore | undefined;
+  /** The reasons to record with the events of the node machine. */
+  readonly #reasons = new Map<string, string>();
   readonly #elections = new ElectionDetector();
   #moves: RaftRoleEvent[] = [];
   readonly #clock: Clock;
@@ -40,9 +50,13 @@ export class Tracer {
   #hasInitialRecord = false;
   isOn = false;
 
-  constructor(node: string, clock: Clock) {
+  constructor(node: string, clock: Clock, journal?: JournalStore) {
     this.node = node;
     this.#clock = clock;
+    this.#journal = journal;
+    this.#history = new TraceHistory(journal);
+    const previousExit = journal && explainPreviousExit(journal.restored);
+    if (previousExit !== undefined) this.#reasons.set('xstate.init', previousExit);
   }
 
   /** Enables or disables tracing on behalf of an operator. */
@@ -133,14 +147,27 @@ export class Tracer {
     this.#lifecycleStates.set(machine, to);
     const atMs = this.#clock.nowMs();
     const { node } = this;
+    const reason = machine === 'node' ? this.#reasons.get(event) : undefined;
     this.#history.add(
-      { what: 'move', line: 0, atMs, node, machine, of: node, event, from, to },
+      { what: 'move', line: 0, atMs, node, machine, of: node, event, from, to, ...(reason && { reason }) },
       // The other machines can repeat transitions, which must not evict elections.
-      machine === 'node' ? 'change' : 'other',
+      machine === 'node' ? 'change' : 'lifecycle',
       this.#clock.monotonicMs(),
     );
     if (this.isOn) this.recordTransition(machine, node, event, from, to);
   };
+
+  /** Sets the reason for an upcoming event of the node machine. It is stored, so it must not contain users' data. */
+  setReason(event: 'STOP' | 'STORAGE_FAILED' | 'exit', reason: string): void {
+    this.#reasons.set(event, reason.slice(0, ACTOR_CONTEXT_CHARS_MAX));
+  }
+
+  /** Records that the process is about to exit without a graceful shutdown, and writes the journal. */
+  recordExit(reason: string): void {
+    this.setReason('exit', reason);
+    this.recordLifecycle('node', 'exit', this.#lifecycleStates.get('node') ?? 'booting');
+    this.#journal?.flushSync();
+  }
 
   recordTransition(machine: TransitionRecord['machine'], of: string, event: string, from: string, to: string): void {
     const atMs = this.#clock.nowMs();

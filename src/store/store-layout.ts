@@ -12,6 +12,9 @@ export const identityPaths = (directory: string): readonly [string, string] => [
 
 export const lockPath = (directory: string): string => join(directory, 'lock.db');
 
+/** Recent elections and lifecycle events, for the debugger. Nothing else depends on this file. */
+export const journalPath = (directory: string): string => join(directory, 'journal');
+
 /** The legacy log file, which exists if the node was started in a data directory of the original xcron. */
 export const legacyLogPath = (directory: string): string => join(directory, 'raft.db');
 

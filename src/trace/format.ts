@@ -109,6 +109,8 @@ export interface TransitionRecord {
   readonly event: string;
   readonly from: string;
   readonly to: string;
+  /** Why a node stopped or failed or, when it starts, how its previous process ended. */
+  readonly reason?: string;
 }
 
 /** An event in the nodes' environment, such as a fault, a start or a client request. */

@@ -144,6 +144,11 @@ export function createNodeEventLogger(
       logOnce(`${from} ${cause}`, () =>
         log.warn({ from, cause }, 'dropped an inconsistent message from another node; logged once'),
       ),
+    journalFailed: (error) =>
+      log.warn(
+        { error: error.message },
+        'the journal could not be written, so the debugger may lack recent events after a restart',
+      ),
     compactionPostponed: (error) =>
       log.error(
         { error: error.message },

@@ -46,7 +46,12 @@ async function runWithRestarts(
   diskPollIntervalMs?: number,
 ): Promise<ExitCode> {
   const log = createProcessLogger(values.logLevel, values.nodeId, terminal);
-  exitOnUncaughtError(log);
+  let recordExit: (reason: string) => void = () => {};
+  const crash = (error: Error): never => {
+    recordExit(describeCrash(error));
+    return exitOnInvariantViolation(log, error);
+  };
+  exitOnUncaughtError(crash);
   // Read the certificate before installing the signal handlers: reading from a pipe blocks until a writer appears.
   const files = getCertificateFiles(values);
   const certificate = files === null ? null : readCertificate(files);
@@ -56,6 +61,7 @@ async function runWithRestarts(
   }
   const exitNow = (reason: string): never => {
     log.warn(`${reason}: exiting immediately; everything acknowledged is on disk`);
+    recordExit(`it ${reason}`);
     exitImmediately(EXIT_CODES.done);
   };
   // Handle signals from here on, so that a stop during startup also shuts down gracefully.
@@ -75,10 +81,11 @@ async function runWithRestarts(
   const manifest = readPackageManifest();
   for (let [startCount, port] = [1, values.httpPort]; ; startCount += 1) {
     isStarting = true;
-    const restartRequested = Promise.withResolvers<void>();
+    const restartRequested = Promise.withResolvers<{ readonly restartReason: string }>();
     const onDiskFull = (mayRestart: () => boolean): void =>
       void waitForDiskSpace(values.dataDir, log, mayRestart, diskPollIntervalMs).then(
-        (shouldRestart) => shouldRestart && restartRequested.resolve(),
+        (shouldRestart) =>
+          shouldRestart && restartRequested.resolve({ restartReason: 'its full disk had space again' }),
       );
     let opened: Awaited<ReturnType<typeof composeNode>>;
     try {
@@ -90,8 +97,11 @@ async function runWithRestarts(
         manifest,
         prewarmed: startCount === 1 ? prewarmed : undefined,
         environment: process.env,
-        onInvariantViolation: (error) => exitOnInvariantViolation(log, error),
-        restartHooks: { onDiskFull, onFenced: restartRequested.resolve },
+        onInvariantViolation: crash,
+        restartHooks: {
+          onDiskFull,
+          onFenced: () => restartRequested.resolve({ restartReason: 'a duplicate process ran as this member' }),
+        },
       });
     } catch (error) {
       const storageError = diagnoseStorageError(error, values.dataDir);
@@ -102,6 +112,7 @@ async function runWithRestarts(
     if (!opened.ok) return printListenError(opened.error);
     isStarting = false;
     const { node, bound, stop } = opened.value;
+    recordExit = (reason) => node.tracer.recordExit(reason);
     port = bound.port;
     if (startCount === 1) for (const line of formatStartupBanner(bound, values, manifest)) terminal.out(line);
     // By default Node writes the compile cache on exit. A killed process never does, so the next start would have to
@@ -110,14 +121,24 @@ async function runWithRestarts(
     // Keeps the objects allocated during a burst out of V8's old generation (decision 0005). It is set last, because V8
     // only accepts cached code under the flags that it was compiled with.
     setFlagsFromString('--no-allocation-site-pretenuring');
-    const signal = await Promise.race([stopSignal, restartRequested.promise]);
+    const cause = await Promise.race([stopSignal, restartRequested.promise]);
     const code = node.health().state === 'storageFailed' ? EXIT_CODES.storage : EXIT_CODES.done;
-    if (signal !== undefined) log.info({ signal }, 'stopping');
+    const isSignal = typeof cause === 'string';
+    if (isSignal) log.info({ signal: cause }, 'stopping');
+    node.tracer.setReason('STOP', isSignal ? `it received ${cause}` : cause.restartReason);
     await stop();
-    if (signal === undefined) continue;
+    if (!isSignal) continue;
     log.info('stopped');
     return code;
   }
+}
+
+/** Omits the error's message, because an unexpected one can quote a body. */
+function describeCrash(error: Error): string {
+  if (error instanceof NewerEntryError) return 'the cluster runs a newer version';
+  const cause =
+    error instanceof InvariantBroken ? `a violation of invariant ${error.invariant}` : `an uncaught ${error.name}`;
+  return `it crashed with ${cause}; see the process log`;
 }
 
 /** Exits immediately (exit code 70), because a node whose state cannot be trusted must not continue. */
@@ -132,9 +153,9 @@ function exitOnInvariantViolation(log: Logger, error: Error): never {
 }
 
 /** Exits on any uncaught error. Such an error is a bug, and may have left the state inconsistent. */
-function exitOnUncaughtError(log: Logger): void {
+function exitOnUncaughtError(crash: (error: Error) => never): void {
   const onUncaught = (error: unknown): void => {
-    exitOnInvariantViolation(log, error instanceof Error ? error : new Error(String(error)));
+    crash(error instanceof Error ? error : new Error(String(error)));
   };
   process.on('uncaughtException', onUncaught);
   process.on('unhandledRejection', onUncaught);

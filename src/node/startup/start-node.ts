@@ -6,6 +6,7 @@ import { ReceiverRegistry } from '../../delivery/http/receivers.ts';
 import { createSender } from '../../delivery/http/sender.ts';
 import type { SsrfGuard } from '../../delivery/http/ssrf-guard.ts';
 import { FALLBACK_MAX_IN_FLIGHT } from '../../delivery/limits.ts';
+import { JournalFile } from '../../observability/journal-file.ts';
 import type { ClusterId, NodeId } from '../../raft/types.ts';
 import { createOnlineBackup } from '../../recovery/online-backup.ts';
 import { createStateRepairer } from '../../recovery/repair-workspace.ts';
@@ -17,7 +18,7 @@ import { type DataDirectory, openDataDirectory } from '../../store/data-director
 import { isCorruptionError, StorageRefused } from '../../store/log/log-store.ts';
 import { createFileSnapshotStore } from '../../store/snapshots/file-snapshot-store.ts';
 import { snapshotPath } from '../../store/state/projection-repair.ts';
-import { groupPaths } from '../../store/store-layout.ts';
+import { groupPaths, journalPath } from '../../store/store-layout.ts';
 import { ENTRY_VERSION } from '../../tasks/log/entry-version.ts';
 import type { NatsSecretFiles } from '../../transport/credential-reloader.ts';
 import type { NatsConnectionConfig, NatsCredential } from '../../transport/nats-access.ts';
@@ -177,6 +178,7 @@ function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, tra
     },
   });
   const snapshots = createFileSnapshotStore({ directory, projection, log, clock, group: RAFT_GROUP_ID });
+  const journal = new JournalFile(journalPath(path), identity.nodeId, (error) => events.journalFailed?.(error));
   const node = new Node({
     ...options,
     identity,
@@ -187,6 +189,7 @@ function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, tra
     write: createDeferredLogWriter(log, transport),
     projection,
     snapshots,
+    journal,
     transport,
     sender,
     planner: schedulePlanner,
@@ -206,10 +209,11 @@ function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, tra
     stateRepairer: createStateRepairer({ dataDirectory: path, log, projection, clock }),
     group: RAFT_GROUP_ID,
     setIncarnationFloor: (incarnation) => directory.raiseIncarnation(incarnation),
-    onClosed: () => {
+    onClosed: async () => {
       maintenance.cancel();
       zones.cancel();
       void snapshots.close();
+      await journal.close();
       directory.close();
     },
   });
