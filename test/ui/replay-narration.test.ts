@@ -188,7 +188,7 @@ describe('replay links', () => {
 
   test('replay is offered only for history items whose trace may still be retained', () => {
     const item = { at: '2026-07-01T08:00:00Z', first_at: '', times: 1, what: '', why: null };
-    const nowMs = Date.parse('2026-07-02T07:00:00Z');
+    const nowMs = Date.parse('2026-07-08T07:00:00Z');
     assert.ok(canReplay({ ...item, kind: 'leader_elected' }, nowMs));
     assert.ok(!canReplay({ ...item, kind: 'leader_elected' }, nowMs + 3_600_000));
     assert.ok(!canReplay({ ...item, kind: 'operation' }, nowMs));

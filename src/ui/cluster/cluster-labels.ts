@@ -214,8 +214,8 @@ export function describeFaultTolerance(members: readonly Pick<MemberResponse, 'k
   }.`;
 }
 
-/** Nodes retain election traces for one day (`ELECTION_HISTORY_RETENTION_MS`). */
-const ELECTION_RETENTION_MS = 24 * 3_600_000;
+/** Nodes retain election traces for a week (`ELECTION_HISTORY_RETENTION_MS`). */
+const ELECTION_RETENTION_MS = 7 * 24 * 3_600_000;
 
 /**
  * Whether the nodes may still have the trace of this history item. Admin operations and the initial members have no

@@ -1,5 +1,5 @@
 import { useEffect, useMemo, useRef } from 'preact/hooks';
-import type { TraceRecord } from '../../trace/format.ts';
+import type { StepRecord, TransitionRecord } from '../../trace/format.ts';
 import type { RequestProblem } from '../api/problem.ts';
 import type { Execution, PaginatedResponse, Target, Task, TaskRecord } from '../api/responses.ts';
 import { type FetchState, useFetch } from '../api/use-fetch.ts';
@@ -12,7 +12,7 @@ import { runUrl, targetUrl } from '../route.ts';
 import type { ActorLink, ActorRef } from './actor-link.ts';
 import { ActorPanel } from './actor-panel.tsx';
 import type { ActorEvent } from './actor-view.ts';
-import { buildNodeViews, extractRoleEvents } from './node-views.ts';
+import { buildNodeHistory, buildNodeViews } from './node-views.ts';
 import type { MemberActors, MemberActorsResponse } from './responses.ts';
 import {
   buildTargetView,
@@ -29,7 +29,7 @@ import { buildAttemptView, buildExecutionView, buildTaskView, findAttemptTarget 
 const FALLBACK_INTERVAL_MS = 3_000;
 const RELOAD_THROTTLE_MS = 250;
 const ATTEMPT_INTERVAL_MS = 500;
-const ROLE_EVENTS_INTERVAL_MS = 15_000;
+const NODE_HISTORY_INTERVAL_MS = 15_000;
 const LISTED_RUNS_MAX = 10;
 const EVENTS_MAX = 50;
 
@@ -73,33 +73,48 @@ export function NodeActor({
   const member = members.value?.items.find(({ node_id }) => node_id === actor.id);
   const lastSeen = useRef<MemberActors | null>(null);
   if (member?.status === 'ok') lastSeen.current = member;
-  const role = useRoleEvents(page, actor.id, lastSeen.current);
+  const { history, note } = useNodeHistory(page, actor.id, lastSeen.current, link.machine);
   if (members.value === null) return <ActorPlaceholder problem={members.problem} />;
   if (member === undefined) return <ActorPlaceholder missing="The cluster has no member with this ID" />;
-  const views = buildNodeViews(member, lastSeen.current, role.events).map((view) =>
-    view.machine === 'raft-role' && member.status === 'ok' ? { ...view, eventsNote: role.note } : view,
+  const views = buildNodeViews(member, lastSeen.current, history).map((view) =>
+    member.status === 'ok' ? { ...view, eventsNote: note } : view,
   );
   return <ActorPanel actor={actor} title={`Node ${actor.id}`} views={views} machine={link.machine} />;
 }
 
-/** Reads the transitions of a role machine from the trace history, again whenever its state or context changes. */
-function useRoleEvents({ client }: PageContext, nodeId: string, member: MemberActors | null) {
-  const role = member?.actors.find(({ machine }) => machine === 'raft-role');
-  const version = JSON.stringify([role?.state, role?.context]);
-  const query = { from: new Date(0).toISOString(), machine: 'raft-role' };
-  const { value, problem, reload } = useFetch<{ readonly items: readonly TraceRecord[] }>(
-    client,
-    role === undefined ? null : 'v1/debug/trace',
-    query,
-    ROLE_EVENTS_INTERVAL_MS,
+/** Reads a node's events from the trace history, again whenever one of its actors changes. */
+function useNodeHistory({ client }: PageContext, nodeId: string, member: MemberActors | null, selected: string | null) {
+  const version = JSON.stringify(member?.actors);
+  const useRecords = (machine: string | null) => {
+    const path = member === null || machine === null ? null : 'v1/debug/trace';
+    const query = { from: new Date(0).toISOString(), machine: machine ?? '' };
+    const request = useFetch<{ readonly items: readonly (StepRecord | TransitionRecord)[] }>(
+      client,
+      path,
+      query,
+      NODE_HISTORY_INTERVAL_MS,
+    );
+    useEffect(request.reload, [version]);
+    return request;
+  };
+  // The first two machines explain the others.
+  const other = selected === 'raft-role' || selected === 'node' ? null : selected;
+  const requests = [useRecords('node'), useRecords('raft-role'), useRecords(other)];
+  const pages = requests.map(({ value }) => value?.items);
+  const history = useMemo(
+    () =>
+      buildNodeHistory(
+        pages.flatMap((items) => items ?? []).sort((one, next) => one.line - next.line),
+        nodeId,
+      ),
+    [...pages, nodeId],
   );
-  useEffect(reload, [version]);
-  const events = useMemo(() => extractRoleEvents(value?.items ?? [], nodeId).slice(-EVENTS_MAX), [value, nodeId]);
+  const problem = requests.find((request) => request.problem !== null)?.problem;
   const note =
-    problem === null
-      ? 'A node retains these events for a day, or until it restarts.'
+    problem == null
+      ? 'A node retains its newest events across restarts.'
       : `The events cannot be loaded. ${problem.detail}`;
-  return { events, note };
+  return { history, note };
 }
 
 export function TaskActor({ page, actor, link }: ActorProps) {

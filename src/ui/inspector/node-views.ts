@@ -1,7 +1,7 @@
 import type { TraceRecord } from '../../trace/format.ts';
-import { replayRoleMachine } from '../../trace/role-replay.ts';
-import { MACHINES_BY_KIND } from './actor-link.ts';
-import { type ActorEvent, type ActorView, type ContextEntry, inState } from './actor-view.ts';
+import { formatActorLink, MACHINES_BY_KIND } from './actor-link.ts';
+import { type ActorEvent, type ActorView, type Explanation, inState } from './actor-view.ts';
+import { extractLifecycleEvents, extractRoleEvents, toEntries } from './node-events.ts';
 import type { MemberActors } from './responses.ts';
 
 /** The views of a member's Raft role and lifecycle machines. */
@@ -30,50 +30,70 @@ export function describeMissingMember({ node_id, status }: MemberActors): ActorV
   return { kind: 'no data', explanation };
 }
 
+/** The recorded events of a node by machine, including those of its earlier processes. */
+type NodeHistory = ReadonlyMap<string, readonly ActorEvent[]>;
+
+export const buildNodeHistory = (records: readonly TraceRecord[], nodeId: string): NodeHistory =>
+  new Map(
+    MACHINES_BY_KIND.node.map((machine) => [
+      machine,
+      machine === 'raft-role' ? extractRoleEvents(records, nodeId) : extractLifecycleEvents(records, nodeId, machine),
+    ]),
+  );
+
 /** `lastSeen` is the member's last successful report. Its events remain listed while the member is unreachable. */
 export function buildNodeViews(
   member: MemberActors,
   lastSeen: MemberActors | null = null,
-  roleEvents: readonly ActorEvent[] = [],
+  history: NodeHistory = new Map(),
 ): readonly ActorView[] {
   const isReported = member.status === 'ok';
   return MACHINES_BY_KIND.node.map((machine): ActorView => {
     const actor = (isReported || member.actors.length > 0 ? member : lastSeen)?.actors.find(
       (one) => one.machine === machine,
     );
-    const events =
-      machine === 'raft-role'
-        ? roleEvents
+    const recorded = history.get(machine) ?? [];
+    const events: readonly ActorEvent[] =
+      machine === 'raft-role' || (isReported && recorded.length > 0)
+        ? recorded
         : (actor?.transitions ?? []).map((one) => (one.from === null ? { ...one, event: 'start' } : one));
     if (!isReported) {
       const note = events.length === 0 ? {} : { eventsNote: 'Up to the last report of this node.' };
       return { machine, status: describeMissingMember(member), events, ...note, context: [] };
     }
-    if (actor?.active === true)
-      return { machine, status: inState(actor.state), events, context: Object.entries(actor.context).map(toEntry) };
+    if (actor?.active === true) {
+      const why = explainState(member.node_id, actor, history);
+      return { machine, status: inState(actor.state), ...(why && { why }), events, context: toEntries(actor.context) };
+    }
     const ended = actor === undefined ? '' : ` The last one finished in the state ${actor.state}.`;
     const explanation = `${NO_ACTOR_EXPLANATIONS[machine]}${ended}`;
     return { machine, status: { kind: 'no actor', explanation }, events, context: [] };
   });
 }
 
-/** Member IDs are shown without their instance, as on every other page. */
-const toEntry = ([name, value]: readonly [string, ContextEntry[1]]): ContextEntry =>
-  ['self', 'leader', 'votedFor'].includes(name) && typeof value === 'string'
-    ? [name, value.split('/', 1)[0] ?? value]
-    : [name, value];
+/** The machines that have only one possible cause. */
+const CAUSES_BY_MACHINE: Readonly<Record<string, string>> = {
+  'state-repair': 'found its state corrupt, and waits for it to be rebuilt',
+  'state-transfer': 'has no intact copy of its state, and waits for that of another member',
+  fencing: 'detected another process that runs as the same member',
+};
 
-/** Extracts the changes of a node's role, term, vote and leader from trace records. */
-export const extractRoleEvents = (records: readonly TraceRecord[], nodeId: string): readonly ActorEvent[] =>
-  records.flatMap((record) => {
-    if (record.what !== 'step' || record.node !== nodeId) return [];
-    return replayRoleMachine(record)
-      .filter(({ from, to }) => (['role', 'term', 'vote', 'leader'] as const).some((key) => from[key] !== to[key]))
-      .map(({ event, from, to }) => ({
-        at: new Date(record.atMs).toISOString(),
-        event: event.type,
-        from: from.role,
-        to: to.role,
-        detail: `term ${to.term}`,
-      }));
-  });
+function explainState(
+  id: string,
+  { machine, state }: MemberActors['actors'][number],
+  history: NodeHistory,
+): Explanation | undefined {
+  const cause = CAUSES_BY_MACHINE[machine];
+  if (cause !== undefined) return { text: `${id} ${cause}.`, links: [] };
+  if (machine === 'leader-term') return history.get('raft-role')?.findLast(({ to }) => to === 'leader')?.why;
+  const events = history.get(machine) ?? [];
+  const last = events.at(-1);
+  const start = history.get('node')?.findLast(({ event }) => event === 'start');
+  const isBeforeStart = (event: ActorEvent | undefined): boolean => (event?.at ?? '') < (start?.at ?? '');
+  const why = last?.to === state && !isBeforeStart(last) ? last.why : undefined;
+  // A leader that is killed records no role change, so only its restart explains why it no longer leads.
+  if (machine !== 'raft-role' || start?.detail === undefined || !isBeforeStart(events.at(-2))) return why;
+  const restart = events.findLast(isBeforeStart)?.to === 'leader' ? 'was the leader before it restarted' : 'restarted';
+  const links = [{ label: `Lifecycle of ${id}`, href: formatActorLink({ kind: 'node', id }, 'node') }];
+  return { text: `${id} ${restart}; ${start.detail}. ${why?.text ?? ''}`.trim(), links };
+}
