@@ -68,7 +68,11 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     { name: 'released', lane: 'waits', command: opsTests('released') },
     { name: 'workers', lane: 'waits', command: opsTests('workers'), needs: [GO, NGINX, OPENSSL] },
     { name: 'pages', lane: 'waits', command: opsTests('pages', 'cluster-page', 'overview-page', 'job-run-pages') },
-    { name: 'debugger', lane: 'waits', command: opsTests('debugger', 'debugger-alone', 'inspector', 'sandbox') },
+    {
+      name: 'debugger',
+      lane: 'waits',
+      command: opsTests('debugger', 'debugger-alone', 'inspector', 'sandbox', 'statecharts'),
+    },
     { name: 'recipes', lane: 'waits', command: opsTests('recipes'), lock: PACKAGE_DIRECTORY },
     { name: 'manual', lane: 'waits', command: opsTests('manual') },
     { name: 'runbook', lane: 'waits', command: opsTests('runbook') },
