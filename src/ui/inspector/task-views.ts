@@ -208,9 +208,10 @@ export function buildAttemptView(
     ['result', 'open'],
     ...measured.map((name) => [name, null] as const),
   ];
-  const why = explainAttempt(attempt, target);
   const stored = deriveAttemptPath(attempt);
   const status = stored === null ? getLiveAttemptStatus(attempt, sender) : inState(stored.current);
+  const { text, links } = explainAttempt(attempt, target);
+  const why = explain(attempt.result === 'open' && status.kind !== 'state' ? status.explanation : text, links);
   const path = stored?.path ?? (status.kind === 'state' ? LIVE_ATTEMPT_PATHS[status.state] : undefined) ?? [];
   const events = path.map((step): ActorEvent => {
     if (step.to !== stored?.current) return { ...step, at: null, context: openContext };
