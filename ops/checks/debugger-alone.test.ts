@@ -31,11 +31,12 @@ test('the standalone debugger page opens a trace file without a server or other 
   assert.equal(await page.getByRole('navigation').getByRole('link').count(), 0, 'there are no other pages');
   const buffer = Buffer.from(`${rows.join('\n')}\n`);
   await page.getByLabel('Trace file').setInputFiles({ name: 'seed-16.jsonl', mimeType: 'text/plain', buffer });
-  await page.getByRole('slider', { name: 'Timeline of n1' }).press('Home');
-  await page.getByText('before the first step').waitFor();
-  await page.getByRole('button', { name: 'Next machine step' }).click();
-  await page.getByText(/^n\d: follower → preCandidate$/).waitFor();
-  await page.locator('[data-highlighted="true"]').first().waitFor();
+  await page.getByRole('button', { name: /^n1 / }).click();
+  await page
+    .getByRole('option', { name: /follower → preCandidate/ })
+    .first()
+    .click();
+  await page.locator('[data-state="preCandidate"][data-highlighted="true"]').waitFor();
   assert.deepEqual(
     pageErrors.filter((pageError) => pageError !== `asked ${pathToFileURL(file).href}`),
     [],

@@ -42,12 +42,8 @@ async function openTraceOverLive(page: Page, name: string, text: string, shown: 
   if (await confirmButton.isVisible()) await confirmButton.click();
   await page.getByText(shown).waitFor();
 }
-const slideTo = (page: Page, share: number): Promise<void> =>
-  page.evaluate(
-    `{ const slider = document.querySelector('input[type=range]');
-       slider.value = String(Math.round(Number(slider.max) * ${share}));
-       slider.dispatchEvent(new Event('input', { bubbles: true })); }`,
-  );
+const show = (page: Page, name: string | RegExp): Promise<void> =>
+  page.getByRole('navigation', { name: 'Actors' }).getByRole('button', { name }).first().click();
 const lane = (page: Page, node: string) => page.locator(`.lane[data-node="${node}"]`);
 const waitForRole = (page: Page, node: string, role: string): Promise<void> =>
   lane(page, node).locator('.badge', { hasText: role }).waitFor();
@@ -100,23 +96,25 @@ describe('the debugger on a three-node cluster', () => {
     await page.getByRole('button', { name: 'Watch the cluster' }).click();
     await waitForRole(page, leader, 'leader');
     for (const node of [viewer, third]) await waitForRole(page, node, 'follower');
+    await show(page, `${leader} leader`);
     await page.locator('.statechart [data-state="leader"][data-highlighted="true"]').waitFor();
 
-    const task = await createTask(cluster.node(viewer).url, {
+    await createTask(cluster.node(viewer).url, {
       name: 'morning report',
       schedule: '@every 1s',
       callback: { url: `${sink.url}/report` },
     });
-    await page.locator('.folded-task', { hasText: 'morning report' }).click();
-    await page.getByText('Run 2').waitFor();
-    await page.getByText('Attempt 1 on').first().waitFor();
-    await page.getByRole('tab', { name: 'execution' }).click();
-    await page.locator('.statechart [data-highlighted="true"]').waitFor();
-    await page.getByRole('tab', { name: 'attempt' }).click();
-    await page.locator('.statechart [data-highlighted="true"]').waitFor();
-    await page.getByRole('tab', { name: 'target' }).click();
+    await show(page, /morning report succeeded/);
+    await page.getByRole('option', { name: /SUCCEED/ }).click();
+    await page.getByRole('region', { name: 'Payload' }).getByText('ExecutionSucceeded').waitFor();
+    await page.locator('del', { hasText: 'attempting' }).waitFor();
+    await assertAccessible(page, 'a traced run');
+    await page.getByRole('button', { name: 'attempt', exact: true }).click();
+    await page.locator('.statechart [data-state="responded"][data-highlighted="true"]').waitFor();
+    await page.getByRole('button', { name: 'Latest' }).click();
+    await show(page, sink.url);
     await page.locator('.statechart [data-state="up"][data-highlighted="true"]').waitFor();
-    await page.getByRole('tab', { name: 'raft-role' }).click();
+    await show(page, 'Messages');
 
     await cluster.kill(leader, 'SIGKILL');
     await lane(page, leader).getByText('is unreachable').first().waitFor();
@@ -128,31 +126,24 @@ describe('the debugger on a three-node cluster', () => {
     await leadsPeer(viewer, third).or(leadsPeer(third, viewer)).first().waitFor();
     await assertAccessible(page, 'a member is down');
 
-    await slideTo(page, 0.1);
-    await page.getByRole('button', { name: 'Follow', exact: true }).waitFor();
-    await waitForRole(page, leader, 'leader');
-    const index = Number((await page.locator('.scrub-said strong').innerText()).match(/\d+/)?.[0]);
-    await page.getByRole('heading', { name: `Projection at ${index}`, exact: true }).waitFor();
-    await page.getByRole('button', { name: 'Next machine step' }).click();
-    await page.getByRole('heading', { name: `Projection at ${index + 1}`, exact: true }).waitFor();
-    await page.getByRole('button', { name: 'Play', exact: true }).click();
-    // Playback shows each step only briefly, so any later step counts.
-    const heading = page.getByRole('heading', { name: /^Projection at \d+$/ });
-    await until(
-      async () => Number((await heading.innerText()).match(/\d+/)?.[0]) >= index + 3,
-      () => 'playback does not advance',
-    );
-    await page.getByRole('button', { name: 'Stop', exact: true }).click();
-
-    await page.getByLabel('Kind').selectOption('vote');
-    await page.locator('.row', { hasText: 'vote' }).first().click();
-    await page.getByLabel('Kind').selectOption('');
-    await page.getByLabel('Task', { exact: true }).fill(task.taskId);
-    await page.getByText(/^[\d,]+ of [\d,]+ lines$/).waitFor();
+    await page.getByLabel('Filter events').fill('→ vote ');
+    await page
+      .getByRole('option')
+      .filter({ hasNotText: /vote|missing|omitted/ })
+      .first()
+      .waitFor({ state: 'detached' });
+    await page
+      .getByRole('option', { name: /→ vote / })
+      .first()
+      .click();
+    await page.locator('.lane .badge', { hasText: /^candidate$/ }).waitFor();
+    await show(page, / candidate$/);
+    await page.locator('.statechart [data-state="candidate"][data-highlighted="true"]').waitFor();
+    await assertAccessible(page, 'a traced election');
 
     await cluster.start(leader);
-    await page.getByRole('button', { name: 'Show all', exact: true }).click();
-    await page.getByRole('button', { name: 'Follow', exact: true }).click();
+    await show(page, 'Messages');
+    await page.getByRole('button', { name: 'Latest' }).click();
     await waitForRole(page, leader, 'follower');
 
     const [saved] = await Promise.all([
@@ -163,8 +154,8 @@ describe('the debugger on a three-node cluster', () => {
     for await (const chunk of await saved.createReadStream()) chunks.push(chunk as Buffer);
     const text = Buffer.concat(chunks).toString('utf8');
     assert.equal(readTrace(text).problem, null);
-    await openTraceOverLive(page, saved.suggestedFilename(), text, 'kept by a running node');
-    await page.locator('.folded-task', { hasText: 'morning report' }).waitFor();
+    await openTraceOverLive(page, saved.suggestedFilename(), text, `${saved.suggestedFilename()}:`);
+    await show(page, 'morning report scheduled');
 
     // A trace from a cluster other than the one that served the page.
     await openTrace(page, 'other.jsonl', text.replace(/"clusterId":"[^"]*"/, '"clusterId":"another"'));
@@ -205,7 +196,7 @@ describe('the debugger on a three-node cluster', () => {
     await assertAccessible(page, 'a replay');
     await page.setViewportSize({ width: 390, height: 844 });
     assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 390);
-    await page.getByText('Details: state machines').click();
+    await show(page, `${next} leader`);
     await page.locator('[data-state="leader"][data-highlighted="true"]').waitFor();
 
     // On a busy machine, further elections may follow, so this range ends with the first one. A new fragment loads no
@@ -217,14 +208,14 @@ describe('the debugger on a three-node cluster', () => {
     await page.getByRole('region', { name: killed, exact: true }).getByText('is down').waitFor();
     await page.locator('.arrow-label', { hasText: 'no data' }).first().waitFor({ state: 'attached' });
     assert.equal(await page.locator('.arrow-lost').count(), 0);
-    await page.getByText('Details: state machines').click();
+    await show(page, 'Messages');
     await lane(page, killed).locator('.span-no-data').waitFor();
     assert.equal(await lane(page, killed).locator('.span-follower').count(), 0);
     await Promise.all([page.waitForResponse(/heartbeats=true/), page.getByLabel('Show heartbeats').check()]);
     await page.getByRole('listbox').press('End');
-    await page.getByLabel('Kind').selectOption('heartbeat');
+    await page.getByLabel('Filter events').fill('heartbeat');
     await page
-      .locator('.row-words', { hasText: /^(← heartbeat n\d · → heartbeat-answer n\d|→ heartbeat n\d n\d)$/ })
+      .locator('.actor-events bdi', { hasText: /^(← heartbeat n\d · → heartbeat-answer n\d|→ heartbeat n\d n\d)$/ })
       .first()
       .waitFor();
     await cluster.start(killed);
@@ -236,12 +227,7 @@ describe('the debugger on a three-node cluster', () => {
       () => 'run 1 has not succeeded',
     );
     await page.goto(`${url}/debug#task=${taskId}&run=1`);
-    // The old view has a filter too, but only the view of a run has no checkbox.
-    await page.getByLabel('Show heartbeats').waitFor({ state: 'detached' });
-    await page.getByText('Show all').waitFor();
-    assert.equal(await page.getByLabel('Task', { exact: true }).inputValue(), taskId);
-    await page.locator('.row', { hasText: 'wrote' }).first().waitFor();
-    assert.equal(await page.getByText(/omitted because of the size limit|No trace is retained/).count(), 0);
+    await page.locator('[data-state="succeeded"][data-highlighted="true"]').waitFor();
 
     await page.goto(`${url}/debug#from=2020-01-01T00:00:00Z&to=2020-01-01T00:01:00Z`);
     await page.getByText('No trace is retained for 2020-01-01').waitFor();
@@ -269,6 +255,7 @@ describe('the debugger on a three-node cluster', () => {
     await waitForRole(page, 'n1', 'leader');
     await assertAccessible(page, 'live, on a phone, in dark mode');
     await openTraceOverLive(page, 'seed-50.jsonl', `${rows.join('\n')}\n`, '--seed 50 --steps 4000');
+    await show(page, / leader$/);
     await assertAccessible(page, 'a file, on a phone, in dark mode');
     const [width, inner] = await page.evaluate<[number, number]>('[document.documentElement.scrollWidth, innerWidth]');
     assert.equal(width, inner, 'the page does not overflow horizontally');
@@ -280,11 +267,9 @@ describe('the debugger on a three-node cluster', () => {
       })()`),
       'the highlighted state is in view',
     );
-    await page.getByRole('tab', { name: 'raft-role' }).press('ArrowRight');
-    await page.getByRole('tab', { name: 'task', selected: true }).waitFor();
     await page.getByRole('listbox').press('Home');
     await page.getByRole('listbox').press('ArrowDown');
-    await page.locator('.row[aria-selected="true"]').waitFor();
+    await page.getByText('after event 2').waitFor();
     assert.deepEqual(pageErrors, []);
   });
 
@@ -311,15 +296,14 @@ describe('the debugger on a three-node cluster', () => {
       const frame = (now) => { longestMs = Math.max(longestMs, now - last); last = now; frames += 1; requestAnimationFrame(frame); };
       requestAnimationFrame(frame); }`);
     await page.getByLabel('Show heartbeats').check();
-    await page.getByText('20,000 lines', { exact: true }).waitFor();
+    await page.getByText('20,000', { exact: true }).waitFor();
     const frameStats = await page.evaluate<{ frames: number; longestMs: number }>('({ frames, longestMs })');
     t.diagnostic(`${frameStats.frames} frames, the longest ${Math.round(frameStats.longestMs)} ms`);
     isFlooding = true;
     await page.getByText(/^Sampled trace: [\d,]+ lines were omitted$/).waitFor();
     await page.getByText(/oldest [\d,]+ lines were dropped/).waitFor();
-    await page.getByRole('button', { name: 'Pause' }).click();
-    await page.getByRole('button', { name: 'Follow', exact: true }).waitFor();
-    await page.locator('.row').first().click();
-    await page.getByRole('button', { name: 'n2', exact: true }).click();
+    await page.getByRole('button', { name: 'Previous event' }).click();
+    await page.getByRole('button', { name: 'Latest', pressed: false }).waitFor();
+    await show(page, /^n2 /);
   });
 });

@@ -3,7 +3,7 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
-import type { Browser, Page } from 'playwright-core';
+import type { Browser, Locator, Page } from 'playwright-core';
 import { createTask, readJson } from '../../test/e2e/client.ts';
 import { type NatsCluster, openNatsCluster } from '../../test/e2e/nats-cluster.ts';
 import { startNodeProcess, until } from '../../test/e2e/node-process.ts';
@@ -26,6 +26,14 @@ async function waitForState(page: Page, state: string): Promise<void> {
   assert.ok(box !== null && frame !== null);
   assert.ok(box.x >= frame.x && box.x + box.width <= frame.x + frame.width, `${state} is within the diagram's width`);
   assert.ok(box.y >= frame.y && box.y + box.height <= Math.min(900, frame.y + frame.height), `${state} is in view`);
+}
+
+async function tabTo(page: Page, target: Locator): Promise<void> {
+  await target.waitFor();
+  for (let presses = 0; (await target.and(page.locator(':focus')).count()) === 0; presses += 1) {
+    assert.ok(presses < 100, `the Tab key reaches ${target}`);
+    await page.keyboard.press('Tab');
+  }
 }
 
 const statusOf = (page: Page, text: RegExp) => page.locator('.actor-status', { hasText: text });
@@ -61,7 +69,7 @@ describe('the inspector', () => {
     await sink?.close();
   });
 
-  test('a task is found among many and followed live, and a finished run shows its path', async (t) => {
+  test('a task is found among many and followed live, and a finished run is stepped through', async (t) => {
     const task = { schedule: YEARLY, callback: { url: `${sink.url}/flaky` }, retry: { backoff: '1s' } };
     const { taskId } = await createTask(url, { ...task, name: 'Quarterly report' });
     await Promise.all(Array.from({ length: 200 }, (_, index) => createTask(url, { ...task, name: `Task ${index}` })));
@@ -81,12 +89,28 @@ describe('the inspector', () => {
     await waitForState(page, 'paused');
     await page.locator('.actor-events code', { hasText: 'PAUSE' }).waitFor();
 
-    await listed(page, 'Runs', /^Quarterly report #1/).click();
+    // From here on, only the keyboard is used.
+    await tabTo(page, listed(page, 'Runs', /^Quarterly report #1/));
+    await page.keyboard.press('Enter');
     await waitForState(page, 'succeeded');
-    assert.deepEqual(await eventNames(page), ['SUCCEED', 'CLAIM', 'RETRY', 'CLAIM', 'REQUEST']);
-    assert.equal(await page.locator('.statechart-arrow[data-taken="true"]').count(), 4);
-    await assertAccessible(page, 'a run');
-    await page.getByRole('link', { name: 'attempt 1: HTTP 500' }).click();
+    assert.deepEqual(await eventNames(page), ['REQUEST', 'CLAIM', 'RETRY', 'CLAIM', 'SUCCEED']);
+    for (const state of ['succeeded', 'attempting', 'waiting']) {
+      await page.keyboard.press('ArrowLeft');
+      await waitForState(page, state);
+    }
+    await page.reload();
+    await page.getByRole('option', { name: /RETRY/, selected: true }).waitFor();
+    assert.equal(await page.locator('.statechart-arrow[data-taken="true"]').count(), 1);
+    await page.getByRole('region', { name: 'Payload' }).getByText('500', { exact: true }).waitFor();
+    await page.getByRole('region', { name: 'Context' }).locator('ins').first().waitFor();
+    for (const colorScheme of ['light', 'dark'] as const) {
+      await page.emulateMedia({ colorScheme, reducedMotion: 'reduce' });
+      await assertAccessible(page, `a run, ${colorScheme}`);
+    }
+    await tabTo(page, page.getByRole('listbox'));
+    for (const key of ['Home', 'ArrowDown', 'ArrowDown']) await page.keyboard.press(key);
+    await tabTo(page, page.getByRole('link', { name: 'attempt 1: HTTP 500' }));
+    await page.keyboard.press('Enter');
     await waitForState(page, 'responded');
 
     await page.goto(`${url}/debug#actor=run:${taskId}/2`);
@@ -114,13 +138,12 @@ describe('the inspector', () => {
     await waitForState(page, 'down');
     assert.deepEqual(await eventNames(page), ['FALL']);
 
-    await page.getByRole('link', { name: 'Trace', exact: true }).click();
     await page.getByRole('button', { name: 'Watch the cluster' }).click();
-    await page.getByRole('tab', { name: 'target' }).click();
-    await page.getByText(`${target}: down`).waitFor();
-    await page.getByRole('link', { name: 'Inspector', exact: true }).click();
+    await page.getByRole('button', { name: `${target} down` }).waitFor();
+    await page.getByRole('link', { name: 'Live actors' }).click();
+    await listed(page, 'Targets', /down$/).click();
     await waitForState(page, 'down');
-    assert.equal(await page.getByRole('dialog').count(), 0, 'switching tabs keeps the trace, so it needs no warning');
+    assert.equal(await page.getByRole('dialog').count(), 0, 'the page keeps the trace, so it needs no warning');
     assert.deepEqual(pageErrors, []);
   });
 
@@ -130,7 +153,9 @@ describe('the inspector', () => {
     await statusOf(page, /^no actor/).waitFor();
     await cluster.kill(member, 'SIGTERM');
     await statusOf(page, /^unreachable/).waitFor();
-    await page.locator('[data-state="drainingCallbacks"][data-visited="true"]').waitFor();
+    await page.getByRole('option', { name: /→ drainingCallbacks/ }).click();
+    await waitForState(page, 'drainingCallbacks');
+    await page.keyboard.press('Escape');
     await cluster.start(member);
     await statusOf(page, /^no actor/).waitFor();
     assert.deepEqual(pageErrors, []);

@@ -36,3 +36,6 @@ export function findNodeDowntimes(trace: Pick<TraceIndex, 'notes' | 'line'>, nod
 
 export const isDownAt = ({ from, to }: NodeDowntime, lineIndex: number): boolean =>
   from <= lineIndex && (to === null || lineIndex < to);
+
+export const findDowntimeAt = (trace: TraceIndex, node: string, lineIndex: number): NodeDowntime | undefined =>
+  findNodeDowntimes(trace, node).find((downtime) => isDownAt(downtime, lineIndex));

@@ -45,19 +45,11 @@ export interface FoldedEntry {
 const EMPTY_RESULT: FoldedEntry = { atMs: null, events: [], changes: [], problem: null };
 
 export class TraceEntityStore implements EntityStore {
-  readonly tasks: Map<TaskId, Task>;
-  readonly runs: Map<string, Execution>;
-  readonly older: Set<TaskId>;
-  #meta: StateMeta;
+  readonly tasks = new Map<TaskId, Task>();
+  readonly runs = new Map<string, Execution>();
+  #meta: StateMeta = EMPTY_META;
   /** The tasks and executions that the current entry changes, with their previous values. */
   readonly #changed = new Map<string, EntityChange>();
-
-  constructor(from: TraceEntityStore | null = null) {
-    this.tasks = new Map(from?.tasks);
-    this.runs = new Map(from?.runs);
-    this.older = new Set(from?.older);
-    this.#meta = from?.meta() ?? EMPTY_META;
-  }
 
   fold(entry: TracedEntry, refusedOf: (decisionIndex: number) => Precondition | null): FoldedEntry {
     if (entry.kind !== 'events') return EMPTY_RESULT;
@@ -91,7 +83,6 @@ export class TraceEntityStore implements EntityStore {
   /** Applies an event. Returns false if the trace does not contain the task or execution that it changes. */
   #evolve(event: TaskEvent, by: string, { atMs, v }: EntryContent): boolean {
     if (event.type !== 'TaskCreated' && 'taskId' in event && requiresTask(event) && !this.tasks.has(event.taskId)) {
-      this.older.add(event.taskId);
       return false;
     }
     try {

@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { describeTraceRecord, EMPTY_TRACE_FILTER, matchesTraceFilter } from '../../src/trace/describe.ts';
-import { TaskStateReplayer } from '../../src/trace/fold-history.ts';
+import { describeTraceRecord } from '../../src/trace/describe.ts';
 import type { StepRecord } from '../../src/trace/format.ts';
 import { readTrace } from '../../src/trace/read-trace.ts';
 import { TraceIndex } from '../../src/trace/trace-index.ts';
+import { TraceEntityStore } from '../../src/trace/traced-tasks.ts';
+import { TraceActors } from '../../src/ui/debug/trace-actors.ts';
 import { simulateNodes } from '../sim/nodes/simulate-nodes.ts';
 
 const rows: string[] = [];
@@ -31,21 +32,36 @@ test('the trace index lists every committed entry in order, with its data', () =
   for (const { kind, data } of committed) assert.ok(kind !== 'events' || data !== undefined);
 });
 
-test('the state computed from a trace at a log entry is the same whether the user steps forward or backward to it', () => {
-  const trace = buildIndex();
-  const forward = new TaskStateReplayer(trace);
-  const back = new TaskStateReplayer(trace);
-  const last = trace.committed.length - 1;
-  const serializeAt = (history: TaskStateReplayer, at: number) => {
-    const { state, folded } = history.at(at) ?? assert.fail();
-    assert.equal(folded.problem === null || trace.committed[at]?.kind !== 'events', true, folded.problem ?? '');
-    return JSON.stringify([[...state.tasks], [...state.runs], folded]);
-  };
-  const seen = trace.committed.map((_, at) => serializeAt(forward, at));
-  for (let at = last; at >= 0; at -= 37) assert.equal(serializeAt(back, at), seen[at], `entry ${at}`);
-  const { state } = forward.at(last) ?? assert.fail();
-  assert.ok(state.tasks.size > 5 && state.runs.size > 5);
-  assert.deepEqual([...state.older], []);
+function readActors(batchSize: number, limits = LIMITS): TraceActors {
+  const trace = new TraceIndex(header, limits);
+  const actors = new TraceActors(trace);
+  for (let at = 0; at < lines.length; at += batchSize) {
+    trace.append(lines.slice(at, at + batchSize));
+    actors.update();
+  }
+  return actors;
+}
+
+test('the actors of a trace are the same live and from a file, and each run has an unbroken path', () => {
+  const { byKind, problem } = readActors(100);
+  assert.equal(problem, null);
+  assert.deepEqual(byKind, readActors(lines.length).byKind);
+  assert.ok(byKind.task.size > 5 && byKind.run.size > 5);
+  for (const { machines } of byKind.run.values()) {
+    const events = machines.get('execution') ?? [];
+    assert.deepEqual(
+      events.map(({ from }) => from),
+      ['due', ...events.slice(0, -1).map(({ to }) => to)],
+    );
+  }
+});
+
+test('actors forget the events of dropped lines, but nodes keep their roles', () => {
+  const [small, full] = [readActors(100, { linesMax: 400, entriesMax: 400 }), readActors(100)];
+  assert.ok(small.lines.length <= 400 && small.byKind.run.size < full.byKind.run.size);
+  const rolesOf = ({ byKind }: TraceActors) =>
+    [...byKind.node.values()].map(({ machines }) => machines.get('raft-role')?.at(-1)?.to);
+  assert.deepEqual(rolesOf(small), rolesOf(full));
 });
 
 test('a node’s state at a trace line is that of its last step up to that line', () => {
@@ -74,19 +90,8 @@ test('a full trace index drops and counts old lines, and keeps line indexes stab
   assert.ok(small.committed.length <= 20);
 });
 
-test('every trace line has a description and can be filtered by node, kind or task', () => {
+test('every trace line has a description', () => {
   for (const line of lines) assert.ok(describeTraceRecord(line).length > 0);
-  const filterBy = (change: Partial<typeof EMPTY_TRACE_FILTER>) =>
-    lines.filter((line) => matchesTraceFilter(line, { ...EMPTY_TRACE_FILTER, ...change }));
-  assert.equal(filterBy({}).length, lines.length);
-  assert.ok(filterBy({ node: 'n2' }).every((line) => line.node === 'n2'));
-  const votes = filterBy({ kind: 'vote' });
-  assert.ok(votes.length > 0 && votes.every((line) => /[←→] vote /.test(describeTraceRecord(line))));
-  const full = buildIndex();
-  const atEnd = new TaskStateReplayer(full).at(full.committed.length - 1) ?? assert.fail();
-  const taskId = atEnd.state.tasks.keys().next().value ?? assert.fail();
-  const about = filterBy({ task: taskId });
-  assert.ok(about.length > 0 && about.length < lines.length / 2);
 });
 
 test('the trace index handles corrupt entries and huge commit indexes without throwing or hanging', () => {
@@ -107,8 +112,8 @@ test('the trace index handles corrupt entries and huge commit indexes without th
   const far = Array.from({ length: 2_000 }, (_, at): StepRecord => ({ ...step, commit: at * 1e12 }) as StepRecord);
   opened.append(far);
   assert.equal(opened.committed.length, wrote.length);
-  const history = new TaskStateReplayer(opened);
-  const problems = opened.committed.map((_, at) => history.at(at)?.folded.problem);
+  const store = new TraceEntityStore();
+  const problems = opened.committed.map((entry) => store.fold(entry, () => null).problem);
   assert.equal(problems.filter((problem) => problem?.includes('corrupt')).length, 5, problems.join('; '));
   for (const type of ['__proto__', 'constructor', 'toString'])
     assert.equal(

@@ -3,7 +3,7 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import type { Browser, Page } from 'playwright-core';
+import type { Browser } from 'playwright-core';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { createTask } from '../e2e/client.ts';
 import { type NodeProcess, startNodeProcess } from '../e2e/node-process.ts';
@@ -32,17 +32,6 @@ const DROP_ON_HEADER = `(() => {
   document.querySelector('header').dispatchEvent(dropped);
 })()`;
 
-const slideTo = (page: Page, share: number): Promise<void> =>
-  page.getByLabel('Step', { exact: true }).evaluate((element, to) => {
-    const slider = element as unknown as { value: string; max: string; dispatchEvent(event: object): boolean };
-    slider.value = String(Math.round(Number(slider.max) * to));
-    slider.dispatchEvent(
-      new (globalThis as unknown as { Event: new (type: string, init: object) => object }).Event('input', {
-        bubbles: true,
-      }),
-    );
-  }, share);
-
 describe('the debugger in a browser', () => {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-debugger-'));
   let browser: Browser;
@@ -63,9 +52,9 @@ describe('the debugger in a browser', () => {
     const { page, pageErrors } = await openPage(t, browser, `${node.url}/debug#trace`);
     await page.getByRole('button', { name: 'Watch the cluster' }).click();
     // The live trace starts here, so older events are not shown.
-    await page.locator('[data-state="leader"][data-highlighted="true"]').waitFor();
+    await page.getByRole('button', { name: 'n1 leader' }).waitFor();
     await createTask(node.url, { name: 'watched', schedule: '@every 1s', callback: { url: 'http://127.0.0.1:9/' } });
-    await page.locator('.folded-task', { hasText: 'watched' }).waitFor();
+    await page.getByRole('button', { name: 'watched scheduled' }).click();
     await assertAccessible(page, 'live');
 
     // The trace is unsaved, so every way of leaving the page must ask for confirmation.
@@ -85,21 +74,12 @@ describe('the debugger in a browser', () => {
     await unsaved.waitFor();
     await page.getByRole('button', { name: 'Open the file' }).click();
     await page.getByText('npm run sim -- --seed 16 --steps 1000').waitFor();
-    await page.getByRole('slider', { name: 'Timeline of n1' }).press('Home');
-    await page.getByText('before the first step').waitFor();
-    await slideTo(page, 0.5);
-    const heading = page.getByRole('heading', { name: /^Projection at \d+$/ });
-    await heading.waitFor();
-    await slideTo(page, 0);
-    await page.getByText(/^n\d: follower → preCandidate$/).waitFor();
+    await page.getByRole('button', { name: /^n1 / }).click();
+    await page
+      .getByRole('option', { name: /follower → preCandidate/ })
+      .first()
+      .click();
     await page.locator('[data-state="preCandidate"][data-highlighted="true"]').waitFor();
-    const next = page.getByRole('button', { name: 'Next machine step' });
-    for (let steps = 0; (await page.getByText('entry 2 of term').count()) === 0; steps += 1) {
-      assert.ok(steps < 60, 'the first entry comes after the election');
-      await next.press('Enter');
-      await page.getByText(new RegExp(`\\b${steps + 2} of [\\d,]+ steps$`)).waitFor();
-    }
-    await page.getByRole('heading', { name: 'Projection at 2', exact: true }).waitFor();
 
     const truncated = Buffer.from(`${rows.slice(0, 100).join('\n')}\n`);
     await page.getByLabel('Trace file').setInputFiles({ name: 'cut.jsonl', mimeType: 'text/plain', buffer: truncated });
@@ -109,9 +89,9 @@ describe('the debugger in a browser', () => {
     // The file is complete, but has an entry that no node would write.
     const corrupt = Buffer.from(`${rows[0]}\n${JSON.stringify(MALFORMED_STEP)}\n{"what":"end","lines":1}\n`);
     await page.getByLabel('Trace file').setInputFiles({ name: 'spoiled', mimeType: 'text/plain', buffer: corrupt });
-    await page.getByText('This part of the trace cannot be shown').waitFor();
+    await page.getByText('This trace cannot be shown').waitFor();
     await page.getByLabel('Trace file').setInputFiles({ name: 'seed-16.jsonl', mimeType: 'text/plain', buffer });
-    await heading.waitFor();
+    await page.getByRole('listbox').waitFor();
     await page.evaluate(DROP_ON_HEADER);
     await page.getByText('The file is empty.').waitFor();
     assert.deepEqual(pageErrors, []);

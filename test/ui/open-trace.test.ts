@@ -50,7 +50,6 @@ test('the debugger merges files of one cluster by time, and skips another cluste
     debug.problem?.detail,
     'three: it comes from cluster away, but the first file from home, so it was skipped.',
   );
-  assert.equal(debug.node, 'n2', 'the leader is shown by default');
 });
 
 test('opening an invalid trace file in the debugger leaves the current trace unchanged', () => {
@@ -60,35 +59,6 @@ test('opening an invalid trace file in the debugger leaves the current trace unc
   assert.equal(debug.name, 'one');
   assert.equal(debug.problem?.title, 'Not opened: photo');
   assert.match(debug.problem?.detail ?? '', /^This is not an xcron trace.* The page still shows one\.$/);
-});
-
-test('the debugger follows a live trace until a line is selected, and resumes on request', () => {
-  const debug = new Debugger(() => {});
-  debug.watch();
-  debug.appendLive(batchOf([step('n1', 1), step('n1', 2)]));
-  assert.equal(debug.lineIndex, 1);
-  debug.goTo(0);
-  debug.appendLive(batchOf([step('n1', 3)]));
-  assert.deepEqual([debug.lineIndex, debug.isFollowing], [0, false]);
-  debug.follow();
-  assert.equal(debug.lineIndex, 2);
-});
-
-test('selecting a line shows its node’s state machines until the selection changes', () => {
-  const debug = new Debugger(() => {});
-  const lines = [step('n1', 1, { role: 'leader' }), step('n2', 2), step('n3', 3)];
-  debug.openFiles([file('three', { nodes: ['n1', 'n2', 'n3'] }, lines)]);
-  debug.set({ selectedNode: 'n3' });
-  debug.goToLine(1);
-  assert.equal(debug.node, 'n2');
-  debug.goTo(0);
-  assert.equal(debug.node, 'n3', 'the lane that was chosen');
-  debug.goToLine(1);
-  debug.set({ selectedNode: null });
-  assert.equal(debug.node, 'n1', 'the leader, because no node is selected');
-  debug.goToLine(2);
-  debug.follow();
-  assert.equal(debug.node, 'n1');
 });
 
 test('an oversized batch of trace lines is sampled, keeping role changes and counting the dropped lines', () => {

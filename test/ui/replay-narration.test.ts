@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { StepRecord, TracedMessage, TraceRecord, TransitionRecord } from '../../src/trace/format.ts';
 import { canReplay } from '../../src/ui/cluster/cluster-labels.ts';
-import { computeRunTimeRange } from '../../src/ui/debug/historical-trace.ts';
 import { parseReplayLink, replayUrl } from '../../src/ui/debug/replay-link.ts';
 import { narrateReplay } from '../../src/ui/debug/replay-narration.ts';
 import { describeNodeRole } from '../../src/ui/sandbox/node-labels.ts';
@@ -166,9 +165,6 @@ describe('replay links', () => {
   for (const [hash, about] of [
     ['', undefined],
     ['#', undefined],
-    ['#task=12&run=3', 'run'],
-    ['#task=12', 'nothing'],
-    ['#task=x&run=1', 'nothing'],
     ['#from=2026-07-01T08:00:00Z', 'nothing'],
     ['#from=2026-07-01T08:00:00Z&to=2026-07-01T07:00:00Z', 'nothing'],
     ['#from=yesterday&to=now', 'nothing'],
@@ -176,15 +172,6 @@ describe('replay links', () => {
   ] as const)
     test(`the replay link ${hash || 'no address'} selects: ${about ?? 'the debugger as usual'}`, () =>
       assert.equal(parseReplayLink(hash)?.about, about));
-
-  test('a run’s replay range spans from its claim to its end, or to now', () => {
-    const run = { scheduled_at: '2026-07-01T08:00:00Z', created_at: '2026-07-01T07:59:59Z', ended_at: null };
-    const nowMs = Date.parse('2026-07-01T08:01:00Z');
-    const span = { fromMs: Date.parse('2026-07-01T07:59:57Z'), toMs: nowMs + 2_000 };
-    assert.deepEqual(computeRunTimeRange(run, nowMs), span);
-    const ended = computeRunTimeRange({ ...run, ended_at: '2026-07-01T08:00:10Z' }, nowMs);
-    assert.equal(ended.toMs, Date.parse('2026-07-01T08:00:12Z'));
-  });
 
   test('replay is offered only for history items whose trace may still be retained', () => {
     const item = { at: '2026-07-01T08:00:00Z', first_at: '', times: 1, what: '', why: null };

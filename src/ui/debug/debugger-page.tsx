@@ -1,24 +1,19 @@
 import type { ComponentChildren } from 'preact';
-import { useCallback, useEffect, useErrorBoundary, useRef, useState } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import { Alert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
 import { Dialog } from '../components/dialog.tsx';
-import { FormField } from '../components/field.tsx';
 import { PageLayout } from '../components/layout.tsx';
 import { pluralize } from '../components/numbers.ts';
 import { EmptyState } from '../components/placeholders.tsx';
 import { useDisplayZone } from '../components/time-zone.ts';
 import { isStandaloneFile, type PageContext } from '../page.ts';
-import { Debugger, PLAYBACK_SPEEDS, TRACE_FILE_BYTES_MAX } from './debugger.ts';
-import { TraceRecordDetail } from './detail.tsx';
-import { EventList } from './event-list.tsx';
-import { NodeLanes } from './lanes.tsx';
+import { Debugger, TRACE_FILE_BYTES_MAX } from './debugger.ts';
 import { describeUnsavedWork, type PendingNavigation, useLeaveWarning } from './leave-warning.ts';
 import { watchTraces } from './live-trace.ts';
-import { StatechartPanel } from './machines.tsx';
-import { ProjectionPanel } from './projection.tsx';
 import { ReplayView, useHistoricalTrace } from './replay.tsx';
 import { parseReplayLink } from './replay-link.ts';
+import { TraceView } from './trace-view.tsx';
 import { useHash } from './use-hash.ts';
 
 /** The minimum time between renders. Users cannot see faster changes. */
@@ -47,36 +42,26 @@ export function useDebugger(): Debugger {
   return instance.current;
 }
 
-/** The URL fragment of the trace tab. A link to a historical trace also selects that tab. */
+/** The URL fragment that shows the open trace instead of the cluster's actors. */
 const TRACE_HASH = '#trace';
 
 interface DebuggerPageProps {
   readonly page: PageContext;
-  /** The content of the first tab. A standalone file has no cluster to inspect. */
+  /** The actors of the cluster. A standalone file has no cluster to inspect. */
   readonly inspector?: ComponentChildren;
 }
 
 export function DebuggerPage({ page, inspector }: DebuggerPageProps) {
   const hash = useHash();
-  const isTraceTab = inspector === undefined || hash === TRACE_HASH || parseReplayLink(hash) !== null;
+  const showsTrace = inspector === undefined || hash === TRACE_HASH || parseReplayLink(hash) !== null;
   const debug = useDebugger();
   const [pendingNavigation, setPendingNavigation] = useState<PendingNavigation | null>(null);
-  // Switching tabs keeps the open trace, so only a link to a historical trace needs confirmation.
-  const confirmReplay = useCallback((navigation: PendingNavigation) => {
-    if (parseReplayLink(location.hash) !== null) setPendingNavigation(navigation);
-  }, []);
-  const past = useHistoricalTrace(page, debug, confirmReplay);
+  const past = useHistoricalTrace(page, debug, setPendingNavigation);
   const isLive = debug.source === 'live';
-  // Watching the cluster or opening a file ends the replay of a historical trace.
-  const isPast = past !== null && (debug.source === 'past' || debug.source === null);
   // Re-renders all timestamps when the user selects another time zone.
   useDisplayZone();
   useFileDrop(debug, setPendingNavigation);
   useLeaveWarning(debug, setPendingNavigation);
-  // Resets the URL fragment, so that a reload does not reopen the historical trace.
-  useEffect(() => {
-    if (past !== null && !isPast) history.replaceState(null, '', TRACE_HASH);
-  }, [past, isPast]);
   useEffect(() => {
     if (!isLive) return;
     const events = { received: debug.appendLive.bind(debug), onError: debug.setConnectionError.bind(debug) };
@@ -87,34 +72,22 @@ export function DebuggerPage({ page, inspector }: DebuggerPageProps) {
       () => ({ heartbeats: debug.showsHeartbeats }),
     ).stop;
   }, [isLive, debug, page]);
-  useEffect(() => {
-    if (!debug.isPlaying) return;
-    const timer = setInterval(() => debug.tick(), 1_000 / debug.speed);
-    return () => clearInterval(timer);
-  }, [debug.isPlaying, debug.speed, debug]);
   return (
     <PageLayout page={page} section="debugger">
       <div class="debugger">
         <div class="debugger-head">
           <h1>Debugger</h1>
-          {inspector === undefined ? null : <DebuggerTabs hash={hash} isTraceTab={isTraceTab} />}
+          <Toolbar debug={debug} showsTrace={showsTrace} confirmLeave={setPendingNavigation} />
         </div>
-        {isTraceTab ? (
-          <>
-            <Toolbar debug={debug} confirmLeave={setPendingNavigation} />
-            <TraceAlerts debug={debug} />
-          </>
-        ) : null}
-        {!isTraceTab ? (
+        {showsTrace ? <TraceAlerts debug={debug} /> : null}
+        {!showsTrace ? (
           inspector
-        ) : isPast ? (
-          <ReplayView debug={debug} past={past}>
-            {debug.trace === null ? null : <TraceView debug={debug} trace={debug.trace} />}
-          </ReplayView>
+        ) : past !== null ? (
+          <ReplayView debug={debug} past={past} />
         ) : debug.trace === null ? (
           <EmptyDebugger debug={debug} />
         ) : (
-          <TraceView debug={debug} trace={debug.trace} />
+          <TraceView key={debug.openCount} debug={debug} trace={debug.trace} />
         )}
         {pendingNavigation === null ? null : (
           <LeaveDialog
@@ -129,165 +102,39 @@ export function DebuggerPage({ page, inspector }: DebuggerPageProps) {
   );
 }
 
-/** Each tab links to the fragment that it showed last. */
-function DebuggerTabs({ hash, isTraceTab }: { readonly hash: string; readonly isTraceTab: boolean }) {
-  const hashes = useRef({ inspector: '#', trace: TRACE_HASH }).current;
-  hashes[isTraceTab ? 'trace' : 'inspector'] = hash || '#';
-  return (
-    <nav class="list-tabs" aria-label="Views">
-      <a href={hashes.inspector} aria-current={isTraceTab ? undefined : 'page'}>
-        Inspector
-      </a>
-      <a href={hashes.trace} aria-current={isTraceTab ? 'page' : undefined}>
-        Trace
-      </a>
-    </nav>
-  );
-}
-
-/**
- * Renders the open trace inside an error boundary, so that a corrupt file shows a message instead of breaking the page.
- */
-export function TraceView({
-  debug,
-  trace,
-}: {
-  readonly debug: Debugger;
-  readonly trace: NonNullable<Debugger['trace']>;
-}) {
-  const [renderError, resetError] = useErrorBoundary();
-  const failedTrace = useRef<typeof trace | null>(null);
-  failedTrace.current = renderError === undefined ? null : (failedTrace.current ?? trace);
-  const isOtherTrace = failedTrace.current !== null && failedTrace.current !== trace;
-  useEffect(() => {
-    if (isOtherTrace) resetError();
-  }, [isOtherTrace, resetError]);
-  if (renderError !== undefined && !isOtherTrace) {
-    const goToStart = (): void => {
-      debug.goTo(trace.first);
-      resetError();
-    };
-    return (
-      <Alert kind="bad" title="This part of the trace cannot be shown">
-        The file is corrupt here. <Button onClick={goToStart}>Go to the beginning</Button>
-      </Alert>
-    );
-  }
-  return (
-    <>
-      <NodeLanes debug={debug} trace={trace} />
-      <Scrubber debug={debug} />
-      <div class="panes">
-        <StatechartPanel debug={debug} />
-        <EventList debug={debug} trace={trace} />
-        <div class="details">
-          <TraceRecordDetail debug={debug} trace={trace} />
-          <ProjectionPanel debug={debug} />
-        </div>
-      </div>
-    </>
-  );
-}
-
-/** Playback controls for stepping through the state machine transitions, manually or automatically. */
-function Scrubber({ debug }: { readonly debug: Debugger }) {
-  const { steps } = debug;
-  const at = debug.stepIndex;
-  const last = steps.length - 1;
-  const stepLabel = steps[at]?.label ?? 'before the first step';
-  return (
-    <section class="card scrubber" aria-label="Steps">
-      <div class="buttons">
-        <Button label="Previous machine step" disabled={at <= 0} onClick={() => debug.goToStep(at - 1)}>
-          ‹
-        </Button>
-        {debug.isPlaying ? (
-          <Button onClick={() => debug.pause()}>Stop</Button>
-        ) : (
-          <Button disabled={last < 0} onClick={() => debug.play()}>
-            Play
-          </Button>
-        )}
-        <Button label="Next machine step" disabled={at >= last} onClick={() => debug.goToStep(at + 1)}>
-          ›
-        </Button>
-        {debug.source !== 'live' ? null : debug.isFollowing ? (
-          <Button kind="main" onClick={() => debug.pause()}>
-            Pause
-          </Button>
-        ) : (
-          <Button onClick={() => debug.follow()}>Follow</Button>
-        )}
-      </div>
-      <label class="scrub">
-        <span class="unseen">Step</span>
-        <input
-          type="range"
-          min={0}
-          max={Math.max(0, last)}
-          value={Math.max(0, at)}
-          disabled={last < 0}
-          aria-valuetext={stepLabel}
-          onInput={(event) => debug.goToStep(event.currentTarget.valueAsNumber)}
-        />
-      </label>
-      <div class="scrub-said">
-        <strong>{stepLabel}</strong>
-        {last < 0 ? null : (
-          <span class="quiet small">
-            {' '}
-            {at + 1} of {pluralize(steps.length, 'step', 'steps')}
-          </span>
-        )}
-      </div>
-      <FormField label="Steps per second">
-        {(control) => (
-          <select
-            {...control}
-            value={debug.speed}
-            onChange={(event) => debug.set({ speed: Number(event.currentTarget.value) })}
-          >
-            {PLAYBACK_SPEEDS.map((speed) => (
-              <option key={speed}>{speed}</option>
-            ))}
-          </select>
-        )}
-      </FormField>
-    </section>
-  );
-}
-
 interface ToolbarProps {
   readonly debug: Debugger;
   readonly confirmLeave: (pendingNavigation: PendingNavigation) => void;
 }
 
-function Toolbar({ debug, confirmLeave }: ToolbarProps) {
+function Toolbar({ debug, showsTrace, confirmLeave }: ToolbarProps & { readonly showsTrace: boolean }) {
   const { trace } = debug;
+  const name = debug.source === 'live' ? 'Live trace' : debug.name;
   return (
-    <div class="title-row">
-      <p class="quiet">
-        {trace === null
-          ? 'Follow consensus step by step'
-          : debug.source === 'live'
-            ? `Live: cluster ${trace.header.clusterId || '…'}`
-            : `${debug.name}: ${trace.header.clusterId}, ${trace.header.made}`}
-      </p>
+    <>
+      {showsTrace && trace !== null ? (
+        <p class="quiet">
+          {name}: {trace.header.clusterId}, {trace.header.made}
+        </p>
+      ) : null}
       <div class="buttons">
+        {showsTrace && !isStandaloneFile ? <a href="#actors">Live actors</a> : null}
+        {!showsTrace && trace !== null ? <a href={TRACE_HASH}>Back to the trace</a> : null}
         {debug.source === 'live' || isStandaloneFile ? null : (
-          <Button kind="main" onClick={() => watch(debug, confirmLeave)}>
-            Watch the cluster
-          </Button>
+          <Button onClick={() => watch(debug, confirmLeave)}>Watch the cluster</Button>
         )}
         <OpenFile debug={debug} confirmLeave={confirmLeave} />
         {trace === null ? null : <Button onClick={() => save(debug)}>Save</Button>}
       </div>
-    </div>
+    </>
   );
 }
 
 function watch(debug: Debugger, confirmLeave: ToolbarProps['confirmLeave']): void {
-  const proceed = (): void => debug.watch();
+  const proceed = (): void => {
+    debug.watch();
+    location.hash = TRACE_HASH;
+  };
   if (describeUnsavedWork(debug) === null) proceed();
   else confirmLeave({ confirmLabel: 'Watch the cluster', proceed });
 }
@@ -321,7 +168,10 @@ async function openFiles(
   if (files === null || files === undefined || files.length === 0) return;
   const textOf = async (file: File): Promise<string | null> => (file.size > TRACE_FILE_BYTES_MAX ? null : file.text());
   const read = await Promise.all([...files].map(async (file) => ({ name: file.name, text: await textOf(file) })));
-  const proceed = (): void => debug.openFiles(read);
+  const proceed = (): void => {
+    debug.openFiles(read);
+    location.hash = TRACE_HASH;
+  };
   // Replacing one file by another needs no confirmation.
   if (debug.unsavedLines === 0) proceed();
   else confirmLeave({ confirmLabel: 'Open the file', proceed });
@@ -365,7 +215,6 @@ function useFileDrop(debug: Debugger, confirmLeave: ToolbarProps['confirmLeave']
     const onDragOver = (event: DragEvent): void => event.preventDefault();
     const onDrop = (event: DragEvent): void => {
       event.preventDefault();
-      if (event.dataTransfer?.files.length && parseReplayLink(location.hash) === null) location.hash = TRACE_HASH;
       void openFiles(debug, confirmLeave, event.dataTransfer?.files);
     };
     document.addEventListener('dragover', onDragOver);

@@ -1,9 +1,6 @@
-import { RUN_NUMBER_PATTERN, TASK_ID_PATTERN } from '../route.ts';
-
-/** The debugger's URL fragment that selects a historical time range or a single run. */
+/** The debugger's URL fragment that selects a historical time range. */
 export type ReplayLink =
   | { readonly about: 'time'; readonly fromMs: number; readonly toMs: number }
-  | { readonly about: 'run'; readonly taskId: string; readonly run: number }
   | { readonly about: 'nothing' };
 
 /**
@@ -16,11 +13,7 @@ const REPLAY_AFTER_EVENT_MS = 5_000;
 /** Parses the URL fragment. Returns null if it has no replay parameters, so that the debugger opens normally. */
 export function parseReplayLink(hash: string): ReplayLink | null {
   const fields = new URLSearchParams(hash.replace(/^#/, ''));
-  const [taskId, run, from, to] = ['task', 'run', 'from', 'to'].map((name) => fields.get(name));
-  if (taskId != null || run != null)
-    return TASK_ID_PATTERN.test(taskId ?? '') && RUN_NUMBER_PATTERN.test(run ?? '')
-      ? { about: 'run', taskId: taskId ?? '', run: Number(run) }
-      : { about: 'nothing' };
+  const [from, to] = [fields.get('from'), fields.get('to')];
   if (from == null && to == null) return null;
   const [fromMs, toMs] = [Date.parse(from ?? ''), Date.parse(to ?? '')];
   return fromMs <= toMs ? { about: 'time', fromMs, toMs } : { about: 'nothing' };

@@ -1,4 +1,3 @@
-import type { ComponentChildren } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { Alert } from '../components/alert.tsx';
 import type { PageContext } from '../page.ts';
@@ -7,6 +6,7 @@ import { fetchHistoricalTrace, type HistoricalTrace, type TraceLoadError } from 
 import type { PendingNavigation } from './leave-warning.ts';
 import { parseReplayLink } from './replay-link.ts';
 import { formatTimeRange, Replay } from './replay-view.tsx';
+import { TraceView } from './trace-view.tsx';
 
 /** The loading state of the historical trace that the page URL selects, or null if the URL selects none. */
 export type ReplayState = HistoricalTrace | TraceLoadError | 'reading' | null;
@@ -29,11 +29,11 @@ export function useHistoricalTrace(
       const found = await fetchHistoricalTrace(page.client, link, debug.showsHeartbeats);
       if (request !== latestRequest) return;
       if ('lines' in found && found.lines.length > 0)
-        debug.openHistorical(found.header, found.lines, formatTimeRange(found), found.run);
+        debug.openHistorical(found.header, found.lines, formatTimeRange(found));
       setPast(found);
     };
     const onHashChange = (): void => {
-      if (debug.unsavedLines === 0) void read();
+      if (debug.unsavedLines === 0 || parseReplayLink(location.hash) === null) void read();
       else confirmLeave({ confirmLabel: 'Open the replay', proceed: () => void read() });
     };
     void read();
@@ -55,7 +55,7 @@ export function useHistoricalTrace(
     let isCurrent = true;
     void fetchHistoricalTrace(page.client, link, showsHeartbeats).then((found) => {
       if (!isCurrent || debug.trace !== trace) return;
-      if ('lines' in found) debug.replaceHistorical(found.header, found.lines);
+      if ('lines' in found) debug.openHistorical(found.header, found.lines, formatTimeRange(found));
       setPast(found);
     });
     return () => {
@@ -68,12 +68,10 @@ export function useHistoricalTrace(
 interface ReplayProps {
   readonly debug: Debugger;
   readonly past: Exclude<ReplayState, null>;
-  /** The state machine and trace panels. */
-  readonly children: ComponentChildren;
 }
 
-/** Replays a historical trace as a narration, with the state machines and trace lines below it. */
-export function ReplayView({ debug, past, children }: ReplayProps) {
+/** Replays a historical trace as a narration, beside its actors. */
+export function ReplayView({ debug, past }: ReplayProps) {
   if (past === 'reading') return <p class="quiet">Loading the trace from the nodes …</p>;
   if (!('lines' in past))
     return (
@@ -81,15 +79,13 @@ export function ReplayView({ debug, past, children }: ReplayProps) {
         {past.detail}
       </Alert>
     );
+  if (past.lines.length === 0 || debug.trace === null) return <Replay past={past} />;
   return (
-    <>
-      <Replay past={past} onSelect={(line) => debug.goToLine(line)} />
-      {past.lines.length === 0 ? null : (
-        <details class="inside" open={past.run !== null}>
-          <summary>Details: state machines and all retained messages</summary>
-          <div class="debugger">{children}</div>
-        </details>
-      )}
-    </>
+    <TraceView
+      key={debug.openCount}
+      debug={debug}
+      trace={debug.trace}
+      renderReplay={(selectLine) => <Replay past={past} onSelect={selectLine} />}
+    />
   );
 }

@@ -23,7 +23,9 @@ export interface ActorLink {
 
 export function parseActorLink(hash: string): ActorLink {
   const fields = new URLSearchParams(hash.replace(/^#/, ''));
-  const [actor, attempt] = [fields.get('actor'), fields.get('attempt') ?? ''];
+  // `#task=ID&run=N` is an alias of `#actor=run:ID/N`.
+  const run = fields.has('task') || fields.has('run') ? `run:${fields.get('task')}/${fields.get('run')}` : null;
+  const [actor, attempt] = [fields.get('actor') ?? run, fields.get('attempt') ?? ''];
   return {
     actor: actor === null ? null : parseActorRef(actor),
     machine: fields.get('machine'),

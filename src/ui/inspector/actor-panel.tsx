@@ -6,7 +6,7 @@ import { describeState, Statechart } from '../statechart/statechart.tsx';
 import { type ActorRef, formatActorLink, parseActorLink } from './actor-link.ts';
 import { type ActorView, formatStatus, toPath } from './actor-view.ts';
 import { EventDetails } from './event-details.tsx';
-import { EventList, type EventSelection } from './event-list.tsx';
+import { EventList, type EventListProps } from './event-list.tsx';
 import './inspector.css';
 import { findEventIndex, findStatusAfter, toEventPosition } from './time-travel.ts';
 
@@ -57,16 +57,15 @@ export function ActorPanel({ actor, title, views, machine, isOutdated, children 
   );
 }
 
-interface MachinePanelsProps extends EventSelection {
+interface MachinePanelsProps extends EventListProps {
   readonly view: ActorView;
   /** The heading. */
   readonly children: ComponentChildren;
-  /** Takes the place of the statechart. */
-  readonly diagram?: ComponentChildren;
 }
 
 /** The statechart of one machine at the selected event, above its events and their details. */
-export function MachinePanels({ view, index, select, children, diagram }: MachinePanelsProps) {
+export function MachinePanels({ children, ...props }: MachinePanelsProps) {
+  const { view, index } = props;
   const event = index === null ? undefined : view.events[index];
   const status = index === null ? view.status : findStatusAfter(view.events, index);
   const state = status.kind === 'state' ? status.state : null;
@@ -80,7 +79,7 @@ export function MachinePanels({ view, index, select, children, diagram }: Machin
       <section class="card actor" aria-label="Actor">
         {children}
         <p class="actor-status" role="status">
-          {index === null ? null : <Badge tone="warn">{`after event ${index + 1}`}</Badge>}{' '}
+          {index === null ? null : <Badge tone="warn">{`after event ${index + 1}`}</Badge>}
           <strong data-status={status.kind} data-state-name={formatStatus({ status })}>
             {formatStatus({ status })}
           </strong>{' '}
@@ -92,20 +91,24 @@ export function MachinePanels({ view, index, select, children, diagram }: Machin
           ))}
         </p>
         <div class="actor-diagram" data-status={status.kind}>
-          {diagram ?? (
-            <Statechart
-              machine={view.machine}
-              current={state}
-              path={path}
-              animationKey={String(index ?? view.events.at(-1)?.at)}
-            />
-          )}
+          <Statechart
+            machine={view.machine}
+            current={state}
+            path={path}
+            animationKey={String(index ?? view.events.at(-1)?.at)}
+          />
         </div>
       </section>
-      <div class="actor-details">
-        <EventList view={view} index={index} select={select} />
-        <EventDetails view={view} index={index} />
-      </div>
+      <EventPanels {...props} />
     </>
+  );
+}
+
+export function EventPanels(props: EventListProps) {
+  return (
+    <div class="actor-details">
+      <EventList {...props} />
+      <EventDetails {...props} />
+    </div>
   );
 }

@@ -1,11 +1,12 @@
 import { escapeBidiOverrides } from '../components/names.ts';
 import { Panel } from '../components/panel.tsx';
 import { formatDateTime } from '../components/relative-time.ts';
-import type { ActorView, ContextEntry } from './actor-view.ts';
+import type { ContextEntry } from './actor-view.ts';
+import type { EventListProps } from './event-list.tsx';
 import { diffContext, type FieldDiff, toUnchanged } from './time-travel.ts';
 
 /** The payload of the selected event and its changes to the context. Without a selection, the latest context. */
-export function EventDetails({ view, index }: { readonly view: ActorView; readonly index: number | null }) {
+export function EventDetails({ view, index }: Pick<EventListProps, 'view' | 'index'>) {
   const event = index === null ? undefined : view.events[index];
   const context = index === null ? view.context.map(toUnchanged) : diffContext(view.events, index);
   const detail = escapeBidiOverrides(event?.detail ?? '');

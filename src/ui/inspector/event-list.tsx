@@ -10,14 +10,17 @@ import type { ActorView } from './actor-view.ts';
 const ROWS_MAX = 200;
 const ROWS_PER_PAGE = 10;
 
-export interface EventSelection {
+export interface EventListProps {
+  readonly view: Omit<ActorView, 'status'>;
+  /** Times count from the start of a simulation. */
+  readonly isSimulated?: boolean;
   /** An index into the events. Null shows the latest state. */
   readonly index: number | null;
   readonly select: (index: number | null) => void;
 }
 
 /** The events of an actor, oldest first, with the controls that step through them. */
-export function EventList({ view, index, select }: EventSelection & { readonly view: ActorView }) {
+export function EventList({ view, index, select, isSimulated = false }: EventListProps) {
   const { events, eventsNote } = view;
   const id = useId();
   const list = useRef<HTMLDivElement>(null);
@@ -26,6 +29,7 @@ export function EventList({ view, index, select }: EventSelection & { readonly v
   useStepKeys(list, position, events.length, goTo);
   useLayoutEffect(() => revealSelectedRow(list.current), [index, view.machine, index ?? events.at(-1)?.at]);
   const first = Math.max(0, Math.min(position - ROWS_MAX / 2, events.length - ROWS_MAX));
+  const count = events.length.toLocaleString('en');
   const controls = (
     <>
       <input
@@ -55,7 +59,11 @@ export function EventList({ view, index, select }: EventSelection & { readonly v
       </Panel>
     );
   return (
-    <Panel title="Events" note={index === null ? events.length : `${index + 1} of ${events.length}`} actions={controls}>
+    <Panel
+      title="Events"
+      note={index === null ? count : `${(index + 1).toLocaleString('en')} of ${count}`}
+      actions={controls}
+    >
       <div
         ref={list}
         class="actor-events"
@@ -73,7 +81,8 @@ export function EventList({ view, index, select }: EventSelection & { readonly v
             aria-selected={first + row === index}
             onClick={() => select(first + row)}
           >
-            {at === null ? <span /> : <EventTime at={at} />} <code>{event || '(not recorded)'}</code>{' '}
+            {at === null ? <span /> : <EventTime at={at} isSimulated={isSimulated} />}{' '}
+            <code>{event || '(not recorded)'}</code>{' '}
             <span>
               {to === null ? '' : from === to ? to : `${from ?? ''} → ${to}`}{' '}
               <bdi class="quiet">{escapeBidiOverrides(detail)}</bdi>
@@ -136,14 +145,15 @@ function revealSelectedRow(list: HTMLElement | null): void {
   );
 }
 
-/** Shows the time with milliseconds for an event of today, and with its date otherwise. */
-function EventTime({ at }: { readonly at: string }) {
+/** Shows the time with milliseconds, and the date unless it is today. */
+function EventTime({ at, isSimulated }: { readonly at: string; readonly isSimulated: boolean }) {
   const atMs = Date.parse(at);
   const text = formatDateTime(atMs);
   const isToday = text.slice(0, 10) === formatDateTime(useNow()).slice(0, 10);
+  if (isSimulated) return <time>{(atMs / 1_000).toFixed(3)} s</time>;
   return (
     <time dateTime={at} title={formatDateTimeWithZone(atMs)}>
-      {isToday ? `${text.slice(11)}.${String(atMs % 1_000).padStart(3, '0')}` : text}
+      {isToday ? text.slice(11) : text}.{String(atMs % 1_000).padStart(3, '0')}
     </time>
   );
 }

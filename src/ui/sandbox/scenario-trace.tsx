@@ -1,5 +1,6 @@
 import { useEffect, useRef } from 'preact/hooks';
-import { TraceView, useDebugger } from '../debug/debugger-page.tsx';
+import { useDebugger } from '../debug/debugger-page.tsx';
+import { TraceView } from '../debug/trace-view.tsx';
 import { isStandaloneFile } from '../page.ts';
 import type { Sandbox } from './sandbox.ts';
 
@@ -22,7 +23,7 @@ export function ScenarioTrace({ sandbox }: { readonly sandbox: Sandbox }) {
       <p class="quiet">
         This is the <a {...(isStandaloneFile ? {} : { href: './debug' })}>debugger</a>, with the trace of this scenario.
       </p>
-      {debug.trace === null ? null : <TraceView debug={debug} trace={debug.trace} />}
+      {debug.trace === null ? null : <TraceView key={debug.openCount} debug={debug} trace={debug.trace} />}
     </div>
   );
 }
