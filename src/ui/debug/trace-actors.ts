@@ -1,8 +1,10 @@
 import type { StepRecord, TransitionRecord } from '../../trace/format.ts';
-import { replayMatchesTrace, replayRoleMachine } from '../../trace/role-replay.ts';
+import { replayMatchesTrace } from '../../trace/role-replay.ts';
 import { changesRoleState } from '../../trace/step-kinds.ts';
 import type { CommittedEntry, TraceIndex } from '../../trace/trace-index.ts';
 import { TraceEntityStore } from '../../trace/traced-tasks.ts';
+import type { ActorEvent } from '../inspector/actor-view.ts';
+import { extractLifecycleEvents, extractRoleEvents, toEntries } from '../inspector/node-events.ts';
 import { LineEvent, type TracedEvent, toChangeEvent, toFields, toInstant } from './trace-events.ts';
 
 export interface TracedActor {
@@ -50,37 +52,23 @@ export class TraceActors {
     const events = this.#eventsOf('node', line.node, 'raft-role');
     const isChange = changesRoleState(line);
     if (!isChange && events.at(-1)?.to === line.role) return;
-    const position = { lineIndex, at: toInstant(line.atMs), detail: `term ${line.term}` };
     // If another version wrote the line, the replay may differ, and only the recorded result is reliable.
-    const moves = isChange && replayMatchesTrace(line) ? replayRoleMachine(line) : [];
-    for (const { event, from, to, refused } of moves) {
-      if (refused !== null) continue;
-      events.push({
-        ...position,
-        event: event.type,
-        from: from.role,
-        to: to.role,
-        payload: toFields(event),
-        context: toFields(to),
-      });
-    }
-    const { role, term, vote, leader } = line;
-    if (moves.length === 0)
-      events.push({
-        ...position,
-        event: 'observed',
-        from: null,
-        to: role,
-        context: toFields({ role, term, vote, leader }),
-      });
+    const changes = isChange && replayMatchesTrace(line) ? extractRoleEvents([line], line.node) : [];
+    for (const event of changes) events.push(toTracedEvent(event, lineIndex));
+    if (changes.length > 0) return;
+    const context = toEntries({ self: line.node, term: line.term, votedFor: line.vote, leader: line.leader });
+    events.push({ lineIndex, at: toInstant(line.atMs), event: 'observed', from: null, to: line.role, context });
   }
 
-  #readTransition({ machine, node, of, atMs, event, from, to }: TransitionRecord, lineIndex: number): void {
+  #readTransition(line: TransitionRecord, lineIndex: number): void {
+    const { machine, node, of, atMs, event, from, to } = line;
     const cause = event === 'watched' ? { event: 'observed', from: null } : { event, from };
     const traced = { lineIndex, at: toInstant(atMs), ...cause, to, payload: toFields({ node, subject: of }) };
     if (machine === 'attempt') this.#eventsOf('run', /^[^/]+\/\d+/.exec(of)?.[0] ?? of, machine).push(traced);
     else if (machine === 'target') this.#eventsOf('target', of, machine).push(traced);
-    else this.#eventsOf('node', node, machine).push(traced);
+    else
+      for (const one of extractLifecycleEvents([line], node, machine))
+        this.#eventsOf('node', node, machine).push(toTracedEvent(one, lineIndex));
   }
 
   #readEntry(entry: CommittedEntry, at: string | null): void {
@@ -141,3 +129,10 @@ export class TraceActors {
     }
   }
 }
+
+/** Removes the links to the live cluster, because the trace may come from another one. */
+const toTracedEvent = ({ why, ...event }: ActorEvent, lineIndex: number): TracedEvent => ({
+  ...event,
+  lineIndex,
+  ...(why && { why: { text: why.text, links: [] } }),
+});
