@@ -43,7 +43,7 @@ export function Replay(props: ReplayProps) {
         <NarratedReplay key={`${fromMs} ${toMs}`} {...props} />
       ) : (
         <Alert kind="quiet" title={`No trace is retained for ${formatTimeRange(props.past)}`}>
-          Nodes retain their recent elections, and other traces for a few minutes.
+          Nodes retain elections and lifecycle events for up to a week, and other traces for a few minutes.
         </Alert>
       )}
     </>

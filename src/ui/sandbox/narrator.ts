@@ -1,3 +1,4 @@
+import { formatList } from '../../schedule/format-values.ts';
 import type {
   NoteRecord,
   StepRecord,
@@ -216,7 +217,7 @@ export class Narrator {
   }
 
   #listEntries(entries: readonly TracedEntry[]): string {
-    return joinWithAnd(entries.map((entry) => formatEntry(this.#entries.get(entryKeyOf(entry)) ?? UNKNOWN_ENTRY)));
+    return formatList(entries.map((entry) => formatEntry(this.#entries.get(entryKeyOf(entry)) ?? UNKNOWN_ENTRY)));
   }
 }
 
@@ -321,8 +322,6 @@ const NOTE_TEMPLATES: Readonly<Record<string, (node: string | undefined, says: N
 
 const entryKeyOf = ({ index, term }: TracedEntry): string => `${index}/${term}`;
 const pronounFor = ({ length }: readonly TracedEntry[]): string => (length === 1 ? 'it' : 'them');
-export const joinWithAnd = (items: readonly string[]): string =>
-  items.length < 2 ? items.join('') : `${items.slice(0, -1).join(', ')} and ${items.at(-1)}`;
 export const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
 /** Returns the node ID of a member ID such as `n1/i1`. */

@@ -1,6 +1,7 @@
 import type { RaftRole } from '../../raft/role.ts';
+import { formatList } from '../../schedule/format-values.ts';
 import type { Task } from '../../tasks/task.ts';
-import { capitalize, joinWithAnd } from './narrator.ts';
+import { capitalize } from './narrator.ts';
 import type { Delivery } from './simulated-target.ts';
 
 /** The sentences that open and close a scenario. They are derived from the state of the simulation. */
@@ -14,7 +15,7 @@ interface NodeRole {
 export function describeOpening(nodes: readonly NodeRole[], tasks: readonly Task[]): string {
   const leaders = nodes.filter(({ role }) => role === 'leader').map(({ node }) => `${node} is the leader`);
   const stopped = nodes.filter(({ role }) => role === null).map(({ node }) => `${node} is down`);
-  const roles = joinWithAnd([...(leaders.length === 0 ? ['There is no leader'] : leaders), ...stopped]);
+  const roles = formatList([...(leaders.length === 0 ? ['There is no leader'] : leaders), ...stopped]);
   const dueTimes = tasks.flatMap(({ definition: { name }, nextAtMs }) =>
     name === null || nextAtMs === null
       ? []
@@ -28,7 +29,7 @@ export function describeIdleCluster(nodes: readonly NodeRole[], deliveries: read
   if (leader === undefined)
     return 'The cluster cannot make progress. To elect a leader, two of the three nodes must be running and able to reach each other.';
   const received = deliveries.map(({ task, count }) => `${task} ${['once', 'twice'][count - 1] ?? `${count} times`}`);
-  const summary = received.length === 0 ? '' : ` The target has received ${joinWithAnd(received)}.`;
+  const summary = received.length === 0 ? '' : ` The target has received ${formatList(received)}.`;
   return `The cluster is idle, and ${leader.node} is the leader.${summary}`;
 }
 
