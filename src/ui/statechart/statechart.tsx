@@ -12,9 +12,6 @@ import type { Transition } from './transition.ts';
 
 const charts = generatedCharts as readonly MachineLayouts[];
 
-/** The names of all state machines. */
-export const MACHINE_NAMES: readonly string[] = charts.map(({ name }) => name);
-
 /** A diagram grows with its container up to this scale. It never shrinks, so that labels keep at least 11 px. */
 const SCALE_MAX = 1.2;
 
@@ -41,12 +38,8 @@ export interface StatechartProps {
   readonly current: string | null;
   /** The transitions to highlight, oldest first. The last one is animated. */
   readonly path?: readonly Transition[];
-  /** A guard or the current state rejected the event of the last transition. */
-  readonly isRejected?: boolean;
   /** A change replays the animation of the last transition. */
   readonly animationKey?: string;
-  /** Shows the diagram at full size instead of fitting it to the container. */
-  readonly isFullSize?: boolean;
 }
 
 /**
@@ -70,7 +63,7 @@ export function Statechart(props: StatechartProps) {
 
 /** A diagram that does not fit its container is scrolled to the current state. */
 function Diagram(props: StatechartProps & { readonly chart: ChartLayout }) {
-  const { machine, chart, current, path = [], isRejected = false, animationKey } = props;
+  const { machine, chart, current, path = [], animationKey } = props;
   const viewport = useRef<HTMLElement>(null);
   const panHandlers = useDragToPan();
   const markerId = useId();
@@ -84,12 +77,11 @@ function Diagram(props: StatechartProps & { readonly chart: ChartLayout }) {
     return () => observer.disconnect();
   }, [chart, current]);
   const last = path.at(-1);
-  const taken = isRejected ? path.slice(0, -1) : path;
   const arrows = chart.arrows.map((arrow) => ({
     arrow,
-    along: taken.filter((one) => followsArrow(chart, arrow, one)),
+    along: path.filter((one) => followsArrow(chart, arrow, one)),
   }));
-  const visited = new Set(taken.flatMap(({ from, to }) => [from, to]));
+  const visited = new Set(path.flatMap(({ from, to }) => [from, to]));
   return (
     <section
       ref={viewport}
@@ -156,11 +148,7 @@ function Diagram(props: StatechartProps & { readonly chart: ChartLayout }) {
               <text x={state.x + 10} y={state.y + (state.id === '' ? 17 : 19)} class="statechart-title">
                 {state.title}
               </text>
-              <Labels
-                lines={state.lines}
-                taken={taken.filter(isSelfTransition)}
-                rejectedEvent={isRejected && last !== undefined && isSelfTransition(last) ? last.event : null}
-              />
+              <Labels lines={state.lines} taken={path.filter(isSelfTransition)} />
             </g>
           );
         })}
@@ -197,14 +185,11 @@ function ArrowHead(props: { readonly id: string; readonly size: number; readonly
 interface LabelsProps {
   readonly lines: readonly LabelLayout[];
   readonly taken: readonly Transition[];
-  readonly rejectedEvent?: string | null;
 }
 
-function Labels({ lines, taken, rejectedEvent = null }: LabelsProps) {
-  const classOf = (event: string | null): string | undefined => {
-    if (event !== null && event === rejectedEvent) return 'statechart-label-rejected';
-    return taken.some((transition) => transition.event === event) ? 'statechart-label-taken' : undefined;
-  };
+function Labels({ lines, taken }: LabelsProps) {
+  const classOf = (event: string | null): string | undefined =>
+    taken.some((transition) => transition.event === event) ? 'statechart-label-taken' : undefined;
   return (
     <>
       {lines.map(({ event, text, x, y }) => (
