@@ -71,7 +71,15 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     {
       name: 'debugger',
       lane: 'waits',
-      command: opsTests('debugger', 'debugger-alone', 'inspector', 'run-history', 'sandbox', 'statecharts'),
+      command: opsTests(
+        'debugger',
+        'debugger-alone',
+        'inspector',
+        'node-history',
+        'run-history',
+        'sandbox',
+        'statecharts',
+      ),
     },
     { name: 'recipes', lane: 'waits', command: opsTests('recipes'), lock: PACKAGE_DIRECTORY },
     { name: 'manual', lane: 'waits', command: opsTests('manual') },

@@ -35,7 +35,7 @@ describe('a copy of the data directory of a member', () => {
 
   test('a clone of a running member is rejected, and the original keeps running', async () => {
     const copy = join(folder, 'clone');
-    cpSync(cluster.directoryOf('n2'), copy, { recursive: true });
+    cpSync(cluster.directoryOf('n2'), copy, { recursive: true, filter: (file) => !file.endsWith('journal.new') });
     const settings = { node_id: 'n2', cluster: 'demo', nats_url: cluster.nats.url };
     await assert.rejects(
       serveInProcess(copy, settings),

@@ -39,7 +39,7 @@ describe('startup with one corrupt byte in the log of a killed node', () => {
       () => node.metrics().durableIndex === node.metrics().appliedIndex,
       () => 'the state is not written',
     );
-    cpSync(directory, killed, { recursive: true });
+    cpSync(directory, killed, { recursive: true, filter: (file) => !file.endsWith('journal.new') });
     await node.stop();
   });
   after(() => removeOwn(root));

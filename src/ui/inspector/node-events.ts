@@ -27,22 +27,40 @@ type RoleChange = RoleTransition & { readonly record: StepRecord };
 /** Extracts the changes of a node's role, term, vote and leader. */
 export function extractRoleEvents(records: readonly TraceRecord[], nodeId: string): readonly ActorEvent[] {
   // An election lasts until the node knows a leader again.
-  const elections: RoleChange[][] = [[]];
+  const election: RoleChange[] = [];
+  const events: ActorEvent[][] = [];
+  const endElection = (): void => void events.push(toElectionEvents(election.splice(0)));
   for (const record of records) {
-    if (record.what === 'move' && record.node === nodeId && isProcessStart(record)) elections.push([]);
+    if (record.what === 'move' && record.node === nodeId && isProcessStart(record)) {
+      endElection();
+      if (record.reason !== undefined) events.push([toRestartEvent(record)]);
+    }
     if (record.what !== 'step' || record.node !== nodeId) continue;
     for (const change of replayRoleMachine(record)) {
       if ((['role', 'term', 'vote', 'leader'] as const).every((key) => change.from[key] === change.to[key])) continue;
-      elections.at(-1)?.push({ ...change, record });
-      if (change.to.leader !== null) elections.push([]);
+      election.push({ ...change, record });
+      if (change.to.leader !== null) endElection();
     }
   }
-  return elections.flatMap(toElectionEvents);
+  endElection();
+  return events.flat();
 }
 
 const isProcessStart = ({ machine, event }: TransitionRecord): boolean => machine === 'node' && event === 'xstate.init';
 
-function toElectionEvents(changes: readonly RoleChange[]): readonly ActorEvent[] {
+/** A leader that is killed records no role change, so only its restart explains why it no longer leads. */
+const toRestartEvent = ({ atMs, node, reason }: TransitionRecord): ActorEvent => ({
+  at: toIsoString(atMs),
+  event: 'restart',
+  from: null,
+  to: null,
+  why: {
+    text: `${node} restarted, which ended its previous role; ${reason}.`,
+    links: [{ label: `Lifecycle of ${node}`, href: formatActorLink({ kind: 'node', id: node }, 'node') }],
+  },
+});
+
+function toElectionEvents(changes: readonly RoleChange[]): ActorEvent[] {
   const [first, last] = [changes[0], changes.at(-1)];
   if (first === undefined || last === undefined) return [];
   const links = linkLeaderChange(first, last);
@@ -76,7 +94,7 @@ function linkLeaderChange({ from, record }: RoleChange, last: RoleChange): Expla
     from: toIsoString(record.atMs - FAILOVER_MARGIN_MS),
     to: toIsoString(last.record.atMs + FAILOVER_MARGIN_MS),
   };
-  return [previous, { label: 'Runs during this leader change', href: `./${runsUrl(range)}` }];
+  return [previous, { label: 'Runs due during this leader change', href: `./${runsUrl(range)}` }];
 }
 
 const WAITS_BY_ROLE: Readonly<Partial<Record<StepRecord['role'], string>>> = {

@@ -1,5 +1,5 @@
 import type { TraceRecord } from '../../trace/format.ts';
-import { formatActorLink, MACHINES_BY_KIND } from './actor-link.ts';
+import { MACHINES_BY_KIND } from './actor-link.ts';
 import { type ActorEvent, type ActorView, type Explanation, inState } from './actor-view.ts';
 import { extractLifecycleEvents, extractRoleEvents, toEntries } from './node-events.ts';
 import type { MemberActors } from './responses.ts';
@@ -86,14 +86,7 @@ function explainState(
   const cause = CAUSES_BY_MACHINE[machine];
   if (cause !== undefined) return { text: `${id} ${cause}.`, links: [] };
   if (machine === 'leader-term') return history.get('raft-role')?.findLast(({ to }) => to === 'leader')?.why;
-  const events = history.get(machine) ?? [];
-  const last = events.at(-1);
-  const start = history.get('node')?.findLast(({ event }) => event === 'start');
-  const isBeforeStart = (event: ActorEvent | undefined): boolean => (event?.at ?? '') < (start?.at ?? '');
-  const why = last?.to === state && !isBeforeStart(last) ? last.why : undefined;
-  // A leader that is killed records no role change, so only its restart explains why it no longer leads.
-  if (machine !== 'raft-role' || start?.detail === undefined || !isBeforeStart(events.at(-2))) return why;
-  const restart = events.findLast(isBeforeStart)?.to === 'leader' ? 'was the leader before it restarted' : 'restarted';
-  const links = [{ label: `Lifecycle of ${id}`, href: formatActorLink({ kind: 'node', id }, 'node') }];
-  return { text: `${id} ${restart}; ${start.detail}. ${why?.text ?? ''}`.trim(), links };
+  const last = history.get(machine)?.at(-1);
+  // The history may lag behind the live state.
+  return (last?.to ?? state) === state ? last?.why : undefined;
 }

@@ -120,7 +120,7 @@ export async function createSourceStore(
   }
   await replayEntries(node.projection, entries.slice(0, -5));
   await node.projection.flush();
-  if (kind === 'killed') cpSync(directory, path, { recursive: true });
+  if (kind === 'killed') cpSync(directory, path, { recursive: true, filter: (file) => !file.endsWith('journal.new') });
   await node.close();
   if (kind !== 'backup') return;
   const done = await backupStore(directory, join(path), NOW_MS, () => undefined);
