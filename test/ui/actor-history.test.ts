@@ -111,6 +111,8 @@ test('a blocked task links to its run and to the limit, target or worker', () =>
     assert.deepEqual(linksOf(buildTaskView({ ...TASK, queued }, [], [])), [label]);
     assert.deepEqual(linksOf(buildTaskView(TASK, [], [{ ...finishRun(500), queued }])), ['Run 1', label]);
   }
+  const claimed = recordRun([200])[0] as Execution;
+  assert.equal(linksOf(buildExecutionView(claimed, { ...TASK, limit: 'mail' }))?.[0], 'Limit mail');
   const unlisted = buildTaskView({ ...TASK, health: 'blocked', health_cause: { kind: 'limit', name: 'mail' } }, [], []);
   assert.equal(unlisted.why?.text, 'The task is blocked because limit mail is exhausted.');
 });

@@ -76,7 +76,7 @@ export function explainTask(
     return explain(text, [...(open ? linkToRun(open) : []), ...links]);
   }
   if (open !== undefined) {
-    const { text, links } = explainRun(open, target);
+    const { text, links } = explainRun(open, task, target);
     return explain(text, [...linkToRun(open), ...links]);
   }
   const next = task.next_at == null ? 'its unfinished runs' : `its next due time, ${formatTime(task.next_at)}`;
@@ -95,7 +95,7 @@ function describeCommand(record: TaskRecord): string {
   return actor === null ? at : `${at} by ${actor}`;
 }
 
-export function explainRun(run: Execution, target: string | null): Explanation {
+export function explainRun(run: Execution, { limit }: Task, target: string | null): Explanation {
   const subject = `Run ${run.run}`;
   const last = run.attempts.at(-1);
   if (run.queued != null) {
@@ -111,7 +111,12 @@ export function explainRun(run: Execution, target: string | null): Explanation {
   const links = last === undefined ? [] : explainAttempt(last, target).links;
   switch (run.state) {
     case 'attempting':
-      return explain(`${subject} waits for a result${outcome}.`, links);
+      if (limit == null) return explain(`${subject} waits for a result${outcome}.`, links);
+      // The API does not report whether the sender still delays a claimed attempt to keep to the rate.
+      return explain(`${subject} waits for its turn under limit ${limit}, or for a result${outcome}.`, [
+        ...linkTo('limit', limit),
+        ...links,
+      ]);
     case 'running': {
       const deadline = run.deadline_at === null ? '' : ` until ${formatTime(run.deadline_at)}`;
       return explain(`${subject} was accepted, and waits${deadline} for the next report.`, linkTo('target', target));

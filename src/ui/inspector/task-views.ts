@@ -162,7 +162,7 @@ export function buildExecutionView(run: Execution, task: Task): ActorView {
   return {
     machine: 'execution',
     status: inState(current),
-    why: explainRun(run, run.state === 'waiting' ? target : findAttemptTarget(task, run, run.attempts.at(-1))),
+    why: explainRun(run, task, run.state === 'waiting' ? target : findAttemptTarget(task, run, run.attempts.at(-1))),
     events,
     ...(isPartial ? { eventsNote: 'The oldest attempts are no longer retained.' } : {}),
     context: [...(contexts.at(-1) ?? []), ...identity, ...targetEntry(task)],
