@@ -65,7 +65,8 @@ describe('the Runs page and the task page in a browser', () => {
   test('jobs are listed with key and payload, and failed ones are discarded singly or by cause', async (t) => {
     const mail = defineJob('mail', { run: () => Promise.reject(new NonRetryableError('no address')) });
     const app = client.app('shop', { mail });
-    for (const key of ['ann', 'bob', 'eve']) await app.mail.enqueue({ to: key }, { key });
+    const ann = await app.mail.enqueue({ to: 'ann' }, { key: 'ann' });
+    for (const key of ['bob', 'eve']) await app.mail.enqueue({ to: key }, { key });
     const { page, pageErrors } = await openPage(t, browser, `${node.url}/#/runs?target=xcron://shop&job=mail`);
     await page.getByRole('row', { name: /^eve {"to":"eve"} .*queued/ }).waitFor();
     const worker = await app.work({ onError() {} });
@@ -93,6 +94,11 @@ describe('the Runs page and the task page in a browser', () => {
       await page.getByRole('button', { name: 'Close' }).click();
     }
     await page.getByText('No matching failures').waitFor();
+
+    await page.goto(`${node.url}/#/tasks/${ann.id}`);
+    await page.getByText('The run was discarded or is no longer stored').waitFor();
+    await page.getByRole('heading', { name: 'No stored runs' }).waitFor();
+    assert.deepEqual(await page.getByRole('main').locator('.badge').allInnerTexts(), ['run not stored']);
     assert.deepEqual(pageErrors, []);
   });
 

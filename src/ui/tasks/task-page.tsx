@@ -14,8 +14,8 @@ import {
 import { useFetch } from '../api/use-fetch.ts';
 import { findDownTarget, TargetDownAlert, useDownTargets } from '../cluster/down-targets.tsx';
 import { SchedulingPausedAlert, useSchedulingPaused } from '../cluster/scheduling-paused.tsx';
-import { ProblemAlert } from '../components/alert.tsx';
-import { StateBadge } from '../components/badge.tsx';
+import { Alert, ProblemAlert } from '../components/alert.tsx';
+import { Badge, StateBadge } from '../components/badge.tsx';
 import { Fetched } from '../components/fetched.tsx';
 import { HealthBadge } from '../components/health-badge.tsx';
 import { formatTaskLabel, isolateBidi } from '../components/names.ts';
@@ -81,13 +81,17 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
   const latestRuns = runs.value?.items ?? [];
   // Once a one-time task has started, its run says more than its own state.
   const onlyRun = isOneOff && task.next_at === null ? latestRuns[0] : undefined;
+  // The runs are fetched separately and may lag behind the task, so `last_run` decides.
+  const isRunGone = isOneOff && task.state === 'completed' && task.run_count > 0 && task.last_run === null;
   return (
     <>
       <PageHeader
         title={<TaskName task={task} />}
         breadcrumbs={[getParentPage(task)]}
         status={
-          onlyRun !== undefined && task.state !== 'paused' ? (
+          isRunGone ? (
+            <Badge tone="idle">run not stored</Badge>
+          ) : onlyRun !== undefined && task.state !== 'paused' ? (
             <RunBadge run={onlyRun} />
           ) : (
             <>
@@ -101,6 +105,11 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
         <TaskActions client={client} task={task} onlyRun={onlyRun} onDone={reload} />
       </PageHeader>
       <ProblemAlert problem={problem} />
+      {isRunGone ? (
+        <Alert kind="quiet" title="The run was discarded or is no longer stored">
+          It may have failed.
+        </Alert>
+      ) : null}
       <TaskStatus task={task} runs={latestRuns} />
       <JobHeartbeats client={client} task={task} runs={latestRuns} />
       {isSchedulingPaused && task.health_cause?.kind !== 'scheduling_paused' ? <SchedulingPausedAlert /> : null}
@@ -117,6 +126,7 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
                 client={client}
                 taskId={taskId}
                 runs={items}
+                hasRun={task.run_count > 0}
                 isJob={isJob}
                 isPaused={isSchedulingPaused || task.state === 'paused'}
               />

@@ -24,16 +24,17 @@ interface TaskRunsProps {
   readonly isJob: boolean;
   /** The latest runs, newest first. */
   readonly runs: readonly Execution[];
+  readonly hasRun: boolean;
   readonly isPaused: boolean;
 }
 
-export function TaskRuns({ client, taskId, runs, isPaused, isJob }: TaskRunsProps) {
+export function TaskRuns({ client, taskId, runs, hasRun, isPaused, isJob }: TaskRunsProps) {
   return (
     <>
       <LatestAttempt client={client} runs={runs} isPaused={isPaused} isJob={isJob} />
       <Panel title="Runs" icon={List} actions={<a href={runsUrl({ task: taskId })}>All runs</a>}>
         {runs.length === 0 ? (
-          <EmptyState title="No runs" />
+          <EmptyState title={hasRun ? 'No stored runs' : 'No runs'} />
         ) : (
           <TaskRunTable runs={runs.slice(0, countListedRuns())} isJob={isJob} />
         )}
@@ -44,7 +45,7 @@ export function TaskRuns({ client, taskId, runs, isPaused, isJob }: TaskRunsProp
 }
 
 /** Shows the error, the progress or the result of the latest attempt. */
-function LatestAttempt({ client, runs, isPaused, isJob }: Omit<TaskRunsProps, 'taskId'>) {
+function LatestAttempt({ client, runs, isPaused, isJob }: Omit<TaskRunsProps, 'taskId' | 'hasRun'>) {
   const isInformative = ({ result, report, deferred }: Execution['attempts'][number]): boolean =>
     (result !== 'withheld' || deferred !== undefined) && (result !== 'open' || report !== null);
   const execution = runs.find(({ attempts }) => attempts.some(isInformative));
