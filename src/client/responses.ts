@@ -151,6 +151,8 @@ export interface Task {
       | 'queued';
     /** The limit, the target or the worker. */
     readonly name: string | null;
+    /** For `no_worker`: true if the worker of a running job has stopped polling. */
+    readonly heartbeats_stopped?: boolean;
   } | null;
   /** Increases each time a client changes the task. It is part of the ETag. */
   readonly version: number;
@@ -760,6 +762,8 @@ export interface Incident {
   readonly job?: string;
   /** The type of the error that the handler threw. */
   readonly error_type?: string;
+  /** For `no_worker`: true if the worker of a running job has stopped polling. */
+  readonly heartbeats_stopped?: boolean;
   /** When the outage began, or the first task was affected. */
   readonly since: string;
   /** The number of affected tasks. */
@@ -782,14 +786,14 @@ export interface HealthReport {
     readonly overdue: number;
     /** Tasks that have not succeeded since an attempt failed. */
     readonly failing: number;
-    /** Tasks with a due run that is held back. */
+    /** Tasks with a due run that is held back, or a job whose heartbeats have stopped. */
     readonly blocked: number;
     /** Paused tasks that are neither overdue nor failing. */
     readonly paused: number;
     /** All other tasks. */
     readonly healthy: number;
   };
-  /** Worst first. An overdue task that is also failing or blocked is part of two incidents. */
+  /** Worst first. A task that is overdue, or whose heartbeats have stopped, can be part of several. */
   readonly incidents: readonly Incident[];
   /**
    * True if there are more than 100 incidents, or if the cluster has more than 5000 tasks in one of the first three

@@ -2,6 +2,8 @@ import type { Clock } from '../base/clock.ts';
 import type { WorkerPoll } from '../rpc/poll-messages.ts';
 import type { HeldLease, WorkerProcess } from '../rpc/worker-status.ts';
 import type { AttemptRef } from '../tasks/evolve/event.ts';
+import { WORKER_SILENT_AFTER_MS } from '../tasks/limits.ts';
+import { formatAttemptKey } from './in-flight-attempts.ts';
 import { BUSY_WORKER_PRESENCE_MS, IDLE_WORKER_PRESENCE_MS } from './limits.ts';
 
 /** How long a process without leases stays listed after it has disconnected. */
@@ -16,6 +18,8 @@ interface Registration {
   openPolls: number;
   /** Monotonic. */
   presentUntilMs: number;
+  /** Monotonic. */
+  pollEndedAtMs: number;
 }
 
 const isRecent = ({ openPolls, presentUntilMs }: Registration, nowMs: number): boolean =>
@@ -27,6 +31,8 @@ export class WorkerRegistry {
   readonly #processes = new Map<string, Registration>();
   readonly #leases = new Map<string, HeldLease & { readonly holder: Registration }>();
   #declaredJobs = 0;
+  /** Every lease that a poll has listed since this time is known. */
+  #completeSince = { atMs: 0, monotonicMs: 0 };
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -40,7 +46,7 @@ export class WorkerRegistry {
     // A poll that takes nothing need not declare its job types.
     const jobs = poll.jobs ?? (take === 0 ? known?.process.jobs : null) ?? null;
     const process = { receiver, worker, concurrency, identity, jobs, heartbeatAtMs: this.#clock.nowMs() };
-    const holder = known ?? { process, openPolls: 0, presentUntilMs: 0 };
+    const holder = known ?? { process, openPolls: 0, presentUntilMs: 0, pollEndedAtMs: 0 };
     this.#forget(key);
     holder.process = process;
     holder.openPolls += 1;
@@ -52,14 +58,37 @@ export class WorkerRegistry {
       hold: (lease: string, attempt: AttemptRef): void => {
         this.#leases.delete(lease);
         this.#leases.set(lease, { attempt, heartbeatAtMs: this.#clock.nowMs(), holder });
-        if (this.#leases.size > LEASES_MAX) this.forgetLeases(this.#leases.keys().take(1));
+        if (this.#leases.size <= LEASES_MAX) return;
+        this.forgetLeases(this.#leases.keys().take(1));
+        this.markIncomplete();
       },
       end: (running: number): void => {
         holder.openPolls -= 1;
+        holder.pollEndedAtMs = this.#clock.monotonicMs();
         holder.presentUntilMs =
           this.#clock.monotonicMs() + (running > 0 ? BUSY_WORKER_PRESENCE_MS : IDLE_WORKER_PRESENCE_MS);
       },
     };
+  }
+
+  /** Gives the workers time to list their leases again, as after an election. */
+  markIncomplete(): void {
+    this.#completeSince = { atMs: this.#clock.nowMs(), monotonicMs: this.#clock.monotonicMs() };
+  }
+
+  /** Returns since when no worker has polled for each attempt, or null if one has or may have. */
+  silenceOf(attempts: readonly AttemptRef[]): readonly ({ sinceMs: number; hasHolder: boolean } | null)[] {
+    const cutoffMs = this.#clock.monotonicMs() - WORKER_SILENT_AFTER_MS;
+    if (this.#completeSince.monotonicMs > cutoffMs) return attempts.map(() => null);
+    const taskIds = new Set(attempts.map(({ taskId }) => taskId));
+    const leases = this.#leases.values().filter(({ attempt }) => taskIds.has(attempt.taskId));
+    const holders = new Map(leases.map(({ attempt, holder }) => [formatAttemptKey(attempt), holder]));
+    return attempts.map((attempt) => {
+      const holder = holders.get(formatAttemptKey(attempt));
+      if (holder !== undefined && (holder.openPolls > 0 || holder.pollEndedAtMs > cutoffMs)) return null;
+      const sinceMs = Math.max(this.#completeSince.atMs, holder?.process.heartbeatAtMs ?? 0);
+      return { sinceMs, hasHolder: holder !== undefined };
+    });
   }
 
   #forget(key: string): void {

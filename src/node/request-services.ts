@@ -34,6 +34,7 @@ import { WorkerQueries } from '../service/worker-queries.ts';
 import type { CommandId, CreateTask, PutTask } from '../tasks/decide/command.ts';
 import type { DecisionContext } from '../tasks/decide/decide.ts';
 import { planPut } from '../tasks/decide/put.ts';
+import type { AttemptRef } from '../tasks/evolve/event.ts';
 import { getNamespacedKey } from '../tasks/namespaced-key.ts';
 import type { TaskId } from '../tasks/task.ts';
 import type { NodeDeps } from './dependencies.ts';
@@ -46,6 +47,7 @@ interface RequestServicesOptions extends NodeContext, Pick<NodeDeps, 'events' | 
   readonly send: (to: MemberId, message: SizedRpcMessage) => void;
   readonly scheduler: Scheduler;
   readonly listWorkers: () => Promise<readonly WorkerProcess[]>;
+  readonly readSilentSince: (attempts: readonly AttemptRef[]) => Promise<readonly (number | null)[]>;
   readonly dispatcher: Dispatcher;
   readonly leader: Leader;
   readonly resultHandler: ResultHandler;
@@ -243,7 +245,7 @@ export class RequestServices {
       case 'workers':
         return { type: 'workers', status: await this.#workers.queryLocally(request.list, request.scope) };
       case 'queued':
-        return { type: 'queued', result: this.queueStatus.queryLocally(request.query) };
+        return { type: 'queued', result: await this.queueStatus.queryLocally(request.query) };
       case 'report':
         return toAckResponse(await resultHandler.decide(request.report));
       case 'operation-ended':

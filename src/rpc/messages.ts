@@ -6,6 +6,7 @@ import type { Configuration, LogIndex, MemberId, Term } from '../raft/types.ts';
 import { DECISION_CHARS_MAX, ENTRY_BYTES_MAX, ENTRY_DECISIONS_MAX } from '../replication/limits.ts';
 import type { AdminOperationOutcome, ClusterOperation } from '../tasks/cluster/operation.ts';
 import type { Command, CommandId } from '../tasks/decide/command.ts';
+import type { AttemptRef } from '../tasks/evolve/event.ts';
 import type { JobOutcome } from '../tasks/runs/job.ts';
 import type { LeaseReport } from '../tasks/runs/lease.ts';
 import type { AttemptOutcome } from '../tasks/runs/outcome.ts';
@@ -53,11 +54,14 @@ export interface QueueQuery {
   readonly runs: readonly { readonly taskId: TaskId; readonly run: number }[];
   /** Also requests the number of queued runs: of one namespace, or of all if it is null. */
   readonly depthOf?: { readonly namespace: string | null };
+  /** The attempts whose heartbeats to check. A leader before entry version 11 ignores them. */
+  readonly leased?: readonly AttemptRef[];
 }
 export interface QueueQueryResult {
   /** One item for each run: what it waits for, or null if it is not queued. */
   readonly causes: readonly (Omit<QueuedStatus, 'sinceMs'> | null)[];
   readonly depth: number | null;
+  readonly silentSinceMs?: readonly (number | null)[];
 }
 
 /** The result of an attempt, from the node that made it. */

@@ -5,6 +5,7 @@ import type { LeaderClient } from '../rpc/leader-rpc.ts';
 import type { QueueQuery, QueueQueryResult } from '../rpc/messages.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import type { Projection } from '../store/state/projection.ts';
+import type { AttemptRef } from '../tasks/evolve/event.ts';
 import { type Execution, hasOpenAttempt } from '../tasks/execution.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import { nextPollAtMs } from '../tasks/occurrences/due-times.ts';
@@ -21,9 +22,10 @@ interface QueueQueriesOptions extends Pick<NodeContext, 'core' | 'leadership' | 
   readonly projection: Pick<Projection, 'readTask'>;
   readonly leaderClient: LeaderClient;
   readonly scheduler: Pick<Scheduler, 'waitCausesOf' | 'queueDepth'>;
+  readonly readSilentSince: (attempts: readonly AttemptRef[]) => Promise<readonly (number | null)[]>;
 }
 
-/** Reads the live status of due runs from the leader, which alone has the queues. */
+/** Reads the live status of runs from the leader, which alone has the queues and the heartbeats. */
 export class QueueQueries {
   readonly #options: QueueQueriesOptions;
   /** After a timeout, the batches of a list do not each wait for the leader again. */
@@ -56,16 +58,29 @@ export class QueueQueries {
     return subjects.map((subject) => statuses.get(subject) ?? null);
   }
 
+  /** Returns the runs whose heartbeats have stopped, and since when. Without a leader, there are none. */
+  async findSilent(runs: readonly Execution[]): Promise<ReadonlyMap<Execution, number>> {
+    const silent = new Map<Execution, number>();
+    for (let from = 0; from < runs.length; from += RUNS_PER_QUERY_MAX) {
+      const batch = runs.slice(from, from + RUNS_PER_QUERY_MAX);
+      const leased = batch.map(({ taskId, run, attempts }) => ({ taskId, run, attempt: attempts.at(-1)?.number ?? 0 }));
+      const { silentSinceMs = [] } = (await this.#query({ runs: [], leased })) ?? {};
+      for (const [at, run] of batch.entries()) if (silentSinceMs[at] != null) silent.set(run, silentSinceMs[at]);
+    }
+    return silent;
+  }
+
   async depth(namespace?: string): Promise<number | null> {
     return (await this.#query({ runs: [], depthOf: { namespace: namespace ?? null } }))?.depth ?? null;
   }
 
   /** Executes the query on the leader. */
-  queryLocally({ runs, depthOf }: QueueQuery): QueueQueryResult {
-    const { scheduler } = this.#options;
+  async queryLocally({ runs, depthOf, leased }: QueueQuery): Promise<QueueQueryResult> {
+    const { scheduler, readSilentSince } = this.#options;
     return {
       causes: scheduler.waitCausesOf(runs.slice(0, RUNS_PER_QUERY_MAX)),
       depth: depthOf === undefined ? null : scheduler.queueDepth(depthOf.namespace),
+      ...(leased && { silentSinceMs: await readSilentSince(leased.slice(0, RUNS_PER_QUERY_MAX)) }),
     };
   }
 

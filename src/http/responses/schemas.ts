@@ -164,6 +164,9 @@ export const taskSchema = closedObject({
       properties: {
         kind: enumSchema(CAUSE_KINDS, 'The kind of cause, such as `target_down`, `limit` or `namespace_quota`.'),
         name: nullable('string', 'The limit, the target or the worker.'),
+        heartbeats_stopped: Type.Boolean({
+          description: 'For `no_worker`: true if the worker of a running job has stopped polling.',
+        }),
       },
       required: ['kind', 'name'],
       additionalProperties: false,

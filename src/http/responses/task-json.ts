@@ -49,7 +49,11 @@ export function serializeTask(
 }
 
 function serializeHealth({ state, sinceMs, problems: [problem] }: TaskHealth): string {
-  const cause = problem && { kind: problem.cause.kind, name: problem.cause.limit ?? problem.cause.target };
+  const cause = problem && {
+    kind: problem.cause.kind,
+    name: problem.cause.limit ?? problem.cause.target,
+    heartbeats_stopped: problem.cause.isSilent,
+  };
   return serializeMembers({ health: state, health_since: toTimestamp(sinceMs), health_cause: cause ?? null });
 }
 

@@ -20,6 +20,9 @@ export const incidentSchema = closedObject({
   cause: nullable('string', 'The status or the error, such as `HTTP 503` or `timeout`.'),
   job: Type.Optional(Type.String({ description: 'For `failed_runs` of jobs: the job type.' })),
   error_type: Type.Optional(Type.String({ description: 'The type of the error that the handler threw.' })),
+  heartbeats_stopped: Type.Optional(
+    Type.Boolean({ description: 'For `no_worker`: true if the worker of a running job has stopped polling.' }),
+  ),
   since: timestampSchema('When the outage began, or the first task was affected.'),
   task_count: countSchema('The number of affected tasks.'),
   blocked: countSchema('How many of them are held back, but have not failed.'),
@@ -33,12 +36,12 @@ export const healthReportSchema = closedObject({
     total: countSchema('All tasks, including finished ones, but without notification tasks.'),
     overdue: countSchema('Tasks that have not succeeded since they missed a success deadline.'),
     failing: countSchema('Tasks that have not succeeded since an attempt failed.'),
-    blocked: countSchema('Tasks with a due run that is held back.'),
+    blocked: countSchema('Tasks with a due run that is held back, or a job whose heartbeats have stopped.'),
     paused: countSchema('Paused tasks that are neither overdue nor failing.'),
     healthy: countSchema('All other tasks.'),
   }),
   incidents: Type.Array(incidentSchema, {
-    description: 'Worst first. An overdue task that is also failing or blocked is part of two incidents.',
+    description: 'Worst first. A task that is overdue, or whose heartbeats have stopped, can be part of several.',
   }),
   truncated: Type.Boolean({
     description: `True if there are more than ${INCIDENTS_MAX} incidents, or if the cluster has more than ${HEALTH_CANDIDATES_MAX} tasks in one of the first three states. Their counts are then lower bounds.`,
@@ -98,6 +101,7 @@ const toIncidentJson = ({
   cause: cause.detail,
   job: cause.job,
   error_type: cause.errorType,
+  heartbeats_stopped: cause.isSilent,
   since: toTimestamp(sinceMs),
   task_count: taskCount,
   blocked: blockedCount,

@@ -5,7 +5,13 @@ import type { Projection } from '../../store/state/projection.ts';
 import { createTaskPredicate, getTaskComparator, type TaskFilter } from '../../store/state/task-filter.ts';
 import type { AccessScope } from '../../tasks/decide/command.ts';
 import type { Execution } from '../../tasks/execution.ts';
-import { assessHealth, type HealthFacts, listLateRuns, type TaskHealth } from '../../tasks/health/health.ts';
+import {
+  assessHealth,
+  type HealthFacts,
+  listLateRuns,
+  mayBeSilent,
+  type TaskHealth,
+} from '../../tasks/health/health.ts';
 import type { HealthState } from '../../tasks/health/health-states.ts';
 import {
   type AssessedTask,
@@ -36,7 +42,7 @@ export interface HealthListParams {
 }
 
 interface TaskHealthOptions extends Pick<NodeContext, 'projection' | 'planner' | 'clock'> {
-  readonly queues: Pick<QueueQueries, 'statusOf'>;
+  readonly queues: Pick<QueueQueries, 'statusOf' | 'findSilent'>;
   readonly hasLeader: () => boolean;
   /** Returns the targets that the leader sees as down, or null if no leader responds. */
   readonly readOutages: () => Promise<readonly Outage[] | null>;
@@ -194,8 +200,14 @@ export class TaskHealthReader {
         if (health.problems.length > 0) tasks.push({ task: stripTask(batch[index] as Task), health });
     }
     const isFull = ({ length }: readonly TaskId[]): boolean => length === HEALTH_CANDIDATES_MAX;
-    const lacksSlots = tasks.some(({ health }) => health.problems[0]?.cause.kind === 'target_concurrency');
-    return { tasks, isTruncated: sources.some(isFull) || (lacksSlots && claims.some(isFull)), scanned: ids.length };
+    const hasBlockedClaims = tasks.some(({ health }) =>
+      health.problems.some(({ cause }) => cause.kind === 'target_concurrency' || cause.isSilent),
+    );
+    return {
+      tasks,
+      isTruncated: sources.some(isFull) || (hasBlockedClaims && claims.some(isFull)),
+      scanned: ids.length,
+    };
   }
 
   async #readTasks(taskIds: readonly TaskId[]): Promise<readonly Task[]> {
@@ -208,7 +220,7 @@ export class TaskHealthReader {
     return tasks.filter((task) => task !== undefined);
   }
 
-  /** Assesses tasks from the local state. The leader is only needed for the cause of a problem. */
+  /** Assesses tasks from the local state. The leader is only needed for heartbeats and the cause of a problem. */
   async assess(
     tasks: readonly Task[],
     readOutages = this.#options.readOutages,
@@ -217,7 +229,9 @@ export class TaskHealthReader {
     const { projection, clock, planner } = this.#options;
     const stored = await readRuns(projection, tasks);
     const { healthChecks = {}, schedulingPaused } = projection.entities.meta();
+    const leased = stored.flatMap(({ runs }) => runs.filter((run) => mayBeSilent(run, clock.nowMs())));
     const common = {
+      silentSinceMs: await this.#options.queues.findSilent(leased),
       nowMs: clock.nowMs(),
       planner,
       checkedPrefixes: Object.keys(healthChecks),

@@ -1,7 +1,12 @@
 import { NOT_CONNECTED_REASON, resolveCallbackUrl } from '../callbacks/receiver.ts';
 import { type Execution, hasOpenAttempt } from '../execution.ts';
 import { getJobType } from '../jobs/job-type.ts';
-import { BLOCKED_AFTER_MS, NO_FREE_SLOT_RETRY_MS, TASK_HISTORY_RECORDS_MAX } from '../limits.ts';
+import {
+  BLOCKED_AFTER_MS,
+  NO_FREE_SLOT_RETRY_MS,
+  TASK_HISTORY_RECORDS_MAX,
+  WORKER_SILENT_AFTER_MS,
+} from '../limits.ts';
 import { nextDeadlineWatch } from '../notifications/success-deadline.ts';
 import { nextPollAtMs, type SchedulePlanner } from '../occurrences/due-times.ts';
 import { isPathOfOrigin, isUnreachable, type Outage, parseTargetKeys } from '../retries/outage.ts';
@@ -21,6 +26,8 @@ export interface HealthCause {
   /** For failed runs: the job type, and the type of the error that the handler threw. */
   readonly job?: string | undefined;
   readonly errorType?: string | undefined;
+  /** For `no_worker`: the job is running, but its heartbeats have stopped. */
+  readonly isSilent?: true;
 }
 
 /** One reason why a task is not healthy. */
@@ -38,7 +45,7 @@ export interface TaskHealth {
   readonly state: HealthState;
   /** Null for a healthy task. */
   readonly sinceMs: number | null;
-  /** The first problem determines the state. An overdue task has a second one if it is also failing or blocked. */
+  /** The first problem determines the state. A missed deadline and stopped heartbeats can accompany another one. */
   readonly problems: readonly HealthProblem[];
   /** The number of runs that have been held back for longer than the grace period, among those that were read. */
   readonly queued: number;
@@ -53,6 +60,8 @@ export interface HealthFacts {
   readonly failingSinceMs: number | undefined;
   /** Why the subjects of `listLateRuns` are queued, according to the leader. */
   readonly queued: ReadonlyMap<Task | Execution, QueuedStatus | null>;
+  /** The runs whose heartbeats have stopped, according to the leader. */
+  readonly silentSinceMs: ReadonlyMap<Execution, number>;
   /** The targets that are down. */
   readonly outages: readonly Outage[];
   /** The URL prefixes that have a health check. */
@@ -67,9 +76,11 @@ export function assessHealth(task: Task, facts: HealthFacts): TaskHealth {
   if (task.state === 'cancelled') return HEALTHY;
   const held = listHeldRuns(task, facts);
   const blocked = findBlocked(task, held, facts);
-  const problems = [findOverdue(task, facts), findFailing(task, blocked, facts) ?? blocked].filter(
-    (problem) => problem !== null,
-  );
+  const problems = [
+    findOverdue(task, facts),
+    findFailing(task, blocked, facts) ?? blocked,
+    findSilent(task, facts),
+  ].filter((problem) => problem !== null);
   const [worst] = problems;
   if (worst !== undefined) return { state: worst.state, sinceMs: worst.sinceMs, problems, queued: held.length };
   if (task.state !== 'paused') return HEALTHY;
@@ -85,6 +96,7 @@ export const assessTaskAlone = (task: Task): TaskHealth =>
     runs: [],
     failingSinceMs: undefined,
     queued: new Map(),
+    silentSinceMs: new Map(),
     outages: [],
     checkedPrefixes: [],
     isSchedulingPaused: false,
@@ -140,6 +152,18 @@ const isDismissed = (task: Task, { state }: Execution, { runs }: HealthFacts): b
   task.state === 'completed' &&
   (state === 'skipped' || state === 'cancelled') &&
   runs.every(({ run }) => run !== task.runCount);
+
+/** Whether a worker that polls may have held the run for long enough that its heartbeats are missing. */
+export function mayBeSilent({ attempts }: Execution, nowMs: number): boolean {
+  const last = attempts.at(-1);
+  return last?.isPolled === true && last.result === 'open' && nowMs - last.claimedAtMs >= WORKER_SILENT_AFTER_MS;
+}
+
+function findSilent(task: Task, { runs, silentSinceMs }: HealthFacts): HealthProblem | null {
+  const sinceMs = Math.min(...runs.map((run) => silentSinceMs.get(run) ?? Infinity));
+  if (sinceMs === Infinity) return null;
+  return { state: 'blocked', sinceMs, cause: createCause('no_worker', { target: originOf(task), isSilent: true }) };
+}
 
 type OutageFacts = Pick<HealthFacts, 'outages' | 'checkedPrefixes'>;
 

@@ -10,6 +10,7 @@ interface ReportedIncident {
   readonly cause: string | null;
   readonly job?: string;
   readonly error_type?: string;
+  readonly heartbeats_stopped?: boolean;
   readonly task_count: number;
   readonly tasks: readonly {
     readonly id: string;
@@ -31,7 +32,7 @@ export function formatIncident(incident: ReportedIncident): string {
     case 'target_down':
       return `Target down: ${name}${reason}`;
     case 'no_worker':
-      return `No worker connected: ${name}`;
+      return incident.heartbeats_stopped ? `No heartbeat from running jobs: ${name}` : `No worker connected: ${name}`;
     case 'failed_runs':
       return job === undefined ? `Runs failing: ${name}${reason}` : `Jobs failing: ${name}:${job}${reason}`;
     case 'notification_failed':

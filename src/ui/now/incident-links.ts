@@ -4,7 +4,8 @@ import type { Incident } from '../api/responses.ts';
 import { failuresUrl, limitUrl, runsUrl, targetUrl, taskListUrl } from '../route.ts';
 
 /** Returns the URL of the page that explains an incident. */
-export function incidentUrl({ kind, health, target, limit, job, task_count, dead_letters, tasks }: Incident): string {
+export function incidentUrl(incident: Incident): string {
+  const { kind, health, target, limit, job, task_count, dead_letters, tasks } = incident;
   const [only] = task_count === 1 ? tasks : [];
   const tasksHref = only === undefined ? taskListUrl({ health, target: target ?? '' }) : `#/tasks/${only.id}`;
   // An outage may cover only a route, which the page of its origin lists.
@@ -17,7 +18,7 @@ export function incidentUrl({ kind, health, target, limit, job, task_count, dead
     case 'target_down':
     case 'no_worker':
     case 'target_concurrency':
-      return targetHref;
+      return incident.heartbeats_stopped ? tasksHref : targetHref;
     case 'failed_runs':
       if (only !== undefined || job === undefined || target === null) return tasksHref;
       return dead_letters > 0 ? failuresUrl({ target, job }) : runsUrl({ target, job });

@@ -51,8 +51,8 @@ export function IncidentsPanel({ client, report, isStale, onChange }: IncidentsP
           label="Incidents"
           columns={buildColumns(client, onChange)}
           rows={isExpanded ? incidents : incidents.slice(0, COLLAPSED_ROWS)}
-          keyOf={({ kind, target, limit, cause, job, error_type }) =>
-            JSON.stringify([kind, target, limit, job, error_type ?? cause])
+          keyOf={({ kind, target, limit, cause, job, error_type, heartbeats_stopped }) =>
+            JSON.stringify([kind, target, limit, job, error_type ?? cause, heartbeats_stopped])
           }
         />
       ) : isStale ? (

@@ -8,7 +8,8 @@ export interface Subject {
 }
 
 /** Describes why a task is not healthy, as the parts of one phrase. */
-export function describeHealthCause({ kind, name }: NonNullable<Task['health_cause']>): readonly (string | Subject)[] {
+export function describeHealthCause(cause: NonNullable<Task['health_cause']>): readonly (string | Subject)[] {
+  const { kind, name, heartbeats_stopped } = cause;
   const named = (noun: string, subject: Subject['kind'] = 'target'): readonly (string | Subject)[] =>
     name === null ? [`its ${noun}`] : [`${noun} `, { kind: subject, label: name }];
   switch (kind) {
@@ -17,7 +18,7 @@ export function describeHealthCause({ kind, name }: NonNullable<Task['health_cau
     case 'target_down':
       return [...named('target'), ' is down'];
     case 'no_worker':
-      return [...named('worker'), ' is not connected'];
+      return [...named('worker'), heartbeats_stopped ? ' sends no heartbeats for a running job' : ' is not connected'];
     case 'failed_runs':
       return name !== null && isReceiverUrl(name)
         ? ['the latest attempt failed']
