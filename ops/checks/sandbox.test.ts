@@ -74,8 +74,8 @@ describe('the sandbox in a browser', () => {
     assert.equal(await page.getByRole('listitem').count(), sentences.length - 1);
 
     await page.getByText('Details: state machines').click();
-    await page.getByRole('button', { name: /^n[23] leader$/ }).click();
-    await page.locator('[data-state="leader"][data-highlighted="true"]').waitFor();
+    await page.getByRole('button', { name: /^n[23] candidate$/ }).click();
+    await page.locator('[data-state="candidate"][data-highlighted="true"]').waitFor();
     await assertAccessible(page, 'with the debugger open');
 
     const again = await openPage(t, browser, page.url());
