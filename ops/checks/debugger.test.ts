@@ -107,7 +107,7 @@ describe('the debugger on a three-node cluster', () => {
     await show(page, /morning report succeeded/);
     await page.getByRole('option', { name: /SUCCEED/ }).click();
     await page.getByRole('region', { name: 'Payload' }).getByText('ExecutionSucceeded').waitFor();
-    await page.locator('del', { hasText: 'attempting' }).waitFor();
+    await page.locator('del', { hasText: /^(attempting|held)$/ }).waitFor();
     await assertAccessible(page, 'a traced run');
     await page.getByRole('button', { name: 'attempt', exact: true }).click();
     await page.locator('.statechart [data-state="responded"][data-highlighted="true"]').waitFor();

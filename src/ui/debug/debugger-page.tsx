@@ -109,6 +109,8 @@ interface ToolbarProps {
 
 function Toolbar({ debug, showsTrace, confirmLeave }: ToolbarProps & { readonly showsTrace: boolean }) {
   const { trace } = debug;
+  const traceHash = useRef(TRACE_HASH);
+  if (showsTrace) traceHash.current = trace === null ? TRACE_HASH : location.hash;
   const name = debug.source === 'live' ? 'Live trace' : debug.name;
   return (
     <>
@@ -119,7 +121,9 @@ function Toolbar({ debug, showsTrace, confirmLeave }: ToolbarProps & { readonly 
       ) : null}
       <div class="buttons">
         {showsTrace && !isStandaloneFile ? <a href="#actors">Live actors</a> : null}
-        {!showsTrace && trace !== null ? <a href={TRACE_HASH}>Back to the trace</a> : null}
+        {showsTrace ? null : (
+          <a href={traceHash.current}>{trace === null ? 'Traces and sandbox' : 'Back to the trace'}</a>
+        )}
         {debug.source === 'live' || isStandaloneFile ? null : (
           <Button onClick={() => watch(debug, confirmLeave)}>Watch the cluster</Button>
         )}

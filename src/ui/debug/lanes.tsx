@@ -4,7 +4,7 @@ import type { TraceIndex } from '../../trace/trace-index.ts';
 import { Badge } from '../components/badge.tsx';
 
 /** A narrower period has no room for its label. */
-const LABELED_PERCENT_MIN = 9;
+const LABELED_PERCENT_MIN = 13;
 
 interface LanesProps {
   readonly trace: TraceIndex;

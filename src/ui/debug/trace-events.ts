@@ -100,6 +100,9 @@ const EXECUTION_MACHINE_EVENTS: Readonly<Record<string, string>> = {
   TaskCancelled: 'CANCEL',
 };
 
+/** The log has no separate event type for the transitions into these states. */
+const EVENTS_BY_STATE: Readonly<Record<string, string>> = { completed: 'FINISH', held: 'HOLD', skipped: 'SKIP' };
+
 /** Describes what one log entry did to a task or a run. `applied` are the entry's events for that task. */
 export function toChangeEvent(
   change: EntityChange,
@@ -118,8 +121,7 @@ export function toChangeEvent(
   return {
     lineIndex,
     at,
-    // A task is completed when its last execution ends. The log has no separate event for this.
-    event: to === 'completed' && from !== to ? 'FINISH' : (names[type] ?? type),
+    event: (from === to ? undefined : EVENTS_BY_STATE[to ?? '']) ?? names[type] ?? type,
     from,
     to,
     get payload() {

@@ -84,7 +84,8 @@ export function EventList({ view, index, select, isSimulated = false }: EventLis
             {at === null ? <span /> : <EventTime at={at} isSimulated={isSimulated} />}{' '}
             <code>{event || '(not recorded)'}</code>{' '}
             <span>
-              {to === null ? '' : from === to ? to : `${from ?? ''} → ${to}`}{' '}
+              {to === null ? '' : from === to ? to : `${from ?? ''} → ${to}`}
+              {to === null || detail === '' ? '' : ' · '}
               <bdi class="quiet">{escapeBidiOverrides(detail)}</bdi>
             </span>
           </div>
