@@ -45,7 +45,7 @@ function Lane({ trace, lineIndex, selectLine, node }: LanesProps & { readonly no
         ) : (
           <Badge tone="bad">{describeNoteKind(downtime.kind)}</Badge>
         )}
-        {line?.node === node ? <span>{describeTraceRecord(line)}</span> : null}
+        {line?.node === node && downtime === undefined ? <span>{describeTraceRecord(line)}</span> : null}
       </p>
       {/* biome-ignore lint/a11y: the event list selects the same lines with the keyboard */}
       <div class="lane-track" onClick={selectTime}>
@@ -82,7 +82,7 @@ function listPeriods(trace: TraceIndex, node: string) {
     const nextMs = all[index + 1]?.fromMs ?? trace.lastMs;
     // The last role of a node that went down is stale, even after the node is back.
     const downMs = downtimes.find((downtime) => downtime.from > from)?.fromMs;
-    const isStale = downMs !== undefined && lastMs <= downMs && downMs < nextMs;
+    const isStale = downMs !== undefined && lastMs <= downMs && downMs <= nextMs;
     return { kind: role, label: `${role} · term ${term}`, fromMs, toMs: isStale ? lastMs : nextMs };
   });
   const gaps = [trace.firstMs, ...roles.map(({ toMs }) => toMs)].map((fromMs, index) => ({

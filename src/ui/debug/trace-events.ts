@@ -1,5 +1,6 @@
 import { describeTraceRecord, ROUTINE_EVENTS } from '../../trace/describe.ts';
 import type { TraceRecord } from '../../trace/format.ts';
+import { findDowntimeAt } from '../../trace/node-downtime.ts';
 import { replayRoleMachine } from '../../trace/role-replay.ts';
 import type { TraceIndex } from '../../trace/trace-index.ts';
 import type { EntityChange, FoldedEvent } from '../../trace/traced-tasks.ts';
@@ -21,7 +22,8 @@ export function toFields(data: object): readonly ContextEntry[] {
   const visit = (value: unknown, path: readonly string[]): void => {
     if (value === undefined || fields.length > FIELDS_MAX) return;
     if (typeof value !== 'object' || value === null) {
-      const text = String(value);
+      const isInstant = typeof value === 'number' && /(?:^a|A)tMs$/.test(path.at(-1) ?? '');
+      const text = String(isInstant ? toInstant(value) : value);
       fields.push([path.join('.'), text.length > VALUE_CHARS_MAX ? `${text.slice(0, VALUE_CHARS_MAX)}…` : text]);
     } else if (path.length === DEPTH_MAX) fields.push([path.join('.'), '…']);
     else for (const [name, child] of Object.entries(value)) visit(child, [...path, name]);
@@ -68,6 +70,8 @@ export class LineEvent implements TracedEvent {
   }
   get context(): readonly ContextEntry[] {
     return this.#trace.nodes.flatMap((node) => {
+      if (findDowntimeAt(this.#trace, node, this.lineIndex) !== undefined)
+        return toFields({ [node]: { role: 'unreachable' } });
       const { role, term, last, commit, applied } = this.#trace.stepAt(node, this.lineIndex) ?? {};
       return toFields({ [node]: { role, term, last, commit, applied } });
     });

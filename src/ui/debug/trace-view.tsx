@@ -35,13 +35,21 @@ export function TraceView(props: TraceViewProps) {
   );
 }
 
+interface TracePosition {
+  readonly trace: TraceIndex;
+  readonly event: TracedEvent | undefined;
+}
+
 /** All actors share one position in the trace, so selecting another actor shows it at the same moment. */
 function TraceInspector({ debug, trace, renderReplay }: TraceViewProps) {
   const actors = useMemo(() => new TraceActors(trace), [trace]);
   actors.update();
   const [subject, setSubject] = useState<TraceSubject>(renderReplay === undefined ? 'Messages' : 'Replay');
-  const [selected, setSelected] = useState<{ readonly trace: TraceIndex; readonly event: TracedEvent | undefined }>();
-  const cursor = selected?.trace === trace ? selected.event : undefined;
+  const [selected, setSelected] = useState<TracePosition>({
+    trace,
+    event: subject === 'Replay' ? actors.lines[0] : undefined,
+  });
+  const cursor = selected.trace === trace ? selected.event : undefined;
   const moveTo = (event: TracedEvent | undefined): void => setSelected({ trace, event });
   const selectLine = (index: number): void => moveTo(actors.lines[index - trace.first]);
   const props = {

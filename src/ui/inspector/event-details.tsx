@@ -61,6 +61,6 @@ const INSTANT_PATTERN = /^\d{4}-\d\d-\d\dT[\d:.]+Z$/;
 
 function formatValue(name: string, value: ContextEntry[1]): string {
   const text = String(value);
-  const isInstant = /(?:_at|since)$/.test(name) && INSTANT_PATTERN.test(text);
+  const isInstant = /(?:_at|since|[aA]tMs)$/.test(name) && INSTANT_PATTERN.test(text);
   return isInstant ? formatDateTime(Date.parse(text)) : escapeBidiOverrides(text);
 }
