@@ -1,4 +1,4 @@
-import { readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { rename, rm, writeFile } from 'node:fs/promises';
 import { parseChecksummedJson, toChecksummedJson } from '../store/checksummed-json.ts';
 import { classifyTraceRecord } from '../trace/line-schema.ts';
@@ -62,8 +62,7 @@ export class JournalFile implements JournalStore {
     // A write in the thread pool may still be using the other temporary file.
     const temporary = `${this.#path}.exit`;
     try {
-      writeFileSync(temporary, this.#encode(), FILE_OPTIONS);
-      renameSync(temporary, this.#path);
+      replaceFileSync(this.#path, temporary, this.#encode());
     } catch (error) {
       this.#onError(error as Error);
     }
@@ -110,6 +109,15 @@ export class JournalFile implements JournalStore {
     const line = this.#encoded.get(record) ?? encodeLine(stripUserData(record));
     this.#encoded.set(record, line);
     return line;
+  }
+}
+
+function replaceFileSync(path: string, temporary: string, content: Buffer): void {
+  try {
+    writeFileSync(temporary, content, FILE_OPTIONS);
+    renameSync(temporary, path);
+  } finally {
+    rmSync(temporary, { force: true });
   }
 }
 

@@ -41,9 +41,11 @@ export class TraceHistory {
   readonly #strays = new RecordBuffer(STRAY_ELECTION_BYTES_MAX);
   readonly #others = new RecordBuffer(TRACE_HISTORY_BYTES_MAX);
   readonly #lifecycle = new RecordBuffer(LIFECYCLE_HISTORY_BYTES_MAX);
+  /** The start of this process never expires, because it separates a kill from an earlier process's shutdown. */
+  readonly #start = new RecordBuffer(LIFECYCLE_HISTORY_BYTES_MAX);
   readonly #journal: JournalStore | undefined;
   /** The records of earlier processes. Their timestamps are final. */
-  readonly #restored: readonly TraceHistoryRecord[];
+  #restored: readonly TraceHistoryRecord[];
   #changedAtMs = Number.NEGATIVE_INFINITY;
   /** The time since which all stalls are known, which is the first step unless there were too many. */
   #observedFromMs = Number.POSITIVE_INFINITY;
@@ -87,7 +89,7 @@ export class TraceHistory {
       this.#others.add(record);
       return;
     }
-    for (const lines of [this.#elections, this.#strays]) lines.dropBefore(line.atMs - ELECTION_HISTORY_RETENTION_MS);
+    this.#expireBefore(line.atMs - ELECTION_HISTORY_RETENTION_MS);
     if (retention === 'change') {
       this.#changedAtMs = line.atMs;
       for (const earlier of this.#strays.takeSince(line.atMs - ELECTION_WINDOW_MS)) this.#elections.add(earlier);
@@ -96,12 +98,21 @@ export class TraceHistory {
       this.#strays.add(record);
       return;
     }
-    (retention === 'lifecycle' ? this.#lifecycle : this.#elections).add(record);
+    if (record.what === 'move' && record.machine === 'node' && record.event === 'xstate.init') this.#start.add(record);
+    else (retention === 'lifecycle' ? this.#lifecycle : this.#elections).add(record);
     this.#journal?.scheduleWrite(this.#collectJournal);
   }
 
+  #expireBefore(cutoffMs: number): void {
+    for (const lines of [this.#elections, this.#strays]) lines.dropBefore(cutoffMs);
+    if ((this.#restored[0]?.atMs ?? cutoffMs) < cutoffMs)
+      this.#restored = this.#restored.filter(({ atMs }) => atMs >= cutoffMs);
+  }
+
   readonly #collectJournal = (): readonly TraceHistoryRecord[] =>
-    [...this.#restored, ...this.#elections.records, ...this.#lifecycle.records].sort(byLineNumber);
+    [...this.#restored, ...this.#start.records, ...this.#elections.records, ...this.#lifecycle.records].sort(
+      byLineNumber,
+    );
 
   /**
    * At startup, cluster time resumes from the end of the log until a peer supplies it (`cluster-clock.ts`). This
@@ -113,7 +124,7 @@ export class TraceHistory {
     if (Math.abs(byMs) < TIMESTAMP_CORRECTION_THRESHOLD_MS) return;
     this.#clockOffsetMs = clockOffsetMs;
     if (Number.isNaN(byMs)) return;
-    for (const lines of [this.#elections, this.#strays, this.#lifecycle, this.#others])
+    for (const lines of [this.#elections, this.#strays, this.#lifecycle, this.#start, this.#others])
       lines.shiftTimestamps(Math.round(byMs));
     this.#changedAtMs += Math.round(byMs);
     this.#observedFromMs += Math.round(byMs);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -115,4 +115,31 @@ test('a node runs although its journal can be neither read nor written', async (
   const failures: Error[] = [];
   await (await startReadyNode(directory, failures)).stop();
   assert.deepEqual(failures, []);
+});
+
+test('a kill after more than a week is not explained by the shutdown of an earlier process', async (context) => {
+  const { path, open } = setUp(context);
+  let nowMs = 0;
+  const clock = { ...systemClock, nowMs: () => nowMs, monotonicMs: () => nowMs };
+  const first = open();
+  new Tracer('n1', clock, first).recordLifecycle('node', 'DRAINED', 'stopped');
+  await first.close();
+  const second = open();
+  const tracer = new Tracer('n1', clock, second);
+  tracer.recordLifecycle('node', 'xstate.init', 'booting');
+  nowMs = 8 * 24 * 3_600_000;
+  tracer.recordLifecycle('membership', 'xstate.init', 'idle');
+  await second.close();
+  const content = readJournal(path, 'n1');
+  assert.match(explainPreviousExit(content), /recorded no shutdown/);
+  assert.ok(!content.records.some(({ to }) => to === 'stopped'), 'restored records expire too');
+});
+
+test('a failed write at exit leaves no temporary file', (context) => {
+  const { directory, path } = setUp(context);
+  mkdirSync(path);
+  const onError = context.mock.fn();
+  new JournalFile(path, 'n1', onError).flushSync();
+  assert.equal(onError.mock.callCount(), 1);
+  assert.deepEqual(readdirSync(directory), ['journal']);
 });

@@ -27,7 +27,7 @@ export const clusterTraceRoute: ApiRoute = {
   coversAllTasks: true,
   summary:
     'Read the consensus trace of every member since the last request, which keeps tracing on for 10 s. With `from` and `to`, read the records ' +
-    'that are always retained for that time range: elections from the last day, and everything else from the last few minutes',
+    'that are always retained for that time range: elections from the last week, and everything else from the last few minutes',
   query: closedObject({
     after: Type.Optional(
       Type.String({
