@@ -12,7 +12,6 @@ export interface RoleTransition {
   readonly event: RaftRoleEvent;
   readonly from: TracedRole;
   readonly to: TracedRole;
-  readonly actions: readonly string[];
   /** Why the machine ignored the event, or null if it accepted the event. */
   readonly refused: string | null;
 }
@@ -23,10 +22,10 @@ export function replayRoleMachine(line: Pick<StepRecord, 'before' | 'moves'>): r
   let at = createRoleSnapshot(before.role, contextOf(before));
   return moves.map((event) => {
     const from = toTracedRole(at);
-    const { snapshot, actions } = transitionRole(at, event);
+    const { snapshot } = transitionRole(at, event);
     const refused = explainIgnoredEvent(from, event);
     at = snapshot;
-    return { event, from, to: toTracedRole(at), actions: actions.map(({ type }) => type), refused };
+    return { event, from, to: toTracedRole(at), refused };
   });
 }
 

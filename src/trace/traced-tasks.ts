@@ -16,7 +16,6 @@ import type { TracedEntry } from './format.ts';
 /** One event of a committed entry, and whether it took effect. */
 export interface FoldedEvent {
   readonly event: TaskEvent;
-  readonly by: string;
   /** The precondition that failed, so that the event had no effect (invariant I5), or null. */
   readonly refused: Precondition | null;
   /** Whether the event belongs to a task that is older than the trace. */
@@ -35,14 +34,12 @@ export type EntityChange =
 
 export interface FoldedEntry {
   readonly changes: readonly EntityChange[];
-  /** The entry's log time, or null if the entry is not about tasks or its data is not in the trace. */
-  readonly atMs: number | null;
   readonly events: readonly FoldedEvent[];
   /** Why the entry could not be applied, or null on success. */
   readonly problem: string | null;
 }
 
-const EMPTY_RESULT: FoldedEntry = { atMs: null, events: [], changes: [], problem: null };
+const EMPTY_RESULT: FoldedEntry = { events: [], changes: [], problem: null };
 
 export class TraceEntityStore implements EntityStore {
   readonly tasks = new Map<TaskId, Task>();
@@ -60,7 +57,6 @@ export class TraceEntityStore implements EntityStore {
     this.#changed.clear();
     const events: FoldedEvent[] = [];
     const folded = (problem: string | null): FoldedEntry => ({
-      atMs: content.atMs,
       events,
       changes: [...this.#changed.values()].map((before) => this.#withCurrentValue(before)),
       problem,
@@ -70,7 +66,7 @@ export class TraceEntityStore implements EntityStore {
         const refused = refusedOf(at);
         for (const event of decisionEvents) {
           const older = refused === null && !this.#evolve(event, by, content);
-          events.push({ event, by, refused, older });
+          events.push({ event, refused, older });
         }
       }
     } catch {

@@ -4,7 +4,7 @@ import type { StepRecord, TracedMessage, TraceRecord, TransitionRecord } from '.
 import { canReplay } from '../../src/ui/cluster/cluster-labels.ts';
 import { parseReplayLink, replayUrl } from '../../src/ui/debug/replay-link.ts';
 import { narrateReplay } from '../../src/ui/debug/replay-narration.ts';
-import { describeNodeRole } from '../../src/ui/sandbox/node-labels.ts';
+import { describeNodeRole } from '../../src/ui/narration/node-labels.ts';
 
 /** Tests the narration of a real cluster's elections from the traces that its nodes have retained. */
 
@@ -97,6 +97,8 @@ describe('the narration of an election', () => {
   test('a node is down after it has shut down', () => {
     const stopped = { ...started(60, 'n1'), event: 'STOP', to: 'stopped' };
     assert.equal(rolesAt(/^n1 has stopped/, [stopped])?.[0], 'is down');
+    const crashed = { ...stopped, event: 'exit', from: 'serving', to: 'serving' };
+    assert.equal(rolesAt(/^n1 has exited abruptly/, [crashed])?.[0], 'is down');
   });
 
   const outcomesOf = (drawn: typeof arrows): readonly string[] =>

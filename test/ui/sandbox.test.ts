@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { createRandom } from '../../src/sim/random.ts';
+import { TARGET_LANE } from '../../src/ui/narration/message-arrows.ts';
+import { describeNodeRole } from '../../src/ui/narration/node-labels.ts';
 import { nextSandboxHint } from '../../src/ui/sandbox/hints.ts';
-import { TARGET_LANE } from '../../src/ui/sandbox/message-arrows.ts';
-import { describeNodeRole } from '../../src/ui/sandbox/node-labels.ts';
 import { PRESET_SCENARIOS } from '../../src/ui/sandbox/preset-scenarios.ts';
 import type { Sandbox } from '../../src/ui/sandbox/sandbox.ts';
 import { encodeScenarioLink, parseScenarioLink, type SandboxActionKind } from '../../src/ui/sandbox/scenario.ts';

@@ -1,5 +1,5 @@
 import type { TraceRecord } from '../../trace/format.ts';
-import { listMessages } from '../sandbox/message-arrows.ts';
+import { listMessages } from '../narration/message-arrows.ts';
 
 interface MessageCounts {
   total: number;

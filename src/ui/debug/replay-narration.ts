@@ -1,10 +1,11 @@
 import type { RaftRole } from '../../raft/role.ts';
+import { extractNodeId } from '../../raft/types.ts';
 import type { StepRecord, TracedRole, TraceRecord } from '../../trace/format.ts';
 import { ELECTION_MESSAGE_KINDS } from '../../trace/step-kinds.ts';
 import type { TraceTimeRange } from '../../trace/trace-page.ts';
-import { ArrowMatcher, type MessageArrow } from '../sandbox/message-arrows.ts';
-import { extractMemberNodeId, hasExited, Narrator } from '../sandbox/narrator.ts';
-import type { NarratedMoment, SandboxNodeStatus } from '../sandbox/sandbox.ts';
+import { ArrowMatcher, type MessageArrow } from '../narration/message-arrows.ts';
+import type { NarratedMoment, NarratedNode } from '../narration/moment.ts';
+import { hasExited, Narrator } from '../narration/narrator.ts';
 import { sortCausally } from './causal-order.ts';
 
 /** For each node, the time range in which its trace has every election message. Other nodes may lack any record. */
@@ -92,7 +93,7 @@ function selectNarratedLines(lines: readonly TraceRecord[]): readonly number[] {
   });
 }
 
-function describeInitialLeader(nodes: readonly SandboxNodeStatus[]): string {
+function describeInitialLeader(nodes: readonly NarratedNode[]): string {
   const leader = nodes.find(({ role }) => role === 'leader')?.node;
   return leader === undefined ? 'At this time, there is no known leader.' : `At this time, ${leader} is the leader.`;
 }
@@ -132,7 +133,7 @@ class NodeStatusTracker {
     }
   }
 
-  get all(): readonly SandboxNodeStatus[] {
+  get all(): readonly NarratedNode[] {
     return [...this.#statuses].map(([node, { role, leader, isSelfReported }]) => ({
       node,
       role,
@@ -160,15 +161,15 @@ class NodeStatusTracker {
 
   #applyStep(line: StepRecord): void {
     const formerLeader = line.role === 'preCandidate' ? (line.before?.leader ?? null) : null;
-    if (formerLeader !== null) this.#markMissing(extractMemberNodeId(formerLeader), line.term, UNKNOWN_NODE_STATUS);
+    if (formerLeader !== null) this.#markMissing(extractNodeId(formerLeader), line.term, UNKNOWN_NODE_STATUS);
     for (const { type, peer } of line.also ?? [])
       if (type === 'absent' && typeof peer === 'string')
-        this.#markMissing(extractMemberNodeId(peer), line.term, { ...UNKNOWN_NODE_STATUS, role: null });
+        this.#markMissing(extractNodeId(peer), line.term, { ...UNKNOWN_NODE_STATUS, role: null });
     this.#recordRole(line.node, line);
   }
 
   #recordRole(node: string, { role, leader, term }: TracedRole): void {
-    const leaderId = leader === null ? null : extractMemberNodeId(leader);
+    const leaderId = leader === null ? null : extractNodeId(leader);
     this.#statuses.set(node, { role, leader: leaderId, isSelfReported: true });
     if (leaderId === null || term < this.#term || term <= (this.#missingInTerm.get(leaderId) ?? -1)) return;
     if (term > this.#term)

@@ -2,10 +2,10 @@ import { useMemo, useState } from 'preact/hooks';
 import { Alert } from '../components/alert.tsx';
 import { pluralize } from '../components/numbers.ts';
 import { formatDateTime } from '../components/relative-time.ts';
-import { SequenceDiagram } from '../sandbox/moments.tsx';
-import { NodeHeader } from '../sandbox/node-card.tsx';
-import { getNodeStyle } from '../sandbox/node-labels.ts';
-import { PlaybackControls } from '../sandbox/playback-controls.tsx';
+import { NodeHeader } from '../narration/node-header.tsx';
+import { getNodeStyle } from '../narration/node-labels.ts';
+import { PlaybackControls } from '../narration/playback-controls.tsx';
+import { SequenceDiagram } from '../narration/sequence-diagram.tsx';
 import type { HistoricalTrace } from './historical-trace.ts';
 import { narrateReplay } from './replay-narration.ts';
 

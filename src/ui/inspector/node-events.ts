@@ -1,3 +1,4 @@
+import { extractNodeId } from '../../raft/types.ts';
 import type { StepRecord, TraceRecord, TransitionRecord } from '../../trace/format.ts';
 import { type RoleTransition, replayRoleMachine } from '../../trace/role-replay.ts';
 import { replayUrl } from '../debug/replay-link.ts';
@@ -12,13 +13,10 @@ const FAILOVER_MARGIN_MS = 2_000;
 
 const toIsoString = (atMs: number): string => new Date(atMs).toISOString();
 
-/** Member IDs are shown without their instance, as on every other page. */
-const nodeIdOf = (member: string): string => member.split('/', 1)[0] ?? member;
-
 export const toEntries = (fields: Readonly<Record<string, ContextEntry[1]>>): readonly ContextEntry[] =>
   Object.entries(fields).map(([name, value]) =>
     ['self', 'leader', 'votedFor', 'candidate'].includes(name) && typeof value === 'string'
-      ? [name, nodeIdOf(value)]
+      ? [name, extractNodeId(value)]
       : [name, value],
   );
 
@@ -87,7 +85,7 @@ function toElectionEvents(changes: readonly RoleChange[]): ActorEvent[] {
 /** Links to the previous leader and to the runs that had to wait for its successor, if the leader has changed. */
 function linkLeaderChange({ from, record }: RoleChange, last: RoleChange): Explanation['links'] {
   if (from.leader === null || (from.leader === last.to.leader && from.term === last.to.term)) return [];
-  const id = nodeIdOf(from.leader);
+  const id = extractNodeId(from.leader);
   const previous = { label: `Previous leader ${id}`, href: formatActorLink({ kind: 'node', id }, 'node') };
   if (last.to.leader === null) return [previous];
   const range = {
@@ -105,7 +103,7 @@ const WAITS_BY_ROLE: Readonly<Partial<Record<StepRecord['role'], string>>> = {
 };
 
 function describeRoleChange({ event, from, to, record }: RoleChange): string {
-  const previous = from.leader === null ? 'the leader' : `the leader ${nodeIdOf(from.leader)}`;
+  const previous = from.leader === null ? 'the leader' : `the leader ${extractNodeId(from.leader)}`;
   switch (event.type) {
     case 'ELECTION_DUE':
       if (from.role === 'candidate') return `did not get a quorum of votes in term ${from.term}`;
@@ -123,9 +121,9 @@ function describeRoleChange({ event, from, to, record }: RoleChange): string {
       return `learned of the higher term ${to.term} from ${source}`;
     }
     case 'LEADER_SEEN':
-      return `heard from ${nodeIdOf(String(to.leader))}, the leader of term ${to.term}`;
+      return `heard from ${extractNodeId(String(to.leader))}, the leader of term ${to.term}`;
     case 'VOTE_GRANTED':
-      return `voted for ${nodeIdOf(String(to.vote))}`;
+      return `voted for ${extractNodeId(String(to.vote))}`;
     case 'QUORUM_LOST':
       return 'stepped down because no quorum responded within the election timeout';
     case 'LOG_LOST':

@@ -1,8 +1,9 @@
 import { CalendarPlus, Gauge, type LucideIcon, Plug, Power, Snail, Unplug } from 'lucide-preact';
 import { Button } from '../components/button.tsx';
-import { formatEntry } from './entry-describer.ts';
-import { describeNodeRole, getNodeStyle } from './node-labels.ts';
-import type { SandboxNode, SandboxNodeStatus } from './sandbox.ts';
+import { formatEntry } from '../narration/entry-describer.ts';
+import { NodeHeader } from '../narration/node-header.tsx';
+import { getNodeStyle } from '../narration/node-labels.ts';
+import type { SandboxNode } from './sandbox.ts';
 import type { SandboxActionKind } from './scenario.ts';
 
 interface NodeCardProps {
@@ -62,16 +63,5 @@ export function NodeCard({ status, onAction }: NodeCardProps) {
         {button('schedule', 'Create a task', `Create a task on ${node}`, isOff)}
       </div>
     </section>
-  );
-}
-
-export function NodeHeader({ status }: { readonly status: SandboxNodeStatus }) {
-  return (
-    <div class="node-head">
-      <h2 id={`node-${status.node}`}>{status.node}</h2>
-      <span class="node-does">{describeNodeRole(status)}</span>
-      {status.isCutOff ? <span class="node-fault">cut off</span> : null}
-      {status.isSlow ? <span class="node-fault">slow disk</span> : null}
-    </div>
   );
 }

@@ -1,12 +1,14 @@
-import { type RaftRole, roleOf } from '../../raft/role.ts';
+import { roleOf } from '../../raft/role.ts';
+import { extractNodeId } from '../../raft/types.ts';
 import type { Host } from '../../sim/host.ts';
 import { createTraceFile } from '../../sim/trace-file.ts';
 import { World } from '../../sim/world.ts';
 import type { Task } from '../../tasks/task.ts';
 import type { TraceHeader, TraceRecord } from '../../trace/format.ts';
-import { EntryDescriber, type EntryDescription } from './entry-describer.ts';
-import { ArrowMatcher, type MessageArrow, TARGET_LANE } from './message-arrows.ts';
-import { extractMemberNodeId, Narrator } from './narrator.ts';
+import { EntryDescriber, type EntryDescription } from '../narration/entry-describer.ts';
+import { ArrowMatcher, type MessageArrow, TARGET_LANE } from '../narration/message-arrows.ts';
+import type { NarratedMoment, NarratedNode } from '../narration/moment.ts';
+import { Narrator } from '../narration/narrator.ts';
 import type { PresetAction, PresetScenario } from './preset-scenarios.ts';
 import type { SandboxAction, SandboxActionKind, SandboxScenario } from './scenario.ts';
 import { SimulatedClients } from './simulated-clients.ts';
@@ -32,31 +34,9 @@ const DUE_IN_MS = { schedule: 400, task: 60_000 } as const;
 /** The time from the setup of a built-in scenario to its first sentence. */
 const SETUP_MS = 100;
 
-export interface SandboxNodeStatus {
-  readonly node: string;
-  /** The node's Raft role, or null if the node is stopped. */
-  readonly role: RaftRole | null;
-  /** Whether the node's state at that time is unknown. This happens only in traces of real clusters. */
-  readonly isUnknown?: boolean;
-  /** The leader that the node knows of. */
-  readonly leader: string | null;
-  readonly isCutOff: boolean;
-  readonly isSlow: boolean;
-}
-
-export interface SandboxNode extends SandboxNodeStatus {
+export interface SandboxNode extends NarratedNode {
   /** The entries on the node's disk that concern tasks. */
   readonly log: readonly EntryDescription[];
-}
-
-/** One narrated step of a scenario or a replay. */
-export interface NarratedMoment {
-  readonly atMs: number;
-  /** The node that the moment concerns, `TARGET_LANE` for the target, or null if it concerns the whole cluster. */
-  readonly node: string | null;
-  readonly sentence: string;
-  /** The state of all nodes after this moment. */
-  readonly nodes: readonly SandboxNodeStatus[];
 }
 
 interface NarratedStep extends NarratedMoment {
@@ -254,13 +234,13 @@ export class Sandbox {
     this.moments.push({ atMs: this.#nowUs / 1_000, node, sentence, isIdle, nodes });
   }
 
-  #statusOf(host: Host): SandboxNodeStatus {
+  #statusOf(host: Host): NarratedNode {
     const { process: running, disk, nodeId } = host;
     const role = running?.core.role;
     return {
       node: nodeId,
       role: role === undefined ? null : roleOf(role),
-      leader: role?.context.leader == null ? null : extractMemberNodeId(role.context.leader),
+      leader: role?.context.leader == null ? null : extractNodeId(role.context.leader),
       isCutOff: this.#world.isCutOff(host),
       isSlow: disk.slowness > 1,
     };

@@ -1,3 +1,4 @@
+import { extractNodeId } from '../../raft/types.ts';
 import type { Host } from '../../sim/host.ts';
 import type { World } from '../../sim/world.ts';
 import type { TaskDraft } from '../../tasks/decide/command.ts';
@@ -5,7 +6,6 @@ import { decideCreate } from '../../tasks/decide/decide.ts';
 import { encodeEntry } from '../../tasks/log/entry-codec.ts';
 import { ENTRY_VERSION } from '../../tasks/log/entry-version.ts';
 import type { TaskId } from '../../tasks/task.ts';
-import { extractMemberNodeId } from './narrator.ts';
 import { oneTimePlanner } from './one-time-planner.ts';
 import { canReach } from './simulated-node.ts';
 
@@ -38,9 +38,7 @@ export class SimulatedClients {
     const task = `task ${this.#count}`;
     this.#recordNote(entryNode, 'task requested', { task, dueInMs });
     const leaderId = entryNode.process?.core.role.context.leader ?? null;
-    const leader = this.#world.hosts.find(
-      ({ nodeId }) => leaderId !== null && nodeId === extractMemberNodeId(leaderId),
-    );
+    const leader = this.#world.hosts.find(({ nodeId }) => leaderId !== null && nodeId === extractNodeId(leaderId));
     if (leader === undefined) {
       this.#recordNote(entryNode, entryNode.process === null ? 'is down' : 'knows no leader', { task });
       return;

@@ -6,7 +6,7 @@ import type { ApiResult, QueryParams } from '../../../src/ui/api/client.ts';
 import { fetchHistoricalTrace, type HistoricalTrace } from '../../../src/ui/debug/historical-trace.ts';
 import { parseReplayLink, replayUrl } from '../../../src/ui/debug/replay-link.ts';
 import { narrateReplay, type ReplayNarration } from '../../../src/ui/debug/replay-narration.ts';
-import { describeNodeRole } from '../../../src/ui/sandbox/node-labels.ts';
+import { describeNodeRole } from '../../../src/ui/narration/node-labels.ts';
 import { draft } from '../../tasks/scenario.ts';
 import type { NodeHost } from './node-process.ts';
 import { clusterShapeOf } from './node-shape.ts';

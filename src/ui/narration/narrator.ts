@@ -1,3 +1,4 @@
+import { extractNodeId } from '../../raft/types.ts';
 import { formatList } from '../../schedule/format-values.ts';
 import type {
   NoteRecord,
@@ -75,7 +76,7 @@ export class Narrator {
 
   #observe(state: NodeState, { also = [], got = [], leader }: StepRecord): void {
     const gone = also.find(({ type }) => type === 'absent')?.peer;
-    if (typeof gone === 'string' && gone === leader) state.downLeader = extractMemberNodeId(gone);
+    if (typeof gone === 'string' && gone === leader) state.downLeader = extractNodeId(gone);
     for (const message of got) if (VOTE_REQUEST_KINDS.has(message.kind)) state.voteRequests.set(message.peer, message);
   }
 
@@ -109,8 +110,7 @@ export class Narrator {
     if (role === 'preCandidate' && before.role !== 'preCandidate') {
       const { downLeader } = state;
       state.downLeader = null;
-      const silent =
-        before.leader === null ? 'from any leader' : `from the leader, ${extractMemberNodeId(before.leader)},`;
+      const silent = before.leader === null ? 'from any leader' : `from the leader, ${extractNodeId(before.leader)},`;
       const why =
         downLeader === null
           ? `${node} has not heard ${silent} for a while`
@@ -120,10 +120,10 @@ export class Narrator {
     if (before.role === 'leader' && role !== 'leader')
       return moves.some(({ type }) => type === 'QUORUM_LOST')
         ? `${node} has lost contact with the majority. It steps down, because the other nodes may have elected another leader.`
-        : `${node} learns of a newer election. It steps down${leader === null ? '' : `, and follows ${extractMemberNodeId(leader)}`}.`;
+        : `${node} learns of a newer election. It steps down${leader === null ? '' : `, and follows ${extractNodeId(leader)}`}.`;
     if (role === 'removed' && before.role !== 'removed') return `${node} is no longer a member.`;
     if (role === 'follower' && before.role === 'learner') return `${node} may vote from now on.`;
-    if (leader !== null && leader !== before.leader) return `${node} follows ${extractMemberNodeId(leader)}.`;
+    if (leader !== null && leader !== before.leader) return `${node} follows ${extractNodeId(leader)}.`;
     return null;
   }
 
@@ -265,18 +265,19 @@ function explainVoteRejection(
   const term = lastEntryTerm ?? 0;
   const [lastTerm, lastIndex] = [Number(request?.lastTerm ?? term), Number(request?.lastIndex ?? last)];
   if (lastTerm < term || (lastTerm === term && lastIndex < last)) return `the log of ${peer} is behind its own`;
-  if (leader !== null) return `it is still in contact with the leader, ${extractMemberNodeId(leader)}`;
-  if (vote !== null) return `it has voted for ${extractMemberNodeId(vote)}`;
+  if (leader !== null) return `it is still in contact with the leader, ${extractNodeId(leader)}`;
+  if (vote !== null) return `it has voted for ${extractNodeId(vote)}`;
   // A trace may begin after the last entry was written.
   return lastEntryTerm === undefined && lastIndex < last
     ? `the log of ${peer} is behind its own`
     : 'it knows of a later election';
 }
 
-export const hasExited = ({ to }: TransitionRecord): boolean => to === 'stopped' || to === 'halted';
+export const hasExited = ({ event, to }: TransitionRecord): boolean =>
+  event === 'exit' || to === 'stopped' || to === 'halted';
 
 function describeLifecycleEvent(line: TransitionRecord): string | null {
-  if (hasExited(line)) return `${line.node} has ${line.to}.`;
+  if (hasExited(line)) return `${line.node} has ${line.event === 'exit' ? 'exited abruptly' : line.to}.`;
   return Object.hasOwn(LIFECYCLE_LABELS, line.event) ? `${line.node} ${LIFECYCLE_LABELS[line.event]}.` : null;
 }
 
@@ -323,6 +324,3 @@ const NOTE_TEMPLATES: Readonly<Record<string, (node: string | undefined, says: N
 const entryKeyOf = ({ index, term }: TracedEntry): string => `${index}/${term}`;
 const pronounFor = ({ length }: readonly TracedEntry[]): string => (length === 1 ? 'it' : 'them');
 export const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
-
-/** Returns the node ID of a member ID such as `n1/i1`. */
-export const extractMemberNodeId = (member: string): string => member.split('/', 1)[0] ?? member;

@@ -1,16 +1,16 @@
-import type { SandboxNodeStatus } from './sandbox.ts';
+import type { NarratedNode } from './moment.ts';
 
 /** The style of a node. Its lane, its badge and its narration share one colour. */
 export type NodeStyle = 'unknown' | 'off' | 'leads' | 'asks' | 'follows';
 
-export function getNodeStyle({ role, isUnknown = false }: SandboxNodeStatus): NodeStyle {
+export function getNodeStyle({ role, isUnknown = false }: NarratedNode): NodeStyle {
   if (isUnknown) return 'unknown';
   if (role === null) return 'off';
   if (role === 'leader') return 'leads';
   return role === 'candidate' || role === 'preCandidate' ? 'asks' : 'follows';
 }
 
-export function describeNodeRole({ role, leader, isUnknown = false }: SandboxNodeStatus): string {
+export function describeNodeRole({ role, leader, isUnknown = false }: NarratedNode): string {
   if (isUnknown) return 'status unknown';
   switch (role) {
     case null:

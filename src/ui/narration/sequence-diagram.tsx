@@ -1,9 +1,8 @@
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { ArrowLayer } from './arrow-layer.tsx';
-import type { MessageArrow } from './message-arrows.ts';
-import { TARGET_LANE } from './message-arrows.ts';
+import { type MessageArrow, TARGET_LANE } from './message-arrows.ts';
+import type { NarratedMoment } from './moment.ts';
 import { getNodeStyle, type NodeStyle } from './node-labels.ts';
-import type { NarratedMoment } from './sandbox.ts';
 
 interface SequenceDiagramProps {
   readonly moments: readonly NarratedMoment[];
