@@ -5,6 +5,8 @@ import { Badge } from '../components/badge.tsx';
 
 /** A narrower period has no room for its label. */
 const LABELED_PERCENT_MIN = 13;
+/** About half a pixel. This bounds the number of rendered periods. */
+const VISIBLE_PERCENT_MIN = 0.05;
 
 interface LanesProps {
   readonly trace: TraceIndex;
@@ -51,7 +53,7 @@ function Lane({ trace, lineIndex, selectLine, node }: LanesProps & { readonly no
       <div class="lane-track" onClick={selectTime}>
         {listPeriods(trace, node).map(({ kind, label, fromMs, toMs }, index) => {
           const [left, width] = [toPercent(fromMs), toPercent(toMs) - toPercent(fromMs)];
-          return width <= 0 ? null : (
+          return width < VISIBLE_PERCENT_MIN ? null : (
             <span
               key={index}
               class={`span span-${kind}`}
