@@ -17,7 +17,7 @@ export interface NodeDowntime {
 const DOWN_NOTE_KINDS: ReadonlySet<string> = new Set(['does not answer', 'is not seen', 'stopped']);
 const UP_NOTE_KINDS: ReadonlySet<string> = new Set(['answers again', 'is seen again', 'started', 'was started again']);
 
-export function findNodeDowntimes(trace: Pick<TraceIndex, 'notes' | 'line'>, node: string): readonly NodeDowntime[] {
+export function findNodeDowntimes(trace: TraceIndex, node: string): readonly NodeDowntime[] {
   const downtimes: NodeDowntime[] = [];
   let open: NodeDowntime | null = null;
   for (const lineIndex of trace.notes) {
@@ -31,7 +31,25 @@ export function findNodeDowntimes(trace: Pick<TraceIndex, 'notes' | 'line'>, nod
       open = null;
     }
   }
-  return open === null ? downtimes : [...downtimes, open];
+  if (open !== null) return [...downtimes, open];
+  const silence = findLeaderSilence(trace, node);
+  const isReported = silence === null || downtimes.some(({ to }) => to !== null && to > silence.from);
+  return isReported ? downtimes : [...downtimes, silence];
+}
+
+/** A killed leader leaves no note in a stored trace, so it would appear to lead beside its successor. */
+function findLeaderSilence(trace: TraceIndex, node: string): NodeDowntime | null {
+  const spans = trace.spansOf(node);
+  const led = spans.findLast(({ role }) => role === 'leader');
+  if (led === undefined) return null;
+  const next = spans[spans.indexOf(led) + 1];
+  const [successor] = trace.nodes
+    .flatMap((peer) => trace.spansOf(peer).find(({ role, term }) => role === 'leader' && term > led.term) ?? [])
+    .sort((one, other) => one.from - other.from);
+  if (successor === undefined || led.lastMs >= successor.fromMs) return null;
+  if (next !== undefined && next.from < successor.from) return null;
+  const { from, fromMs } = successor;
+  return { kind: 'is not seen', from, fromMs, to: next?.from ?? null, toMs: next?.fromMs ?? null };
 }
 
 export const isDownAt = ({ from, to }: NodeDowntime, lineIndex: number): boolean =>

@@ -118,3 +118,18 @@ test('the live trace marks a member as down until it responds again, and counts 
   assert.deepEqual(downtimes(trace, 'n2'), [['does not answer', 2, 3]]);
   assert.deepEqual([trace.unseen.lines, trace.skipped], [0, 5]);
 });
+
+test('a silent leader is not observed from the election of its successor until its next step', () => {
+  const step = (node: string, atMs: number, role: string, term: number) =>
+    ({ what: 'step', line: atMs, atMs, node, role, term, commit: 0 }) as TraceRecord;
+  const findPeriods = (...later: TraceRecord[]) => {
+    const trace = new TraceIndex(header, { linesMax: 10, entriesMax: 10 });
+    trace.append([step('n1', 1, 'leader', 1), ...later]);
+    return findNodeDowntimes(trace, 'n1').map(({ fromMs, toMs }) => [fromMs, toMs]);
+  };
+  const elected = step('n2', 5, 'leader', 2);
+  assert.deepEqual(findPeriods(elected), [[5, null]]);
+  assert.deepEqual(findPeriods(elected, step('n1', 9, 'follower', 2)), [[5, 9]]);
+  assert.deepEqual(findPeriods(elected, step('n1', 9, 'leader', 1)), [], 'a partitioned leader is still observed');
+  assert.deepEqual(findPeriods(step('n1', 4, 'follower', 2), elected), [], 'it stepped down first');
+});
