@@ -116,7 +116,7 @@ function Toolbar({ debug, showsTrace, confirmLeave }: ToolbarProps & { readonly 
     <>
       {showsTrace && trace !== null ? (
         <p class="quiet">
-          {name}: {trace.header.clusterId}, {trace.header.made}
+          {debug.source === 'past' ? name : `${name}: ${trace.header.clusterId}, ${trace.header.made}`}
         </p>
       ) : null}
       <div class="buttons">

@@ -46,7 +46,11 @@ export function ActorPanel({ actor, title, views, machine, isOutdated, children 
           <nav class="actor-machines" aria-label="Machines">
             {views.map((one) => (
               <a key={one.machine} href={formatActorLink(actor, one.machine)} aria-current={one === view}>
-                {one.machine} <span data-state-name={formatStatus(one)}>{formatStatus(one)}</span>
+                {one.machine}{' '}
+                <span data-state-name={formatStatus(one)}>
+                  {index !== null && one === view ? 'now ' : ''}
+                  {formatStatus(one)}
+                </span>
               </a>
             ))}
           </nav>
@@ -83,7 +87,7 @@ export function MachinePanels({ children, ...props }: MachinePanelsProps) {
           <strong data-status={status.kind} data-state-name={formatStatus({ status })}>
             {formatStatus({ status })}
           </strong>{' '}
-          {escapeBidiOverrides(why?.text ?? description)}
+          {escapeBidiOverrides(why?.text ?? description)}{' '}
           {why?.links.map(({ label, href }) => (
             <a key={href} href={href}>
               {escapeBidiOverrides(label)}

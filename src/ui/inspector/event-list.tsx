@@ -146,15 +146,16 @@ function revealSelectedRow(list: HTMLElement | null): void {
   );
 }
 
-/** Shows the time with milliseconds, and the date unless it is today. */
+/** Shows the time with milliseconds, and omits the date of today and the current year. */
 function EventTime({ at, isSimulated }: { readonly at: string; readonly isSimulated: boolean }) {
   const atMs = Date.parse(at);
   const text = formatDateTime(atMs);
-  const isToday = text.slice(0, 10) === formatDateTime(useNow()).slice(0, 10);
+  const now = formatDateTime(useNow());
+  const omitted = [now.slice(0, 11), now.slice(0, 5)].find((prefix) => text.startsWith(prefix)) ?? '';
   if (isSimulated) return <time>{(atMs / 1_000).toFixed(3)} s</time>;
   return (
     <time dateTime={at} title={formatDateTimeWithZone(atMs)}>
-      {isToday ? text.slice(11) : text}.{String(atMs % 1_000).padStart(3, '0')}
+      {text.slice(omitted.length)}.{String(atMs % 1_000).padStart(3, '0')}
     </time>
   );
 }
