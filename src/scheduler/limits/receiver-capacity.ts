@@ -33,6 +33,8 @@ export class ReceiverCapacity {
 
   constructor(options: ReceiverCapacityOptions) {
     this.#options = options;
+    // Workers that are already connected cause no change event.
+    if (Object.keys(options.receivers?.workers ?? {}).length > 0) this.#nextReportAtMs = 0;
     options.receivers?.onChanged((_receiver, didCapacityChange) => {
       if (!didCapacityChange) return;
       this.#nextReportAtMs = 0;
