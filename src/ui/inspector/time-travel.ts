@@ -45,8 +45,5 @@ export function diffContext(events: readonly ActorEvent[], index: number): reado
     if (previous === undefined) return { kind: 'added', entry };
     return previous[1] === entry[1] ? toUnchanged(entry) : { kind: 'changed', entry, previous: previous[1] };
   });
-  return [
-    ...fields.filter(({ kind }) => kind !== 'unchanged'),
-    ...fields.filter(({ kind }) => kind === 'unchanged'),
-  ];
+  return [...fields.filter(({ kind }) => kind !== 'unchanged'), ...fields.filter(({ kind }) => kind === 'unchanged')];
 }
