@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { AwsClient } from 'aws4fetch';
+import { S3 } from '@aws-sdk/client-s3';
 import { createBackupBucket } from '../../src/recovery/backup-bucket.ts';
 import { computeSha256 } from '../../src/recovery/backup-destination.ts';
 import { S3_PART_BYTES } from '../../src/recovery/limits.ts';
@@ -17,6 +17,8 @@ import { reservePort } from '../scripts/ports.ts';
 import { findCondaTool } from './conda-tools.ts';
 
 /** Runs scheduled backups and restores against SeaweedFS, a real S3 server that checks signatures. */
+
+process.env.AWS_EC2_METADATA_DISABLED = 'true';
 
 const KEYS = { accessKeyId: 'check-access-key', secretAccessKey: 'check-secret-key' };
 const CREDENTIALS = { AWS_ACCESS_KEY_ID: KEYS.accessKeyId, AWS_SECRET_ACCESS_KEY: KEYS.secretAccessKey };
@@ -44,10 +46,16 @@ async function startSeaweedFs(t: TestContext, weed: string) {
     await closed;
   };
   const endpoint = `http://127.0.0.1:${port}`;
-  const client = new AwsClient({ ...KEYS, service: 's3', retries: 0 });
+  const client = new S3({
+    credentials: { ...KEYS },
+    endpoint,
+    region: 'us-east-1',
+    forcePathStyle: true,
+    maxAttempts: 1,
+  });
   const createBucket = (): Promise<boolean> =>
-    client.fetch(`${endpoint}/backups`, { method: 'PUT' }).then(
-      ({ ok }) => ok,
+    client.createBucket({ Bucket: 'backups' }).then(
+      () => true,
       () => false,
     );
   await until(createBucket, output).catch((error: unknown) => stop().then(() => Promise.reject(error)));

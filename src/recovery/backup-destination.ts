@@ -1,4 +1,6 @@
-import { createHash } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
+import { Readable } from 'node:stream';
+import { ok, type Result, refused } from '../base/result.ts';
 
 /** A backup that is open for reading. Its file is already unlinked, so `close` or the end of the process frees it. */
 export interface OpenBackup {
@@ -16,6 +18,8 @@ export interface BackupDestination {
   locate(name: string): string;
   /** Returns the file names, without those in subdirectories. */
   list(signal: AbortSignal): Promise<readonly string[]>;
+  /** Returns the size of a file in bytes. */
+  size(name: string, signal: AbortSignal): Promise<number>;
   /** Stores a backup atomically: `name` never refers to a partial file. */
   write(name: string, backup: OpenBackup, signal: AbortSignal): Promise<void>;
   read(name: string, signal: AbortSignal): AsyncIterable<Buffer>;
@@ -58,4 +62,29 @@ export async function computeSha256(chunks: AsyncIterable<Buffer>): Promise<stri
   const hash = createHash('sha256');
   for await (const chunk of chunks) hash.update(chunk);
   return hash.digest('hex');
+}
+
+/** Lists a destination, and writes, reads and deletes a small file in it. The error names the step that failed. */
+export async function testDestination(
+  destination: BackupDestination,
+  signal: AbortSignal,
+): Promise<Result<void, string>> {
+  const name = `${BACKUP_NAME_PREFIX}test-${randomUUID()}`;
+  const read = (): Readable => Readable.from(Buffer.from(name));
+  const sha256 = await computeSha256(read());
+  let step: 'list' | 'write to' | 'read from' | 'delete from' = 'list';
+  try {
+    await destination.list(signal);
+    step = 'write to';
+    await destination.write(name, { bytes: name.length, sha256, read, close: async () => {} }, signal);
+    step = 'read from';
+    if ((await computeSha256(destination.read(name, signal))) !== sha256)
+      throw new Error('the file differs from the one that was written');
+    step = 'delete from';
+    return ok(await destination.remove(name, signal));
+  } catch (error) {
+    if (step === 'read from') await destination.remove(name, signal).catch(() => undefined);
+    const cause: unknown = signal.aborted ? signal.reason : error;
+    return refused(`cannot ${step} ${destination.locate('')}: ${cause instanceof Error ? cause.message : cause}`);
+  }
 }

@@ -1,5 +1,5 @@
 import { createReadStream } from 'node:fs';
-import { mkdir, open, readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { mkdir, open, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type BackupDestination, parseBackupNames } from './backup-destination.ts';
 
@@ -30,6 +30,7 @@ export function createBackupDirectory(directory: string): BackupDestination {
       readdir(directory).catch((error: NodeJS.ErrnoException) =>
         error.code === 'ENOENT' ? [] : Promise.reject(error),
       ),
+    size: async (name) => (await stat(locate(name))).size,
     async write(name, backup, signal) {
       await mkdir(directory, { recursive: true, mode: 0o700 });
       await removePartialFiles(name);

@@ -37,6 +37,8 @@ export const BACKUP_IDLE_TIMEOUT_MS = 60_000;
 /** A larger backup is uploaded in parts of this size. S3 allows 10,000 parts, which limits a backup to 78 GiB. */
 export const S3_PART_BYTES = 8 * 1_024 * 1_024;
 export const S3_PARTS_MAX = 10_000;
+/** How often an S3 request is sent if it fails with a transient error. */
+export const S3_ATTEMPTS_MAX = 5;
 /** Limits of an S3 listing. A page has up to 1,000 keys. */
 export const S3_XML_BYTES_MAX = 4 * 1_024 * 1_024;
 export const S3_LIST_PAGES_MAX = 100;

@@ -68,7 +68,13 @@ export function spawnCli(
 ): CliProcess {
   const child = spawn(process.execPath, [options.fromSources === true ? CLI_SOURCE_ENTRY : CLI_ENTRY, ...args], {
     cwd: options.directory ?? tmpdir(),
-    env: { PATH: process.env.PATH ?? '', NODE_COMPILE_CACHE: COMPILE_CACHE_DIR, ...options.environment },
+    env: {
+      PATH: process.env.PATH ?? '',
+      NODE_COMPILE_CACHE: COMPILE_CACHE_DIR,
+      // Without credentials, the AWS SDK would query the EC2 metadata address.
+      AWS_EC2_METADATA_DISABLED: 'true',
+      ...options.environment,
+    },
     stdio: ['pipe', 'pipe', 'pipe'],
   });
   child.stdin.end(options.stdin ?? '');

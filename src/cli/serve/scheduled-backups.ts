@@ -17,7 +17,7 @@ export function createScheduledBackups(
 ): BackupScheduler | null {
   const location = values.backupTo === null ? null : parseBackupLocation(values.backupTo);
   if (location === null) return null;
-  const { backupS3Endpoint: endpoint, backupS3Region: region } = values;
+  const { backupS3Endpoint: endpoint, backupS3Region: region, backupS3Addressing: addressing } = values;
   return new BackupScheduler({
     source: {
       leadership() {
@@ -31,7 +31,14 @@ export function createScheduledBackups(
     destination:
       location.kind === 'path'
         ? createBackupDirectory(resolve(location.path))
-        : createBackupBucket({ bucket: location.bucket, prefix: location.key, endpoint, region, environment }),
+        : createBackupBucket({
+            bucket: location.bucket,
+            prefix: location.key,
+            endpoint,
+            region,
+            addressing,
+            environment,
+          }),
     intervalMs: values.backupInterval,
     keep: values.backupKeep,
     clock: systemClock,

@@ -338,7 +338,14 @@ export const SETTINGS = {
   backupInterval: setting(backupInterval, 3_600_000, 'time between scheduled backups'),
   backupKeep: setting(wholeNumber('N', 1, BACKUP_KEEP_MAX), 24, 'how many scheduled backups of this cluster are kept'),
   backupS3Endpoint: optional(s3Endpoint, 'URL of the S3-compatible server for backups; by default Amazon S3'),
-  backupS3Region: setting(s3Region, 'us-east-1', 'region of the bucket for backups'),
+  backupS3Region: optional(
+    s3Region,
+    'region of the bucket for backups; by default AWS_REGION for Amazon S3, otherwise us-east-1',
+  ),
+  backupS3Addressing: optional(
+    oneOf(['path', 'virtual']),
+    'path-style or virtual-hosted bucket URLs; by default virtual for Amazon S3, otherwise path',
+  ),
   apiToken: secret(token, 'bearer token that clients must send'),
   apiTokenFile: file('file that holds the API token'),
   insecureOpen: setting(

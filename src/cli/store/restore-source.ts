@@ -2,6 +2,7 @@ import { statSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { ok, type Result, refused } from '../../base/result.ts';
 import { createBackupBucket } from '../../recovery/backup-bucket.ts';
 import { type BackupDestination, parseBackupNames } from '../../recovery/backup-destination.ts';
 import { createBackupDirectory } from '../../recovery/backup-directory.ts';
@@ -14,6 +15,7 @@ import { escapeControlCharacters, type Terminal } from '../terminal.ts';
 export interface BucketFlags {
   readonly backupS3Endpoint?: string;
   readonly backupS3Region?: string;
+  readonly backupS3Addressing?: string;
 }
 
 const NEVER_ABORTED = new AbortController().signal;
@@ -39,9 +41,10 @@ export async function withRestoreSource(
   if (location.kind === 'path') {
     if (statSync(source, { throwIfNoEntry: false })?.isDirectory() !== true) return restore(source);
     const name = await selectNewest(createBackupDirectory(source), terminal);
-    return restore(name === null ? source : join(source, name));
+    if (!name.ok) return fail(EXIT_CODES.refused, name.error);
+    return restore(name.value === null ? source : join(source, name.value));
   }
-  for (const name of ['backupS3Endpoint', 'backupS3Region'] as const) {
+  for (const name of ['backupS3Endpoint', 'backupS3Region', 'backupS3Addressing'] as const) {
     const value = flags[name];
     if (value && SETTINGS[name].read(value) === null)
       return fail(EXIT_CODES.usage, `${toCliFlag(name)} is invalid; allowed: ${SETTINGS[name].allowed}`);
@@ -52,14 +55,17 @@ export async function withRestoreSource(
     bucket: location.bucket,
     prefix: segments.join('/'),
     endpoint: flags.backupS3Endpoint || null,
-    region: flags.backupS3Region || SETTINGS.backupS3Region.fallback,
+    region: flags.backupS3Region || null,
+    addressing: SETTINGS.backupS3Addressing.read(flags.backupS3Addressing ?? ''),
     environment,
   });
   const temporary = createTempDir(join(tmpdir(), 'xcron-restore-'));
   try {
     let file: string;
     try {
-      const name = object ?? (await selectNewest(bucket, terminal));
+      const selected = object === undefined ? await selectNewest(bucket, terminal) : ok(object);
+      if (!selected.ok) return fail(EXIT_CODES.refused, selected.error);
+      const name = selected.value;
       if (name === null) return fail(EXIT_CODES.refused, `${source} contains no scheduled backup`);
       file = join(temporary.path, name);
       await writeFile(file, bucket.read(name, NEVER_ABORTED), { mode: 0o600 });
@@ -73,18 +79,32 @@ export async function withRestoreSource(
   }
 }
 
-/** Returns the name of the newest backup, and prints the alternatives in case it is corrupt or the wrong one. */
-async function selectNewest(destination: BackupDestination, terminal: Terminal): Promise<string | null> {
+/**
+ * Returns the name of the newest backup, and prints the alternatives in case it is corrupt or the wrong one. It refuses
+ * a backup that is much smaller than another cluster's. Several cluster ids alone are normal: each restore creates one.
+ */
+async function selectNewest(
+  destination: BackupDestination,
+  terminal: Terminal,
+): Promise<Result<string | null, string>> {
   const [newest, ...older] = parseBackupNames(await destination.list(NEVER_ABORTED));
-  if (newest === undefined) return null;
-  const print = (label: string, name: string): void =>
-    terminal.out(`${label}: ${escapeControlCharacters(destination.locate(name))}`);
-  print('Restoring the newest backup', newest.name);
-  for (const [clusterId, [backup]] of [...Map.groupBy(older, (one) => one.clusterId)].slice(
-    0,
-    OTHER_CLUSTERS_SHOWN_MAX,
-  ))
-    if (backup !== undefined)
-      print(clusterId === newest.clusterId ? 'The one before it' : 'The newest of another cluster', backup.name);
-  return newest.name;
+  if (newest === undefined) return ok(null);
+  const format = (label: string, name: string): string =>
+    `${label}: ${escapeControlCharacters(destination.locate(name))}`;
+  const alternatives = [...Map.groupBy(older, (one) => one.clusterId).values()].flatMap((all) => all.slice(0, 1));
+  const newestBytes = await destination.size(newest.name, NEVER_ABORTED);
+  for (const other of alternatives.filter(({ clusterId }) => clusterId !== newest.clusterId)) {
+    const otherBytes = await destination.size(other.name, NEVER_ABORTED);
+    if (newestBytes >= otherBytes / 2) continue;
+    terminal.err(format(`The newest backup (${newestBytes} bytes)`, newest.name));
+    terminal.err(format(`The newest of another cluster (${otherBytes} bytes)`, other.name));
+    return refused(
+      'the newest backup is less than half the size of the other, so it may come from an empty replacement node. ' +
+        'Pass the full URL or path of the backup to restore',
+    );
+  }
+  terminal.out(format('Restoring the newest backup', newest.name));
+  for (const { clusterId, name } of alternatives.slice(0, OTHER_CLUSTERS_SHOWN_MAX))
+    terminal.out(format(clusterId === newest.clusterId ? 'The one before it' : 'The newest of another cluster', name));
+  return ok(newest.name);
 }

@@ -72,6 +72,11 @@ export function addStoreCommands(program: Command, run: ActionRunner): void {
     .addOption(
       new Option('--backup-s3-region <REGION>', SETTINGS.backupS3Region.help).env(toEnvVarName('backupS3Region')),
     )
+    .addOption(
+      new Option('--backup-s3-addressing <NAME>', SETTINGS.backupS3Addressing.help).env(
+        toEnvVarName('backupS3Addressing'),
+      ),
+    )
     .action((file: string, options: RestoreFlags) =>
       run(async (context) => (await import('./store-backup.ts')).runRestore(file, options, context)),
     );

@@ -87,6 +87,7 @@ describe('configuration sources', () => {
       backupInterval: ['15m', '2h', '90s'],
       backupKeep: ['1', '2', '3'],
       backupS3Endpoint: ['http://a.example:9000', 'https://b.example', 'http://c'],
+      backupS3Addressing: ['path', 'virtual', 'path'],
       backupS3Region: ['auto', 'eu-central-1', 'us-west-2'],
       apiToken: ['flag', 'environment', 'file'],
       apiTokenFile: ['f1', 'f2', 'f3'],
