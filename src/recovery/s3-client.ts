@@ -34,6 +34,8 @@ export async function createS3Caller({ endpoint, region, addressing, environment
     // The SDK sends "Expect: 100-continue" requests through an agent of its own, which lacks the CAs.
     expectContinueHeader: false,
     maxAttempts: S3_ATTEMPTS_MAX,
+    // Without a logger, the SDK prints a credential provider's errors to the console, unredacted.
+    logger: { debug() {}, info() {}, warn() {}, error() {} },
     streamCollector: readXml,
     requestHandler: {
       connectionTimeout: BACKUP_IDLE_TIMEOUT_MS,
