@@ -30,10 +30,15 @@ const MUTANT_STEPS = 20_000;
 const TITLES: Record<Scenario, string> = {
   raft: 'the consensus core alone',
   nodes: 'production nodes with tasks',
+  'mixed-timeouts': 'production nodes with different election timeouts',
   polling: 'production nodes with polling workers',
 };
 
-const selectScenario = ({ nodes, polling }: SimFlags): Scenario => (polling ? 'polling' : nodes ? 'nodes' : 'raft');
+function selectScenario({ nodes, polling, mixedTimeouts }: SimFlags): Scenario {
+  if (polling) return 'polling';
+  if (mixedTimeouts) return 'mixed-timeouts';
+  return nodes ? 'nodes' : 'raft';
+}
 
 async function runOne(seed: number, flags: SimFlags): Promise<number> {
   const { steps, faults, trace } = flags;

@@ -1,5 +1,6 @@
 import type { Timer } from '../base/clock.ts';
 import { sleep } from '../base/clock.ts';
+import { RECENTLY_ACTIVE_HEARTBEATS } from '../raft/limits.ts';
 import { allMemberIds } from '../raft/membership.ts';
 import { isRecentlyActive } from '../raft/progress.ts';
 import { memberIdOf } from '../raft/quorum.ts';
@@ -11,7 +12,6 @@ import {
   type MemberId,
   type NodeId,
 } from '../raft/types.ts';
-import { ELECTION_TIMEOUT_MIN_MS } from '../replication/limits.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import { RPC_KINDS, type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';
 import {
@@ -181,12 +181,12 @@ class LeadershipTransfer {
 
   #candidates(): readonly NodeId[] {
     const { replica, mayLead } = this.#options;
-    const { configuration, leading, self, monotonicMs } = replica.core;
+    const { configuration, leading, self, monotonicMs, timings } = replica.core;
     const reachable = configuration.members.flatMap((member) => {
       const progress = leading?.peers.get(memberIdOf(member));
       if (member.kind !== 'voter' || memberIdOf(member) === self || progress === undefined || !mayLead(member))
         return [];
-      return isRecentlyActive(progress, monotonicMs, ELECTION_TIMEOUT_MIN_MS)
+      return isRecentlyActive(progress, monotonicMs, RECENTLY_ACTIVE_HEARTBEATS * timings.heartbeatMs)
         ? [{ nodeId: member.nodeId, progress }]
         : [];
     });

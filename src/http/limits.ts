@@ -151,11 +151,16 @@ export interface ConnectionLimits {
   readonly closeGraceMs: number;
 }
 
+/** The range of `http_keep_alive_timeout`. The `Keep-Alive` header counts whole seconds. */
+export const KEEP_ALIVE_MIN_MS = 1_000;
+export const KEEP_ALIVE_MAX_MS = 2 * 3_600_000;
+
 export const CONNECTION_LIMITS: ConnectionLimits = {
   openMax: 4_096,
   headMs: 10_000,
   requestMs: 30_000,
-  keepAliveMs: 30_000,
+  // Longer than the 60 s for which an AWS load balancer or nginx reuses an idle connection.
+  keepAliveMs: 75_000,
   stallTimeoutMs: 30_000,
   bufferedBytesMax: 64 * 1_024 * 1_024,
   closeGraceMs: 10_000,

@@ -36,6 +36,8 @@ export interface NodeSettings {
   readonly lookAheadMs?: number;
   /** This node's limit of requests in flight. Its sender must have the same limit. Absent: FALLBACK_MAX_IN_FLIGHT. */
   readonly maxInFlight?: number;
+  /** How long this node tolerates a silent leader or, as the leader, a silent quorum or a stalled disk. */
+  readonly electionTimeoutMs?: number | undefined;
   /** How long a shutdown waits for callbacks in flight. */
   readonly stopTimeoutMs?: number;
   /** Whether the node shares its process with an application, which a callback can crash. */

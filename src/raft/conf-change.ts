@@ -1,7 +1,7 @@
 import type { LeaderState } from './core.ts';
 import { isChangingMembers, type RaftCore } from './core.ts';
 import type { StepEffects } from './effects.ts';
-import { CAUGHT_UP_LAG_ENTRIES } from './limits.ts';
+import { CAUGHT_UP_LAG_ENTRIES, RECENTLY_ACTIVE_HEARTBEATS } from './limits.ts';
 import {
   allMemberIds,
   applyMembershipChange,
@@ -86,7 +86,7 @@ function hasCaughtUp(core: RaftCore, leading: LeaderState, nodeId: NodeId): bool
 
 const isNearlyCaughtUp = (core: RaftCore, progress: Progress): boolean =>
   progress.state === 'replicate' &&
-  isRecentlyActive(progress, core.monotonicMs, core.timings.electionTimeoutMinMs) &&
+  isRecentlyActive(progress, core.monotonicMs, RECENTLY_ACTIVE_HEARTBEATS * core.timings.heartbeatMs) &&
   progress.recoveryIndex === null &&
   progress.matchIndex + CAUGHT_UP_LAG_ENTRIES >= core.log.lastIndex &&
   (progress.featureLevel ?? 0) >= featureLevelOf(core.configuration);

@@ -1,5 +1,6 @@
 import type { LeaderState, PendingTransfer } from './core.ts';
 import type { StepEffects } from './effects.ts';
+import { RECENTLY_ACTIVE_HEARTBEATS, REQUEST_TIMEOUT_HEARTBEATS } from './limits.ts';
 import { isJoint } from './membership.ts';
 import type { InputOf, TransferOutcome } from './ports.ts';
 import { isRecentlyActive } from './progress.ts';
@@ -17,7 +18,7 @@ export function startTransfer(ctx: StepEffects, { transferId, to }: InputOf<'tra
     ctx.emit({ type: 'transfer-settled', transferId, outcome: { kind: 'refused', reason } });
   const member = core.configuration.members.find(({ nodeId, kind }) => nodeId === to && kind === 'voter');
   const transferee = member === undefined ? null : memberIdOf(member);
-  const contactTimeoutMs = core.timings.electionTimeoutMinMs;
+  const contactTimeoutMs = RECENTLY_ACTIVE_HEARTBEATS * core.timings.heartbeatMs;
   const progress = transferee === null ? undefined : core.leading?.peers.get(transferee);
   if (core.leading === null) refuse('this node is not the leader');
   else if (transferee === core.self) refuse('this node is already the leader');
@@ -30,7 +31,7 @@ export function startTransfer(ctx: StepEffects, { transferId, to }: InputOf<'tra
   ) {
     refuse(`${to} is unreachable or has not recovered its log yet`);
   } else {
-    const untilMs = ctx.nowMs + core.timings.electionTimeoutMaxMs;
+    const untilMs = ctx.nowMs + REQUEST_TIMEOUT_HEARTBEATS * core.timings.heartbeatMs;
     core.transfer = { transferId, to: transferee, untilMs, term: ctx.term, timeoutNowSent: false, successor: null };
     maybeSendTimeoutNow(ctx, core.leading);
   }
@@ -57,7 +58,8 @@ export function transferOnRemoval(ctx: StepEffects, leading: LeaderState): void 
     const progress = leading.peers.get(voter);
     if (progress?.state !== 'replicate' || progress.recoveryIndex !== null) return false;
     return (
-      progress.nextIndex > core.log.lastIndex && isRecentlyActive(progress, nowMs, core.timings.electionTimeoutMinMs)
+      progress.nextIndex > core.log.lastIndex &&
+      isRecentlyActive(progress, nowMs, RECENTLY_ACTIVE_HEARTBEATS * core.timings.heartbeatMs)
     );
   };
   const matchOf = (voter: MemberId): number => leading.peers.get(voter)?.matchIndex ?? 0;

@@ -44,6 +44,16 @@ export const REMOVED_PEER_GRACE_TIMEOUTS = 4;
  * If a peer does not respond for this many heartbeat intervals, its in-flight messages are presumed lost and resent.
  */
 export const RESEND_AFTER_HEARTBEATS = 4;
+/**
+ * A peer is promoted, or receives the leadership, only if it has responded within this many heartbeat intervals. A long
+ * election timeout must not make a dead peer eligible.
+ */
+export const RECENTLY_ACTIVE_HEARTBEATS = 5;
+/**
+ * A leadership transfer or a forwarded read fails after this many heartbeat intervals. Neither scales with the election
+ * timeout: a transfer blocks all writes, and a lost read blocks the renewal of the send lease.
+ */
+export const REQUEST_TIMEOUT_HEARTBEATS = 10;
 /** A leader is idle once its log has not grown for this many heartbeat intervals. */
 export const IDLE_AFTER_HEARTBEATS = 25;
 /**

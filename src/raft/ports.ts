@@ -199,6 +199,7 @@ export interface RaftInitialState {
 
 export interface RaftTimings {
   readonly heartbeatMs: number;
+  /** Members may have different election timeouts, so these serve only to detect failures. No lease depends on them. */
   readonly electionTimeoutMinMs: number;
   readonly electionTimeoutMaxMs: number;
 }

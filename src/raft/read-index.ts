@@ -1,7 +1,7 @@
 import type { LeaderState } from './core.ts';
 import type { StepEffects } from './effects.ts';
 import { hasIntactLog, startHeartbeatRound } from './leader.ts';
-import { READS_WAITING_MAX } from './limits.ts';
+import { READS_WAITING_MAX, REQUEST_TIMEOUT_HEARTBEATS } from './limits.ts';
 import type { MessageOf } from './messages.ts';
 import { isQuorum, isSoleVoter } from './quorum.ts';
 import type { MemberId } from './types.ts';
@@ -149,7 +149,7 @@ export function tickReads(ctx: StepEffects): void {
   if (core.forwardedReads.size === 0) return;
   const expired: number[] = [];
   for (const [readId, sinceMs] of core.forwardedReads) {
-    if (nowMs - sinceMs >= core.timings.electionTimeoutMaxMs) expired.push(readId);
+    if (nowMs - sinceMs >= REQUEST_TIMEOUT_HEARTBEATS * core.timings.heartbeatMs) expired.push(readId);
   }
   for (const readId of expired) core.forwardedReads.delete(readId);
   rejectReads(ctx, expired);

@@ -39,14 +39,19 @@ export const TICK_TIMER_MARGIN_MS = 1;
 export const TICK_RESCHEDULE_THRESHOLD_MS = 40;
 /** The longest time between two ticks. */
 export const TICK_INTERVAL_MS_MAX = 400;
+/**
+ * The range of `election_timeout`. The minimum is the default. After a stall longer than the maximum, a node loses its
+ * claims (CLAIM_LEASE_MS) and its readiness (LEADER_CONTACT_TIMEOUT_MS) anyway.
+ */
 export const ELECTION_TIMEOUT_MIN_MS = 400;
-export const ELECTION_TIMEOUT_MAX_MS = 800;
+export const ELECTION_TIMEOUT_MAX_MS = 5_000;
 
+/** Independent of `election_timeout`, because a follower may have a shorter timeout than its leader. */
 export const RAFT_HEARTBEAT_INTERVAL_MS = 80;
 /**
  * A node is no longer ready when no leader has responded to it for LEADER_CONTACT_TIMEOUT_MS, which exceeds an
- * election. Leaders confirm contact every PEER_STATUS_INTERVAL_MS; without a confirmation, the node probes the leader
- * after LEADER_PROBE_AFTER_MS.
+ * election at the default timeout. Leaders confirm contact every PEER_STATUS_INTERVAL_MS; without a confirmation, the
+ * node probes the leader after LEADER_PROBE_AFTER_MS.
  */
 export const LEADER_CONTACT_TIMEOUT_MS = 5_000;
 export const LEADER_PROBE_AFTER_MS = 2_000;

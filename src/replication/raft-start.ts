@@ -1,7 +1,7 @@
 import type { RaftInitialState, RaftTimings } from '../raft/ports.ts';
 import { type IndexedConfiguration, memberId } from '../raft/types.ts';
 import { ENTRY_VERSION } from '../tasks/log/entry-version.ts';
-import { ELECTION_TIMEOUT_MAX_MS, ELECTION_TIMEOUT_MIN_MS, RAFT_HEARTBEAT_INTERVAL_MS } from './limits.ts';
+import { ELECTION_TIMEOUT_MIN_MS, RAFT_HEARTBEAT_INTERVAL_MS } from './limits.ts';
 import type { NodeContext } from './node-context.ts';
 
 interface RaftStartOptions extends Pick<NodeContext, 'identity' | 'log' | 'projection'> {
@@ -29,8 +29,8 @@ export const readRaftInitialState = ({
   featureLevel: featureLevel ?? ENTRY_VERSION,
 });
 
-export const RAFT_TIMINGS: RaftTimings = {
+export const computeRaftTimings = (electionTimeoutMs: number = ELECTION_TIMEOUT_MIN_MS): RaftTimings => ({
   heartbeatMs: RAFT_HEARTBEAT_INTERVAL_MS,
-  electionTimeoutMinMs: ELECTION_TIMEOUT_MIN_MS,
-  electionTimeoutMaxMs: ELECTION_TIMEOUT_MAX_MS,
-};
+  electionTimeoutMinMs: electionTimeoutMs,
+  electionTimeoutMaxMs: 2 * electionTimeoutMs,
+});

@@ -1,5 +1,6 @@
 import type { RaftCore } from '../raft/core.ts';
 import { IDLE_HEARTBEAT_FACTOR } from '../raft/limits.ts';
+import { ELECTION_TIMEOUT_MIN_MS } from '../replication/limits.ts';
 import { parseReceiverName } from '../tasks/callbacks/receiver.ts';
 import type { WaitReason } from '../tasks/runs/queue-kinds.ts';
 import { type QueueKey, resolveTaskTarget } from './queues/queue-key.ts';
@@ -23,11 +24,11 @@ export function toWaitCause(key: QueueKey, blocker: WaitReason, isConnected: (wo
 /**
  * Returns for how long before this node's election the cluster is known to have had no leader. The previous leader may
  * have worked for one more heartbeat interval after its last message. If it was only unresponsive, this node may have
- * been the isolated one, and the election proves no more than one election timeout of silence.
+ * been the isolated one, and the election proves no more silence than the shortest timeout that a voter can have.
  */
 export function knownLeaderlessMs({ leading, timings }: RaftCore): number {
   if (leading == null) return 0;
   const { silentMs, isGone } = leading.predecessor;
   const leaderlessMs = Math.max(0, silentMs - IDLE_HEARTBEAT_FACTOR * timings.heartbeatMs);
-  return Math.floor(isGone ? leaderlessMs : Math.min(leaderlessMs, timings.electionTimeoutMinMs));
+  return Math.floor(isGone ? leaderlessMs : Math.min(leaderlessMs, ELECTION_TIMEOUT_MIN_MS));
 }

@@ -9,7 +9,7 @@ import type { Input } from '../../src/raft/ports.ts';
 import { step } from '../../src/raft/step.ts';
 import { type InstanceId, type MemberId, memberId, type NodeId } from '../../src/raft/types.ts';
 import { RAFT_HEARTBEAT_INTERVAL_MS, TICK_TIMER_MARGIN_MS } from '../../src/replication/limits.ts';
-import { RAFT_TIMINGS } from '../../src/replication/raft-start.ts';
+import { computeRaftTimings } from '../../src/replication/raft-start.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
 
 const members = ['n1', 'n2', 'n3'].map((name) => ({
@@ -37,7 +37,7 @@ function createLeader(): {
       recovering: false,
       featureLevel: 1,
     },
-    RAFT_TIMINGS,
+    computeRaftTimings(),
   );
   function feed(...inputs: Input[]): Message[] {
     const effects = step(core, inputs);

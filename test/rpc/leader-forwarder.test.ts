@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { MemberId } from '../../src/raft/types.ts';
 import { LeadershipTracker } from '../../src/replication/leadership.ts';
-import { ELECTION_TIMEOUT_MAX_MS, NO_LEADER_WAIT_MS } from '../../src/replication/limits.ts';
+import { ELECTION_TIMEOUT_MIN_MS, NO_LEADER_WAIT_MS } from '../../src/replication/limits.ts';
 import { LeaderClient, LeaderForwarder, type LeaderRequest } from '../../src/rpc/leader-rpc.ts';
 import { SUBMIT_DEADLINE_MS } from '../../src/rpc/limits.ts';
 import type { RpcRequest } from '../../src/rpc/messages.ts';
@@ -68,7 +68,7 @@ test('a write in the log of a leader that loses its majority resolves as unknown
   leadership.setLeader(n1, 1);
   leadership.onTermStarted();
   const { outcome, afterMs } = await run((elapsedMs) => {
-    if (elapsedMs !== ELECTION_TIMEOUT_MAX_MS) return;
+    if (elapsedMs !== 2 * ELECTION_TIMEOUT_MIN_MS) return;
     leadership.setLeader(null, 1);
     deposed();
   });
@@ -80,7 +80,7 @@ test('a write forwarded to a leader that dies resolves as unknown within 5 s', a
   const { leadership, run } = createForwarder(() => assert.fail('this node is never the leader'));
   leadership.setLeader(n2, 1);
   const { outcome, afterMs } = await run((elapsedMs) => {
-    if (elapsedMs === ELECTION_TIMEOUT_MAX_MS) leadership.setLeader(null, 1);
+    if (elapsedMs === 2 * ELECTION_TIMEOUT_MIN_MS) leadership.setLeader(null, 1);
   });
   assert.equal(outcome, 'unknown');
   assert.ok(afterMs < RESPONSE_MS_MAX, `after ${afterMs} ms`);
@@ -97,7 +97,7 @@ test('a write that a deposed leader refused before appending it resolves as unav
   leadership.setLeader(n1, 1);
   leadership.onTermStarted();
   const { outcome, afterMs } = await run((elapsedMs) => {
-    if (elapsedMs !== ELECTION_TIMEOUT_MAX_MS) return;
+    if (elapsedMs !== 2 * ELECTION_TIMEOUT_MIN_MS) return;
     leadership.setLeader(null, 1);
     refuse();
   });
@@ -120,7 +120,7 @@ for (const [name, terms, expected] of [
       const term = terms.at(-1) ?? 1;
       if (elapsedMs >= 2 * STEP_MS)
         leaderClient.handleResponse({ kind: 'answer', askId: 'a1' as CommandId, answer: { type: 'taken' }, term });
-      if (elapsedMs === ELECTION_TIMEOUT_MAX_MS) leadership.setLeader(null, term);
+      if (elapsedMs === 2 * ELECTION_TIMEOUT_MIN_MS) leadership.setLeader(null, term);
     });
     assert.equal(outcome, expected);
   });

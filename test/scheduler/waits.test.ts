@@ -171,7 +171,7 @@ test('only the time that is known to have had no leader counts as no_leader', ()
       timings: { heartbeatMs: 100, electionTimeoutMinMs: 1_000 },
     } as RaftCore);
   assert.equal(leaderlessMs(60_000, true), 60_000 - IDLE_HEARTBEAT_FACTOR * 100);
-  assert.equal(leaderlessMs(60_000, false), 1_000);
+  assert.equal(leaderlessMs(60_000, false), 400, 'the voters may have a shorter timeout than this node');
   assert.equal(leaderlessMs(50, true), 0);
 
   const world = createWorld();

@@ -181,7 +181,8 @@ export class ExemptionCounter {
 }
 
 /** Formats the total of each exemption of the harness over the runs, including zeros. */
-export function formatExemptions(harness: Harness, runs: readonly ExemptionCounts[]): string {
+export function formatExemptions(mode: Harness | 'mixed-timeouts', runs: readonly ExemptionCounts[]): string {
+  const harness = mode === 'mixed-timeouts' ? 'nodes' : mode;
   const lines = NAMES.flatMap((name) => {
     const { symptom, harnesses }: Exemption = EXEMPTIONS[name];
     const total = runs.reduce((sum, counts) => sum + (counts[name] ?? 0), 0);

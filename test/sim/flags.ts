@@ -13,6 +13,8 @@ export interface SimFlags {
   readonly mutants: boolean;
   /** Simulate full production nodes with tasks, instead of only the Raft core. */
   readonly nodes: boolean;
+  /** Simulate production nodes whose election timeouts differ. */
+  readonly mixedTimeouts: boolean;
   /** Simulate production nodes with polling workers. */
   readonly polling: boolean;
   /** Simulate clients that manage tasks, and compare the callbacks with a model of all policies. */
@@ -28,6 +30,7 @@ export const USAGE = `npm run sim -- [flags]
   --trace FILE     with --seed: one JSON line an event
   --minutes M      fresh seeds for M minutes
   --nodes          run whole production nodes: tasks, claims and callbacks; without it, the consensus core alone
+  --mixed-timeouts like --nodes, but each process starts with its own election timeout
   --polling        run production nodes with polling workers that crash, hang and lose responses
   --owners         many owners on a cluster, who pause, change and skip; judged by a model of all policies
   --edits          weeks of schedule edits, calendar uploads and outages; checks every occurrence and alert
@@ -65,13 +68,14 @@ export function parseSimFlags(args: readonly string[]): SimFlags | string {
     minutes: number('--minutes'),
     mutants: given.has('--mutants'),
     nodes: given.has('--nodes'),
+    mixedTimeouts: given.has('--mixed-timeouts'),
     polling: given.has('--polling'),
     owners: given.has('--owners'),
     edits: given.has('--edits'),
   };
 }
 
-const SWITCHES = ['--mutants', '--nodes', '--polling', '--owners', '--edits'];
+const SWITCHES = ['--mutants', '--nodes', '--mixed-timeouts', '--polling', '--owners', '--edits'];
 const FLAGS = ['--seeds', '--seed', '--steps', '--faults', '--trace', '--minutes', ...SWITCHES];
 
 function isValidValue(name: string, value: string): boolean {

@@ -5,7 +5,12 @@ import { type SimulationOptions, type SimulationReport, simulate } from './simul
 
 /** Runs seeds in a worker thread. Each seed runs twice to verify that the simulation is deterministic. */
 
-const SCENARIOS = { raft: simulate, nodes: simulateNodes, polling: simulatePolling };
+const SCENARIOS = {
+  raft: simulate,
+  nodes: simulateNodes,
+  polling: simulatePolling,
+  'mixed-timeouts': (options: SimulationOptions) => simulateNodes(options, { mixedTimeouts: true }),
+};
 export type Scenario = keyof typeof SCENARIOS;
 
 export interface SeedJob {

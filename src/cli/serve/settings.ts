@@ -3,6 +3,7 @@ import { LOG_LEVELS, type LogLevel } from '../../admin/operation.ts';
 import { FALLBACK_MAX_IN_FLIGHT } from '../../delivery/limits.ts';
 import { TRACE_CONTEXT_MODES, type TraceContextMode } from '../../delivery/trace-context.ts';
 import { parseCidrs, SECRET_NAME_REGEX } from '../../delivery/validate-callback.ts';
+import { CONNECTION_LIMITS, KEEP_ALIVE_MAX_MS, KEEP_ALIVE_MIN_MS } from '../../http/limits.ts';
 import {
   DEFAULT_MAX_IN_FLIGHT,
   IN_FLIGHT_LIMIT_MAX,
@@ -12,6 +13,7 @@ import {
 } from '../../node/limits.ts';
 import { parseBackupLocation } from '../../recovery/backup-location.ts';
 import { BACKUP_INTERVAL_MAX_MS, BACKUP_INTERVAL_MIN_MS, BACKUP_KEEP_MAX } from '../../recovery/limits.ts';
+import { ELECTION_TIMEOUT_MAX_MS, ELECTION_TIMEOUT_MIN_MS } from '../../replication/limits.ts';
 import { HTTP_URL_CHARS_MAX } from '../../rpc/limits.ts';
 import { findZone } from '../../schedule/time-zone.ts';
 import { DEFAULT_LOOK_AHEAD_MS, LOOK_AHEAD_MAX_MS } from '../../scheduler/limits.ts';
@@ -70,10 +72,10 @@ const oneOf = <const T extends string>(values: readonly T[]): SettingType<T> =>
   defineType('NAME', values.join(', '), (input) => values.find((value) => value === input.toLowerCase()) ?? null);
 
 /** A duration in the same syntax as in the API. */
-const durationUpTo = (maxMs: number): SettingType<number> =>
-  defineType('DURATION', `0s to ${serializeDuration(maxMs)}, such as 500ms or 2s`, (input) => {
+const durationBetween = (minMs: number, maxMs: number, examples = '500ms or 2s'): SettingType<number> =>
+  defineType('DURATION', `${serializeDuration(minMs)} to ${serializeDuration(maxMs)}, such as ${examples}`, (input) => {
     const ms = parseDuration(input);
-    return ms !== null && ms <= maxMs ? ms : null;
+    return ms !== null && ms >= minMs && ms <= maxMs ? ms : null;
   });
 
 function listOf(itemsMax: number, item: SettingType<string>): SettingType<readonly string[]> {
@@ -264,6 +266,11 @@ export const SETTINGS = {
     8000,
     'port to listen on; 0 selects any free port',
   ),
+  httpKeepAliveTimeout: setting(
+    durationBetween(KEEP_ALIVE_MIN_MS, KEEP_ALIVE_MAX_MS, '75s or 11m'),
+    CONNECTION_LIMITS.keepAliveMs,
+    'how long an idle HTTP connection stays open; set it above the idle timeout of your load balancer',
+  ),
   httpBasePath: setting(basePath, '', 'prefix of every path, for a proxy that does not remove it'),
   httpHostNames: setting(
     listOf(HOST_NAMES_MAX, host),
@@ -316,8 +323,13 @@ export const SETTINGS = {
     ENTRY_VERSION,
     'newest log entry version that this node advertises support for; a lower one makes it behave like an older xcron',
   ),
+  electionTimeout: setting(
+    durationBetween(ELECTION_TIMEOUT_MIN_MS, ELECTION_TIMEOUT_MAX_MS),
+    ELECTION_TIMEOUT_MIN_MS,
+    'how long the leader may be silent; an election starts after one to two times this; raise it on every node if hosts stall',
+  ),
   lookAhead: setting(
-    durationUpTo(LOOK_AHEAD_MAX_MS),
+    durationBetween(0, LOOK_AHEAD_MAX_MS),
     DEFAULT_LOOK_AHEAD_MS,
     'how long before its due time the leader claims a run, so that no commit delays it; 0s turns this off; in single-node mode, at most half a second',
   ),
@@ -326,7 +338,7 @@ export const SETTINGS = {
     `how many callback requests this node may have in flight; by default ${DEFAULT_MAX_IN_FLIGHT}, or fewer under a low file descriptor limit; a value N above ${FALLBACK_MAX_IN_FLIGHT} needs 2N + 2048 descriptors`,
   ),
   stopTimeout: setting(
-    durationUpTo(STOP_TIMEOUT_MAX_MS),
+    durationBetween(0, STOP_TIMEOUT_MAX_MS),
     STOP_TIMEOUT_MS,
     'how long a graceful shutdown waits for in-flight callbacks; systemd or Docker should wait longer before they kill the node',
   ),

@@ -81,6 +81,8 @@ describe('configuration sources', () => {
       featureLevel: ['1', '2', '1'],
       lookAhead: ['500ms', '1s', '3s'],
       maxInFlight: ['4', '100', '512'],
+      electionTimeout: ['400ms', '3s', '5s'],
+      httpKeepAliveTimeout: ['1s', '11m', '2h'],
       stopTimeout: ['5m', '90s', '0s'],
       dataDir: ['./1', './2', './3'],
       backupTo: ['./backups', 's3://backups', 's3://backups/xcron'],

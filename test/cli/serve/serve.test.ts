@@ -252,6 +252,26 @@ function invariantModuleUrl(): string {
   return pathToFileURL(bundled ?? join(dirname(CLI_ENTRY), '..', 'invariant.ts')).href;
 }
 
+test('responses advertise --http-keep-alive-timeout', async (t) => {
+  const { url } = await startServer(t, createTemporaryDirectory(t), '--http-keep-alive-timeout', '11m');
+  const response = await fetch(`${url}/readyz`);
+  await response.text();
+  assert.equal(response.headers.get('keep-alive'), 'timeout=660');
+});
+
+test('a timeout outside its range is rejected with the range', async () => {
+  for (const [flag, value, range] of [
+    ['--election-timeout', '399ms', /400ms to 5s/],
+    ['--election-timeout', '5001ms', /400ms to 5s/],
+    ['--http-keep-alive-timeout', '0s', /1s to 2h/],
+    ['--http-keep-alive-timeout', '121m', /1s to 2h/],
+  ] as const) {
+    const { code, err } = await runCliInProcess(['serve', flag, value]);
+    assert.notEqual(code, 0);
+    assert.match(err, range);
+  }
+});
+
 describe('node shutdown', () => {
   test('graceful shutdown waits for in-flight callbacks no longer than --stop-timeout', async (t) => {
     const directory = createTemporaryDirectory(t);

@@ -47,9 +47,9 @@ export function createNode(name: string, configuration: Configuration): TestNode
 }
 
 /** Starts a node from its disk. `recovering` means that the guard file shows that the log has lost entries. */
-export function startNode(node: TestNode, recovering = false): void {
+export function startNode(node: TestNode, recovering = false, timings = TIMINGS): void {
   node.starts += 1;
-  node.core = createRaftCore(loadInitialState(node.disk, node.id, recovering, node.featureLevel), TIMINGS);
+  node.core = createRaftCore(loadInitialState(node.disk, node.id, recovering, node.featureLevel), timings);
 }
 
 export function crashNode(node: TestNode): void {

@@ -1,4 +1,3 @@
-import { ELECTION_TIMEOUT_MAX_MS } from '../../../src/replication/limits.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { SafetyBroken } from '../checks/rule.ts';
 import { healFaults, waitFor, waitUntil } from '../healing.ts';
@@ -39,7 +38,7 @@ export function* checkNodesRecover(
 ): Generator<void, void> {
   // A leader may look healthy and step down a moment later, because it had lost contact with its peers before the
   // faults ended.
-  yield* waitFor(world, ELECTION_TIMEOUT_MAX_MS);
+  yield* waitFor(world, world.electionTimeoutMaxMs);
   yield* waitUntil(world, RECOVERY_MS_MAX, () => whyNoLeader(world), 'has no stable leader');
   // Wipe removed nodes that do not know of their removal, so that they rejoin.
   for (const host of world.nonMembers()) {

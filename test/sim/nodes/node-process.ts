@@ -40,6 +40,7 @@ export interface NodeProcessDeps {
   /** The role that the node requests if it is not in any configuration. */
   readonly wants: 'learner' | 'worker';
   readonly lookAheadMs: number;
+  readonly electionTimeoutMs?: number;
   readonly queueLimits?: QueueLimits;
   readonly maxInFlight?: number;
   readonly featureLevel: number;
@@ -93,6 +94,7 @@ export class NodeProcess implements HostedProcess {
       configurations: readRaftConfigurations(log),
       wants: world.wants,
       lookAheadMs: world.lookAheadMs,
+      electionTimeoutMs: world.electionTimeoutMs,
       queueLimits: world.queueLimits ?? QUEUE_LIMITS,
       maxInFlight: world.maxInFlight ?? FALLBACK_MAX_IN_FLIGHT,
       featureLevel: world.featureLevel,

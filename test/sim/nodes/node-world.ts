@@ -2,6 +2,8 @@ import type { Sender } from '../../../src/delivery/http/sender.ts';
 import type { NodeEvents } from '../../../src/node/dependencies.ts';
 import { allMemberIds } from '../../../src/raft/membership.ts';
 import type { Configuration, Entry, InstanceId, LogIndex, MemberId } from '../../../src/raft/types.ts';
+import { ELECTION_TIMEOUT_MAX_MS, ELECTION_TIMEOUT_MIN_MS } from '../../../src/replication/limits.ts';
+import { computeRaftTimings } from '../../../src/replication/raft-start.ts';
 import type { CallbackRequest } from '../../../src/rpc/callback-request.ts';
 import { createSimulatedClock } from '../../../src/sim/clock.ts';
 import type { DiskPart } from '../../../src/sim/disk.ts';
@@ -37,6 +39,8 @@ import { WaitChecker } from './wait-checker.ts';
 /** Options for a simulation of production nodes, which includes the network, a callback target and the checkers. */
 
 export interface NodeWorldOptions {
+  /** Whether each process starts with its own election timeout. */
+  readonly mixedTimeouts?: boolean;
   readonly seed: number;
   readonly file: TraceFile | null;
 }
@@ -51,12 +55,16 @@ const RESTART_MS = 1_500;
 const COMPARE_INTERVAL_ENTRIES = 12;
 const COMPARE_MS_MAX = 200;
 
+const MIXED_ELECTION_TIMEOUTS_MS = [ELECTION_TIMEOUT_MIN_MS, ELECTION_TIMEOUT_MIN_MS, 1_500, ELECTION_TIMEOUT_MAX_MS];
+
 export class NodeWorld implements FaultyWorld {
   readonly queue: EventQueue = createEventQueue();
   readonly network: Network<NetworkMessage>;
   readonly hosts: readonly NodeHost[];
   readonly trace: SimulationTrace;
   readonly shape: ClusterShape;
+  /** The longest time that any node may wait before it campaigns or steps down. */
+  readonly electionTimeoutMaxMs: number;
   readonly target: SimulatedTarget;
   readonly committed: CommittedTasks;
   readonly exemptions = new ExemptionCounter();
@@ -85,11 +93,16 @@ export class NodeWorld implements FaultyWorld {
    */
   aheadMs = 0;
   readonly #random: Random;
+  readonly #drawElectionTimeoutMs: () => number;
   readonly #file: TraceFile | null;
   readonly #configurations = new Map<MemberId, Configuration[]>();
   readonly #latestIncarnations = new Map<string, number>();
 
-  constructor({ seed, file }: NodeWorldOptions) {
+  constructor({ seed, file, mixedTimeouts = false }: NodeWorldOptions) {
+    const timeoutsMs = mixedTimeouts ? MIXED_ELECTION_TIMEOUTS_MS : [ELECTION_TIMEOUT_MIN_MS];
+    const timeoutRandom = createRandom(seed, 'election timeouts');
+    this.#drawElectionTimeoutMs = () => timeoutRandom.pick(timeoutsMs);
+    this.electionTimeoutMaxMs = computeRaftTimings(Math.max(...timeoutsMs)).electionTimeoutMaxMs;
     this.#file = file;
     this.trace = createSimulationTrace(file);
     this.shape = clusterShapeOf(seed);
@@ -194,6 +207,7 @@ export class NodeWorld implements FaultyWorld {
     const receivers = new SimulatedWorkers(this.#random, later, () => this.target.isHealthy);
     return new NodeProcess(host, {
       ...shape,
+      electionTimeoutMs: this.#drawElectionTimeoutMs(),
       receivers,
       wants: this.wants(host),
       featureLevel: hostFeatureLevel(host),

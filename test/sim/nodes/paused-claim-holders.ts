@@ -1,4 +1,4 @@
-import { ELECTION_TIMEOUT_MAX_MS } from '../../../src/replication/limits.ts';
+import { computeRaftTimings } from '../../../src/replication/raft-start.ts';
 import type { Random } from '../../../src/sim/random.ts';
 import type { ClientWorkload } from './client-workload.ts';
 import type { NodeHost } from './node-process.ts';
@@ -35,7 +35,7 @@ export function scheduleClaimHolderPauses(
     if (claims.length > 0 && random.chance(0.5)) {
       const { taskId, holder } = random.pick(claims);
       pauseAndPartition(world, holder, random.between(PAUSE_MS_MIN, PAUSE_MS_MAX), isStopped);
-      world.queue.after(holder === leader ? ELECTION_TIMEOUT_MAX_MS : 0, () => {
+      world.queue.after(holder === leader ? computeRaftTimings().electionTimeoutMaxMs : 0, () => {
         if (!isStopped() && world.leader !== null && world.leader !== holder) clients.cancel(world.leader, taskId);
       });
     } else if (leader !== null && mayPause(leader) && random.chance(0.5))

@@ -42,10 +42,13 @@ const DRIFT_SCALE = 0.1;
 /** The share of runs in which all clocks jump together. In the others, they jump one at a time. */
 const CLUSTER_CLOCK_JUMP_SHARE = 0.25;
 
-export async function simulateNodes(options: SimulationOptions): Promise<SimulationReport> {
+export async function simulateNodes(
+  options: SimulationOptions,
+  { mixedTimeouts = false } = {},
+): Promise<SimulationReport> {
   const { seed, steps: stepsWanted, keepFaults } = options;
   const file = options.traceLine === undefined ? null : createTraceFile(options.traceLine);
-  const world = new NodeWorld({ seed, file });
+  const world = new NodeWorld({ seed, file, mixedTimeouts });
   const untilMs = FAULTS_UNTIL_MS / TIME_SCALE;
   const planned = planNodeFaults(seed, world.shape.nodes);
   const faults = new FaultInjector(world, world.exemptions, planned, keepFaults ?? planned.map((_, number) => number));
@@ -78,7 +81,7 @@ export async function simulateNodes(options: SimulationOptions): Promise<Simulat
     file?.writeHeader(
       `seed ${seed}`,
       world.hosts.map(({ nodeId }) => nodeId),
-      `npm run sim -- --nodes --seed ${seed} --steps ${stepsWanted}`,
+      `npm run sim -- --${mixedTimeouts ? 'mixed-timeouts' : 'nodes'} --seed ${seed} --steps ${stepsWanted}`,
     );
     world.startAll();
     while (steps < stepsWanted) await step();
