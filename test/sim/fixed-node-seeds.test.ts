@@ -21,6 +21,15 @@ for (const [seed, steps, found] of PINNED)
     assert.equal(failure, null, `npm run sim -- --nodes --seed ${seed} --steps ${steps}: ${failure?.message}`);
   });
 
+for (const seed of [4, 12])
+  thoroughTest(
+    `node simulation, seed ${seed}: members with different election timeouts keep every guarantee`,
+    async () => {
+      const { failure } = await simulateNodes({ seed, steps: 30_000 }, { mixedTimeouts: true });
+      assert.equal(failure, null, `npm run sim -- --mixed-timeouts --seed ${seed}: ${failure?.message}`);
+    },
+  );
+
 test('the node simulation is deterministic for a given seed', async () => {
   const run = () => simulateNodes({ seed: 1, steps: 1_500 });
   assert.equal((await run()).traceHash, (await run()).traceHash);
