@@ -5,12 +5,13 @@ import { TRACE_PAGE_RECORDS_MAX, TRACE_WATCH_MS_MAX } from '../observability/lim
 import { splitReceiverName } from '../tasks/callbacks/receiver.ts';
 import { toLimitJson } from '../tasks/cluster/named-limits.ts';
 import type { OperationRecord } from '../tasks/cluster/operation.ts';
+import { toProblemJson } from '../tasks/cluster/problems.ts';
 import { toQuotaJson } from '../tasks/cluster/quotas.ts';
 import { toRetentionJson } from '../tasks/retention/retention-policy.ts';
 import { TRACE_FORMAT, TRACE_VERSION, type TraceHeader } from '../trace/format.ts';
 import { historyOperation } from './history.ts';
 import { type AdminOperation, adminSuccess, type HostProcessControls } from './operation.ts';
-import { closedObject, countSchema, nullable } from './schema-builders.ts';
+import { closedObject, countSchema, nullable, timestampSchema } from './schema-builders.ts';
 
 /** Admin operations that read the cluster state as the receiving node sees it. They also work without a leader. */
 
@@ -28,6 +29,19 @@ export const memberSchema = closedObject({
   alive: Type.Boolean({ description: 'Whether the member has responded recently.' }),
 });
 
+export const clusterProblemSchema = closedObject({
+  kind: Type.String({ description: 'Such as `backup_failing`. Later versions can add kinds.' }),
+  subject: nullable('string', 'The node or the calendar. Null for backups.'),
+  text: Type.String({ description: 'A description for an operator.' }),
+  since: timestampSchema('When the problem was first detected.'),
+});
+
+export const clusterProblemsSchema = Type.Optional(
+  Type.Array(clusterProblemSchema, {
+    description: 'The cluster problems, oldest first. Absent for a scoped token, and below feature level 11.',
+  }),
+);
+
 export const clusterStatusSchema = closedObject({
   cluster_id: Type.String({ description: 'The id that was assigned to the cluster at bootstrap.' }),
   node_id: Type.String({ description: 'The node that sent this response.' }),
@@ -39,6 +53,7 @@ export const clusterStatusSchema = closedObject({
       description: 'Problems that an operator should know about, although the node works.',
     }),
   ),
+  problems: clusterProblemsSchema,
   role: Type.String({ description: 'Its Raft role, such as `leader`.' }),
   term: countSchema('The current Raft term. Each election begins a new one.'),
   leader_id: nullable('string', 'The id of the leader. Null while there is no leader.'),
@@ -100,6 +115,7 @@ export function toClusterStatusJson(node: SchedulerNode, host: HostProcessContro
     ready,
     reason,
     ...(warnings === undefined ? {} : { warnings }),
+    ...(status.problems && { problems: status.problems.map(toProblemJson) }),
     role: status.role,
     term: status.term,
     leader_id: status.leaderId,

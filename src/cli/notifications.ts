@@ -27,6 +27,7 @@ export function addNotificationCommands(program: Command, run: ActionRunner): vo
         'failure',
         'success',
         'target',
+        'problem',
       ]),
     )
     .addOption(

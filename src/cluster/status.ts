@@ -1,5 +1,5 @@
 import type { RaftCore } from '../raft/core.ts';
-import { allMemberIds, isJoint } from '../raft/membership.ts';
+import { allMemberIds, featureLevelOf, isJoint } from '../raft/membership.ts';
 import { isRecentlyActive } from '../raft/progress.ts';
 import { memberIdOf } from '../raft/quorum.ts';
 import { type RaftRole, roleOf } from '../raft/role.ts';
@@ -7,6 +7,7 @@ import { type Configuration, extractNodeId, type LogIndex, type MemberId, type T
 import type { NodeContext } from '../replication/node-context.ts';
 import { PEER_STATUS_INTERVAL_MS, PEER_STATUS_TTL_MS } from '../rpc/limits.ts';
 import {
+  type HostStatus,
   type InFlightLimit,
   type PeerStatus,
   RPC_KINDS,
@@ -16,7 +17,9 @@ import {
 import { NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
 import type { NodeIdentity } from '../store/data-directory.ts';
 import type { ClusterSettings, NamedLimit, TargetSettings } from '../tasks/cluster/operation.ts';
+import type { ClusterProblem } from '../tasks/cluster/problems.ts';
 import type { Quotas } from '../tasks/cluster/quotas.ts';
+import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import type { RetentionSettings } from '../tasks/retention/retention-policy.ts';
 import type { ClusterEvents } from './events.ts';
 
@@ -39,6 +42,8 @@ export interface ClusterStatus {
   /** Quotas by namespace. Absent if there are none. */
   readonly quotas?: Quotas;
   readonly pausedJobs?: ClusterSettings['pausedJobs'];
+  /** Absent if the feature level is too low, or if the caller has a scope. */
+  readonly problems?: readonly ClusterProblem[];
   readonly members: readonly {
     readonly nodeId: string;
     readonly instance: string;
@@ -65,6 +70,7 @@ export function buildClusterStatus(
   const { schedulingPaused, limits, targets, retention, quotas, pausedJobs, drained = [] } = meta();
   const { term, leader } = core.role.context;
   const role = roleOf(core.role);
+  const problems = meta().problems?.items.filter(({ endedAtMs }) => endedAtMs === null) ?? [];
   return {
     clusterId: identity.clusterId,
     nodeId: identity.nodeId,
@@ -79,6 +85,7 @@ export function buildClusterStatus(
     ...(retention === undefined ? {} : { retention }),
     ...(quotas === undefined ? {} : { quotas }),
     ...(pausedJobs === undefined ? {} : { pausedJobs }),
+    ...(featureLevelOf(core.configuration) < FEATURE_LEVELS.problems ? {} : { problems }),
     members: core.configuration.members.map((member) => {
       const { nodeId, instance, kind } = member;
       const id = memberIdOf(member);
@@ -115,6 +122,7 @@ interface PeerStatusesOptions extends Pick<NodeContext, 'core' | 'leadership' | 
   readonly httpUrl: (() => string | null) | null;
   /** The limit that this node advertises to the leader, if any. */
   readonly inFlight?: InFlightLimit | undefined;
+  readonly readHost?: (() => HostStatus | null) | undefined;
   /** Unless `isUrgent` is set, the message waits for the next batch. */
   readonly send: (to: MemberId, message: SizedRpcMessage, isUrgent: boolean) => void;
 }
@@ -122,7 +130,7 @@ interface PeerStatusesOptions extends Pick<NodeContext, 'core' | 'leadership' | 
 /** Older versions advertise their listen address. A wildcard address would point each client at its own machine. */
 const WILDCARD_URL = /^http:\/\/(?:0\.0\.0\.0|\[::\])(?=[:/]|$)/;
 /**
- * The placeholder URL of a node that has an in-flight limit to advertise but no HTTP URL. Every version requires a URL
+ * The placeholder URL of a node that has something else to advertise but no HTTP URL. Every version requires a URL
  * in the message, and ignores this one.
  */
 const PLACEHOLDER_URL = 'http://0.0.0.0';
@@ -136,6 +144,7 @@ export class PeerStatusTracker {
   readonly #options: PeerStatusesOptions;
   /** The members' HTTP URLs. They survive leader changes, so that the next leader can broadcast them. */
   readonly #urls = new Map<MemberId, string>();
+  readonly #hosts = new Map<MemberId, { readonly host: HostStatus; readonly atMs: number }>();
   #leaderReport: { readonly by: MemberId; readonly atMs: number; readonly all: readonly PeerStatus[] } | null = null;
   #nextSendAtMs = 0;
   /** The last term whose leader was sent this node's limit. */
@@ -150,21 +159,19 @@ export class PeerStatusTracker {
    * limit for a new leader is sent immediately.
    */
   afterTurn(): void {
-    const { core, leadership, httpUrl, inFlight, send } = this.#options;
+    const { core, leadership, httpUrl, inFlight, readHost, send } = this.#options;
     const { remoteLeader, term } = leadership;
     const isUrgent = inFlight !== undefined && remoteLeader !== null && term !== this.#advertisedTerm;
     if (core.monotonicMs < this.#nextSendAtMs && !isUrgent) return;
     this.#nextSendAtMs = core.monotonicMs + PEER_STATUS_INTERVAL_MS;
     const url = httpUrl?.() ?? null;
+    const host = readHost?.() ?? null;
+    if (host !== null) this.recordHost(core.self, host);
     if (remoteLeader !== null) {
       this.#advertisedTerm = term;
-      if (inFlight !== undefined)
-        send(
-          remoteLeader,
-          toSizedRpcMessage({ kind: RPC_KINDS.nodeStatus, httpUrl: url ?? PLACEHOLDER_URL, inFlight }),
-          isUrgent,
-        );
-      else if (url !== null) send(remoteLeader, toSizedRpcMessage({ kind: RPC_KINDS.nodeStatus, httpUrl: url }), false);
+      if (url === null && inFlight === undefined && host === null) return;
+      const status = { httpUrl: url ?? PLACEHOLDER_URL, ...(inFlight && { inFlight }), ...(host && { host }) };
+      send(remoteLeader, toSizedRpcMessage({ kind: RPC_KINDS.nodeStatus, ...status }), isUrgent);
     } else if (core.leading !== null) {
       const members = allMemberIds(core.configuration).map((member) => this.get(member));
       const message = toSizedRpcMessage({ kind: RPC_KINDS.peerStatuses, members });
@@ -177,6 +184,17 @@ export class PeerStatusTracker {
     if (!members.includes(from) || WILDCARD_URL.test(httpUrl)) return;
     this.#urls.set(from, httpUrl);
     for (const known of this.#urls.keys()) if (!members.includes(known)) this.#urls.delete(known);
+  }
+
+  recordHost(from: MemberId, host: HostStatus): void {
+    for (const known of this.#hosts.keys()) if (this.hostOf(known) === null) this.#hosts.delete(known);
+    this.#hosts.set(from, { host, atMs: this.#options.clock.monotonicMs() });
+  }
+
+  /** Returns null unless the member has reported recently. Members report only to the leader. */
+  hostOf(member: MemberId): HostStatus | null {
+    const report = this.#hosts.get(member);
+    return report && this.#options.clock.monotonicMs() - report.atMs < PEER_STATUS_TTL_MS ? report.host : null;
   }
 
   handleLeaderReport(from: MemberId, all: readonly PeerStatus[]): void {

@@ -1,5 +1,5 @@
 import type { TSchema } from 'typebox';
-import { clusterStatusSchema } from '../admin/read-operations.ts';
+import { clusterProblemSchema, clusterStatusSchema } from '../admin/read-operations.ts';
 import { taskCreateBodySchema, taskUpdateBodySchema } from './requests/task-schema.ts';
 import {
   deadLetterSchema,
@@ -44,6 +44,7 @@ const DOMAIN_SCHEMAS: Readonly<Record<string, TSchema>> = {
   MissedRuns: missedRunsSchema,
   TaskRecord: taskRecordSchema,
   SchedulePreview: previewSchema,
+  ClusterProblem: clusterProblemSchema,
   ClusterStatus: clusterStatusSchema,
   Health: healthSchema,
   HealthReport: healthReportSchema,

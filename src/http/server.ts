@@ -73,6 +73,8 @@ export interface HttpServer {
   /** Handles a request without a socket. */
   readonly inject: FastifyInstance['inject'];
   readonly routes: readonly ApiRoute[];
+  /** Null without TLS. */
+  readonly certificateExpiresAtMs: (() => number) | null;
 }
 
 export function createHttpServer(options: HttpServerOptions): HttpServer {
@@ -224,6 +226,7 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
 
   return {
     routes,
+    certificateExpiresAtMs: expiresAtMs,
     inject: app.inject.bind(app) as FastifyInstance['inject'],
     async listen(host, port) {
       await app.ready();

@@ -15,11 +15,13 @@ import type { StateRepairer } from '../recovery/repair-workspace.ts';
 import type { BackupStager } from '../recovery/staged-backup.ts';
 import type { LogCompactor } from '../replication/log-compaction.ts';
 import type { LogWriter } from '../replication/write-queue.ts';
+import type { HostStatus } from '../rpc/messages.ts';
 import type { QueueLimits } from '../scheduler/limits.ts';
 import type { NodeIdentity } from '../store/data-directory.ts';
 import type { LogStore } from '../store/log/log-store.ts';
 import type { SnapshotStore } from '../store/snapshots/snapshot-store.ts';
 import type { Projection } from '../store/state/projection.ts';
+import type { ProblemCheck } from '../tasks/cluster/problems.ts';
 import type { NotificationFormat } from '../tasks/fields/choices.ts';
 import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
 import type { Transport } from '../transport/transport.ts';
@@ -54,9 +56,14 @@ export interface NodeSettings {
   readonly onFailureUrl?: string | null;
   /** The URL to call when a target goes down or recovers. */
   readonly onTargetUrl?: string | null;
+  /** The URL to call when a cluster problem has lasted, and when it has ended. */
+  readonly onProblemUrl?: string | null;
+  /** These two return null while the process is starting. */
+  readonly readHost?: () => HostStatus | null;
+  readonly checkBackups?: () => readonly ProblemCheck[] | null;
   /** The watchdog URL, which is pinged every minute while callbacks can be sent. */
   readonly heartbeatUrl?: string | null;
-  /** The format of the notifications sent to `onFailureUrl` and `onTargetUrl`. */
+  /** The format of the notifications sent to `onFailureUrl`, `onTargetUrl` and `onProblemUrl`. */
   readonly notificationFormat?: NotificationFormat;
   /** The timestamp to send to targets, if it should differ from cluster time. */
   readonly timestampMs?: (() => number) | undefined;

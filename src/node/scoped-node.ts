@@ -107,9 +107,11 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
     },
     health: () => node.health(),
     status() {
-      const { quotas = {}, pausedJobs = {}, ...status } = node.status();
+      const { quotas = {}, pausedJobs = {}, problems, ...status } = node.status();
       return {
         ...status,
+        // Problems name the backup destination and the calendars of all namespaces.
+        ...(tags === undefined && namespace === undefined && problems !== undefined ? { problems } : {}),
         quotas: Object.fromEntries(Object.entries(quotas).filter(([name]) => name === namespace)),
         pausedJobs: Object.fromEntries(
           Object.entries(pausedJobs).filter(([receiver]) => splitReceiverName(receiver).namespace === namespace),

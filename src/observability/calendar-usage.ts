@@ -56,10 +56,15 @@ export class CalendarUsageTracker {
     });
   }
 
+  /** The result of the latest search, which `listUsed` starts. */
+  stateOf(name: string): CalendarUsage['kind'] {
+    return this.#usages.get(name)?.kind ?? 'scanning';
+  }
+
   async #refresh(): Promise<void> {
     const calendars = this.#options.calendars();
     const names = Object.keys(calendars);
-    const pageSize = Math.floor(CALENDAR_SCAN_TASKS_MAX / names.length);
+    const pageSize = Math.max(1, Math.floor(CALENDAR_SCAN_TASKS_MAX / names.length));
     const usages = new Map<string, CalendarUsage>();
     for (const name of names) usages.set(name, await this.#findUsage(name, calendars, pageSize));
     this.#usages = usages;

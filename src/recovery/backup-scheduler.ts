@@ -1,5 +1,6 @@
 import { type Clock, resolveWithin, sleep } from '../base/clock.ts';
 import type { Result } from '../base/result.ts';
+import type { CheckOutcome, ProblemCheck } from '../tasks/cluster/problems.ts';
 import {
   type BackupDestination,
   computeSha256,
@@ -14,6 +15,7 @@ import {
   BACKUP_POLL_INTERVAL_MS,
   BACKUP_RETRY_MAX_MS,
   BACKUP_RETRY_MIN_MS,
+  BACKUP_STALE_GRACE_MS,
 } from './limits.ts';
 
 /** The node whose state is backed up. */
@@ -38,6 +40,22 @@ interface BackupSchedulerOptions {
   };
 }
 
+/** What a leader has learned in one term. It is void in a later term, because other leaders took backups meanwhile. */
+interface TermFindings {
+  readonly term: number | null;
+  backup: CheckOutcome;
+  rotation: CheckOutcome;
+  /** The time of the newest backup, or of the term's first attempt if none is known. */
+  newestAtMs: number;
+}
+
+const NO_FINDINGS: Readonly<TermFindings> = {
+  term: null,
+  backup: { state: 'unknown' },
+  rotation: { state: 'unknown' },
+  newestAtMs: Infinity,
+};
+
 /**
  * Takes scheduled backups while the node is the leader. A backup is due one interval after the newest intact backup of
  * this cluster at the destination, so restarts and failovers keep the schedule. The node never waits for this class.
@@ -50,6 +68,7 @@ export class BackupScheduler {
   #verified: StoredBackup | null = null;
   /** The backups at the destination that failed verification. Rotation deletes them first. */
   #corrupt = new Set<string>();
+  #findings: TermFindings = { ...NO_FINDINGS };
 
   constructor(options: BackupSchedulerOptions) {
     this.#options = options;
@@ -58,6 +77,21 @@ export class BackupScheduler {
   /** The time of the newest verified backup, or 0 if this process knows none. */
   get lastSuccessMs(): number {
     return this.#verified?.madeAtMs ?? 0;
+  }
+
+  /** Failing and stale backups are one problem, because the first leads to the second. */
+  check(): readonly ProblemCheck[] {
+    const { source, clock, intervalMs } = this.#options;
+    const isCurrent = source.leadership()?.term === this.#findings.term;
+    const { backup, rotation, newestAtMs } = isCurrent ? this.#findings : NO_FINDINGS;
+    const isStale = backup.state !== 'failed' && clock.nowMs() - newestAtMs > 2 * intervalMs + BACKUP_STALE_GRACE_MS;
+    const outcome: CheckOutcome = isStale
+      ? { state: 'failed', text: `No backup has completed since ${new Date(newestAtMs).toISOString()}` }
+      : backup;
+    return [
+      { kind: 'backup_failing', subject: null, ...outcome },
+      { kind: 'backup_rotation_failing', subject: null, ...rotation },
+    ];
   }
 
   start(): void {
@@ -72,24 +106,27 @@ export class BackupScheduler {
   async #run(): Promise<void> {
     const { source, clock, intervalMs, events } = this.#options;
     const { signal } = this.#abort;
-    let checkedTerm: number | null = null;
     let nextCheckMs = 0;
     let failures = 0;
     while (!signal.aborted) {
       let delayMs = Math.min(intervalMs, BACKUP_POLL_INTERVAL_MS);
       const leadership = source.leadership();
       if (leadership !== null) {
-        if (leadership.term !== checkedTerm || clock.monotonicMs() >= nextCheckMs) {
-          checkedTerm = leadership.term;
+        const isNewTerm = leadership.term !== this.#findings.term;
+        if (isNewTerm) this.#findings = { ...NO_FINDINGS, term: leadership.term, newestAtMs: clock.nowMs() };
+        if (isNewTerm || clock.monotonicMs() >= nextCheckMs) {
           let waitMs: number;
           try {
             const { madeAtMs } = await this.#backUpIfDue(leadership.clusterId);
             waitMs = Math.min(intervalMs, madeAtMs + intervalMs - clock.nowMs());
             failures = 0;
+            this.#findings = { ...this.#findings, backup: { state: 'ok' }, newestAtMs: madeAtMs };
           } catch (error) {
             waitMs = Math.min(intervalMs, BACKUP_RETRY_MAX_MS, BACKUP_RETRY_MIN_MS * 2 ** failures);
             failures += 1;
-            if (!signal.aborted) events.failed(messageOf(error), waitMs);
+            if (signal.aborted) return;
+            this.#findings.backup = { state: 'failed', text: `Backups are failing: ${messageOf(error)}` };
+            events.failed(messageOf(error), waitMs);
           }
           nextCheckMs = clock.monotonicMs() + waitMs;
         }
@@ -106,6 +143,7 @@ export class BackupScheduler {
     const own = all.filter((backup) => backup.clusterId === clusterId);
     this.#corrupt = new Set(own.map(({ name }) => name).filter((name) => this.#corrupt.has(name)));
     const newest = own.find((backup) => this.#isPlausible(backup));
+    if (newest !== undefined) this.#findings.newestAtMs = newest.madeAtMs;
     if (newest !== undefined && (newest.name === this.#verified?.name || (await this.#verifyExisting(newest)))) {
       if (clock.nowMs() < newest.madeAtMs + intervalMs) return newest;
     }
@@ -170,8 +208,11 @@ export class BackupScheduler {
     const ranked = earlier.toSorted((a, b) => Number(this.#isPlausible(b)) - Number(this.#isPlausible(a)));
     try {
       for (const { name } of ranked.slice(keep - 1).reverse()) await destination.remove(name, signal);
+      this.#findings.rotation = { state: 'ok' };
     } catch (error) {
-      if (!signal.aborted) events.rotationFailed(messageOf(error));
+      if (signal.aborted) return;
+      this.#findings.rotation = { state: 'failed', text: `Old backups cannot be deleted: ${messageOf(error)}` };
+      events.rotationFailed(messageOf(error));
     }
   }
 }

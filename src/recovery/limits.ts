@@ -42,3 +42,6 @@ export const S3_ATTEMPTS_MAX = 5;
 /** Limits of an S3 listing. A page has up to 1,000 keys. */
 export const S3_XML_BYTES_MAX = 4 * 1_024 * 1_024;
 export const S3_LIST_PAGES_MAX = 100;
+
+/** Backups are stale after two intervals plus this time, which allows for a slow upload. */
+export const BACKUP_STALE_GRACE_MS = 900_000;

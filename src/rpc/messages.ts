@@ -102,6 +102,14 @@ export type RpcResponse =
   | { readonly type: typeof RPC_COMMITTED }
   | { readonly type: 'not-leading' };
 
+/** What a node measures on its own machine. Older versions neither send nor read it. */
+export interface HostStatus {
+  /** The disk of the data directory. Null if it could not be measured. */
+  readonly disk: { readonly freeBytes: number; readonly totalBytes: number } | null;
+  /** Null without TLS. */
+  readonly certificateExpiresAtMs: number | null;
+}
+
 /** The wire names of the messages. Released versions use them, so they cannot change. */
 export const RPC_KINDS = {
   nodeStatus: 'here',
@@ -127,7 +135,12 @@ export type RpcMessageOf<Name extends keyof typeof RPC_KINDS> = Extract<RpcMessa
  */
 export type RpcMessage =
   /** Versions without the setting `max_in_flight` neither send nor read `inFlight`. */
-  | { readonly kind: typeof RPC_KINDS.nodeStatus; readonly httpUrl: string; readonly inFlight?: InFlightLimit }
+  | {
+      readonly kind: typeof RPC_KINDS.nodeStatus;
+      readonly httpUrl: string;
+      readonly inFlight?: InFlightLimit;
+      readonly host?: HostStatus;
+    }
   | { readonly kind: typeof RPC_KINDS.peerStatuses; readonly members: readonly PeerStatus[] }
   | {
       readonly kind: typeof RPC_KINDS.leaderRequest;
@@ -228,7 +241,9 @@ type Fields = Readonly<Record<string, unknown>>;
 function hasValidEnvelope(message: Fields): boolean {
   switch (message.kind) {
     case RPC_KINDS.nodeStatus:
-      return isUrl(message.httpUrl) && hasValidLimit(message);
+      return (
+        isUrl(message.httpUrl) && hasValidLimit(message) && (message.host === undefined || isHostStatus(message.host))
+      );
     case RPC_KINDS.peerStatuses:
       return Array.isArray(message.members) && message.members.every(isPeerStatus);
     case RPC_KINDS.leaderRequest:
@@ -273,6 +288,13 @@ const hasIntegerFields = (value: unknown, names: readonly string[]): value is Fi
 
 function hasValidLimit({ inFlight }: { readonly inFlight?: unknown }): boolean {
   return inFlight === undefined || (hasIntegerFields(inFlight, ['max', 'incarnation']) && Number(inFlight.max) > 0);
+}
+
+function isHostStatus(host: unknown): boolean {
+  const { disk, certificateExpiresAtMs: atMs } = (host ?? {}) as Partial<HostStatus>;
+  // Elastic file systems report sizes above the safe integers.
+  const hasDisk = disk === null || (Number.isFinite(disk?.freeBytes) && Number.isFinite(disk?.totalBytes));
+  return hasDisk && (atMs === null || (typeof atMs === 'number' && !Number.isNaN(new Date(atMs).getTime())));
 }
 
 const isTraceRequest = ({ askId, place: cursor, span, query = {} }: Fields): boolean =>

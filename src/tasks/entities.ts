@@ -1,5 +1,6 @@
 import type { ClusterRecord, RecordedMember } from './cluster/cluster-history.ts';
 import type { ClusterSettings, OperationRecord } from './cluster/operation.ts';
+import type { ProblemList } from './cluster/problems.ts';
 import type { Execution } from './execution.ts';
 import type { Outage } from './retries/outage.ts';
 import type { Task, TaskId } from './task.ts';
@@ -42,6 +43,8 @@ export interface StateMeta extends ClusterSettings {
   readonly outages?: readonly RecordedOutage[];
   /** Current outages that are not in `outages` yet, oldest first. Absent if there are none. Since entry version 10. */
   readonly observedOutages?: readonly Outage[];
+  /** Absent until the cluster's first problem. Since entry version 11. */
+  readonly problems?: ProblemList;
   /** The audit log of admin operations, newest last. `trimAuditLog` limits its size. */
   readonly operations?: readonly OperationRecord[];
   /**

@@ -34,7 +34,11 @@ const SPECS = {
   jobPauses: { label: 'pauses of jobs', isExported: false, fields: ['pausedJobs', 'resumedJobs'] },
   tokens: { label: 'tokens', isExported: false, fields: ['tokens'] },
   signingKeys: { label: 'signing keys', isExported: false, fields: ['reportKey'] },
-  history: { label: 'audit log and cluster history', isExported: false, fields: ['operations', 'history', 'members'] },
+  history: {
+    label: 'audit log and cluster history',
+    isExported: false,
+    fields: ['operations', 'history', 'members', 'problems'],
+  },
   outages: { label: 'recorded outages', isExported: false, fields: ['outages', 'observedOutages'] },
   drainedNodes: { label: 'drained nodes', isExported: false, fields: ['drained'] },
   clock: { label: 'clock corrections', isExported: false, fields: ['leaps', 'setBack', 'tzdata'] },

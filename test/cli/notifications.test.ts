@@ -56,6 +56,7 @@ test('notifications through the command line', async (t) => {
     assert.equal(unreachable.code, 1);
     assert.match(unreachable.out, /^not delivered: connect_refused/);
     for (const [args, message] of [
+      [['--on', 'problem'], /the node has no --on-problem-url/],
       [['--on', 'target'], /the node has no --on-target-url/],
       [['--on', 'success'], /only a task has on_success/],
       [['--task', 'key:none'], /no task/],

@@ -23,7 +23,7 @@ const connect = ({ url }: MockBucket, environment: Readonly<Record<string, strin
 
 /** Creates a node with hourly backups that keeps two. `runAt` sets its clock, and waits for one pass of its loop. */
 function createNode(t: TestContext, bucket: MockBucket, environment?: Readonly<Record<string, string>>) {
-  const state = { isLeader: true, isInUse: true, problems: [] as string[] };
+  const state = { isLeader: true, term: 1, beforeOpen() {}, isInUse: true, problems: [] as string[] };
   let nowMs = START_MS;
   let wake: (() => void) | null = null;
   let onSleep = (): void => {};
@@ -41,9 +41,12 @@ function createNode(t: TestContext, bucket: MockBucket, environment?: Readonly<R
   };
   const scheduler = new BackupScheduler({
     source: {
-      leadership: () => (state.isLeader ? { clusterId: 'own', term: 1 } : null),
+      leadership: () => (state.isLeader ? { clusterId: 'own', term: state.term } : null),
       isInUse: () => state.isInUse,
-      open: async () => ok(createMemoryBackup(STATE)),
+      async open() {
+        state.beforeOpen();
+        return ok(createMemoryBackup(STATE));
+      },
     },
     destination: connect(bucket, environment),
     intervalMs: HOUR_MS,
@@ -169,4 +172,29 @@ test('a mistyped URL is not taken for a directory', () => {
   for (const text of ['s3:/backups', 's3://', 'S3://backups', 'gs://backups', 's3://backups/../a', 's3://a:b@backups'])
     assert.equal(parseBackupLocation(text), null, text);
   assert.deepEqual(parseBackupLocation('s3://backups/a/b/'), { kind: 's3', bucket: 'backups', key: 'a/b' });
+});
+
+test('the checks report only what the current term has shown', async (t) => {
+  const bucket = await startMockBucket(t);
+  const { runAt, state, scheduler } = createNode(t, bucket);
+  const states = () => scheduler.check().map((check) => check.state);
+  bucket.faults = { PUT: 'reject' };
+  await runAt(0);
+  assert.deepEqual(states(), ['failed', 'unknown']);
+  bucket.faults = { DELETE: 'reject' };
+  for (const hour of [1, 2, 3]) await runAt(hour);
+  assert.deepEqual(states(), ['ok', 'failed']);
+  state.term = 3;
+  assert.deepEqual(states(), ['unknown', 'unknown']);
+  await runAt(3.5);
+  assert.deepEqual(states(), ['ok', 'unknown']);
+
+  bucket.faults = {};
+  let duringBackup = '';
+  state.beforeOpen = () => {
+    duringBackup = JSON.stringify(scheduler.check());
+  };
+  await runAt(6);
+  assert.match(duringBackup, /No backup has completed since 2027-01-01T03:00/);
+  assert.deepEqual(states(), ['ok', 'ok']);
 });

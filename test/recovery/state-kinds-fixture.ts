@@ -55,6 +55,7 @@ export async function createCompleteBackup(directory: string): Promise<string> {
     ...meta,
     schedulingPaused: true,
     pausedJobs: { shop: ['mail'] },
+    problems: { revision: 1, items: [] },
     resumedJobs: [['shop', 1]],
     reportKey: 'report-key',
     targets: { 'https://api.example': { concurrency: 3 } },

@@ -3,6 +3,7 @@ import { refused } from '../../src/base/result.ts';
 import type { CallbackOutcome } from '../../src/delivery/http/callback.ts';
 import { EMPTY_SECRET_STORE, type SecretStore } from '../../src/delivery/http/secrets.ts';
 import type { Sender, SenderOptions } from '../../src/delivery/http/sender.ts';
+import type { NodeSettings } from '../../src/node/dependencies.ts';
 import { Node } from '../../src/node/node.ts';
 import { readRaftConfigurations } from '../../src/node/startup/open-stores.ts';
 import {
@@ -103,6 +104,7 @@ export type SenderDeps = Required<Pick<SenderOptions, 'clock' | 'sharedBy' | 'ta
 
 export interface MemberOptions {
   readonly maxInFlight?: number;
+  readonly settingsOf?: (nodeId: string) => NodeSettings;
   /** The members that have the role `worker`. The others are voters. */
   readonly workerNodes?: readonly string[];
   /** Replaces the recording sender, which has no queues and so enforces no concurrency. */
@@ -127,6 +129,7 @@ export function startMemoryCluster(
     maxInFlight,
     workerNodes = [],
     createSender,
+    settingsOf,
   }: Partial<DeterminismOptions> & MemberOptions = {},
   latencyMs: (request: CallbackRequest) => number = () => 0,
 ): MemoryCluster {
@@ -209,6 +212,7 @@ export function startMemoryCluster(
       identity: { clusterId, nodeId, instance, incarnation: disk.starts as Incarnation },
       configurations: readRaftConfigurations(log),
       wants: 'learner',
+      ...settingsOf?.(nodeId),
       lookAheadMs,
       ...(maxInFlight === undefined ? {} : { maxInFlight }),
       featureLevel,

@@ -9,6 +9,7 @@ import { addServerOptions, openClient, printFailure, type ServerOptions } from '
 import { getJsonField, getStringField } from '../client/task-responses.ts';
 import { formatTable } from '../table.ts';
 import { escapeControlCharacters } from '../terminal.ts';
+import { formatProblem } from './status.ts';
 
 /**
  * Adds `xcron cluster`, which exposes the admin operations over HTTP. A test checks that every operation is listed
@@ -212,6 +213,7 @@ function formatView(view: keyof typeof PATHS, json: unknown, width?: number): re
     case 'status':
       return [
         ...formatStatusSummary(json),
+        ...toArray(getJsonField(json, 'problems')).map(formatProblem),
         ...formatRetention(getJsonField(json, 'retention')),
         '',
         ...formatMemberTable(getJsonField(json, 'members'), width),

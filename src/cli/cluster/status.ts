@@ -11,12 +11,13 @@ import {
   printJson,
 } from '../client/server-options.ts';
 import { toQueryString } from '../client/task-requests.ts';
+import { getStringField } from '../client/task-responses.ts';
 import { formatTable } from '../table.ts';
 import { escapeControlCharacters } from '../terminal.ts';
 
 export function addStatusCommand(program: Command, run: ActionRunner): void {
   addTaskServerOptions(program.command('status'))
-    .description('list the incidents, worst first, and exit with code 5 if there are any')
+    .description('list the cluster problems and the incidents, and exit with code 5 if there are any')
     .option('--json', "print the API's JSON")
     .action((options: OutputOptions) => run((context) => showStatus(options, context)));
 }
@@ -29,12 +30,16 @@ async function showStatus(options: OutputOptions, context: CommandContext): Prom
   const response = await client.send({ method: 'GET', path, expectedField: 'incidents' });
   if (!response.ok) return printFailure(terminal, response);
   const report = response.json as HealthReport;
+  const { problems = [] } = report;
   if (options.json === true) printJson(terminal, response);
-  else for (const line of formatStatus(report, terminal.width)) terminal.out(line);
+  else for (const line of [...problems.map(formatProblem), ...formatStatus(report, terminal.width)]) terminal.out(line);
   if (report.truncated) terminal.err('The list is incomplete: the cluster has too many unhealthy tasks.');
-  if (report.incidents.length > 0) return EXIT_CODES.checkFailed;
+  if (report.incidents.length + problems.length > 0) return EXIT_CODES.checkFailed;
   return report.truncated ? EXIT_CODES.unknown : EXIT_CODES.done;
 }
+
+export const formatProblem = (json: unknown): string =>
+  escapeControlCharacters(`problem since ${getStringField(json, 'since')}: ${getStringField(json, 'text')}`);
 
 function formatStatus({ tasks, incidents, truncated }: HealthReport, width?: number): readonly string[] {
   const counts = `Tasks: ${HEALTH_STATES.map((state) => `${tasks[state]} ${state}`).join(' · ')}`;

@@ -23,6 +23,7 @@ import type { NodeId } from '../../raft/types.ts';
 import type { PackageManifest } from '../version.ts';
 import type { PeeringSettings } from './configuration.ts';
 import { extractUrlHost, getCertificateFiles, hasNatsLogin, isLoopbackHost } from './configuration-rules.ts';
+import { createDiskSampler } from './disk-sampler.ts';
 import { formatHttpUrl, isWildcardHost } from './listen-address.ts';
 import { prepareLegacyMigration, startLegacyMigration } from './migrate-legacy.ts';
 import { enableCredentialReload } from './nats-reload.ts';
@@ -131,6 +132,7 @@ async function openResources(
     log.warn({ signature: values.signature }, `callbacks cannot be signed, so all of them fail: ${signatureProblem}`);
   const receivers = new ReceiverRegistry(systemClock);
   prepareLegacyMigration(resolve(values.dataDir));
+  const sampleDisk = createDiskSampler(resolve(values.dataDir));
   node = await startNode({
     dataDirectory: resolve(values.dataDir),
     nodeId: values.nodeId,
@@ -155,6 +157,10 @@ async function openResources(
     traceContext: values.traceContext,
     onFailureUrl: values.onFailureUrl,
     onTargetUrl: values.onTargetUrl,
+    onProblemUrl: values.onProblemUrl,
+    // The server and the backup scheduler are created after the node, but before the port is bound.
+    readHost: () => bound && { disk: sampleDisk(), certificateExpiresAtMs: server.certificateExpiresAtMs?.() ?? null },
+    checkBackups: () => (bound === null ? null : (backups?.check() ?? [])),
     heartbeatUrl: values.heartbeatUrl,
     notificationFormat: values.notificationFormat,
     prewarmed,
@@ -199,6 +205,7 @@ async function openResources(
       notifications: {
         failureUrl: values.onFailureUrl,
         targetUrl: values.onTargetUrl,
+        problemUrl: values.onProblemUrl,
         format: values.notificationFormat,
       },
     },

@@ -393,6 +393,10 @@ export const SETTINGS = {
     callbackUrl,
     'URL to notify when a target has been down for 30 seconds, and when it has recovered; set the same on every node',
   ),
+  onProblemUrl: optional(
+    callbackUrl,
+    'URL to notify when a cluster problem such as failing backups has lasted, and when it has ended; set the same on every node',
+  ),
   heartbeatUrl: optional(
     callbackUrl,
     'URL to call with GET each minute while callbacks can be sent, so that an external monitor detects when they cannot; set the same on every node',
@@ -405,7 +409,7 @@ export const SETTINGS = {
   notificationFormat: setting<NotificationFormat>(
     oneOf(NOTIFICATION_FORMATS),
     'json',
-    'payload format for --on-failure-url and --on-target-url: json, chat for Slack and Mattermost, or discord',
+    'payload format for --on-failure-url, --on-target-url and --on-problem-url: json, chat for Slack and Mattermost, or discord',
   ),
   defaultTimezone: setting(timeZone, 'UTC', 'time zone of tasks that do not specify one'),
   logLevel: setting<LogLevel>(oneOf(LOG_LEVELS), 'info', 'lowest level that is logged'),

@@ -1,6 +1,8 @@
 import { Type } from 'typebox';
+import { clusterProblemsSchema } from '../../admin/read-operations.ts';
 import { closedObject, countSchema, nullable, timestampSchema } from '../../admin/schema-builders.ts';
 import { HEALTH_CANDIDATES_MAX, INCIDENTS_MAX } from '../../service/limits.ts';
+import { toProblemJson } from '../../tasks/cluster/problems.ts';
 import { CAUSE_KINDS } from '../../tasks/health/health-states.ts';
 import type { Incident } from '../../tasks/health/incidents.ts';
 import { INCIDENT_TASKS_MAX } from '../../tasks/limits.ts';
@@ -43,6 +45,7 @@ export const healthReportSchema = closedObject({
   incidents: Type.Array(incidentSchema, {
     description: 'Worst first. A task that is overdue, or whose heartbeats have stopped, can be part of several.',
   }),
+  problems: clusterProblemsSchema,
   truncated: Type.Boolean({
     description: `True if there are more than ${INCIDENTS_MAX} incidents, or if the cluster has more than ${HEALTH_CANDIDATES_MAX} tasks in one of the first three states. Their counts are then lower bounds.`,
   }),
@@ -55,7 +58,10 @@ export const taskHealthRoute: ApiRoute = {
   summary: 'Count the tasks by health state, and list the incidents by cause',
   query: closedObject({
     namespace: Type.Optional(
-      Type.String({ pattern: NAMESPACE_PATTERN, description: 'Only the tasks of this namespace.' }),
+      Type.String({
+        pattern: NAMESPACE_PATTERN,
+        description: 'Only the tasks of this namespace, and no cluster problems.',
+      }),
     ),
     ...CONSISTENCY_PARAMETER,
   }),
@@ -80,7 +86,8 @@ export const taskHealthRoute: ApiRoute = {
     const { counts, incidents, isTruncated } = read.value;
     const total = Object.values(counts).reduce((sum, tasks) => sum + tasks);
     const body = { tasks: { total, ...counts }, incidents: incidents.map(toIncidentJson), truncated: isTruncated };
-    return { status: 200, body: JSON.stringify(body) };
+    const problems = namespace === undefined ? node.status().problems?.map(toProblemJson) : undefined;
+    return { status: 200, body: JSON.stringify({ ...body, problems }) };
   },
 };
 

@@ -33,8 +33,8 @@ const testBody = closedObject({
   ),
   on: Type.Optional(
     enumSchema(
-      ['failure', 'success', 'target'],
-      "Which configured URL to use: the task's or node's failure URL (the default), the task's `on_success`, or the node's `--on-target-url`.",
+      ['failure', 'success', 'target', 'problem'],
+      "Which configured URL to use: the task's or node's failure URL (the default), the task's `on_success`, or the node's `--on-target-url` or `--on-problem-url`.",
     ),
   ),
   format: Type.Optional(
@@ -140,11 +140,12 @@ function selectRecipient(
   if (url !== undefined)
     return task === null && on === undefined ? ok({ url }) : invalid('/url', 'cannot be combined with "task" or "on"');
   if (task === null && on === 'success') return invalid('/task', 'is required, because only a task has on_success');
-  if (task !== null && on === 'target')
-    return invalid('/task', 'must be omitted, because only a node has --on-target-url');
-  const { failureUrl = null, targetUrl = null, format = 'json' } = defaults.notifications ?? {};
+  if (task !== null && (on === 'target' || on === 'problem'))
+    return invalid('/task', `must be omitted, because only a node has --on-${on}-url`);
+  const { failureUrl = null, targetUrl = null, problemUrl = null, format = 'json' } = defaults.notifications ?? {};
   const { onFailure = { url: failureUrl, format }, onSuccess = { url: null } } = task?.definition ?? {};
-  const configured = { failure: onFailure, success: onSuccess, target: { url: targetUrl, format } }[on ?? 'failure'];
+  const ofNode = { target: { url: targetUrl, format }, problem: { url: problemUrl, format } };
+  const configured = { failure: onFailure, success: onSuccess, ...ofNode }[on ?? 'failure'];
   if (configured.url !== null) return ok({ ...configured, url: configured.url });
   const missing =
     task === null ? `the node has no --on-${on ?? 'failure'}-url` : `the task has no on_${on ?? 'failure'} URL`;

@@ -2,6 +2,7 @@ import type { OccurrenceSpan, Schedule } from '../../schedule/types.ts';
 import type { TraceContext } from '../callbacks/trace-context.ts';
 import type { Election, MemberChange, RecordedMember } from '../cluster/cluster-history.ts';
 import type { AdminOperationOutcome, ClusterOperation } from '../cluster/operation.ts';
+import type { ProblemList } from '../cluster/problems.ts';
 import type { SettingEvent } from '../cluster/settings.ts';
 import type { CommandId } from '../decide/command.ts';
 import type { BackfillPlan, DeferralReason, ExecutionId, HandlerError, JobProgress } from '../execution.ts';
@@ -469,6 +470,12 @@ export interface TargetsChanged extends TargetChanges {
   /** Abandoned targets: no task calls them any more, so it is unknown whether they have recovered. */
   readonly forsaken?: readonly string[];
 }
+/** Replaces the list of cluster problems. Since entry version 11. */
+interface ProblemsChanged {
+  readonly type: 'ProblemsChanged';
+  readonly problems: ProblemList;
+}
+
 /** Replaces the list of outages that no `TargetsChanged` has recorded yet. Since entry version 10. */
 export interface OutagesObserved {
   readonly type: 'OutagesObserved';
@@ -524,6 +531,7 @@ export type TaskEvent =
   | ReportKeyChosen
   | TargetsChanged
   | OutagesObserved
+  | ProblemsChanged
   | WaitingTold
   | RunsConverted
   | SettingEvent;

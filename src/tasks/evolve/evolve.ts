@@ -397,6 +397,9 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
     case 'OutagesObserved':
       state.putMeta(applyObservedOutages(state.meta(), event));
       return;
+    case 'ProblemsChanged':
+      state.putMeta({ ...state.meta(), problems: event.problems });
+      return;
     case 'WaitingTold':
       state.putMeta(recordBacklogNotified(state.meta(), event));
       return;

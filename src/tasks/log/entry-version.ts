@@ -96,4 +96,6 @@ export const FEATURE_LEVELS = {
   jobs: 11,
   /** Only its delay makes a run late, even if it was due before its task was created. */
   lateByDelay: 11,
+  /** The state contains the list of cluster problems. */
+  problems: 11,
 } as const;

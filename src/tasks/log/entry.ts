@@ -112,6 +112,8 @@ export type Precondition =
   | { readonly type: 'failure-told'; readonly taskId: TaskId }
   /** The run has failed permanently and has not been retried. */
   | { readonly type: 'run-failed'; readonly taskId: TaskId; readonly run: number }
+  /** The list of cluster problems has not changed. Since entry version 11. */
+  | { readonly type: 'problems-at-revision'; readonly revision: number }
   /** An outage of this target is recorded in the state, or is not, as `isKnown` specifies. Since entry version 9. */
   | { readonly type: 'outage-known'; readonly target: string; readonly isKnown: boolean }
   /** The operation is in the audit log, but its outcome is not. */
@@ -186,6 +188,8 @@ function isSatisfied(precondition: Precondition, state: EntityStore): boolean {
       return state.task(precondition.taskId)?.failureTold !== true;
     case 'failure-told':
       return (state.task(precondition.taskId)?.failureTold ?? state.task(precondition.taskId)?.recoveryOwed) === true;
+    case 'problems-at-revision':
+      return (state.meta().problems?.revision ?? 0) === precondition.revision;
     case 'outage-known':
       return (findRecordedOutage(state.meta(), precondition.target) !== undefined) === precondition.isKnown;
     case 'operation-open':

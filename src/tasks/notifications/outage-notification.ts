@@ -63,7 +63,11 @@ export const formatDownTargets = (down: readonly Outage[], nowMs: number): reado
 export const formatRecoveredTargets = (back: readonly TargetRecovery[]): readonly string[] =>
   formatLines(back, 'recovered', formatRecovery);
 
-function formatLines<T>(targets: readonly T[], summary: string, formatLine: (one: T) => string): readonly string[] {
+export function formatLines<T>(
+  targets: readonly T[],
+  summary: string,
+  formatLine: (one: T) => string,
+): readonly string[] {
   const lines = targets.slice(0, TARGETS_IN_TEXT_MAX).map(formatLine);
   const others = targets.length - lines.length;
   return others === 0 ? lines : [...lines, `${others} more ${summary}`];

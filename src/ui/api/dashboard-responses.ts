@@ -99,6 +99,17 @@ export interface ClusterResponse {
   readonly reason: string | null;
   /** Problems that an operator should know about, although the node works. */
   readonly warnings?: readonly string[];
+  /** The cluster problems, oldest first. Absent for a scoped token, and below feature level 11. */
+  readonly problems?: readonly {
+    /** Such as `backup_failing`. Later versions can add kinds. */
+    readonly kind: string;
+    /** The node or the calendar. Null for backups. */
+    readonly subject: string | null;
+    /** A description for an operator. */
+    readonly text: string;
+    /** When the problem was first detected. */
+    readonly since: string;
+  }[];
   /** Its Raft role, such as `leader`. */
   readonly role: string;
   /** The current Raft term. Each election begins a new one. */

@@ -29,6 +29,7 @@ import {
   prependEvents,
   RECENT_EVENTS_MAX,
 } from './cluster-labels.ts';
+import { ClusterProblems } from './cluster-problems.tsx';
 import {
   type ClusterOperation,
   drainNode,
@@ -137,6 +138,7 @@ function ClusterAlerts({ cluster, onOperation }: ClusterAlertsProps) {
           {describeFaultTolerance(cluster.members)}
         </Alert>
       ) : null}
+      <ClusterProblems cluster={cluster} />
       {cluster.scheduling === 'paused' ? (
         <Alert kind="warn" title="All scheduling is paused">
           <div class="stack-small">

@@ -2,6 +2,7 @@ import { Crown, Server } from 'lucide-preact';
 import type { ClusterHistoryResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { describeFaultTolerance, findRecentElections, listUnresponsiveNodeIds } from '../cluster/cluster-labels.ts';
+import { ClusterProblems } from '../cluster/cluster-problems.tsx';
 import { SchedulingPausedAlert } from '../cluster/scheduling-paused.tsx';
 import { Alert } from '../components/alert.tsx';
 import { useLastKnownStatus } from '../components/last-known-status.ts';
@@ -25,6 +26,7 @@ export function ClusterWarnings() {
           {describeFaultTolerance(members)} <a href="#/cluster">Cluster page</a>
         </Alert>
       ) : null}
+      <ClusterProblems cluster={status.cluster} />
       {scheduling === 'paused' ? <SchedulingPausedAlert /> : null}
     </>
   );

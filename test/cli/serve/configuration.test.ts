@@ -100,6 +100,7 @@ describe('configuration sources', () => {
       onFailureUrl: ['http://a.example', 'https://b.example/x?y', 'http://c'],
       signature: ['billing', 'mail-key', 'a'],
       onTargetUrl: ['http://a.example', 'https://b.example/x?y', 'http://c'],
+      onProblemUrl: ['http://a.example', 'https://b.example/x?y', 'http://c'],
       heartbeatUrl: ['http://a.example', 'https://b.example/x?y', 'http://c'],
       notificationFormat: ['chat', 'json', 'chat'],
       secretsDir: ['s1', './s2', '/s3'],

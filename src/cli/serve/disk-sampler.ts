@@ -1,0 +1,18 @@
+import { statfs } from 'node:fs/promises';
+import type { HostStatus } from '../../rpc/messages.ts';
+
+/** Returns a function that gives the latest sample and starts the next one, so that a hung disk blocks no caller. */
+export function createDiskSampler(directory: string): () => HostStatus['disk'] {
+  let latest: HostStatus['disk'] = null;
+  let isSampling = false;
+  async function sample(): Promise<void> {
+    isSampling = true;
+    const stats = await statfs(directory).catch(() => null);
+    latest = stats && { freeBytes: stats.bavail * stats.bsize, totalBytes: stats.blocks * stats.bsize };
+    isSampling = false;
+  }
+  return () => {
+    if (!isSampling) void sample();
+    return latest;
+  };
+}

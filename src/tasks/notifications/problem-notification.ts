@@ -1,0 +1,25 @@
+import { type ProblemChanges, toProblemJson } from '../cluster/problems.ts';
+import type { TaskDefinition } from '../task.ts';
+import { buildNotificationTask, type NotificationRecipient } from './notification.ts';
+import { formatLines } from './outage-notification.ts';
+
+/** Builds one notification for all cluster problems that have started or ended. */
+export function buildProblemNotification(
+  { started, resolved }: ProblemChanges,
+  recipient: NotificationRecipient,
+  clusterId: string,
+  atMs: number,
+): TaskDefinition {
+  const text = [
+    ...formatLines(started, 'started', (one) => `xcron problem: ${one.text}`),
+    ...formatLines(resolved, 'resolved', (one) => `xcron problem resolved: ${one.text}`),
+  ].join('\n');
+  const body = {
+    type: 'problems.changed',
+    text,
+    cluster_id: clusterId,
+    started: started.map(toProblemJson),
+    resolved: resolved.map(toProblemJson),
+  };
+  return buildNotificationTask(recipient, { name: 'cluster problems', tags: [], body, text, atMs });
+}
