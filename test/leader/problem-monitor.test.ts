@@ -43,7 +43,7 @@ async function startCluster(t: TestContext, featureLevel?: number) {
   const follower = cluster.nodes().find((node) => node !== cluster.leader());
   const notifications = () =>
     cluster.sent.map(({ request }) => {
-      const { started, resolved } = JSON.parse(request.callback.body);
+      const { started, resolved } = JSON.parse(request.body);
       return [...started.map(({ kind }) => `+${kind}`), ...resolved.map(({ kind }) => `-${kind}`)].join(' ');
     });
   return { cluster, hosts, follower, pass, restart, notifications };

@@ -23,6 +23,8 @@ import {
 import { type CertificateFiles, readCertificate } from '../../http/connections/certificates.ts';
 import type { NodeHealth } from '../../node/health.ts';
 import { findSystemTzdata, isNewerThanBundled } from '../../node/system-tzdata.ts';
+import { testDestination } from '../../recovery/backup-destination.ts';
+import { parseBackupLocation } from '../../recovery/backup-location.ts';
 import { detectSqliteVersion } from '../../recovery/offline-commands.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { escapeControlCharacters } from '../terminal.ts';
@@ -30,6 +32,7 @@ import { loadConfigurationOrReport, type NodeFlags } from './configuration.ts';
 import { getCertificateFiles } from './configuration-rules.ts';
 import { describeListenError, formatHttpUrl, probeListenAddress } from './listen-address.ts';
 import { findPathMistake } from './new-node-checks.ts';
+import { createBackupDestination } from './scheduled-backups.ts';
 import type { SettingValues } from './settings.ts';
 
 interface CheckResult {
@@ -87,6 +90,7 @@ export async function runDoctor(flags: NodeFlags, { terminal, environment }: Com
     await checkClock(),
     checkTimeZones(environment),
     ...(certificate === null ? [] : [checkCertificate(certificate)]),
+    ...(await checkBackups(configuration.values, environment)),
     ...(await checkPort(configuration.values)),
   ];
   for (const { name, verdict, message } of results) {
@@ -133,6 +137,22 @@ function checkDirectory(dataDir: string): CheckResult {
   } catch (error) {
     return failed(`${directory} cannot be written: ${error instanceof Error ? error.message : String(error)}`);
   }
+}
+
+const BACKUP_TEST_TIMEOUT_MS = 60_000;
+
+async function checkBackups(
+  values: SettingValues,
+  environment: CommandContext['environment'],
+): Promise<readonly CheckResult[]> {
+  const location = values.backupTo === null ? null : parseBackupLocation(values.backupTo);
+  // A directory that this command created could belong to another user than the node's.
+  const backupTo = location?.kind === 'path' ? findExistingAncestor(resolve(location.path)) : values.backupTo;
+  const destination = createBackupDestination({ ...values, backupTo }, environment);
+  if (destination === null) return [];
+  const tested = await testDestination(destination, AbortSignal.timeout(BACKUP_TEST_TIMEOUT_MS));
+  if (!tested.ok) return [checkResult('backups', 'failed', tested.error, EXIT_CODES.storage)];
+  return [checkResult('backups', 'ok', `a test file in ${backupTo} was written, read and deleted`)];
 }
 
 const SECRETS_SHOWN_MAX = 20;

@@ -3,6 +3,7 @@ import type { Logger } from 'pino';
 import { systemClock } from '../../base/clock.ts';
 import type { SchedulerNode } from '../../node/api.ts';
 import { createBackupBucket } from '../../recovery/backup-bucket.ts';
+import type { BackupDestination } from '../../recovery/backup-destination.ts';
 import { createBackupDirectory } from '../../recovery/backup-directory.ts';
 import { parseBackupLocation } from '../../recovery/backup-location.ts';
 import { BackupScheduler } from '../../recovery/backup-scheduler.ts';
@@ -15,9 +16,8 @@ export function createScheduledBackups(
   environment: Readonly<Record<string, string | undefined>>,
   log: Logger,
 ): BackupScheduler | null {
-  const location = values.backupTo === null ? null : parseBackupLocation(values.backupTo);
-  if (location === null) return null;
-  const { backupS3Endpoint: endpoint, backupS3Region: region, backupS3Addressing: addressing } = values;
+  const destination = createBackupDestination(values, environment);
+  if (destination === null) return null;
   return new BackupScheduler({
     source: {
       leadership() {
@@ -28,17 +28,7 @@ export function createScheduledBackups(
         !node.status().schedulingPaused && Object.values(node.metrics().counts.tasks).some((count) => count > 0),
       open: () => node.stageBackup(),
     },
-    destination:
-      location.kind === 'path'
-        ? createBackupDirectory(resolve(location.path))
-        : createBackupBucket({
-            bucket: location.bucket,
-            prefix: location.key,
-            endpoint,
-            region,
-            addressing,
-            environment,
-          }),
+    destination,
     intervalMs: values.backupInterval,
     keep: values.backupKeep,
     clock: systemClock,
@@ -48,4 +38,16 @@ export function createScheduledBackups(
       rotationFailed: (why) => log.warn({ why }, 'old backups could not be deleted'),
     },
   });
+}
+
+export function createBackupDestination(
+  values: SettingValues,
+  environment: Readonly<Record<string, string | undefined>>,
+): BackupDestination | null {
+  const location = values.backupTo === null ? null : parseBackupLocation(values.backupTo);
+  if (location === null) return null;
+  if (location.kind === 'path') return createBackupDirectory(resolve(location.path));
+  const { backupS3Endpoint: endpoint, backupS3Region: region, backupS3Addressing: addressing } = values;
+  const { bucket, key: prefix } = location;
+  return createBackupBucket({ bucket, prefix, endpoint, region, addressing, environment });
 }
