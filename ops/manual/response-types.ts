@@ -37,6 +37,7 @@ const CLIENT_TYPES = {
   BulkWriteResult: 'writeTasks.items[] -task',
   BulkActionResult: 'pauseTasks -next_cursor',
   Incident: 'readHealth.incidents[]',
+  ClusterProblem: 'readHealth.problems[]',
   HealthReport: 'readHealth',
   Changed: 'setTarget',
   Calendar: 'getCalendar',

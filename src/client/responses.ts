@@ -778,6 +778,17 @@ export interface Incident {
   readonly tasks: readonly NamedTask[];
 }
 
+export interface ClusterProblem {
+  /** Such as `backup_failing`. Later versions can add kinds. */
+  readonly kind: string;
+  /** The node or the calendar. Null for backups. */
+  readonly subject: string | null;
+  /** A description for an operator. */
+  readonly text: string;
+  /** When the problem was first detected. */
+  readonly since: string;
+}
+
 export interface HealthReport {
   readonly tasks: {
     /** All tasks, including finished ones, but without notification tasks. */
@@ -796,16 +807,7 @@ export interface HealthReport {
   /** Worst first. A task that is overdue, or whose heartbeats have stopped, can be part of several. */
   readonly incidents: readonly Incident[];
   /** The cluster problems, oldest first. Absent for a scoped token, and below feature level 11. */
-  readonly problems?: readonly {
-    /** Such as `backup_failing`. Later versions can add kinds. */
-    readonly kind: string;
-    /** The node or the calendar. Null for backups. */
-    readonly subject: string | null;
-    /** A description for an operator. */
-    readonly text: string;
-    /** When the problem was first detected. */
-    readonly since: string;
-  }[];
+  readonly problems?: readonly ClusterProblem[];
   /**
    * True if there are more than 100 incidents, or if the cluster has more than 5000 tasks in one of the first three
    * states. Their counts are then lower bounds.

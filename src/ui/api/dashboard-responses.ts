@@ -1,6 +1,6 @@
 // Generated from the API schemas by ops/manual/response-types.ts. Do not edit: run `npm run manual`.
 
-import type { BulkActionResult, FailureCause, ItemError, NamedTask } from '../../client/responses.ts';
+import type { BulkActionResult, ClusterProblem, FailureCause, ItemError, NamedTask } from '../../client/responses.ts';
 
 export interface BackfillResponse {
   /** Number of due times that have not run yet. */
@@ -100,16 +100,7 @@ export interface ClusterResponse {
   /** Problems that an operator should know about, although the node works. */
   readonly warnings?: readonly string[];
   /** The cluster problems, oldest first. Absent for a scoped token, and below feature level 11. */
-  readonly problems?: readonly {
-    /** Such as `backup_failing`. Later versions can add kinds. */
-    readonly kind: string;
-    /** The node or the calendar. Null for backups. */
-    readonly subject: string | null;
-    /** A description for an operator. */
-    readonly text: string;
-    /** When the problem was first detected. */
-    readonly since: string;
-  }[];
+  readonly problems?: readonly ClusterProblem[];
   /** Its Raft role, such as `leader`. */
   readonly role: string;
   /** The current Raft term. Each election begins a new one. */
