@@ -1,10 +1,9 @@
-import type { PeerStatusTracker } from '../cluster/status.ts';
-import type { CalendarUsageTracker } from '../observability/calendar-usage.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import { memberIdOf } from '../raft/quorum.ts';
 import type { Member, MemberId } from '../raft/types.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
+import type { HostStatus, PeerStatus } from '../rpc/messages.ts';
 import { type ProblemCheck, reconcileProblems } from '../tasks/cluster/problems.ts';
 import type { TaskEvent } from '../tasks/evolve/event.ts';
 import type { Precondition } from '../tasks/log/entry.ts';
@@ -17,9 +16,9 @@ import type { LeaderService } from './service-runner.ts';
 
 interface ProblemMonitorOptions extends Pick<NodeContext, 'identity' | 'core' | 'meta' | 'replica' | 'clock'> {
   readonly recipient: NotificationRecipient | null;
-  readonly peerStatuses: Pick<PeerStatusTracker, 'get' | 'hostOf'>;
+  readonly peerStatuses: { get(member: MemberId): PeerStatus; hostOf(member: MemberId): HostStatus | null };
   readonly isAlive: (peer: MemberId) => boolean;
-  readonly calendarUsage: Pick<CalendarUsageTracker, 'listUsed' | 'stateOf'>;
+  readonly calendarUsage: { listUsed(): Promise<unknown>; stateOf(name: string): 'used' | 'unused' | 'scanning' };
   readonly checkBackups: (() => readonly ProblemCheck[] | null) | undefined;
   readonly taskIdAt: (nowMs: number) => TaskId;
 }
