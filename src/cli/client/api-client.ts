@@ -253,7 +253,8 @@ function interpretResponse(
   if (status === 401) {
     return { ...createFailure(EXIT_CODES.refused, `${message}\n${TOKEN_HINT}`), affectsAllRequests: true };
   }
-  if (status === 403) return { ...createFailure(EXIT_CODES.refused, message), affectsAllRequests: true };
+  if (status === 403)
+    return { ...createFailure(EXIT_CODES.refused, message), code: problem.code, affectsAllRequests: true };
   if (status === 503) return createFailure(EXIT_CODES.unavailable, message, retryAfterMs(response));
   if (status === 504) return createFailure(EXIT_CODES.unknown, isWrite ? formatUnknownOutcome(message) : message, 0);
   if (status >= 500) return createFailure(isWrite ? EXIT_CODES.unknown : EXIT_CODES.unavailable, message);

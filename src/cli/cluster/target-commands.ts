@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { addServerOptions, openClient, printFailure, type ServerOptions } from '../client/server-options.ts';
-import { getJsonField, getStringField, readPage } from '../client/task-responses.ts';
+import { getArrayField, getJsonField, getStringField, readPage } from '../client/task-responses.ts';
 import { formatTable } from '../table.ts';
 import { escapeControlCharacters } from '../terminal.ts';
 import { type ClusterOptions, runAdminOperation } from './cluster-commands.ts';
@@ -71,10 +71,15 @@ interface TargetOptions extends ServerOptions {
 
 async function listTargets(options: TargetOptions, context: CommandContext): Promise<ExitCode> {
   const { terminal } = context;
-  const response = await openClient(options, context)?.send({ method: 'GET', path: '/v1/targets' });
-  if (response === undefined) return EXIT_CODES.usage;
+  const client = openClient(options, context);
+  if (client == null) return EXIT_CODES.usage;
+  const all = await client.send({ method: 'GET', path: '/v1/targets' });
+  // A token with a namespace may read only the statistics, which cover its own targets.
+  const isScoped = !all.ok && all.code === 'forbidden';
+  const response = isScoped ? await client.send({ method: 'GET', path: '/v1/targets/stats' }) : all;
   if (!response.ok) return printFailure(terminal, response);
-  const { items: targets } = readPage(response.json);
+  const { items } = readPage(response.json);
+  const targets = isScoped ? items.flatMap(expandOutages) : items;
   const lines = formatTables(
     targets,
     getJsonField(response.json, 'overflow'),
@@ -85,8 +90,16 @@ async function listTargets(options: TargetOptions, context: CommandContext): Pro
   else if (lines.length === 0)
     terminal.err('no runs are waiting for a target, and no target has its own concurrency limit or a health check');
   else for (const line of lines) terminal.out(line);
-  if (getJsonField(response.json, 'more') === true) terminal.err(`showing the first ${targets.length}; there are more`);
+  if (getJsonField(response.json, 'more') === true || getJsonField(response.json, 'complete') === false)
+    terminal.err(`showing the first ${targets.length}; there are more`);
   return EXIT_CODES.done;
+}
+
+/** The statistics nest the outages in their target, whereas the table has a row for each route that is down. */
+function expandOutages(stats: unknown): readonly unknown[] {
+  const outages = getArrayField(stats, 'outages');
+  const own = outages.find((outage) => getStringField(outage, 'target') === getStringField(stats, 'target'));
+  return [Object.assign({}, stats, own), ...outages.filter((outage) => outage !== own)];
 }
 
 const COLUMNS = ['TARGET', 'STATE', 'SINCE', 'REASON', 'WAITING', 'OLDEST', 'CONCURRENCY', 'CONNECTED', 'QUEUED'];

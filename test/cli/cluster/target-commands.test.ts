@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EXIT_CODES } from '../../../src/cli/action.ts';
+import { serveCluster } from '../../support/served-cluster.ts';
 import { runCliInProcess, startFakeNode } from '../cli-harness.ts';
 
 test('target set sends --concurrency as a number, or as null for "default"', async (t) => {
@@ -121,4 +122,27 @@ test('target list prints the health checks in their own table', async (t) => {
   const { out, err } = await runCliInProcess(['target', 'list', '--server', node.url]);
   assert.match(out, /^PREFIX +HEALTH CHECK\nhttps:\/\/api\.example\/billing +https:\/\/api\.example\/up$/);
   assert.equal(err, '');
+});
+
+test('target list shows a tenant the targets of its own namespace only', async (t) => {
+  const operator = 'the-token-of-the-operator';
+  const { request, clock, stop } = await serveCluster(['n1'], Date.UTC(2027, 0, 1), operator);
+  t.after(stop);
+  const as = (token: string) => ({ headers: { authorization: `Bearer ${token}` } });
+  const post = (path: string, json: object) => request('POST', path, { json, ...as(operator) });
+  for (const namespace of ['shop', 'billing'])
+    await post(`/v1/namespaces/${namespace}/tasks`, { schedule: 'now', callback: { url: 'xcron://mail/send' } });
+  const { token } = (await post('/v1/tokens', { name: 'shop', role: 'viewer', namespace: 'shop' })).json;
+  await clock.advance(10_000);
+  // The node runs in virtual time, so the command gets its recorded responses.
+  const all = await request('GET', '/v1/targets', as(token));
+  const stats = await request('GET', '/v1/targets/stats', as(token));
+  const node = await startFakeNode(t, ({ url }) => {
+    const { status, text } = url === '/v1/targets/stats' ? stats : all;
+    return { status, body: text };
+  });
+  const { code, out, err } = await runCliInProcess(['target', 'list', '--server', node.url]);
+  assert.equal(code, 0, err);
+  assert.match(out, /^xcron:\/\/mail\.shop +down +2027\S+ +not_connected /m);
+  assert.doesNotMatch(out, /billing/);
 });
