@@ -159,3 +159,18 @@ test('a job that misses its poll while a rate limit starts does not wait for the
     received += (await poll({ take: 1, waitMs: 5_000 })).jobs.length;
   assert.equal(received, 1);
 });
+
+for (const hasFailover of [false, true])
+  test(`a lease has no effect in another namespace${hasFailover ? ', after a failover' : ''}`, async (t) => {
+    const { create, take, poll, toResult, readRun, loseLeader } = await start(t);
+    const id = await create({ timeout: '60s' });
+    const job = await take();
+    if (hasFailover) await loseLeader();
+    const before = await readRun(id);
+    for (const report of [{ results: [toResult(job)] }, { released: [job.lease] }, { running: [job.lease] }]) {
+      await poll({ receiver: 'mail.shop', ...report });
+      assert.deepEqual(await readRun(id), before);
+    }
+    await poll({ results: [toResult(job)] });
+    assert.equal((await readRun(id)).state, 'succeeded');
+  });
