@@ -199,3 +199,13 @@ test('a notification uses its configured headers, and the chat format sends one 
     /Task report may have failed: it is unknown whether .*node_lost/,
   );
 });
+
+test('a chat message names the namespace of its task', () => {
+  const given = createMinutelyTask({
+    onFailure: { url: NOTIFY_URL, format: 'chat' },
+    name: 'Report',
+    namespace: 'shop',
+  });
+  const notification = given.state.task(given.fire(responseOutcome(400)) ?? ('0' as TaskId));
+  assert.match(notification?.definition.callback.body ?? '', /"Task Report in namespace shop has failed/);
+});

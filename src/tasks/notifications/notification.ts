@@ -267,7 +267,8 @@ function textOf(
   end: RunEndEvent,
   { isRecovery }: NotificationRequest,
 ): string {
-  const task = `Task ${definition.name ?? definition.key ?? taskId}`;
+  const namespace = definition.namespace === undefined ? '' : ` in namespace ${definition.namespace}`;
+  const task = `Task ${definition.name ?? definition.key ?? taskId}${namespace}`;
   if (end.type === 'ExecutionSucceeded') return `${task} ${isRecovery === true ? 'has recovered' : 'has succeeded'}`;
   if (end.type === 'SuccessMissed')
     return `${task} has not succeeded ${formatSuccessDeadline(definition.expect)}${state === 'paused' ? ': it is paused' : ''}`;

@@ -40,7 +40,9 @@ export function buildBacklogNotification(
   nowMs: number,
 ): TaskDefinition {
   const longest = formatRoundedDuration(nowMs - oldestDueAtMs);
-  const runs = waiting === 1 ? `1 run has waited ${longest}` : `${waiting} runs have waited up to ${longest}`;
+  const where = labels.namespace === undefined ? '' : ` in namespace ${labels.namespace}`;
+  const runs =
+    waiting === 1 ? `1 run${where} has waited ${longest}` : `${waiting} runs${where} have waited up to ${longest}`;
   const text = `${runs} for ${nameOf(target)}, which ${formatDownSince(target, nowMs)}`;
   const oldest = toIsoString(oldestDueAtMs);
   const body = { type: 'execution.waiting', text, ...toOutageJson(target), waiting, oldest_scheduled_at: oldest };
