@@ -73,7 +73,7 @@ tests:
       - { series: 'xcron_fsync_seconds_bucket{job="xcron",instance="n1",le="0.25"}', values: "0+120x60" }
       - { series: 'xcron_fsync_seconds_bucket{job="xcron",instance="n1",le="+Inf"}', values: "0+120x60" }
       - { series: 'xcron_log_bytes{job="xcron",instance="n1"}', values: "2e9+0x60" }
-      - { series: 'xcron_disk_free_bytes{job="xcron",instance="n1"}', values: "5e8+0x60" }
+      - { series: 'xcron_disk_free_bytes{job="xcron",instance="n1"}', values: "1e8+0x60" }
       - { series: 'xcron_certificate_expires_timestamp_seconds{job="xcron",instance="n1"}', values: "6e5+0x60" }
       # Two nodes report a calendar with 60 days left, which is one alert. The other calendar has expired.
       - { series: 'xcron_calendar_last_day_timestamp_seconds{job="xcron",instance="n1",calendar="office"}', values: "5184000+0x60" }
@@ -121,6 +121,7 @@ tests:
   - name: backups that stop raise an alert after two intervals, until one succeeds
     interval: 1m
     input_series:
+      - { series: 'up{job="xcron",instance="n1"}', values: "1+0x60" }
       - { series: 'xcron_backup_last_success_timestamp_seconds{job="xcron",instance="n1"}', values: "600+0x54 3300+0x5" }
       - { series: 'xcron_backup_interval_seconds{job="xcron",instance="n1"}', values: "600+0x60" }
     promql_expr_test:
@@ -131,6 +132,7 @@ tests:
   - name: a slow or recovering target opens a ticket, and an intended delay raises no queue alert
     interval: 1m
     input_series:
+      - { series: 'up{job="xcron",instance="n1"}', values: "1+0x60" }
       - { series: 'xcron_queue_oldest_age_seconds{job="xcron",instance="n1",target="https://slow.example",kind="first_attempt",blocked_by="target_concurrency"}', values: "0+60x60" }
       - { series: 'xcron_queue_oldest_age_seconds{job="xcron",instance="n1",target="https://recovering.example",kind="circuit_breaker",blocked_by="none"}', values: "3600+0x60" }
       - { series: 'xcron_queue_oldest_age_seconds{job="xcron",instance="n1",target="https://rate.example",kind="first_attempt",blocked_by="rate_limit"}', values: "0+60x60" }
@@ -144,3 +146,92 @@ tests:
         exp_samples:
           - { labels: '{alertname="XcronQueueBehind",severity="ticket",target="https://slow.example"}', value: 1 }
           - { labels: '{alertname="XcronQueueBehind",severity="ticket",target="https://recovering.example"}', value: 1 }
+
+  - name: the only pod pages while it is Pending, but not during a restart
+    interval: 1m
+    input_series:
+      - { series: 'up{job="xcron",instance="n1"}', values: "1+0x4 stale 1+0x4 stale _x20 1+0x9" }
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 5m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 14m
+        exp_samples:
+          - { labels: '{alertname="XcronAbsent"}', value: 1 }
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 35m
+        exp_samples: []
+
+  - name: a member without a scrape target pages, and one that is down pages only once
+    interval: 1m
+    input_series:
+      - { series: 'up{job="xcron",instance="n1"}', values: "1+0x60" }
+      - { series: 'xcron_members{job="xcron",instance="n1"}', values: "3+0x60" }
+      - { series: 'up{job="xcron",instance="n2"}', values: "1+0x60" }
+      - { series: 'up{job="xcron",instance="n3"}', values: "1+0x9 stale _x19 0+0x30" }
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 15m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 25m
+        exp_samples:
+          - { labels: '{alertname="XcronMemberAbsent"}', value: 1 }
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 50m
+        exp_samples:
+          - { labels: '{alertname="XcronNodeDown",instance="n3"}', value: 1 }
+
+  - name: the sizes of docs/sizing.md raise no alert, and the thresholds grow with the state
+    interval: 1m
+    input_series:
+      - { series: 'up{job="xcron",instance="n1"}', values: "1+0x60" }
+      - { series: 'xcron_state_bytes{job="xcron",instance="smallest"}', values: "2e8+0x60" }
+      - { series: 'xcron_log_bytes{job="xcron",instance="smallest"}', values: "64e6+0x60" }
+      - { series: 'xcron_disk_free_bytes{job="xcron",instance="smallest"}', values: "4e8+0x60" }
+      - { series: 'xcron_state_bytes{job="xcron",instance="million"}', values: "9e9+0x60" }
+      - { series: 'xcron_log_bytes{job="xcron",instance="million"}', values: "2.25e9+0x60" }
+      - { series: 'xcron_disk_free_bytes{job="xcron",instance="million"}', values: "15e9+0x60" }
+      - { series: 'xcron_state_bytes{job="xcron",instance="tight"}', values: "9e9+0x60" }
+      - { series: 'xcron_log_bytes{job="xcron",instance="tight"}', values: "5e9+0x60" }
+      - { series: 'xcron_disk_free_bytes{job="xcron",instance="tight"}', values: "8e9+0x60" }
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 50m
+        exp_samples:
+          - { labels: '{alertname="XcronDiskFillsUp",instance="tight"}', value: 1 }
+          - { labels: '{alertname="XcronLogNotCompacted",instance="tight"}', value: 1 }
+
+  - name: a backlog at its quota raises no alert, and hides no other backlog
+    interval: 1m
+    input_series:
+      - { series: 'up{job="xcron",instance="n1"}', values: "1+0x60" }
+      - { series: 'xcron_parked{job="xcron",instance="n1"}', values: "5000+0x30 7000+0x30" }
+      - { series: 'xcron_queue_depth{job="xcron",instance="n1",target="https://api.example",task_namespace="mail"}', values: "5000+0x60" }
+      - { series: 'xcron_queue_oldest_age_seconds{job="xcron",instance="n1",target="https://api.example",task_namespace="mail",blocked_by="namespace_quota"}', values: "0+60x60" }
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 30m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 50m
+        exp_samples:
+          - { labels: '{alertname="XcronWorkWaitsForTargets"}', value: 1 }
+
+  - name: a stopped worker pages only once it has jobs that are not paused
+    interval: 1m
+    input_series:
+      - { series: 'up{job="xcron",instance="n1"}', values: "1+0x60" }
+      - { series: 'xcron_worker_slots{job="xcron",instance="n1",worker="mail",task_namespace="shop"}', values: "0+0x60" }
+      - { series: 'xcron_worker_queue_oldest_age_seconds{job="xcron",instance="n1",worker="mail",task_namespace="shop"}', values: "0+60x60" }
+      - { series: 'xcron_queue_oldest_age_seconds{job="xcron",instance="n1",target="xcron://mail.shop",task_namespace="shop",blocked_by="no_sender"}', values: "0+60x60" }
+      - { series: 'xcron_queue_oldest_age_seconds{job="xcron",instance="n1",target="xcron://mail.shop",task_namespace="shop",blocked_by="target_down"}', values: "_x30 0+60x30" }
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 25m
+        exp_samples: []
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 50m
+        exp_samples:
+          - { labels: '{alertname="XcronWorkersMissing"}', value: 1 }

@@ -11,6 +11,24 @@ groups:
           summary: "{{ $labels.instance }} is down"
           description: "Read the node's last log line, fix the cause and start it. After exit code 70 or 74, it is not restarted automatically. In a cluster, other nodes take over its runs."
 
+      - alert: XcronAbsent
+        # A Pending pod has no address, so it is not a scrape target and `up` has no series for it.
+        expr: absent(up{job="xcron"})
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "Prometheus finds no node of {{ $labels.job }}"
+          description: "Check whether the pods are Pending or wait for their volumes. If they are running, check the scrape configuration."
+
+      - alert: XcronMemberAbsent
+        expr: max by (job) (xcron_members{job="xcron"}) - count by (job) (up{job="xcron"}) > 0
+        # The other members keep working, and a pod may need a few minutes to move to another host.
+        for: 10m
+        labels: { severity: page }
+        annotations:
+          summary: "Prometheus does not find {{ $value }} of the members of {{ $labels.job }}"
+          description: "Compare `xcron cluster status` with the scrape targets. Start the missing member, add it to the scrape job, or remove it from the cluster."
+
       - alert: XcronNotReady
         expr: xcron_ready{job="xcron"} == 0
         # Replaying a long log at startup takes a few seconds.
@@ -44,6 +62,7 @@ groups:
           description: "Read the node's log for the cause of each exit."
 
       - alert: XcronFiresLate
+        # The histogram omits runs that were delayed on purpose, such as by a quota, a limit or a pause.
         expr: histogram_quantile(0.99, sum by (job, le) (rate(xcron_lateness_seconds_bucket{job="xcron"}[5m]))) > 1
         for: 5m
         labels: { severity: page }
@@ -52,7 +71,13 @@ groups:
           description: "If `xcron_parked` is high, find the slow targets with `xcron target list`. Otherwise, check `xcron_fsync_seconds` and `xcron_loop_lag_seconds`."
 
       - alert: XcronWorkWaitsForTargets
-        expr: sum by (job) (xcron_parked{job="xcron"}) > 1000
+        # `xcron_parked` also counts the runs that a limit, a quota or a pause holds.
+        expr: |
+          sum by (job) (
+            xcron_parked{job="xcron"}
+              or -xcron_queue_depth{job="xcron"} and ignoring (blocked_by)
+                xcron_queue_oldest_age_seconds{job="xcron",blocked_by=~"rate_limit|limit_concurrency|namespace_quota|no_sender"}
+          ) > 1000
         for: 15m
         labels: { severity: ticket }
         annotations:
@@ -89,10 +114,15 @@ groups:
           description: "Run `xcron target list` for the reason, and restore the target. Then `xcron target retry URL` sends the waiting runs immediately."
 
       - alert: XcronWorkersMissing
-        # XcronQueueBehind covers workers that are connected but too slow.
+        # XcronQueueBehind covers workers that are connected but too slow. Workers may be stopped while all their queues are paused.
         expr: |
           max by (job, worker, task_namespace) (
             xcron_worker_queue_oldest_age_seconds{job="xcron"} > 60 and xcron_worker_slots{job="xcron"} == 0
+          )
+          unless on (job, worker, task_namespace) (
+            label_replace(xcron_queue_oldest_age_seconds{job="xcron",blocked_by="no_sender"}, "worker", "$1", "target", "xcron://([a-z0-9-]+).*")
+              unless on (job, worker, task_namespace)
+            label_replace(xcron_queue_oldest_age_seconds{job="xcron",blocked_by!="no_sender"}, "worker", "$1", "target", "xcron://([a-z0-9-]+).*")
           )
         for: 5m
         labels: { severity: page }
@@ -136,8 +166,8 @@ groups:
           description: "Measure the disk with `xcron doctor`, and move the data directory to a faster one. Slow flushes delay every write and can cause elections."
 
       - alert: XcronLogNotCompacted
-        # The log is normally compacted at 64 MiB, or at half the size of the state.
-        expr: xcron_log_bytes{job="xcron"} > 1e9
+        # The log is normally compacted at 64 MiB, or at a quarter of the size of the state.
+        expr: xcron_log_bytes{job="xcron"} > 1e9 unless xcron_log_bytes{job="xcron"} < xcron_state_bytes{job="xcron"} / 2
         for: 30m
         labels: { severity: ticket }
         annotations:
@@ -145,8 +175,10 @@ groups:
           description: "Check the node's log for postponed compactions. Free enough disk space for a copy of the state."
 
       - alert: XcronDiskFillsUp
+        # A compaction or a backup needs space for a copy of the state.
         expr: |
-          xcron_disk_free_bytes{job="xcron"} < 1e9
+          xcron_disk_free_bytes{job="xcron"} < 2e8
+            or xcron_disk_free_bytes{job="xcron"} < xcron_state_bytes{job="xcron"}
             or predict_linear(xcron_disk_free_bytes{job="xcron"}[6h], 24 * 3600) < 0
         for: 15m
         labels: { severity: page }
@@ -198,7 +230,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "p99 event loop lag on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
-          description: "Check for a saturated CPU core, a stalling disk or swapping. A lag of 0.4 s or more causes elections."
+          description: "Check for a saturated CPU core, a stalling disk or swapping. A lag above `--election-timeout` (0.4 s by default) causes elections."
 
       - alert: XcronMemoryGrows
         expr: process_resident_memory_bytes{job="xcron"} > 1e9
@@ -206,4 +238,4 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanize1024 }}B of memory"
-          description: "Restart the node if memory keeps growing, and report it as a bug. A node with a million tasks needs about 300 MB."
+          description: "Restart the node if memory keeps growing, and report it as a bug. A node with a million tasks needs less than 512 MB."

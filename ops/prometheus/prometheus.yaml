@@ -8,7 +8,7 @@ rule_files:
 
 scrape_configs:
   - job_name: xcron
-    # /metrics requires the API token if the node has one. Otherwise, omit this setting.
+    # The value of XCRON_METRICS_TOKEN, which reads only /metrics. Omit this setting if the node has no API token.
     authorization:
       credentials_file: /etc/prometheus/xcron-token
     static_configs:

@@ -101,6 +101,8 @@ export interface NodeDeps extends NodeSettings {
   readonly events: NodeEvents;
   /** Compacts the log. Called periodically while the node runs. */
   readonly compact: LogCompactor;
+  /** The size of the state file. Absent if the state is in memory. */
+  readonly stateBytes?: () => number;
   /** The delay before the first log compaction, and before the first retention pass of a term. Defaults to the housekeeping interval. */
   readonly firstHousekeepingMs?: number;
   readonly backUp: OnlineBackup;

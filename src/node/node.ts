@@ -130,6 +130,7 @@ export class Node implements SchedulerNode {
     const { log, projection, sender, transport } = this.#deps;
     const { replica, health, stateRepair, scheduler, dispatcher } = this.#node;
     return collectMetrics({
+      stateBytes: this.#deps.stateBytes?.() ?? 0,
       log,
       projection,
       sender,

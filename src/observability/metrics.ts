@@ -36,6 +36,8 @@ export interface NodeMetrics {
   readonly parked: number;
   readonly dueInMemory: number;
   readonly logBytes: number;
+  readonly stateBytes: number;
+  readonly members: number;
   readonly term: Term;
   readonly commitIndex: LogIndex;
   readonly appliedIndex: LogIndex;
@@ -66,7 +68,9 @@ export function collectMetrics({
   health,
   feed,
   stateRepair,
+  stateBytes,
 }: {
+  readonly stateBytes: number;
   readonly log: LogStore;
   readonly projection: Projection;
   readonly sender: Sender;
@@ -97,6 +101,8 @@ export function collectMetrics({
     parked: scheduler.parked,
     dueInMemory: scheduler.dueInMemory,
     logBytes: log.sizeBytes,
+    stateBytes,
+    members: new Set(core.configuration.members.map(({ nodeId }) => nodeId)).size,
     term: core.role.context.term,
     commitIndex: core.commitIndex,
     appliedIndex: replica.appliedIndex,
@@ -130,6 +136,8 @@ export const createEmptyMetrics = (transport: TransportCounts): NodeMetrics => (
   parked: 0,
   dueInMemory: 0,
   logBytes: 0,
+  stateBytes: 0,
+  members: 0,
   term: 0,
   commitIndex: 0,
   appliedIndex: 0,

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { measureLatenessMs } from '../../src/delivery/lateness.ts';
 import type { RaftCore } from '../../src/raft/core.ts';
 import { IDLE_HEARTBEAT_FACTOR } from '../../src/raft/limits.ts';
 import { WAIT_SEGMENTS_MAX } from '../../src/scheduler/limits.ts';
@@ -179,4 +180,20 @@ test('only the time that is known to have had no leader counts as no_leader', ()
   const tracker = new WaitTracker();
   tracker.recordNoLeader(START_MS + 3_000, START_MS + 5_000);
   assert.deepEqual(tracker.collect(task, undefined, START_MS + 1_000, START_MS + 6_000), [['no_leader', 2_000]]);
+});
+
+test('a wait for a quota is not lateness, although a failover leaves most of it unrecorded', () => {
+  const world = createWorld();
+  world.setQuota('mail', { inFlight: 1 });
+  const taskIds = [1, 2].map(() => world.create({ ...dueAt(1), namespace: 'mail' }));
+  world.at(31 * SECOND_MS, () => world.lead(1));
+  world.advance(50 * SECOND_MS);
+  const measure = (id: TaskId) =>
+    measureLatenessMs(
+      world.state.task(id) as Task,
+      world.state.execution(id, 1) as Execution,
+      [],
+      START_MS + 50 * SECOND_MS,
+    );
+  assert.deepEqual(taskIds.map(measure), [49 * SECOND_MS, null]);
 });

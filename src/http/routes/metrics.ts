@@ -94,6 +94,8 @@ const METRIC_DEFINITIONS: readonly MetricDefinition[] = [
   ['xcron_parked', 'gauge', 'Due runs that are waiting for their target.', (m) => singleSample(m.parked)],
   ['xcron_due_in_memory', 'gauge', 'Due times held in memory.', (m) => singleSample(m.dueInMemory)],
   ['xcron_log_bytes', 'gauge', 'Size of the log on disk.', (m) => singleSample(m.logBytes)],
+  ['xcron_state_bytes', 'gauge', 'Size of the state file.', (m) => singleSample(m.stateBytes)],
+  ['xcron_members', 'gauge', 'Members of the cluster, reachable or not.', (m) => singleSample(m.members)],
   ['xcron_term', 'gauge', 'Current term.', (m) => singleSample(m.term)],
   ['xcron_commit_index', 'gauge', 'Newest committed entry.', (m) => singleSample(m.commitIndex)],
   ['xcron_applied_index', 'gauge', 'Newest applied entry.', (m) => singleSample(m.appliedIndex)],
@@ -176,7 +178,7 @@ const METRIC_DEFINITIONS: readonly MetricDefinition[] = [
   [
     'xcron_lateness_seconds',
     'histogram',
-    'Delay between the due time and the sending of an attempt.',
+    'Delay between the due time and the sending of a first attempt, unless the delay was intended.',
     (m) => histogramSamples('xcron_lateness_seconds', m.latenessSeconds),
   ],
   [

@@ -179,6 +179,7 @@ function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, tra
   });
   const snapshots = createFileSnapshotStore({ directory, projection, log, clock, group: RAFT_GROUP_ID });
   const journal = new JournalFile(journalPath(path), identity.nodeId, (error) => events.journalFailed?.(error));
+  const stateBytes = (): number => (existsSync(state) ? statSync(state).size : 0);
   const node = new Node({
     ...options,
     identity,
@@ -201,8 +202,9 @@ function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, tra
       snapshotFile: snapshotPath(path),
       clock,
       onPostponed: (error) => events.compactionPostponed(error),
-      stateBytes: () => (existsSync(state) ? statSync(state).size : 0),
+      stateBytes,
     }),
+    stateBytes,
     firstHousekeepingMs: HOUSEKEEPING_INITIAL_DELAY_MS,
     backUp: createOnlineBackup({ directory, log, projection, clock }),
     stageBackup: createBackupStager({ directory, log, projection, clock }),

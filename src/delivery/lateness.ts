@@ -1,0 +1,30 @@
+import type { Execution } from '../tasks/execution.ts';
+import type { StoredWait, WaitReason } from '../tasks/runs/waits.ts';
+import type { Task } from '../tasks/task.ts';
+
+/** The waits that mean a lack of capacity or availability. Every other wait is intended, or has its own alert. */
+const LATE_REASONS: ReadonlySet<WaitReason> = new Set([
+  'target_concurrency',
+  'task_concurrency',
+  'node_concurrency',
+  'no_leader',
+  'no_sender',
+]);
+
+const isIntended = ([reason]: StoredWait): boolean => !LATE_REASONS.has(reason);
+
+/**
+ * Returns how late a first attempt is, or null if it was delayed on purpose. Subtracting such a wait would not do:
+ * recorded waits are lower bounds, and omit all the time under a previous leader.
+ */
+export function measureLatenessMs(
+  task: Task,
+  { trigger, attempts, scheduledAtMs }: Execution,
+  senderWaits: readonly StoredWait[] | undefined,
+  nowMs: number,
+): number | null {
+  if (trigger === 'backfill' || attempts.at(-1)?.waits?.some(isIntended) || senderWaits?.some(isIntended)) return null;
+  // A new task or schedule may name an instant in the past.
+  const definedAtMs = task.records.findLast(({ changed }) => changed?.includes('schedule'))?.atMs ?? task.createdAtMs;
+  return Math.max(0, nowMs - Math.max(scheduledAtMs, definedAtMs));
+}
