@@ -243,7 +243,7 @@ export function createApp(options: AppOptions): App {
         else fail(request, reply, refusal);
       }
     };
-    const authResult = authenticator.authenticate(request.raw);
+    const authResult = authenticator.authenticate(request.raw, route?.id);
     if (authResult instanceof Promise) void authResult.then(onAuthenticated);
     else onAuthenticated(authResult);
   };

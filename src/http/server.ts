@@ -40,6 +40,7 @@ export interface HttpServerOptions {
    * (`authenticate.ts`).
    */
   readonly token: string | null;
+  readonly metricsToken?: string | null;
   /** The TLS certificate, or null for unencrypted HTTP. */
   readonly certificate?: Certificate | null;
   /** The prefix of every path, such as `/scheduler`, for use behind a proxy that does not strip it. */
@@ -78,8 +79,8 @@ export interface HttpServer {
 }
 
 export function createHttpServer(options: HttpServerOptions): HttpServer {
-  const { node, clock, logger, token, basePath = '', hostNames = [] } = options;
-  const authenticator = createAuthenticator({ token, hostNames, tokens: () => node.tokens });
+  const { node, clock, logger, token, metricsToken = null, basePath = '', hostNames = [] } = options;
+  const authenticator = createAuthenticator({ token, metricsToken, hostNames, tokens: () => node.tokens });
   const limits = { ...CONNECTION_LIMITS, ...options.connectionLimits };
   const certificateWatcher =
     options.certificate == null

@@ -87,11 +87,15 @@ const checksumSigner: FrameSigner = {
   failureCause: 'garbled',
 };
 
-export function createFrameSigner(secret: string | null): FrameSigner {
+/** The cluster secret, or a function that returns its current value. */
+export type ClusterSecret = string | (() => string);
+
+export function createFrameSigner(secret: ClusterSecret | null): FrameSigner {
   if (secret === null) return checksumSigner;
+  const getSecret = typeof secret === 'string' ? (): string => secret : secret;
   const sign = (subject: string, content: Uint8Array): Uint8Array =>
     // A subject contains no newline, so no other combination of subject and frame produces the same bytes.
-    createHmac('sha256', secret).update(`${subject}\n`).update(content).digest();
+    createHmac('sha256', getSecret()).update(`${subject}\n`).update(content).digest();
   return {
     sign,
     verify: (subject, content, signature) => timingSafeEqual(sign(subject, content), signature),

@@ -11,7 +11,7 @@ import {
 } from './batch-codec.ts';
 import { createTransportCounts, type DropCause, getMaxPayloadWarning, type TransportCounts } from './counts.ts';
 import { DuplicateProcessDetector } from './duplicate-process.ts';
-import { createFrameSigner, type FrameSigner, packFrame } from './frame.ts';
+import { type ClusterSecret, createFrameSigner, type FrameSigner, packFrame } from './frame.ts';
 import { FrameConnection } from './frame-connection.ts';
 import { IncomingMessageValidator, isLaterPosition, type MessagePosition } from './incoming-messages.ts';
 import {
@@ -47,7 +47,7 @@ export interface NatsTransportOptions {
    */
   readonly clusterId: () => ClusterId | null;
   /** XCRON_CLUSTER_SECRET. Null means that messages are not signed. */
-  readonly secret: string | null;
+  readonly secret: ClusterSecret | null;
   readonly clock: Clock;
   readonly events: NatsConnectionEvents;
 }

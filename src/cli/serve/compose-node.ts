@@ -100,7 +100,7 @@ async function openResources(
 ): Promise<Result<ComposedNode, NodeJS.ErrnoException>> {
   const { values, certificate, log, manifest, prewarmed, environment, onInvariantViolation, restartHooks } = options;
   const { clock = systemClock } = options;
-  const peering = options.peering && (await enableCredentialReload(options.peering, log));
+  const peering = options.peering && (await enableCredentialReload(options.peering, systemClock, log));
   let node: SchedulerNode;
   let bound: BoundAddress | null = null;
   if (values.secretsDir !== null && !existsSync(values.secretsDir))
@@ -192,6 +192,7 @@ async function openResources(
     callbackRules: rules,
     receivers,
     token: values.apiToken,
+    metricsToken: values.metricsToken,
     certificate,
     connectionLimits: { keepAliveMs: values.httpKeepAliveTimeout },
     basePath: values.httpBasePath,

@@ -30,6 +30,8 @@ export function validateSettingCombinations(values: SettingValues): string[] {
         '--api-token-file FILE), or listen on 127.0.0.1, or pass --insecure-open to give full access to anyone who can reach the port',
     );
   }
+  if (values.metricsToken !== null && (apiToken === null || apiToken === values.metricsToken))
+    problems.push('metrics_token restricts nothing unless api_token is set to a different value');
   for (const [one, other] of PAIRED_SETTINGS) {
     if ((values[one] === null) !== (values[other] === null))
       problems.push(`${toTomlKey(one)} and ${toTomlKey(other)} must be set together: set both or neither`);

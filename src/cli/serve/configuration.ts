@@ -1,6 +1,11 @@
 import { resolve } from 'node:path';
 import { ok, type Result, refused } from '../../base/result.ts';
-import type { NatsConnectionConfig, NatsCredential, NatsSecretFiles } from '../../node/startup/start-node.ts';
+import type {
+  NatsConnectionConfig,
+  NatsCredential,
+  NatsSecretFiles,
+  PeeringOptions,
+} from '../../node/startup/start-node.ts';
 import { findPasteArtifact, formatNameSuggestion } from '../did-you-mean.ts';
 import { readSmallTextFile } from '../read-text-file.ts';
 import { formatTable } from '../table.ts';
@@ -295,7 +300,9 @@ export function formatConfiguration(
 export interface PeeringSettings {
   readonly access: NatsConnectionConfig;
   readonly files: NatsSecretFiles;
-  readonly secret: string | null;
+  readonly secret: PeeringOptions['secret'];
+  /** The file that the cluster secret came from. */
+  readonly secretFile: string | null;
 }
 
 export function loadPeeringSettings(
@@ -325,14 +332,15 @@ export function loadPeeringSettings(
   if (problems.length > 0) return refused(problems);
   const tls = { ...(ca === null ? {} : { ca }), ...(cert === null ? {} : { cert }), ...(key === null ? {} : { key }) };
   // A `…File` setting is not used if a source with higher precedence gives the secret itself.
-  const [secretFile = null] = (['natsPassword', 'natsToken', 'natsSeed'] as const).flatMap((name) => {
+  const findSourceFile = (name: 'natsPassword' | 'natsToken' | 'natsSeed' | 'clusterSecret'): string | null => {
     const path = values[`${name}File`];
-    return path !== null && sources[name] === escapeControlCharacters(path) ? [path] : [];
-  });
+    return path !== null && sources[name] === escapeControlCharacters(path) ? path : null;
+  };
+  const loginFile = findSourceFile('natsPassword') ?? findSourceFile('natsToken') ?? findSourceFile('natsSeed');
   const toAbsolute = (path: string | null): string | null => (path === null ? null : resolve(path));
   return ok({
     files: {
-      credential: toAbsolute(values.natsCredsFile ?? secretFile),
+      credential: toAbsolute(values.natsCredsFile ?? loginFile),
       ca: toAbsolute(values.natsCaFile),
       cert: toAbsolute(values.natsCertFile),
       key: toAbsolute(values.natsKeyFile),
@@ -344,6 +352,7 @@ export function loadPeeringSettings(
       tls: Object.keys(tls).length === 0 ? null : tls,
     },
     secret: values.clusterSecret,
+    secretFile: toAbsolute(findSourceFile('clusterSecret')),
   });
 }
 

@@ -1,11 +1,19 @@
 import { statSync } from 'node:fs';
 import type { Logger } from 'pino';
+import type { Clock } from '../../base/clock.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
 import { readSmallTextFile } from '../read-text-file.ts';
 import type { PeeringSettings } from './configuration.ts';
+import { SETTINGS } from './settings.ts';
 
-/** Makes every NATS connection of the node read its credential and certificate files before it connects. */
-export async function enableCredentialReload(peering: PeeringSettings, log: Logger): Promise<PeeringSettings> {
+const SECRET_RELOAD_INTERVAL_MS = 1_000;
+
+/** Makes the node reload its cluster secret file, and its NATS credential and certificate files at each connect. */
+export async function enableCredentialReload(
+  peering: PeeringSettings,
+  clock: Clock,
+  log: Logger,
+): Promise<PeeringSettings> {
   // Imported lazily, because a single node does not need the NATS client.
   const { CredentialReloader } = await import('../../cluster/nats-connection.ts');
   const reloader = new CredentialReloader({
@@ -14,7 +22,33 @@ export async function enableCredentialReload(peering: PeeringSettings, log: Logg
     readFile: readRegularFile,
     onUnusable: (why) => log.warn({ why }, 'a NATS credential or certificate file is unusable: keeping the old value'),
   });
-  return { ...peering, access: { ...peering.access, reload: () => reloader.reload() } };
+  const secret = createSecretReloader(peering, clock, log);
+  return { ...peering, secret, access: { ...peering.access, reload: () => reloader.reload() } };
+}
+
+/** A rolling restart cannot change the cluster secret, because the first node to restart would never become ready. */
+function createSecretReloader(
+  { secret, secretFile }: PeeringSettings,
+  clock: Clock,
+  log: Logger,
+): PeeringSettings['secret'] {
+  if (typeof secret !== 'string' || secretFile === null) return secret;
+  let current = secret;
+  let wasUsable = true;
+  let readAtMs = clock.monotonicMs();
+  return () => {
+    if (clock.monotonicMs() - readAtMs < SECRET_RELOAD_INTERVAL_MS) return current;
+    const text = readRegularFile(secretFile);
+    readAtMs = clock.monotonicMs();
+    const next = text.ok ? SETTINGS.clusterSecret.read(text.value.trim()) : null;
+    if (next === null && wasUsable) {
+      const why = `${secretFile} ${text.ok ? `must contain ${SETTINGS.clusterSecret.allowed}` : text.error}`;
+      log.warn({ why }, 'the cluster secret file is unusable: keeping the old value');
+    } else if (next !== null && next !== current) log.info('the cluster secret has changed');
+    wasUsable = next !== null;
+    current = next ?? current;
+    return current;
+  };
 }
 
 function readRegularFile(path: string): Result<string, string> {

@@ -360,6 +360,8 @@ export const SETTINGS = {
   ),
   apiToken: secret(token, 'bearer token that clients must send'),
   apiTokenFile: file('file that holds the API token'),
+  metricsToken: secret(token, 'additional bearer token that can read only /metrics, even without a leader'),
+  metricsTokenFile: file('file that holds the metrics token'),
   insecureOpen: setting(
     booleanType,
     false,

@@ -28,6 +28,8 @@ import { type ApiError, apiError, unavailableError } from '../responses/api-erro
  */
 export interface AuthenticatorOptions {
   readonly token: string | null;
+  /** Valid only for /metrics. Unlike a cluster token, it works without a leader, when alerts matter most. */
+  readonly metricsToken?: string | null;
   /** Additional names that the Host header may have if no token is set. */
   readonly hostNames: readonly string[];
   /** Returns the current verifier of cluster tokens. The verifier is replaced when the node finds its cluster. */
@@ -45,7 +47,7 @@ export interface Authenticator {
   /** Validates the request line and headers. Applies to every path. */
   validateHead(request: RequestHead): ApiError | null;
   /** Returns the caller or an error. The result is a promise only if the node must verify the token with the leader. */
-  authenticate(request: RequestHead): AuthResult | Promise<AuthResult>;
+  authenticate(request: RequestHead, routeId?: string): AuthResult | Promise<AuthResult>;
   /** Sets the address that the server is bound to, once it is known. */
   setBoundHost(host: string): void;
 }
@@ -60,8 +62,10 @@ export const parseBearerToken = ({ authorization = '' }: IncomingHttpHeaders): s
 /** Size of the cache of accepted Host headers, which avoids parsing them repeatedly. Clients use one or two values. */
 const HOST_CACHE_SIZE_MAX = 64;
 
-export function createAuthenticator({ token, hostNames, tokens }: AuthenticatorOptions): Authenticator {
+export function createAuthenticator(options: AuthenticatorOptions): Authenticator {
+  const { token, metricsToken, hostNames, tokens } = options;
   const expected = token === null ? null : sha256(token);
+  const metricsDigest = metricsToken ? sha256(metricsToken) : null;
   const names = new Set(hostNames.map((name) => name.toLowerCase()));
   const acceptedHosts = new Set<string>();
   let anyHost = false;
@@ -119,11 +123,13 @@ export function createAuthenticator({ token, hostNames, tokens }: AuthenticatorO
       }
       return null;
     },
-    authenticate({ headers }) {
+    authenticate({ headers }, routeId) {
       const presented = parseBearerToken(headers);
       // Comparing digests of equal length reveals nothing about the token, not even its length.
       if (presented !== undefined && expected !== null && timingSafeEqual(sha256(presented), expected))
         return NODE_TOKEN_CALLER;
+      if (presented !== undefined && metricsDigest !== null && timingSafeEqual(sha256(presented), metricsDigest))
+        return routeId === 'readMetrics' ? METRICS_CALLER : unauthorized('the metrics token can read only /metrics');
       if (presented !== undefined && CLUSTER_TOKEN.test(presented)) {
         const verdict = tokens().check(hashToken(presented));
         return verdict instanceof Promise ? verdict.then(toAuthResult) : toAuthResult(verdict);
@@ -218,6 +224,7 @@ const adminCaller = (by: string): Caller => ({
 });
 export const ANONYMOUS_CALLER = adminCaller('anonymous');
 const NODE_TOKEN_CALLER = adminCaller('token');
+const METRICS_CALLER: Caller = { ...adminCaller('metrics-token'), role: 'viewer' };
 
 function createTokenCaller(
   { name, hash, role, tags, namespace, cursorKey, receivers, expiresAtMs }: ClusterToken,

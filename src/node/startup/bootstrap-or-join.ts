@@ -6,6 +6,7 @@ import { Tracer } from '../../observability/tracer.ts';
 import type { JoinIntent } from '../../raft/bootstrap.ts';
 import type { ClusterId, NodeId } from '../../raft/types.ts';
 import { getMaxPayloadWarning } from '../../transport/counts.ts';
+import type { ClusterSecret } from '../../transport/frame.ts';
 import type { NatsConnectionConfig } from '../../transport/nats-access.ts';
 import type { NatsConnectionEvents } from '../../transport/nats-transport.ts';
 import type { Transport } from '../../transport/transport.ts';
@@ -20,7 +21,7 @@ export interface PeeringOptions {
   /** The cluster name, under which the nodes exchange messages. */
   readonly cluster: string;
   readonly access: NatsConnectionConfig;
-  readonly secret: string | null;
+  readonly secret: ClusterSecret | null;
   /** The nodes that bootstrap the cluster together. Used only if the data directory is empty. */
   readonly peers: readonly NodeId[];
   readonly wants: JoinIntent;

@@ -93,6 +93,8 @@ describe('configuration sources', () => {
       backupS3Region: ['auto', 'eu-central-1', 'us-west-2'],
       apiToken: ['flag', 'environment', 'file'],
       apiTokenFile: ['f1', 'f2', 'f3'],
+      metricsToken: ['flag', 'environment', 'file'],
+      metricsTokenFile: ['m1', 'm2', 'm3'],
       insecureOpen: ['true', 'false', 'true'],
       callbackAllow: ['10.0.0.0/8', '10.0.0.1', '::1'],
       callbackDeny: ['10.0.0.0/8', '10.0.0.1', ''],
@@ -108,7 +110,7 @@ describe('configuration sources', () => {
       logLevel: ['error', 'warn', 'debug'],
     };
     // These settings are only valid in combination, and have their own tests.
-    const interdependent = /^(?:apiToken|tls|nats(?!Url)|clusterSecret|callbackProxy.|peers$|join$|role$)/;
+    const interdependent = /^(?:apiToken|metricsToken|tls|nats(?!Url)|clusterSecret|callbackProxy.|peers$|join$|role$)/;
     const ordinary = SETTING_NAMES.filter((name) => !interdependent.test(name));
     const choice = fc.tuple(fc.constantFrom(...ordinary), fc.boolean(), fc.boolean(), fc.boolean());
     fc.assert(
@@ -509,6 +511,12 @@ function peering(values: Partial<Record<SettingName, unknown>>, files: Readonly<
     (path) => files[path] ?? null,
   );
 }
+
+test('a metrics token requires a different API token', () => {
+  const withApiToken = (token: string) => ({ environment: { XCRON_METRICS_TOKEN: 'scrape', XCRON_API_TOKEN: token } });
+  assert.equal(loadValidConfiguration(withApiToken('admin')).values.metricsToken, 'scrape');
+  for (const token of ['', 'scrape']) assert.match(configurationErrors(withApiToken(token)).join(), /^metrics_token/);
+});
 
 test('a NATS token file is reloaded only if the token came from it', () => {
   const readText = (path: string) => (path === './xcron.toml' ? 'nats_token_file = "token"' : 'from-file');
