@@ -25,10 +25,17 @@ after(() => removeOwn(folder));
 
 const random = (): string => randomBytes(32).toString('hex');
 const token = random();
+const metricsToken = random();
 /** A password that NATS could mistake for a number. */
 const natsPassword = `12e34f${random()}`;
 const SECRETS: Secrets = {
-  xcron: { 'api-token': token, 'cluster-secret': random(), 'nats-password': natsPassword, 'nats-creds': '' },
+  xcron: {
+    'api-token': token,
+    'cluster-secret': random(),
+    'nats-password': natsPassword,
+    'nats-creds': '',
+    scrape: metricsToken,
+  },
   shared: { common: 'shared-value' },
   mail: { billing: 'mail-value' },
   bucket: { AWS_ACCESS_KEY_ID: random(), AWS_SECRET_ACCESS_KEY: random() },
@@ -39,9 +46,22 @@ const MONITORING = {
   podMonitor: { enabled: true },
   prometheusRule: { enabled: true, labels: { release: 'monitoring' } },
 };
+const POD_OPTIONS = {
+  serviceAccount: { create: true, annotations: { role: 'backups' } },
+  backup: { s3: { url: S3.url } },
+  podLabels: { team: 'platform' },
+  priorityClassName: 'critical',
+  podSecurityContext: { runAsNonRoot: true },
+  securityContext: { readOnlyRootFilesystem: true },
+  extraVolumes: [{ name: 'ca', configMap: { name: 'ca' } }],
+  extraVolumeMounts: [{ name: 'ca', mountPath: '/etc/ca' }],
+  metrics: { ...MONITORING, tokenKey: 'scrape' },
+  updateStrategy: 'OnDelete',
+};
 /** Together, these values reach every branch of the templates. */
 const VARIANTS = [
   {},
+  POD_OPTIONS,
   { mode: 'sidecar', metrics: MONITORING, backup: { s3: S3 }, callbackSecrets: CALLBACK_SECRETS },
   {
     mode: 'external',
@@ -135,6 +155,43 @@ describe('the Helm chart', { skip, concurrency: true }, () => {
     });
   });
 
+  test('the pod options reach the pod, and Prometheus gets the metrics token', () => {
+    const resources = render(POD_OPTIONS);
+    const { spec } = findResource(resources, 'StatefulSet');
+    assert.partialDeepStrictEqual(spec, {
+      template: {
+        metadata: { labels: POD_OPTIONS.podLabels },
+        spec: {
+          serviceAccountName: 'xcron',
+          priorityClassName: 'critical',
+          securityContext: POD_OPTIONS.podSecurityContext,
+          volumes: POD_OPTIONS.extraVolumes,
+          containers: [{ securityContext: POD_OPTIONS.securityContext, volumeMounts: POD_OPTIONS.extraVolumeMounts }],
+        },
+      },
+    });
+    assert.doesNotMatch(JSON.stringify(spec), /runAsUser|AWS_ACCESS_KEY_ID/);
+    assert.partialDeepStrictEqual(findResource(resources, 'ServiceAccount').metadata, {
+      name: 'xcron',
+      annotations: { role: 'backups' },
+    });
+    assert.partialDeepStrictEqual(findResource(resources, 'PodMonitor').spec, {
+      podMetricsEndpoints: [{ authorization: { credentials: { key: 'scrape' } } }],
+    });
+  });
+
+  test('the metrics token reads only the metrics, even without a leader', async (t) => {
+    const pods = await createRelease(t, { mode: 'sidecar', metrics: { tokenKey: 'scrape' } });
+    const [pod = assert.fail('no pod'), ...others] = pods;
+    await Promise.all(pods.map((one) => one.start()));
+    for (const path of ['/v1/tasks', '/v1/cluster', '/v1/tokens', '/v1/tasks?/metrics'])
+      assert.equal((await request(pod, path, metricsToken)).status, 401, path);
+    assert.equal((await request(pod, '/metrics', random())).status, 401);
+    await Promise.all(others.map((other) => other.stop('SIGKILL')));
+    const scrape = async (): Promise<string> => (await request(pod, '/metrics', metricsToken)).text();
+    await until(async () => /^xcron_ready.* 0$/m.test(await scrape()), scrape);
+  });
+
   test('impossible values are rejected with their cause', () => {
     for (const [values, message] of [
       [{ image: {} }, /image\.repository is required/],
@@ -145,7 +202,8 @@ describe('the Helm chart', { skip, concurrency: true }, () => {
       [{ nats: { external: { urls: ['nats://nats.example'] } } }, /requires mode external/],
       [{ nats: { external: { clientCertificate: true } } }, /requires nats\.external\.tlsSecret/],
       [{ join: true }, /join requires mode/],
-      [{ backup: { s3: { url: S3.url } } }, /requires backup\.s3\.existingSecret/],
+      [{ serviceAccount: { annotations: { role: 'backups' } } }, /requires serviceAccount\.create/],
+      [{ podLabels: { 'app.kubernetes.io/name': 'other' } }, /podLabels cannot change/],
       [{ backup: { s3: { existingSecret: 'bucket' } } }, /set backup\.s3\.url/],
       [{ backup: { s3: S3, existingClaim: 'backups' } }, /one destination/],
       [{ metrics: { prometheusRule: { enabled: true } } }, /would match no metrics/],
@@ -246,8 +304,8 @@ async function openTestSink(t: TestContext): Promise<Sink> {
   return sink;
 }
 
-function request({ url }: Pod, path: string): Promise<Response> {
-  return fetch(`${url}${path}`, { headers: { authorization: `Bearer ${token}` } });
+function request({ url }: Pod, path: string, bearer = token): Promise<Response> {
+  return fetch(`${url}${path}`, { headers: { authorization: `Bearer ${bearer}` } });
 }
 
 async function waitForLeader(pods: readonly Pod[]): Promise<Pod> {

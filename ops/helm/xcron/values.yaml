@@ -32,6 +32,8 @@ stopTimeoutSeconds: 35
 maintenance: false
 # Makes pods with an empty volume join the existing cluster instead of bootstrapping one. Set it after a restore.
 join: false
+# With OnDelete, an upgrade replaces no pod until you delete it. Use it to repair a pod that is down.
+updateStrategy: RollingUpdate
 
 persistence:
   size: 10Gi
@@ -66,6 +68,7 @@ backup:
     endpoint: ""
     region: ""
     # An existing Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN.
+    # Leave it empty to use the role of the service account or the host.
     existingSecret: ""
   # A PersistentVolumeClaim for the backups. Three pods need the access mode ReadWriteMany.
   existingClaim: ""
@@ -78,6 +81,9 @@ callbackSecrets:
   namespaces: {}
 
 metrics:
+  # The key of existingSecret that Prometheus sends. Any key but api-token can read only /metrics. The default is
+  # metrics-token if Helm finds it in the Secret, and otherwise api-token. Set it if you use "helm template" or Argo CD.
+  tokenKey: ""
   # Adds prometheus.io/* annotations to the pods. They cannot carry the token, so the scrape job must send it.
   annotations: true
   # The "job" label that the PodMonitor sets and the alerts select. It must be unique for each release.
@@ -95,6 +101,24 @@ metrics:
 resources:
   requests: { cpu: 250m, memory: 512Mi }
 podAnnotations: {}
+podLabels: {}
+priorityClassName: ""
 nodeSelector: {}
 tolerations: []
 affinity: {}
+
+serviceAccount:
+  create: false
+  # The default is the name of the resources if create is set, and otherwise the namespace's default account.
+  name: ""
+  # Example: { eks.amazonaws.com/role-arn: "arn:aws:iam::111122223333:role/xcron-backups" }
+  annotations: {}
+
+# Replaces the whole default: user, group and fsGroup 1000, with the RuntimeDefault seccomp profile.
+podSecurityContext: {}
+# Replaces the whole default of each container: no privilege escalation and no capabilities.
+securityContext: {}
+
+# Additional volumes, and their mounts in the xcron container, in Kubernetes syntax.
+extraVolumes: []
+extraVolumeMounts: []

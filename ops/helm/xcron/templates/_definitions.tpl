@@ -25,7 +25,35 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{ include "xcron.name" . }}-nodes.{{ .Release.Namespace }}.svc
 {{- end }}
 
+{{- define "xcron.serviceAccount" -}}
+{{- with .Values.serviceAccount }}{{ .name | default (ternary (include "xcron.name" $) "" (not (empty .create))) }}{{ end }}
+{{- end }}
+
+{{/* The key of the Secret that Prometheus sends. */}}
+{{- define "xcron.metricsTokenKey" -}}
+{{- if .Values.metrics.tokenKey }}
+  {{- .Values.metrics.tokenKey }}
+{{- else }}
+  {{- $secret := lookup "v1" "Secret" .Release.Namespace (include "xcron.secret" . | trimAll "\"") }}
+  {{- hasKey ($secret.data | default dict) "metrics-token" | ternary "metrics-token" "api-token" }}
+{{- end }}
+{{- end }}
+
+{{/* The default security contexts are not in values.yaml, because "helm upgrade --reuse-values" ignores new defaults. */}}
+{{- define "xcron.podSecurity" -}}
+{{- with .Values.podSecurityContext }}{{ toYaml . }}{{ else -}}
+runAsNonRoot: true
+runAsUser: 1000
+runAsGroup: 1000
+fsGroup: 1000
+fsGroupChangePolicy: OnRootMismatch
+seccompProfile: { type: RuntimeDefault }
+{{- end }}
+{{- end }}
+
 {{- define "xcron.containerSecurity" -}}
+{{- with .Values.securityContext }}{{ toYaml . }}{{ else -}}
 allowPrivilegeEscalation: false
 capabilities: { drop: [ALL] }
+{{- end }}
 {{- end }}

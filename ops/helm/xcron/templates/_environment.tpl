@@ -9,6 +9,11 @@
 - { name: XCRON_STOP_TIMEOUT, value: {{ int .Values.stopTimeoutSeconds }}s }
 - name: XCRON_API_TOKEN
   valueFrom: { secretKeyRef: { name: {{ include "xcron.secret" . }}, key: api-token } }
+{{- $metricsTokenKey := include "xcron.metricsTokenKey" . }}
+{{- if ne $metricsTokenKey "api-token" }}
+- name: XCRON_METRICS_TOKEN
+  valueFrom: { secretKeyRef: { name: {{ include "xcron.secret" . }}, key: {{ quote $metricsTokenKey }} } }
+{{- end }}
 {{- if or .Values.callbackSecrets.shared .Values.callbackSecrets.namespaces }}
 - { name: XCRON_SECRETS_DIR, value: /etc/xcron/secrets }
 {{- end }}
@@ -19,8 +24,8 @@
 {{- else }}
 - { name: XCRON_PEERS, value: "{{ $name }}-0,{{ $name }}-1,{{ $name }}-2" }
 {{- end }}
-- name: XCRON_CLUSTER_SECRET
-  valueFrom: { secretKeyRef: { name: {{ include "xcron.secret" . }}, key: cluster-secret } }
+{{- /* Running nodes reload the file. With a variable, the first pod to restart would be alone with a new secret. */}}
+- { name: XCRON_CLUSTER_SECRET_FILE, value: /etc/xcron/cluster/secret }
 {{- end }}
 
 {{- if eq .Values.mode "sidecar" }}

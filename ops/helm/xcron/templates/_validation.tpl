@@ -24,17 +24,22 @@
 {{- if and $s3.url .Values.backup.existingClaim }}
   {{- fail "backups have one destination: set either backup.s3.url or backup.existingClaim" }}
 {{- end }}
-{{- if and $s3.url (not $s3.existingSecret) }}
-  {{- fail "backup.s3.url requires backup.s3.existingSecret, a Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY" }}
-{{- end }}
 {{- if and (not $s3.url) (or $s3.endpoint $s3.region $s3.existingSecret) }}
   {{- fail "backup.s3 has no url, so no backup would reach the bucket: set backup.s3.url" }}
 {{- end }}
 {{- if and .Values.metrics.prometheusRule.enabled (not .Values.metrics.podMonitor.enabled) (not .Values.metrics.job) }}
   {{- fail "the alerts would match no metrics: set metrics.podMonitor.enabled, or set metrics.job to the name of your scrape job" }}
 {{- end }}
+{{- if and (.Values.serviceAccount).annotations (not .Values.serviceAccount.create) }}
+  {{- fail "serviceAccount.annotations requires serviceAccount.create" }}
+{{- end }}
+{{- range $label, $_ := .Values.podLabels }}
+  {{- if or (eq $label "xcron/topology") (hasKey (include "xcron.labels" $ | fromYaml) $label) }}
+    {{- fail (printf "podLabels cannot change %s, which the chart sets" $label) }}
+  {{- end }}
+{{- end }}
 {{- range $setting, $_ := .Values.settings }}
-  {{- if regexMatch "^(api-token|cluster-secret|callback-proxy-login$|secret-|nats-(password|token|seed|creds))" $setting }}
+  {{- if regexMatch "^(api-token|metrics-token|cluster-secret|callback-proxy-login$|secret-|nats-(password|token|seed|creds))" $setting }}
     {{- fail (printf "settings.%s is a credential: use existingSecret, callbackSecrets or extraEnv" $setting) }}
   {{- end }}
   {{- if regexMatch "^(node-id|peers|join|role|data-dir|secrets-dir|stop-timeout|http-(host|port|url|base-path)|tls-.*|backup-.*|nats-(url|user|tls-first|.*-file))$" $setting }}

@@ -12,9 +12,9 @@ spec:
     - port: http
       path: /metrics
       interval: {{ .Values.metrics.podMonitor.interval }}
-      # A node without a leader accepts only this token.
+      # A node without a leader cannot verify a token from "xcron token create".
       authorization:
-        credentials: { name: {{ include "xcron.secret" . }}, key: api-token }
+        credentials: { name: {{ include "xcron.secret" . }}, key: {{ include "xcron.metricsTokenKey" . | quote }} }
       relabelings:
         - { action: replace, targetLabel: job, replacement: {{ include "xcron.job" . | quote }} }
         # Unlike its address, the name of a pod survives a restart.

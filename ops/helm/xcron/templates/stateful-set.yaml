@@ -1,6 +1,10 @@
 {{- include "xcron.validate" . }}
 {{- $isSingle := eq .Values.mode "single" }}
 {{- $isSidecar := eq .Values.mode "sidecar" }}
+{{- $isRolling := ne (toString .Values.updateStrategy) "OnDelete" }}
+{{- if and .Release.IsUpgrade $isRolling (not $isSingle) (not .Values.maintenance) }}
+  {{- include "xcron.validateRollout" . }}
+{{- end }}
 {{- $external := .Values.nats.external }}
 {{- $hasNatsCredential := and (eq .Values.mode "external") (ne $external.auth "none") }}
 {{- $hasSecrets := or .Values.callbackSecrets.shared .Values.callbackSecrets.namespaces }}
@@ -22,6 +26,11 @@ spec:
   serviceName: {{ include "xcron.name" . }}-nodes
   # Bootstrap requires all three nodes, so no pod may wait for another to become ready.
   podManagementPolicy: Parallel
+  {{- if $isRolling }}
+  updateStrategy: { type: RollingUpdate, rollingUpdate: { partition: 0 } }
+  {{- else }}
+  updateStrategy: { type: OnDelete, rollingUpdate: null }
+  {{- end }}
   selector:
     matchLabels: {{- include "xcron.selector" . | nindent 6 }}
       # A selector is immutable, so Kubernetes rejects an upgrade between one pod and three, which would not change the
@@ -31,22 +40,22 @@ spec:
     metadata:
       labels: {{- include "xcron.labels" . | nindent 8 }}
         xcron/topology: {{ ternary "single" "cluster" $isSingle }}
+        {{- with .Values.podLabels }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       annotations: {{- toYaml $annotations | nindent 8 }}
     spec:
       # Kubernetes would otherwise inject variables such as XCRON_PORT, which look like xcron settings.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: {{ ternary 1 (add .Values.stopTimeoutSeconds 30) .Values.maintenance }}
+      {{- with include "xcron.serviceAccount" . }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
+      terminationGracePeriodSeconds: {{ add .Values.stopTimeoutSeconds 30 }}
       # By default, the resolver would try every cluster search domain first for each target hostname.
       dnsConfig: { options: [{ name: ndots, value: "2" }] }
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 1000
-        runAsGroup: 1000
-        fsGroup: 1000
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: { type: RuntimeDefault }
-      {{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" "affinity" }}
+      securityContext: {{- include "xcron.podSecurity" . | nindent 8 }}
+      {{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" "affinity" "priorityClassName" }}
       {{- with get $.Values $field }}
       {{ $field }}: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -72,7 +81,7 @@ spec:
           ports:
             - { name: http, containerPort: 8000 }
           {{- if .Values.maintenance }}
-          command: [sleep, infinity]
+          command: [sh, -c, {{ include "xcron.maintenanceScript" . | quote }}]
           {{- else }}
           # Services keep routing requests to a terminating pod until the endpoint removal has propagated.
           lifecycle: { preStop: { sleep: { seconds: 5 } } }
@@ -95,6 +104,9 @@ spec:
           securityContext: {{- include "xcron.containerSecurity" . | nindent 12 }}
           volumeMounts:
             - { name: data, mountPath: /var/lib/xcron }
+            {{- if not $isSingle }}
+            - { name: cluster-secret, mountPath: /etc/xcron/cluster, readOnly: true }
+            {{- end }}
             {{- if $hasSecrets }}
             - { name: callback-secrets, mountPath: /etc/xcron/secrets, readOnly: true }
             {{- end }}
@@ -107,8 +119,27 @@ spec:
             {{- if .Values.backup.existingClaim }}
             - { name: backups, mountPath: /var/backups/xcron }
             {{- end }}
-      {{- if or $isSidecar $hasSecrets $hasNatsCredential $external.tlsSecret .Values.backup.existingClaim }}
+            {{- if .Values.maintenance }}
+            - { name: maintenance, mountPath: /etc/xcron/maintenance, readOnly: true }
+            {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+      {{- if or (not $isSingle) $hasSecrets .Values.backup.existingClaim .Values.maintenance .Values.extraVolumes }}
       volumes:
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+        {{- if .Values.maintenance }}
+        - name: maintenance
+          configMap: { name: {{ include "xcron.name" . }}-maintenance }
+        {{- end }}
+        {{- if not $isSingle }}
+        - name: cluster-secret
+          secret:
+            secretName: {{ include "xcron.secret" . }}
+            items: [{ key: cluster-secret, path: secret }]
+        {{- end }}
         {{- if $isSidecar }}
         - name: nats-configuration
           configMap: { name: {{ include "xcron.name" . }}-nats }

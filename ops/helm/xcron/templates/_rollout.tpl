@@ -1,0 +1,53 @@
+{{/*
+Rejects a rolling update that would lose the quorum or never finish. With podManagementPolicy Parallel, the controller
+replaces the last pod whatever the state of the others, and ignores the disruption budget. "lookup" finds nothing under
+"helm template", so these checks pass there.
+*/}}
+{{- define "xcron.validateRollout" -}}
+{{- $name := include "xcron.name" . }}
+{{- $down := list }}
+{{- range until 3 }}
+  {{- $podName := printf "%s-%d" $name . }}
+  {{- $pod := lookup "v1" "Pod" $.Release.Namespace $podName }}
+  {{- $isServing := false }}
+  {{- range ($pod.status).conditions }}
+    {{- if and (eq .type "Ready") (eq .status "True") (not $pod.metadata.deletionTimestamp) }}
+      {{- $isServing = true }}
+    {{- end }}
+  {{- end }}
+  {{- range ($pod.spec).containers }}
+    {{- if eq .name "xcron" }}
+      {{- if not .readinessProbe }}
+        {{- $isServing = false }}
+      {{- end }}
+      {{- range .env }}
+        {{- if and $isServing (eq .name "XCRON_API_TOKEN") (.valueFrom).secretKeyRef }}
+          {{- include "xcron.validateSecretChange" (dict "root" $ "oldName" .valueFrom.secretKeyRef.name) }}
+        {{- end }}
+      {{- end }}
+      {{- if eq (join " " .command) "sleep infinity" }}
+        {{- fail (printf "%s is in the maintenance mode of an older chart: upgrade with maintenance=true and --wait first" $podName) }}
+      {{- end }}
+    {{- end }}
+  {{- end }}
+  {{- if not $isServing }}
+    {{- $down = append $down $podName }}
+  {{- end }}
+{{- end }}
+{{- /* The last pod is replaced first, so it may be down. With two pods down, there is no quorum to lose. */}}
+{{- if and (eq (len $down) 1) (not (has (printf "%s-2" $name) $down)) }}
+  {{- fail (printf "%s is not ready, so replacing another pod would lose the quorum: repair it first, or set updateStrategy=OnDelete and delete the pods one at a time, starting with that one" (first $down)) }}
+{{- end }}
+{{- end }}
+
+{{/* Running pods follow changes to their own Secret, but not a switch to another one. */}}
+{{- define "xcron.validateSecretChange" -}}
+{{- $newName := include "xcron.secret" .root | trimAll "\"" }}
+{{- $old := (lookup "v1" "Secret" .root.Release.Namespace .oldName).data }}
+{{- $new := (lookup "v1" "Secret" .root.Release.Namespace $newName).data }}
+{{- range $key := ternary (list "cluster-secret" "nats-password") (list "cluster-secret") (eq .root.Values.mode "sidecar") }}
+  {{- if and $old $new (hasKey $old $key) (ne (get $old $key) (get $new $key)) }}
+    {{- fail (printf "%s differs between the Secrets %s and %s, so a new pod could not reach the others: copy the value, or set updateStrategy=OnDelete and delete all pods together" $key $.oldName $newName) }}
+  {{- end }}
+{{- end }}
+{{- end }}
