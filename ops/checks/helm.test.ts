@@ -143,12 +143,13 @@ describe('the Helm chart', { skip, concurrency: true }, () => {
   });
 
   test('a node accepts the settings for backups to a bucket', async (t) => {
-    const [pod] = await createRelease(t, { backup: { s3: S3, keep: 48 }, settings: { 'max-in-flight': 512 } });
+    const [pod] = await createRelease(t, { backup: { s3: { ...S3, addressing: 'virtual' }, keep: 48 }, settings: { 'max-in-flight': 512 } });
     assert.deepEqual(validateEnvironment({ ...pod?.environment }), []);
     assert.partialDeepStrictEqual(pod?.environment, {
       ...SECRETS.bucket,
       XCRON_BACKUP_TO: S3.url,
       XCRON_BACKUP_S3_ENDPOINT: S3.endpoint,
+      XCRON_BACKUP_S3_ADDRESSING: 'virtual',
       XCRON_BACKUP_KEEP: '48',
       XCRON_MAX_IN_FLIGHT: '512',
       XCRON_TRACE_CONTEXT: 'continue',

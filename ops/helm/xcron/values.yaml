@@ -67,6 +67,8 @@ backup:
     url: ""
     endpoint: ""
     region: ""
+    # path or virtual. The default is path with an endpoint.
+    addressing: ""
     # An existing Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN.
     # Leave it empty to use the role of the service account or the host.
     existingSecret: ""

@@ -65,6 +65,9 @@
 {{- with .s3.endpoint }}
 - { name: XCRON_BACKUP_S3_ENDPOINT, value: {{ quote . }} }
 {{- end }}
+{{- with .s3.addressing }}
+- { name: XCRON_BACKUP_S3_ADDRESSING, value: {{ quote . }} }
+{{- end }}
 {{- with .s3.region }}
 - { name: XCRON_BACKUP_S3_REGION, value: {{ quote . }} }
 {{- end }}
