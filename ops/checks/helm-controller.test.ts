@@ -69,8 +69,8 @@ async function install(t: TestContext, namespace: string, chart: string, ...valu
     helm,
     createSecret,
     waitFor,
-    upgrade: (changes: string) =>
-      helm('upgrade', 'xcron', CHART, '--reset-then-reuse-values', '--wait', '--set', changes),
+    upgrade: (changes: string, ...flags: readonly string[]) =>
+      helm('upgrade', 'xcron', CHART, '--reset-then-reuse-values', '--wait', '--set', changes, ...flags),
     rotate: (key: string) =>
       kubectl('patch', 'secret', 'xcron', '--patch', JSON.stringify({ stringData: { [key]: random() } })),
     /** Creates a task that is due now, waits for its callback, and returns its ID. */
@@ -169,32 +169,37 @@ test('the cluster secret and the NATS password can be rotated', async (t) => {
   await assert.rejects(release.upgrade('existingSecret=other'), /cluster-secret differs/);
 });
 
-test('a rollout with one pod down keeps the quorum', async (t) => {
-  const { kubelet, ...release } = await install(t, 'degraded', releasedChart);
-  const breakPod = (name: string): Promise<void> => {
-    kubelet.broken.add(name);
-    return release.waitFor(() => !kubelet.ready.has(name) && kubelet.ready.size === 2);
-  };
-  await breakPod('xcron-0');
-  const id = await release.assertDelivers('xcron-1');
-  await assert.rejects(release.upgrade('image.tag=second'), /xcron-0 is not ready/);
-  await release.upgrade('image.tag=second,updateStrategy=OnDelete');
-  await release.assertDelivers('xcron-2');
-  assert.equal(kubelet.deletions.length, 0);
-  for (const name of POD_NAMES) {
-    await release.kubectl('delete', 'pod', name);
-    kubelet.broken.clear();
-    await release.assertAllPodsHave(id);
-  }
-  assert.deepEqual(kubelet.deletions.splice(0), SAFE_ROLLOUT.toReversed());
+for (const { origin, chart, flags } of [
+  { origin: 'current', chart: CHART, flags: [] },
+  // Server-side apply cannot remove the default `rollingUpdate`, which the released chart did not set.
+  { origin: 'released', chart: releasedChart, flags: ['--server-side=false'] },
+])
+  test(`a rollout from the ${origin} chart with one pod down keeps the quorum`, async (t) => {
+    const { kubelet, ...release } = await install(t, `degraded-${origin}`, chart);
+    const breakPod = (name: string): Promise<void> => {
+      kubelet.broken.add(name);
+      return release.waitFor(() => !kubelet.ready.has(name) && kubelet.ready.size === 2);
+    };
+    await breakPod('xcron-0');
+    const id = await release.assertDelivers('xcron-1');
+    await assert.rejects(release.upgrade('image.tag=second'), /xcron-0 is not ready/);
+    await release.upgrade('image.tag=second,updateStrategy=OnDelete', ...flags);
+    await release.assertDelivers('xcron-2');
+    assert.equal(kubelet.deletions.length, 0);
+    for (const name of POD_NAMES) {
+      await release.kubectl('delete', 'pod', name);
+      kubelet.broken.clear();
+      await release.assertAllPodsHave(id);
+    }
+    assert.deepEqual(kubelet.deletions.splice(0), SAFE_ROLLOUT.toReversed());
 
-  // The controller replaces the last pod first, and waits for it.
-  await breakPod('xcron-2');
-  await release.assertDelivers('xcron-0');
-  const upgrade = release.upgrade('image.tag=third,updateStrategy=RollingUpdate');
-  await release.waitFor(() => kubelet.deletions.length > 0);
-  await release.assertDelivers('xcron-0');
-  kubelet.broken.clear();
-  await upgrade;
-  assert.deepEqual(kubelet.deletions, SAFE_ROLLOUT);
-});
+    // The controller replaces the last pod first, and waits for it.
+    await breakPod('xcron-2');
+    await release.assertDelivers('xcron-0');
+    const upgrade = release.upgrade('image.tag=third,updateStrategy=RollingUpdate');
+    await release.waitFor(() => kubelet.deletions.length > 0);
+    await release.assertDelivers('xcron-0');
+    kubelet.broken.clear();
+    await upgrade;
+    assert.deepEqual(kubelet.deletions, SAFE_ROLLOUT);
+  });

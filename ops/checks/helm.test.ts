@@ -143,7 +143,10 @@ describe('the Helm chart', { skip, concurrency: true }, () => {
   });
 
   test('a node accepts the settings for backups to a bucket', async (t) => {
-    const [pod] = await createRelease(t, { backup: { s3: { ...S3, addressing: 'virtual' }, keep: 48 }, settings: { 'max-in-flight': 512 } });
+    const [pod] = await createRelease(t, {
+      backup: { s3: { ...S3, addressing: 'virtual' }, keep: 48 },
+      settings: { 'max-in-flight': 512 },
+    });
     assert.deepEqual(validateEnvironment({ ...pod?.environment }), []);
     assert.partialDeepStrictEqual(pod?.environment, {
       ...SECRETS.bucket,

@@ -27,6 +27,7 @@ spec:
   # Bootstrap requires all three nodes, so no pod may wait for another to become ready.
   podManagementPolicy: Parallel
   {{- if $isRolling }}
+  # Helm must own the default partition in order to remove it for OnDelete.
   updateStrategy: { type: RollingUpdate, rollingUpdate: { partition: 0 } }
   {{- else }}
   updateStrategy: { type: OnDelete, rollingUpdate: null }
