@@ -8,6 +8,7 @@ import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { connect, defineJob, NonRetryableError, type Xcron } from '../../src/client/client.ts';
 import { type NodeProcess, startNodeProcess } from '../e2e/node-process.ts';
 import { type CallbackTarget, startCallbackTarget } from '../embedded/callback-target.ts';
+import { startRestartableNode } from '../embedded/restartable-node.ts';
 import { assertAccessible } from './accessibility.ts';
 import { openBrowser, openPage } from './browser.ts';
 
@@ -169,9 +170,12 @@ describe('the Runs page and the task page in a browser', () => {
   });
 
   test('the heat map is operated by keyboard, and a day links to its runs', async (t) => {
-    const { task } = await client.put('tick', { schedule: '@every 1s', max_runs: 1, callback: callback('bad') });
-    await client.get(task.id, { wait: '10s' });
-    const url = `${node.url}/#/tasks/${task.id}`;
+    // The map appears only for a task whose runs go back weeks.
+    const old = await startRestartableNode(t, new Date(Date.now() - 21 * 86_400_000).toISOString());
+    old.target.respond = () => 404;
+    const { task } = await old.put('tick', { schedule: '@every 1s', max_runs: 1 });
+    await old.clock.advance('21d');
+    const url = `${old.url()}/#/tasks/${task.id}`;
     const { page, pageErrors } = await openPage(t, browser, url, { timezoneId: 'Asia/Kolkata' });
     await page.getByRole('link', { name: /: 1 failed$/ }).focus();
     await assertAccessible(page, 'heat map');
