@@ -101,6 +101,14 @@ test('an upgrade from the released chart and its rollback keep the quorum and th
   await release.assertAllPodsHave(id);
 });
 
+test('persistence.size can be raised without replacing a pod', async (t) => {
+  const { kubelet, ...release } = await install(t, 'resize', CHART);
+  await release.kubectl('delete', 'statefulset', 'xcron', '--cascade=orphan');
+  await release.upgrade('persistence.size=20Gi');
+  await release.assertDelivers('xcron-0');
+  assert.equal(kubelet.deletions.length, 0);
+});
+
 test('three pods are restored from a backup, and enter and leave maintenance again', async (t) => {
   const lost = await install(t, 'lost', CHART, 'mode=single', 'backup.existingClaim=backups', 'backup.interval=1s');
   const id = await lost.assertDelivers('xcron-0');

@@ -93,7 +93,7 @@ export async function startControlPlane(folder: string): Promise<ControlPlane> {
     await waitForObject('/api/v1/namespaces/default');
     start('kube-controller-manager', [
       ...['--kubeconfig=kubeconfig', '--secure-port=0', '--leader-elect=false'],
-      '--controllers=statefulset-controller,serviceaccount-controller',
+      '--controllers=statefulset-controller,serviceaccount-controller,garbage-collector-controller',
     ]);
     await waitForObject('/api/v1/namespaces/default/serviceaccounts/default');
   } catch (error) {
