@@ -56,8 +56,6 @@ export function createBackupBucket(options: BucketOptions): BackupDestination {
       const query: ListObjectsV2Request = { Bucket: options.bucket, Prefix: keyOf(BACKUP_NAME_PREFIX), Delimiter: '/' };
       for (let count = 0; count < S3_LIST_PAGES_MAX; count += 1) {
         const page = await call('GET', (s3) => s3.listObjectsV2(query, { abortSignal }));
-        if ((page.Name ?? page.IsTruncated ?? page.Contents) === undefined)
-          throw new Error('the response is not an S3 listing: check the endpoint');
         for (const { Key = '' } of page.Contents ?? []) names.push(Key.slice(keyOf('').length));
         if (!page.NextContinuationToken) return names;
         query.ContinuationToken = page.NextContinuationToken;

@@ -1,4 +1,5 @@
 /** Configures the AWS SDK. Import this file on demand, so that a node without a bucket never loads the SDK. */
+import { Readable } from 'node:stream';
 import { S3, type S3ServiceException } from '@aws-sdk/client-s3';
 import { createTrustedTlsContext } from '../delivery/http/ca-certificates.ts';
 import { BACKUP_IDLE_TIMEOUT_MS, S3_ATTEMPTS_MAX, S3_XML_BYTES_MAX } from './limits.ts';
@@ -44,6 +45,7 @@ export async function createS3Caller({ endpoint, region, addressing, environment
       httpsAgent: { keepAlive: false, secureContext: await createTrustedTlsContext(environment) },
     },
   });
+  rejectInvalidListings(s3);
   return async (method, send) => {
     // The SDK caches and renews credentials. A provider's message can quote its response, so only the name is shown.
     await s3.config.credentials().catch(({ code, name }: NodeJS.ErrnoException) => {
@@ -54,6 +56,22 @@ export async function createS3Caller({ endpoint, region, addressing, environment
     });
     return send(s3).catch((error) => Promise.reject(new Error(describeFailure(origin ?? 'Amazon S3', method, error))));
   };
+}
+
+/** The SDK ignores the root element, so it would parse a web page as the listing of an empty bucket. */
+function rejectInvalidListings(s3: S3): void {
+  s3.middlewareStack.add(
+    (next, context) => async (request) => {
+      const result = await next(request);
+      const response = result.response as { statusCode: number; body: unknown };
+      if (context.commandName !== 'ListObjectsV2Command' || response.statusCode >= 300) return result;
+      const xml = await readXml(response.body as AsyncIterable<Buffer>);
+      if (!xml.includes('<ListBucketResult')) throw new Error('the response is not an S3 listing: check the endpoint');
+      response.body = Readable.from([xml]);
+      return result;
+    },
+    { step: 'deserialize', priority: 'low' },
+  );
 }
 
 /** Validates the key here, because the error for an invalid header could quote it (invariant I11). */

@@ -94,6 +94,12 @@ test('settings take precedence, and AWS_REGION applies only to Amazon S3', async
   }
 });
 
+test('a listing without any fields is an empty bucket', async (t) => {
+  const server = await startMockBucket(t);
+  server.intercept = () => [200, '<ListBucketResult></ListBucketResult>'];
+  assert.deepEqual(await connect(server).list(t.signal), []);
+});
+
 test('an unexpected response is explained', async (t) => {
   const server = await startMockBucket(t);
   const bucket = connect(server);
