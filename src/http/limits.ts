@@ -5,9 +5,9 @@ import { EXCLUDED_DAY_ITEMS_MAX } from '../tasks/limits.ts';
 
 /**
  * Maximum size of a request body. A larger body gets 413 `body_too_large`. The largest callback body fits even if
- * escapes such as `\u0434` triple its size.
+ * escapes such as `\u003c` take six bytes for each of its bytes.
  */
-export const REQUEST_BODY_BYTES_MAX = 512 * 1_024;
+export const REQUEST_BODY_BYTES_MAX = 1_024 * 1_024;
 /** Maximum body size of a bulk request. Parsing such a body blocks the event loop for roughly ten milliseconds. */
 export const BULK_BODY_BYTES_MAX = 2 * 1_024 * 1_024;
 export const BULK_TASKS_MAX = 1_000;
@@ -25,11 +25,6 @@ export const BULK_ACTION_BATCH_SIZE = 250;
  * message.
  */
 export const CALLBACK_BODY_BYTES_MAX = 128 * 1_024;
-/**
- * Maximum size of a callback body in a log entry, which escapes the body's JSON text a second time. `DECISION_CHARS_MAX`
- * allows for this much in every release.
- */
-export const CALLBACK_BODY_LOG_CHARS_MAX = 2 * CALLBACK_BODY_BYTES_MAX;
 /** How deeply arrays and objects may be nested. Common JSON parsers fail between 512 and 1,000 levels. */
 export const JSON_NESTING_MAX = 256;
 /** Maximum number of members of an array or object outside callback.body. Higher than every field-specific limit. */
@@ -179,7 +174,7 @@ export const CONNECTION_CHECK_INTERVAL_MS = 500;
 export const SHUTDOWN_POLL_INTERVAL_MS = 25;
 
 invariant(
-  3 * CALLBACK_BODY_BYTES_MAX < REQUEST_BODY_BYTES_MAX,
+  6 * CALLBACK_BODY_BYTES_MAX < REQUEST_BODY_BYTES_MAX,
   'I10',
   'the largest callback body must fit into a request',
 );

@@ -3,12 +3,13 @@
 /** The maximum number and total size of decisions waiting for a turn. Further writes are refused as `overloaded`. */
 export const PROPOSALS_PENDING_MAX = 20_000;
 export const PROPOSALS_PENDING_CHARS_MAX = 64 * 1_024 * 1_024;
-/**
- * The maximum size of one decision in the log. Larger ones are refused as `task_too_large`. The HTTP API never accepts
- * that much: it allows for a body in which every byte is escaped (2 × 128 KiB), 6 KiB of headers, and the rest of a
- * task.
- */
+/** A decision of this length fits in a message of every version, whatever its characters. */
 export const DECISION_CHARS_MAX = 292 * 1_024;
+/**
+ * The maximum size in UTF-8 of a longer decision, from entry version 11. Larger ones are refused as `task_too_large`. It
+ * allows for a body of control characters that are escaped twice (7 × 128 KiB), and for the rest of a task.
+ */
+export const DECISION_BYTES_MAX = 952 * 1_024;
 /** The maximum number of decisions and bytes in one log entry. An entry must fit in a message between nodes. */
 export const ENTRY_DECISIONS_MAX = 1_024;
 export const ENTRY_BYTES_MAX = 256 * 1_024;

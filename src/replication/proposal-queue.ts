@@ -4,7 +4,9 @@ import type { RaftRole } from '../raft/role.ts';
 import type { LogIndex, Term } from '../raft/types.ts';
 import type { ApplyResult, EntryContent, LogDecision, Precondition } from '../tasks/log/entry.ts';
 import { encodeDecision, joinEncodedDecisions } from '../tasks/log/entry-codec.ts';
+import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import {
+  DECISION_BYTES_MAX,
   DECISION_CHARS_MAX,
   ENTRY_BYTES_MAX,
   ENTRY_DECISIONS_MAX,
@@ -62,6 +64,11 @@ export interface ProposedEntry {
   readonly waiters: readonly PendingProposal[];
 }
 
+/** Whether every member that reads this entry version could replicate the decision as the leader. */
+const fitsInEntry = (encoded: string, version: number): boolean =>
+  encoded.length <= DECISION_CHARS_MAX ||
+  (version >= FEATURE_LEVELS.largeEntries && new TextEncoder().encode(encoded).length <= DECISION_BYTES_MAX);
+
 export class ProposalQueue {
   #pending: PendingProposal[] = [];
   #pendingChars = 0;
@@ -96,7 +103,7 @@ export class ProposalQueue {
   ): void {
     this.#syncEncodingVersion();
     const encoded = encodeDecision(decision, this.#version);
-    if (encoded.length > DECISION_CHARS_MAX) {
+    if (!fitsInEntry(encoded, this.#version)) {
       invariant(
         from === 'client',
         'I10',
@@ -137,15 +144,17 @@ export class ProposalQueue {
 
   /**
    * Re-encodes the pending decisions if the readable version has changed: it can be raised, and an election can revert
-   * that. Decoders fill in omitted fields according to the version.
+   * that. Decoders fill in omitted fields according to the version, and a lower version has a lower size limit.
    */
   #syncEncodingVersion(): void {
     const version = this.#getReadableVersion();
-    if (version !== this.#version && this.#pending.length > 0) {
-      this.#pending = this.#pending.map((one) => ({ ...one, encoded: encodeDecision(one.decision, version) }));
-      this.#pendingChars = this.#pending.reduce((sum, { encoded }) => sum + encoded.length, 0);
-    }
+    if (version === this.#version) return;
     this.#version = version;
+    const reencoded = this.#pending.map((one) => ({ ...one, encoded: encodeDecision(one.decision, version) }));
+    this.#pending = reencoded.filter(({ encoded }) => fitsInEntry(encoded, version));
+    this.#pendingChars = this.#pending.reduce((sum, { encoded }) => sum + encoded.length, 0);
+    for (const { encoded, settle } of reencoded)
+      if (!fitsInEntry(encoded, version)) settle({ kind: 'refused', why: 'too_large' });
   }
 
   #createEntry(waiters: readonly PendingProposal[], atMs: number): Proposal {

@@ -3,7 +3,7 @@ import { APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, READS_WAITING_MAX, SNAPSHOT_CHUNK
 import { isConfiguration } from '../raft/membership.ts';
 import type { Message, SnapshotMetadata } from '../raft/messages.ts';
 import type { Configuration, LogIndex, MemberId, Term } from '../raft/types.ts';
-import { DECISION_CHARS_MAX, ENTRY_BYTES_MAX, ENTRY_DECISIONS_MAX } from '../replication/limits.ts';
+import { DECISION_BYTES_MAX, DECISION_CHARS_MAX, ENTRY_BYTES_MAX, ENTRY_DECISIONS_MAX } from '../replication/limits.ts';
 import type { AdminOperationOutcome, ClusterOperation } from '../tasks/cluster/operation.ts';
 import type { Command, CommandId } from '../tasks/decide/command.ts';
 import type { AttemptRef } from '../tasks/evolve/event.ts';
@@ -386,13 +386,20 @@ export const toSizedRpcMessage = (rpcMessage: RpcMessage): SizedRpcMessage => ({
 });
 
 /** An upper bound for the size of a value that is sent as JSON. */
-export const estimateJsonBytes = (value: unknown): number => JSON.stringify(value).length * BYTES_PER_CHAR_MAX;
+export const estimateJsonBytes = (value: unknown): number => bytesOfText(JSON.stringify(value));
+
+/** Only a heavily escaped body makes a text this long. It is measured, because the estimate would exceed a batch. */
+const bytesOfText = (text: string): number =>
+  text.length > ENTRY_CHARS_MAX ? new TextEncoder().encode(text).length : text.length * BYTES_PER_CHAR_MAX;
 
 /** An upper bound for the size of a message, without encoding it. */
 function bytesOfMessage(message: Message): number {
   switch (message.type) {
     case 'append':
-      return message.entries.reduce((sum, { data }) => sum + bytesOfEntry(data.length), MESSAGE_FRAME_BYTES);
+      return message.entries.reduce(
+        (sum, { data }) => sum + ENTRY_FRAME_BYTES + bytesOfText(data),
+        MESSAGE_FRAME_BYTES,
+      );
     case 'snapshot-chunk':
       return MESSAGE_FRAME_BYTES + base64Bytes(message.data.length) + bytesOfMembers(message.head.configuration);
     case 'read-index':
@@ -403,7 +410,6 @@ function bytesOfMessage(message: Message): number {
   }
 }
 
-const bytesOfEntry = (chars: number): number => ENTRY_FRAME_BYTES + chars * BYTES_PER_CHAR_MAX;
 const base64Bytes = (bytes: number): number => 4 * Math.ceil(bytes / 3);
 const bytesOfMembers = ({ members, outgoing = [] }: Configuration): number =>
   (members.length + outgoing.length) * MEMBER_BYTES_MAX;
@@ -453,9 +459,11 @@ export function* splitIntoBatches(
 
 /** The space for one Raft message. The largest entry and every other message must fit in one batch. */
 const MESSAGE_BYTES_MAX = BATCH_BYTES_MAX - BATCH_FRAME_BYTES - MESSAGE_FRAME_BYTES;
-/** Includes the commas between the decisions and the header before the first one. */
-const ENTRY_CHARS_MAX = Math.max(ENTRY_BYTES_MAX, DECISION_CHARS_MAX) + ENTRY_DECISIONS_MAX + 64;
-invariant(bytesOfEntry(ENTRY_CHARS_MAX) <= MESSAGE_BYTES_MAX, 'I10', 'the largest entry must fit in a batch');
+const ENTRY_HEADER_CHARS = 64;
+/** The longest entry whose size is estimated, with the commas between its decisions. A longer one has one decision. */
+const ENTRY_CHARS_MAX = Math.max(ENTRY_BYTES_MAX, DECISION_CHARS_MAX) + ENTRY_DECISIONS_MAX + ENTRY_HEADER_CHARS;
+const LARGEST_ENTRY_BYTES = Math.max(ENTRY_CHARS_MAX * BYTES_PER_CHAR_MAX, DECISION_BYTES_MAX + ENTRY_HEADER_CHARS);
+invariant(ENTRY_FRAME_BYTES + LARGEST_ENTRY_BYTES <= MESSAGE_BYTES_MAX, 'I10', 'the largest entry must fit in a batch');
 invariant(
   APPEND_ENTRIES_MAX * ENTRY_FRAME_BYTES + APPEND_BYTES_MAX * BYTES_PER_CHAR_MAX <= MESSAGE_BYTES_MAX,
   'I10',

@@ -59,8 +59,8 @@ export const POSITION_REPORT_INTERVAL_MS = 100;
 export const CLOSE_FLUSH_TIMEOUT_MS = 500;
 
 /**
- * Maximum size of a batch, measured as JSON with bytes in base64. NATS allows 1 MiB (`max_payload`); the remainder is
- * for framing, headers and the signature. A full batch is typically about 350 KiB, but heavily escaped text can reach
- * this limit.
+ * Maximum size of a batch, with entries in UTF-8 and RPC messages as JSON. It must fit in a frame's header. NATS allows
+ * 1 MiB (`max_payload`); the remainder is for framing, headers and the signature. A full batch is typically about
+ * 350 KiB, but heavily escaped text can reach this limit.
  */
-export const BATCH_BYTES_MAX = 896 * 1_024;
+export const BATCH_BYTES_MAX = 956 * 1_024;

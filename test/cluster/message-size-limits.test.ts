@@ -9,7 +9,12 @@ import { APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, READS_WAITING_MAX } from '../../s
 import type { Message, MessageBody } from '../../src/raft/messages.ts';
 import type { EntryKind, MemberId } from '../../src/raft/types.ts';
 import { LeadershipTracker } from '../../src/replication/leadership.ts';
-import { DECISION_CHARS_MAX, ENTRY_BYTES_MAX, PROPOSALS_PENDING_CHARS_MAX } from '../../src/replication/limits.ts';
+import {
+  DECISION_BYTES_MAX,
+  DECISION_CHARS_MAX,
+  ENTRY_BYTES_MAX,
+  PROPOSALS_PENDING_CHARS_MAX,
+} from '../../src/replication/limits.ts';
 import { ProposalQueue } from '../../src/replication/proposal-queue.ts';
 import { LeaderClient, LeaderRpcServer } from '../../src/rpc/leader-rpc.ts';
 import { RPCS_PENDING_BYTES_MAX } from '../../src/rpc/limits.ts';
@@ -125,7 +130,7 @@ test('the largest append fits in one batch, whatever characters it contains', ()
   }
 });
 
-test('the largest accepted task fits in a log entry and in an RPC message', () => {
+test('the largest task of entry version 10 fits in a log entry and in an RPC message', () => {
   const scenario = new Scenario();
   const body = `"${'\\'.repeat(CALLBACK_BODY_BYTES_MAX - 2)}"`;
   const largest = draft({
@@ -161,7 +166,7 @@ test('the largest accepted task fits in a log entry and in an RPC message', () =
 
 test('a node rejects a write that exceeds the peer message size with task_too_large, and keeps working', () =>
   withNode(async (node) => {
-    const callback = { ...draft().callback, body: JSON.stringify('x'.repeat(DECISION_CHARS_MAX)) };
+    const callback = { ...draft().callback, body: JSON.stringify('字'.repeat(DECISION_BYTES_MAX / 3)) };
     const outcome = await node.submit(
       { type: 'CreateTask', draft: draft({ callback }), idempotency: null },
       { by: 'test' },
@@ -285,4 +290,24 @@ test('the proposal queue re-encodes pending writes when an election lowers the c
     }),
     pairs,
   );
+});
+
+test('the proposal queue refuses a large decision below feature level 11, even one that is already pending', () => {
+  let level = ENTRY_VERSION;
+  const queue = new ProposalQueue(() => level);
+  const context = { nowMs: 0, logTimeMs: 0, planner: schedulePlanner, by: 'test', level };
+  const callback = { ...draft().callback, body: 'x'.repeat(DECISION_CHARS_MAX) };
+  const decided = decideCreate(
+    { type: 'CreateTask', draft: draft({ callback }), idempotency: null },
+    '1' as TaskId,
+    context,
+  );
+  assert.ok(decided.ok);
+  const outcomes: unknown[] = [];
+  queue.add(decided.value, (outcome) => outcomes.push(outcome), 'client');
+  assert.equal(queue.waiting, 1);
+  level = 10;
+  assert.deepEqual(queue.takeBatch(0).proposals, []);
+  queue.add(decided.value, (outcome) => outcomes.push(outcome), 'client');
+  assert.deepEqual(outcomes, new Array(2).fill({ kind: 'refused', why: 'too_large' }));
 });

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CALLBACK_BODY_BYTES_MAX } from '../../src/http/limits.ts';
-import { DECISION_CHARS_MAX } from '../../src/replication/limits.ts';
+import { DECISION_BYTES_MAX } from '../../src/replication/limits.ts';
 import { createTestServer } from './test-server.ts';
 
 const url = 'https://example.com/';
@@ -78,17 +78,12 @@ test('96,000 bytes of quoted CSV are accepted as a body on every route', async (
 test('the body limit is exact, and an accepted body fits into a log entry', async () => {
   const { api, create } = setUp();
   const createWith = (body: string) => create({ callback: { url, body } });
-  assert.equal((await createWith('x'.repeat(CALLBACK_BODY_BYTES_MAX))).status, 201);
-  assert.match((await createWith('x'.repeat(CALLBACK_BODY_BYTES_MAX + 1))).text, /has 131073 bytes/);
-  for (const [character, count] of [
-    ['"', 65_535],
-    ['\u0001', 37_448],
-  ] as const) {
-    assert.equal((await createWith(character.repeat(count))).status, 201);
-    assert.match((await createWith(character.repeat(count + 1))).text, /too many quotation marks/);
+  for (const character of ['x', '"', '\\', '\n', '\u0001']) {
+    assert.equal((await createWith(character.repeat(CALLBACK_BODY_BYTES_MAX))).status, 201);
+    assert.match((await createWith(character.repeat(CALLBACK_BODY_BYTES_MAX + 1))).text, /has 131073 bytes/);
   }
   for (const { definition } of api.node.tasks.values())
-    assert.ok(JSON.stringify(definition).length < DECISION_CHARS_MAX);
+    assert.ok(JSON.stringify(definition).length < DECISION_BYTES_MAX);
 });
 
 test("a backfill range accepts durations, and dates in the task's time zone", async () => {

@@ -22,6 +22,13 @@ export function applyFeatureGates(level: number, command: Command): Result<Comma
   if (level >= ENTRY_VERSION) return ok(command);
   if ((command.type === 'DiscardRun' || command.type === 'EnqueueJob') && level < FEATURE_LEVELS.jobs)
     return COMMAND_REFUSED;
+  if (level < FEATURE_LEVELS.largeEntries && needsLargeEntry(command)) {
+    const message =
+      'a member of the cluster still runs a version that cannot replicate a body with this many quotation marks, backslashes, line breaks or control characters: finish the upgrade first';
+    return refused(
+      createRefusal('feature_level_too_low', message, command.type === 'RunTask' ? '/body' : '/callback/body'),
+    );
+  }
   // Version 9 supports every other command type, so only newer fields need to be checked.
   if (level >= FEATURE_LEVELS.namespaces)
     return checkGatedFields(draftFieldsOf(command), level) ?? ok(dropTracestate(command, level));
@@ -78,6 +85,14 @@ function dropTracestate(command: Command, level: number): Command {
 function draftFieldsOf(command: Command): Partial<TaskDraft> {
   if (command.type === 'UpdateTask') return command.changes;
   return 'draft' in command ? command.draft : {};
+}
+
+/** The room that older members have for a body in a log entry, which escapes the body's JSON text a second time. */
+const ESCAPED_BODY_CHARS_MAX = 256 * 1_024;
+
+function needsLargeEntry(command: Command): boolean {
+  const body = (command.type === 'RunTask' ? command.own : draftFieldsOf(command).callback)?.body ?? '';
+  return JSON.stringify(body).length - '""'.length > ESCAPED_BODY_CHARS_MAX;
 }
 
 const COMMAND_REFUSED = refused(

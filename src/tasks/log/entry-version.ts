@@ -94,6 +94,8 @@ export const FEATURE_LEVELS = {
   boundClaims: 11,
   /** Jobs have keyed calls, deferred results and typed errors, and a job type can be paused. */
   jobs: 11,
+  /** An entry can hold a body of the maximum size, whatever its escapes. An older leader could not replicate it. */
+  largeEntries: 11,
   /** Only its delay makes a run late, even if it was due before its task was created. */
   lateByDelay: 11,
   /** The state contains the list of cluster problems. */
