@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { findEncoding } from '../text/text-encoding.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from './action.ts';
 import type { ApiRequest } from './client/api-client.ts';
 import { addTaskServerOptions, type OutputOptions, openClient, printFailure } from './client/server-options.ts';
@@ -21,7 +22,7 @@ export function addCalendarCommands(program: Command, run: ActionRunner): void {
 
   addSubcommand('set', 'create or replace a calendar; tasks that use it are rescheduled immediately')
     .argument('<NAME>', 'name of the calendar, such as de-holidays')
-    .argument('<FILE>', 'an .ics file, or a list with one day or range per line; - for standard input')
+    .argument('<FILE>', 'an .ics or CSV file, or a list with one day or range per line; - for standard input')
     .option(
       '--include <TEXT>',
       'keep only days off with this text in their name, description or category; repeatable',
@@ -32,6 +33,7 @@ export function addCalendarCommands(program: Command, run: ActionRunner): void {
       'omit events with this text in their name, description or category; repeatable',
       collect,
     )
+    .option('--encoding <NAME>', 'encoding of a file that is not Unicode, such as gbk, windows-1251 or shift_jis')
     .option('--dry-run', 'show the events and the runs that would move, without changing anything')
     .action((name: string, file: string, options: SetOptions) =>
       run((context) => setCalendar(name, file, options, context)),
@@ -58,6 +60,7 @@ export function addCalendarCommands(program: Command, run: ActionRunner): void {
 interface SetOptions extends OutputOptions {
   readonly include?: readonly string[];
   readonly exclude?: readonly string[];
+  readonly encoding?: string;
   readonly dryRun?: true;
 }
 
@@ -146,7 +149,12 @@ async function setCalendar(
   options: SetOptions,
   context: CommandContext,
 ): Promise<ExitCode> {
-  const read = await readTextFileWithLimit(file, FILE_BYTES_MAX);
+  const encoding = findEncoding(options.encoding ?? 'utf-8');
+  if (encoding === undefined) {
+    context.terminal.err('xcron: unknown --encoding: use a name such as gbk, windows-1251 or shift_jis');
+    return EXIT_CODES.usage;
+  }
+  const read = await readTextFileWithLimit(file, FILE_BYTES_MAX, encoding);
   if (!read.ok) {
     context.terminal.err(`xcron: ${read.error}`);
     return EXIT_CODES.usage;

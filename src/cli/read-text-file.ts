@@ -9,7 +9,11 @@ import { escapeControlCharacters } from './terminal.ts';
  * Reads a text file of at most `bytesMax` bytes, or standard input for `-`. Invalid byte sequences become
  * `UNDECODABLE_MARKER`, which the caller must reject.
  */
-export async function readTextFileWithLimit(file: string, bytesMax: number): Promise<Result<string, string>> {
+export async function readTextFileWithLimit(
+  file: string,
+  bytesMax: number,
+  encoding?: string,
+): Promise<Result<string, string>> {
   const name = file === '-' ? 'standard input' : escapeControlCharacters(file);
   const chunks: Buffer[] = [];
   let bytes = 0;
@@ -24,7 +28,7 @@ export async function readTextFileWithLimit(file: string, bytesMax: number): Pro
       `${name} cannot be read: ${escapeControlCharacters(error instanceof Error ? error.message : String(error))}`,
     );
   }
-  return ok(decodeText(Buffer.concat(chunks)));
+  return ok(decodeText(Buffer.concat(chunks), encoding));
 }
 
 const SMALL_FILE_BYTES_MAX = 1_024 * 1_024;

@@ -1,9 +1,10 @@
 /**
  * Decodes a text file in the encodings that common tools write. Windows writes UTF-16 (PowerShell's `>`, "Unicode" in
  * Notepad) and prefixes UTF-8 with a byte-order mark. Legacy code pages cannot be detected. Their special characters
- * become `UNDECODABLE_MARKER`, and callers reject lines that contain it.
+ * become `UNDECODABLE_MARKER`, and callers reject lines that contain it, unless `fallback` names the code page.
+ * Valid Unicode ignores `fallback`, because some HTTP libraries declare Latin-1 for every body.
  */
-export function decodeText(bytes: Uint8Array): string {
+export function decodeText(bytes: Uint8Array, fallback?: string): string {
   // UTF-32 is not supported. Its byte-order mark begins like that of UTF-16, which would decode it without an error.
   if (bytes[0] === 0xff && bytes[1] === 0xfe && bytes[2] === 0 && bytes[3] === 0) return UNDECODABLE_MARKER;
   const encoding = detectEncoding(bytes);
@@ -11,7 +12,18 @@ export function decodeText(bytes: Uint8Array): string {
     // The decoder removes the byte-order mark.
     return new TextDecoder(encoding, { fatal: true }).decode(bytes);
   } catch {
-    return new TextDecoder(encoding).decode(bytes).replaceAll('\uFFFD', UNDECODABLE_MARKER);
+    return new TextDecoder(encoding === 'utf-8' ? fallback : encoding)
+      .decode(bytes)
+      .replaceAll('\uFFFD', UNDECODABLE_MARKER);
+  }
+}
+
+/** Returns the standard name of an encoding, or undefined if it is unknown. */
+export function findEncoding(label: string): string | undefined {
+  try {
+    return new TextDecoder(label).encoding;
+  } catch {
+    return undefined;
   }
 }
 

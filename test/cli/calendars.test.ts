@@ -46,3 +46,21 @@ test('xcron calendar set previews the events and the moved runs, and show prints
   const shown = await xcron('calendar', 'show', 'de');
   assert.equal(shown.out.trim(), '2027-05-07  # Spring\\u{ad} day\nworkday 2027-05-08');
 });
+
+test('a calendar in a code page causes a warning, unless its encoding is set', async (t) => {
+  const { api, url } = await startInMemoryNode(t);
+  const file = join(createTemporaryDirectory(t), 'days.csv');
+  const set = (...args: readonly string[]) => runCliInProcess(['calendar', 'set', 'a', file, ...args, '--server', url]);
+  const labels = { gbk: 'b2b9b0e0', 'windows-1251': 'f0e0e1eef7e8e920e4e5edfc', shift_jis: '94c7' };
+  for (const [encoding, label] of Object.entries(labels)) {
+    const body = Buffer.concat([Buffer.from('2027-05-03\n2027-05-08,'), Buffer.from(label, 'hex')]);
+    const put = async (type: string) =>
+      (await api.inject('PUT', '/v1/calendars/a', { text: body, headers: { 'content-type': type } })).text;
+    writeFileSync(file, body);
+    assert.match((await set()).err, /line 2 is not UTF-8.*--encoding/s);
+    assert.match((await set('--encoding', encoding)).out, /1 extra workday/);
+    assert.match(await put('text/csv'), /line 2 is not UTF-8/);
+    assert.match(await put(`text/csv; charset=${encoding}`), /"workdays":\["2027-05-08"\]/);
+  }
+  assert.equal((await set('--encoding', 'unknown')).code, 2);
+});

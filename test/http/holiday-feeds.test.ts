@@ -147,3 +147,22 @@ test('a name in CSV can contain a comma', () => {
   for (const text of ['"2027-12-24","Eve, closed"', '2027-12-24;Eve, closed', 'Eve, closed\t2027-12-24'])
     assert.equal(read(text).events[0]?.name, 'Eve, closed', text);
 });
+
+test('CSV flags and ranges select the days', () => {
+  for (const [text, daysOff, workdays] of [
+    ['date,is_holiday\n2027-05-03,1\n2027-05-04,0\n2027-05-08,0', ['2027-05-03'], []],
+    ['Plan\nIsWorkday;Date\nFALSE;2027-05-03\nTRUE;2027-05-04\nTRUE;2027-05-08', ['2027-05-03'], ['2027-05-08']],
+    ['Date,Holiday,Fixed\n2027-05-03,Spring,true\n2027-05-04,Kites,false', ['2027-05-03/2027-05-04'], []],
+    [
+      'end_date,name,start_date\n2027-05-05,"A, B",2027-05-03\n,workday,2027-05-08',
+      ['2027-05-03/2027-05-05'],
+      ['2027-05-08'],
+    ],
+  ] as const)
+    assert.deepEqual([read(text).daysOff, read(text).workdays], [daysOff, workdays], text);
+  assert.match(errorOf('date,is_holiday\n2027-05-03,2'), /"is_holiday" has "2" in line 2/);
+  assert.match(errorOf('date,moved_to\n2027-05-03,2027-05-07'), /more than one day/);
+  const week = [1, 2, 3, 4, 5, 6, 7].map((day) => `2027-05-0${day},${day % 2}`).join('\n');
+  assert.match(errorOf(`date,status\n${week}`), /^column "status" looks like a flag/);
+  assert.match(errorOf(week), /^column 2 looks like a flag/);
+});

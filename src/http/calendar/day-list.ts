@@ -1,7 +1,6 @@
 import { ok } from '../../base/result.ts';
 import { formatEpochDay } from '../../schedule/calendar-content.ts';
 import type { DaySpan } from '../../schedule/types.ts';
-import { UNDECODABLE_MARKER } from '../../text/text-encoding.ts';
 import type { CalendarEntry } from './calendar-entry.ts';
 import {
   CALENDAR_ENTRIES_MAX,
@@ -11,6 +10,7 @@ import {
   refuseTooManyEntries,
   toEpochDay,
 } from './calendar-error.ts';
+import { applyFlags, describeUnknownFlag, findColumns, toListLine } from './day-columns.ts';
 import { findMarker, isWorkdayLabel } from './event-markers.ts';
 
 /** Parser for plain lists and CSV files with one day or range per line. */
@@ -22,22 +22,26 @@ export function parseDayList(text: string): CalendarResult<readonly CalendarEntr
   const problems: string[] = [];
   const lines = text.split('\n');
   if (lines.length > CALENDAR_ENTRIES_MAX) return refuseTooManyEntries('lines');
+  const firstRow = lines.findIndex((line) => hasContent(line) && !isHeading(line));
+  if (firstRow < 0) return ok([]);
+  const rows = lines.slice(firstRow).filter(hasContent);
+  const columns = findColumns(lines.slice(0, firstRow).filter(hasContent), rows);
   for (const [index, line] of lines.entries()) {
-    // Spreadsheets save empty rows as `;;;`.
-    if (/^\s*(?:#|\/\/)/.test(line) || !/[\p{L}\p{N}]/u.test(line)) continue;
+    if (index < firstRow || !hasContent(line)) continue;
     const location = `line ${index + 1}`;
-    const entry = parseLine(line, location);
+    const parsed = parseLine(toListLine(line, columns), location);
+    const entry = parsed.ok && parsed.value !== null ? applyFlags(parsed.value, line, columns, location) : parsed;
     if (!entry.ok) problems.push(entry.error.message);
     else if (entry.value !== null) entries.push(entry.value);
-    else if (entries.length > 0 || !isHeading(line))
-      problems.push(
-        line.includes(UNDECODABLE_MARKER)
-          ? `${location} is not UTF-8: save the file as UTF-8`
-          : `${location} has no date: write it as 2027-12-24, and begin a comment with #`,
-      );
+    else problems.push(`${location} has no date: write it as 2027-12-24, and begin a comment with #`);
   }
-  return problems.length === 0 ? ok(entries) : refuseAll(problems, 'lines');
+  if (problems.length > 0) return refuseAll(problems, 'lines');
+  const unknownFlag = describeUnknownFlag(entries, rows, columns);
+  return unknownFlag === null ? ok(entries) : refuseCalendar(unknownFlag);
 }
+
+/** False for comments and empty rows, which spreadsheets save as `;;;`. */
+const hasContent = (line: string): boolean => !/^\s*(?:#|\/\/)/.test(line) && /[\p{L}\p{N}]/u.test(line);
 
 /** Whether a line is a title or a row of column names. The only number that it may contain is a year. */
 const isHeading = (line: string): boolean => !/\d/.test(line.replace(/(?<!\d)20\d\d(?!\d)/g, ''));
@@ -66,7 +70,7 @@ export function parseLine(rawLine: string, location: string): CalendarResult<Cal
     .replace(/[\u2010-\u2015\u2212]/g, '-')
     .replace(/[\u200b-\u200f\u202a-\u202e\u2060-\u2069]/g, '')
     .split(/\s#/, 1);
-  const multipleDaysMessage = `${location} has more than one day: write a range as 2027-12-24/2027-12-31, and other days on separate lines`;
+  const multipleDaysMessage = `${location} has more than one day: write a range as 2027-12-24/2027-12-31 or in columns named start and end, and other days on separate lines`;
   const days: number[] = [];
   let [start, end] = [0, 0];
   for (const match of line.matchAll(DATE)) {

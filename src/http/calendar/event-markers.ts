@@ -6,7 +6,7 @@ import { type EventTexts, type Marker, normalizeLabel } from './calendar-entry.t
  * patterns match whole labels, never a word inside a sentence. A label is a category, or the start of a description.
  */
 
-const whole = (...patterns: readonly string[]): RegExp => new RegExp(`^(?:${patterns.join('|')})$`, 'u');
+export const whole = (...patterns: readonly string[]): RegExp => new RegExp(`^(?:${patterns.join('|')})$`, 'u');
 
 const OBSERVANCE = whole(
   '(?:(?:state|local|regional|national|worldwide|international|united nations|religious|cultural) )?observances?',
@@ -104,5 +104,5 @@ export function findMarker(
 }
 
 /** Day 0 was a Thursday. */
-const isWeekendDay = ({ fromDay, throughDay }: DaySpan): boolean =>
+export const isWeekendDay = ({ fromDay, throughDay }: DaySpan): boolean =>
   fromDay === throughDay && (fromDay % 7 === 2 || fromDay % 7 === 3);

@@ -1,3 +1,4 @@
+import { ok } from '../../base/result.ts';
 import { CALENDAR_SPANS_MAX, formatEpochDay } from '../../schedule/calendar-content.ts';
 import type { DaySpan } from '../../schedule/types.ts';
 import { decodeText, detectEncoding, normalizeLineEndings } from '../../text/text-encoding.ts';
@@ -24,10 +25,30 @@ export function parseCalendar(
   nowMs: number,
   filters: EventFilters = { include: [], exclude: [] },
   keepsPast = false,
+  encoding = 'utf-8',
 ): CalendarResult<SelectedCalendar> {
   if (bytes.length > BYTES_MAX)
     return refuseCalendar('the calendar is larger than 1 MiB: remove the days that are in the past');
-  const text = normalizeLineEndings(decodeText(joinSplitCharacters(bytes)));
+  const unicode = decodeText(joinSplitCharacters(bytes));
+  const text = normalizeLineEndings(
+    unicode.isWellFormed() || encoding === 'utf-8' ? unicode : decodeText(bytes, encoding),
+  );
+  const result = parseText(text, nowMs, filters, keepsPast);
+  // A client that decoded the file itself has already replaced the invalid bytes with U+FFFD.
+  const garbledAt = text.toWellFormed().indexOf('\uFFFD');
+  if (garbledAt < 0 || text.includes('\0')) return result;
+  const line = text.slice(0, garbledAt).split('\n').length;
+  const warning = `line ${line} is not UTF-8, so names are garbled and a marked workday can become a day off: save the file as UTF-8, or set its encoding (such as gbk, windows-1251 or shift_jis) with --encoding or the charset of Content-Type`;
+  if (!result.ok) return refuseCalendar(`${result.error.message}; ${warning}`);
+  return ok({ ...result.value, warnings: [warning, ...result.value.warnings] });
+}
+
+function parseText(
+  text: string,
+  nowMs: number,
+  filters: EventFilters,
+  keepsPast: boolean,
+): CalendarResult<SelectedCalendar> {
   if (JOINED_LINES.test(text))
     return refuseCalendar('the line breaks are missing: curl keeps them with --data-binary @FILE');
   const now = new Date(nowMs);

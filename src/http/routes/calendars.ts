@@ -15,6 +15,7 @@ import type { Calendars } from '../../schedule/types.ts';
 import { CALENDAR_NAME_PATTERN, DATE_OR_RANGE_PATTERN } from '../../tasks/fields/field-codecs.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { describeTaskName } from '../../tasks/task-name.ts';
+import { findEncoding } from '../../text/text-encoding.ts';
 import { parseCalendar } from '../calendar/parse-calendar.ts';
 import { CREATE_ONLY_HEADER, IF_MATCH_HEADER, IF_NONE_MATCH_HEADER } from '../requests/preconditions.ts';
 import { enumSchema } from '../requests/task-schema.ts';
@@ -125,7 +126,8 @@ const setCalendar: ApiRoute = {
   file: {
     'text/calendar':
       'An .ics file with all-day events. Recurring events are expanded for ten years, and marked observances are omitted.',
-    'text/plain': 'One day or range per line, optionally with a name. The label `workday` marks an extra workday.',
+    'text/plain':
+      'One day or range per line, optionally with a name. The label `workday` marks an extra workday. CSV is accepted too. Set `charset` for a file that is not Unicode.',
   },
   success: {
     status: 200,
@@ -135,7 +137,9 @@ const setCalendar: ApiRoute = {
       ...calendar,
       changed: Type.Boolean({ description: 'False if the calendar already had these days and events.' }),
       warnings: Type.Optional(
-        Type.Array(Type.String(), { description: 'Patterns that match no event, and content that was not stored.' }),
+        Type.Array(Type.String(), {
+          description: 'Undecodable text, patterns that match no event, and content that was not stored.',
+        }),
       ),
       moved_runs: Type.Optional(movedRunsSchema),
       dropped_runs: Type.Optional(droppedRunsSchema),
@@ -150,7 +154,8 @@ const setCalendar: ApiRoute = {
     if (file === undefined || file.length === 0)
       return apiError('body_missing', 'Send a list of days, or an .ics file, as the body.');
     const filters = { include: [query.include ?? []].flat(), exclude: [query.exclude ?? []].flat() };
-    const read = parseCalendar(file, context.clock.nowMs(), filters, query.keep_past === 'true');
+    const [, charset = ''] = /;\s*charset\s*=\s*"?([^\s;"]*)/i.exec(String(request.headers['content-type'])) ?? [];
+    const read = parseCalendar(file, context.clock.nowMs(), filters, query.keep_past === 'true', findEncoding(charset));
     if (!read.ok) return fieldError('validation_failed', '', read.error.message);
     const qualifiedName = qualifyCalendarName(namespace, localName);
     const written = await serializeWrite(qualifiedName, () =>

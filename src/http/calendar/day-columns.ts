@@ -1,0 +1,146 @@
+import { ok } from '../../base/result.ts';
+import { type CalendarEntry, normalizeLabel } from './calendar-entry.ts';
+import { type CalendarResult, refuseCalendar, truncateForMessage } from './calendar-error.ts';
+import { isWeekendDay, whole } from './event-markers.ts';
+
+/** The CSV columns that change the meaning of a row: the start and end of a range, and yes/no flags. */
+
+const START = /\b(?:start|begin|from\b|first\b|von\b|anfang|début|inicio|desde)|начал|开始|開始/u;
+const END =
+  /\b(?:end(?:s|e|date|datum)?|last day|last date|fin)\b|^(?:date |datum )?(?:to|until|through|bis|hasta)\b|конец|оконч|结束|結束|終了/u;
+const DATE_NAME = whole('date|day|datum|дата|日期|日付');
+const YES = whole('1(?:[.,]0+)?|true|t|yes|y|x|ja|wahr|oui|vrai|sí|да|истина|是|○');
+const NO = whole('0(?:[.,]0+)?|false|f|no|n|nein|falsch|non|faux|нет|ложь|否');
+
+/** Column names without spaces. A day that is not a `holiday` can still be a weekend day, unlike one that is not `off`. */
+const FLAG_NAMES = [
+  ['holiday', whole('(?:public|bank|federal|national)?holiday|closed|feiertag|праздник|节假日|祝日')],
+  ['off', whole('dayoff|offday|off|non(?:work|working|business)day|выходной|放假|休日')],
+  ['work', whole('(?:work|working|business|trading)day|working|arbeitstag|рабочий(?:день)?|工作日|上班|営業日')],
+] as const;
+
+const COLUMNS_MAX = 200;
+/** A table with rows for a whole week lists more than days off. */
+const WEEK_DAYS = 7;
+const MONTH_DAYS = 28;
+
+export interface Columns {
+  readonly separator: string;
+  readonly names: readonly string[];
+  readonly range: { readonly start: number; readonly end: number } | null;
+  readonly flags: readonly { readonly index: number; readonly kind: (typeof FLAG_NAMES)[number][0] }[];
+}
+
+/** Splits a row at the separators outside quotation marks. The cells keep their quotation marks. */
+function splitRow(row: string, separator: string): string[] {
+  const cells = [''];
+  let isQuoted = false;
+  for (const character of row) {
+    if (character === '"') isQuoted = !isQuoted;
+    if (character === separator && !isQuoted && cells.length < COLUMNS_MAX) cells.push('');
+    else cells[cells.length - 1] += character;
+  }
+  return cells;
+}
+
+const unquote = (cell = ''): string => cell.replace(/["']/g, '').trim();
+
+function parseFlag(cell: string | undefined): boolean | null {
+  const [value = ''] = normalizeLabel(unquote(cell)).split(' #', 1);
+  if (YES.test(value)) return true;
+  return NO.test(value) ? false : null;
+}
+
+/** `headings` are the lines above the first row: titles, column names and notes. */
+export function findColumns(headings: readonly string[], rows: readonly string[]): Columns {
+  const sample = [rows[0] ?? '', ...headings.slice(-1)];
+  const width = (separator: string): number => Math.min(...sample.map((line) => splitRow(line, separator).length));
+  const [separator = ','] = ['\t', ';', '|', ','].sort((one, other) => width(other) - width(one));
+  const table = rows.map((row) => splitRow(row, separator));
+  const candidates = headings.slice(-3).map((heading) => parseHeading(heading, separator, table));
+  const known = candidates.findLast(({ range, flags }) => range !== null || flags.length > 0);
+  return known ?? candidates.at(-1) ?? { separator, names: [], range: null, flags: [] };
+}
+
+function parseHeading(heading: string, separator: string, table: readonly (readonly string[])[]): Columns {
+  const names = splitRow(heading, separator).map((cell) => truncateForMessage(unquote(cell)));
+  const words = names.map((name) => normalizeLabel(name.replace(/(?<=[a-z])(?=[A-Z])|[^\p{L}]/gu, ' ')));
+  const findDates = (pattern: RegExp): number =>
+    words.findIndex(
+      (name, index) => pattern.test(name) && table.some((cells) => /\d{4}[-/.]/.test(cells[index] ?? '')),
+    );
+  const [start = -1] = [START, DATE_NAME].map(findDates).filter((index) => index >= 0);
+  const end = findDates(END);
+  const flags = words.flatMap((name, index) => {
+    const stem = name.replaceAll(' ', '').replace(/^(?:is|是否)|(?:flag|ind|yn|フラグ)$/g, '');
+    const [kind] = FLAG_NAMES.find(([, pattern]) => pattern.test(stem)) ?? [];
+    if (kind === undefined) return [];
+    // A column that is only called "Holiday" usually contains names.
+    return name.startsWith('is ') || table.some((cells) => parseFlag(cells[index]) !== null) ? [{ index, kind }] : [];
+  });
+  return { separator, names, flags, range: start < 0 || end < 0 || start === end ? null : { start, end } };
+}
+
+/** Rewrites a row as a line of a list: with its range in one cell, and without its flags. */
+export function toListLine(row: string, { separator, range, flags }: Columns): string {
+  const cells = splitRow(row, separator);
+  if (range !== null && /\d/.test(cells[range.end] ?? '')) {
+    const start = unquote(cells[range.start]);
+    cells[range.start] = start === '' ? '' : `${start}/${unquote(cells[range.end])}`;
+    cells[range.end] = '';
+  }
+  for (const { index } of flags) if (parseFlag(cells[index]) !== null) cells[index] = '';
+  return cells.join(separator);
+}
+
+/** A row is a day off if any of its flags says so. An empty flag means no. */
+export function applyFlags(
+  entry: CalendarEntry,
+  row: string,
+  { separator, names, flags }: Columns,
+  location: string,
+): CalendarResult<CalendarEntry> {
+  if (flags.length === 0) return ok(entry);
+  const cells = splitRow(row, separator);
+  let isOff = false;
+  for (const { index, kind } of flags) {
+    const text = unquote(cells[index]);
+    const value = text === '' ? false : parseFlag(text);
+    if (value === null)
+      return refuseCalendar(
+        `the column "${names[index]}" has "${truncateForMessage(text)}" in ${location}: write 1 or 0`,
+      );
+    isOff ||= kind === 'work' ? !value : value;
+  }
+  if (isOff) return ok({ ...entry, marker: null });
+  if (entry.marker !== null) return ok(entry);
+  const isWorked = flags.some(({ kind }) => kind !== 'holiday');
+  const isWeekend = entry.days.every(
+    ({ fromDay, throughDay }) =>
+      throughDay - fromDay < 2 && [fromDay, throughDay].every((day) => isWeekendDay({ fromDay: day, throughDay: day })),
+  );
+  return ok(isWorked && isWeekend ? { ...entry, marker: { kind: 'workday' } } : { ...entry, days: [] });
+}
+
+/**
+ * Describes a yes/no column with an unknown meaning in a table with a row for every day. In a list of holidays, such a
+ * column (`fixed`, `nationwide`) is harmless.
+ */
+export function describeUnknownFlag(
+  entries: readonly CalendarEntry[],
+  rows: readonly string[],
+  { separator, names, flags }: Columns,
+): string | null {
+  const days = new Set(entries.flatMap((entry) => entry.days.map(({ fromDay }) => fromDay)));
+  const isDaily = days.size >= WEEK_DAYS && days.size > (Math.max(...days) - Math.min(...days)) / 2;
+  if (flags.length > 0 || !isDaily) return null;
+  const table = rows.map((row) => splitRow(row, separator).map(parseFlag));
+  const index = (table[0] ?? []).findIndex((_, column) => {
+    const values = new Set(table.map((row) => row[column]));
+    // Codes such as 0, 1 and 2 only count in a long table. A short one can be a closure with weekday numbers.
+    return values.has(false) && values.size > 1 && (!values.has(null) || days.size >= MONTH_DAYS);
+  });
+  if (index < 0) return null;
+  const name = names[index] ? `"${names[index]}"` : index + 1;
+  return `column ${name} looks like a flag, but its meaning is unknown: name it is_holiday or is_workday in a header row, or remove it`;
+}
