@@ -2,7 +2,7 @@ import { ok, type Result, refused } from '../base/result.ts';
 import { UNDECODABLE_MARKER } from '../text/text-encoding.ts';
 import { stripCodeFences } from './apply/pasted-yaml.ts';
 import { getJsonField, getStringField } from './client/task-responses.ts';
-import { describeJsonError, documentToValue, parseYamlText, type TextSyntaxError } from './yaml-parser.ts';
+import { documentToValue, jsonToYaml, parseYamlText, type TextSyntaxError } from './yaml-parser.ts';
 
 /** A Kubernetes object, parsed from YAML or JSON. */
 export interface KubernetesManifest {
@@ -12,8 +12,8 @@ export interface KubernetesManifest {
 }
 
 /**
- * Parses all documents in a YAML or JSON text. A document of kind List, as printed by `kubectl get`, is expanded into
- * its items.
+ * Parses all documents in a YAML, JSON or NDJSON text. A document of kind List, as printed by `kubectl get`, is
+ * expanded into its items.
  */
 export function parseKubernetesManifests(source: string): Result<readonly KubernetesManifest[], TextSyntaxError> {
   const undecodedAt = source.indexOf(UNDECODABLE_MARKER);
@@ -22,10 +22,9 @@ export function parseKubernetesManifests(source: string): Result<readonly Kubern
     return refused({ line, message: 'this is not UTF-8: save the file as UTF-8' });
   }
   const unfenced = stripCodeFences(source);
-  const syntaxError = /^\s*\{/.test(unfenced) ? describeJsonError(unfenced) : null;
-  if (syntaxError !== null)
-    return refused({ line: syntaxError.line, message: `this is not JSON: ${syntaxError.message}` });
-  const read = parseYamlText(unfenced);
+  const yaml = /^\s*\{/.test(unfenced) ? jsonToYaml(unfenced) : ok(unfenced);
+  if (!yaml.ok) return refused({ line: yaml.error.line, message: `this is not JSON: ${yaml.error.message}` });
+  const read = parseYamlText(yaml.value);
   if (!read.ok) return read;
   const { documents, lineAt } = read.value;
   const manifests: KubernetesManifest[] = [];

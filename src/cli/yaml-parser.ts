@@ -15,6 +15,8 @@ export interface TextSyntaxError {
   readonly message: string;
 }
 
+type JsonTextError = TextSyntaxError & { readonly column: number };
+
 interface ParsedYaml {
   readonly documents: readonly Document[];
   /** The text after repairs. The source ranges of the documents refer to this text. */
@@ -45,7 +47,7 @@ export function parseYamlText(source: string, options: YamlOptions = {}): Result
  * Returns the first syntax error in a JSON text, or null. The YAML parser cannot do this check: it accepts almost-valid
  * JSON and gives it a different meaning.
  */
-export function describeJsonError(text: string): (TextSyntaxError & { readonly column: number }) | null {
+export function describeJsonError(text: string): JsonTextError | null {
   try {
     JSON.parse(text);
     return null;
@@ -54,6 +56,22 @@ export function describeJsonError(text: string): (TextSyntaxError & { readonly c
     const before = text.slice(0, at).split(/\r\n?|\n/);
     return { line: before.length, column: (before.at(-1) ?? '').length + 1, message };
   }
+}
+
+/** Validates JSON or NDJSON, and returns YAML with the same line numbers. Each line of NDJSON becomes a document. */
+export function jsonToYaml(source: string): Result<string, JsonTextError> {
+  // The YAML parser does not support the CR line endings of classic Mac OS.
+  const text = source.replace(/\r(?!\n)/g, '\n');
+  const error = describeJsonError(text);
+  if (error === null) return ok(text);
+  const lines = text.split(/\r?\n/);
+  const hasContent = (line: string): boolean => line.trim() !== '';
+  if (describeJsonError(lines.find(hasContent) ?? '') !== null) return refused(error);
+  for (const [index, line] of lines.entries()) {
+    const lineError = hasContent(line) ? describeJsonError(line) : null;
+    if (lineError !== null) return refused({ ...lineError, line: index + 1 });
+  }
+  return ok(lines.map((line) => (hasContent(line) ? `--- ${line.trim()}` : '')).join('\n'));
 }
 
 function describeYamlError(message: string, line: string, isMisread: boolean): string {

@@ -52,20 +52,22 @@ export function normalizeInstant(text: string, timezone: string): string | null 
   return fraction === undefined ? written : written.replace(local, `${local}.${fraction}`);
 }
 
-const YAML_TIMESTAMP =
-  /^(\d{4})-(\d\d?)-(\d\d?)(?:[Tt]|[ \t]+)(\d\d?)(:\d\d:\d\d)(?:\.(\d*))?[ \t]*(?:Z|([+-])(\d\d?)(:\d\d)?)$/;
+const TIMESTAMP =
+  /^(\d{4})-(\d\d?)-(\d\d?)(?:T|[ \t]+)(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d*))?)?[ \t]*(?:Z|([+-])(\d\d|\d(?!\d))(?::?(\d\d))?)$/i;
 
 /**
- * Converts a YAML timestamp, such as `2027-03-01 9:00:00.5 -5`, to RFC 3339. Returns null for any other text. The offset
- * is required: without one, YAML means UTC, but the author of a task with a time zone probably means local time.
+ * Converts an ISO 8601 or YAML timestamp, such as `2027-03-01T09:00+0530` or `2027-03-01 9:00:00.5 -5`, to RFC 3339.
+ * Returns null for any other text. The offset is required: without one, YAML means UTC, but the author of a task with a
+ * time zone probably means local time.
  */
-export function normalizeYamlTimestamp(text: string): string | null {
-  const match = YAML_TIMESTAMP.exec(text);
+export function toRfc3339(text: string): string | null {
+  const match = TIMESTAMP.exec(text);
   if (match === null) return null;
-  const [, year, month, day, hour, rest, fraction, sign, offsetHours, offsetMinutes = ':00'] = match;
+  const [, year, month, day, hour, minute, second, fraction, sign, offsetHours, offsetMinutes] = match;
   const pad = (digits = ''): string => digits.padStart(2, '0');
-  const offset = sign === undefined ? 'Z' : `${sign}${pad(offsetHours)}${offsetMinutes}`;
-  return `${year}-${pad(month)}-${pad(day)}T${pad(hour)}${rest}${fraction ? `.${fraction.slice(0, 9)}` : ''}${offset}`;
+  const time = `${pad(hour)}:${minute}:${pad(second)}${fraction ? `.${fraction.slice(0, 9)}` : ''}`;
+  const offset = sign === undefined ? 'Z' : `${sign}${pad(offsetHours)}:${pad(offsetMinutes)}`;
+  return `${year}-${pad(month)}-${pad(day)}T${time}${offset}`;
 }
 
 /**

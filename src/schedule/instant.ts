@@ -1,7 +1,7 @@
 import { ok } from '../base/result.ts';
 import type { ScheduleToken } from './cron-expression.ts';
 import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.ts';
-import { addZoneOffset, normalizeInstant } from './instant-formats.ts';
+import { addZoneOffset, normalizeInstant, toRfc3339 } from './instant-formats.ts';
 import type { TextReplacement } from './types.ts';
 
 const EXAMPLE = 'write it as 2027-03-14T07:00:00Z, or as 2027-03-14T09:00:00+02:00';
@@ -28,6 +28,16 @@ export function parseIsoUtcFast(text: string): number | null {
   const atMs = Date.parse(text);
   // Date.parse accepts 30 February as 2 March, and 24:00 as the next day.
   return new Date(atMs).getUTCDate() === Number(day) ? atMs : null;
+}
+
+/**
+ * Parses a timestamp with an offset, or returns null if it is invalid. Date.parse is avoided because it turns
+ * 30 February into 2 March.
+ */
+export function parseTimestamp(text: string): number | null {
+  const normalized = toRfc3339(text);
+  const parsed = normalized === null ? null : parseIso(normalized, 0, []);
+  return parsed?.ok === true ? parsed.value : null;
 }
 
 /** Parses an instant. If it has no offset, the error suggests the offset that `timezone` has at that time. */

@@ -12,7 +12,7 @@ import { WEEKDAY_ABBREVIATIONS } from './cron-fields.ts';
 import { isWrittenInDays } from './day-interval.ts';
 import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.ts';
 import { looksLikeInstant, parseInstant, parseIsoUtcFast } from './instant.ts';
-import { addZoneOffset, normalizeInstant, normalizeYamlTimestamp } from './instant-formats.ts';
+import { addZoneOffset, normalizeInstant, toRfc3339 } from './instant-formats.ts';
 import { parseInterval } from './interval.ts';
 import { SCHEDULE_CHARS_MAX } from './limits.ts';
 import { getZonedCron, nextFireMs } from './next-fire.ts';
@@ -207,23 +207,23 @@ function parseText(format: string, context: ScheduleParseContext): ScheduleParse
   if (isRelativeSchedule(words)) return parseRelativeSchedule(words, format.length, input.context);
   const { timezone: effectiveZone } = prefix.value;
   const written = words.map((word) => word.text).join(' ');
-  const yaml = normalizeYamlTimestamp(written);
+  const normalized = toRfc3339(written);
   const isInstant =
-    yaml !== null || looksLikeInstant(first, words.length) || normalizeInstant(written, effectiveZone) !== null;
+    normalized !== null || looksLikeInstant(first, words.length) || normalizeInstant(written, effectiveZone) !== null;
   if (!isInstant) return refuseRecurringPhrase(words, text.length) ?? parseCron(input, words);
   const local = words.length === 1 ? localInstant(written, effectiveZone) : null;
   if (local !== null) return parseText(local, { ...context, timezone: effectiveZone });
-  if (zoned !== null && HAS_OFFSET.test(written)) {
+  if (zoned !== null && (normalized !== null || HAS_OFFSET.test(written))) {
     const message = `The timestamp has its own offset, so it does not need ${quoteInput(zoned.text)}.`;
     const end = zoned.start + zoned.text.length;
     return refuseSchedule('schedule_instant', zoned.start, message, { start: zoned.start, end, text: '' });
   }
   const atMs = parseInstant(words, effectiveZone);
   if (atMs.ok) return ok({ kind: 'once', format, atMs: atMs.value });
-  if (yaml === null) return atMs;
-  // A YAML timestamp is stored in RFC 3339 format, which older members can parse.
-  const yamlMs = parseInstant([{ text: yaml, start: first.start }], effectiveZone);
-  return yamlMs.ok ? ok({ kind: 'once', format: yaml, atMs: yamlMs.value }) : yamlMs;
+  if (normalized === null) return atMs;
+  // Any other spelling is stored in RFC 3339 format, which older members can parse.
+  const normalizedMs = parseInstant([{ text: normalized, start: first.start }], effectiveZone);
+  return normalizedMs.ok ? ok({ kind: 'once', format: normalized, atMs: normalizedMs.value }) : normalizedMs;
 }
 
 /**
@@ -298,7 +298,8 @@ function parseEventBridge(input: ParseInput, name: string): ScheduleParseResult<
   // As in EventBridge, an interval starts when the task is created, and a day has 24 hours.
   if (name === 'rate') return parseEvery({ ...input, words: words.value });
   const [word = { text: '', start: format.length }, ...others] = words.value;
-  const written = addZoneOffset(word.text, context.timezone) ?? word.text;
+  const normalized = parseInstant([word], context.timezone).ok ? null : toRfc3339(word.text);
+  const written = addZoneOffset(word.text, context.timezone) ?? normalized ?? word.text;
   const atMs = parseInstant([{ ...word, text: written }, ...others], context.timezone);
   return atMs.ok ? ok({ kind: 'once', format: written, atMs: atMs.value }) : atMs;
 }

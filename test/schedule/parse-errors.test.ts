@@ -78,7 +78,7 @@ const CASES: readonly (readonly [string, ScheduleRefusalCode, number])[] = [
   ['-1805007600', 'schedule_instant', 0],
   ['2027-03-14', 'schedule_instant', 10],
   ['2027-03-14T07:00:00', 'schedule_instant', 19],
-  ['2027-03-14 07:00Z', 'schedule_instant', 11],
+  ['2027-03-14 07:00', 'schedule_instant', 11],
   ['2027-13-01T00:00:00Z', 'schedule_instant', 4],
   ['2027-02-29T00:00:00Z', 'schedule_instant', 8],
   ['2027-03-14T24:00:00Z', 'schedule_instant', 10],

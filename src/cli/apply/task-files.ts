@@ -4,7 +4,7 @@ import { isMap, isNode, isSeq } from 'yaml';
 import { ok, type Result, refused } from '../../base/result.ts';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../http/namespaces.ts';
 import { tokenize } from '../../schedule/cron-expression.ts';
-import { normalizeYamlTimestamp } from '../../schedule/instant-formats.ts';
+import { parseTimestamp } from '../../schedule/instant.ts';
 import { normalizeScheduleText } from '../../schedule/normalize-text.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import { isRelativeSchedule } from '../../schedule/relative.ts';
@@ -13,7 +13,7 @@ import { formatSetTag } from '../client/sets.ts';
 import { getJsonField } from '../client/task-responses.ts';
 import { normalizeToml, suggestTomlFix } from '../did-you-mean.ts';
 import { escapeControlCharacters, truncateText } from '../terminal.ts';
-import { describeJsonError, documentToValue, parseYamlText } from '../yaml-parser.ts';
+import { describeJsonError, documentToValue, jsonToYaml, parseYamlText } from '../yaml-parser.ts';
 import { stripCodeFences } from './pasted-yaml.ts';
 import { SETTING_SECTIONS } from './section-names.ts';
 
@@ -51,7 +51,7 @@ interface TaskFile {
 const TOP_FIELDS = ['namespace', 'set', 'defaults', 'tasks', ...SETTING_SECTIONS];
 
 /**
- * Parses a task file in YAML, JSON or TOML. The file is a list of tasks, a single task, or an object with the list in
+ * Parses a task file in YAML, JSON, NDJSON or TOML. The file is a list of tasks, a single task, or an object with the list in
  * `tasks` and optional `namespace`, `set`, `defaults` and settings. Each error is one line that starts with its
  * location. `givenSet` overrides the `set` in the file.
  */
@@ -105,8 +105,9 @@ const PARSERS = {
 
 /** Detects the format from the file extension, or from the first lines of the text if the extension is unknown. */
 function detectFormat(file: string, text: string): keyof typeof PARSERS {
-  const [, extension = ''] = /\.(json|toml|ya?ml)$/i.exec(file) ?? [];
-  if (extension !== '') return /^y/i.test(extension) ? 'yaml' : (extension.toLowerCase() as 'json' | 'toml');
+  const [, extension = ''] = /\.(ndjson|jsonl?|toml|ya?ml)$/i.exec(file) ?? [];
+  if (/json/i.test(extension)) return 'json';
+  if (extension !== '') return /^y/i.test(extension) ? 'yaml' : 'toml';
   if (/^\s*(?:#.*\n\s*)*(?:\[\[?\s*\w+\s*\]|[\w-]+\s*=)/.test(text)) return 'toml';
   return /^\s*(?:\[\s*)?\{\s*"/.test(text) ? 'json' : 'yaml';
 }
@@ -153,11 +154,8 @@ function prepareTask(
 export function findPastEndTime({ json }: TaskFileEntry): string | null {
   const { schedule, timezone = 'UTC', ends_at: endsAt } = JSON.parse(json) as JsonObject;
   const parsed = parseSchedule(String(schedule), { timezone: String(timezone), dst: 'once', nowMs: 0, seed: '' });
-  const lastMs =
-    parsed.ok && parsed.value.kind === 'once'
-      ? parsed.value.atMs
-      : Date.parse(normalizeYamlTimestamp(String(endsAt)) ?? String(endsAt));
-  return lastMs < Date.now() ? new Date(lastMs).toISOString() : null;
+  const lastMs = parsed.ok && parsed.value.kind === 'once' ? parsed.value.atMs : parseTimestamp(String(endsAt));
+  return lastMs !== null && lastMs < Date.now() ? new Date(lastMs).toISOString() : null;
 }
 
 /**
@@ -292,11 +290,10 @@ function convertDatesToStrings(value: unknown): unknown {
  * it a different meaning.
  */
 function parseJsonFile(name: string, text: string): Result<ParsedFile, string> {
-  const syntaxError = describeJsonError(text);
-  // The YAML parser does not support the CR line endings of classic Mac OS.
-  return syntaxError === null
-    ? parseYamlFile(name, text.replace(/\r(?!\n)/g, '\n'))
-    : refused(`${name}:${syntaxError.line}:${syntaxError.column}: this is not JSON: ${syntaxError.message}`);
+  const yaml = jsonToYaml(text);
+  return yaml.ok
+    ? parseYamlFile(name, yaml.value)
+    : refused(`${name}:${yaml.error.line}:${yaml.error.column}: this is not JSON: ${yaml.error.message}`);
 }
 
 function parseYamlFile(name: string, source: string): Result<ParsedFile, string> {

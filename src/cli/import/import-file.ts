@@ -133,7 +133,7 @@ const FORMATS: readonly { readonly patterns: readonly RegExp[]; readonly message
     message: `this is a Vercel configuration, which cannot be imported: ${USE_APPLY}, with timezone UTC, method GET and the URL of each path`,
   },
   {
-    patterns: [/^(?:tasks *:|[ \t]*- +key *:|\[\[tasks\]\])|^\{\s*"tasks"\s*:/m],
+    patterns: [/^(?:tasks *:|[ \t]*- +key *:|\[\[tasks\]\])|^\{\s*"(?:tasks|key)"\s*:/m],
     message: 'this is a task file, not a crontab: use "xcron apply"',
   },
   {

@@ -1,3 +1,4 @@
+import { readdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { ok, type Result, refused } from '../../base/result.ts';
 import { normalizeLineEndings } from '../../text/text-encoding.ts';
@@ -7,7 +8,7 @@ import type { ImportFile } from './import-entry.ts';
 import { parseImportFile } from './import-file.ts';
 import type { SettingReport } from './setting-table.ts';
 import { listUnitFileNames } from './systemd-timers.ts';
-import { parseSystemdUnits, type SystemdUnit } from './systemd-units.ts';
+import { parseSystemdUnits, type SystemdUnit, toUnitName } from './systemd-units.ts';
 
 /** A file that was given on the command line. */
 export interface ImportSource {
@@ -82,7 +83,11 @@ const parseUnitFile = (text: string, path: string): readonly SystemdUnit[] =>
 /** Reads those of the named units that are in a directory. */
 async function readUnits(directory: string, names: readonly string[]): Promise<readonly SystemdUnit[]> {
   const units: SystemdUnit[] = [];
-  for (const path of names.flatMap(listUnitFileNames).map((name) => join(directory, name))) {
+  const files = names.length === 0 ? [] : await readdir(directory).catch((): string[] => []);
+  // Lower case sorts last, so the exact name wins over other spellings of its extension.
+  const fileByUnit = new Map(files.sort().map((file) => [toUnitName(file), file]));
+  for (const name of names.flatMap(listUnitFileNames)) {
+    const path = join(directory, fileByUnit.get(name) ?? name);
     const text = await readTextFileWithLimit(path, FILE_BYTES_MAX);
     if (text.ok) units.push(...parseUnitFile(text.value, path));
   }

@@ -15,7 +15,7 @@ export interface SystemdUnit {
 }
 
 /** Matches the file name that `systemctl cat` and `tail` print above each file. */
-const FILE_HEADING = /^(?:#|==>)\s*(\S+\.(?:timer|service|conf|path|socket|target|mount))(?:\s*<==)?$/;
+const FILE_HEADING = /^(?:#|==>)\s*(\S+\.(?:timer|service|conf|path|socket|target|mount))(?:\s*<==)?$/i;
 /** Longer than any setting that xcron reads. */
 const LINE_CHARS_MAX = 4_096;
 const KIND_BY_SECTION = new Map<string, SystemdUnit['kind']>([
@@ -23,6 +23,10 @@ const KIND_BY_SECTION = new Map<string, SystemdUnit['kind']>([
   ['[Service]', 'service'],
 ]);
 const isComment = (content: string): boolean => /^(?:[#;]|==>|```)/.test(content);
+
+/** Unit names are case-sensitive, so only the extension is converted to lower case. */
+export const toUnitName = (path: string): string =>
+  basename(path).replace(/\.\w+$/, (extension) => extension.toLowerCase());
 
 /** Parses one unit file, several concatenated files, or the output of `systemctl cat`. See systemd.syntax(7). */
 export function parseSystemdUnits(lines: readonly string[], path: string): readonly SystemdUnit[] {
@@ -32,7 +36,7 @@ export function parseSystemdUnits(lines: readonly string[], path: string): reado
     units.push(added);
     return added;
   };
-  let unit = addUnit(/\.(?:timer|service)$/.test(path) ? basename(path) : '');
+  let unit = addUnit(/\.(?:timer|service)$/i.test(path) ? toUnitName(path) : '');
   let hasHeadings = false;
   let scope = '';
   for (let index = 0; index < lines.length; index += 1) {
@@ -41,7 +45,7 @@ export function parseSystemdUnits(lines: readonly string[], path: string): reado
     const [, heading] = FILE_HEADING.exec(content) ?? [];
     if (heading !== undefined) {
       // A drop-in file in backup.timer.d overrides backup.timer.
-      const file = basename(heading.replace(/\.d\/[^/]+$/, ''));
+      const file = toUnitName(heading.replace(/\.d\/[^/]+$/i, ''));
       if (file !== unit.file) unit = addUnit(file);
       hasHeadings = true;
     }

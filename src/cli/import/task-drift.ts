@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { normalizeYamlTimestamp } from '../../schedule/instant-formats.ts';
+import { parseTimestamp } from '../../schedule/instant.ts';
 import { type FieldValidators, formatFieldValue } from '../../tasks/fields/field-codecs.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { DEFAULT_RETRY_POLICY } from '../../tasks/limits.ts';
@@ -108,7 +108,7 @@ const NO_CHECKS: FieldValidators = {
   validateUrl: () => null,
   validateHeaders: () => [],
   validateSignature: () => null,
-  readInstant: (instant) => Date.parse(normalizeYamlTimestamp(instant) ?? instant) || null,
+  readInstant: parseTimestamp,
 };
 
 /** Describes the differences, with the commands that remove them. `namespaceFlag` is inserted into those commands. */

@@ -50,7 +50,7 @@ export async function withRestoreSource(
       return fail(EXIT_CODES.usage, `${toCliFlag(name)} is invalid; allowed: ${SETTINGS[name].allowed}`);
   }
   const segments = location.key.split('/');
-  const object = location.key.endsWith('.backup') ? segments.pop() : undefined;
+  const object = location.key.toLowerCase().endsWith('.backup') ? segments.pop() : undefined;
   const bucket = createBackupBucket({
     bucket: location.bucket,
     prefix: segments.join('/'),

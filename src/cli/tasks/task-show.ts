@@ -18,6 +18,7 @@ import {
 } from '../client/task-responses.ts';
 import { formatTable } from '../table.ts';
 import { escapeControlCharacters, type Terminal, truncateText } from '../terminal.ts';
+import { findTasksByName } from './find-by-name.ts';
 import { describeQueued, describeRunDelays } from './run-delays.ts';
 import {
   type FieldRow,
@@ -123,7 +124,21 @@ export async function showTask(id: string, options: OutputOptions, context: Comm
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
   const response = await client.send({ method: 'GET', path: buildTaskPath(id) });
-  if (!response.ok) return printFailure(context.terminal, response);
+  if (!response.ok) {
+    const { terminal } = context;
+    const mayBeName = response.code !== null && !response.affectsAllRequests && !/^(?:\d*$|key:)/.test(id);
+    if (!mayBeName) return printFailure(terminal, response);
+    const found = await findTasksByName(client, id);
+    if (!found.ok) return printFailure(terminal, found.error);
+    const { tasks, isComplete } = found.value;
+    const [first, second] = tasks;
+    if (isComplete && first !== undefined && second === undefined) return showTask(first.id, options, context);
+    const problem = isComplete ? `${tasks.length || 'no'} tasks have the name` : 'too many tasks match the name';
+    terminal.err(`xcron: ${problem} "${escapeControlCharacters(id)}": give an id, or key:KEY`);
+    if (first !== undefined)
+      for (const line of formatTaskTable(tasks, client.namespace, terminal.width)) terminal.err(line);
+    return response.exit;
+  }
   if (options.json === true) return printJson(context.terminal, response);
   const isPiped = context.terminal.width === undefined;
   const task = (isPiped ? readTask : readTerminalTask)(response.json);

@@ -1,5 +1,4 @@
-import { parseInstant } from '../../schedule/instant.ts';
-import { normalizeYamlTimestamp } from '../../schedule/instant-formats.ts';
+import { parseTimestamp } from '../../schedule/instant.ts';
 import { parseDuration } from '../../text/duration.ts';
 
 /** The start or end of a time range in the past. A date becomes an instant only once its time zone is known. */
@@ -13,19 +12,22 @@ export const INVALID_TIME_BOUND_MESSAGE =
 
 const DAY_MS = 86_400_000;
 const DATE = /^\d{4}-\d{2}-\d{2}$/;
-const TIMESTAMP = /^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}(:\d{2}(\.\d{1,9})?)?(Z|[+-]\d{2}:\d{2})$/i;
+
+/**
+ * Restores the `+` of a UTC offset such as `2027-01-01T09:00:00+01:00`. In a query string, an unencoded `+` decodes to
+ * a space.
+ */
+export const restoreOffsetPlus = (raw: string): string =>
+  raw.replace(/^(\d{4}-\d\d?-\d\d?[Tt \t]+\d\S*[ \t]*) (?=\d{2}:?\d{2}$)/, '$1+');
 
 /** Parses a duration before `nowMs`, a date or a timestamp. Returns null if the text is none of these. */
 export function parseTimeBound(text: string, nowMs: number): TimeBound | null {
   const agoMs = parseDuration(text);
   if (agoMs !== null) return { kind: 'instant', atMs: Math.max(0, nowMs - agoMs) };
   const isDate = DATE.test(text);
-  // In a query string, the unencoded `+` of a UTC offset decodes to a space.
-  const written = isDate ? `${text}T00:00:00Z` : text.replace(/ (?=\d{2}:\d{2}$)/, '+');
-  const timestamp = normalizeYamlTimestamp(written) ?? written;
-  const parsed = TIMESTAMP.test(timestamp) ? parseInstant([{ text: timestamp, start: 0 }], 'UTC') : null;
-  if (parsed?.ok !== true) return null;
-  return isDate ? { kind: 'date', day: parsed.value / DAY_MS } : { kind: 'instant', atMs: parsed.value };
+  const atMs = parseTimestamp(isDate ? `${text}T00:00:00Z` : restoreOffsetPlus(text));
+  if (atMs === null) return null;
+  return isDate ? { kind: 'date', day: atMs / DAY_MS } : { kind: 'instant', atMs };
 }
 
 /** Returns the instant of a bound. A date counts from midnight UTC. */
