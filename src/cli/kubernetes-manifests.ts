@@ -22,7 +22,7 @@ export function parseKubernetesManifests(source: string): Result<readonly Kubern
     return refused({ line, message: 'this is not UTF-8: save the file as UTF-8' });
   }
   const unfenced = stripCodeFences(source);
-  const yaml = /^\s*\{/.test(unfenced) ? jsonToYaml(unfenced) : ok(unfenced);
+  const yaml = /^\s*(?:\{|\/[/*])/.test(unfenced) ? jsonToYaml(unfenced) : ok(unfenced);
   if (!yaml.ok) return refused({ line: yaml.error.line, message: `this is not JSON: ${yaml.error.message}` });
   const read = parseYamlText(yaml.value);
   if (!read.ok) return read;
@@ -39,6 +39,11 @@ export function parseKubernetesManifests(source: string): Result<readonly Kubern
 }
 
 function expandList(manifest: KubernetesManifest): readonly KubernetesManifest[] {
+  if (Array.isArray(manifest.value))
+    return manifest.value.map((value: unknown, at) => ({
+      value,
+      lineOf: (...path) => manifest.lineOf(String(at), ...path),
+    }));
   const items = getJsonField(manifest.value, 'items');
   const [, kind] = /^(.*)List$/.exec(getStringField(manifest.value, 'kind')) ?? [];
   if (kind === undefined || !Array.isArray(items)) return [manifest];

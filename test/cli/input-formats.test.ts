@@ -85,3 +85,15 @@ test('task get shows the only task with a name, and lists several', async (t) =>
   assert.deepEqual(err.match(/^\d+/gm).sort(), ids.slice(1).sort());
   assert.match((await run('task', 'get', 'rep')).err, /no tasks have the name "rep"/);
 });
+
+test('CronJobs in a JSON array are imported in any key order, and a comment is reported', () => {
+  const json = '{"metadata":{"name":"a"},"spec":{"schedule":"@daily"},"kind":"CronJob"}';
+  assert.equal(parseImportFile(`[${json}]`, { path: '' }).value.entries[0].body.name, 'a');
+  assert.match(parseImportFile(`// a\n${json}\n${json}`, { path: '' }).value.refused[0].reason, /a comment/);
+});
+
+test('a JSON body file in a code fence is refused', async (t) => {
+  const file = join(createTemporaryDirectory(t), 'BODY.JSON');
+  writeFileSync(file, '```json\n{}\n```\n');
+  assert.match((await readBodyOption(`@${file}`)).error, /a backtick/);
+});

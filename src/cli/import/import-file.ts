@@ -38,6 +38,8 @@ export function parseImportFile(source: string, { path, users, units }: ImportFi
   const unsupported = describeUnsupportedFile(text);
   if (unsupported !== null) return refused(unsupported);
   if (/^[ \t]*(?:- +|\{ *)?["']?(?:apiVersion|kind)["']? *:/m.test(text)) return ok(parseCronJobs(text));
+  // In compact JSON, the kind can be anywhere on a line.
+  if (detectSyntax(text) === 'JSON' && /"kind"\s*:\s*"CronJob/.test(text)) return ok(parseCronJobs(text));
   const unsupportedSyntax = describeUnsupportedSyntax(text);
   if (unsupportedSyntax !== null) return refused(unsupportedSyntax);
   const crontab = parseCrontabFile(text, { path, users });
