@@ -157,6 +157,7 @@ export class Scenario {
       aheadMs: 0,
       planner: schedulePlanner,
       sender: this.sender,
+      level: this.version,
     });
     if (!decided.ok) return null;
     this.apply(decided.value);

@@ -145,6 +145,10 @@ describe('manual runs and backfills', () => {
     assert.deepEqual([toDateTimeInput(atMs), parseDateTimeInput('2027-01-01T20:30')], ['2027-01-01T20:30', atMs]);
   });
   test('the backfill summary counts the matching runs and those that have already run', () => {
+    assert.match(
+      describeBackfill({ matched: 0, ran_already: 0, unknown: 2, next_from: null }),
+      /^0 runs\. 2 skipped.*--again/,
+    );
     assert.equal(describeBackfill({ matched: 1, ran_already: 2, next_from: null }), '1 run; 2 have run already.');
     assert.match(
       describeBackfill({ matched: 1_000, ran_already: 0, next_from: 'x' }),

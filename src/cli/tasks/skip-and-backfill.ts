@@ -51,7 +51,7 @@ export async function backfillTask(id: string, options: BackfillOptions, context
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
   if (stop) return stopBackfill(id, client, context);
-  let [runs, ranAlready] = [0, 0];
+  let [runs, ranAlready, unknown] = [0, 0, 0];
   const formatSummary = (): string => `${runs} ${runs === 1 ? 'run' : 'runs'} ${dryRun ? 'would be ' : ''}requested`;
   for (let from = options.from ?? ''; from !== ''; ) {
     const body = JSON.stringify({ from, to, again, dry_run: dryRun });
@@ -65,12 +65,17 @@ export async function backfillTask(id: string, options: BackfillOptions, context
     }
     runs += Number(getStringField(response.json, 'matched'));
     ranAlready += Number(getStringField(response.json, 'ran_already'));
+    unknown += Number(getJsonField(response.json, 'unknown') ?? 0);
     const next = getJsonField(response.json, 'next_from');
     from = typeof next === 'string' ? next : '';
   }
   terminal.out(
     `${formatSummary()}${ranAlready === 0 ? '' : `; ${ranAlready} had run already (--again runs them, too)`}`,
   );
+  if (unknown > 0)
+    terminal.err(
+      `${unknown} skipped, because no record shows whether they have run. Check the target, then backfill the missing times with --again`,
+    );
   return EXIT_CODES.done;
 }
 

@@ -262,6 +262,11 @@ const backfillResponseSchema = closedObject({
   matched: countSchema('Number of due times that have not run yet.'),
   done: countSchema('Number of runs that were requested; 0 with `dry_run`.'),
   ran_already: countSchema('Number of due times that are skipped because they have already run.'),
+  unknown: Type.Optional(
+    countSchema(
+      'Number of due times that are skipped because no record shows whether they have run. `again` runs them. Absent if there are none.',
+    ),
+  ),
   first: timestampOrNull('The first due time to run.'),
   last: timestampOrNull('The last due time to run.'),
   next_from: timestampOrNull('Send it as `from` to continue. Null if the entire range was covered.'),
@@ -364,18 +369,19 @@ async function scanDueTimes(
     const until = Math.min(limit, scanned + BACKFILL_BATCH_SIZE);
     found = scanBackfillDueTimes(task, newest, range, { nowMs, planner, history, limit: until }, found);
     // The scan has reached the end of the range, or the maximum number of separate spans.
-    if (found.nextFromMs === null || found.count + found.ranAlready < until) break;
+    if (found.nextFromMs === null || found.count + found.ranAlready + found.unknown < until) break;
     await othersTurn();
   }
   return found;
 }
 
-const backfillResponse = ({ spans, count, ranAlready, nextFromMs }: BackfillScan, done: number) => ({
+const backfillResponse = ({ spans, count, ranAlready, unknown, nextFromMs }: BackfillScan, done: number) => ({
   status: 200,
   body: JSON.stringify({
     matched: count,
     done,
     ran_already: ranAlready,
+    ...(unknown === 0 ? {} : { unknown }),
     first: toTimestamp(spans[0]?.fromMs ?? null),
     last: toTimestamp(spans.at(-1)?.throughMs ?? null),
     next_from: toTimestamp(nextFromMs),

@@ -191,7 +191,7 @@ function decideBackfill(
   { spans, sinceMs, again, replannedAtMs: scanReplannedAtMs, runCount, scannedVersion }: BackfillTask,
   task: Task,
   run: number,
-  { nowMs, planner }: ManualRunContext,
+  { nowMs, planner, level }: ManualRunContext,
 ): ManualDecisionResult {
   const { taskId, backfills = [], backfilled = [], nextAtMs } = task;
   const first = nextBackfillRun(spans, task, planner);
@@ -202,11 +202,12 @@ function decideBackfill(
   // Since the due times were scanned, another backfill was requested or the schedule changed.
   if (first === null || isTaken || isStale || spans.some(({ throughMs }) => throughMs > endMs))
     return refused(createRefusal('version_mismatch', 'the task has changed since its due times were looked up'));
-  if (backfills.length >= BACKFILLS_MAX || backfills.length + backfilled.length >= BACKFILLED_SPANS_MAX) {
+  const isFull = level < FEATURE_LEVELS.mergedBackfills && backfills.length + backfilled.length >= BACKFILLED_SPANS_MAX;
+  if (backfills.length >= BACKFILLS_MAX || isFull) {
     const message =
       backfills.length >= BACKFILLS_MAX
         ? `${backfills.length} backfills of the task are in progress; wait until one of them has finished`
-        : `${backfilled.length} separate ranges of the task were backfilled; choose a range that is adjacent to one of them`;
+        : `${backfilled.length} separate ranges of the task were backfilled; upgrade every member of the cluster to backfill more`;
     return refused(createRefusal('task_busy', message));
   }
   const plan = { sinceMs: Math.min(sinceMs, first.scheduledAtMs), ...first, ...(again ? { again } : {}) } as const;
@@ -215,7 +216,7 @@ function decideBackfill(
     task.state === 'scheduled' && nextAtMs !== null ? [{ type: 'task-due', taskId, dueAtMs: nextAtMs }] : [];
   return ok({
     requires: [{ type: 'run-is-next', taskId, run }, ...isNext],
-    events: [createBackfillRunEvent(task, run, plan, planner)],
+    events: [createBackfillRunEvent(task, run, plan, { planner, level })],
   });
 }
 
@@ -227,17 +228,21 @@ export function createBackfillRunEvent(
   { taskId, definition }: Task,
   run: number,
   plan: NonNullable<Extract<TaskEvent, { type: 'ExecutionRequested' }>['backfill']>,
-  planner: SchedulePlanner,
+  { planner, level = 0 }: { readonly planner: SchedulePlanner; readonly level?: number },
 ): TaskEvent {
   const executionId =
     plan.again === true ? formatManualExecutionId(taskId, run) : formatScheduledExecutionId(taskId, plan.scheduledAtMs);
   const shiftMs = plan.scheduledAtMs - planner.nominalMs(definition.schedule, plan.scheduledAtMs);
+  // The range from `sinceMs` is recorded as backfilled, so it must not contain a due time that the backfill omits.
+  const followsGap =
+    level >= FEATURE_LEVELS.mergedBackfills &&
+    planner.nextFireMs(definition.schedule, plan.sinceMs - 1) !== plan.scheduledAtMs;
   return {
     type: 'ExecutionRequested',
     taskId,
     run,
     executionId,
-    backfill: plan,
+    backfill: followsGap ? { ...plan, sinceMs: plan.scheduledAtMs } : plan,
     ...(shiftMs === 0 ? {} : { shiftMs }),
   };
 }

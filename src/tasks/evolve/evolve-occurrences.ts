@@ -106,7 +106,7 @@ export function applyOccurrencePlan(task: Task, { consumed, carried, restored = 
 export function recordExpressionChange(task: Task, before: Schedule, atMs: number): Task {
   const { schedule } = task.definition;
   // The backfilled ranges only cover the times of the previous expression.
-  const { backfilled, ...rest } = task;
+  const { backfilled, backfilledExactFromMs: _exactFromMs, ...rest } = task;
   const hasRun = task.lastScheduledAtMs !== null || backfilled !== undefined;
   if (schedule.kind === 'once' || !hasRun || hasSameOccurrences(before, schedule)) return task;
   return { ...rest, ledger: { ...openLedger(task), changedAtMs: atMs } };

@@ -239,7 +239,7 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
         hasOccurrences && task.definition.schedule.kind !== 'once'
           ? { ...consumeBackfilled(task, execution, atMs), ledger: openLedger(task) }
           : task;
-      state.putTask(recordBackfilledSpan(removeBackfill(opened, event.run), ran));
+      state.putTask(recordBackfilledSpan(removeBackfill(opened, event.run), ran, version));
       return;
     }
     case 'ExecutionSucceeded': {

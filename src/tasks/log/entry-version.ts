@@ -98,6 +98,8 @@ export const FEATURE_LEVELS = {
   largeEntries: 11,
   /** Only its delay makes a run late, even if it was due before its task was created. */
   lateByDelay: 11,
+  /** A task merges its earliest backfilled ranges instead of refusing further backfills. */
+  mergedBackfills: 11,
   /** The state contains the list of cluster problems. */
   problems: 11,
 } as const;

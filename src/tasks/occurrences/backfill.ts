@@ -1,6 +1,7 @@
 import { type BackfillPlan, type Execution, nominalMsOf } from '../execution.ts';
 import { createSentCheck, type OccurrenceHistory } from '../ledger/ledger-history.ts';
-import { BACKFILL_CONCURRENCY, BACKFILL_SPANS_MAX } from '../limits.ts';
+import { BACKFILL_CONCURRENCY, BACKFILL_SPANS_MAX, BACKFILLED_SPANS_MAX } from '../limits.ts';
+import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import { wasWithdrawnUnsent } from '../runs/preclaim.ts';
 import type { DueSpan, Task } from '../task.ts';
 import type { SchedulePlanner } from './due-times.ts';
@@ -69,15 +70,26 @@ export function removeBackfill(task: Task, run: number): Task {
   return others.length === 0 ? rest : { ...rest, backfills: others };
 }
 
-/** Records a span that a backfill has covered, for the times that neither retained runs nor the ledger show. */
-export function recordBackfilledSpan(task: Task, span: DueSpan): Task {
+/**
+ * Records a span that a backfill has covered, for the times that neither retained runs nor the ledger show. Beyond the
+ * limit, the earliest spans are merged. Dropping them would let their due times run twice.
+ */
+export function recordBackfilledSpan(task: Task, span: DueSpan, version: number): Task {
   const merged: DueSpan[] = [];
   for (const next of [...(task.backfilled ?? []), span].sort((one, other) => one.fromMs - other.fromMs)) {
     const last = merged.at(-1);
     if (last === undefined || next.fromMs > last.throughMs + 1) merged.push(next);
     else merged[merged.length - 1] = { ...last, throughMs: Math.max(last.throughMs, next.throughMs) };
   }
-  return { ...task, backfilled: merged };
+  const excess = merged.length - BACKFILLED_SPANS_MAX;
+  const [first, last] = [merged[0], merged[excess]];
+  if (version < FEATURE_LEVELS.mergedBackfills || excess <= 0 || first === undefined || last === undefined)
+    return { ...task, backfilled: merged };
+  return {
+    ...task,
+    backfilled: [{ fromMs: first.fromMs, throughMs: last.throughMs }, ...merged.slice(excess + 1)],
+    backfilledExactFromMs: Math.max(last.fromMs, task.backfilledExactFromMs ?? -Infinity),
+  };
 }
 
 /**
@@ -101,6 +113,8 @@ export interface BackfillScan {
   readonly count: number;
   /** The number of due times that were skipped because they have already run or will run anyway. */
   readonly ranAlready: number;
+  /** The number of due times that were skipped because no record shows whether they have run. */
+  readonly unknown: number;
   /** Where the next scan continues. Null if the scan is complete. */
   readonly nextFromMs: number | null;
   /** The last due time scanned, or null if that due time was skipped. */
@@ -116,12 +130,19 @@ interface ScanContext {
   readonly history?: OccurrenceHistory;
 }
 
-export const EMPTY_BACKFILL_SCAN: BackfillScan = { spans: [], count: 0, ranAlready: 0, nextFromMs: null, lastMs: null };
+export const EMPTY_BACKFILL_SCAN: BackfillScan = {
+  spans: [],
+  count: 0,
+  ranAlready: 0,
+  unknown: 0,
+  nextFromMs: null,
+  lastMs: null,
+};
 
 /**
  * Scans a range for due times that have not run, continuing from `before` and stopping after `limit` due times.
- * `newest` holds the latest executions, newest first. Due times that neither they nor the ledger cover count as run
- * unless the task's history shows otherwise, so that no run is sent twice by accident.
+ * `newest` holds the latest executions, newest first. Due times that neither they nor the ledger cover are skipped
+ * unless the task's history shows that they did not run, so that no run is sent twice by accident.
  */
 export function scanBackfillDueTimes(
   task: Task,
@@ -151,25 +172,29 @@ function scanRange(
   const taken = [...(task.backfills ?? []), ...(again || task.ledger !== undefined ? [] : (task.backfilled ?? []))];
   const hasRun = again ? () => false : createHasRunCheck(task, newest, context);
   const spans = [...before.spans];
-  let { count, ranAlready, lastMs } = before;
+  let { count, ranAlready, unknown, lastMs } = before;
   let atMs = planner.nextFireMs(task.definition.schedule, (before.nextFromMs ?? fromMs) - 1);
   for (; atMs !== null && atMs < endMs; atMs = planner.nextFireMs(task.definition.schedule, atMs)) {
     const dueAtMs = atMs;
-    if (count + ranAlready >= limit) return { spans, count, ranAlready, nextFromMs: dueAtMs, lastMs };
-    if (taken.some(overlaps(dueAtMs)) || hasRun(dueAtMs)) {
-      ranAlready += 1;
+    if (count + ranAlready + unknown >= limit)
+      return { spans, count, ranAlready, unknown, nextFromMs: dueAtMs, lastMs };
+    const ran = hasRun(dueAtMs);
+    if (ran !== false || taken.some(overlaps(dueAtMs))) {
+      if (ran === null) unknown += 1;
+      else ranAlready += 1;
       lastMs = null;
       continue;
     }
     const last = spans.at(-1);
     const extendsLastSpan = last !== undefined && last.throughMs === lastMs && !taken.some(overlaps(lastMs, dueAtMs));
     if (extendsLastSpan) spans[spans.length - 1] = { fromMs: last.fromMs, throughMs: dueAtMs };
-    else if (spans.length === BACKFILL_SPANS_MAX) return { spans, count, ranAlready, nextFromMs: dueAtMs, lastMs };
+    else if (spans.length === BACKFILL_SPANS_MAX)
+      return { spans, count, ranAlready, unknown, nextFromMs: dueAtMs, lastMs };
     else spans.push({ fromMs: dueAtMs, throughMs: dueAtMs });
     count += 1;
     lastMs = dueAtMs;
   }
-  return { spans, count, ranAlready, nextFromMs: null, lastMs };
+  return { spans, count, ranAlready, unknown, nextFromMs: null, lastMs };
 }
 
 /** Returns a test for spans that share a time with this range. */
@@ -178,11 +203,12 @@ export const overlaps =
   (span: DueSpan): boolean =>
     span.fromMs <= throughMs && fromMs <= span.throughMs;
 
+/** Returns a function that tells whether a due time has run, or null if that is unknown. */
 function createHasRunCheck(
   task: Task,
   newest: readonly Execution[],
   { planner, history }: ScanContext,
-): (dueAtMs: number) => boolean {
+): (dueAtMs: number) => boolean | null {
   const contiguous = takeContiguousRuns(newest);
   const claimed = contiguous.filter(({ trigger, attempts }) => trigger !== 'manual' && attempts.length > 0);
   // A run that was replaced by another had already started, so its target may have done the work.
@@ -196,13 +222,19 @@ function createHasRunCheck(
   const knownSinceMs = isHistoryComplete ? -Infinity : (oldest?.scheduledAtMs ?? Infinity);
   const idle = findIdleSpans(task);
   const wasSent = history === undefined ? () => null : createSentCheck(history);
+  const exactSpans = history?.spans.filter(({ isApproximate }) => isApproximate !== true) ?? [];
+  const isInExactSpan = createSentCheck({ sinceMs: 0, spans: exactSpans });
   // The schedule still sends these, possibly after the time that the current definition gives them.
   const pending = new Set(task.carried?.map(({ nominalMs }) => nominalMs));
   return (dueAtMs) => {
     const nominalMs = planner.nominalMs(task.definition.schedule, dueAtMs);
     if (usedDueMs.has(dueAtMs) || ran.has(nominalMs) || pending.has(nominalMs)) return true;
     const wasBackfilled = task.backfilled?.some(overlaps(dueAtMs)) === true;
-    return wasSent(nominalMs) ?? (wasBackfilled || (dueAtMs < knownSinceMs && !idle.some(overlaps(dueAtMs))));
+    const mayHaveRun =
+      wasSent(nominalMs) ?? (wasBackfilled || (dueAtMs < knownSinceMs && !idle.some(overlaps(dueAtMs))));
+    if (!mayHaveRun) return false;
+    const isInExactRange = wasBackfilled && dueAtMs >= (task.backfilledExactFromMs ?? -Infinity);
+    return isInExactRange || isInExactSpan(nominalMs) ? true : null;
   };
 }
 

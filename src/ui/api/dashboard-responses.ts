@@ -9,6 +9,11 @@ export interface BackfillResponse {
   readonly done: number;
   /** Number of due times that are skipped because they have already run. */
   readonly ran_already: number;
+  /**
+   * Number of due times that are skipped because no record shows whether they have run. `again` runs them. Absent if
+   * there are none.
+   */
+  readonly unknown?: number;
   /** The first due time to run. */
   readonly first: string | null;
   /** The last due time to run. */

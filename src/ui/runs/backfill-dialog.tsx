@@ -6,6 +6,7 @@ import { Button } from '../components/button.tsx';
 import { Dialog } from '../components/dialog.tsx';
 import { formatTaskLabel, isolateBidi } from '../components/names.ts';
 import { pluralize } from '../components/numbers.ts';
+import { describeUnknownRuns } from '../tasks/manual-runs.ts';
 
 interface BackfillDialogProps {
   readonly client: ApiClient;
@@ -17,11 +18,13 @@ interface BackfillDialogProps {
 export function BackfillDialog({ client, rows, onClose }: BackfillDialogProps) {
   const [state, setState] = useState<'counting' | 'asking' | 'busy' | 'done'>('counting');
   const [runs, setRuns] = useState(0);
+  const [unknown, setUnknown] = useState(0);
   const [refusals, setRefusals] = useState<readonly string[]>([]);
   const [closed] = useState(() => new AbortController());
   const backfill = async (isDryRun: boolean): Promise<void> => {
     setState(isDryRun ? 'counting' : 'busy');
     setRuns(0);
+    setUnknown(0);
     setRefusals([]);
     for (const row of rows.toReversed()) {
       const to = new Date(Date.parse(row.through) + 1).toISOString();
@@ -32,6 +35,7 @@ export function BackfillDialog({ client, rows, onClose }: BackfillDialogProps) {
         if (result.ok) setRuns((before) => before + result.value.matched);
         else
           setRefusals((before) => [...before, `${isolateBidi(formatTaskLabel(row.task))}: ${result.problem.detail}`]);
+        if (result.ok) setUnknown((before) => before + (result.value.unknown ?? 0));
         from = result.ok ? result.value.next_from : null;
       }
     }
@@ -51,6 +55,7 @@ export function BackfillDialog({ client, rows, onClose }: BackfillDialogProps) {
   return (
     <Dialog title="Backfill missed runs" onClose={onClose}>
       <p role="status">{status[state]}</p>
+      {unknown === 0 ? null : <p>{describeUnknownRuns(unknown)}</p>}
       {rows.some(({ reason }) => reason === 'node_lost') ? (
         <p>Runs whose node was down may have been sent already.</p>
       ) : null}

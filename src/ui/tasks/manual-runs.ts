@@ -40,9 +40,15 @@ export function validateBackfillRange({ from, to }: { readonly from: string; rea
   return buildBackfillRequest({ from, to }) === null ? 'The end must be later than the start.' : null;
 }
 
-export function describeBackfill({ matched, ran_already, next_from }: BackfillResponse): string {
+export const describeUnknownRuns = (count: number): string =>
+  `${count} skipped, because no record shows whether they have run. Check the target, then run the missing times with "xcron task backfill --again".`;
+
+export function describeBackfill({ matched, ran_already, unknown = 0, next_from }: BackfillResponse): string {
   const runs =
-    matched === 0 ? 'No due times in this range are left to run' : `${matched} ${matched === 1 ? 'run' : 'runs'}`;
+    matched + unknown === 0
+      ? 'No due times in this range are left to run'
+      : `${matched} ${matched === 1 ? 'run' : 'runs'}`;
   const others = ran_already === 0 ? '' : `; ${ran_already} ${ran_already === 1 ? 'has' : 'have'} run already`;
-  return `${runs}${others}.${next_from === null ? '' : ' The range contains more due times: backfill the rest afterwards.'}`;
+  const skipped = unknown === 0 ? '' : ` ${describeUnknownRuns(unknown)}`;
+  return `${runs}${others}.${skipped}${next_from === null ? '' : ' The range contains more due times: backfill the rest afterwards.'}`;
 }

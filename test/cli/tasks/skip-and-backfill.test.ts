@@ -55,6 +55,14 @@ test('task backfill covers a long range in several requests, and supports --dry-
   assert.equal((await backfill()).err, 'xcron: give either --from or --stop');
 });
 
+test('task backfill warns about due times without a record, and does not count them as run', async (t) => {
+  const body = JSON.stringify({ matched: 0, ran_already: 0, unknown: 3, next_from: null });
+  const node = await startFakeNode(t, async () => ({ status: 200, body }));
+  const { out, err } = await runCliInProcess(['task', 'backfill', 'key:report', '--from', '7d', '--server', node.url]);
+  assert.equal(out, '0 runs requested');
+  assert.match(err, /^3 skipped, because no record .*--again$/);
+});
+
 test('an interrupted task backfill prints the --from value with which to resume', async (t) => {
   const { run } = await setUpCli(t, /backfill/);
   const result = await run('backfill', 'key:report', '--from', '2026-11-01T00:00:00Z');
