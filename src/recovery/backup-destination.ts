@@ -1,4 +1,5 @@
 import { createHash, randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { Readable } from 'node:stream';
 import { ok, type Result, refused } from '../base/result.ts';
 
@@ -65,10 +66,13 @@ export async function computeSha256(chunks: AsyncIterable<Buffer>): Promise<stri
 }
 
 /** Lists a destination, and writes, reads and deletes a small file in it. The error names the step that failed. */
-export async function testDestination(
-  destination: BackupDestination,
-  signal: AbortSignal,
-): Promise<Result<void, string>> {
+export function testDestination(destination: BackupDestination, signal: AbortSignal): Promise<Result<void, string>> {
+  // Credential providers and hung mounts ignore the signal.
+  const timedOut = once(signal, 'abort').then(() => refused(`${destination.locate('')} did not respond in time`));
+  return Promise.race([runTestSteps(destination, signal), timedOut]);
+}
+
+async function runTestSteps(destination: BackupDestination, signal: AbortSignal): Promise<Result<void, string>> {
   const name = `${BACKUP_NAME_PREFIX}test-${randomUUID()}`;
   const read = (): Readable => Readable.from(Buffer.from(name));
   const sha256 = await computeSha256(read());

@@ -3,6 +3,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { EXIT_CODES } from '../../../src/cli/action.ts';
+import { testDestination } from '../../../src/recovery/backup-destination.ts';
 import { CREDENTIALS, startMockBucket } from '../../recovery/mock-bucket.ts';
 import { createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
 
@@ -22,4 +23,11 @@ test('doctor tests the backup destination, and leaves nothing in it', async (t) 
   const { out, code } = await testBucket();
   assert.match(out, /^failed +backups +cannot write to .*403/m);
   assert.equal(code, EXIT_CODES.storage);
+});
+
+test('the test of a destination ends at its deadline, even if the destination ignores the signal', async () => {
+  const deadline = new AbortController();
+  const tested = testDestination({ list: () => new Promise(() => {}), locate: () => '/hung' }, deadline.signal);
+  deadline.abort();
+  assert.equal((await tested).error, '/hung did not respond in time');
 });
