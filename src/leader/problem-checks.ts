@@ -8,9 +8,8 @@ import type { CheckOutcome } from '../tasks/cluster/problems.ts';
 const DAY_MS = 86_400_000;
 const UNREACHABLE_AFTER_MS = 10_000;
 const CERTIFICATE_WARNING_MS = 7 * DAY_MS;
-/** A disk is nearly full below both of these. */
-const DISK_FREE_FRACTION_MIN = 0.1;
-const DISK_FREE_BYTES_MIN = 5e9;
+/** A disk is nearly full below this, or without room for a copy of the state, as in the alert XcronDiskFillsUp. */
+const DISK_FREE_BYTES_MIN = 2e8;
 /** Hysteresis: snapshots and log compaction make the free space oscillate. */
 const DISK_RECOVERY_FACTOR = 1.5;
 
@@ -22,8 +21,8 @@ export function checkContact(nodeId: string, isAlive: boolean, silentMs: number)
 
 export function checkDisk(nodeId: string, host: HostStatus | null, wasFull: boolean): CheckOutcome {
   if (host?.disk == null) return { state: 'unknown' };
-  const { freeBytes, totalBytes } = host.disk;
-  const minBytes = Math.min(DISK_FREE_BYTES_MIN, totalBytes * DISK_FREE_FRACTION_MIN);
+  const { freeBytes, totalBytes, stateBytes } = host.disk;
+  const minBytes = Math.max(DISK_FREE_BYTES_MIN, stateBytes);
   if (freeBytes >= minBytes * (wasFull ? DISK_RECOVERY_FACTOR : 1)) return { state: 'ok' };
   const percent = Math.floor(100 - (100 * freeBytes) / totalBytes);
   return { state: 'failed', text: `The disk of node ${nodeId} is ${percent}% full` };

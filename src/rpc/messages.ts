@@ -105,7 +105,7 @@ export type RpcResponse =
 /** What a node measures on its own machine. Older versions neither send nor read it. */
 export interface HostStatus {
   /** The disk of the data directory. Null if it could not be measured. */
-  readonly disk: { readonly freeBytes: number; readonly totalBytes: number } | null;
+  readonly disk: { readonly freeBytes: number; readonly totalBytes: number; readonly stateBytes: number } | null;
   /** Null without TLS. */
   readonly certificateExpiresAtMs: number | null;
 }
@@ -293,7 +293,7 @@ function hasValidLimit({ inFlight }: { readonly inFlight?: unknown }): boolean {
 function isHostStatus(host: unknown): boolean {
   const { disk, certificateExpiresAtMs: atMs } = (host ?? {}) as Partial<HostStatus>;
   // Elastic file systems report sizes above the safe integers.
-  const hasDisk = disk === null || (Number.isFinite(disk?.freeBytes) && Number.isFinite(disk?.totalBytes));
+  const hasDisk = disk === null || [disk?.freeBytes, disk?.totalBytes, disk?.stateBytes].every(Number.isFinite);
   return hasDisk && (atMs === null || (typeof atMs === 'number' && !Number.isNaN(new Date(atMs).getTime())));
 }
 

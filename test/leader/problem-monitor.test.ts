@@ -10,7 +10,7 @@ const STEP_MS = 50;
 const NODE_IDS = ['n1', 'n2', 'n3'];
 
 const hostWith = (freePercent: number, certificateExpiresAtMs: number | null = null): HostStatus => ({
-  disk: { freeBytes: freePercent * 1e8, totalBytes: 1e10 },
+  disk: { freeBytes: freePercent * 1e8, totalBytes: 1e10, stateBytes: 1e9 },
   certificateExpiresAtMs,
 });
 

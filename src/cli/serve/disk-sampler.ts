@@ -1,5 +1,7 @@
-import { statfs } from 'node:fs/promises';
+import { stat, statfs } from 'node:fs/promises';
+import { RAFT_GROUP_ID } from '../../node/startup/open-stores.ts';
 import type { HostStatus } from '../../rpc/messages.ts';
+import { groupPaths } from '../../store/store-layout.ts';
 
 /** Returns a function that gives the latest sample and starts the next one, so that a hung disk blocks no caller. */
 export function createDiskSampler(directory: string): () => HostStatus['disk'] {
@@ -8,7 +10,12 @@ export function createDiskSampler(directory: string): () => HostStatus['disk'] {
   async function sample(): Promise<void> {
     isSampling = true;
     const stats = await statfs(directory).catch(() => null);
-    latest = stats && { freeBytes: stats.bavail * stats.bsize, totalBytes: stats.blocks * stats.bsize };
+    const state = await stat(groupPaths(directory, RAFT_GROUP_ID).state).catch(() => null);
+    latest = stats && {
+      freeBytes: stats.bavail * stats.bsize,
+      totalBytes: stats.blocks * stats.bsize,
+      stateBytes: state?.size ?? 0,
+    };
     isSampling = false;
   }
   return () => {
