@@ -19,9 +19,9 @@ const waitForProblems = (url: string, count: number, headers = {}) =>
   );
 
 test('the metric and doctor report the calendars that unfinished tasks use, with shadowing', async (t) => {
-  // The node's clock is a week behind, so that it accepts a calendar that has expired by now.
-  const { client, url, target, stopUntil } = await startRestartableNode(t, `${inDays(-7)}T12:00:00Z`);
-  const mail = () => connect({ url: url(), namespace: 'mail' });
+  // The node's clock is a week behind, so that it accepts a calendar that has expired for doctor.
+  const { client, url, target } = await startRestartableNode(t, `${inDays(-7)}T12:00:00Z`);
+  const mail = connect({ url: url(), namespace: 'mail' });
   const task = (...except: string[]) => ({ schedule: '0 9 * * *', except, callback: { url: target.url } });
   const scrape = async () => {
     const text = await (await fetch(`${url()}/metrics`)).text();
@@ -30,8 +30,8 @@ test('the metric and doctor report the calendars that unfinished tasks use, with
   };
   const lastDays = { far: 62, near: CALENDAR_EXPIRY_WARNING_DAYS, office: 5, unused: 5 };
   for (const [name, days] of Object.entries(lastDays)) await client().setCalendar(name, [inDays(days)]);
-  await mail().setCalendar('office', [inDays(-1)]);
-  await mail().put('report', task('office', 'near'));
+  await mail.setCalendar('office', [inDays(-1)]);
+  await mail.put('report', task('office', 'near'));
   await client().put('paused', task('far'));
   await client().pause({ key: 'paused' });
   assert.deepEqual(await scrape(), [
@@ -40,16 +40,14 @@ test('the metric and doctor report the calendars that unfinished tasks use, with
     ['', 'near', Date.parse(inDays(60))],
   ]);
 
-  await stopUntil(`${inDays(0)}T12:00:00Z`);
-  await waitForProblems(url(), 2);
   const port = new URL(url()).port;
   const { out } = await runCliInProcess(['doctor', '--data-dir', createTemporaryDirectory(t), '--http-port', port]);
-  assert.deepEqual(out.match(/(?<=^warning +cluster +Calendar )\S.*/gm), [
+  assert.deepEqual(out.match(/(?<=^warning +calendars +)\S.*/gm), [
     `office expired on ${inDays(-1)}, so its tasks now run on holidays: update it with "xcron calendar set office FILE --namespace mail"`,
     `near expires on ${inDays(60)}, after which its tasks will run on holidays: update it with "xcron calendar set near FILE"`,
   ]);
 
-  await mail().cancel({ key: 'report' });
+  await mail.cancel({ key: 'report' });
   assert.deepEqual(await scrape(), [['', 'far', Date.parse(inDays(62))]]);
 });
 
@@ -62,8 +60,12 @@ test('doctor reads the calendars with the API token, and says so if it has none'
   await node.client.put('report', { schedule: '0 0 29 2 *', except: ['office'], callback });
   await waitForProblems(node.url, 1, { authorization: `Bearer ${token}` });
   const args = ['doctor', '--data-dir', createTemporaryDirectory(t), '--http-port', new URL(node.url).port];
-  assert.match((await runCliInProcess(args, { XCRON_API_TOKEN: token })).out, /cluster +Calendar office expires on/);
-  assert.match((await runCliInProcess(args)).out, /cluster +not checked.*401: set XCRON_API_TOKEN/);
+  const withToken = await runCliInProcess(args, { XCRON_API_TOKEN: token });
+  assert.match(withToken.out, /calendars +office expires on/);
+  assert.doesNotMatch(withToken.out, /^warning +cluster /m);
+  const withoutToken = await runCliInProcess(args);
+  assert.match(withoutToken.out, /calendars +not checked.*401: set XCRON_API_TOKEN/);
+  assert.match(withoutToken.out, /cluster +not checked.*401: set XCRON_API_TOKEN/);
 
   const run = (secret: string, ...command: string[]) =>
     runCliInProcess([...command, '--server', node.url], { XCRON_API_TOKEN: secret });

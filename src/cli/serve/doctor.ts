@@ -26,6 +26,7 @@ import { findSystemTzdata, isNewerThanBundled } from '../../node/system-tzdata.t
 import { testDestination } from '../../recovery/backup-destination.ts';
 import { parseBackupLocation } from '../../recovery/backup-location.ts';
 import { detectSqliteVersion } from '../../recovery/offline-commands.ts';
+import { CALENDAR_EXPIRY_WARNING_DAYS } from '../../schedule/limits.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { escapeControlCharacters } from '../terminal.ts';
 import { loadConfigurationOrReport, type NodeFlags } from './configuration.ts';
@@ -293,10 +294,12 @@ async function checkPort(values: SettingValues): Promise<readonly CheckResult[]>
   const nodeWarnings = error.code === 'EADDRINUSE' ? await fetchNodeWarnings(`${where}${basePath}`) : null;
   if (nodeWarnings === null)
     return [checkResult('port', 'failed', describeListenError(error, host, port), EXIT_CODES.usage)];
+  const calendarWarnings = await fetchCalendarWarnings(`${where}${basePath}`, values.apiToken);
   const problems = await fetchProblems(`${where}${basePath}`, values.apiToken);
   return [
     checkResult('port', 'warning', `an xcron node is already running at ${where}`),
     ...nodeWarnings.map((message) => checkResult('running node', 'warning', message)),
+    ...calendarWarnings.map((message) => checkResult('calendars', 'warning', message)),
     ...problems.map((message) => checkResult('cluster', 'warning', message)),
   ];
 }
@@ -328,7 +331,9 @@ async function fetchProblems(url: string, token: string | null): Promise<readonl
       redirect: 'manual',
     });
     const { problems } = (await response.json()) as { readonly problems?: readonly ClusterProblem[] };
-    if (problems !== undefined) return problems.map(({ text }) => String(text));
+    // Calendars have their own check, which also works below feature level 11.
+    if (problems !== undefined)
+      return problems.filter(({ kind }) => kind !== 'calendar_expiring').map(({ text }) => String(text));
     if (response.ok) return ['not checked, because this needs feature level 11 and a token that covers all tasks'];
     const hint = [401, 403].includes(response.status) ? ': set XCRON_API_TOKEN to a token that covers all tasks' : '';
     return [`not checked, because /v1/cluster responded with ${response.status}${hint}`];
@@ -336,3 +341,42 @@ async function fetchProblems(url: string, token: string | null): Promise<readonl
     return ['not checked, because the request to /v1/cluster failed'];
   }
 }
+
+const DAY_MS = 86_400_000;
+/** Calendar and namespace names contain no character that the metrics format escapes. */
+const CALENDAR_SAMPLE =
+  /^xcron_calendar_last_day_timestamp_seconds\{calendar="([^"]*)",task_namespace="([^"]*)"\} (\d+)$/gm;
+
+/**
+ * Returns a warning for each calendar in use that expires soon or has expired. The source is /metrics, because it
+ * covers all namespaces, and because the public /readyz must not reveal their names.
+ */
+async function fetchCalendarWarnings(url: string, token: string | null): Promise<readonly string[]> {
+  try {
+    const response = await fetch(`${url}/metrics`, {
+      headers: token === null ? {} : { authorization: `Bearer ${token}` },
+      signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
+      redirect: 'manual',
+    });
+    const text = await response.text();
+    if (response.ok) return describeExpiringCalendars(text, Date.now());
+    const hint = [401, 403].includes(response.status) ? ': set XCRON_API_TOKEN to a token that covers all tasks' : '';
+    return [`not checked, because /metrics responded with ${response.status}${hint}`];
+  } catch {
+    return ['not checked, because the request to /metrics failed'];
+  }
+}
+
+const describeExpiringCalendars = (metrics: string, nowMs: number): readonly string[] =>
+  [...metrics.matchAll(CALENDAR_SAMPLE)].flatMap(([, name, namespace, seconds]) => {
+    const lastDayMs = Number(seconds) * 1_000;
+    const daysLeft = lastDayMs / DAY_MS - Math.floor(nowMs / DAY_MS);
+    if (daysLeft > CALENDAR_EXPIRY_WARNING_DAYS) return [];
+    const date = new Date(lastDayMs).toISOString().slice(0, 10);
+    const effect =
+      daysLeft < 0
+        ? `expired on ${date}, so its tasks now run on holidays`
+        : `expires on ${date}, after which its tasks will run on holidays`;
+    const option = namespace === '' ? '' : ` --namespace ${namespace}`;
+    return [`${name} ${effect}: update it with "xcron calendar set ${name} FILE${option}"`];
+  });
