@@ -166,3 +166,14 @@ test('CSV flags and ranges select the days', () => {
   assert.match(errorOf(`date,status\n${week}`), /^column "status" looks like a flag/);
   assert.match(errorOf(week), /^column 2 looks like a flag/);
 });
+
+test('a CSV row that lacks its flag column is rejected', () => {
+  for (const row of ['2027-12-24 Eve', '2027-12-24,Eve', '2027-12-24,5" of snow,1'])
+    assert.match(errorOf(`date,name,is_holiday\n2027-05-03,Spring,1\n${row}`), /line 3 has no column "is_holiday"/);
+  assert.deepEqual(read('date,is_holiday\n2027-05-03,1\n2027-05-04,').daysOff, ['2027-05-03']);
+});
+
+test('the end of a reporting period, or an exclusive end, does not extend a day off', () => {
+  for (const heading of ['date,fiscal_year_end', 'Date,MonthEnd', 'start,end_exclusive'])
+    assert.match(errorOf(`${heading}\n2027-05-03,2027-05-31`), /more than one day/, heading);
+});

@@ -8,6 +8,8 @@ import { isWeekendDay, whole } from './event-markers.ts';
 const START = /\b(?:start|begin|from\b|first\b|von\b|anfang|début|inicio|desde)|начал|开始|開始/u;
 const END =
   /\b(?:end(?:s|e|date|datum)?|last day|last date|fin)\b|^(?:date |datum )?(?:to|until|through|bis|hasta)\b|конец|оконч|结束|結束|終了/u;
+/** Names such as `fiscal_year_end` or `end_exclusive`, which do not hold the first or last day off. */
+const OTHER_BOUND = /\b(?:week|month|quarter|year|fiscal|excl|exclusive)\b/;
 const DATE_NAME = whole('date|day|datum|дата|日期|日付');
 const YES = whole('1(?:[.,]0+)?|true|t|yes|y|x|ja|wahr|oui|vrai|sí|да|истина|是|○');
 const NO = whole('0(?:[.,]0+)?|false|f|no|n|nein|falsch|non|faux|нет|ложь|否');
@@ -67,7 +69,8 @@ function parseHeading(heading: string, separator: string, table: readonly (reado
   const words = names.map((name) => normalizeLabel(name.replace(/(?<=[a-z])(?=[A-Z])|[^\p{L}]/gu, ' ')));
   const findDates = (pattern: RegExp): number =>
     words.findIndex(
-      (name, index) => pattern.test(name) && table.some((cells) => /\d{4}[-/.]/.test(cells[index] ?? '')),
+      (name, index) =>
+        pattern.test(name) && !OTHER_BOUND.test(name) && table.some((cells) => /\d{4}[-/.]/.test(cells[index] ?? '')),
     );
   const [start = -1] = [START, DATE_NAME].map(findDates).filter((index) => index >= 0);
   const end = findDates(END);
@@ -104,6 +107,9 @@ export function applyFlags(
   const cells = splitRow(row, separator);
   let isOff = false;
   for (const { index, kind } of flags) {
+    // A row that was added by hand, or that has an unpaired quotation mark, must not count as a "no".
+    if (index >= cells.length)
+      return refuseCalendar(`${location} has no column "${names[index]}": add 1 or 0, and check its quotation marks`);
     const text = unquote(cells[index]);
     const value = text === '' ? false : parseFlag(text);
     if (value === null)
