@@ -177,3 +177,10 @@ test('the end of a reporting period, or an exclusive end, does not extend a day 
   for (const heading of ['date,fiscal_year_end', 'Date,MonthEnd', 'start,end_exclusive'])
     assert.match(errorOf(`${heading}\n2027-05-03,2027-05-31`), /more than one day/, heading);
 });
+
+test('a Japanese workday label marks an extra workday', () => {
+  for (const label of ['出勤日', '振替出勤日', '休日出勤', '営業日']) {
+    const { daysOff, workdays } = read(`2027/5/3,振替休日\n2027/5/8,${label}`);
+    assert.deepEqual([daysOff, workdays], [['2027-05-03'], ['2027-05-08']], label);
+  }
+});
