@@ -86,7 +86,7 @@ describe('the task page and the run page of a job', () => {
     await page.getByRole('heading', { name: 'Timeline' }).waitFor();
     await press(page, 'Discard');
     await page.getByRole('dialog').getByRole('button', { name: 'Discard' }).click();
-    await page.getByRole('heading', { name: 'No runs' }).waitFor();
+    await page.getByRole('heading', { name: 'No stored runs' }).waitFor();
     assert.equal(await page.getByRole('region', { name: 'Health' }).count(), 0);
   });
 
