@@ -54,28 +54,28 @@ export function TaskActions({ client, task, onlyRun, onDone }: TaskActionsProps)
   const isOpen = task.finished_at === null;
   const mayRun = state === 'scheduled' || state === 'completed';
   const runPath = `/executions/${onlyRun?.run}`;
-  const isUnderWay = onlyRun?.ended_at === null;
+  const isInProgress = onlyRun?.ended_at === null;
   const cancel = isOpen && { label: 'Cancel the task', onClick: () => setDialog('cancel') };
   const run = mayRun && post(isOpen ? 'Run now' : 'Run again', '/run', 'Run started.');
-  // In order of likelihood. A one-time task that is under way is more often cancelled than run a second time.
+  // In order of likelihood. A one-time task that is in progress is more often cancelled than run a second time.
   const actions: readonly Action[] = [
     mayRun && onlyRun !== undefined && isRetryable(onlyRun) && post('Retry', `${runPath}/retry`, 'Retry requested.'),
     onlyRun?.state === 'failed' && { label: 'Discard', onClick: () => setDialog('discard') },
-    !isUnderWay && run,
+    !isInProgress && run,
     task.backfills.length > 0 && {
       label: 'Stop the backfill',
       onClick: () => void act('DELETE', '/backfill', 'Stopped. Runs that have already started will continue.'),
     },
     state === 'scheduled' && post('Pause', '/pause', 'Paused. No runs start until you resume it.'),
     state === 'paused' && post('Resume', '/resume', 'Resumed.'),
-    isUnderWay && cancel,
+    isInProgress && cancel,
     isOpen && { label: 'Edit', href: `#/tasks/${task.id}/edit` },
     { label: 'Duplicate', href: `#/new?like=${task.id}` },
     mayRun &&
       nextAt !== null &&
       post('Skip the next run', '/skip', 'The next run is skipped.', JSON.stringify({ at: nextAt })),
     mayRun && { label: 'Custom run or backfill …', onClick: () => setDialog('run') },
-    isUnderWay ? run : cancel,
+    isInProgress ? run : cancel,
   ].filter((action) => action !== false);
   const controls = actions.map(({ label, ...action }, at) => {
     const style = ['button button-main', 'button'][at] ?? 'button button-plain';

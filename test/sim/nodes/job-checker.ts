@@ -89,7 +89,7 @@ export class JobChecker {
 
   onAcknowledged(call: JobCall): void {
     const { acknowledged, cancelledClaims } = this.#getHistory(call);
-    // J2 forbids a second run while the leader cannot tell a cancelled claim from a start.
+    // J2 forbids a second run while the leader cannot distinguish a cancelled claim from a start.
     const mayHaveStarted = cancelledClaims.some(
       ({ taskId, number, run }) => run.atMs === call.atMs && this.#leases.mayHaveStarted(taskId, number),
     );
