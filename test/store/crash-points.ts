@@ -81,8 +81,9 @@ export async function checkEachCrashPoint({ script, args = [], before, paths, ch
       const match = /(\w+)\(\d*[<"]([^>"]+)[>"]/.exec(line);
       if (match !== null) call = `${match[1]} ${match[2]}`;
       else if (line.includes(' resumed>')) call = line;
-      if (!line.includes('--- stopped by SIGSTOP ---')) continue;
-      threadsStopped += 1;
+      // A thread that is exiting is still listed, but never stops. Its exit can be the last line before the resume.
+      if (line.includes('--- stopped by SIGSTOP ---')) threadsStopped += 1;
+      else if (threadsStopped === 0 || !line.includes('+++ exited with')) continue;
       const pid = tracedPid();
       if (threadsStopped < readdirSync(`/proc/${pid}/task`).length) continue;
       threadsStopped = 0;
