@@ -83,7 +83,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     },
     { name: 'recipes', lane: 'waits', command: opsTests('recipes'), lock: PACKAGE_DIRECTORY },
     { name: 'manual', lane: 'waits', command: opsTests('manual') },
-    { name: 'runbook', lane: 'waits', command: opsTests('runbook') },
+    { name: 'runbook', lane: 'waits', command: opsTests('runbook'), lock: PACKAGE_DIRECTORY },
     {
       name: 'package',
       lane: 'waits',

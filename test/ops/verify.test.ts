@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { globSync, readFileSync } from 'node:fs';
 import { describe, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { runCheckProcess } from '../../ops/verify/check-process.ts';
@@ -106,4 +106,19 @@ test('CONTRIBUTING.md describes every check', () => {
     names.filter((name) => !described.includes(name)),
     [],
   );
+});
+
+test('every check that builds the package holds the lock on its directory', () => {
+  const root = new URL('../../', import.meta.url);
+  const read = (path: string): string => readFileSync(new URL(path, root), 'utf8');
+  const manual = globSync('{docs,ops}/*.md', { cwd: root }).map(read).join('\n');
+  const blocks = [...manual.matchAll(/<!-- run by (\S+) -->\s+```sh\n(.*?)```/gs)];
+  const buildsPackage = (file: string): boolean =>
+    read(file).includes('ops/package/main.ts') ||
+    blocks.some(([, runner, commands]) => runner === file && commands?.includes('npm run package'));
+  const builders = listChecks({ seed: 0, failedBefore: [] }).filter(({ command }) =>
+    command.some((argument) => argument.startsWith('ops/checks/') && buildsPackage(argument)),
+  );
+  assert.ok(builders.some(({ name }) => name === 'runbook'));
+  for (const { name, lock } of builders) assert.equal(lock, 'dist/package', name);
 });
