@@ -125,7 +125,8 @@ export const runCliProcess = (
 
 export function createTemporaryDirectory(context: TestContext): string {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-cli-'));
-  context.after(() => removeOwn(directory));
+  // Hooks run in the order of their registration. The nested one runs last, when no node writes to the directory.
+  context.after(() => context.after(() => removeOwn(directory)));
   return directory;
 }
 
@@ -170,6 +171,9 @@ export async function startFakeNode(
         .end(fakeResponse.body ?? '');
   };
   const server = tls === undefined ? createServer(handleRequest) : createTlsServer(tls, handleRequest);
+  // The server shares its event loop with the CLI. After a stall, its idle timer would fire before it reads the request
+  // that has just arrived, and reset the connection.
+  server.keepAliveTimeout = 0;
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   context.after(() => {
     server.closeAllConnections();

@@ -68,13 +68,17 @@ export async function withNode(
 
 export const by = { by: 'test' };
 
+/** A schedule that does not come due during a test, whatever the real time is: an interval counts from the creation. */
+export const NEVER_DUE = '@every 12h';
+
 export async function createTaskOn(
   node: SchedulerNode,
   changes: Partial<TaskDraft>,
   key: string | null = null,
 ): Promise<TaskId> {
   const idempotency = key === null ? null : { key, fingerprint: key };
-  const outcome = await node.submit({ type: 'CreateTask', draft: draft(changes), idempotency }, by);
+  const task = draft({ schedule: NEVER_DUE, ...changes });
+  const outcome = await node.submit({ type: 'CreateTask', draft: task, idempotency }, by);
   if (outcome.outcome !== 'committed') throw new Error(JSON.stringify(outcome));
   return outcome.task.taskId;
 }

@@ -145,7 +145,9 @@ randomizedTest(
     }
     for (const format of TASK_FILE_FORMATS) {
       const file = join(createTemporaryDirectory(t), `tasks.${format}`);
-      writeFileSync(file, (await runCliInProcess(['export', '--format', format, '--server', url])).out);
+      const exported = await runCliInProcess(['export', '--format', format, '--server', url]);
+      assert.equal(exported.code, 0, exported.err);
+      writeFileSync(file, exported.out);
       const again = await runCliInProcess(['apply', file, '--server', url]);
       assert.equal(again.out, `0 created · 0 changed · ${tasks.length} unchanged · 0 cancelled`, again.err);
       const other = await startInMemoryNode(t);

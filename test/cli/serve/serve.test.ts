@@ -7,6 +7,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { dirname, join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { Agent, request } from 'undici';
 import { diagnoseStorageError } from '../../../src/cli/serve/storage-failure.ts';
@@ -316,10 +317,10 @@ describe('node shutdown', () => {
     assert.equal(ready.status, 503);
     assert.match(await ready.text(), /waiting for callbacks/);
     assert.equal((await runCliInProcess(['task', 'create', ...flags])).code, 3);
-    // Signals within one second count as one, so repeat the signal until the node treats it as the second.
-    const again = setInterval(() => node.kill('SIGTERM'), 200);
+    // Signals within one second count as one. A third could kill the exiting process, which no longer handles signals.
+    await sleep(1_100);
+    node.kill('SIGTERM');
     const { code, err } = await node.exited;
-    clearInterval(again);
     assert.equal(code, 0);
     assert.match(err, /received a second stop signal: exiting immediately/);
   });

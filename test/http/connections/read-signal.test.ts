@@ -7,7 +7,7 @@ import type { ApiRequest, ApiRoute } from '../../../src/http/route.ts';
 import type { SchedulerNode } from '../../../src/node/api.ts';
 import { type ProjectionThread, startProjectionThread } from '../../../src/store/state/projection-client.ts';
 import { SEARCH_DEFINITIONS_MAX } from '../../../src/store/state/projection-limits.ts';
-import { by, createTaskOn, withNode } from '../../support/running-node.ts';
+import { by, createTaskOn, NEVER_DUE, withNode } from '../../support/running-node.ts';
 import { draft } from '../../tasks/scenario.ts';
 import { createTestServer } from '../test-server.ts';
 
@@ -88,7 +88,8 @@ async function serve(t: TestContext, node: SchedulerNode, { observer }: ReturnTy
 test('a read stops when its client disconnects', (t) => {
   const observed = createObservedThread();
   const run = async (node: SchedulerNode): Promise<void> => {
-    const command = { type: 'CreateTask', draft: draft({ tags: ['many'] }), idempotency: null } as const;
+    const many = draft({ schedule: NEVER_DUE, tags: ['many'] });
+    const command = { type: 'CreateTask', draft: many, idempotency: null } as const;
     for (let created = 0; created < TASKS; created += 500) await node.submitMany(Array(500).fill(command), by);
     const taskId = await createTaskOn(node, { name: 'last' });
     const { server, abandon } = await serve(t, node, observed);
