@@ -120,6 +120,27 @@ describe('the inspector', () => {
     assert.deepEqual(pageErrors, []);
   });
 
+  test('the events of a node or task are listed only when all of their sources have responded', async (t) => {
+    const { taskId } = await createTask(url, { schedule: YEARLY, callback: { url: sink.url } });
+    const cases = [
+      { hash: 'node:n1&machine=node', early: /trace\?.*machine=node/, late: /trace\?.*machine=raft-role/ },
+      { hash: `task:${taskId}`, early: new RegExp(`tasks/${taskId}/events`), late: /tasks\/\w+\/executions/ },
+    ];
+    for (const { hash, early, late } of cases) {
+      const { page, pageErrors } = await open(t, '#actor=run:x');
+      const released = Promise.withResolvers<void>();
+      await page.route(late, (route) => released.promise.then(() => route.continue()));
+      const [response] = await Promise.all([page.waitForResponse(early), page.goto(`${url}/debug#actor=${hash}`)]);
+      await response.finished();
+      await page.evaluate('new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve)))');
+      assert.deepEqual(await eventNames(page), [], hash);
+      released.resolve();
+      await page.locator('.actor-events code').first().waitFor();
+      assert.deepEqual(pageErrors, []);
+      await page.close();
+    }
+  });
+
   test('an attempt in flight is read from the node that sends it', async (t) => {
     const { page, pageErrors } = await open(t, '');
     const { taskId } = await createTask(url, { schedule: YEARLY, callback: { url: `${sink.url}/slow` } });

@@ -39,6 +39,9 @@ interface ActorProps<Actor = ActorRef> {
   readonly link: ActorLink;
 }
 
+/** Events that come from several responses are listed together, or a late one would move the row under the pointer. */
+const isLoading = ({ current, problem }: FetchState<unknown>): boolean => !current && problem === null;
+
 /** Takes the place of the statechart while an actor is loading, or if it cannot be loaded. */
 export function ActorPlaceholder({
   problem,
@@ -73,11 +76,11 @@ export function NodeActor({
   const member = members.value?.items.find(({ node_id }) => node_id === actor.id);
   const lastSeen = useRef<MemberActors | null>(null);
   if (member?.status === 'ok') lastSeen.current = member;
-  const { history, note } = useNodeHistory(page, actor.id, lastSeen.current, link.machine);
+  const { history, note, isLoaded } = useNodeHistory(page, actor.id, lastSeen.current, link.machine);
   if (members.value === null) return <ActorPlaceholder problem={members.problem} />;
   if (member === undefined) return <ActorPlaceholder missing="The cluster has no member with this ID" />;
   const views = buildNodeViews(member, lastSeen.current, history).map((view) =>
-    member.status === 'ok' ? { ...view, eventsNote: note } : view,
+    member.status === 'ok' ? { ...view, events: isLoaded ? view.events : [], eventsNote: note } : view,
   );
   return <ActorPanel actor={actor} title={`Node ${actor.id}`} views={views} machine={link.machine} />;
 }
@@ -110,11 +113,9 @@ function useNodeHistory({ client }: PageContext, nodeId: string, member: MemberA
     [...pages, nodeId],
   );
   const problem = requests.find((request) => request.problem !== null)?.problem;
-  const note =
-    problem == null
-      ? 'A node retains its newest events across restarts.'
-      : `The events cannot be loaded. ${problem.detail}`;
-  return { history, note };
+  const isLoaded = !(other === null ? requests.slice(0, -1) : requests).some(isLoading);
+  const note = isLoaded ? 'A node retains its newest events across restarts.' : 'The history is loading.';
+  return { history, isLoaded, note: problem == null ? note : `The events cannot be loaded. ${problem.detail}` };
 }
 
 export function TaskActor({ page, actor, link }: ActorProps) {
@@ -129,7 +130,7 @@ export function TaskActor({ page, actor, link }: ActorProps) {
   );
   useReloadOnTaskEvent(page, actor.id, [task, records, runs]);
   if (task.problem?.status === 404) return <ActorPlaceholder missing="This task does not exist, or has been removed" />;
-  if (task.value === null) return <ActorPlaceholder problem={task.problem} />;
+  if (task.value === null || [records, runs].some(isLoading)) return <ActorPlaceholder problem={task.problem} />;
   const view = buildTaskView(task.value, records.value?.items ?? [], runs.value?.items ?? []);
   return (
     <ActorPanel
