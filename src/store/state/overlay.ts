@@ -6,6 +6,7 @@ import type { EntityRef } from '../../tasks/log/entry.ts';
 import { decodeCreatedTasks } from '../../tasks/log/entry-codec.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
 import { JobCounter } from './job-counter.ts';
+import type { KeyFilter } from './key-filter.ts';
 import { formatRunKey, type ProjectionCounts } from './rows.ts';
 import { UnfinishedTaskCounter } from './task-usage.ts';
 
@@ -77,6 +78,7 @@ interface OverlayOptions {
   readonly taskCounts: ProjectionCounts['tasks'];
   readonly cachedEntitiesMax: number;
   readonly cachedBytesMax: number;
+  readonly keyFilter?: KeyFilter;
 }
 
 /**
@@ -108,7 +110,13 @@ export function createOverlay(options: OverlayOptions): Overlay {
     limits(EXECUTION_SHARE),
     isRunCached,
   );
-  const keys = createCollection<IdempotencyRecord, null>('key', estimateKeyBytes, limits(KEY_SHARE), () => false);
+  const keys = createCollection<IdempotencyRecord, null>(
+    'key',
+    estimateKeyBytes,
+    limits(KEY_SHARE),
+    () => false,
+    options.keyFilter,
+  );
   let meta = options.meta;
   let appliedIndex = options.appliedIndex;
   let taskCounts = { ...options.taskCounts };
@@ -290,6 +298,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
       keys.moveFlushedToCache(shouldYield),
     reset(index, stored, counts) {
       for (const collection of [tasks, executions, keys]) collection.clear();
+      options.keyFilter?.reset();
       creating = null;
       created = [];
       createdBefore = [];
@@ -318,7 +327,7 @@ export interface EntityChange<V, N> {
 /**
  * All entities of one kind, in four layers: overlay (changed since the last freeze), flushing (being written), cache
  * (identical to the file) and pinned (loaded for the next entry). A lookup uses the first layer that has the key. The
- * layers also hold negative entries for keys that do not exist.
+ * layers also hold negative entries for keys that do not exist, and a filter can prove that without a lookup.
  */
 interface Collection<V, N> {
   readonly overlaySize: number;
@@ -357,12 +366,14 @@ interface Collection<V, N> {
 
 /** The memory overhead of each entry in bytes, in addition to its strings. */
 const ENTRY_OVERHEAD_BYTES = 100;
+const ABSENT: CleanEntry<never> = { value: undefined, weight: 0 };
 
 function createCollection<V, N>(
   kind: string,
   weightOf: (value: V) => number,
   limits: CacheLimits,
   isCached: (change: EntityChange<V, N>) => boolean,
+  filter?: KeyFilter,
 ): Collection<V, N> {
   let overlay = new Map<string, EntityChange<V, N>>();
   let flushing = new Map<string, EntityChange<V, N>>();
@@ -379,7 +390,8 @@ function createCollection<V, N>(
   let last: CleanEntry<V> | undefined;
 
   function lookup(key: string): CleanEntry<V> | undefined {
-    if (key !== lastKey) last = unflushedChange(key) ?? cache.get(key) ?? pinned.get(key);
+    if (key !== lastKey)
+      last = unflushedChange(key) ?? cache.get(key) ?? pinned.get(key) ?? (filter?.excludes(key) ? ABSENT : undefined);
     lastKey = key;
     return last;
   }
@@ -442,6 +454,7 @@ function createCollection<V, N>(
       for (const [key, change] of flushing) {
         if (shouldYield()) return false;
         flushing.delete(key);
+        if (filter !== undefined && change.value !== undefined) filter.add(key);
         // A pinned entity is still read when its entry is applied.
         if (!(isCached(change) || pinned.has(key)) || overlay.has(key)) continue;
         cache.set(key, { value: change.value, weight: change.weight });

@@ -66,6 +66,13 @@ export const UNFLUSHED_TASKS_SCAN_MAX = 1_000;
 export const READ_RESPONSE_CHARS_MAX = 256 * 2 ** 10;
 /** The maximum number of entities in one fetch request. */
 export const FETCH_ENTITIES_MAX = 1_000;
+/** The number of keys that one step of the key filter's scan reads, in about 1 ms on each thread. */
+export const KEY_SCAN_ROWS_MAX = 1_000;
+/** A new key filter has room for this multiple of the keys in the file, and for at least the minimum. */
+export const KEY_FILTER_GROWTH_FACTOR = 3;
+export const KEY_FILTER_KEYS_MIN = 2 ** 19;
+/** Enough for 16 million keys. With more, a growing share of new keys needs a lookup. */
+export const KEY_FILTER_BYTES_MAX = 32 * 2 ** 20;
 /** The number of tasks that one retention query examines. */
 export const PRUNE_SCAN_TASKS_MAX = 2_500;
 /** The maximum number of runs per task in one response to a retention query. */

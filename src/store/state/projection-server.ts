@@ -24,7 +24,7 @@ import type {
 } from './projection-protocol.ts';
 import { createProjectionWrites } from './projection-writes.ts';
 import { prepareQueries } from './queries/catalog.ts';
-import { prepareFetch } from './row-reader.ts';
+import { prepareFetch, prepareKeyScan } from './row-reader.ts';
 
 /**
  * The RPC server in the projection worker, which is the only thread that opens state.db. It responds to requests in
@@ -120,6 +120,7 @@ function openState(path: string): StateFile {
 
   const handlers: StateFile['handlers'] = {
     fetch: prepareFetch(database),
+    'scan-keys': prepareKeyScan(database),
     query: prepareQueries(database),
     slice(slice) {
       write(() => writes.apply(slice));

@@ -2,7 +2,7 @@ import type Database from 'better-sqlite3';
 import { unreachable } from '../../base/invariant.ts';
 import { hashRow } from './entity-hash.ts';
 import { corruptProjectionError } from './projection-file.ts';
-import { READ_RESPONSE_CHARS_MAX } from './projection-limits.ts';
+import { KEY_SCAN_ROWS_MAX, READ_RESPONSE_CHARS_MAX } from './projection-limits.ts';
 import type { FetchedEntity, FetchRef } from './projection-protocol.ts';
 import { formatRunKey } from './rows.ts';
 
@@ -67,5 +67,26 @@ export function prepareFetch(database: Database.Database): (refs: readonly Fetch
       if (characters > READ_RESPONSE_CHARS_MAX) break;
     }
     return response;
+  };
+}
+
+/**
+ * Prepares the scan of all keys. Each page is counted again from its end, because a corrupt or misplaced last key would
+ * make the next page skip intact keys, or repeat them.
+ */
+export function prepareKeyScan(database: Database.Database): (after: string | null) => readonly string[] {
+  const select = database
+    .prepare<[string], string>(`SELECT key FROM keys WHERE key > ? ORDER BY key LIMIT ${KEY_SCAN_ROWS_MAX}`)
+    .pluck();
+  const countBackward = database
+    .prepare<[string, string], number>(
+      `SELECT count(*) FROM (SELECT 1 FROM keys WHERE key > ? AND key <= ? ORDER BY key DESC LIMIT ${KEY_SCAN_ROWS_MAX + 1})`,
+    )
+    .pluck();
+  return (after) => {
+    const keys = select.all(after ?? '');
+    const last = keys.at(-1);
+    if (last === undefined || countBackward.get(after ?? '', last) === keys.length) return keys;
+    throw corruptProjectionError(database.name, 'its keys are out of order');
   };
 }

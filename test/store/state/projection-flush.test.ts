@@ -154,7 +154,7 @@ describe('projection flushing', () => {
     const opened = await open({});
     await applyNext(opened);
     await opened.close();
-    await assert.rejects(opened.readKey('k'), /projection worker/);
+    await assert.rejects(opened.readTask('404' as never), /projection worker/);
     await opened.close();
     const again = await open({});
     assert.equal(again.start.appliedIndex, 1);

@@ -97,5 +97,5 @@ test('concurrent task reads are batched into one request, and each caller gets i
     read.map((task) => task?.definition.name),
     [0, 1, 2, 3, 4].map((task) => `task ${task}`),
   );
-  assert.deepEqual(requests, ['fetch']);
+  assert.deepEqual(requests, ['scan-keys', 'fetch']);
 });
