@@ -470,10 +470,11 @@ var notExecutedCodes = map[string]bool{
 	"too_many_connections": true, "too_many_subscribers": true,
 }
 
+// randomID returns a unique id that starts with the time, because a node stores ordered ids with fewer page writes.
 func randomID() (string, error) {
-	id := make([]byte, 16)
-	_, err := rand.Read(id)
-	return hex.EncodeToString(id), err
+	random := make([]byte, 10)
+	_, err := rand.Read(random)
+	return fmt.Sprintf("%012x%s", time.Now().UnixMilli(), hex.EncodeToString(random)), err
 }
 
 func unreachable(node string, cause error) *Error {

@@ -1156,7 +1156,7 @@ class Job(Generic[_Data, _Return]):
             return task is not None and task["finished_at"] is None and client.cancel(address)["state"] == "cancelled"
 
     def _submit(self, data: object, key: str | None, timing: Mapping[str, Any]) -> EnqueuedJob:
-        client, request_id = self._app.client, str(uuid.uuid4())
+        client, request_id = self._app.client, _request_id()
         options = {name: value for name, value in self._settings.items() if name in _RUN_FIELDS}
         item = {**timing, "app": self._app.name, "options": options, "request_id": request_id}
         with self._app._in_order((self.name, key or request_id)):
@@ -1530,9 +1530,14 @@ def _authorization(token: str | None) -> Mapping[str, str]:
     return {} if token is None else {"authorization": f"Bearer {token}"}
 
 
+def _request_id() -> str:
+    """Returns a unique id that starts with the time, because a node stores ordered ids with fewer page writes."""
+    return f"{time.time_ns() // 1_000_000:012x}{os.urandom(10).hex()}"
+
+
 def _idempotency() -> Mapping[str, str]:
     """Returns a new idempotency key header. A duplicate request with the same key has no effect."""
-    return {"idempotency-key": str(uuid.uuid4())}
+    return {"idempotency-key": _request_id()}
 
 
 def _connection(node: str, timeout: float) -> HTTPConnection:
