@@ -20,7 +20,10 @@ export type ClusterId = Brand<string, 'ClusterId'>;
 export type MemberId = Brand<string, 'MemberId'>;
 
 export const memberId = (nodeId: NodeId, instance: InstanceId): MemberId => `${nodeId}/${instance}` as MemberId;
-export const extractNodeId = (member: string): string => member.split('/')[0] ?? '';
+export function extractNodeId(member: string): string {
+  const slash = member.indexOf('/');
+  return slash < 0 ? member : member.slice(0, slash);
+}
 
 /**
  * - `term-started`: the first entry of a leader's term. The leader makes no decisions until it is applied (I5).

@@ -20,7 +20,12 @@ export interface ScheduleToken {
 }
 
 export function tokenize(text: string): readonly ScheduleToken[] {
-  return Array.from(text.matchAll(/[^ \t\r\n]+/g), (match) => ({ text: match[0], start: match.index }));
+  let end = 0;
+  return (text.match(/[^ \t\r\n]+/g) ?? []).map((word) => {
+    const start = text.indexOf(word, end);
+    end = start + word.length;
+    return { text: word, start };
+  });
 }
 
 export interface NormalizedCron {

@@ -64,6 +64,27 @@ test('a creation with a new key is compact since entry version 10, and no creati
   }
 });
 
+test('a creation with an idempotency key is compact since entry version 11, and keeps exactly its preconditions', () => {
+  const idempotency = { key: 'request-1', fingerprint: 'abc' };
+  const plain = decideCreation(DEFAULT_DRAFT, idempotency);
+  const keyed = decideCreation({ ...DEFAULT_DRAFT, key: 'nightly' }, idempotency);
+  const [isNew, isUnused] = plain.requires as [Precondition, Precondition];
+  for (const [decision, v, isCompact] of [
+    [plain, 11, true],
+    [keyed, 11, true],
+    [plain, 10, false],
+    [keyed, 10, false],
+    [{ ...plain, requires: [isNew] }, 11, false],
+    [{ ...plain, requires: [isNew, { ...isUnused, key: 'other' }] }, 11, false],
+    [{ ...keyed, requires: [...keyed.requires, isUnused] }, 11, false],
+  ] as const) {
+    const content = { v, atMs: START_MS, pairs: [decision] };
+    const text = encodeEntry(content);
+    assert.deepEqual(decodeEntry(text), { ok: true, value: content });
+    assert.equal(text.includes('"created"'), isCompact);
+  }
+});
+
 /** The same creation as entry version 7 wrote it, which had a different default retry policy. */
 const VERSION_7_ENTRY =
   `{"v":7,"atMs":${START_MS},"pairs":[{"created":{"taskId":"${TASK_ID}","nextAtMs":1830297600000,"definition":` +

@@ -7,7 +7,6 @@ import { JOB_TYPE_PATTERN } from '../../tasks/jobs/job-type.ts';
 import { TASK_KEY_CHARS_MAX } from '../../tasks/task-name.ts';
 import { DURATION_CHARS_MAX, parseDuration } from '../../text/duration.ts';
 import { type ApiError, apiError, fieldError } from '../responses/api-error.ts';
-import { optionalRawJson, serializeJson } from '../responses/raw-json.ts';
 import { extractRawJson, findOversizedContainer, type JsonBody } from './json-body.ts';
 import { lazyValidatorCompiler, toFieldErrors } from './schema-validation.ts';
 import { buildIdempotencyKeyFormat, parseIdempotencyKey } from './shared-parameters.ts';
@@ -127,19 +126,22 @@ function checkJob(value: unknown): ApiError | null {
 
 function toTaskBody(item: JobItem, itemText: string): JsonBody {
   const { app, job, key, at, delay, cron, timezone, url = `${formatReceiverUrl(app)}/${job}` } = item;
-  // The payload is copied from the request text, so that large numbers keep their digits.
-  const data = optionalRawJson(extractRawJson(itemText, ['data']));
   const value = {
     ...item.options,
     name: `${app}:${job}`,
     schedule: at ?? cron ?? (delay === undefined ? 'now' : `in ${delay}`),
-    callback: { url, body: { job, data, validated: item.validated || undefined } },
     // With `queue`, a new run waits until the previous run of the key has ended (J5).
     ...(key === undefined ? {} : { key: `${app}:${job}:${key}`, overlap: 'queue' }),
     ...(at === undefined ? {} : { if_past: item.if_past ?? 'run' }),
     ...(timezone === undefined ? {} : { timezone }),
   };
-  return { value, text: serializeJson(value) };
+  // The payload is copied from the request text, so that large numbers keep their digits.
+  const data = extractRawJson(itemText, ['data']);
+  const body = `{"job":"${job}"${data === null ? '' : `,"data":${data}`}${item.validated ? ',"validated":true' : ''}}`;
+  return {
+    value: { ...value, callback: { url, body: { job, data: item.data } } },
+    text: `{"callback":{"url":${JSON.stringify(url)},"body":${body}},${JSON.stringify(value).slice(1)}`,
+  };
 }
 
 export function toJobError(error: ApiError, item: JobItem): ApiError {

@@ -89,11 +89,10 @@ function searchOversized(
   membersMax: number,
 ): string | null {
   if (typeof value !== 'object' || value === null) return null;
-  let members = 0;
-  for (const key in value) {
-    members += 1;
-    if (members > membersMax) return '';
-    if (level === VALIDATED_DEPTH || key === payloadField) continue;
+  const keys = Object.keys(value);
+  if (keys.length > membersMax) return '';
+  for (const key of level === VALIDATED_DEPTH ? [] : keys) {
+    if (key === payloadField) continue;
     const inner: unknown = (value as Readonly<Record<string, unknown>>)[key];
     if (typeof inner !== 'object' || inner === null) continue;
     const found = searchOversized(inner, level === 1 && key === 'callback' ? 'body' : null, level + 1, membersMax);

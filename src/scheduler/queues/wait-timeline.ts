@@ -73,8 +73,10 @@ export class WaitTimeline {
 
   #mergeShortestPair(): void {
     const segments = this.#segments;
-    const spans = segments.slice(1).map(({ toMs }, index) => toMs - (segments[index] as WaitSegment).fromMs);
-    const index = spans.indexOf(Math.min(...spans));
+    const spanAt = (at: number): number =>
+      (segments[at + 1] as WaitSegment).toMs - (segments[at] as WaitSegment).fromMs;
+    let index = 0;
+    for (let at = 1; at < segments.length - 1; at += 1) if (spanAt(at) < spanAt(index)) index = at;
     segments.splice(index, 2, merge(segments[index] as WaitSegment, segments[index + 1] as WaitSegment));
   }
 }

@@ -6,7 +6,7 @@ import { copyStoredFields } from '../fields/stored-fields.ts';
 import { getNamespacedKey } from '../namespaced-key.ts';
 import type { StoredWait } from '../runs/waits.ts';
 import type { Callback, RetryPolicy, Task, TaskDefinition } from '../task.ts';
-import type { EntryContent, LogDecision } from './entry.ts';
+import type { EntryContent, LogDecision, Precondition } from './entry.ts';
 import { ENTRY_VERSION, FEATURE_LEVELS } from './entry-version.ts';
 
 /**
@@ -89,13 +89,15 @@ function expandDecision(decision: LogDecision | CompactDecision | null, version:
 
 /**
  * The compact form of a simple task creation. It holds only the non-default fields, and its only preconditions are
- * that the id is new and, since entry version 10, that its key is unused (decision 0020).
+ * that the id is new and that its idempotency key (since entry version 11) and its key (since 10) are unused
+ * (decision 0020).
  */
 interface CompactCreation {
   readonly created: {
     readonly taskId: TaskCreated['taskId'];
     readonly nextAtMs: number;
     readonly definition: NonDefaultFields;
+    readonly idempotency?: TaskCreated['idempotency'];
   };
   readonly by: string;
 }
@@ -117,19 +119,26 @@ const NO_HEADERS: Callback['headers'] = {};
 function compactCreation(decision: LogDecision, version: number): CompactCreation | null {
   const created = simpleCreationOf(decision, version);
   if (created === null) return null;
-  const { taskId, nextAtMs, definition } = created;
+  const { taskId, nextAtMs, definition, idempotency } = created;
   return {
-    created: { taskId, nextAtMs, definition: omitDefaults(definition, implicitRetryFor(version)) },
+    created: { taskId, nextAtMs, definition: omitDefaults(definition, implicitRetryFor(version)), idempotency },
     by: decision.by,
   };
 }
 
 function simpleCreationOf({ requires, events }: LogDecision, version: number): TaskCreated | null {
   const [event] = events;
-  const [isNew, isFree] = requires;
-  if (event?.type !== 'TaskCreated' || events.length > 1 || requires.length > 2) return null;
-  if ((event.idempotency ?? event.trace ?? event.scheduledRuns) !== undefined) return null;
+  if (event?.type !== 'TaskCreated' || events.length > 1 || (event.trace ?? event.scheduledRuns) !== undefined)
+    return null;
+  const [isNew, ...others] = requires;
   if (isNew?.type !== 'task-is-new' || isNew.taskId !== event.taskId) return null;
+  if (event.idempotency !== undefined) {
+    const isUnused = others.shift();
+    if (isUnused?.type !== 'key-is-free' || isUnused.key !== event.idempotency.key) return null;
+    if (version < FEATURE_LEVELS.compactIdempotency) return null;
+  }
+  const [isFree] = others;
+  if (others.length > 1) return null;
   if (isFree === undefined) return event.definition.key === undefined ? event : null;
   const isNewKey =
     isFree.type === 'task-key-is-free' && isFree.former === null && isFree.key === getNamespacedKey(event.definition);
@@ -171,7 +180,7 @@ const isSameRetry = (one: RetryPolicy, other: RetryPolicy): boolean =>
   one.attempts === other.attempts && one.backoffMs === other.backoffMs && one.backoffMaxMs === other.backoffMaxMs;
 
 function expandCreation({ created, by }: CompactCreation, version: number): LogDecision {
-  const { taskId, nextAtMs, definition } = created;
+  const { taskId, nextAtMs, definition, idempotency } = created;
   const { name = null, tags = NO_TAGS, schedule, retry = implicitRetryFor(version) } = definition;
   const { misfire = 'latest', overlap = 'allow', delivery = 'at_least_once' } = definition;
   const { url, method = 'POST', headers = NO_HEADERS, body, isText } = definition.callback;
@@ -179,20 +188,17 @@ function expandCreation({ created, by }: CompactCreation, version: number): LogD
   const fields = { name, tags, schedule, callback, retry, misfire, overlap, delivery };
   const { namespace, key } = definition;
   const keyed = key === undefined ? fields : { key, ...fields };
-  const isNew = { type: 'task-is-new', taskId } as const;
+  const requires: Precondition[] = [{ type: 'task-is-new', taskId }];
+  if (idempotency !== undefined) requires.push({ type: 'key-is-free', key: idempotency.key });
   const newKey = getNamespacedKey(definition);
-  return {
-    requires: newKey === null ? [isNew] : [isNew, { type: 'task-key-is-free', key: newKey, former: null }],
-    events: [
-      {
-        type: 'TaskCreated',
-        taskId,
-        definition: copyStoredFields(definition, namespace === undefined ? keyed : { namespace, ...keyed }),
-        nextAtMs,
-      },
-    ],
-    by,
+  if (newKey !== null) requires.push({ type: 'task-key-is-free', key: newKey, former: null });
+  const event: TaskCreated = {
+    type: 'TaskCreated',
+    taskId,
+    definition: copyStoredFields(definition, namespace === undefined ? keyed : { namespace, ...keyed }),
+    nextAtMs,
   };
+  return { requires, events: [idempotency === undefined ? event : { ...event, idempotency }], by };
 }
 
 /**

@@ -102,4 +102,6 @@ export const FEATURE_LEVELS = {
   mergedBackfills: 11,
   /** The state contains the list of cluster problems. */
   problems: 11,
+  /** The compact form of a creation can contain an idempotency key. */
+  compactIdempotency: 11,
 } as const;
