@@ -51,7 +51,11 @@ export type WriteCommand = CreateTask | PutTask;
  * message.
  */
 export type BulkItemOutcome =
-  | (Omit<Extract<SubmitOutcome, { outcome: 'committed' }>, 'task'> & { readonly taskId: TaskId })
+  | (Omit<Extract<SubmitOutcome, { outcome: 'committed' }>, 'task'> & {
+      readonly taskId: TaskId;
+      /** The due time of a new task, if its first run is pending. Older leaders omit it. */
+      readonly firstAtMs?: number;
+    })
   | Exclude<SubmitOutcome, { outcome: 'committed' }>;
 
 export type OperationRefusalCode =

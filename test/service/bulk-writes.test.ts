@@ -73,6 +73,21 @@ test('a follower forwards a bulk write to the leader as one ordered batch, and t
     assert.equal(countStoredResults(cluster) - before, 1);
   }));
 
+test('the outcome of a creation has its due time on every node, although the run is claimed at once', () =>
+  withCluster(async (cluster) => {
+    const schedule = new Date(Date.now() - 1_000).toISOString();
+    for (const { node } of [await getBulkReadyFollower(cluster), leaderOf(cluster)]) {
+      const due = createCommand('due', { schedule });
+      const withKey = { ...due, idempotency: { key: crypto.randomUUID(), fingerprint: 'f' } };
+      const paused = createCommand('paused', { initial: { paused: true } });
+      const outcomes = await node.submitMany([due, withKey, paused], by);
+      assert.deepEqual(
+        outcomes.map((one) => (one.outcome === 'committed' ? one.firstAtMs : one)),
+        [Date.parse(schedule), Date.parse(schedule), undefined],
+      );
+    }
+  }));
+
 test('a bulk write returns one outcome per task, and is split if it exceeds one message', () =>
   withCluster(async (cluster) => {
     const follower = await getBulkReadyFollower(cluster);
