@@ -17,6 +17,7 @@ interface DiscoveryOptions {
   /** The value of `--peers`. Used only if the data directory is empty. */
   readonly peers: readonly NodeId[];
   readonly wants: JoinIntent;
+  readonly featureLevel: number;
   readonly transport: Transport;
   readonly clock: Clock;
   readonly digest: (text: string) => string;
@@ -44,8 +45,8 @@ export interface Discovery {
  * peers, or finds an existing one.
  */
 export function discoverCluster(options: DiscoveryOptions): Discovery {
-  const { self, peers, wants, transport, clock, digest, onWaiting } = options;
-  const bootstrap = startBootstrap(self, peers, wants);
+  const { self, peers, wants, featureLevel, transport, clock, digest, onWaiting } = options;
+  const bootstrap = startBootstrap(self, peers, wants, featureLevel);
   const { promise, resolve } = Promise.withResolvers<DiscoveredCluster | null>();
   let timer: Timer | null = null;
   let awaited = '';

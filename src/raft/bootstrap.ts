@@ -9,8 +9,12 @@ import { memberId } from './types.ts';
  * and all have seen the same set of instances. Each node then writes the same first log entry. A node that agreed but
  * is late starts with an empty log, and finds itself in the first entry that it receives.
  *
- * The cluster id is a hash of the instances. Nodes that bootstrap with a different set get a different id, and the two
- * clusters ignore each other's messages. Each instance bootstraps only once, so at most one of the two has a majority.
+ * The cluster starts at the lowest feature level of its nodes, so that it supports their features from the first
+ * request. If a node announces no level, the first entry has none, and the leader raises it later.
+ *
+ * The cluster id is a hash of the instances and that level. Nodes that would write different first entries get
+ * different ids, and the two clusters ignore each other's messages. Each instance bootstraps only once, so at most one
+ * of the two has a majority.
  */
 export type DiscoveryMessage =
   /** Discovery request from a node without data. `sees` lists the empty nodes that it has heard from. */
@@ -25,6 +29,8 @@ export type DiscoveryMessage =
        * predate these tokens.
        */
       readonly answers?: Greetings;
+      /** The highest feature level that this node supports. Older versions neither send nor read it. */
+      readonly featureLevel?: number;
     }
   /** Discovery reply from a node that already belongs to a cluster. */
   | {
@@ -60,6 +66,7 @@ export interface BootstrapState {
   /** The configured peers, including this node. */
   readonly peers: readonly NodeId[];
   readonly wants: JoinIntent;
+  readonly featureLevel: number;
   readonly received: Map<NodeId, DiscoveryMessage>;
 }
 
@@ -75,14 +82,15 @@ export function startBootstrap(
   self: { readonly nodeId: NodeId; readonly instance: InstanceId },
   peers: readonly NodeId[],
   wants: JoinIntent,
+  featureLevel: number,
 ): BootstrapState {
-  return { ...self, peers: [...new Set([self.nodeId, ...peers])].sort(), wants, received: new Map() };
+  return { ...self, peers: [...new Set([self.nodeId, ...peers])].sort(), wants, featureLevel, received: new Map() };
 }
 
 /** The discovery request that this node periodically sends to its configured peers. */
 export function createDiscoveryRequest(bootstrap: BootstrapState): DiscoveryMessage {
-  const { nodeId, instance, wants } = bootstrap;
-  return { state: 'empty', nodeId, instance, sees: seenInstances(bootstrap), wants, answers: {} };
+  const { nodeId, instance, wants, featureLevel } = bootstrap;
+  return { state: 'empty', nodeId, instance, sees: seenInstances(bootstrap), wants, answers: {}, featureLevel };
 }
 
 export function onDiscoveryMessage(bootstrap: BootstrapState, message: DiscoveryMessage): void {
@@ -110,8 +118,20 @@ export function decideBootstrap(bootstrap: BootstrapState, digest: (text: string
     return instance === undefined ? [] : [{ nodeId, instance, kind: 'voter' }];
   });
   const names = members.map(({ nodeId, instance }) => memberId(nodeId, instance));
-  // The first entry must be identical on every node, so it must not depend on the build.
-  return { kind: 'found', clusterId: digest(names.join('\n')) as ClusterId, configuration: { members } };
+  const featureLevel = lowestFeatureLevel(bootstrap);
+  // Without a level, both the id and the entry are those that an older version computes.
+  const clusterId = digest((featureLevel === null ? names : [...names, featureLevel]).join('\n')) as ClusterId;
+  return { kind: 'found', clusterId, configuration: featureLevel === null ? { members } : { members, featureLevel } };
+}
+
+/** Null if a peer has announced no level. */
+function lowestFeatureLevel({ featureLevel, received }: BootstrapState): number | null {
+  let lowest = featureLevel;
+  for (const message of received.values()) {
+    if (message.state !== 'empty' || message.featureLevel === undefined) return null;
+    lowest = Math.min(lowest, message.featureLevel);
+  }
+  return lowest;
 }
 
 function seenInstances({ nodeId, instance, received }: BootstrapState): SeenInstances {
@@ -158,6 +178,7 @@ const isNodeId = (value: unknown): boolean =>
 const isGreeting = (value: unknown): boolean =>
   typeof value === 'string' && /^[A-Za-z0-9_-]{1,64}\.\d{1,16}$/.test(value);
 const isInstance = (value: unknown): boolean => typeof value === 'string' && /^[A-Za-z0-9_-]{1,64}$/.test(value);
+const isFeatureLevel = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= 1;
 
 /**
  * Parses a discovery message, or returns null if it is invalid. Any client may publish on this subject, so every field
@@ -165,7 +186,7 @@ const isInstance = (value: unknown): boolean => typeof value === 'string' && /^[
  */
 export function parseDiscoveryMessage(payload: unknown): DiscoveryMessage | null {
   if (typeof payload !== 'object' || payload === null) return null;
-  const { state, nodeId, instance, sees, wants, clusterId, answers, greeting } = payload as Readonly<
+  const { state, nodeId, instance, sees, wants, clusterId, answers, greeting, featureLevel } = payload as Readonly<
     Record<string, unknown>
   >;
   if (!isNodeId(nodeId) || !isInstance(instance)) return null;
@@ -176,6 +197,7 @@ export function parseDiscoveryMessage(payload: unknown): DiscoveryMessage | null
   }
   if (state !== 'empty' || (wants !== 'found' && wants !== 'learner' && wants !== 'worker')) return null;
   if (typeof sees !== 'object' || sees === null) return null;
+  if (featureLevel !== undefined && !isFeatureLevel(featureLevel)) return null;
   if (answers !== undefined && (typeof answers !== 'object' || answers === null)) return null;
   return Object.values(sees).every(isInstance) && Object.values(answers ?? {}).every(isGreeting)
     ? (payload as DiscoveryMessage)

@@ -17,6 +17,7 @@ function discover(network: MemoryNetwork, nodeId: NodeId, instance = 'i1'): Disc
     self,
     peers,
     wants: 'found',
+    featureLevel: 11,
     transport: network.join(memberId(self.nodeId, self.instance)),
     clock: systemClock,
     digest: (text) => text,

@@ -16,9 +16,10 @@ import { memberId } from '../../src/raft/types.ts';
 import { randomizedTest } from '../randomized.ts';
 
 const names = ['a', 'b', 'c'].map((name) => name as NodeId);
+const initialMembers = names.map((nodeId) => ({ nodeId, instance: '1', kind: 'voter' }));
 const digest = (text: string): string => `of ${text.replaceAll('\n', ' ')}`;
-const emptyNode = (name: string, instance: string): BootstrapState =>
-  startBootstrap({ nodeId: name as NodeId, instance: instance as InstanceId }, names, 'found');
+const emptyNode = (name: string, instance: string, featureLevel = 11): BootstrapState =>
+  startBootstrap({ nodeId: name as NodeId, instance: instance as InstanceId }, names, 'found', featureLevel);
 
 function exchangeMessages(nodes: readonly BootstrapState[]): void {
   for (const speaker of nodes)
@@ -39,9 +40,28 @@ test('three empty nodes bootstrap one cluster once all of them have seen the sam
   for (const outcome of outcomes) assert.deepEqual(outcome, outcomes[0]);
   assert.deepEqual(outcomes[0], {
     kind: 'found',
-    clusterId: 'of a/1 b/1 c/1',
-    configuration: { members: names.map((nodeId) => ({ nodeId, instance: '1', kind: 'voter' })) },
+    clusterId: 'of a/1 b/1 c/1 11',
+    configuration: { members: initialMembers, featureLevel: 11 },
   });
+});
+
+test('a cluster starts at the lowest feature level of its nodes, which is part of its id', () => {
+  const nodes = [emptyNode('a', '1', 13), emptyNode('b', '1', 12), emptyNode('c', '1', 13)];
+  for (let round = 0; round < 3; round += 1) exchangeMessages(nodes);
+  const configuration = { members: initialMembers, featureLevel: 12 };
+  for (const node of nodes)
+    assert.deepEqual(decideBootstrap(node, digest), { kind: 'found', clusterId: 'of a/1 b/1 c/1 12', configuration });
+});
+
+test('with a node that announces no feature level, the id and the first entry are those of its version', () => {
+  const [a, b, old] = [emptyNode('a', '1'), emptyNode('b', '1'), emptyNode('c', '1')];
+  for (let round = 0; round < 3; round += 1) exchangeMessages([a, b, old]);
+  const { featureLevel: _, ...request } = createDiscoveryRequest(old);
+  for (const node of [a, b]) {
+    onDiscoveryMessage(node, parseDiscoveryMessage(request));
+    const configuration = { members: initialMembers };
+    assert.deepEqual(decideBootstrap(node, digest), { kind: 'found', clusterId: 'of a/1 b/1 c/1', configuration });
+  }
 });
 
 test('bootstrap waits for an unresponsive peer and names it', () => {
@@ -56,7 +76,7 @@ test('a node whose data directory is wiped before bootstrap enters the initial m
   const wiped = emptyNode('c', '2');
   for (let round = 0; round < 3; round += 1) exchangeMessages([a, b, wiped]);
   const outcome = decideBootstrap(a, digest);
-  assert.equal(outcome.kind === 'found' && outcome.clusterId, 'of a/1 b/1 c/2');
+  assert.equal(outcome.kind === 'found' && outcome.clusterId, 'of a/1 b/1 c/2 11');
 });
 
 test('an empty node joins an existing cluster instead of bootstrapping a second one', () => {
@@ -83,6 +103,9 @@ test('the parser rejects malformed discovery messages', () => {
     { ...request, instance: '1 2' },
     { ...request, instance: '1'.repeat(65) },
     { ...request, sees: { b: '1\r\n' } },
+    { ...request, featureLevel: '11' },
+    { ...request, featureLevel: 0 },
+    { ...request, featureLevel: 1.5 },
     { ...request, answers: null },
     { ...request, answers: { b: 1 } },
     { ...request, answers: { b: 'i1' } },
@@ -112,12 +135,12 @@ test('known bug 32: the leader admits a wiped voter as a learner with a new inst
     null,
     'an unknown node that did not request to join',
   );
-  const joining = startBootstrap({ nodeId: 'd' as NodeId, instance: '1' as InstanceId }, names, 'worker');
+  const joining = startBootstrap({ nodeId: 'd' as NodeId, instance: '1' as InstanceId }, names, 'worker', 11);
   assert.equal(memberToAdmit(configuration, createDiscoveryRequest(joining))?.kind, 'worker');
 });
 
 randomizedTest(
-  'bootstrap never produces two clusters that each have a quorum, despite lost or late messages and wiped data directories',
+  'bootstrap never produces two clusters that each have a quorum, despite lost or late messages, upgrades and wiped data directories',
   () => {
     const rarely = (chances: number) => fc.nat(chances - 1).map((chance) => chance === 0);
     const step = fc.record({
@@ -126,6 +149,7 @@ randomizedTest(
       // Old messages may arrive late.
       old: fc.oneof({ weight: 9, arbitrary: fc.constant(0) }, { weight: 1, arbitrary: fc.nat(20) }),
       wiped: rarely(12),
+      upgraded: rarely(40),
     });
     let bootstraps = 0;
     let rivals = 0;
@@ -135,9 +159,10 @@ randomizedTest(
         const sent: DiscoveryMessage[][] = [[], [], []];
         const bootstrapped = new Map<MemberId, ClusterId>();
         const foundersOf = new Map<ClusterId, readonly MemberId[]>();
+        const firstEntries = new Map<ClusterId, unknown>();
         let instances = 1;
         const nodes = names.map((name) => emptyNode(name, '1'));
-        for (const { speaker, listeners, old, wiped } of steps) {
+        for (const { speaker, listeners, old, wiped, upgraded } of steps) {
           const node = nodes[speaker] as BootstrapState;
           const clusterOfNode = bootstrapped.get(memberId(node.nodeId, node.instance));
           if (wiped && clusterOfNode === undefined) {
@@ -146,6 +171,10 @@ randomizedTest(
             continue;
           }
           const { nodeId, instance } = node;
+          if (upgraded && clusterOfNode === undefined) {
+            nodes[speaker] = emptyNode(nodeId, instance, node.featureLevel + 1);
+            continue;
+          }
           sent[speaker]?.push(
             clusterOfNode === undefined
               ? createDiscoveryRequest(node)
@@ -162,6 +191,8 @@ randomizedTest(
             const founders = outcome.configuration.members.map((member) => memberId(member.nodeId, member.instance));
             bootstrapped.set(receiverId, outcome.clusterId);
             foundersOf.set(outcome.clusterId, founders);
+            assert.deepEqual(outcome.configuration, firstEntries.get(outcome.clusterId) ?? outcome.configuration);
+            firstEntries.set(outcome.clusterId, outcome.configuration);
           }
         }
         if (bootstrapped.size > 0) bootstraps += 1;

@@ -31,6 +31,7 @@ export interface PeeringOptions {
 interface BootstrapOrJoinOptions {
   readonly opened: OpenedStores;
   readonly peering: PeeringOptions;
+  readonly featureLevel: number;
   readonly events: NodeEvents;
   /** Creates the transport. `clusterId` returns null until the cluster has been discovered. */
   readonly connect: (clusterId: () => ClusterId | null) => Transport;
@@ -41,7 +42,8 @@ interface BootstrapOrJoinOptions {
 /**
  * Starts a cluster node on an empty data directory. The node first discovers its cluster, then bootstraps or joins it.
  */
-export function bootstrapOrJoin({ opened, peering, events, connect, start }: BootstrapOrJoinOptions): SchedulerNode {
+export function bootstrapOrJoin(options: BootstrapOrJoinOptions): SchedulerNode {
+  const { opened, peering, featureLevel, events, connect, start } = options;
   const { directory, log, projection, clock } = opened;
   let isDiscovered = false;
   let awaited: readonly NodeId[] = [];
@@ -51,6 +53,7 @@ export function bootstrapOrJoin({ opened, peering, events, connect, start }: Boo
     self: directory.identity,
     peers: peering.peers,
     wants: peering.wants,
+    featureLevel,
     transport,
     clock,
     digest: (text) => createHash('sha256').update(text).digest('hex').slice(0, CLUSTER_ID_CHARS),

@@ -104,7 +104,7 @@ async function startWithStores(options: StartNodeOptions, opened: OpenedStores):
     const isSingleNode = peering === null || (peering.peers.length === 0 && peering.wants === 'found');
     if (isLogUninitialized(log)) {
       if (peering !== null && connect !== null && !isSingleNode)
-        return bootstrapOrJoin({ opened, peering, events, connect, start });
+        return bootstrapOrJoin({ opened, peering, featureLevel, events, connect, start });
       bootstrapSingleNode(opened, featureLevel);
     }
     const transport = connect?.(() => directory.identity.clusterId) ?? noopTransport;
