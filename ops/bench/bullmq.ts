@@ -17,7 +17,7 @@ import {
  * BullMQ on a Redis that fsyncs every write before responding: a comparison with the same durability guarantee. The
  * queue and the worker share one process, as they do in an xcron node.
  */
-const PACKAGES = ['bullmq@6.7.12', 'ioredis@5'];
+const PACKAGES = ['bullmq@6.9.0', 'ioredis@5'];
 const WORKER_FLAG = '--work';
 const CONCURRENCY = 64;
 const YEAR_MS = 365 * 86_400_000;
@@ -31,7 +31,7 @@ interface BullMqModule {
     name: string,
     options: object,
   ) => {
-    add(name: string, data: object, options: object): Promise<unknown>;
+    add(name: string, data: object, options: object): Promise<{ readonly id: string }>;
     addBulk(jobs: readonly object[]): Promise<unknown>;
     getCompletedCount(): Promise<number>;
     close(): Promise<void>;
@@ -87,17 +87,21 @@ async function runQueueProcess(folder: string, port: number): Promise<void> {
 }
 
 export async function startBullMq(cleanup: AsyncDisposableStack, redis: string): Promise<QueueProcess> {
-  return startQueueProcess(cleanup, import.meta.filename, [WORKER_FLAG, ...(await startRedis(cleanup, redis))]);
+  const args = [WORKER_FLAG, await installBullMq(cleanup), await startRedis(cleanup, redis)];
+  return startQueueProcess(cleanup, import.meta.filename, args);
 }
 
-/** The directory with the installed packages, and the port of Redis. */
-type RedisLocation = readonly [folder: string, port: string];
-
-export async function startRedis(cleanup: AsyncDisposableStack, redis: string): Promise<RedisLocation> {
+/** Returns the directory with the installed packages. */
+export async function installBullMq(cleanup: AsyncDisposableStack): Promise<string> {
   const folder = createTempDir(cleanup, 'bullmq');
   await installPackages(folder, PACKAGES);
+  return folder;
+}
+
+/** Returns the port of Redis. */
+export async function startRedis(cleanup: AsyncDisposableStack, redis: string): Promise<string> {
   const port = String(await reservePort());
-  const flags = ['--port', port, '--bind', '127.0.0.1', '--dir', folder, '--save', ''];
+  const flags = ['--port', port, '--bind', '127.0.0.1', '--dir', createTempDir(cleanup, 'redis'), '--save', ''];
   spawnServer(cleanup, redis, [...flags, '--appendonly', 'yes', '--appendfsync', 'always']);
-  return [folder, port];
+  return port;
 }

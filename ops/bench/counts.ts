@@ -24,6 +24,8 @@ export async function benchCounts(): Promise<void> {
 const ROWS: Readonly<Record<keyof ClusterCosts, string>> = {
   creations: 'creation',
   sharedCreations: 'one of 64 at once',
+  jobs: 'job, 64 in a request',
+  keyedJobs: 'job with a key',
   runs: 'run',
   recurringRuns: 'recurring run',
   jitteredRuns: 'recurring run with jitter',

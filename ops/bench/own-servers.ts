@@ -74,8 +74,11 @@ export async function startNodeIn(
   return node;
 }
 
-export async function startBenchNode(cleanup: AsyncDisposableStack): Promise<readonly RunningServer[]> {
-  return [await startNodeIn(cleanup, createTempDir(cleanup, 'node'))];
+export async function startBenchNode(
+  cleanup: AsyncDisposableStack,
+  program?: string,
+): Promise<readonly RunningServer[]> {
+  return [await startNodeIn(cleanup, createTempDir(cleanup, 'node'), [], program)];
 }
 
 /** Starts three nodes and returns them with the leader first. */

@@ -1,6 +1,8 @@
 import { cpus, loadavg } from 'node:os';
+import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Pool } from 'undici';
+import { checkOutRelease } from '../checks/released/checkout.ts';
 import { ensureSystemTools, findProgram, localMachine, NATS_SERVER } from '../scripts/system-tools.ts';
 import { startBullMq } from './bullmq.ts';
 import { type BenchTarget, startTarget } from './calls.ts';
@@ -8,20 +10,29 @@ import { measureGrpcPuts, PUT, startEtcd } from './etcd.ts';
 import { BODY, createBulkTasks, createDueSoon, YEAR_MS } from './falling-due.ts';
 import type { LoadResult } from './load.ts';
 import { median, type RunningServer, readMetric, runHttpLoad } from './measuring.ts';
-import { startBenchCluster, startBenchNode } from './own-servers.ts';
+import { createTempDir, startBenchCluster, startBenchNode } from './own-servers.ts';
 import { findInitdb, startPgBoss } from './pg-boss.ts';
 import type { QueueProcess } from './queue-process.ts';
 
 /**
- * Compares xcron with other products that also write to disk before responding. Both sides of a row are warmed up and
- * alternate, so that other load on the machine affects both. Products that are not installed are skipped and listed.
+ * Compares xcron with its last release, and with other products that also write to disk before responding. The sides of
+ * a row are warmed up and alternate, so that other load on the machine affects all. Products that are not installed are
+ * skipped and listed.
  */
 interface Sizes {
   readonly rounds: number;
   readonly seconds: number;
   readonly tasks: number;
 }
-const FULL_SIZES: Sizes = { rounds: 3, seconds: 2, tasks: 10_000 };
+const FULL_SIZES: Sizes = { rounds: 12, seconds: 2, tasks: 10_000 };
+
+interface Setup extends Sizes {
+  /** The CLI of the baseline. */
+  readonly baseline: string;
+}
+
+/** The release that the benchmarks run beside the working tree. */
+export const BASELINE = '887c302e';
 
 const XCRON = 'xcron';
 const CONNECTIONS = 64;
@@ -29,7 +40,7 @@ const MANY_CONNECTIONS = 256;
 const STEADY_PER_SECOND = 500;
 const STEADY_SHARE = 0.3;
 /** No round starts after this time, so that the benchmark also finishes on a busy machine. */
-const ROUNDS_MS_MAX = 45_000;
+const ROUNDS_MS_MAX = 180_000;
 
 type Measure<T> = () => Promise<T>;
 /** The results of each side in one round. */
@@ -42,13 +53,17 @@ export const INSTALL_HINTS = {
   postgres: 'PostgreSQL with pg-boss: "apt-get install postgresql", or "brew install postgresql"',
 };
 
-/** Measures the sides alternately. The first round is a warm-up and is discarded. */
+/**
+ * Measures the sides alternately. The first round is a warm-up and is discarded. Every other round has the reverse
+ * order, because a server's background writes may slow down the side that follows it.
+ */
 async function runAlternating<T>(rounds: number, sides: Round<Measure<T>>): Promise<readonly Round<T>[]> {
   const startedAtMs = performance.now();
   const done: Round<T>[] = [];
   while (done.length < 2 || (done.length <= rounds && performance.now() - startedAtMs < ROUNDS_MS_MAX)) {
     const round: Record<string, T> = {};
-    for (const [side, measure] of Object.entries(sides)) round[side] = await measure();
+    const order = done.length % 2 === 1 ? Object.entries(sides) : Object.entries(sides).toReversed();
+    for (const [side, measure] of order) round[side] = await measure();
     done.push(round);
   }
   return done.slice(1);
@@ -93,10 +108,11 @@ export async function measureCreations(
   return result;
 }
 
-async function compareWithEtcd({ rounds, seconds }: Sizes, program: string, h2load: string | null): Promise<void> {
+async function compareWithEtcd(setup: Setup, program: string, h2load: string | null): Promise<void> {
+  const { rounds, seconds, baseline } = setup;
   await using cleanup = new AsyncDisposableStack();
   const port = await startEtcd(cleanup, program);
-  const nodes = await startBenchCluster(cleanup);
+  const [nodes, released] = [await startBenchCluster(cleanup), await startBenchCluster(cleanup, baseline)];
   for (const connections of [1, CONNECTIONS, MANY_CONNECTIONS]) {
     const put = async (): Promise<LoadResult> => {
       const result = await runHttpLoad(port, connections, seconds, PUT);
@@ -109,6 +125,7 @@ async function compareWithEtcd({ rounds, seconds }: Sizes, program: string, h2lo
       ...(isMany && h2load !== null
         ? { 'etcd put by gRPC': () => measureGrpcPuts(h2load, port, connections, seconds) }
         : {}),
+      [BASELINE]: () => measureCreations(released, connections, seconds),
       [XCRON]: () => measureCreations(nodes, connections, seconds),
     });
     const work = `createTask, 3 nodes, ${connections} at once`;
@@ -147,17 +164,19 @@ async function measureUndici(tasks: number, target: BenchTarget): Promise<number
 }
 
 async function compareWithQueues(
-  sizes: Sizes,
+  { rounds, seconds, tasks, baseline }: Setup,
   redis: string | null,
   initdb: string | null,
   onlyBulk: boolean,
 ): Promise<void> {
   await using cleanup = new AsyncDisposableStack();
-  const { rounds, seconds, tasks } = sizes;
   const target = await startTarget(cleanup);
-  const nodes = await startBenchNode(cleanup);
-  const [node] = nodes;
-  if (node === undefined) return;
+  const [[current], [released]] = [await startBenchNode(cleanup), await startBenchNode(cleanup, baseline)];
+  if (current === undefined || released === undefined) return;
+  const bothVersions = (measure: (node: RunningServer) => Promise<number>): Round<Measure<number>> => ({
+    [BASELINE]: () => measure(released),
+    [XCRON]: () => measure(current),
+  });
   const urlOf = (dueAtMs: number): string => `${target.origin}/${dueAtMs}`;
   const createCommand = (dueAtMs: number) =>
     ({ kind: 'many', count: tasks, dueAtMs, url: urlOf(dueAtMs), body: JSON.stringify(BODY) }) as const;
@@ -168,37 +187,42 @@ async function compareWithQueues(
   const bulk = await runAlternating(rounds, {
     ...(boss === null ? {} : { 'pg-boss insert': many(boss) }),
     ...(bullMq === null ? {} : { 'BullMQ addBulk': many(bullMq) }),
-    [XCRON]: () => createBulkTasks(node, tasks, urlOf, Date.now() + YEAR_MS),
+    ...bothVersions((node) => createBulkTasks(node, tasks, urlOf, Date.now() + YEAR_MS)),
   });
   print('bulk creation, 1 node', '/s', bulk);
   if (onlyBulk) return;
 
-  if (bullMq !== null) {
-    const single = await runAlternating(rounds, {
-      'BullMQ add': () => bullMq.measure({ kind: 'single', concurrency: CONNECTIONS, seconds }),
-      [XCRON]: async () => (await measureCreations(nodes, CONNECTIONS, seconds)).perSecond,
-    });
-    print(`createTask, 1 node, ${CONNECTIONS} at once`, '/s', single);
-  }
+  const single = await runAlternating(rounds, {
+    ...(bullMq === null
+      ? {}
+      : { 'BullMQ add': () => bullMq.measure({ kind: 'single', concurrency: CONNECTIONS, seconds }) }),
+    ...bothVersions(async (node) => (await measureCreations([node], CONNECTIONS, seconds)).perSecond),
+  });
+  print(`createTask, 1 node, ${CONNECTIONS} at once`, '/s', single);
 
   const bursts = await runAlternating(rounds, {
     'undici alone': () => measureUndici(tasks, target),
     ...(bullMq === null
       ? {}
       : { BullMQ: () => measureBurst(tasks, target, (dueAtMs) => bullMq.measure(createCommand(dueAtMs))) }),
-    [XCRON]: () => measureBurst(tasks, target, (dueAtMs) => createBulkTasks(node, tasks, urlOf, dueAtMs)),
+    ...bothVersions((node) => measureBurst(tasks, target, (dueAtMs) => createBulkTasks(node, tasks, urlOf, dueAtMs))),
   });
   print(`${tasks.toLocaleString('en')} due at one instant, 1 node`, '/s', bursts);
 }
 
 /** Measures bulk creation through a follower, which is what a client behind a load balancer usually reaches. */
-async function measureThroughFollower({ rounds, tasks }: Sizes): Promise<void> {
+async function measureThroughFollower({ rounds, tasks, baseline }: Setup): Promise<void> {
   await using cleanup = new AsyncDisposableStack();
   const [leader, follower] = await startBenchCluster(cleanup);
-  if (leader === undefined || follower === undefined) return;
+  const [, releasedFollower] = await startBenchCluster(cleanup, baseline);
+  if (leader === undefined || follower === undefined || releasedFollower === undefined) return;
   const through = (node: RunningServer) => (): Promise<number> =>
     createBulkTasks(node, tasks, () => 'http://127.0.0.1:9/', Date.now() + YEAR_MS);
-  const results = await runAlternating(rounds, { 'through the leader': through(leader), [XCRON]: through(follower) });
+  const results = await runAlternating(rounds, {
+    'through the leader': through(leader),
+    [BASELINE]: through(releasedFollower),
+    [XCRON]: through(follower),
+  });
   print('bulk creation, 3 nodes, through a follower', '/s', results);
 }
 
@@ -228,13 +252,15 @@ async function measureSteadyLoad(
   return { lateMs: medianLateMs, cpuMs: ((await cpuSeconds()) - before) * (1_000 / count) };
 }
 
-async function compareSteadyLoad({ rounds, tasks }: Sizes): Promise<void> {
+async function compareSteadyLoad({ rounds, tasks, baseline }: Setup): Promise<void> {
   const count = tasks * STEADY_SHARE;
   await using cleanup = new AsyncDisposableStack();
   const target = await startTarget(cleanup);
   const [three, one] = [await startBenchCluster(cleanup), await startBenchNode(cleanup)];
+  const released = await startBenchCluster(cleanup, baseline);
   const results = await runAlternating(rounds, {
     '1 node': () => measureSteadyLoad(count, one, target),
+    [BASELINE]: () => measureSteadyLoad(count, released, target),
     [XCRON]: () => measureSteadyLoad(count, three, target),
   });
   const work = `at a steady ${STEADY_PER_SECOND} a second, 3 nodes`;
@@ -243,17 +269,20 @@ async function compareSteadyLoad({ rounds, tasks }: Sizes): Promise<void> {
 }
 
 /** Runs the comparisons. With `onlyBulk`, prints only the rows about bulk creation. */
-export async function benchPeers(onlyBulk: boolean, sizes = FULL_SIZES): Promise<void> {
+export async function benchPeers(onlyBulk: boolean): Promise<void> {
   if (!(await ensureSystemTools([NATS_SERVER], localMachine, 'the bench needs'))) throw new Error('no nats-server');
   const [etcd, redis, initdb] = [findProgram('etcd'), findProgram('redis-server'), findInitdb()];
   const h2load = findProgram('h2load');
+  await using cleanup = new AsyncDisposableStack();
+  const baseline = checkOutRelease(BASELINE, join(createTempDir(cleanup, 'baseline'), BASELINE));
+  const setup = { ...FULL_SIZES, baseline };
   const describeLoad = (): string => `${cpus().length} cores, load ${loadavg()[0]?.toFixed(1)}`;
   console.log(`before: ${describeLoad()}\n`);
   console.log('| work | xcron | beside it | ratio, median | its range in how many rounds |\n|---|---|---|---|---|');
-  if (etcd !== null && !onlyBulk) await compareWithEtcd(sizes, etcd, h2load);
-  await compareWithQueues(sizes, redis, initdb, onlyBulk);
-  await measureThroughFollower(sizes);
-  if (!onlyBulk) await compareSteadyLoad(sizes);
+  if (etcd !== null && !onlyBulk) await compareWithEtcd(setup, etcd, h2load);
+  await compareWithQueues(setup, redis, initdb, onlyBulk);
+  await measureThroughFollower(setup);
+  if (!onlyBulk) await compareSteadyLoad(setup);
   console.log(`\nafter: ${describeLoad()}`);
   if (etcd === null && !onlyBulk) console.log(`skipped ${INSTALL_HINTS.etcd}`);
   if (h2load === null && !onlyBulk) console.log(`skipped ${INSTALL_HINTS.h2load}`);

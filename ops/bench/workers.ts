@@ -1,124 +1,152 @@
 import { cpus, loadavg } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { checkOutRelease } from '../checks/released/checkout.ts';
 import { ensureSystemTools, findProgram, localMachine, NATS_SERVER } from '../scripts/system-tools.ts';
-import { startRedis } from './bullmq.ts';
-import { median, type RunningServer } from './measuring.ts';
-import { startBenchCluster, startBenchNode } from './own-servers.ts';
-import { INSTALL_HINTS } from './peers.ts';
+import { installBullMq, startRedis } from './bullmq.ts';
+import { median } from './measuring.ts';
+import { createTempDir, startBenchCluster, startBenchNode } from './own-servers.ts';
+import { BASELINE, formatValue, INSTALL_HINTS } from './peers.ts';
 import type { QueueProcess } from './queue-process.ts';
-import { type DrainCommand, startWorkerProcess } from './worker-process.ts';
+import { type ClientCommand, startClientProcess } from './workers/client-process.ts';
+import { CALLERS, DEBOUNCE_KEYS, type Workload } from './workers/workloads.ts';
 
 /**
- * Drains a backlog with one worker: `receive` on one node and on three, and BullMQ on a Redis that fsyncs every write.
- * The systems take turns within each round, so that other load on the machine affects all of them.
+ * Measures the job API through the SDK, on one node and on three, beside the last release and beside BullMQ on a Redis
+ * that fsyncs every write. The systems take turns within each round, so that other load on the machine affects all.
  */
-const USAGE =
-  'usage: npm run bench -- workers [--concurrency 1,4,64] [--job-ms 0,10] [--nodes 1,3] [--rounds 1 to 100]';
+const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const ROUNDS_MAX = 100;
 
-type Workload = Omit<DrainCommand, 'queue'>;
-
-/** Each backlog takes about a second to drain. */
-const WORKLOADS: readonly Workload[] = [
-  { jobMs: 0, concurrency: 1, count: 1_500 },
-  { jobMs: 0, concurrency: 4, count: 3_000 },
-  { jobMs: 0, concurrency: 64, count: 8_000 },
-  { jobMs: 10, concurrency: 1, count: 100 },
-  { jobMs: 10, concurrency: 4, count: 400 },
-  { jobMs: 10, concurrency: 64, count: 4_000 },
-];
-const WARM_UP: Workload = { jobMs: 0, concurrency: 4, count: 5_000 };
-
-interface System {
+interface Row {
   readonly name: string;
-  readonly worker: QueueProcess<DrainCommand>;
+  readonly label: string;
+  readonly workload: Workload;
+  /** The goal for one node, as a ratio to BullMQ. */
+  readonly goal?: string;
 }
 
+const drainRow = (jobMs: number, concurrency: number, count: number): Row => ({
+  name: jobMs === 0 && concurrency === CALLERS ? 'drain' : 'slots',
+  label: `drain ${jobMs === 0 ? 'empty' : `${jobMs} ms`} jobs, concurrency ${concurrency}`,
+  workload: { kind: 'drain', jobMs, concurrency, count },
+});
+
+const ROWS: readonly Row[] = [
+  { name: 'enqueue', label: '`enqueue`', workload: { kind: 'enqueue' }, goal: '≥ 1.0' },
+  { name: 'keyed', label: '`enqueue` with a key', workload: { kind: 'keyed' }, goal: '≥ 0.8' },
+  { name: 'debounce', label: `\`debounce\`, ${DEBOUNCE_KEYS} keys`, workload: { kind: 'debounce' }, goal: '≥ 0.8' },
+  { ...drainRow(0, CALLERS, 15_000), goal: '≥ 1.0' },
+  { name: 'mixed', label: 'enqueue and work at once', workload: { kind: 'mixed', count: 10_000 }, goal: '≥ 1.0' },
+  { name: 'delay', label: '`enqueue` to handler, idle, ms', workload: { kind: 'delay', count: 150 }, goal: '≤ 1.5' },
+  drainRow(0, 1, 1_500),
+  drainRow(0, 4, 3_000),
+  drainRow(10, 1, 100),
+  drainRow(10, 4, 400),
+  drainRow(10, CALLERS, 4_000),
+];
+const ROW_NAMES = [...new Set(ROWS.map(({ name }) => name))];
+const USAGE = `usage: npm run bench -- workers [ROW...] [--nodes 1,3] [--rounds 1 to ${ROUNDS_MAX}] [--no-baseline]
+rows: ${ROW_NAMES.join(', ')}`;
+
+/** Lets V8 optimize the code of both sides, which takes longer than a round with few jobs. */
+const warmUpFor = ({ name, workload }: Row): Workload =>
+  name === 'slots' || name === 'delay' ? { kind: 'mixed', count: 3_000 } : workload;
+
 interface Options {
-  readonly workloads: readonly Workload[];
-  readonly nodes: readonly number[];
+  readonly rows: readonly Row[];
+  readonly nodes: readonly string[];
   readonly rounds: number;
+  readonly hasBaseline: boolean;
 }
 
 function parseOptions(args: readonly string[]): Options {
-  const list = { type: 'string' } as const;
-  const { values } = parseArgs({
+  const { values, positionals } = parseArgs({
     args,
-    options: { concurrency: list, 'job-ms': list, nodes: list, rounds: { type: 'string', default: '3' } },
+    allowPositionals: true,
+    options: {
+      nodes: { type: 'string', default: '1,3' },
+      rounds: { type: 'string', default: '3' },
+      'no-baseline': { type: 'boolean' },
+    },
   });
-  const select = (flag: keyof typeof values, allowed: readonly number[]): readonly number[] => {
-    const selected = values[flag]?.split(',') ?? allowed.map(String);
-    if (selected.every((value) => allowed.map(String).includes(value))) return selected.map(Number);
-    throw new Error(`--${flag} is ${values[flag]}; allowed: ${allowed.join(', ')}`);
-  };
-  const [concurrencies, durations] = [select('concurrency', [1, 4, 64]), select('job-ms', [0, 10])];
+  const unknown = positionals.filter((name) => !ROW_NAMES.includes(name));
+  if (unknown.length > 0) throw new Error(`unknown row: ${unknown.join(', ')}`);
+  const nodes = values.nodes.split(',');
+  if (!nodes.every((count) => ['1', '3'].includes(count))) throw new Error(`--nodes is ${values.nodes}; allowed: 1, 3`);
   const rounds = Number(values.rounds);
   if (!Number.isInteger(rounds) || rounds < 1 || rounds > ROUNDS_MAX)
     throw new Error(`--rounds is ${values.rounds}; allowed: 1 to ${ROUNDS_MAX}`);
-  return {
-    workloads: WORKLOADS.filter(
-      ({ concurrency, jobMs }) => concurrencies.includes(concurrency) && durations.includes(jobMs),
-    ),
-    nodes: select('nodes', [1, 3]),
-    rounds,
-  };
+  const rows = ROWS.filter(({ name }) => positionals.length === 0 || positionals.includes(name));
+  return { rows, nodes, rounds, hasBaseline: values['no-baseline'] !== true };
 }
 
-/** Returns BullMQ first. A worker uses one node until it fails, so the leader and a follower are measured separately. */
-async function startSystems(
-  cleanup: AsyncDisposableStack,
-  redis: string,
-  nodes: readonly number[],
-): Promise<readonly System[]> {
-  const bullMq = await startWorkerProcess(cleanup, ['bullmq', ...(await startRedis(cleanup, redis))]);
-  const systems: System[] = [{ name: 'BullMQ', worker: bullMq }];
-  const [single] = nodes.includes(1) ? await startBenchNode(cleanup) : [];
-  const [leader, follower] = nodes.includes(3) ? await startBenchCluster(cleanup) : [];
-  const servers: Record<string, RunningServer | undefined> = {
-    'one node': single,
-    'three nodes, leader': leader,
-    'three nodes, follower': follower,
-  };
-  for (const [name, server] of Object.entries(servers))
-    if (server !== undefined)
-      systems.push({ name, worker: await startWorkerProcess(cleanup, ['xcron', `http://127.0.0.1:${server.port}`]) });
-  return systems;
+/** Starts servers, and returns a client for each of its columns. */
+interface System {
+  readonly columns: readonly string[];
+  start(cleanup: AsyncDisposableStack): Promise<readonly QueueProcess<ClientCommand>[]>;
 }
 
-const formatRate = (rates: readonly number[]): string => Math.round(median(rates)).toLocaleString('en');
+/** A client uses one node until it fails, so the leader and a follower are measured separately. */
+function listXcronSystems(nodes: readonly string[], suffix: string, root: string, program?: string): System[] {
+  return nodes.map((count) => {
+    const names = count === '1' ? ['one node'] : ['three nodes, leader', 'three nodes, follower'];
+    return {
+      columns: names.map((name) => `${name}${suffix}`),
+      async start(cleanup) {
+        const servers = await (count === '1' ? startBenchNode : startBenchCluster)(cleanup, program);
+        const urls = servers.slice(0, names.length).map(({ port }) => `http://127.0.0.1:${port}`);
+        return Promise.all(urls.map((url) => startClientProcess(cleanup, ['xcron', root, url])));
+      },
+    };
+  });
+}
 
-function formatComparison(rates: readonly number[], baseline: readonly number[]): string {
-  const ratios = rates.map((rate, round) => rate / (baseline[round] ?? Number.NaN));
+/** Returns the figures of each column by round. Each row gets new servers, without the jobs of the rows before it. */
+async function measureRow(systems: readonly System[], row: Row, rounds: number): Promise<number[][]> {
+  await using cleanup = new AsyncDisposableStack();
+  const columns: { readonly client: QueueProcess<ClientCommand>; readonly figures: number[] }[] = [];
+  for (const { start } of systems) for (const client of await start(cleanup)) columns.push({ client, figures: [] });
+  for (const [at, { client }] of columns.entries())
+    await client.measure({ queue: `warm-${at}`, workload: warmUpFor(row) });
+  let queues = 0;
+  for (let round = 0; round < rounds; round += 1)
+    for (const { client, figures } of round % 2 === 0 ? columns : columns.toReversed())
+      figures.push(await client.measure({ queue: `bench-${queues++}`, workload: row.workload }));
+  return columns.map(({ figures }) => figures);
+}
+
+function formatComparison(figures: readonly number[], baseline: readonly number[]): string {
+  const ratios = figures.map((figure, round) => figure / (baseline[round] ?? Number.NaN));
   const range = `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`;
-  return `${formatRate(rates)}: ${median(ratios).toFixed(2)} (${range})`;
+  return `${formatValue(median(figures))}: ${median(ratios).toFixed(2)} (${range})`;
 }
 
-async function compare({ workloads, nodes, rounds }: Options, redis: string): Promise<void> {
+async function compare({ rows, nodes, rounds, hasBaseline }: Options, redis: string): Promise<void> {
   await using cleanup = new AsyncDisposableStack();
   const describeLoad = (): string => `${cpus().length} cores, load ${loadavg()[0]?.toFixed(1)}`;
   console.log(`before: ${describeLoad()}`);
-  const systems = await startSystems(cleanup, redis, nodes);
-  let drains = 0;
-  const drain = ({ worker }: System, workload: Workload): Promise<number> => {
-    drains += 1;
-    return worker.measure({ ...workload, queue: `bench-${drains}` });
-  };
-  for (const system of systems) await drain(system, WARM_UP);
-
-  console.log(`Jobs/s and the ratio to BullMQ in the same round, as the median (and range) of ${rounds} rounds.\n`);
-  console.log(`| job | concurrency | ${systems.map(({ name }) => name).join(' | ')} |`);
-  console.log(`${'|---'.repeat(systems.length + 2)}|`);
-  for (const workload of workloads) {
-    const results = systems.map((system) => ({ system, rates: [] as number[] }));
-    for (let round = 0; round < rounds; round += 1)
-      for (const { system, rates } of round % 2 === 0 ? results : results.toReversed())
-        rates.push(await drain(system, workload));
-    const [baseline = [], ...others] = results.map(({ rates }) => rates);
-    const cells = [formatRate(baseline), ...others.map((rates) => formatComparison(rates, baseline))];
-    const job = workload.jobMs === 0 ? 'empty' : `${workload.jobMs} ms`;
-    console.log(`| ${job} | ${workload.concurrency} | ${cells.join(' | ')} |`);
+  const packages = await installBullMq(cleanup);
+  const startBullMq: System['start'] = async (scope) => [
+    await startClientProcess(scope, ['bullmq', packages, await startRedis(scope, redis)]),
+  ];
+  const systems: System[] = [{ columns: ['BullMQ'], start: startBullMq }, ...listXcronSystems(nodes, '', ROOT)];
+  if (hasBaseline) {
+    const root = join(createTempDir(cleanup, 'baseline'), BASELINE);
+    systems.push(...listXcronSystems(nodes, `, ${BASELINE}`, root, checkOutRelease(BASELINE, root)));
   }
-  console.log(`\nEvery job ran once, and was recorded as completed.\nafter: ${describeLoad()}`);
+
+  const columns = systems.flatMap((system) => system.columns);
+  console.log(`Calls or jobs a second with ${CALLERS} callers, and the ratio to BullMQ in the same round,`);
+  console.log(`as the median (and range) of ${rounds} rounds.\n`);
+  console.log(`| work | goal | ${columns.join(' | ')} |\n${'|---'.repeat(columns.length + 2)}|`);
+  for (const row of rows) {
+    const [bullMq = [], ...others] = await measureRow(systems, row, rounds);
+    const cells = [formatValue(median(bullMq)), ...others.map((figures) => formatComparison(figures, bullMq))];
+    console.log(`| ${row.label} | ${row.goal ?? '-'} | ${cells.join(' | ')} |`);
+  }
+  console.log(`\nEvery job with a worker ran once, and was recorded as completed.\nafter: ${describeLoad()}`);
 }
 
 export async function benchWorkers(args: readonly string[]): Promise<void> {
@@ -132,7 +160,7 @@ export async function benchWorkers(args: readonly string[]): Promise<void> {
   }
   const redis = findProgram('redis-server');
   if (redis === null) return console.log(`skipped ${INSTALL_HINTS.redis}`);
-  if (options.nodes.includes(3) && !(await ensureSystemTools([NATS_SERVER], localMachine, 'the bench needs')))
+  if (options.nodes.includes('3') && !(await ensureSystemTools([NATS_SERVER], localMachine, 'the bench needs')))
     throw new Error('no nats-server');
   await compare(options, redis);
 }

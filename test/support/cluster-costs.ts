@@ -1,3 +1,6 @@
+import { createRequestId } from '../../src/client/request-id.ts';
+import type { ApiContext } from '../../src/http/route.ts';
+import { enqueueJobsRoute } from '../../src/http/routes/jobs.ts';
 import type { NodeMetrics } from '../../src/observability/metrics.ts';
 import { DEFAULT_LOOK_AHEAD_MS } from '../../src/scheduler/limits.ts';
 import { createRandom } from '../../src/sim/random.ts';
@@ -31,6 +34,9 @@ export interface ClusterCosts {
   readonly creations: OperationCost;
   /** Creations by 64 concurrent clients. */
   readonly sharedCreations: OperationCost;
+  /** Jobs with request ids, in the requests into which the SDK batches 64 concurrent calls. */
+  readonly jobs: OperationCost;
+  readonly keyedJobs: OperationCost;
   /** Runs of one-time tasks. */
   readonly runs: OperationCost;
   /** The second run of tasks that repeat every minute. */
@@ -49,6 +55,7 @@ const LONG_TURN_MS = 2;
 const CLIENT_ROUND_TRIP_MS = 0.5;
 const START_MS = Date.UTC(2027, 0, 1);
 const YEARLY = { schedule: '0 0 1 1 *' };
+const JOB = { app: 'shop', job: 'welcome', data: { name: 'Ada' }, delay: '1h' };
 const MINUTE_MS = 60_000;
 const JITTER_MS = 30_000;
 /** The time after the last due time in which the last results are committed. */
@@ -69,13 +76,15 @@ export async function measureClusterCosts(deployment: Deployment): Promise<Clust
   const [creations, sharedCreations, runs] = await measureWorkload(deployment, createAndRunOnce);
   const [recurringRuns] = await measureWorkload(deployment, (driver) => runEveryMinute(driver, 0));
   const [jitteredRuns] = await measureWorkload(deployment, (driver) => runEveryMinute(driver, JITTER_MS));
-  return { creations, sharedCreations, runs, recurringRuns, jitteredRuns } as ClusterCosts;
+  const [jobs, keyedJobs] = await measureWorkload(deployment, enqueueJobs);
+  return { creations, sharedCreations, jobs, keyedJobs, runs, recurringRuns, jitteredRuns } as ClusterCosts;
 }
 
 /** The operations of a workload on a new cluster. */
 interface Driver {
   nowMs(): number;
   create(clients: number, fields: (nth: number) => Partial<TaskDraft>): Promise<void>;
+  enqueue(fields: (nth: number) => object): Promise<void>;
   idleUntil(atMs: number): Promise<void>;
   /** Adds the cost of `work` to the results. */
   measure(work: () => Promise<void>): Promise<void>;
@@ -89,6 +98,11 @@ async function createAndRunOnce({ nowMs, create, measure, measureRuns }: Driver)
   const firstMs = nowMs() + 3 * LOOK_AHEAD_MS;
   await create(CLIENTS, (nth) => ({ schedule: new Date(firstMs + nth * RUN_INTERVAL_MS).toISOString() }));
   await measureRuns(firstMs, firstMs + (OPERATIONS + 10) * RUN_INTERVAL_MS);
+}
+
+async function enqueueJobs({ enqueue, measure }: Driver): Promise<void> {
+  await measure(() => enqueue(() => ({})));
+  await measure(() => enqueue((nth) => ({ key: `key-${nth}` })));
 }
 
 async function runEveryMinute({ nowMs, create, idleUntil, measureRuns }: Driver, jitterMs: number): Promise<void> {
@@ -140,6 +154,24 @@ async function measureWorkload(
     await advanceWhile(Promise.all(Array.from({ length: clients }, client)));
   }
 
+  async function enqueue(fields: (nth: number) => object): Promise<void> {
+    const { node } = leaderOf(cluster);
+    const context = { node, requestContext: by, defaults: { timezone: 'UTC' }, rules: { validateUrl: () => null } };
+    for (let from = 0; from < OPERATIONS; from += CLIENTS) {
+      const jobs = Array.from({ length: Math.min(CLIENTS, OPERATIONS - from) }, (_, at) => ({
+        ...JOB,
+        request_id: createRequestId(),
+        ...fields(from + at),
+      }));
+      const request = { params: {}, query: {}, headers: {}, json: { value: { jobs }, text: JSON.stringify({ jobs }) } };
+      const response = await advanceWhile(
+        Promise.resolve(enqueueJobsRoute.handle(request, context as unknown as ApiContext)),
+      );
+      if (!('body' in response) || String(response.body).includes('"error"'))
+        throw new Error(`not enqueued: ${JSON.stringify(response)}`);
+    }
+  }
+
   const measured: { readonly from: Totals; readonly to: Totals }[] = [];
   async function measure(work: () => Promise<void>): Promise<void> {
     const from = totalsOf(cluster);
@@ -158,7 +190,7 @@ async function measureWorkload(
   try {
     await passUntil(() => cluster.leader() !== undefined && cluster.nodes().every(({ node }) => node.health().ready));
     await idleUntil(clock.nowMs() + 1_000);
-    await workload({ nowMs: clock.nowMs, create, idleUntil, measure, measureRuns });
+    await workload({ nowMs: clock.nowMs, create, enqueue, idleUntil, measure, measureRuns });
     const statements = await countStatements(
       leaderOf(cluster).entries(),
       measured.flatMap(({ from, to }) => [from.entries, to.entries]),
