@@ -53,6 +53,7 @@ interface RequestServicesOptions extends NodeContext, Pick<NodeDeps, 'events' | 
   readonly resultHandler: ResultHandler;
   readonly observability: Observability;
   readonly actorReader: MemberActorReader;
+  readonly isReady: () => boolean;
   /** Returns why writes are unavailable, or null if they are accepted. */
   readonly writeUnavailableReason: () => UnavailableReason | null;
   /** Returns why reads are unavailable, or null if they are served. */
@@ -105,6 +106,7 @@ export class RequestServices {
       level,
       leaderForwarder,
       nextCommandId: () => (isSingleNode() ? null : nextRpcId()),
+      isReady: options.isReady,
       unavailableReason: options.writeUnavailableReason,
       decidesLocally: () => leadership.mayDecide && options.writeUnavailableReason() === null,
       findUnchangedOutcome: (command, by) => this.#findUnchangedOutcome(command, by),

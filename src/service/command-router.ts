@@ -49,6 +49,8 @@ interface CommandRouterOptions {
   readonly unavailableReason: () => UnavailableReason | null;
   /** The entry version that all members can read. */
   readonly level: () => number;
+  /** Whether this node has caught up with the leader. Until then, its feature level can be outdated. */
+  readonly isReady: () => boolean;
   /** Whether this node is the leader and accepts writes. */
   readonly decidesLocally: () => boolean;
   /** Returns the outcome of a put that changes nothing, or null if the leader must decide the put. */
@@ -75,15 +77,16 @@ export class CommandRouter {
   }
 
   /**
-   * Waits for the feature level. The first leader of a new cluster needs a few heartbeats to learn it, and until then
-   * the members appear to run older versions.
+   * Waits for the feature level. The members appear to run older versions while this node catches up, and for a few
+   * heartbeats after the last one has been upgraded.
    */
   async #writeWhenLevelKnown(command: Command, context: RequestContext): Promise<SubmitOutcome> {
-    const { level, clock } = this.#options;
+    const { level, clock, isReady, unavailableReason } = this.#options;
     for (const untilMs = clock.monotonicMs() + FEATURE_LEVEL_TIMEOUT_MS; ; ) {
       const readable = applyFeatureGates(level(), command);
       if (readable.ok) return this.#writeNow(readable.value, context);
-      if (clock.monotonicMs() >= untilMs) return refusedOutcome(readable.error);
+      if (clock.monotonicMs() >= untilMs)
+        return isReady() ? refusedOutcome(readable.error) : unavailableOutcome(unavailableReason() ?? 'no_leader');
       await new Promise<void>((resolve) => clock.setTimer(FEATURE_LEVEL_POLL_INTERVAL_MS, resolve));
     }
   }

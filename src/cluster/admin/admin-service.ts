@@ -51,7 +51,7 @@ export interface AdminServiceOptions extends OperationResultRecorderOptions {
   readonly events: Pick<ClusterEvents, 'operationStarted' | 'operationFinished'>;
 }
 
-/** The feature level of a new cluster, until its leader knows the feature levels of all members. */
+/** The level of an empty log, and of a cluster with an older founder until its leader knows all members' levels. */
 const NEW_CLUSTER_LEVEL = 1;
 
 const featureLevelTooLow = (level: number): OperationOutcome => ({
@@ -98,7 +98,7 @@ export class AdminService {
       requested.type === 'set-calendar' && level === FEATURE_LEVELS.calendars
         ? { ...requested, days: stripCalendarEvents(requested.days ?? '') }
         : requested;
-    // An older leader would not respond. In a new cluster, the leader may not know the members' feature levels yet.
+    // An older leader would not respond. The first level says nothing about the leader's version.
     if (core.leading === null && level !== NEW_CLUSTER_LEVEL && level < requiredFeatureLevel(operation))
       return Promise.resolve(featureLevelTooLow(level));
     if (level < FEATURE_LEVELS.healthChecks && requiredFeatureLevel(operation) >= FEATURE_LEVELS.healthChecks)
