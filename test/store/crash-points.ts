@@ -101,7 +101,9 @@ export async function checkEachCrashPoint({ script, args = [], before, paths, ch
     await checkLastPoint('');
   } finally {
     if (strace.exitCode === null && strace.signalCode === null) {
-      process.kill(tracedPid(), 'SIGKILL');
+      // The pid is 0 if the process has already exited, and a signal to 0 would go to this process group.
+      const pid = tracedPid();
+      if (pid !== 0) process.kill(pid, 'SIGKILL');
       await exited;
     }
     removeDirectory(parent);
