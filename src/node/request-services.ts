@@ -53,7 +53,7 @@ interface RequestServicesOptions extends NodeContext, Pick<NodeDeps, 'events' | 
   readonly resultHandler: ResultHandler;
   readonly observability: Observability;
   readonly actorReader: MemberActorReader;
-  readonly isReady: () => boolean;
+  readonly unreadyReason: () => UnavailableReason | null;
   /** Returns why writes are unavailable, or null if they are accepted. */
   readonly writeUnavailableReason: () => UnavailableReason | null;
   /** Returns why reads are unavailable, or null if they are served. */
@@ -106,7 +106,7 @@ export class RequestServices {
       level,
       leaderForwarder,
       nextCommandId: () => (isSingleNode() ? null : nextRpcId()),
-      isReady: options.isReady,
+      unreadyReason: options.unreadyReason,
       unavailableReason: options.writeUnavailableReason,
       decidesLocally: () => leadership.mayDecide && options.writeUnavailableReason() === null,
       findUnchangedOutcome: (command, by) => this.#findUnchangedOutcome(command, by),
@@ -131,6 +131,7 @@ export class RequestServices {
       nextRpcId,
       leaderForwarder,
       nodeId: identity.nodeId,
+      unreadyReason: options.unreadyReason,
       waitForSenders: (index) => changeBarrier.waitForSenders(index, null),
     });
     this.targets = new TargetQueries({ scheduler, meta, core, health, nextRpcId, leaderForwarder });

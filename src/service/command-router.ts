@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../base/clock.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { recentEntry } from '../raft/raft-log.ts';
@@ -49,8 +50,8 @@ interface CommandRouterOptions {
   readonly unavailableReason: () => UnavailableReason | null;
   /** The entry version that all members can read. */
   readonly level: () => number;
-  /** Whether this node has caught up with the leader. Until then, its feature level can be outdated. */
-  readonly isReady: () => boolean;
+  /** Returns null if this node has caught up with the leader. Otherwise its feature level can be outdated. */
+  readonly unreadyReason: () => UnavailableReason | null;
   /** Whether this node is the leader and accepts writes. */
   readonly decidesLocally: () => boolean;
   /** Returns the outcome of a put that changes nothing, or null if the leader must decide the put. */
@@ -73,7 +74,14 @@ export class CommandRouter {
 
   write(command: Command, context: RequestContext): Promise<SubmitOutcome> {
     const readable = applyFeatureGates(this.#options.level(), command);
-    return readable.ok ? this.#writeNow(readable.value, context) : this.#writeWhenLevelKnown(command, context);
+    return readable.ok && this.#mayWrite(readable.value, command)
+      ? this.#writeNow(readable.value, context)
+      : this.#writeWhenLevelKnown(command, context);
+  }
+
+  /** A command must not be downgraded for a level that may be outdated. */
+  #mayWrite(readable: Command, command: Command): boolean {
+    return readable === command || this.#options.unreadyReason() === null || isDeepStrictEqual(readable, command);
   }
 
   /**
@@ -81,12 +89,15 @@ export class CommandRouter {
    * heartbeats after the last one has been upgraded.
    */
   async #writeWhenLevelKnown(command: Command, context: RequestContext): Promise<SubmitOutcome> {
-    const { level, clock, isReady, unavailableReason } = this.#options;
+    const { level, clock, unreadyReason } = this.#options;
     for (const untilMs = clock.monotonicMs() + FEATURE_LEVEL_TIMEOUT_MS; ; ) {
       const readable = applyFeatureGates(level(), command);
-      if (readable.ok) return this.#writeNow(readable.value, context);
-      if (clock.monotonicMs() >= untilMs)
-        return isReady() ? refusedOutcome(readable.error) : unavailableOutcome(unavailableReason() ?? 'no_leader');
+      if (readable.ok && this.#mayWrite(readable.value, command)) return this.#writeNow(readable.value, context);
+      if (clock.monotonicMs() >= untilMs) {
+        const reason = unreadyReason();
+        if (reason !== null) return unavailableOutcome(reason);
+        if (!readable.ok) return refusedOutcome(readable.error);
+      }
       await new Promise<void>((resolve) => clock.setTimer(FEATURE_LEVEL_POLL_INTERVAL_MS, resolve));
     }
   }

@@ -4,7 +4,7 @@ import { memberIdOf } from '../../raft/quorum.ts';
 import { extractNodeId, type LogIndex, type Member } from '../../raft/types.ts';
 import type { ProposeOutcome } from '../../replication/proposal-queue.ts';
 import { SUBMIT_DEADLINE_MS } from '../../rpc/limits.ts';
-import type { OperationOutcome } from '../../rpc/outcomes.ts';
+import type { OperationOutcome, UnavailableReason } from '../../rpc/outcomes.ts';
 import { stripCalendarEvents } from '../../schedule/calendar-content.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../../scheduler/limits.ts';
 import { unavailableOutcome } from '../../service/command-handler.ts';
@@ -48,6 +48,8 @@ export interface AdminServiceOptions extends OperationResultRecorderOptions {
    * this node cannot determine that (invariant I6).
    */
   readonly waitForSenders: (index: LogIndex) => Promise<boolean>;
+  /** Returns null if this node has caught up with the leader. Otherwise its feature level can be outdated. */
+  readonly unreadyReason: () => UnavailableReason | null;
   readonly events: Pick<ClusterEvents, 'operationStarted' | 'operationFinished'>;
 }
 
@@ -100,12 +102,17 @@ export class AdminService {
         : requested;
     // An older leader would not respond. The first level says nothing about the leader's version.
     if (core.leading === null && level !== NEW_CLUSTER_LEVEL && level < requiredFeatureLevel(operation))
-      return Promise.resolve(featureLevelTooLow(level));
+      return Promise.resolve(this.#refuseAtLevel(level));
     if (level < FEATURE_LEVELS.healthChecks && requiredFeatureLevel(operation) >= FEATURE_LEVELS.healthChecks)
       return this.#waitForFeatureLevel(requiredFeatureLevel(operation)).then(
         (refusal) => refusal ?? this.#submit(operation, by, requestId),
       );
     return this.#submit(operation, by, requestId);
+  }
+
+  #refuseAtLevel(level: number): OperationOutcome {
+    const reason = this.#options.unreadyReason();
+    return reason === null ? featureLevelTooLow(level) : unavailableOutcome(reason);
   }
 
   /**
@@ -119,7 +126,7 @@ export class AdminService {
       const level = featureLevelOf(replica.core.configuration);
       if (level >= needed) return null;
       if (clock.monotonicMs() >= untilMs)
-        return replica.core.leaderContact === null ? unavailableOutcome('no_leader') : featureLevelTooLow(level);
+        return replica.core.leaderContact === null ? unavailableOutcome('no_leader') : this.#refuseAtLevel(level);
       await sleep(clock, FEATURE_LEVEL_POLL_INTERVAL_MS);
     }
   }

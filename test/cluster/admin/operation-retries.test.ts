@@ -19,6 +19,7 @@ interface LeaderSetup {
   readonly levels?: number | null;
   readonly featureLevel?: number;
   readonly arePeersAlive?: boolean;
+  readonly isCatchingUp?: boolean;
   /** When this leader is deposed, if at all. */
   readonly deposed?: 'before' | 'while it looked';
 }
@@ -44,6 +45,7 @@ function createLeader(setup: LeaderSetup) {
   };
   let isLeader = deposed !== 'before';
   return new AdminService({
+    unreadyReason: () => (setup.isCatchingUp ? 'starting' : null),
     replica: {
       core: {
         self: memberIdOf(n1),
@@ -116,6 +118,16 @@ test('a feature_level_too_low error names members whose level is unknown, and ad
     );
     assert.ok(result.outcome === 'refused' && result.code === 'feature_level_too_low', JSON.stringify(result));
     assert.match(result.message, expectedMessage);
+  }
+});
+
+test('a follower refuses an operation for the feature level only once it has caught up', async () => {
+  const pause = { type: 'pause-jobs', receiver: 'app', job: 'mail' };
+  for (const featureLevel of [1, 7]) {
+    const operate = (isCatchingUp) =>
+      createLeader({ deposed: 'before', featureLevel, isCatchingUp }).operate(pause, 'test', ID);
+    assert.equal((await operate(false)).code, 'feature_level_too_low');
+    assert.equal((await operate(true)).reason, 'starting');
   }
 });
 
