@@ -9,6 +9,7 @@ import { measureImport, measureLargeImport } from './aging/imports.ts';
 import { ROW_NAMES, type RowName, type Setup, type Workload } from './aging/setup.ts';
 import { formatLine, TABLE_HEADER } from './aging/table.ts';
 import { measureCreate, measureDue } from './aging/throughput.ts';
+import { parseOrPrintUsage } from './options.ts';
 import { createTempDir } from './own-servers.ts';
 
 /** Measures the cost of run history and task keys, in the working tree and in the last release. Needs Linux's /proc. */
@@ -56,14 +57,8 @@ function parseOptions(args: readonly string[]) {
 }
 
 export async function benchAging(args: readonly string[]): Promise<void> {
-  let options: ReturnType<typeof parseOptions>;
-  try {
-    options = parseOptions(args);
-  } catch (error) {
-    console.error(`${(error as Error).message}\n${USAGE}`);
-    process.exitCode = 2;
-    return;
-  }
+  const options = parseOrPrintUsage(() => parseOptions(args), USAGE);
+  if (options === null) return;
   if (process.platform !== 'linux') {
     console.log('skipped: this benchmark reads /proc, which only Linux has');
     return;

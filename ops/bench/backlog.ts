@@ -3,6 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { checkOutRelease } from '../checks/released/checkout.ts';
 import { SCENARIOS, type Setup } from './backlog/scenarios.ts';
+import { parseOrPrintUsage } from './options.ts';
 import { createTempDir } from './own-servers.ts';
 
 /**
@@ -30,14 +31,8 @@ function parseOptions(args: readonly string[]) {
 }
 
 export async function benchBacklog(args: readonly string[]): Promise<void> {
-  let options: ReturnType<typeof parseOptions>;
-  try {
-    options = parseOptions(args);
-  } catch (error) {
-    console.error(`${(error as Error).message}\n${USAGE}`);
-    process.exitCode = 2;
-    return;
-  }
+  const options = parseOrPrintUsage(() => parseOptions(args), USAGE);
+  if (options === null) return;
   const { names, factor, hasBaseline } = options;
   await using cleanup = new AsyncDisposableStack();
   const baselineRoot = hasBaseline ? join(createTempDir(cleanup, 'baseline'), BASELINE) : null;

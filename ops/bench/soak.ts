@@ -2,6 +2,7 @@ import { statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { parseOrPrintUsage } from './options.ts';
 import { startBenchCluster } from './own-servers.ts';
 import { compareHeaps, type HeapSummary, summarizeHeap } from './soak/heap-summary.ts';
 import { INSPECT_FLAG, inspectThreads, type Thread } from './soak/inspector.ts';
@@ -119,14 +120,8 @@ function printGrowth(thread: string, before: HeapSummary, after: HeapSummary): v
 }
 
 export async function benchSoak(args: readonly string[]): Promise<void> {
-  let options: Options;
-  try {
-    options = parseOptions(args);
-  } catch (error) {
-    console.error(`${(error as Error).message}\n${USAGE}`);
-    process.exitCode = 2;
-    return;
-  }
+  const options = parseOrPrintUsage(() => parseOptions(args), USAGE);
+  if (options === null) return;
   await using cleanup = new AsyncDisposableStack();
   const nodes = await startInspectedCluster(cleanup);
   const urls = nodes.map(({ url }) => url);

@@ -6,6 +6,7 @@ import { checkOutRelease } from '../checks/released/checkout.ts';
 import { ensureSystemTools, findProgram, localMachine, NATS_SERVER } from '../scripts/system-tools.ts';
 import { installBullMq, startRedis } from './bullmq.ts';
 import { median } from './measuring.ts';
+import { parseOrPrintUsage } from './options.ts';
 import { createTempDir, startBenchCluster, startBenchNode } from './own-servers.ts';
 import { BASELINE, formatValue, INSTALL_HINTS } from './peers.ts';
 import type { QueueProcess } from './queue-process.ts';
@@ -150,14 +151,8 @@ async function compare({ rows, nodes, rounds, hasBaseline }: Options, redis: str
 }
 
 export async function benchWorkers(args: readonly string[]): Promise<void> {
-  let options: Options;
-  try {
-    options = parseOptions(args);
-  } catch (error) {
-    console.error(`${(error as Error).message}\n${USAGE}`);
-    process.exitCode = 2;
-    return;
-  }
+  const options = parseOrPrintUsage(() => parseOptions(args), USAGE);
+  if (options === null) return;
   const redis = findProgram('redis-server');
   if (redis === null) return console.log(`skipped ${INSTALL_HINTS.redis}`);
   if (options.nodes.includes('3') && !(await ensureSystemTools([NATS_SERVER], localMachine, 'the bench needs')))

@@ -35,10 +35,10 @@ export function measure(driver: QueueDriver, workload: Workload): Promise<number
 }
 
 /** Each caller waits for its response before its next call. Returns the number of calls. */
-async function runCallers(call: (index: number) => Promise<unknown>, goesOn: (calls: number) => boolean) {
+async function runCallers(call: (index: number) => Promise<unknown>, shouldContinue: (calls: number) => boolean) {
   let calls = 0;
   const caller = async (): Promise<void> => {
-    while (goesOn(calls)) await call(calls++);
+    while (shouldContinue(calls)) await call(calls++);
   };
   await Promise.all(Array.from({ length: CALLERS }, caller));
   return calls;
