@@ -80,7 +80,7 @@ export class RequestServices {
 
   constructor(options: RequestServicesOptions) {
     const { core, identity, events, scheduler, isSingleNode, nextRpcId, clock, planner, projection } = options;
-    const { replica, leadership, leaderClient, meta, health, send, signature = null } = options;
+    const { replica, leadership, leaderClient, meta, send, signature = null } = options;
     this.#options = options;
     this.#contextOf = (by) => {
       const nowMs = clock.nowMs();
@@ -134,7 +134,7 @@ export class RequestServices {
       unreadyReason: options.unreadyReason,
       waitForSenders: (index) => changeBarrier.waitForSenders(index, null),
     });
-    this.targets = new TargetQueries({ scheduler, meta, core, health, nextRpcId, leaderForwarder });
+    this.targets = new TargetQueries({ ...options, leaderForwarder });
     this.#workers = new WorkerQueries({ ...options, leaderForwarder });
     this.queueStatus = new QueueQueries(options);
     this.reader = createReadDispatcher({ ...options, sources: this.#createReadSources() });

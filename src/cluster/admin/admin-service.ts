@@ -96,10 +96,9 @@ export class AdminService {
     const { core } = this.#options.replica;
     const level = featureLevelOf(core.configuration);
     // Calendar files must stay importable during an upgrade, although older members cannot store event names.
-    const operation =
-      requested.type === 'set-calendar' && level === FEATURE_LEVELS.calendars
-        ? { ...requested, days: stripCalendarEvents(requested.days ?? '') }
-        : requested;
+    const isDowngraded = requested.type === 'set-calendar' && level === FEATURE_LEVELS.calendars;
+    if (isDowngraded && this.#options.unreadyReason() !== null) return Promise.resolve(this.#refuseAtLevel(level));
+    const operation = isDowngraded ? { ...requested, days: stripCalendarEvents(requested.days ?? '') } : requested;
     // An older leader would not respond. The first level says nothing about the leader's version.
     if (core.leading === null && level !== NEW_CLUSTER_LEVEL && level < requiredFeatureLevel(operation))
       return Promise.resolve(this.#refuseAtLevel(level));

@@ -6,7 +6,7 @@ import { memberIdOf } from '../../../src/raft/quorum.ts';
 import type { Member } from '../../../src/raft/types.ts';
 import type { AdminOperationOutcome, ClusterOperation, OperationRecord } from '../../../src/tasks/cluster/operation.ts';
 import type { CommandId } from '../../../src/tasks/decide/command.ts';
-import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from '../../../src/tasks/log/entry-version.ts';
 
 const ID = 'again' as CommandId;
 const NOW_MS = 1_000_000;
@@ -129,6 +129,12 @@ test('a follower refuses an operation for the feature level only once it has cau
     assert.equal((await operate(false)).code, 'feature_level_too_low');
     assert.equal((await operate(true)).reason, 'starting');
   }
+});
+
+test('a follower that is catching up does not drop the event names of a calendar', async () => {
+  const follower = createLeader({ deposed: 'before', featureLevel: FEATURE_LEVELS.calendars, isCatchingUp: true });
+  const outcome = await follower.operate({ type: 'set-calendar', name: 'office', days: '2028-01-01' }, 'test', ID);
+  assert.equal(outcome.reason, 'starting');
 });
 
 test('a deposed leader responds with no_leader instead of rejecting an operation', async () => {
