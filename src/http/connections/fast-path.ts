@@ -58,6 +58,8 @@ interface FastConnection {
   /** The time at which the connection became idle, or null while a request is in flight. */
   idleSinceMs: number | null;
   isUnused: boolean;
+  /** Accepted since the last poll, so its first request may not have been read yet. */
+  isNew: boolean;
   fallBack(): void;
 }
 
@@ -72,7 +74,8 @@ export function createFastPath(options: FastPathOptions): FastPath {
     poll() {
       const nowMs = clock.monotonicMs();
       for (const connection of connections.values()) {
-        if (connection.isUnused) connection.fallBack();
+        if (connection.isNew) connection.isNew = false;
+        else if (connection.isUnused) connection.fallBack();
         else if (connection.idleSinceMs !== null && nowMs - connection.idleSinceMs > keepAliveMs)
           connection.socket.destroy();
       }
@@ -105,6 +108,7 @@ function attach(socket: Socket, connections: Map<Socket, FastConnection>, option
     socket,
     idleSinceMs: clock.monotonicMs(),
     isUnused: true,
+    isNew: true,
     fallBack: () => fallBack(null),
   };
 

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect } from 'node:net';
+import { PassThrough } from 'node:stream';
 import { test } from 'node:test';
-import { parseFastPathHead, startsWithBytes } from '../../../src/http/connections/fast-path.ts';
+import { createFastPath, parseFastPathHead, startsWithBytes } from '../../../src/http/connections/fast-path.ts';
 import { type ConnectionLimits, FAST_PATH_HEAD_BYTES_MAX } from '../../../src/http/limits.ts';
 import { createTestServer, type TestServer } from '../test-server.ts';
 
@@ -175,6 +176,16 @@ test('a connection that sends nothing gets a 408, and an idle keep-alive connect
     },
     { headMs: 100, requestMs: 200, keepAliveMs: 100 },
   ));
+
+test('a connection that is accepted just before a poll stays on the fast path until the next one', (t) => {
+  const toHttp = t.mock.fn();
+  const fastPath = createFastPath({ clock: { monotonicMs: () => 0 }, toHttp });
+  fastPath.accept(new PassThrough());
+  fastPath.poll();
+  assert.equal(toHttp.mock.callCount(), 0);
+  fastPath.poll();
+  assert.equal(toHttp.mock.callCount(), 1);
+});
 
 const LINES = [
   'POST /v1/tasks HTTP/1.1',
