@@ -100,6 +100,20 @@ test('a run whose jitter is removed is due at once, and its deadline counts from
   assert.equal(given.task.nextAtMs, given.nowMs + 1);
 });
 
+for (const overlap of ['skip', 'queue'] as const)
+  test(`a carried run that overlap: ${overlap} skips keeps its deadline while an earlier one is open`, () => {
+    const withinMs = 60 * HOUR_MS;
+    const given = new Scenario().create({ schedule: '0 9 * * *', jitterMs: HOUR_MS, overlap, expect: { withinMs } });
+    const firstMs = given.task.nextAtMs ?? 0;
+    assert.ok(given.at(firstMs).claim());
+    update(given.at((given.task.nextAtMs ?? 0) - 500), { jitterMs: null });
+    const carriedMs = given.nowMs + 1;
+    if (overlap === 'skip') assert.ok(given.at(carriedMs).skipDueTimes());
+    given.at(carriedMs + 24 * HOUR_MS).outcome(1, responseOutcome(200));
+    assert.ok(given.claim());
+    assert.deepEqual(listMissedDeadlines(given, carriedMs + withinMs), [carriedMs + withinMs]);
+  });
+
 test('a run is not expected if an edit adds it after its nominal time', () => {
   const given = new Scenario().create({ schedule: '0 9 * * 2', jitterMs: 10 * HOUR_MS }).at(january(4, 9) + 1_000);
   update(given, { schedule: '0 9 * * 1', expect: { withinMs: HOUR_MS } });

@@ -114,13 +114,13 @@ export const nextDeadlineWatch = (task: Task, sinceMs: number, planner: Schedule
     : createWatch(task, sinceMs, firstScheduledRun(task, sinceMs, planner), planner);
 
 /** Lists the due runs of a task that were paused, missed or are overdue, and whose deadlines may not have passed. */
-function listUnsentRuns(task: Task, nowMs: number, planner: SchedulePlanner): readonly Occurrence[] {
+function listUnsentRuns(task: Task, nowMs: number, planner: SchedulePlanner, afterMs = 0): readonly Occurrence[] {
   const { expect } = task.definition;
   if (expect === undefined) return [];
   const recorded = readLedger(task, []).spans.filter(({ outcome }) => UNSENT_OUTCOMES.has(outcome));
   const windowMs = 'withinMs' in expect ? expect.withinMs : LONGEST_DAY_MS;
   const unsent: Occurrence[] = [];
-  let run = firstScheduledRun(task, nowMs - windowMs, planner);
+  let run = firstScheduledRun(task, Math.max(afterMs, nowMs - windowMs), planner);
   for (let seen = 0; run !== null && run.dueAtMs <= nowMs && seen < UNSENT_EXPECTED_MAX; seen += 1) {
     const { nominalMs, dueAtMs } = run;
     const isRecorded = recorded.some(({ fromMs, throughMs }) => fromMs <= nominalMs && nominalMs <= throughMs);
@@ -157,6 +157,21 @@ export function expectAfterChange(
   const keepsDueThroughMs = Math.max(hasReachedMaxRuns(before) ? 0 : nowMs, lastScheduledAtMs ?? 0);
   const unsent = listUnsentRuns(before, nowMs, planner);
   return { type: 'SuccessExpected', taskId, watch, keepsDueThroughMs, ...(unsent.length === 0 ? {} : { unsent }) };
+}
+
+/**
+ * Keeps the carried runs expected that are skipped through `throughMs`. The task forgets their due times with the skip,
+ * and the schedule does not contain them, so the watch has to list them.
+ */
+export function expectSkippedCarried(
+  task: Task,
+  throughMs: number,
+  { nowMs, planner }: Pick<DeadlineCheckContext, 'nowMs' | 'planner'>,
+): readonly SuccessExpected[] {
+  const firstMs = task.carried?.[0]?.dueAtMs ?? Infinity;
+  if (firstMs > throughMs || task.definition.expect === undefined) return [];
+  const unsent = listUnsentRuns(task, nowMs, planner, firstMs - 1);
+  return [{ ...expectAfterChange(task, [], nowMs, planner), unsent }];
 }
 
 /** Recomputes the success deadline after due times have moved. Returns null if it is unchanged. */

@@ -7,6 +7,7 @@ import { type Attempt, type Execution, formatScheduledExecutionId } from '../exe
 import { MISFIRE_AFTER_MS, MISFIRE_RUNS_DEFAULT, OPEN_RUNS_MAX, SLOT_WAIT_MISFIRE_AFTER_MS } from '../limits.ts';
 import type { LogDecision, Precondition } from '../log/entry.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
+import { expectSkippedCarried } from '../notifications/success-deadline.ts';
 import { listStartedOpenRuns, mustBackfillRunWait, nextBackfillRun } from '../occurrences/backfill.ts';
 import {
   describeSkipped,
@@ -91,6 +92,7 @@ export function decideSkipDueTimes(task: Task, context: MisfireContext): LogDeci
         ...cause,
         ...skipped,
       },
+      ...expectSkippedCarried(task, throughMs, context),
     ],
     by: 'schedule',
   };
@@ -283,7 +285,8 @@ export function decideClaim(task: Task, context: ClaimContext): Result<DueClaim,
     { type: 'task-version', taskId, version: task.version },
   ];
   const events: TaskEvent[] = [claimed];
-  if (scheduledAtMs > dueAtMs)
+  if (scheduledAtMs > dueAtMs) {
+    events.unshift(...expectSkippedCarried(task, scheduledAtMs - 1, context));
     events.unshift({
       type: 'DueTimesSkipped',
       taskId,
@@ -292,6 +295,7 @@ export function decideClaim(task: Task, context: ClaimContext): Result<DueClaim,
       ...buildSkipCause(skipReasonOf(task, dueAtMs, context), context),
       ...describeSkipped(task, dueAtMs, scheduledAtMs - 1, planner),
     });
+  }
   if (overlap === 'replace' && started.length > 0) {
     requires.push({ type: 'executions-open', taskId, runs: started });
     events.unshift({ type: 'ExecutionsWithdrawn', taskId, runs: started, takenThroughMs: null });
