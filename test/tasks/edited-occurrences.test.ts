@@ -140,6 +140,17 @@ test('an upload restores a dropped run while an earlier run is overdue', () => {
   assert.deepEqual(listOutcomes(given), ['succeeded', 'succeeded']);
 });
 
+test('an edit of the days off adds no past run behind an overdue one', () => {
+  // Thursday's runs move to Tuesday, and the task is created between them.
+  const fields = { schedule: '0 9,17 * * 4', otherwise: 'previous_workday', misfire: 'skip' } as const;
+  const given = new Scenario().at(january(5, 12)).create({ ...fields, except: [6, 7].flatMap(off) });
+  update(given.at(january(6, 12)), { except: off(7) });
+  assert.deepEqual(listOutcomes(given), ['waiting']);
+  update(given.at(january(6, 13)), { overlap: 'skip' });
+  assert.ok(given.skipDueTimes());
+  assert.deepEqual(listOutcomes(given), ['no_sender']);
+});
+
 test('dropped runs do not count toward max_runs, so all of them are recorded', () => {
   const given = onMondayEvening({ schedule: '0 9,17 * * 2', maxRuns: 1 });
   update(given, { except: off(5) });

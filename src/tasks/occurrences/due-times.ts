@@ -2,7 +2,8 @@ import type { Result } from '../../base/result.ts';
 import type { OccurrenceSpan, Schedule, ScheduleParseContext, ScheduleRefusal } from '../../schedule/types.ts';
 import type { Execution } from '../execution.ts';
 import { LEDGER_RETENTION_MS } from '../ledger/ledger.ts';
-import type { ConsumedOccurrences, DueSpan, Occurrence, Task } from '../task.ts';
+import { MISFIRE_AFTER_MS } from '../limits.ts';
+import type { ConsumedOccurrences, DueSpan, Occurrence, Task, TaskRecord } from '../task.ts';
 
 /**
  * The task fields that determine due times. A task's due times are its carried runs and the regular fires of its
@@ -148,13 +149,24 @@ export const describeSkipped = (
     : { occurrences: listDueOccurrences(task, firstMs, throughMs, planner) };
 
 /**
+ * When the record's update changed the schedule, if it did. A record only shows a new expression or time zone. Any other
+ * change that carries an overdue run consumes the nominal times up to its decision (`consumePast`), just before `atMs`.
+ */
+function scheduleChangeMsOf({ carried, consumed }: Task, { type, atMs, before }: TaskRecord): number | undefined {
+  if (before !== undefined) return atMs;
+  if (type !== 'TaskUpdated' || carried === undefined || consumed === undefined) return undefined;
+  const { throughMs } = consumed;
+  return atMs - MISFIRE_AFTER_MS < throughMs && throughMs <= atMs ? throughMs : undefined;
+}
+
+/**
  * Returns a copy of the task whose schedule has no due times from before the last schedule change. Callers can only
  * query such times while a run of the previous schedule is still waiting.
  */
 export function restrictToCurrentSchedule(task: Task): Task {
   const { records, nextAtMs, openRuns, sentEarly } = task;
-  const last = records.findLastIndex(({ before }) => before !== undefined);
-  const throughMs = records[last]?.atMs;
+  const last = records.findLastIndex((record) => scheduleChangeMsOf(task, record) !== undefined);
+  const throughMs = records[last] && scheduleChangeMsOf(task, records[last]);
   if (throughMs === undefined) return task;
   // A clock correction since then has already decided what is due, and has corrected the time of the change.
   const isCorrected = records.slice(last + 1).some(({ type, atMs }) => type === 'TaskReplanned' && atMs === throughMs);
