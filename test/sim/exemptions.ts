@@ -112,6 +112,12 @@ export const EXEMPTIONS = {
     symptom: 'After a clock error, a run is duplicated, early or missing',
     harnesses: ['nodes', 'faults'],
   },
+  /** Only if its sender has stopped since, and the recorded step begins before the run's due time. */
+  sentPreclaimIsWithdrawn: {
+    symptom:
+      'After a crash and a clock correction, a run that arrived early is not listed, and arrives again at its time',
+    harnesses: ['nodes'],
+  },
   cancelledBackfillStaysSkipped: {
     symptom: "After a clock error, a cancelled backfill's times are skipped",
     harnesses: ['nodes'],

@@ -2,11 +2,11 @@ import type { CallbackRequest } from '../../../src/rpc/callback-request.ts';
 import type { Schedule } from '../../../src/schedule/types.ts';
 import { schedulePlanner } from '../../../src/scheduler/schedule-planner.ts';
 import type { AttemptWithheld, ExecutionDoubted, TaskEvent } from '../../../src/tasks/evolve/event.ts';
-import { nominalMsOf } from '../../../src/tasks/execution.ts';
+import { type Attempt, nominalMsOf } from '../../../src/tasks/execution.ts';
 import { clipSpan } from '../../../src/tasks/ledger/ledger.ts';
 import { buildOccurrenceHistory, type Outcome } from '../../../src/tasks/ledger/ledger-history.ts';
 import { FEATURE_LEVELS } from '../../../src/tasks/log/entry-version.ts';
-import { isVisibleToClients } from '../../../src/tasks/runs/preclaim.ts';
+import { isFutureRun, isVisibleToClients } from '../../../src/tasks/runs/preclaim.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { assertRule } from '../checks/rule.ts';
 import type { CommittedTasks } from './committed-tasks.ts';
@@ -172,6 +172,18 @@ export class DeliveryChecker {
         () => describe(`is reported as [${outcomes}]`),
       );
     }
+  }
+
+  /** Stops tracking the sent preclaims that are not due at `fromMs`, where a backward step begins, if they are excused. */
+  excuseSentPreclaims(fromMs: number, isExcused: (claim: Attempt) => boolean): void {
+    for (const [taskId, runs] of this.#sentOpenRuns)
+      for (const run of runs) {
+        const execution = this.#committed.execution(taskId, run);
+        const claim = execution?.attempts[0];
+        if (!execution || !claim || !isFutureRun(execution, fromMs) || !isExcused(claim)) continue;
+        runs.delete(run);
+        this.#scheduledRequests.delete(`${execution.executionId}/1`);
+      }
   }
 
   /** Records the status that the handler of a polling worker returned. */

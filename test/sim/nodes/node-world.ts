@@ -362,6 +362,11 @@ export class NodeWorld implements FaultyWorld {
 
   #onCommittedEvent(event: TaskEvent, atMs: number, by: string): void {
     this.dueTimes.apply(event, by, atMs, this.latestMs + this.shape.lookAheadMs, this.committed.logTimeMs);
+    if (event.type === 'ClockJumped' && event.toMs < event.fromMs)
+      this.deliveries.excuseSentPreclaims(event.fromMs, ({ nodeId, incarnation }) => {
+        const host = this.hosts.find((one) => one.nodeId === nodeId);
+        return this.exemptions.excuse('sentPreclaimIsWithdrawn', !host?.process || host.disk.starts !== incarnation);
+      });
     this.deliveries.attach(event);
     this.claimLeases.onCommitted(event);
     this.#waits.onEvent(event, atMs);
