@@ -53,15 +53,11 @@ test('workers behind nginx', { skip: !hasNginx && 'nginx or openssl is not insta
   for (const [name, cases] of Object.entries(groups))
     await suite.test(name, { concurrency: CONCURRENT_SCENARIOS }, async (group) => {
       await Promise.all(
-        cases.map(([title, scenario, command]) =>
-          group.test(title, (t) => testbed.run(t, () => scenario(t, testbed, command))),
-        ),
+        cases.map(([title, scenario, command]) => group.test(title, (t) => scenario(t, testbed, command))),
       );
     });
   for (const [title, fault] of Object.entries(CLUSTER_FAULTS))
-    await suite.test(`workers continue when ${title}`, (t) =>
-      testbed.run(t, () => testFault(t, testbed, commands, released, fault), fault.affects === 'leader' ? 1 : 0),
-    );
+    await suite.test(`workers continue when ${title}`, (t) => testFault(t, testbed, commands, released, fault));
 });
 
 type Case = readonly [title: string, scenario: Scenario, command: Command];

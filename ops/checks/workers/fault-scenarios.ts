@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
+import { LONG_ELECTION_TIMEOUT_MS } from '../../../test/support/election-timeout.ts';
 import type { Machine } from '../../faults/cluster.ts';
 import type { Command, Testbed } from './testbed.ts';
 
@@ -13,7 +14,7 @@ export interface ClusterFault {
 }
 
 /** This lease covers a failover and several heartbeats that time out on a faulty node. */
-const FAULT_LEASE_MS = 9_000;
+const FAULT_LEASE_MS = 2 * LONG_ELECTION_TIMEOUT_MS + 8_000;
 
 const freeze: Omit<ClusterFault, 'affects'> = {
   inject: (_, { node }) => node.freeze(),

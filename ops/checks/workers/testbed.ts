@@ -3,6 +3,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import type { Execution } from '../../../src/client/types.ts';
+import { LONG_ELECTION_TIMEOUT } from '../../../test/support/election-timeout.ts';
 import { type CallOptions, type CallResult, call } from '../../faults/call.ts';
 import { type ChaosCluster, type Machine, openCluster } from '../../faults/cluster.ts';
 import { cleanEnvironment } from '../clean-environment.ts';
@@ -14,7 +15,6 @@ import { WorkerProcess } from './worker-process.ts';
 
 /** The lease of most jobs. It is short, so that jobs outlive it, but leaves time for heartbeats on a loaded machine. */
 export const LEASE_MS = 6_000;
-const REPETITIONS_MAX = 3;
 
 /** The command line of a worker program, without its arguments. */
 export type Command = readonly string[];
@@ -27,13 +27,10 @@ export class Testbed {
   readonly directory: string;
   /** The node that currently has a fault. The tests send no requests to it. */
   faultyNode: Machine | null = null;
-  /** The winner of each election so far. */
-  readonly #elections: readonly string[];
   #nameCount = 0;
   #requestCount = 0;
 
   static async start(cleanup: AsyncDisposableStack, directory: string): Promise<Testbed> {
-    const elections: string[] = [];
     const cluster = await openCluster({
       directory,
       voters: 3,
@@ -41,41 +38,27 @@ export class Testbed {
       brokers: 'routed',
       partitionableLinks: false,
       shiftableClocks: false,
-      onLogLine: (nodeId, line) => line.includes('"role":"leader"') && elections.push(nodeId),
+      flags: ['--election-timeout', LONG_ELECTION_TIMEOUT],
+      onLogLine: () => {},
     });
     cleanup.defer(() => cluster.close());
     const urls = cluster.machines.map(({ node }) => node.url);
     const interceptor = await startInterceptor(cleanup, urls);
     const nginx = await startNginx(cleanup, directory, urls, interceptor.url);
-    return new Testbed({ cluster, nginx, interceptor, directory }, elections);
+    return new Testbed({ cluster, nginx, interceptor, directory });
   }
 
-  private constructor(
-    { cluster, nginx, interceptor, directory }: Pick<Testbed, 'cluster' | 'nginx' | 'interceptor' | 'directory'>,
-    elections: readonly string[],
-  ) {
+  private constructor({
+    cluster,
+    nginx,
+    interceptor,
+    directory,
+  }: Pick<Testbed, 'cluster' | 'nginx' | 'interceptor' | 'directory'>) {
     this.cluster = cluster;
     this.nginx = nginx;
     this.interceptor = interceptor;
-    this.#elections = elections;
     this.directory = join(directory, 'workers');
     mkdirSync(this.directory);
-  }
-
-  /**
-   * Runs a scenario, and repeats it if it failed during an unplanned failover. A stalled machine can cause one, and a
-   * job that the previous leader may have handed out then correctly ends as `unknown` or gets another attempt.
-   */
-  async run(t: TestContext, scenario: () => Promise<void>, plannedFailovers = 0): Promise<void> {
-    for (let repetition = 0; ; repetition += 1) {
-      const before = this.#elections.length;
-      try {
-        return await scenario();
-      } catch (error) {
-        if (this.#elections.length <= before + plannedFailovers || repetition === REPETITIONS_MAX) throw error;
-        t.diagnostic(`repeated after an unplanned failover: ${(error as Error).message}`);
-      }
-    }
   }
 
   /** Returns a queue with a new worker name, so that concurrent tests do not affect each other. */

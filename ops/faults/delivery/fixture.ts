@@ -1,5 +1,6 @@
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
+import { LONG_ELECTION_TIMEOUT } from '../../../test/support/election-timeout.ts';
 import { type ChaosCluster, type ClusterOptions, openCluster } from '../cluster.ts';
 import type { ScenarioContext, ScenarioOutcome } from '../scenarios/scenario.ts';
 import { ClusterApi } from './api.ts';
@@ -13,12 +14,15 @@ export interface DeliveryFixture {
   countElections(): number;
 }
 
+/** For scenarios that an unplanned election would fail, because it may cost as much as a crash. */
+export const STABLE_LEADER = { flags: ['--election-timeout', LONG_ELECTION_TIMEOUT] };
+
 /** Runs a case on three new voters. A node that exits by itself is a violation. */
-export async function withCluster<Outcome extends ScenarioOutcome>(
+export async function withCluster(
   context: ScenarioContext,
   shape: Partial<Pick<ClusterOptions, 'workers' | 'flags'>>,
-  run: (fixture: DeliveryFixture) => Promise<Outcome>,
-): Promise<Outcome> {
+  run: (fixture: DeliveryFixture) => Promise<ScenarioOutcome>,
+): Promise<ScenarioOutcome> {
   await using cleanup = new AsyncDisposableStack();
   const directory = mkdtempSync(join(context.directory, 'cluster-'));
   let elections = 0;

@@ -4,7 +4,7 @@ import { cleanEnvironment } from '../../checks/clean-environment.ts';
 import { waitFor } from '../../checks/workers/wait-for.ts';
 import { WorkerProcess } from '../../checks/workers/worker-process.ts';
 import { type Delivery, findAnomalies, formatAnomalyCounts, listExamples } from '../delivery/checker.ts';
-import { type DeliveryFixture, withCluster } from '../delivery/fixture.ts';
+import { type DeliveryFixture, STABLE_LEADER, withCluster } from '../delivery/fixture.ts';
 import { connectShop, type ShopVersion } from '../deploy/shop.ts';
 import { sleep } from '../wait.ts';
 import type { Scenario, ScenarioContext, ScenarioOutcome } from './scenario.ts';
@@ -20,7 +20,7 @@ export const deployScenario: Scenario = {
   name: 'deploy',
   goal: 'rolling deploys and rollbacks of workers, with a new job type and payload: no job fails, runs twice or is charged an attempt',
   roundsDefault: 5,
-  run: (context) => withCluster(context, {}, (fixture) => runDeploys(context, fixture)),
+  run: (context) => withCluster(context, STABLE_LEADER, (fixture) => runDeploys(context, fixture)),
 };
 
 /**

@@ -1,5 +1,5 @@
 import { findAnomalies, formatAnomalyCounts, listExamples } from '../delivery/checker.ts';
-import { AT_MOST_ONCE, defineTasks, dueAt, withCluster } from '../delivery/fixture.ts';
+import { AT_MOST_ONCE, defineTasks, dueAt, STABLE_LEADER, withCluster } from '../delivery/fixture.ts';
 import { findWorstLateness, startTarget } from '../delivery/target.ts';
 import { sleep } from '../wait.ts';
 import type { Scenario } from './scenario.ts';
@@ -12,7 +12,7 @@ export const followerKillScenario: Scenario = {
   name: 'follower-kill',
   goal: `a follower is killed: every at_most_once run succeeds, worst lateness < ${WORST_MS_MAX} ms`,
   run: (context) =>
-    withCluster(context, {}, async ({ api, cleanup }) => {
+    withCluster(context, STABLE_LEADER, async ({ api, cleanup }) => {
       const { url, requests } = await startTarget(cleanup, 200);
       const startMs = Date.now() + 1_000;
       const taskIds = await api.createTasks(

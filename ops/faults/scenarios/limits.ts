@@ -1,5 +1,5 @@
 import { checkLimit, findAnomalies, findPeakRate, formatAnomalyCounts, listExamples } from '../delivery/checker.ts';
-import { defineTasks, dueAt, withCluster } from '../delivery/fixture.ts';
+import { defineTasks, dueAt, STABLE_LEADER, withCluster } from '../delivery/fixture.ts';
 import { startTarget } from '../delivery/target.ts';
 import type { Scenario } from './scenario.ts';
 
@@ -12,7 +12,7 @@ export const limitsScenario: Scenario = {
   name: 'limits',
   goal: `no fault: a burst gets exactly its target's concurrency, and a slow target at least ${REACHED_RATE_MIN} of ${RATE_PER_SECOND} requests a second`,
   run: (context) =>
-    withCluster(context, {}, async ({ api, cleanup }) => {
+    withCluster(context, STABLE_LEADER, async ({ api, cleanup }) => {
       const [busy, slow] = [await startTarget(cleanup, 500), await startTarget(cleanup, 4_000)];
       await api.operate('set-target', { url: busy.url, concurrency: CONCURRENCY });
       await api.operate('set-limit', { name: 'paced', rate: `${RATE_PER_SECOND}/s` });

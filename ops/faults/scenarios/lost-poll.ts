@@ -4,7 +4,14 @@ import type { Command } from '../../checks/workers/testbed.ts';
 import { waitFor } from '../../checks/workers/wait-for.ts';
 import { portOf } from '../../scripts/ports.ts';
 import { findAnomalies, formatAnomalyCounts, listExamples } from '../delivery/checker.ts';
-import { AT_MOST_ONCE, type DeliveryFixture, defineTasks, runCases, withCluster } from '../delivery/fixture.ts';
+import {
+  AT_MOST_ONCE,
+  type DeliveryFixture,
+  defineTasks,
+  runCases,
+  STABLE_LEADER,
+  withCluster,
+} from '../delivery/fixture.ts';
 import { findWorkerCommands, startWorker } from '../delivery/workers.ts';
 import type { NodeProcess } from '../node-process.ts';
 import type { Scenario, ScenarioOutcome } from './scenario.ts';
@@ -17,7 +24,7 @@ export const lostPollScenario: Scenario = {
   goal: `the leader is killed while a poll's response is on the wire: every job runs once, within ${FINISH_MS_MAX} ms`,
   run: async (context) =>
     runCases(await findWorkerCommands(context), (command) =>
-      withCluster(context, {}, (fixture) => losePoll(fixture, command)),
+      withCluster(context, STABLE_LEADER, (fixture) => losePoll(fixture, command)),
     ),
 };
 

@@ -4,7 +4,7 @@ import { waitFor } from '../../checks/workers/wait-for.ts';
 import type { Machine } from '../cluster.ts';
 import { Backlog, type Queue } from '../delivery/backlog.ts';
 import { checkLimit, findPeakRate, formatAnomalyCounts, listExamples } from '../delivery/checker.ts';
-import { AT_MOST_ONCE, type DeliveryFixture, withCluster } from '../delivery/fixture.ts';
+import { AT_MOST_ONCE, type DeliveryFixture, STABLE_LEADER, withCluster } from '../delivery/fixture.ts';
 import { startTarget } from '../delivery/target.ts';
 import { findWorkerCommands, startWorker } from '../delivery/workers.ts';
 import type { Scenario, ScenarioContext, ScenarioOutcome } from './scenario.ts';
@@ -12,7 +12,6 @@ import type { Scenario, ScenarioContext, ScenarioOutcome } from './scenario.ts';
 const CONCURRENCY = 12;
 const RATE_PER_SECOND = 10;
 const PAUSE_MS_MAX = 1_500;
-const REPETITIONS_MAX = 3;
 const NO_HARM = 'nothing is repeated, lost, unknown or charged an attempt';
 
 type WorkerCommands = ReadonlyMap<string, Command>;
@@ -23,13 +22,7 @@ export const plannedScenario: Scenario = {
   roundsDefault: 20,
   async run(context) {
     const commands = await findWorkerCommands(context);
-    // A starved machine can cause an election of its own, which may cost as much as a crash.
-    for (let repetition = 0; ; repetition += 1) {
-      const outcome = await withCluster(context, {}, (fixture) => runPlannedOperations(context, fixture, commands));
-      if (outcome.broken.length === 0 || outcome.unplannedElections <= 0 || repetition === REPETITIONS_MAX)
-        return outcome;
-      context.log(`repeated after an unplanned election: ${outcome.figure}`);
-    }
+    return withCluster(context, STABLE_LEADER, (fixture) => runPlannedOperations(context, fixture, commands));
   },
 };
 
@@ -40,7 +33,7 @@ export const jobBacklogScenario: Scenario = {
   roundsDefault: 7,
   async run(context) {
     const commands = await findWorkerCommands(context);
-    return withCluster(context, {}, async (fixture) => {
+    return withCluster(context, STABLE_LEADER, async (fixture) => {
       const queues = await startJobQueues(fixture, commands, { depth: 1_000, fieldsOf: () => ({}) });
       const backlog = new Backlog(fixture.cleanup, fixture.api, queues);
       const operator = new Operator(context, fixture, backlog);
@@ -55,7 +48,7 @@ async function runPlannedOperations(
   context: ScenarioContext,
   fixture: DeliveryFixture,
   commands: WorkerCommands,
-): Promise<ScenarioOutcome & { readonly unplannedElections: number }> {
+): Promise<ScenarioOutcome> {
   const { api, cluster, cleanup } = fixture;
   const [busy, paced] = [await startTarget(cleanup, 150), await startTarget(cleanup, 50)];
   await api.operate('set-target', { url: busy.url, concurrency: CONCURRENCY });
@@ -77,7 +70,6 @@ async function runPlannedOperations(
   const peakRate = findPeakRate(paced.requests);
   const unplannedElections = fixture.countElections() - operator.plannedElections;
   return {
-    unplannedElections,
     figure: `${context.rounds} operations, ${operator.plannedElections} planned and ${unplannedElections} other elections; ${figure}; at most ${busy.peakConcurrency} of ${CONCURRENCY} at once, and ${peakRate} of ${RATE_PER_SECOND} a second`,
     met,
     broken: [
