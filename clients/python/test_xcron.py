@@ -1,4 +1,4 @@
-"""Tests xcron.py against the node at XCRON_URL, whose secret `test` is in XCRON_SECRET. `npm test` runs this file."""
+"""Tests xcron.py against the node at XCRON_URL, whose secret `test` is in XCRON_SECRET. `npm run test:full` runs this file."""
 
 from __future__ import annotations
 

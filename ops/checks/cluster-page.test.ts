@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { type Browser, errors } from 'playwright-core';
-import { createTask, readJson } from '../../test/e2e/client.ts';
+import { createTask, sendJson } from '../../test/e2e/client.ts';
 import { type NatsCluster, openNatsCluster } from '../../test/e2e/nats-cluster.ts';
 import { until } from '../../test/e2e/node-process.ts';
 import { openSink, type Sink } from '../../test/e2e/sink.ts';
@@ -107,7 +107,7 @@ test('the dashboard pauses a single task, and pauses and resumes all scheduling'
   await dialog.getByRole('button', { name: 'Close' }).click();
   await page.getByText('All scheduling is paused', { exact: true }).waitFor();
   // Waits until the task would have been due.
-  const { value } = await readJson<{ readonly next_at: string }>(`${url}/v1/tasks/${other.taskId}`);
+  const value = await sendJson<{ readonly next_at: string }>('GET', `${url}/v1/tasks/${other.taskId}`);
   await until(
     () => Date.now() > Date.parse(value.next_at) + 500,
     () => `${value.next_at} does not come`,

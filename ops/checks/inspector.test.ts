@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import type { Browser, Locator, Page } from 'playwright-core';
-import { createTask, readJson } from '../../test/e2e/client.ts';
+import { createTask, readJson, sendJson } from '../../test/e2e/client.ts';
 import { type NatsCluster, openNatsCluster } from '../../test/e2e/nats-cluster.ts';
 import { startNodeProcess, until } from '../../test/e2e/node-process.ts';
 import { openSink, type Sink } from '../../test/e2e/sink.ts';
@@ -51,7 +51,7 @@ describe('the inspector', () => {
 
   const open = (t: TestContext, hash: string) =>
     openPage(t, browser, `${url}/debug${hash}`, { viewport: { width: 1440, height: 900 } });
-  const post = async (path: string): Promise<void> => assert.ok((await fetch(url + path, { method: 'POST' })).ok);
+  const post = (path: string) => sendJson('POST', url + path);
 
   before(async () => {
     browser = await openBrowser();
@@ -226,12 +226,8 @@ test('a namespace token inspects only its own tasks and targets, and a lost node
     await node.kill('SIGKILL');
     removeOwn(folder);
   });
-  const post = async (path: string, body: object) => {
-    const headers = { authorization: `Bearer ${rootToken}`, 'content-type': 'application/json' };
-    const response = await fetch(node.url + path, { method: 'POST', headers, body: JSON.stringify(body) });
-    assert.equal(response.status, 201);
-    return (await response.json()) as { readonly id: string; readonly token: string };
-  };
+  const post = (path: string, body: object) =>
+    sendJson('POST', node.url + path, body, { authorization: `Bearer ${rootToken}` });
   const callback = { url: `http://127.0.0.1:${await reservePort()}/hook` };
   await post('/v1/namespaces/mail/tasks', { name: 'Newsletter', schedule: '@every 1s', callback });
   const other = await post('/v1/tasks', { name: 'Payroll', schedule: YEARLY, callback });

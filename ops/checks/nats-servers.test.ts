@@ -3,7 +3,7 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { createTask, readJson, YEARLY_TASK } from '../../test/e2e/client.ts';
+import { createTask, readJson, tryCreateTask, YEARLY_TASK } from '../../test/e2e/client.ts';
 import { type NatsCluster, openNatsCluster } from '../../test/e2e/nats-cluster.ts';
 import { type NodeProcess, until } from '../../test/e2e/node-process.ts';
 import { startNatsServer } from '../scripts/nats-server.ts';
@@ -59,8 +59,7 @@ test('a NATS payload limit of 64 KiB works; 8 KiB causes a warning and prevents 
     const body = { text: 'x'.repeat(100_000) };
     for (const node of cluster.nodes.values()) {
       const large = await createTask(node.url, { ...YEARLY_TASK, callback: { ...YEARLY_TASK.callback, body } });
-      const small = await createTask(node.url, YEARLY_TASK);
-      assert.deepEqual([large.status, small.status], [201, 201]);
+      await createTask(node.url, YEARLY_TASK);
       for (const { url } of cluster.nodes.values()) {
         assert.equal((await readJson(`${url}/v1/tasks/${large.taskId}`)).status, 200);
       }
@@ -140,13 +139,13 @@ test('a node without NATS publish permission is not ready and refuses writes unt
       const EXPECTED_REASON =
         /^no leader has responded to this node for \d+ s, although it receives messages from n\d: .* does not let this node publish/;
       await waitForReadiness([mute], ({ ready, reason }) => !ready && EXPECTED_REASON.test(reason ?? ''));
-      assert.equal((await createTask(mute.url, YEARLY_TASK)).status, 503);
+      assert.equal((await tryCreateTask(mute.url, YEARLY_TASK)).status, 503);
       const others = nodes.filter((node) => node !== mute);
       await waitForReadiness(others, ({ ready }) => ready);
       permissions(null);
       process.kill(server.pid, 'SIGHUP');
       await waitForReadiness([mute], ({ ready }) => ready);
-      assert.equal((await createTask(mute.url, YEARLY_TASK)).status, 201);
+      await createTask(mute.url, YEARLY_TASK);
     }
   } finally {
     await cluster.close();
@@ -165,7 +164,7 @@ function startWriteLoad(cluster: NatsCluster): { readonly written: () => number;
       // 503 means that nothing was written, so the request can be retried.
       for (
         let attempt = turn;
-        (await createTask(nodes[attempt % nodes.length]?.url ?? '', YEARLY_TASK)).status !== 201;
+        (await tryCreateTask(nodes[attempt % nodes.length]?.url ?? '', YEARLY_TASK)).status !== 201;
         attempt += 1
       );
       longestMs = Math.max(longestMs, performance.now() - startedAtMs);

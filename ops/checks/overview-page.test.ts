@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { after, before, type TestContext, test } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
 import { connect, defineJob } from '../../src/client/client.ts';
+import { sendJson } from '../../test/e2e/client.ts';
 import { type NodeProcess, startNodeProcess, until } from '../../test/e2e/node-process.ts';
 import { openSink, type Sink } from '../../test/e2e/sink.ts';
 import { assertAccessible } from '../../test/ui/accessibility.ts';
@@ -22,15 +23,8 @@ let browser: Browser;
 let node: NodeProcess;
 let sink: Sink;
 
-async function request<T = { readonly id: string; readonly token: string }>(path: string, body?: object): Promise<T> {
-  const response = await fetch(`${node.url}/v1/${path}`, {
-    headers: { authorization: `Bearer ${TOKEN}`, 'content-type': 'application/json' },
-    ...(body === undefined ? {} : { method: 'POST', body: JSON.stringify(body) }),
-  });
-  const text = await response.text();
-  assert.ok(response.ok, text);
-  return JSON.parse(text) as T;
-}
+const request = <T>(path: string, body?: object): Promise<T> =>
+  sendJson(body === undefined ? 'GET' : 'POST', `${node.url}/v1/${path}`, body, { authorization: `Bearer ${TOKEN}` });
 
 async function runOnce(name: string, path: string, fields: object = {}, tasks = 'tasks'): Promise<void> {
   const { id } = await request(tasks, { name, schedule: YEARLY, callback: { url: sink.url + path }, ...fields });

@@ -165,11 +165,10 @@ describe('the npm package', () => {
         'the package includes the built dashboard',
       );
       const dueAt = new Date(Date.now() + 1_000).toISOString();
-      const { status, taskId } = await createTask(url, {
+      const { taskId } = await createTask(url, {
         schedule: dueAt,
         callback: { url: `${sink.url}/`, body: [1.0] },
       });
-      assert.equal(status, 201);
       await until(() => sink.taskIds.has(taskId), node.output);
       node.process.kill('SIGTERM');
       assert.equal(await node.ended, 0, node.output());

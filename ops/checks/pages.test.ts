@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
 import { MISFIRE_AFTER_MS } from '../../src/tasks/limits.ts';
-import { createTask, YEARLY_TASK } from '../../test/e2e/client.ts';
+import { createTask, sendJson, YEARLY_TASK } from '../../test/e2e/client.ts';
 import { type NatsCluster, openNatsCluster } from '../../test/e2e/nats-cluster.ts';
 import { type NodeProcess, startNodeProcess, until } from '../../test/e2e/node-process.ts';
 import { openSink, type Sink } from '../../test/e2e/sink.ts';
@@ -139,11 +139,7 @@ describe('the dashboard, full checks', () => {
     await page.goBack();
     await page.getByText('Your draft was restored').waitFor();
     assert.equal(await page.getByLabel('Name', { exact: true }).inputValue(), 'mine');
-    await fetch(`${node.url}/v1/tasks/${id}`, {
-      method: 'PATCH',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ schedule: '@daily', tags: ['new'] }),
-    });
+    await sendJson('PATCH', `${node.url}/v1/tasks/${id}`, { schedule: '@daily', tags: ['new'] });
     const save = page.getByRole('button', { name: 'Save the changes' });
     await save.click();
     await page.getByText('Another user has changed this task').waitFor();
@@ -162,8 +158,7 @@ describe('the dashboard, full checks', () => {
   test('the run page shows the run’s own body and can retry the run', async (t) => {
     const callback = { url: `${sink.url}/bad`, body: 'usual' };
     const { taskId: id } = await createTask(node.url, { ...YEARLY_TASK, callback, retry: { attempts: 1 } });
-    const headers = { 'content-type': 'application/json' };
-    await fetch(`${node.url}/v1/tasks/${id}/run`, { method: 'POST', headers, body: '{"body": {"only": "once"}}' });
+    await sendJson('POST', `${node.url}/v1/tasks/${id}/run`, { body: { only: 'once' } });
     const { page, pageErrors } = await openPage(t, browser, `${node.url}/#/tasks/${id}`);
     await page.getByRole('link', { name: 'Run 1', exact: true }).click();
     await page.getByRole('heading', { name: `Run 1 of ${id}` }).waitFor();

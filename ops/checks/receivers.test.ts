@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import type { Execution } from '../../src/client/types.ts';
-import { createTask, readJson } from '../../test/e2e/client.ts';
+import { createTask, sendJson } from '../../test/e2e/client.ts';
 import { captureChildOutput, startNodeProcess, until } from '../../test/e2e/node-process.ts';
 import { removeOwn } from '../scripts/remove-own.mjs';
 import { hasGo } from './go.ts';
@@ -122,7 +122,7 @@ async function startLongJob(t: TestContext) {
   const { taskId } = await createTask(node.url, { schedule, callback: { url }, completion: 'report' });
   const runs = async () => {
     const path = `${node.url}/v1/tasks/${taskId}/executions`;
-    return (await readJson<{ readonly items: readonly Execution[] }>(path)).value.items;
+    return (await sendJson<{ readonly items: readonly Execution[] }>('GET', path)).items;
   };
   return { runs, output, child };
 }
@@ -206,7 +206,7 @@ describe('the connected worker examples', () => {
     const callback = { url: 'xcron://billing/long', body: {} };
     const { taskId } = await createTask(node.url, { schedule: new Date().toISOString(), timeout: '5s', callback });
     const path = `${node.url}/v1/tasks/${taskId}/executions`;
-    const run = async () => (await readJson<{ readonly items: readonly Execution[] }>(path)).value.items[0];
+    const run = async () => (await sendJson<{ readonly items: readonly Execution[] }>('GET', path)).items[0];
     await until(async () => (await run())?.ended_at != null, output);
     const { state, attempts } = (await run()) ?? assert.fail();
     assert.deepEqual([state, attempts.length], ['succeeded', 1], output());

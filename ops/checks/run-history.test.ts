@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import type { Browser } from 'playwright-core';
-import { createTask, readJson } from '../../test/e2e/client.ts';
+import { createTask, readJson, sendJson } from '../../test/e2e/client.ts';
 import { type NatsCluster, openNatsCluster } from '../../test/e2e/nats-cluster.ts';
 import { until } from '../../test/e2e/node-process.ts';
 import { openSink, type Sink } from '../../test/e2e/sink.ts';
@@ -21,11 +21,7 @@ describe('the history of tasks and runs', () => {
   const urlOf = (path = ''): string => cluster.node('n1').url + path;
   const open = (t: TestContext, actor: string, colorScheme: 'light' | 'dark' = 'light') =>
     openPage(t, browser, urlOf(`/debug#actor=${actor}`), { viewport: { width: 1440, height: 900 }, colorScheme });
-  async function post(path: string, body = {}): Promise<void> {
-    const headers = { 'content-type': 'application/json' };
-    const response = await fetch(urlOf(path), { method: 'POST', headers, body: JSON.stringify(body) });
-    assert.ok(response.ok, await response.text());
-  }
+  const post = (path: string, body = {}) => sendJson('POST', urlOf(path), body);
 
   before(async () => {
     browser = await openBrowser();

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import type { Page } from 'playwright-core';
 import { machines } from '../../machines/all.ts';
 import { formatActorLink, MACHINES_BY_KIND } from '../../src/ui/inspector/actor-link.ts';
-import { createTask, readJson } from '../../test/e2e/client.ts';
+import { createTask, readJson, sendJson } from '../../test/e2e/client.ts';
 import { startNodeProcess, until } from '../../test/e2e/node-process.ts';
 import { openSink } from '../../test/e2e/sink.ts';
 import { assertAccessible } from '../../test/ui/accessibility.ts';
@@ -41,7 +41,7 @@ test('statecharts at 1440 × 900', async (t) => {
     removeOwn(folder);
   });
   const { taskId } = await createTask(node.url, { schedule: '0 0 1 1 *', callback: { url: sink.url } });
-  await fetch(`${node.url}/v1/tasks/${taskId}/run`, { method: 'POST' });
+  await sendJson('POST', `${node.url}/v1/tasks/${taskId}/run`);
   const readRun = () => readJson<{ state: string }>(`${node.url}/v1/tasks/${taskId}/executions/1`);
   await until(
     async () => (await readRun()).value.state === 'succeeded',

@@ -65,8 +65,7 @@ const nodes = await Promise.all(
 const node = nodes[0] as NodeProcess;
 
 const create = async (name: string, schedule: string, path = '/ok', more: object = {}): Promise<string> => {
-  const { status, taskId } = await createTask(node.url, { name, schedule, callback: { url: origin + path }, ...more });
-  if (status !== 201) throw new Error(`"${name}" returned ${status}`);
+  const { taskId } = await createTask(node.url, { name, schedule, callback: { url: origin + path }, ...more });
   return taskId;
 };
 const request = async (method: string, path: string, body?: string): Promise<void> => {

@@ -1,3 +1,5 @@
+// @needs nats-server
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { NATS_SERVER, programOf } from './system-tools.ts';

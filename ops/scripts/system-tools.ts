@@ -57,7 +57,7 @@ export const OPENSSL: SystemTool = {
   neededFor: 'the certificate of the load balancer',
 };
 
-/** All programs that the tests need. If a test needs another one, add it here. */
+/** The programs that the full tier needs, beyond standard ones such as bash and tar. */
 export const SYSTEM_TOOLS: readonly SystemTool[] = [
   {
     command: 'strace',
@@ -70,6 +70,18 @@ export const SYSTEM_TOOLS: readonly SystemTool[] = [
     debianPackage: 'util-linux',
     installHint: 'it exists for Linux only: run the tests in a Linux container',
     neededFor: 'a file that another program has locked',
+  },
+  {
+    command: 'prlimit',
+    debianPackage: 'util-linux',
+    installHint: 'it exists for Linux only: run the tests in a Linux container',
+    neededFor: 'a full disk',
+  },
+  {
+    command: 'curl',
+    debianPackage: 'curl',
+    installHint: 'install it ("brew install curl")',
+    neededFor: 'the commands in the README',
   },
   {
     command: 'python3',

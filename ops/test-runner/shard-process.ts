@@ -3,7 +3,6 @@ import { appendFileSync } from 'node:fs';
 import { performance } from 'node:perf_hooks';
 import { after, before, describe } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { lowerPriority } from '../scripts/priority.ts';
 import { formatDuration } from './durations.ts';
 import type { Shard } from './shards.ts';
 
@@ -13,8 +12,7 @@ const TEST_FILE_MS_MAX = 3_000_000;
 const EXIT_GRACE_MS = 20_000;
 
 /** Declares each file as a suite, so that its hooks apply only to its own tests. Appends its duration to a file. */
-export function runShard({ lane, files }: Shard, durationsPath: string): void {
-  if (lane === 'computes') lowerPriority(process.pid);
+export function runShard(files: Shard, durationsPath: string): void {
   let hasFinished = false;
   after(() => {
     hasFinished = true;
@@ -32,27 +30,21 @@ export function runShard({ lane, files }: Shard, durationsPath: string): void {
 }
 
 function recordDuration(file: string, path: string): void {
-  let cpu = process.cpuUsage();
-  let loop = performance.eventLoopUtilization();
+  let startedAtMs = 0;
   before(() => {
-    cpu = process.cpuUsage();
-    loop = performance.eventLoopUtilization();
+    startedAtMs = performance.now();
   });
-  after(() => {
-    const { user, system } = process.cpuUsage(cpu);
-    const { idle } = performance.eventLoopUtilization(loop);
-    appendFileSync(path, formatDuration(file, { busySeconds: (user + system) / 1e6, waitingSeconds: idle / 1e3 }));
-  });
+  after(() => appendFileSync(path, formatDuration(file, (performance.now() - startedAtMs) / 1_000)));
 }
 
 /**
- * Exits the process if it keeps running after its tests, and prints the leaked handles. Node's test runner would
+ * Fails the process if it keeps running after its tests, and prints the leaked handles. Node's test runner would
  * otherwise wait for as long as any handle is open, even one from a test that timed out.
  */
 function exitOnLeakedHandles(): void {
   setTimeout(() => {
     const leaked = process.getActiveResourcesInfo().join(', ');
     process.stderr.write(`the tests of this process have ended, but it is kept alive by: ${leaked}\n`);
-    process.exit();
+    process.exit(1);
   }, EXIT_GRACE_MS).unref();
 }

@@ -1,40 +1,24 @@
 import type { Durations } from './durations.ts';
 
 /** Test files that share a process, because loading the modules costs each process seconds of CPU time. */
-export interface Shard {
-  /**
-   * Files that only compute run at a low priority. They use the time that the others spend waiting, and do not delay
-   * the timers of real nodes.
-   */
-  readonly lane: Lane;
-  readonly files: readonly string[];
-}
+export type Shard = readonly string[];
 
-export type Lane = 'waits' | 'computes';
-
-/** The number of processes in each lane, which all run at once. Chosen for two cores. */
-const PROCESSES: Readonly<Record<Lane, number>> = { waits: 4, computes: 3 };
-/** A file that waits for less than this share of its duration only computes. */
-const WAITING_SHARE_MAX = 0.02;
+/** Each process needs up to a gigabyte, and more of them would mostly load the same modules. */
+const PROCESSES_MAX = 6;
 /** The assumed duration of a file that is too new or too quick to be recorded. */
-const UNRECORDED = { busySeconds: 0.1, waitingSeconds: 0.1 };
+const UNRECORDED_SECONDS = 0.2;
 
-/** Gives each file, longest first, to the process of its lane that has the least work so far. */
-export function planShards(files: readonly string[], durations: Durations): readonly Shard[] {
-  const shards = (['waits', 'computes'] as const).flatMap((lane) =>
-    Array.from({ length: PROCESSES[lane] }, () => ({ lane, seconds: 0, files: [] as string[] })),
-  );
-  const estimates = files.map((file) => {
-    const { busySeconds, waitingSeconds } = durations.get(file) ?? UNRECORDED;
-    const seconds = busySeconds + waitingSeconds;
-    return { file, seconds, lane: waitingSeconds < seconds * WAITING_SHARE_MAX ? 'computes' : 'waits' };
-  });
-  for (const { file, seconds, lane } of estimates.sort((a, b) => b.seconds - a.seconds)) {
-    const shard = shards
-      .filter((one) => one.lane === lane)
-      .reduce((least, one) => (one.seconds < least.seconds ? one : least));
-    shard.seconds += seconds;
+/** One extra process uses the time in which the others wait. More would starve the nodes that the tests start. */
+export const countProcesses = (cores: number): number => Math.min(cores + 1, PROCESSES_MAX);
+
+/** Gives each file, longest first, to the process that has the least work so far. */
+export function planShards(files: readonly string[], durations: Durations, processes: number): readonly Shard[] {
+  const shards = Array.from({ length: processes }, () => ({ seconds: 0, files: [] as string[] }));
+  const secondsOf = (file: string): number => durations.get(file) ?? UNRECORDED_SECONDS;
+  for (const file of files.toSorted((a, b) => secondsOf(b) - secondsOf(a))) {
+    const shard = shards.reduce((least, one) => (one.seconds < least.seconds ? one : least));
+    shard.seconds += secondsOf(file);
     shard.files.push(file);
   }
-  return shards.filter((shard) => shard.files.length > 0).map(({ lane, files: own }) => ({ lane, files: own }));
+  return shards.map((shard) => shard.files.sort()).filter((shard) => shard.length > 0);
 }

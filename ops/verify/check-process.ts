@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { lowerPriority } from '../scripts/priority.ts';
+import { constants, getPriority, setPriority } from 'node:os';
 import type { Check } from './checks.ts';
 
 export interface CheckResult {
@@ -24,4 +24,10 @@ export function runCheckProcess(check: Check, seed: number, signal: AbortSignal)
     child.once('error', (error) => resolve({ hasPassed: false, output: `${error.message}\n` }));
     child.once('close', (code) => resolve({ hasPassed: code === 0, output: Buffer.concat(chunks).toString('utf8') }));
   });
+}
+
+/** Lets a process, and those that it starts, use mainly the CPU time that others leave. */
+function lowerPriority(pid: number): void {
+  // Only root may raise a priority that is already lower.
+  setPriority(pid, Math.max(getPriority(pid), constants.priority.PRIORITY_BELOW_NORMAL));
 }

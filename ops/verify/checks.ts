@@ -6,9 +6,9 @@ import { GO, NGINX, OPENSSL, type SystemTool } from '../scripts/system-tools.ts'
 
 /**
  * - `static`: reads the code. These checks run first, and nothing else runs if one fails.
- * - `alone`: fills the machine by itself.
+ * - `alone`: starts as many nodes as the machine can run, so it precedes the checks that wait.
  * - `waits`: runs real nodes, and spends much of its time waiting for them.
- * - `computes`: uses no real time, so it runs at a low priority beside the checks that wait.
+ * - `computes`: uses no real time, so it runs at a low priority beside the other two lanes.
  */
 export type Lane = 'static' | 'alone' | 'waits' | 'computes';
 
@@ -19,7 +19,7 @@ export interface Check {
   readonly command: readonly [string, ...string[]];
   /** A directory that the check rewrites. Checks with the same one never run at the same time. */
   readonly lock?: string;
-  /** Programs beyond those of `npm test`. They are installed in advance, because apt allows only one installation. */
+  /** Programs beyond those of the full tier. They are installed in advance, because apt allows only one installation. */
   readonly needs?: readonly SystemTool[];
 }
 
@@ -64,6 +64,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     { name: 'repository-rules', lane: 'static', command: lintTests('rules', 'documentation') },
 
     { name: 'tests', lane: 'alone', command: testRunner('tests') },
+    { name: 'full-tests', lane: 'alone', command: testRunner('full-tests', '--full-only') },
 
     { name: 'released', lane: 'waits', command: opsTests('released') },
     { name: 'workers', lane: 'waits', command: opsTests('workers'), needs: [GO, NGINX, OPENSSL] },

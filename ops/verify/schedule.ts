@@ -23,8 +23,7 @@ export async function runChecks(
     );
   if (!(await runLane('static'))) return;
   if (checks.every(({ lane }) => lane === 'static') || !(await prepare())) return;
-  await runLane('alone');
-  await Promise.all([runLane('waits'), runLane('computes')]);
+  await Promise.all([runLane('alone').then(() => runLane('waits')), runLane('computes')]);
 }
 
 async function runConcurrently(checks: readonly Check[], slots: number, run: RunCheck): Promise<boolean> {

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { startNode } from '../../src/embedded/embedded.ts';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import { runCliInProcess } from '../cli/cli-harness.ts';
-import { readJson } from './client.ts';
+import { readJson, sendJson } from './client.ts';
 
 /** Imports a realistic crontab into a real node through the CLI. */
 const crontab = fileURLToPath(new URL('../fixtures/crontab-real.txt', import.meta.url));
@@ -31,7 +31,7 @@ for (const { timezone, from, next } of expected.tables) {
       assert.match(out + err, /@reboot/);
       assert.match(out + err, /@reboot is not supported/);
 
-      const { value } = await readJson<{ items: ListedTask[] }>(`${node.url}/v1/tasks?limit=100`);
+      const value = await sendJson<{ items: ListedTask[] }>('GET', `${node.url}/v1/tasks?limit=100`);
       const lines = readFileSync(crontab, 'utf8')
         .split('\n')
         .filter((line) => line !== '' && !line.startsWith('@reboot'));

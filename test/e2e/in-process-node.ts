@@ -1,4 +1,6 @@
 import { type NodeOptions, startNode } from '../../src/embedded/embedded.ts';
+import { LONG_ELECTION_TIMEOUT } from '../support/election-timeout.ts';
+import { trackNodeLog } from './node-logs.ts';
 
 /** A running node, either in its own process or in the test process. */
 export interface TestNode {
@@ -24,7 +26,7 @@ export async function serveInProcess(
   settings: Readonly<Record<string, string | number | boolean | readonly string[] | null>>,
 ): Promise<TestNode> {
   const given = Object.fromEntries(
-    Object.entries(settings).filter(([, value]) => value !== null),
+    Object.entries({ election_timeout: LONG_ELECTION_TIMEOUT, ...settings }).filter(([, value]) => value !== null),
   ) as NodeOptions['settings'];
   let output = '';
   const node = await startNode({
@@ -38,10 +40,12 @@ export async function serveInProcess(
       output += `${error.stack}\n`;
     },
   });
+  const untrack = trackNodeLog(node.url, () => output);
   return {
     url: node.url,
     output: () => output,
     async kill() {
+      untrack();
       await node.stop();
       return 0;
     },

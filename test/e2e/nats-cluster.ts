@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type NatsServer, startNatsServer } from '../../ops/scripts/nats-server.ts';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { LONG_ELECTION_TIMEOUT } from '../support/election-timeout.ts';
 import { readJson } from './client.ts';
 import { serveInProcess, type TestNode } from './in-process-node.ts';
 import { type NodeProcess, READY_MS_MAX, startNodeProcess, until } from './node-process.ts';
@@ -62,7 +63,7 @@ export const openNatsCluster = (
     const server = flags.includes('--nats-url') ? [] : ['--nats-url', location.natsUrl];
     return startNodeProcess(location.directory, {
       flags: ['--node-id', location.nodeId, '--cluster', 'demo', ...server, ...flags],
-      environment,
+      environment: { XCRON_ELECTION_TIMEOUT: LONG_ELECTION_TIMEOUT, ...environment },
       ...(until === undefined ? {} : { until }),
     });
   });

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { commandLine } from '../../src/cli/launch/build.mjs';
+import { trackNodeLog } from './node-logs.ts';
 
 /** A node in its own process, listening on a free port. */
 export interface NodeProcess {
@@ -51,8 +52,10 @@ export async function startNodeProcess(
   assert.ok(child.pid !== undefined);
   // A wrapper such as strace does not forward signals, so they are sent to the node process that it started.
   const pid = wrap.length === 0 ? child.pid : childOf(child.pid);
+  const url = matchOutput(/listens on (http:\S+)/) ?? '';
+  void ended.then(trackNodeLog(url, printed));
   return {
-    url: matchOutput(/listens on (http:\S+)/) ?? '',
+    url,
     pid,
     process: child,
     output: printed,

@@ -28,12 +28,12 @@ const start = (t: TestContext, files: Readonly<Record<string, string>>, args: re
   startIn(t, createProject(t, files), args);
 
 /** Runs `npm test` in a project. */
-function startIn(t: TestContext, root: string, args: readonly string[]): ChildProcess {
+function startIn(t: TestContext, root: string, args: readonly string[], environment = {}): ChildProcess {
   // With this variable set, the inner test runner would consider itself a test file of the outer one, and run nothing.
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
   const child = spawn(process.execPath, [join(ROOT, 'ops/test-runner/main.ts'), ...args], {
     cwd: root,
-    env,
+    env: { ...env, ...environment },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   t.after(() => child.kill('SIGKILL'));
@@ -53,20 +53,48 @@ async function waitForExit(child: ChildProcess): Promise<{ code: number; output:
 }
 
 describe('npm test', () => {
-  test('npm test exits with 0 and prints the runner’s summary last when all tests pass', async (t) => {
-    const { code, output } = await waitForExit(start(t, { 'a.test.ts': `${IMPORT_TEST}test('one', (): void => {});` }));
+  test('npm test exits with 0 and prints only the runner’s summary when all tests pass', async (t) => {
+    const { code, output } = await waitForExit(
+      start(t, { 'a.test.ts': `${IMPORT_TEST}test('one', (): void => console.log('noise'));` }),
+    );
     assert.equal(code, 0, output);
-    assert.match(output, /ℹ tests 1\n.*\nℹ pass 1\nℹ fail 0\n(?:ℹ .*\n)*ℹ duration_ms [\d.]+\n$/);
+    assert.match(output, /^ℹ tests 1\n.*\nℹ pass 1\nℹ fail 0\n(?:ℹ .*\n)*ℹ duration_ms [\d.]+\n$/);
   });
 
   test('npm test exits with 1 when a test fails', async (t) => {
     const files = {
       'a.test.ts': `${IMPORT_TEST}test('one', () => {});`,
-      'b.test.ts': `${IMPORT_TEST}test('two', () => { throw new Error('red'); });`,
+      'b.test.ts': `${IMPORT_TEST}test('two', () => { console.log('context'); throw new Error('red'); });`,
     };
     const { code, output } = await waitForExit(start(t, files));
     assert.equal(code, 1);
-    assert.match(output, /ℹ pass 1\nℹ fail 1\n/);
+    assert.match(output, /^context\n\n✖ two\n {2}test\/b\.test\.ts:2\n {2}Error: red\n +at .*ℹ pass 1\nℹ fail 1\n/s);
+  });
+
+  test('npm test leaves out the full tier and says so, unless a file is selected by its name', async (t) => {
+    const root = createProject(t, {
+      'a.test.ts': `${IMPORT_TEST}test('one', () => {});`,
+      'b.full.test.ts': `${IMPORT_TEST}test('two', () => {});\ntest('three', () => {});`,
+    });
+    const run = async (...args: string[]) => (await waitForExit(startIn(t, root, args))).output;
+    for (const args of [[], ['test/*']])
+      assert.match(await run(...args), /ℹ pass 1\n.*\nleft out 1 \*\.full\.test\.ts file .*test:full"\n$/s);
+    assert.match(await run('test/b.full.test.ts'), /ℹ pass 2\n/);
+    assert.match(await run('--full-only'), /ℹ pass 2\n/);
+    assert.match(await run('--full'), /ℹ pass 3\n/);
+  });
+
+  test('a selected file needs only the programs that it and its imports declare', async (t) => {
+    const root = createProject(t, {
+      'a.full.test.ts': `${IMPORT_TEST}test('one', () => {});`,
+      'b.full.test.ts': "import './tracing.ts';",
+      'tracing.ts': '// @needs strace\n',
+    });
+    const run = (file: string) => waitForExit(startIn(t, root, [file], { PATH: root }));
+    assert.equal((await run('test/a.full.test.ts')).code, 0);
+    const { code, output } = await run('test/b.full.test.ts');
+    assert.equal(code, 2);
+    assert.match(output, /the tests need strace \([^)]*\)\n/);
   });
 
   test('npm test selects tests by path pattern and by runner flags', async (t) => {
@@ -97,6 +125,8 @@ describe('npm test', () => {
       'c.test.ts': `${IMPORT_TEST}test('crash', () => process.kill(process.pid, 'SIGKILL'));`,
       'd.test.ts': `${IMPORT_TEST}test('exit', () => process.exit(0));`,
     });
+    // The passing file gets a process of its own, so that no crash can lose its result.
+    writeFileSync(join(root, 'test/durations.tsv'), '9\ttest/a.test.ts\n');
     const run = (...args: string[]) => waitForExit(startIn(t, root, args));
     assert.match((await run('--failed')).output, /needs an earlier run/);
     assert.equal((await run()).code, 1);
@@ -104,7 +134,7 @@ describe('npm test', () => {
       writeFileSync(join(root, 'test', `${name}.test.ts`), `${IMPORT_TEST}test('fixed', () => {});`);
     const { code, output } = await run('--failed');
     assert.equal(code, 0, output);
-    assert.deepEqual(output.match(/(?<=✔ test\/)\w/g), ['b', 'c', 'd']);
+    assert.match(output, /ℹ pass 3\n/);
     assert.deepEqual(await run('--failed'), { code: 0, output: 'xcron: no test file failed in the last run\n' });
     assert.match((await run('--failed', '--seed', '5')).output, /ℹ pass 4\n/, 'no file has passed with this seed');
   });
@@ -114,7 +144,7 @@ describe('npm test', () => {
       'a.test.ts': `${IMPORT_TEST}test('waits', () => new Promise((resolve) => setTimeout(resolve, 1_500)));`,
     });
     assert.equal((await waitForExit(startIn(t, root, ['--record']))).code, 0);
-    assert.match(readFileSync(join(root, 'test/durations.tsv'), 'utf8'), /^[\d.]+\t[\d.]+\ttest\/a\.test\.ts\n$/);
+    assert.match(readFileSync(join(root, 'test/durations.tsv'), 'utf8'), /^[\d.]+\ttest\/a\.test\.ts\n$/);
   });
 
   test('the seeds are fixed unless they are fresh, and --thorough runs only randomized tests, with more cases', async (t) => {
@@ -126,7 +156,8 @@ describe('npm test', () => {
           console.log(\`drew \${drawn.length}: \${drawn.slice(0, 50).join()}\`);
         });`,
     });
-    const run = async (...args: string[]) => (await waitForExit(startIn(t, root, args))).output;
+    const run = async (...args: string[]) =>
+      (await waitForExit(startIn(t, root, [...args, '--test-reporter=spec']))).output;
     const drawnIn = (output: string) => /drew .*/.exec(output)?.[0] ?? assert.fail(output);
     const fixed = drawnIn(await run());
     assert.match(fixed, /^drew 100: /);
@@ -149,7 +180,7 @@ describe('npm test', () => {
       process.stderr.write('hanging\\n');
       await new Promise((resolve) => setTimeout(resolve, 60_000));
     });`;
-    const child = start(t, { 'a.test.ts': hangs });
+    const child = start(t, { 'a.test.ts': hangs }, ['--test-reporter=spec']);
     const end = waitForExit(child); // The output only closes when the last process that writes to it has exited.
     await new Promise<void>((resolve) => {
       child.stdout?.on('data', (chunk: Buffer) => chunk.includes('hanging') && resolve());

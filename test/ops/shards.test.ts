@@ -2,24 +2,28 @@ import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { SYSTEM_TOOLS } from '../../ops/scripts/system-tools.ts';
 import { readDurations } from '../../ops/test-runner/durations.ts';
-import { planShards } from '../../ops/test-runner/shards.ts';
-import { ROOT } from '../lint/project-files.ts';
+import { countProcesses, planShards } from '../../ops/test-runner/shards.ts';
+import { findNeededTools, isCheck, isInFullTier } from '../../ops/test-runner/tiers.ts';
+import { listProjectFiles, ROOT } from '../lint/project-files.ts';
 
-test('every file is in one shard, and the shards of a lane are balanced by duration', () => {
-  const computing = { a: 9, b: 5, c: 4, d: 3, e: 3, f: 3 };
-  const durations = new Map(
-    Object.entries(computing).map(([file, busySeconds]) => [file, { busySeconds, waitingSeconds: 0 }]),
-  );
-  durations.set('waiting', { busySeconds: 5, waitingSeconds: 1 });
-  durations.set('deleted', { busySeconds: 50, waitingSeconds: 0 });
-  assert.deepEqual(planShards(['new', 'waiting', ...Object.keys(computing).reverse()], durations), [
-    { lane: 'waits', files: ['waiting'] },
-    { lane: 'waits', files: ['new'] },
-    { lane: 'computes', files: ['a'] },
-    { lane: 'computes', files: ['b', 'e'] },
-    { lane: 'computes', files: ['c', 'f', 'd'] },
+test('every file is in one shard, and two cores get three shards that are balanced by duration', () => {
+  const durations = new Map(Object.entries({ a: 9, b: 5, c: 4, d: 3, e: 3, f: 3, deleted: 50 }));
+  assert.deepEqual(planShards(['new', ...'fedcba'], durations, countProcesses(2)), [
+    ['a'],
+    ['b', 'e', 'new'],
+    ['c', 'd', 'f'],
   ]);
+});
+
+test('no file of `npm test` needs a system program, and every folder of tests has such a file', () => {
+  const files = listProjectFiles('test/').filter((path) => path.endsWith('.test.ts') && !isCheck(path));
+  const quick = files.filter((path) => !isInFullTier(path));
+  assert.deepEqual(findNeededTools(quick), []);
+  const foldersOf = (paths: readonly string[]) => new Set(paths.map((path) => path.split('/')[1]));
+  assert.deepEqual(foldersOf(quick), foldersOf(files));
+  assert.deepEqual(new Set(findNeededTools(files)), new Set(SYSTEM_TOOLS));
 });
 
 test('the recorded durations name existing files, so a moved file keeps its place in the balance', () => {

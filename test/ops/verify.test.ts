@@ -39,8 +39,8 @@ describe('the order of checks', () => {
       ['lint', []],
       ['types', ['lint']],
       ['tests', []],
-      ['pages', []],
-      ['sim', ['pages']],
+      ['sim', ['tests']],
+      ['pages', ['sim']],
     ]);
   });
 

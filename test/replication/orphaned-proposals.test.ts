@@ -4,9 +4,9 @@ import { NO_LEADER_WAIT_MS } from '../../src/replication/limits.ts';
 import { OrphanedProposals } from '../../src/replication/proposal-queue.ts';
 import type { ApplyResult } from '../../src/tasks/log/entry.ts';
 import { decodeCreatedTasks } from '../../src/tasks/log/entry-codec.ts';
-import { until } from '../e2e/node-process.ts';
-import { committedTaskIdOf, leaderOf, submitCreateTask, withCluster } from '../support/cluster-actions.ts';
+import { committedTaskIdOf, leaderOf, submitCreateTask } from '../support/cluster-actions.ts';
 import type { ClusterNode, MemoryCluster } from '../support/memory-cluster.ts';
+import { type VirtualTime, withSteppedCluster } from '../support/stepped-cluster.ts';
 
 const APPLIED: ApplyResult = { applied: true };
 const FAILED: ApplyResult = { applied: false, failed: { type: 'key-is-free', key: 'k' } };
@@ -80,44 +80,44 @@ const othersOf = (cluster: MemoryCluster, { nodeId }: ClusterNode): readonly Clu
 const countCreations = (node: ClusterNode): number =>
   node.entries().flatMap((text) => [...decodeCreatedTasks(text)]).length;
 
-const waitForNewLeader = (cluster: MemoryCluster, oldLeader: ClusterNode): Promise<void> =>
-  until(
+const waitForNewLeader = (cluster: MemoryCluster, time: VirtualTime, oldLeader: ClusterNode): Promise<void> =>
+  time.until(
     () => othersOf(cluster, oldLeader).some(({ node }) => node.status().role === 'leader'),
     () => 'no new leader',
   );
 
 test('a deposed leader acknowledges a replicated write once the next leader commits it, without a duplicate', () =>
-  withCluster(async (cluster) => {
+  withSteppedCluster(async (cluster, time) => {
     const oldLeader = leaderOf(cluster);
     // One-way partition: the old leader can send but not receive.
     for (const other of othersOf(cluster, oldLeader)) cluster.network.cut(other.self, oldLeader.self);
     const response = submitCreateTask(oldLeader, '0 0 1 1 *');
-    await until(
+    await time.until(
       () => othersOf(cluster, oldLeader).every((other) => countCreations(other) === 1),
       () => 'the followers do not have the entry',
     );
-    await waitForNewLeader(cluster, oldLeader);
+    await waitForNewLeader(cluster, time, oldLeader);
     cluster.network.heal();
     committedTaskIdOf(await response);
     for (const node of cluster.nodes()) assert.equal(countCreations(node), 1);
   }));
 
 test('a write that only the deposed leader had is retried with the next leader and applied once', () =>
-  withCluster(async (cluster) => {
+  withSteppedCluster(async (cluster, time) => {
     const oldLeader = leaderOf(cluster);
     for (const other of othersOf(cluster, oldLeader)) {
       cluster.network.cut(other.self, oldLeader.self);
       cluster.network.cut(oldLeader.self, other.self);
     }
     const response = submitCreateTask(oldLeader, '0 0 1 1 *');
-    await until(
+    await time.until(
       () => countCreations(oldLeader) === 1,
       () => 'the entry is not in the log',
     );
-    await waitForNewLeader(cluster, oldLeader);
+    await waitForNewLeader(cluster, time, oldLeader);
     cluster.network.heal();
     const taskId = committedTaskIdOf(await response);
-    await until(
+    await time.until(
       () => cluster.nodes().every((node) => countCreations(node) === 1),
       () => JSON.stringify(cluster.nodes().map(countCreations)),
     );

@@ -1,18 +1,8 @@
+// @needs strace
+
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { ensureSystemTools, localMachine, SYSTEM_TOOLS } from '../../ops/scripts/system-tools.ts';
-
-/**
- * Installs strace if necessary, and throws if that is impossible. Without a real power failure, only system calls
- * reveal a missing fsync, so these tests are never skipped.
- */
-export async function requireStrace(): Promise<void> {
-  const strace = SYSTEM_TOOLS.filter(({ command }) => command === 'strace');
-  const output: string[] = [];
-  const machine = { ...localMachine, print: (line: string) => output.push(line) };
-  if (!(await ensureSystemTools(strace, machine))) throw new Error(output.join('\n'));
-}
 
 const WRITER = fileURLToPath(new URL('./log-writer-process.ts', import.meta.url));
 

@@ -31,6 +31,7 @@ import {
   type MemorySnapshotDisk,
 } from '../sim/memory/memory-snapshot-store.ts';
 import { createMemoryNetwork, type MemoryNetwork } from '../transport/memory-network.ts';
+import { LONG_ELECTION_TIMEOUT_MS } from './election-timeout.ts';
 import { collectFailures } from './ignored-events.ts';
 
 /** The value of the secret `api`, the only one that the nodes have. */
@@ -91,6 +92,12 @@ export const LOOK_AHEAD_MS = 2_000;
 
 const clusterId = 'c1' as ClusterId;
 
+/**
+ * A node campaigns after (1 + draw) election timeouts. With this draw at its first tick, one node spares a new cluster
+ * the wait for a long timeout.
+ */
+const EARLY_ELECTION_DRAW = -0.99;
+
 /** Options for tests whose costs must be the same on every machine. */
 export interface DeterminismOptions {
   readonly random: () => number;
@@ -134,6 +141,7 @@ export function startMemoryCluster(
   latencyMs: (request: CallbackRequest) => number = () => 0,
 ): MemoryCluster {
   const network = createMemoryNetwork(deliver);
+  const isRealTime = clock.setTimer === systemClock.setTimer;
   const sent: SentCallback[] = [];
   const failures: Error[] = [];
   const members = names.map((name) => ({ nodeId: name as NodeId, instance: `i-${name}` as InstanceId }));
@@ -208,10 +216,12 @@ export function startMemoryCluster(
       sharedBy: () => node.sharing,
       targets: () => projection.entities.meta().targets,
     };
+    const firstDraws: number[] = [];
     const node: Node = new Node({
       identity: { clusterId, nodeId, instance, incarnation: disk.starts as Incarnation },
       configurations: readRaftConfigurations(log),
       wants: 'learner',
+      ...(isRealTime ? { electionTimeoutMs: LONG_ELECTION_TIMEOUT_MS } : {}),
       ...settingsOf?.(nodeId),
       lookAheadMs,
       ...(maxInFlight === undefined ? {} : { maxInFlight }),
@@ -234,7 +244,7 @@ export function startMemoryCluster(
       planner,
       secrets: CLUSTER_SECRETS,
       clock: killableClock,
-      random,
+      random: () => firstDraws.shift() ?? random(),
       httpUrl: null,
       events: collectFailures(failures),
       compact: async (bounds) => {
@@ -254,6 +264,7 @@ export function startMemoryCluster(
       },
       onClosed: () => {},
     });
+    if (isRealTime && isBootstrap && nodeId === names[0]) firstDraws.push(EARLY_ELECTION_DRAW);
     node.start();
     const one: ClusterNode = {
       nodeId,

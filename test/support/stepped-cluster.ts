@@ -8,6 +8,11 @@ const READY_MS_MAX = 20_000;
 const POLL_INTERVAL_MS = 10;
 const WORK_MS_MAX = 120_000;
 
+/** Uses callbacks, because the test runner's async hooks make each promise expensive. */
+function afterIterations(count: number, done: () => void): void {
+  setImmediate(count === 1 ? done : () => afterIterations(count - 1, done));
+}
+
 export interface SteppedClusterOptions extends MemberOptions {
   readonly featureLevel?: number;
 }
@@ -41,7 +46,7 @@ export function startSteppedCluster(
     for (let passed = 0; passed < ms; passed += STEP_MS) {
       time.pass(STEP_MS);
       // Four event loop iterations cover a message, its effects, the response, and the effects of the response.
-      for (let turn = 0; turn < 4; turn += 1) await new Promise((resolve) => setImmediate(resolve));
+      await new Promise<void>((resolve) => afterIterations(4, resolve));
     }
   }
   async function passUntil(condition: () => boolean, describeFailure: () => string): Promise<void> {

@@ -1,3 +1,5 @@
+// @needs chromium-headless-shell
+
 import type { TestContext } from 'node:test';
 import { type Browser, type BrowserContext, chromium, type Page } from 'playwright-core';
 import { CHROMIUM, programOf } from '../../ops/scripts/system-tools.ts';

@@ -96,7 +96,7 @@ export function openLogFile(
  * connection falls back to NORMAL when it first reads a file in WAL mode, unless the pragma was set before. Until that
  * first read, the pragma still returns 2. With version 13.2.0 it was `2` right after journal_mode = WAL, and `1` after
  * the first statement, and commits were not fsynced. So the value counts only after the file was read.
- * test/store/fsync.test.ts counts the real fsyncs with strace.
+ * test/store/fsync.full.test.ts counts the real fsyncs with strace.
  */
 export function assertDurable(database: Database.Database): void {
   database.prepare('SELECT count(*) FROM sqlite_schema').get();

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import type { ServerResponse } from 'node:http';
 import { test } from 'node:test';
+import { reservePort } from '../../../ops/scripts/ports.ts';
 import type { CallbackOutcome } from '../../../src/delivery/http/callback.ts';
 import { createSteppedClock } from '../../support/stepped-clock.ts';
 import { createCallbackRequest, createTestSender, sendAndWait, until } from './sender-fixture.ts';
@@ -16,9 +17,10 @@ function assertError(outcome: CallbackOutcome, error: string, sent: boolean): vo
 }
 
 test('a refused connection ends the attempt with connect_refused, marked as not sent', async (t) => {
-  const target = await startRawTarget(t, () => {});
-  // No server listens on this port at the other loopback address.
-  const outcome = await sendAndWait(createTestSender(t), createCallbackRequest(`http://127.0.0.2:${target.port}/`));
+  const outcome = await sendAndWait(
+    createTestSender(t),
+    createCallbackRequest(`http://127.0.0.1:${await reservePort()}/`),
+  );
   assertError(outcome, 'connect_refused', false);
 });
 

@@ -1,20 +1,17 @@
 import assert from 'node:assert/strict';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
-import { before, describe, test } from 'node:test';
-import { fileURLToPath } from 'node:url';
+import { describe, test } from 'node:test';
 import Database from 'better-sqlite3';
-import type { Configuration, InstanceId, MemberId, NodeId } from '../../../src/raft/types.ts';
+import type { Configuration } from '../../../src/raft/types.ts';
 import { openGuardFile, readGuard } from '../../../src/store/log/guard-file.ts';
 import { StorageRefused } from '../../../src/store/log/log-store.ts';
 import { truncateStore } from '../../../src/store/repair/store-truncate.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import { logRecoveryContract } from '../../contract/log-recovery.ts';
-import { logEntries, logEntry } from '../../contract/log-store.ts';
 import { createMemoryLogDisk, openMemoryLogStore } from '../../sim/memory/memory-log-store.ts';
-import { checkEachCrashPoint } from '../crash-points.ts';
 import { openLog, removeDirectory, temporaryDirectory } from '../log-directory.ts';
-import { createCrashImage, flipBit } from '../log-image.ts';
-import { requireStrace } from '../strace.ts';
+import { createCrashImage } from '../log-image.ts';
+import { cluster, createCorruptLog, flipInWal, instanceOf, member, VOTE } from './corrupt-log.ts';
 
 logRecoveryContract('memory', () => {
   const disk = createMemoryLogDisk();
@@ -70,34 +67,6 @@ logRecoveryContract('SQLite', () => {
   };
 });
 
-const member = (nodeId: string, instance: string, kind: 'voter' | 'learner' | 'worker' = 'voter') => ({
-  nodeId: nodeId as NodeId,
-  instance: instance as InstanceId,
-  kind,
-});
-const VOTE = 'n2/other' as MemberId;
-
-const instanceOf = (path: string): string =>
-  JSON.parse(readFileSync(`${path}/identity`, 'utf8').slice(9)).instance as string;
-
-/** Creates a log with this configuration, applies `corrupt` to a crash image of it, and returns the image's path. */
-function createCorruptLog(members: (self: string) => Configuration, corrupt: (image: string) => void): string {
-  const path = temporaryDirectory();
-  const { store, closeDirectory, close } = openLog(path, { walPreallocatedBytes: 65536 });
-  store.persist({ entries: [logEntry(1, 0, JSON.stringify(members(instanceOf(path))), 'configuration')] });
-  for (let index = 2; index <= 30; index += 1) store.persist({ entries: [logEntry(index, 0)] });
-  store.persist({ hardState: { term: 7, votedFor: VOTE }, entries: [] });
-  for (let index = 31; index <= 40; index += 1) store.persist({ entries: [logEntry(index, 7)] });
-  const image = createCrashImage(path);
-  close();
-  closeDirectory();
-  removeDirectory(path);
-  corrupt(image);
-  return image;
-}
-
-const cluster = (self: string): Configuration => ({ members: [member('n1', self), member('n2', 'other')] });
-const flipInWal = (image: string): void => flipBit(groupPaths(image).wal, (32 + 20 * 4120 + 2000) * 8);
 const isStorageError =
   (...words: string[]) =>
   (error: unknown): boolean => {
@@ -182,35 +151,5 @@ describe('SQLite log recovery after a lost tail', () => {
       close();
       removeDirectory(path);
     }
-  });
-
-  describe('log recovery crash safety', () => {
-    before(requireStrace);
-    test('after a crash during log recovery, the next start completes it and lostTail stays set', async (t) => {
-      const path = createCorruptLog(cluster, flipInWal);
-      const lengths = new Set<number>();
-      const kills = await checkEachCrashPoint({
-        script: fileURLToPath(new URL('../log-recover-process.ts', import.meta.url)),
-        before: path,
-        paths: [
-          ...['log.db', 'log.db-wal', 'guard'],
-          ...['guard.replacement', 'log.db.replacement', 'log.db.replacement.new', 'log.db.replacement.new-wal'],
-        ].map((file) => `group-0/${file}`),
-        check(directory) {
-          const { store, close } = openLog(directory, { onLostTail: 'recover', walPreallocatedBytes: 65536 });
-          assert.equal(store.lostTail, true);
-          assert.deepEqual(store.hardState, { term: 7, votedFor: VOTE });
-          const read = store.read(2, Number.MAX_SAFE_INTEGER);
-          assert.deepEqual(read, logEntries(2, store.lastIndex, 0));
-          lengths.add(store.lastIndex);
-          store.persist({ entries: [logEntry(store.lastIndex + 1, 7)] });
-          close();
-        },
-      });
-      removeDirectory(path);
-      t.diagnostic(`${kills} kills`);
-      assert.ok(kills > 10);
-      assert.equal(lengths.size, 1, 'every retry retains the same entries');
-    });
   });
 });

@@ -1,0 +1,37 @@
+import { relative } from 'node:path';
+import type { TestEvent } from 'node:test/reporters';
+import { inspect } from 'node:util';
+
+type Failure = Extract<TestEvent, { type: 'test:fail' }>['data'];
+
+const HELD_LINES_MAX = 100;
+
+/**
+ * A reporter for Node's test runner. It prints each failure in full, and the totals. What a shard prints appears only
+ * before a failure. What a selected file prints appears at once.
+ */
+export default async function* reportQuietly(events: AsyncIterable<TestEvent>): AsyncGenerator<string> {
+  const heldOutput: string[] = [];
+  /** The diagnostics of a test follow its result. */
+  let hasLastFailed = false;
+  for await (const { type, data } of events) {
+    if (type === 'test:stdout' || type === 'test:stderr') {
+      if (data.file.endsWith('.test.ts')) yield data.message;
+      else heldOutput.push(data.message);
+    }
+    if (type === 'test:pass' || type === 'test:fail') hasLastFailed = type === 'test:fail';
+    if (type === 'test:fail' && !isCausedBySubtest(data))
+      yield heldOutput.splice(0).slice(-HELD_LINES_MAX).join('') + formatFailure(data);
+    // The top level has the totals, and errors that were thrown after their test had ended.
+    if (type === 'test:diagnostic' && (data.nesting === 0 || hasLastFailed)) yield `ℹ ${data.message}\n`;
+  }
+}
+
+const isCausedBySubtest = ({ details: { error } }: Failure): boolean =>
+  'failureType' in error && error.failureType === 'subtestsFailed';
+
+function formatFailure({ name, file = '', line, details: { error } }: Failure): string {
+  // The error of a process that has crashed has its exit code and signal, and no informative cause.
+  const cause = 'exitCode' in error ? error : (error.cause ?? error);
+  return `\n✖ ${name}\n  ${relative('.', file)}:${line}\n${inspect(cause).replace(/^/gm, '  ')}\n\n`;
+}

@@ -1,0 +1,11 @@
+// @needs python3
+
+import { test } from 'node:test';
+import { runClientTestSuite } from './client-suite-runner.ts';
+
+test('the Python client and worker pass their tests against a real node', (t) =>
+  // Without -B, Python would leave bytecode files in the repository.
+  runClientTestSuite(t, 'python', 'python3', '-B', '-W', 'error', 'test_xcron.py'));
+
+test('the Python job API passes its tests against a real node', (t) =>
+  runClientTestSuite(t, 'python', 'python3', '-B', '-W', 'error', 'test_jobs.py'));

@@ -1,0 +1,41 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { CALLBACK_BODY_BYTES_MAX } from '../../src/http/limits.ts';
+import { sendJson } from './client.ts';
+import { openNatsCluster } from './nats-cluster.ts';
+
+test('a body of the maximum size that is all escapes crosses NATS to the leader, and back to a worker', async (t) => {
+  const nodeIds = ['n1', 'n2', 'n3'];
+  const cluster = await openNatsCluster(nodeIds);
+  t.after(() => cluster.close());
+  const leader = await cluster.leader();
+  const follower = cluster.node(leader === 'n1' ? 'n2' : 'n1');
+  const send = (method: string, path: string, json: object) => sendJson(method, `${follower.url}/v1${path}`, json);
+  let polls = 0;
+  const takeBody = async (): Promise<string> => {
+    for (;;) {
+      const { jobs } = await send('POST', '/receivers/w/poll', { id: `${polls++}`, take: 1, wait_ms: 5_000 });
+      if (jobs.length === 0) continue;
+      const results = [{ lease: jobs[0].lease, status: 204 }];
+      await send('POST', '/receivers/w/poll', { id: `${polls++}`, take: 0, wait_ms: 0, results });
+      return jobs[0].body;
+    }
+  };
+
+  // The second round replaces a body that a run has used.
+  for (const character of ['\u0001', '\u0002']) {
+    const body = character.repeat(CALLBACK_BODY_BYTES_MAX);
+    await send('PUT', '/tasks/key:a', { schedule: '0 0 1 1 *', callback: { url: 'xcron://w/a', body } });
+    await send('POST', '/tasks/key:a/run', {});
+    assert.ok((await takeBody()) === body);
+    for (const nodeId of nodeIds) {
+      const response = await fetch(`${cluster.node(nodeId).url}/v1/tasks/key:a`);
+      assert.ok((await response.text()).includes(JSON.stringify(body)), nodeId);
+    }
+  }
+
+  const payload = '"'.repeat(CALLBACK_BODY_BYTES_MAX - 100);
+  const { items } = await send('POST', '/jobs', { jobs: [{ app: 'w', job: 'quote', key: 'b', data: payload }] });
+  assert.equal(items[0].error ?? null, null);
+  assert.ok((await takeBody()).includes(JSON.stringify(payload)));
+});
