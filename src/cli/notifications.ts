@@ -1,11 +1,11 @@
 import { type Command, Option } from 'commander';
 import { NOTIFICATION_FORMATS } from '../tasks/fields/choices.ts';
+import { escapeControlCharacters } from '../text/untrusted-text.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from './action.ts';
 import { type ApiClient, type ApiResponse, sendWithRetries } from './client/api-client.ts';
 import { addTaskServerOptions, type OutputOptions, openClient, printFailure } from './client/server-options.ts';
 import { buildTaskPath } from './client/task-requests.ts';
 import { getJsonField, getStringField, readPage } from './client/task-responses.ts';
-import { escapeControlCharacters } from './terminal.ts';
 
 interface TestOptions extends OutputOptions {
   readonly url?: string;

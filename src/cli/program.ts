@@ -1,4 +1,5 @@
 import { Command, CommanderError, type ErrorOptions, type ParseOptionsResult } from 'commander';
+import { truncateText } from '../text/untrusted-text.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, EXIT_CODES_HELP, type ExitCode } from './action.ts';
 import { addApplyCommands } from './apply/apply-commands.ts';
 import { addCalendarCommands } from './calendars.ts';
@@ -13,7 +14,7 @@ import { addDoctorCommand, addServeCommand } from './serve/node-commands.ts';
 import { addStoreCommands } from './store/store-commands.ts';
 import { addListenCommand } from './tasks/listen.ts';
 import { addTaskCommands } from './tasks/task-commands.ts';
-import { type Terminal, truncateText } from './terminal.ts';
+import type { Terminal } from './terminal.ts';
 import { addTokenCommands } from './tokens.ts';
 import { readPackageManifest } from './version.ts';
 

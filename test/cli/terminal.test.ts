@@ -4,7 +4,8 @@ import fc from 'fast-check';
 import { findClosestName } from '../../src/cli/did-you-mean.ts';
 import { prettyPrintLogLine } from '../../src/cli/serve/node-log.ts';
 import { formatTable } from '../../src/cli/table.ts';
-import { escapeControlCharacters, formatProgress, formatProgressBar, truncateText } from '../../src/cli/terminal.ts';
+import { formatProgress, formatProgressBar } from '../../src/cli/terminal.ts';
+import { escapeControlCharacters, truncateText } from '../../src/text/untrusted-text.ts';
 import { anyCharacter } from '../any-character.ts';
 import { randomizedTest } from '../randomized.ts';
 

@@ -1,4 +1,4 @@
-import { loadConfigurationOrReport } from '../../src/cli/serve/configuration.ts';
+import { loadConfigurationOrReport } from '../../src/cli/serve/print-problems.ts';
 import { runNode } from '../../src/cli/serve/run-node.ts';
 import { openProcessTerminal } from '../../src/cli/terminal.ts';
 import { runEmbeddedNode } from '../../src/embedded/run.ts';

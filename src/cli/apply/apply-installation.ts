@@ -1,9 +1,10 @@
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, createApiClient } from '../client/api-client.ts';
 import { printFailure } from '../client/server-options.ts';
 import { getArrayField, getJsonField, getStringField } from '../client/task-responses.ts';
 import { printDroppedRuns, readWarnings } from '../client/write-effects.ts';
-import { escapeControlCharacters, type Terminal } from '../terminal.ts';
+import type { Terminal } from '../terminal.ts';
 import { type ApplyOutcome, printApplyErrors, printApplyOutcome, toOutcomeJson } from './outcome.ts';
 import { planSettings, type SettingChange } from './settings-plan.ts';
 import type { FileSection, TaskFileEntry } from './task-files.ts';

@@ -1,4 +1,5 @@
 import { toNamespacedKey } from '../../tasks/namespaced-key.ts';
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import {
   formatNamespaceFlag,
@@ -8,7 +9,6 @@ import {
   type ServerOptions,
 } from '../client/server-options.ts';
 import { readTextFileWithLimit } from '../read-text-file.ts';
-import { escapeControlCharacters } from '../terminal.ts';
 import { printApplyErrors, printApplyOutcome } from './outcome.ts';
 import { type FileSection, parseTaskFile, type TaskFileEntry } from './task-files.ts';
 import { executeTaskPlan, type PlanOptions, planTasks } from './task-plan.ts';

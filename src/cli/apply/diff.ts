@@ -1,5 +1,5 @@
-import { extractRawJson } from '../../http/requests/json-body.ts';
 import { minifyJson } from '../../tasks/callbacks/callback-text.ts';
+import { extractRawJson } from '../../text/json-span.ts';
 import { TASK_FIELD_DEFAULTS } from './export.ts';
 import { isJsonObject, type JsonObject } from './task-files.ts';
 

@@ -1,11 +1,11 @@
-import { extractRawJson, extractRawJsonItems } from '../../http/requests/json-body.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
+import { extractRawJson, extractRawJsonItems } from '../../text/json-span.ts';
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { createApiClient } from '../client/api-client.ts';
 import { openClient, printFailure } from '../client/server-options.ts';
 import { toQueryString } from '../client/task-requests.ts';
 import { getArrayField, getJsonField, getStringField, readPage } from '../client/task-responses.ts';
-import { escapeControlCharacters } from '../terminal.ts';
 import { adaptBodyToFormat, type ExportedTask, type ExportOptions, formatTaskFile, toExportedTask } from './export.ts';
 import { SETTING_SECTIONS } from './section-names.ts';
 import { omitNulls } from './sections.ts';

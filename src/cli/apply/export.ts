@@ -1,15 +1,16 @@
 import { stringify as tomlOf } from 'smol-toml';
 import { type ScalarTag, type Tags, stringify as yamlOf } from 'yaml';
-import { extractRawJson } from '../../http/requests/json-body.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { DEFAULT_RETRY_POLICY } from '../../tasks/limits.ts';
 import { serializeDuration } from '../../text/duration.ts';
+import { extractRawJson } from '../../text/json-span.ts';
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { openClient, printFailure, type ServerOptions } from '../client/server-options.ts';
 import { formatSetTag } from '../client/sets.ts';
 import { ACTIVE_TASK_STATES, forEachTask } from '../client/task-requests.ts';
 import { getJsonField, getStringField } from '../client/task-responses.ts';
-import { escapeControlCharacters, formatNameList } from '../terminal.ts';
+import { formatNameList } from '../terminal.ts';
 import { UNICODE_SPACE } from './pasted-yaml.ts';
 import { isJsonObject, type JsonObject, parseTaskFile } from './task-files.ts';
 

@@ -1,9 +1,10 @@
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type ApiClient, type ApiFailure, createApiClient } from '../client/api-client.ts';
 import { formatSetTag, getTaskSetNames } from '../client/sets.ts';
 import { ACTIVE_TASK_STATES, forEachTask, forEachTaskByKey } from '../client/task-requests.ts';
 import { getJsonField, getStringField, readPage } from '../client/task-responses.ts';
 import { readWarnings } from '../client/write-effects.ts';
-import { escapeControlCharacters, showProgress, type Terminal } from '../terminal.ts';
+import { showProgress, type Terminal } from '../terminal.ts';
 import type { Assumptions } from './settings-plan.ts';
 import { findPastEndTime, type TaskFileEntry } from './task-files.ts';
 

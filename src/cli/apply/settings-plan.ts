@@ -1,9 +1,9 @@
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../http/namespaces.ts';
 import { qualifyCalendarName } from '../../schedule/calendars.ts';
 import { CALENDAR_NAME_PATTERN } from '../../tasks/fields/field-codecs.ts';
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type ApiClient, type ApiFailure, type ApiRequest, createApiClient } from '../client/api-client.ts';
 import { getArrayField, getJsonField, getStringField } from '../client/task-responses.ts';
-import { escapeControlCharacters } from '../terminal.ts';
 import type { FieldDiff } from './diff.ts';
 import type { OperationSectionName } from './section-names.ts';
 import { OPERATION_SECTIONS, parseSectionEntry } from './sections.ts';

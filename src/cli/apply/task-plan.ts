@@ -1,9 +1,10 @@
 import { ok, type Result, refused } from '../../base/result.ts';
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import type { ExitCode } from '../action.ts';
 import type { ApiClient, ApiFailure } from '../client/api-client.ts';
 import { printFailure } from '../client/server-options.ts';
 import { buildTaskPath } from '../client/task-requests.ts';
-import { escapeControlCharacters, type Terminal } from '../terminal.ts';
+import type { Terminal } from '../terminal.ts';
 import { diffTaskFields } from './diff.ts';
 import { type AppliedChange, type ApplyOutcome, printApplyErrors } from './outcome.ts';
 import {

@@ -3,8 +3,8 @@ import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promi
 import { createNodePool, parseNodeUrls } from '../../client/node-pool.ts';
 import { addNamespaceToPath } from '../../http/namespaces.ts';
 import { tryParseJson } from '../../text/try-parse-json.ts';
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
-import { escapeControlCharacters } from '../terminal.ts';
 
 /**
  * The HTTP client of the CLI. It fails over between nodes when that is safe, and maps every failure to an exit code

@@ -1,4 +1,4 @@
-import { escapeControlCharacters } from '../terminal.ts';
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 
 /**
  * The fields of a task response that the CLI reads. Any field may be missing, because the node may be older or newer

@@ -1,4 +1,5 @@
-import { escapeControlCharacters, type Terminal } from '../terminal.ts';
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import type { Terminal } from '../terminal.ts';
 import { formatTaskReference, getArrayField, getJsonField, getStringField } from './task-responses.ts';
 
 /** Prints the side effects that the response to a write reports: warnings and dropped runs. */

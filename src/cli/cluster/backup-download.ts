@@ -3,10 +3,11 @@ import { existsSync, rmSync } from 'node:fs';
 import { type FileHandle, open, rename, writeFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient, StreamKind } from '../client/api-client.ts';
 import { printFailure } from '../client/server-options.ts';
-import { escapeControlCharacters, type Terminal } from '../terminal.ts';
+import type { Terminal } from '../terminal.ts';
 
 /** The node responds after it has copied and verified its state, which takes minutes for a large one. */
 const BACKUP_STREAM: StreamKind = {

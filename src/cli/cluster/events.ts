@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { createServerSentEventReader, type ServerSentEvent } from '../../text/server-sent-events.ts';
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, type ApiFailure, createPeerClient } from '../client/api-client.ts';
 import {
@@ -13,7 +14,6 @@ import {
 } from '../client/server-options.ts';
 import { getJsonField, getStringField } from '../client/task-responses.ts';
 import { waitForStopOrClosedPipe } from '../process-exit.ts';
-import { escapeControlCharacters } from '../terminal.ts';
 
 export function addEventsCommand(program: Command, run: ActionRunner): void {
   addTaskServerOptions(program.command('events'))

@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
 import { TASK_NAME_CHARS_MAX } from '../../http/limits.ts';
 import { SCHEDULER_DIALECTS } from '../../schedule/dialect-differences.ts';
+import { truncateText } from '../../text/untrusted-text.ts';
 import { formatSetTag } from '../client/sets.ts';
-import { truncateText } from '../terminal.ts';
 import type { ImportEntry, ImportedJob, ImportFile } from './import-entry.ts';
 
 /** An entry of the imported file, with the request that creates its task. */

@@ -1,11 +1,11 @@
 import type { TaskReport } from '../../client/responses.ts';
 import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound } from '../../http/requests/time-bound.ts';
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { sendWithRetries } from '../client/api-client.ts';
 import { type OutputOptions, openClient, printFailure, printUsageError } from '../client/server-options.ts';
 import { toQueryString } from '../client/task-requests.ts';
 import { readPage } from '../client/task-responses.ts';
-import { escapeControlCharacters } from '../terminal.ts';
 import { addJobReport, fetchJobTypeKeys, toJobTypeKey } from './job-type-reports.ts';
 import {
   COUNT_COLUMNS,

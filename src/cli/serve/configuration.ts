@@ -6,10 +6,9 @@ import type {
   NatsSecretFiles,
   PeeringOptions,
 } from '../../node/startup/start-node.ts';
+import { escapeControlCharacters, truncateText } from '../../text/untrusted-text.ts';
 import { findPasteArtifact, formatNameSuggestion } from '../did-you-mean.ts';
-import { readSmallTextFile } from '../read-text-file.ts';
 import { formatTable } from '../table.ts';
-import { escapeControlCharacters, type Terminal, truncateText } from '../terminal.ts';
 import { type FileSettings, type RawSetting, readConfigurationFile } from './configuration-file.ts';
 import { validateSettingCombinations } from './configuration-rules.ts';
 import {
@@ -81,19 +80,6 @@ export const KNOWN_VARIABLES: readonly string[] = [
 ];
 const WARNED_VARIABLES_MAX = 10;
 const VALUE_SHOWN_CHARS_MAX = 80;
-
-/** Loads the configuration and prints its warnings. If it is invalid, prints all errors and returns null. */
-export function loadConfigurationOrReport(
-  flags: NodeFlags,
-  environment: Environment,
-  terminal: Terminal,
-): Extract<LoadConfigurationResult, { ok: true }> | null {
-  const loaded = loadConfiguration({ flags, environment, readText: readSmallTextFile });
-  for (const warning of loaded.warnings) terminal.err(`xcron: warning: ${warning}`);
-  if (loaded.ok) return loaded;
-  for (const problem of loaded.problems) terminal.err(`xcron: ${problem}`);
-  return null;
-}
 
 export function loadConfiguration(input: ConfigurationInput): LoadConfigurationResult {
   const { flags, environment, readText } = input;

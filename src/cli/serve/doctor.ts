@@ -27,12 +27,13 @@ import { testDestination } from '../../recovery/backup-destination.ts';
 import { parseBackupLocation } from '../../recovery/backup-location.ts';
 import { detectSqliteVersion } from '../../recovery/offline-commands.ts';
 import { CALENDAR_EXPIRY_WARNING_DAYS } from '../../schedule/limits.ts';
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import { escapeControlCharacters } from '../terminal.ts';
-import { loadConfigurationOrReport, type NodeFlags } from './configuration.ts';
+import type { NodeFlags } from './configuration.ts';
 import { getCertificateFiles } from './configuration-rules.ts';
 import { describeListenError, formatHttpUrl, probeListenAddress } from './listen-address.ts';
 import { findPathMistake } from './new-node-checks.ts';
+import { loadConfigurationOrReport } from './print-problems.ts';
 import { createBackupDestination } from './scheduled-backups.ts';
 import type { SettingValues } from './settings.ts';
 

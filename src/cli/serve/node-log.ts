@@ -1,22 +1,4 @@
-import { destination, type Logger, pino } from 'pino';
-import type { LogLevel } from '../../admin/operation.ts';
-import { escapeControlCharacters, type Terminal } from '../terminal.ts';
-
-/**
- * Creates the process logger, which writes JSON lines to stderr, or human-readable lines if stderr is a terminal. Log
- * fields never contain secrets, bodies or headers (invariant I11).
- */
-export function createProcessLogger(level: LogLevel, nodeId: string, terminal: Terminal): Logger {
-  const options = {
-    level,
-    base: { node_id: nodeId },
-    timestamp: () => `,"time":"${new Date().toISOString()}"`,
-    formatters: { level: (label: string) => ({ level: label }) },
-  };
-  if (terminal.errIsTty) return pino(options, { write: (line) => terminal.err(prettyPrintLogLine(line)) });
-  // Written synchronously, because the last line before an exit is the most important one.
-  return pino(options, destination({ fd: process.stderr.fd, sync: true }));
-}
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 
 const STANDARD_FIELDS: ReadonlySet<string> = new Set(['level', 'time', 'msg', 'node_id']);
 

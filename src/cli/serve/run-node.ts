@@ -2,7 +2,8 @@ import { flushCompileCache } from 'node:module';
 import { resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
-import type { Logger } from 'pino';
+import { destination, type Logger, pino } from 'pino';
+import type { LogLevel } from '../../admin/operation.ts';
 import { InvariantBroken } from '../../base/invariant.ts';
 import { readCertificate } from '../../http/connections/certificates.ts';
 import type { PrewarmedResources } from '../../node/startup/prewarm.ts';
@@ -15,9 +16,10 @@ import { composeNode } from './compose-node.ts';
 import type { PeeringSettings } from './configuration.ts';
 import { getCertificateFiles, isLoopbackHost } from './configuration-rules.ts';
 import { describeListenError, formatHttpUrl, formatLocalClientUrl, probeListenAddress } from './listen-address.ts';
-import { createProcessLogger } from './node-log.ts';
+import { prettyPrintLogLine } from './node-log.ts';
+import { printStorageDiagnosis } from './print-problems.ts';
 import type { SettingValues } from './settings.ts';
-import { diagnoseStorageError, printStorageDiagnosis, waitForDiskSpace } from './storage-failure.ts';
+import { diagnoseStorageError, waitForDiskSpace } from './storage-failure.ts';
 
 /**
  * The lifecycle of the `xcron serve` process: signal handling, startup, graceful shutdown, and in-process restarts
@@ -187,4 +189,20 @@ function formatStartupBanner(
     `  curl ${url}/v1/tasks -H 'content-type: application/json'${token} -d '{"schedule":"'$(($(date +%s)+10))'",` +
       `"callback":{"url":"${callback}","body":{"hello":"world"}}}'`,
   ];
+}
+
+/**
+ * Creates the process logger, which writes JSON lines to stderr, or human-readable lines if stderr is a terminal. Log
+ * fields never contain secrets, bodies or headers (invariant I11).
+ */
+function createProcessLogger(level: LogLevel, nodeId: string, terminal: Terminal): Logger {
+  const options = {
+    level,
+    base: { node_id: nodeId },
+    timestamp: () => `,"time":"${new Date().toISOString()}"`,
+    formatters: { level: (label: string) => ({ level: label }) },
+  };
+  if (terminal.errIsTty) return pino(options, { write: (line) => terminal.err(prettyPrintLogLine(line)) });
+  // Written synchronously, because the last line before an exit is the most important one.
+  return pino(options, destination({ fd: process.stderr.fd, sync: true }));
 }

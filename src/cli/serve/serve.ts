@@ -3,13 +3,9 @@ import { hasNodeData } from '../../node/startup/detect-data-dir.ts';
 import { prewarm } from '../../node/startup/prewarm.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { readSmallTextFile } from '../read-text-file.ts';
-import {
-  formatConfiguration,
-  loadConfigurationOrReport,
-  loadPeeringSettings,
-  type NodeFlags,
-} from './configuration.ts';
+import { formatConfiguration, loadPeeringSettings, type NodeFlags } from './configuration.ts';
 import { checkNewNode } from './new-node-checks.ts';
+import { loadConfigurationOrReport } from './print-problems.ts';
 
 /**
  * The minimum size of the libuv thread pool. libuv has four threads by default and uses at most half of them for DNS

@@ -4,8 +4,6 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Logger } from 'pino';
 import type { StorageRefused } from '../../recovery/offline-commands.ts';
 import { shellQuote } from '../../text/shell-quote.ts';
-import { EXIT_CODES, type ExitCode } from '../action.ts';
-import { escapeControlCharacters, type Terminal } from '../terminal.ts';
 
 export interface StorageDiagnosis {
   readonly message: string;
@@ -73,15 +71,6 @@ const DISK_ERROR_CODES =
 
 const isStorageRefused = (error: Error): error is StorageRefused =>
   error.name === 'StorageRefused' && 'remedy' in error;
-
-export function printStorageDiagnosis(
-  terminal: Terminal,
-  { message, remedy, isIncompatible }: StorageDiagnosis,
-): ExitCode {
-  const lines = isIncompatible === true ? [`${message}. ${remedy}`] : [message, remedy];
-  for (const line of [`xcron: ${lines[0]}`, ...lines.slice(1)]) terminal.err(escapeControlCharacters(line));
-  return EXIT_CODES.storage;
-}
 
 /**
  * The free space required for a restart, or a tenth of the disk if that is less. It lets the log grow, so that the node

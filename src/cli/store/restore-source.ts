@@ -8,9 +8,10 @@ import { type BackupDestination, parseBackupNames } from '../../recovery/backup-
 import { createBackupDirectory } from '../../recovery/backup-directory.ts';
 import { parseBackupLocation } from '../../recovery/backup-location.ts';
 import { createTempDir } from '../../recovery/offline-commands.ts';
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { SETTINGS, toCliFlag } from '../serve/settings.ts';
-import { escapeControlCharacters, type Terminal } from '../terminal.ts';
+import type { Terminal } from '../terminal.ts';
 
 export interface BucketFlags {
   readonly backupS3Endpoint?: string;

@@ -14,14 +14,11 @@ import {
   verifyBackup,
   verifyState,
 } from '../../recovery/offline-commands.ts';
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import {
-  addDataDirFlag,
-  diagnoseStorageError,
-  formatRescueAdvice,
-  printStorageDiagnosis,
-} from '../serve/storage-failure.ts';
-import { escapeControlCharacters, type Terminal } from '../terminal.ts';
+import { printStorageDiagnosis } from '../serve/print-problems.ts';
+import { addDataDirFlag, diagnoseStorageError, formatRescueAdvice } from '../serve/storage-failure.ts';
+import type { Terminal } from '../terminal.ts';
 
 export interface TruncateFlags {
   readonly dataDir: string;

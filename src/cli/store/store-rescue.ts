@@ -4,8 +4,8 @@ import { type RescueReport, rescueStore } from '../../recovery/salvage/rescue-co
 import type { BlockedTask } from '../../recovery/salvage/safeguards.ts';
 import type { StateLoss } from '../../recovery/salvage/state-losses.ts';
 import type { StateKindName } from '../../tasks/state-kinds.ts';
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import { escapeControlCharacters } from '../terminal.ts';
 import { handleStorageErrors } from './store-maintenance.ts';
 
 /**

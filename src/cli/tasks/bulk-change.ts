@@ -1,9 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises';
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, sendWithRetries } from '../client/api-client.ts';
 import { openClient, printFailure, printUsageError, type ServerOptions } from '../client/server-options.ts';
 import { getJsonField, getStringField, readPage } from '../client/task-responses.ts';
-import { escapeControlCharacters, showProgress, type Terminal } from '../terminal.ts';
+import { showProgress, type Terminal } from '../terminal.ts';
 
 export interface TaskFilterOptions extends ServerOptions {
   readonly tag?: string;

@@ -8,8 +8,8 @@ import {
   RUN_WAIT_REASONS,
   WITHHELD_CAUSES,
 } from '../../tasks/runs/waits.ts';
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { getArrayField, getJsonField, getStringField } from '../client/task-responses.ts';
-import { escapeControlCharacters } from '../terminal.ts';
 
 /** Explains the delays of a run from its JSON. The node may be newer than the CLI, so an unknown reason is shown as is. */
 

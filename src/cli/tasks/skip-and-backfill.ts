@@ -1,3 +1,4 @@
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, sendWithRetries } from '../client/api-client.ts';
 import {
@@ -10,7 +11,6 @@ import {
 } from '../client/server-options.ts';
 import { buildTaskPath } from '../client/task-requests.ts';
 import { getJsonField, getStringField } from '../client/task-responses.ts';
-import { escapeControlCharacters } from '../terminal.ts';
 
 export interface SkipOptions extends OutputOptions {
   readonly at?: string;

@@ -1,9 +1,9 @@
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient, ApiRequest } from '../client/api-client.ts';
 import { type OutputOptions, openClient, printFailure, printUsageError } from '../client/server-options.ts';
 import { buildTaskPath } from '../client/task-requests.ts';
 import { getStringField, readTask } from '../client/task-responses.ts';
-import { escapeControlCharacters } from '../terminal.ts';
 import { getCountField, hasTaskFilter, runBulkAction, type TaskFilterOptions } from './bulk-change.ts';
 import { readBodyOption } from './task-request.ts';
 

@@ -1,3 +1,4 @@
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import {
   formatNamespaceFlag,
@@ -10,7 +11,6 @@ import {
 import { buildTaskPath } from '../client/task-requests.ts';
 import { readTask } from '../client/task-responses.ts';
 import { printWriteEffects } from '../client/write-effects.ts';
-import { escapeControlCharacters } from '../terminal.ts';
 import { buildTaskRequestBody, type TaskFieldOptions } from './task-request.ts';
 
 export interface CreateOptions extends OutputOptions, TaskFieldOptions {

@@ -2,6 +2,7 @@ import type { MissedRuns } from '../../client/responses.ts';
 import { EXECUTION_PAGE_ITEMS_MAX } from '../../http/limits.ts';
 import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
 import { getJobType } from '../../tasks/jobs/job-type.ts';
+import { extractRawJson, extractRawJsonItems } from '../../text/json-span.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
 import {
@@ -71,8 +72,7 @@ function formatJobError(attempt: unknown): string {
 
 /** Returns the payload of a job, and the result or the error of its latest run. `taskText` is the task's JSON. */
 export async function fetchJobRows(task: TaskView, taskText: string, client: ApiClient): Promise<readonly FieldRow[]> {
-  // Raw JSON keeps the digits of large numbers. Its module loads the schema compiler, which other commands do not need.
-  const { extractRawJson, extractRawJsonItems } = await import('../../http/requests/json-body.ts');
+  // Raw JSON keeps the digits of large numbers.
   const hasEnvelope = getJobType({ name: task.name, callback: task }) !== null;
   const payload = toRows('payload', extractRawJson(taskText, ['callback', 'body', ...(hasEnvelope ? ['data'] : [])]));
   const runs = await client.send({ method: 'GET', path: `${buildTaskPath(task.id)}/executions?limit=1` });

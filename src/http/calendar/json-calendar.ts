@@ -1,8 +1,9 @@
 import { ok } from '../../base/result.ts';
 import { mergeDaySpans } from '../../schedule/days-off.ts';
 import type { DaySpan } from '../../schedule/types.ts';
+import { extractRawJsonItems, findJsonSpan } from '../../text/json-span.ts';
+import { describeJsonError } from '../../text/json-syntax-error.ts';
 import { tryParseJson } from '../../text/try-parse-json.ts';
-import { describeJsonError, extractRawJsonItems, findJsonSpan } from '../requests/json-body.ts';
 import type { CalendarEntry, Marker } from './calendar-entry.ts';
 import {
   CALENDAR_ENTRIES_MAX,

@@ -6,8 +6,9 @@ import type { CreateTask, EnqueueJob, TaskDraft } from '../../tasks/decide/comma
 import { JOB_TYPE_PATTERN } from '../../tasks/jobs/job-type.ts';
 import { TASK_KEY_CHARS_MAX } from '../../tasks/task-name.ts';
 import { DURATION_CHARS_MAX, parseDuration } from '../../text/duration.ts';
+import { extractRawJson } from '../../text/json-span.ts';
 import { type ApiError, apiError, fieldError } from '../responses/api-error.ts';
-import { extractRawJson, findOversizedContainer, type JsonBody } from './json-body.ts';
+import { findOversizedContainer, type JsonBody } from './json-body.ts';
 import { lazyValidatorCompiler, toFieldErrors } from './schema-validation.ts';
 import { buildIdempotencyKeyFormat, parseIdempotencyKey } from './shared-parameters.ts';
 import { formatFieldErrors } from './task-draft.ts';

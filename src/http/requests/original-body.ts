@@ -1,6 +1,8 @@
 import { ok, type Result } from '../../base/result.ts';
+import { extractRawJson } from '../../text/json-span.ts';
+import { findJsonSyntaxError } from '../../text/json-syntax-error.ts';
 import type { ApiError } from '../responses/api-error.ts';
-import { extractRawJson, findJsonSyntaxError, type JsonBody, parseJsonBody } from './json-body.ts';
+import { type JsonBody, parseJsonBody } from './json-body.ts';
 
 /**
  * Parses bodies of the createTask API as leniently as the original xcron, which was written in Go: field names are

@@ -4,7 +4,7 @@ import { callbackAtLastAttempt } from '../../tasks/callbacks/callback-history.ts
 import type { Execution } from '../../tasks/execution.ts';
 import { getJobType } from '../../tasks/jobs/job-type.ts';
 import type { Task } from '../../tasks/task.ts';
-import { extractRawJson } from '../requests/json-body.ts';
+import { extractRawJson } from '../../text/json-span.ts';
 
 /** What tells the jobs of one type apart in a list of runs. A caller who sees a run may also read its task's body. */
 

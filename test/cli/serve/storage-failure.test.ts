@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EXIT_CODES } from '../../../src/cli/action.ts';
-import { diagnoseStorageError, printStorageDiagnosis } from '../../../src/cli/serve/storage-failure.ts';
+import { printStorageDiagnosis } from '../../../src/cli/serve/print-problems.ts';
+import { diagnoseStorageError } from '../../../src/cli/serve/storage-failure.ts';
 import { StorageFailed, StorageRefused } from '../../../src/store/log/log-store.ts';
 
 test('diagnoseStorageError recognizes disk errors, and returns null for bugs', () => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { extractRawJson, findExcessiveNesting, findJsonSpan } from '../../../src/http/requests/json-body.ts';
+import { extractRawJson, findExcessiveNesting, findJsonSpan } from '../../../src/text/json-span.ts';
 import { anyCharacter } from '../../any-character.ts';
 import { randomizedTest } from '../../randomized.ts';
 import { countCharacterReads } from '../../support/count-character-reads.ts';

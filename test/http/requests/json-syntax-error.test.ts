@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { describeJsonError, findJsonSyntaxError } from '../../../src/http/requests/json-body.ts';
+import { describeJsonError, findJsonSyntaxError } from '../../../src/text/json-syntax-error.ts';
 import { randomizedTest } from '../../randomized.ts';
 
 /** Common mistakes, with the expected error position and message. */

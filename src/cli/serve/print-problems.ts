@@ -1,0 +1,28 @@
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { readSmallTextFile } from '../read-text-file.ts';
+import type { Terminal } from '../terminal.ts';
+import { type LoadConfigurationResult, loadConfiguration, type NodeFlags } from './configuration.ts';
+import type { StorageDiagnosis } from './storage-failure.ts';
+
+/** Loads the configuration and prints its warnings. If it is invalid, prints all errors and returns null. */
+export function loadConfigurationOrReport(
+  flags: NodeFlags,
+  environment: CommandContext['environment'],
+  terminal: Terminal,
+): Extract<LoadConfigurationResult, { ok: true }> | null {
+  const loaded = loadConfiguration({ flags, environment, readText: readSmallTextFile });
+  for (const warning of loaded.warnings) terminal.err(`xcron: warning: ${warning}`);
+  if (loaded.ok) return loaded;
+  for (const problem of loaded.problems) terminal.err(`xcron: ${problem}`);
+  return null;
+}
+
+export function printStorageDiagnosis(
+  terminal: Terminal,
+  { message, remedy, isIncompatible }: StorageDiagnosis,
+): ExitCode {
+  const lines = isIncompatible === true ? [`${message}. ${remedy}`] : [message, remedy];
+  for (const line of [`xcron: ${lines[0]}`, ...lines.slice(1)]) terminal.err(escapeControlCharacters(line));
+  return EXIT_CODES.storage;
+}
