@@ -1,6 +1,6 @@
 import type { Command, Option } from 'commander';
 import { buildProgram } from '../../src/cli/program.ts';
-import { SETTING_NAMES, toCliFlag } from '../../src/cli/serve/settings.ts';
+import { SETTING_NAMES, toCliFlag } from '../../src/server/config/settings.ts';
 import { inlineCode, markdownTable, toSentence } from './markdown.ts';
 
 /** The options that are documented once at the top of the page, like those that have an environment variable. */

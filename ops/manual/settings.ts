@@ -5,7 +5,7 @@ import {
   SETTING_NAMES,
   toCliFlag,
   toEnvVarName,
-} from '../../src/cli/serve/settings.ts';
+} from '../../src/server/config/settings.ts';
 import { inlineCode, markdownTable, toSentence } from './markdown.ts';
 
 const SELF_EXPLANATORY_PLACEHOLDERS: ReadonlySet<string> = new Set(['PATH', 'true|false']);

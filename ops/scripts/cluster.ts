@@ -13,7 +13,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { commandLine, ensureBuilt } from '../../src/cli/launch/build.mjs';
 import { nodeFlags } from '../../src/cli/launch/runtime.mjs';
-import { prettyPrintLogLine } from '../../src/cli/serve/node-log.ts';
+import { prettyPrintLogLine } from '../../src/server/node-log.ts';
 import { parseClusterFlags, USAGE } from './cluster-flags.ts';
 import { type NatsServer, startNatsServer } from './nats-server.ts';
 import { ensureSystemTools, localMachine, NATS_SERVER } from './system-tools.ts';

@@ -1,4 +1,6 @@
 import type { Command } from 'commander';
+import { readTextFileWithLimit } from '../server/config/read-text-file.ts';
+import { formatTable } from '../text/table.ts';
 import { findEncoding } from '../text/text-encoding.ts';
 import { escapeControlCharacters } from '../text/untrusted-text.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from './action.ts';
@@ -6,8 +8,6 @@ import type { ApiRequest } from './client/api-client.ts';
 import { addTaskServerOptions, type OutputOptions, openClient, printFailure } from './client/server-options.ts';
 import { formatTaskReference, getArrayField, getJsonField, getStringField, readPage } from './client/task-responses.ts';
 import { printWriteEffects } from './client/write-effects.ts';
-import { readTextFileWithLimit } from './read-text-file.ts';
-import { formatTable } from './table.ts';
 
 /** The maximum size of a calendar file that a node accepts. */
 const FILE_BYTES_MAX = 1_024 * 1_024;

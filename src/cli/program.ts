@@ -1,4 +1,5 @@
 import { Command, CommanderError, type ErrorOptions, type ParseOptionsResult } from 'commander';
+import { readPackageManifest } from '../server/version.ts';
 import { truncateText } from '../text/untrusted-text.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, EXIT_CODES_HELP, type ExitCode } from './action.ts';
 import { addApplyCommands } from './apply/apply-commands.ts';
@@ -16,7 +17,6 @@ import { addListenCommand } from './tasks/listen.ts';
 import { addTaskCommands } from './tasks/task-commands.ts';
 import type { Terminal } from './terminal.ts';
 import { addTokenCommands } from './tokens.ts';
-import { readPackageManifest } from './version.ts';
 
 /** Parses the arguments, runs the command and returns its exit code. Does not exit the process. */
 export async function runCommandLine(args: readonly string[], context: CommandContext): Promise<ExitCode> {

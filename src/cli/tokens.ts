@@ -1,12 +1,12 @@
 import { type Command, Option } from 'commander';
 import { ROLES } from '../tasks/access/grant.ts';
 import { parseDuration } from '../text/duration.ts';
+import { formatTable } from '../text/table.ts';
 import { escapeControlCharacters } from '../text/untrusted-text.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from './action.ts';
 import type { ApiRequest, ApiResponse } from './client/api-client.ts';
 import { addServerOptions, type OutputOptions, openClient, printFailure } from './client/server-options.ts';
 import { getJsonField, getStringField } from './client/task-responses.ts';
-import { formatTable } from './table.ts';
 
 export function addTokenCommands(program: Command, run: ActionRunner): void {
   const token = program.command('token').description('manage the API tokens of a cluster');

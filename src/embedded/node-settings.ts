@@ -1,14 +1,19 @@
 import { existsSync } from 'node:fs';
-import { formatNameSuggestion } from '../cli/did-you-mean.ts';
-import { readSmallTextFile } from '../cli/read-text-file.ts';
-import { loadConfiguration, loadPeeringSettings, type PeeringSettings } from '../cli/serve/configuration.ts';
-import { getCertificateFiles } from '../cli/serve/configuration-rules.ts';
-import { findPathMistake } from '../cli/serve/new-node-checks.ts';
-import { indexSettingsByTomlKey, type SettingName, type SettingValues, toEnvVarName } from '../cli/serve/settings.ts';
 import { toSecretEnvVarName } from '../delivery/validate-callback.ts';
 import { type Certificate, readCertificate } from '../http/connections/certificates.ts';
 import { RECEIVER_NAME_REGEX } from '../http/connections/receiver-upgrade.ts';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../http/namespaces.ts';
+import { loadConfiguration, loadPeeringSettings, type PeeringSettings } from '../server/config/configuration.ts';
+import { getCertificateFiles } from '../server/config/configuration-rules.ts';
+import { findPathMistake } from '../server/config/new-node-checks.ts';
+import { readSmallTextFile } from '../server/config/read-text-file.ts';
+import {
+  indexSettingsByTomlKey,
+  type SettingName,
+  type SettingValues,
+  toEnvVarName,
+} from '../server/config/settings.ts';
+import { formatNameSuggestion } from '../text/did-you-mean.ts';
 import { parseDuration } from '../text/duration.ts';
 import { getClockInternals } from './movable-clock.ts';
 import type { NodeOptions } from './types.ts';

@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { readSmallTextFile } from '../../src/cli/read-text-file.ts';
 import { readBodyOption } from '../../src/cli/tasks/task-request.ts';
+import { readSmallTextFile } from '../../src/server/config/read-text-file.ts';
 import { CLI_ENTRY, createTemporaryDirectory, runCliInProcess, sampleTaskJson, startFakeNode } from './cli-harness.ts';
 
 /** The text is larger than a pipe's buffer, so the reader has to wait for the writer. */

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { findClosestName } from '../../src/cli/did-you-mean.ts';
-import { prettyPrintLogLine } from '../../src/cli/serve/node-log.ts';
-import { formatTable } from '../../src/cli/table.ts';
 import { formatProgress, formatProgressBar } from '../../src/cli/terminal.ts';
+import { prettyPrintLogLine } from '../../src/server/node-log.ts';
+import { findClosestName } from '../../src/text/did-you-mean.ts';
+import { formatTable } from '../../src/text/table.ts';
 import { escapeControlCharacters, truncateText } from '../../src/text/untrusted-text.ts';
 import { anyCharacter } from '../any-character.ts';
 import { randomizedTest } from '../randomized.ts';

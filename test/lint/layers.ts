@@ -55,12 +55,13 @@ export const LAYER_RULES: Readonly<Record<string, LayerRule>> = {
   ),
   admin: { values: [...PURE, ...SUBSYSTEMS], types: [], packages: 'any' },
   http: { values: [...PURE, ...SUBSYSTEMS, 'admin'], types: ['store'], packages: 'any' },
-  // Reads the original xcron's data files, once. Only the CLI imports this layer.
+  // Reads the original xcron's data files, once.
   legacy: { values: ['tasks', 'store'], types: ['node'], packages: 'any' },
-  // Composes the node and the servers that accept clients.
-  cli: { values: [...PURE, ...SUBSYSTEMS, 'http', 'admin', 'legacy', 'client'], types: [], packages: 'any' },
-  // Runs a node inside another program, and composes it in the same way as the CLI.
-  embedded: { values: [...SUBSYSTEMS, 'cli', 'client', 'http'], types: [], packages: 'any' },
+  // Reads a node's configuration, and composes the node with the servers that accept clients.
+  server: { values: [...PURE, ...SUBSYSTEMS, 'http', 'admin', 'legacy'], types: [], packages: 'any' },
+  // The two ways to run a server, which do not know each other.
+  cli: { values: [...PURE, ...SUBSYSTEMS, 'server', 'http', 'admin', 'legacy', 'client'], types: [], packages: 'any' },
+  embedded: { values: [...SUBSYSTEMS, 'server', 'client', 'http'], types: [], packages: 'any' },
   // Other programs import these layers, which must not load any other xcron code. The client loads Node's built-in
   // modules on demand, where they exist.
   client: {
@@ -101,8 +102,8 @@ export const SUBMODULE_RULES: Readonly<Record<string, Readonly<Record<string, re
     routes: ['auth', 'calendar', 'connections', 'requests', 'responses'],
   },
   cli: {
-    apply: ['client', 'serve'],
-    client: ['serve'],
+    apply: ['client'],
+    client: [],
     cluster: ['client'],
     import: ['client'],
     // Plain JavaScript, because it runs before anything is installed, on any version of Node.
@@ -110,7 +111,7 @@ export const SUBMODULE_RULES: Readonly<Record<string, Readonly<Record<string, re
     report: ['client'],
     serve: [],
     store: ['serve'],
-    tasks: ['client', 'import', 'serve'],
+    tasks: ['client', 'import'],
   },
 };
 

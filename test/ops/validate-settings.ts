@@ -1,4 +1,4 @@
-import { loadConfiguration } from '../../src/cli/serve/configuration.ts';
+import { loadConfiguration } from '../../src/server/config/configuration.ts';
 
 /**
  * Returns the configuration errors and warnings of a node that starts with these environment variables. An unknown

@@ -1,3 +1,4 @@
+import { readTextFileWithLimit } from '../../server/config/read-text-file.ts';
 import { toNamespacedKey } from '../../tasks/namespaced-key.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
@@ -8,7 +9,6 @@ import {
   printSelectedNode,
   type ServerOptions,
 } from '../client/server-options.ts';
-import { readTextFileWithLimit } from '../read-text-file.ts';
 import { printApplyErrors, printApplyOutcome } from './outcome.ts';
 import { type FileSection, parseTaskFile, type TaskFileEntry } from './task-files.ts';
 import { executeTaskPlan, type PlanOptions, planTasks } from './task-plan.ts';

@@ -1,10 +1,10 @@
+import { formatTable } from '../../text/table.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
 import { formatNamespaceFlag } from '../client/server-options.ts';
 import { formatSetTag } from '../client/sets.ts';
 import { getArrayField } from '../client/task-responses.ts';
 import { printDroppedRuns } from '../client/write-effects.ts';
-import { formatTable } from '../table.ts';
 import { formatNameList, type Terminal } from '../terminal.ts';
 import type { FieldDiff } from './diff.ts';
 import type { RemoteTask, TaskApplyResult } from './remote-state.ts';

@@ -2,13 +2,13 @@ import { type Command, Option } from 'commander';
 import { OPERATION_REQUESTS } from '../../cluster/admin/operations/catalog.ts';
 import type { RequestField } from '../../cluster/admin/operations/definition.ts';
 import { TRACE_PAGE_RECORDS_MAX } from '../../observability/limits.ts';
+import { formatTable } from '../../text/table.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import type { EndRecord } from '../../trace/format.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, createPeerClient } from '../client/api-client.ts';
 import { addServerOptions, openClient, printFailure, type ServerOptions } from '../client/server-options.ts';
 import { getJsonField, getStringField } from '../client/task-responses.ts';
-import { formatTable } from '../table.ts';
 import { formatProblem } from './status.ts';
 
 /**

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
+import { readPackageManifest } from '../../server/version.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import { readPackageManifest } from '../version.ts';
 
 export function addDebugCommands(program: Command, run: ActionRunner): void {
   const debug = program

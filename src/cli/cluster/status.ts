@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import type { HealthReport } from '../../client/responses.ts';
 import { HEALTH_STATES } from '../../tasks/health/health-states.ts';
 import { formatIncident } from '../../tasks/health/incident-title.ts';
+import { formatTable } from '../../text/table.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import {
@@ -13,7 +14,6 @@ import {
 } from '../client/server-options.ts';
 import { toQueryString } from '../client/task-requests.ts';
 import { getStringField } from '../client/task-responses.ts';
-import { formatTable } from '../table.ts';
 
 export function addStatusCommand(program: Command, run: ActionRunner): void {
   addTaskServerOptions(program.command('status'))

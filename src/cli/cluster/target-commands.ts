@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
+import { formatTable } from '../../text/table.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { addServerOptions, openClient, printFailure, type ServerOptions } from '../client/server-options.ts';
 import { getArrayField, getJsonField, getStringField, readPage } from '../client/task-responses.ts';
-import { formatTable } from '../table.ts';
 import { type ClusterOptions, runAdminOperation } from './cluster-commands.ts';
 
 /** Adds `xcron target`, which inspects and configures callback targets. */

@@ -1,10 +1,10 @@
 import { formatRanges } from '../../schedule/format-values.ts';
+import { formatTable } from '../../text/table.ts';
 import { escapeControlCharacters, truncateText } from '../../text/untrusted-text.ts';
 import type { ApiFailure } from '../client/api-client.ts';
 import { formatNamespaceFlag } from '../client/server-options.ts';
 import { formatSetTag, getTaskSetNames } from '../client/sets.ts';
 import { ACTIVE_TASK_STATES } from '../client/task-requests.ts';
-import { formatTable } from '../table.ts';
 import { formatNameList, type Terminal } from '../terminal.ts';
 import type { ImportLinePreview } from './dry-run.ts';
 import { IMPORT_KIND_LABELS, type ImportFile, type LineDiagnostic } from './import-entry.ts';

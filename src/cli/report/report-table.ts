@@ -1,7 +1,7 @@
 import type { OccurrenceCounts, TaskReport } from '../../client/responses.ts';
+import { formatTable } from '../../text/table.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { formatTaskReference } from '../client/task-responses.ts';
-import { formatTable } from '../table.ts';
 
 export const COUNT_COLUMNS = ['due', 'succeeded', 'failed', 'skipped', 'missed', 'pending'] as const;
 const COUNT_HEADERS = COUNT_COLUMNS.map((column) => column.toUpperCase());

@@ -27,15 +27,15 @@ import { testDestination } from '../../recovery/backup-destination.ts';
 import { parseBackupLocation } from '../../recovery/backup-location.ts';
 import { detectSqliteVersion } from '../../recovery/offline-commands.ts';
 import { CALENDAR_EXPIRY_WARNING_DAYS } from '../../schedule/limits.ts';
+import type { NodeFlags } from '../../server/config/configuration.ts';
+import { getCertificateFiles } from '../../server/config/configuration-rules.ts';
+import { describeListenError, formatHttpUrl, probeListenAddress } from '../../server/config/listen-address.ts';
+import { findPathMistake } from '../../server/config/new-node-checks.ts';
+import type { SettingValues } from '../../server/config/settings.ts';
+import { createBackupDestination } from '../../server/scheduled-backups.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import type { NodeFlags } from './configuration.ts';
-import { getCertificateFiles } from './configuration-rules.ts';
-import { describeListenError, formatHttpUrl, probeListenAddress } from './listen-address.ts';
-import { findPathMistake } from './new-node-checks.ts';
 import { loadConfigurationOrReport } from './print-problems.ts';
-import { createBackupDestination } from './scheduled-backups.ts';
-import type { SettingValues } from './settings.ts';
 
 interface CheckResult {
   readonly name: string;

@@ -1,6 +1,5 @@
 import { type Command, Option } from 'commander';
-import type { ActionRunner } from '../action.ts';
-import type { NodeFlags } from './configuration.ts';
+import type { NodeFlags } from '../../server/config/configuration.ts';
 import {
   formatSettingValue,
   getSetting,
@@ -9,7 +8,8 @@ import {
   SETTING_NAMES,
   type SettingName,
   toCliFlag,
-} from './settings.ts';
+} from '../../server/config/settings.ts';
+import type { ActionRunner } from '../action.ts';
 
 /** Adds `xcron serve`. Like `xcron doctor`, it accepts every setting as an option. */
 export function addServeCommand(program: Command, run: ActionRunner): void {

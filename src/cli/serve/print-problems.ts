@@ -1,9 +1,9 @@
+import { type LoadConfigurationResult, loadConfiguration, type NodeFlags } from '../../server/config/configuration.ts';
+import { readSmallTextFile } from '../../server/config/read-text-file.ts';
+import type { StorageDiagnosis } from '../../server/storage-failure.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import { readSmallTextFile } from '../read-text-file.ts';
 import type { Terminal } from '../terminal.ts';
-import { type LoadConfigurationResult, loadConfiguration, type NodeFlags } from './configuration.ts';
-import type { StorageDiagnosis } from './storage-failure.ts';
 
 /** Loads the configuration and prints its warnings. If it is invalid, prints all errors and returns null. */
 export function loadConfigurationOrReport(

@@ -8,18 +8,23 @@ import { InvariantBroken } from '../../base/invariant.ts';
 import { readCertificate } from '../../http/connections/certificates.ts';
 import type { PrewarmedResources } from '../../node/startup/prewarm.ts';
 import { NewerEntryError } from '../../replication/applier.ts';
+import { composeNode } from '../../server/compose-node.ts';
+import type { PeeringSettings } from '../../server/config/configuration.ts';
+import { getCertificateFiles, isLoopbackHost } from '../../server/config/configuration-rules.ts';
+import {
+  describeListenError,
+  formatHttpUrl,
+  formatLocalClientUrl,
+  probeListenAddress,
+} from '../../server/config/listen-address.ts';
+import type { SettingValues } from '../../server/config/settings.ts';
+import { prettyPrintLogLine } from '../../server/node-log.ts';
+import { diagnoseStorageError, waitForDiskSpace } from '../../server/storage-failure.ts';
+import { type PackageManifest, readPackageManifest } from '../../server/version.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
 import { exitImmediately, scheduleForcedExit, waitForStopSignal } from '../process-exit.ts';
 import type { Terminal } from '../terminal.ts';
-import { type PackageManifest, readPackageManifest } from '../version.ts';
-import { composeNode } from './compose-node.ts';
-import type { PeeringSettings } from './configuration.ts';
-import { getCertificateFiles, isLoopbackHost } from './configuration-rules.ts';
-import { describeListenError, formatHttpUrl, formatLocalClientUrl, probeListenAddress } from './listen-address.ts';
-import { prettyPrintLogLine } from './node-log.ts';
 import { printStorageDiagnosis } from './print-problems.ts';
-import type { SettingValues } from './settings.ts';
-import { diagnoseStorageError, waitForDiskSpace } from './storage-failure.ts';
 
 /**
  * The lifecycle of the `xcron serve` process: signal handling, startup, graceful shutdown, and in-process restarts

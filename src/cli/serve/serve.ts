@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
 import { hasNodeData } from '../../node/startup/detect-data-dir.ts';
 import { prewarm } from '../../node/startup/prewarm.ts';
+import { formatConfiguration, loadPeeringSettings, type NodeFlags } from '../../server/config/configuration.ts';
+import { checkNewNode } from '../../server/config/new-node-checks.ts';
+import { readSmallTextFile } from '../../server/config/read-text-file.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import { readSmallTextFile } from '../read-text-file.ts';
-import { formatConfiguration, loadPeeringSettings, type NodeFlags } from './configuration.ts';
-import { checkNewNode } from './new-node-checks.ts';
 import { loadConfigurationOrReport } from './print-problems.ts';
 
 /**

@@ -8,9 +8,9 @@ import { type BackupDestination, parseBackupNames } from '../../recovery/backup-
 import { createBackupDirectory } from '../../recovery/backup-directory.ts';
 import { parseBackupLocation } from '../../recovery/backup-location.ts';
 import { createTempDir } from '../../recovery/offline-commands.ts';
+import { SETTINGS, toCliFlag } from '../../server/config/settings.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import { SETTINGS, toCliFlag } from '../serve/settings.ts';
 import type { Terminal } from '../terminal.ts';
 
 export interface BucketFlags {

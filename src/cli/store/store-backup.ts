@@ -6,9 +6,9 @@ import {
   forceNewCluster,
   restoreStore,
 } from '../../recovery/offline-commands.ts';
+import { SETTINGS } from '../../server/config/settings.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import { SETTINGS } from '../serve/settings.ts';
 import type { Terminal } from '../terminal.ts';
 import { type BucketFlags, withRestoreSource } from './restore-source.ts';
 import { handleStorageErrors, printNothingChanged } from './store-maintenance.ts';

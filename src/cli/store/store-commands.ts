@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
+import { SETTINGS, toEnvVarName } from '../../server/config/settings.ts';
 import type { ActionRunner } from '../action.ts';
-import { SETTINGS, toEnvVarName } from '../serve/settings.ts';
 import type { RestoreFlags } from './store-backup.ts';
 import type { TruncateFlags } from './store-maintenance.ts';
 

@@ -14,10 +14,10 @@ import {
   verifyBackup,
   verifyState,
 } from '../../recovery/offline-commands.ts';
+import { addDataDirFlag, diagnoseStorageError, formatRescueAdvice } from '../../server/storage-failure.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { printStorageDiagnosis } from '../serve/print-problems.ts';
-import { addDataDirFlag, diagnoseStorageError, formatRescueAdvice } from '../serve/storage-failure.ts';
 import type { Terminal } from '../terminal.ts';
 
 export interface TruncateFlags {

@@ -1,12 +1,12 @@
 import { EXECUTION_PAGE_ITEMS_MAX } from '../../http/limits.ts';
 import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound } from '../../http/requests/time-bound.ts';
 import type { SkipReason } from '../../tasks/task.ts';
+import { formatTable } from '../../text/table.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type OutputOptions, openClient, printFailure, printUsageError } from '../client/server-options.ts';
 import { toQueryString } from '../client/task-requests.ts';
 import { formatTaskReference, getJsonField, getStringField, readPage } from '../client/task-responses.ts';
-import { formatTable } from '../table.ts';
 
 export interface MissedOptions extends OutputOptions {
   readonly key?: string;

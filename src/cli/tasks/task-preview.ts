@@ -1,9 +1,9 @@
+import { formatTable } from '../../text/table.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type OutputOptions, openClient, printFailure, printJson, printUsageError } from '../client/server-options.ts';
 import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
 import { getJsonField, getStringField } from '../client/task-responses.ts';
-import { formatTable } from '../table.ts';
 import { readFieldOptions } from './field-options.ts';
 import type { TaskFieldOptions } from './task-request.ts';
 

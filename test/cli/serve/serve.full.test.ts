@@ -10,7 +10,7 @@ import { describe, type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { Agent, request } from 'undici';
-import { diagnoseStorageError } from '../../../src/cli/serve/storage-failure.ts';
+import { diagnoseStorageError } from '../../../src/server/storage-failure.ts';
 import { createSelfSigned } from '../../delivery/http/self-signed.ts';
 import { serveInProcess } from '../../e2e/in-process-node.ts';
 import { startReadyNode } from '../../support/running-node.ts';

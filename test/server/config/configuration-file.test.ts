@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { loadConfiguration } from '../../../src/cli/serve/configuration.ts';
-import { formatPeerMigrationConfig } from '../../../src/cli/serve/configuration-file.ts';
+import { loadConfiguration } from '../../../src/server/config/configuration.ts';
+import { formatPeerMigrationConfig } from '../../../src/server/config/configuration-file.ts';
 import { UNDECODABLE_MARKER } from '../../../src/text/text-encoding.ts';
 
 const hosts = ['192.0.2.2:8899', '192.0.2.1:8899', '192.0.2.3:8899'];

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { pino } from 'pino';
-import { createNodeEventLogger, createOperationLogger } from '../../../src/cli/serve/node-events.ts';
-import type { InstanceId, NodeId } from '../../../src/raft/types.ts';
-import { StorageFailed } from '../../../src/store/log/log-store.ts';
-import { createQueueStats } from '../../support/queue-stats-fixture.ts';
+import type { InstanceId, NodeId } from '../../src/raft/types.ts';
+import { createNodeEventLogger, createOperationLogger } from '../../src/server/node-events.ts';
+import { StorageFailed } from '../../src/store/log/log-store.ts';
+import { createQueueStats } from '../support/queue-stats-fixture.ts';
 
 test('a warning about missing log entries is logged only when the role changes to recovering', () => {
   const warnings: string[] = [];

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
+import { resolveEmbeddedSettings } from '../../../src/embedded/node-settings.ts';
 import {
   checkMaxInFlight,
   computeDefaultMaxInFlight,
   readOpenFilesLimit,
   readOpenFilesLimitFromReport,
-} from '../../../src/cli/serve/open-files.ts';
-import { resolveEmbeddedSettings } from '../../../src/embedded/node-settings.ts';
+} from '../../../src/server/config/open-files.ts';
 
 /** Evaluates an expression over the exports of a module, in a process with these file descriptor limits. */
 function evaluate(soft: number, hard: number, module: string, expression: string): string {

@@ -1,9 +1,9 @@
 import { networkInterfaces } from 'node:os';
 import { parse, TomlDate, TomlError } from 'smol-toml';
 import { ok, type Result, refused } from '../../base/result.ts';
+import { formatNameSuggestion, normalizeToml, suggestTomlFix } from '../../text/did-you-mean.ts';
 import { UNDECODABLE_MARKER } from '../../text/text-encoding.ts';
 import { escapeControlCharacters, truncateText } from '../../text/untrusted-text.ts';
-import { formatNameSuggestion, normalizeToml, suggestTomlFix } from '../did-you-mean.ts';
 import { getSetting, indexSettingsByTomlKey, SETTING_NAMES, type SettingName, toTomlKey } from './settings.ts';
 
 /**

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { resolve } from 'node:path';
 import { describe, test } from 'node:test';
-import { loadConfiguration } from '../../../src/cli/serve/configuration.ts';
-import { checkNewNode } from '../../../src/cli/serve/new-node-checks.ts';
-import type { SettingName } from '../../../src/cli/serve/settings.ts';
+import { loadConfiguration } from '../../../src/server/config/configuration.ts';
+import { checkNewNode } from '../../../src/server/config/new-node-checks.ts';
+import type { SettingName } from '../../../src/server/config/settings.ts';
 
 interface StartupCase {
   readonly toml?: string;

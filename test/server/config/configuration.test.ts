@@ -2,7 +2,11 @@ import assert from 'node:assert/strict';
 import { resolve } from 'node:path';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { formatConfiguration, loadConfiguration, loadPeeringSettings } from '../../../src/cli/serve/configuration.ts';
+import {
+  formatConfiguration,
+  loadConfiguration,
+  loadPeeringSettings,
+} from '../../../src/server/config/configuration.ts';
 import {
   SETTING_NAMES,
   SETTINGS,
@@ -11,7 +15,7 @@ import {
   toCliFlag,
   toEnvVarName,
   toTomlKey,
-} from '../../../src/cli/serve/settings.ts';
+} from '../../../src/server/config/settings.ts';
 import { randomizedTest } from '../../randomized.ts';
 import { createOperatorModeConfig, createUserSeed } from '../../transport/nats-credentials.ts';
 import {

@@ -6,9 +6,9 @@ import type {
   NatsSecretFiles,
   PeeringOptions,
 } from '../../node/startup/start-node.ts';
+import { findPasteArtifact, formatNameSuggestion } from '../../text/did-you-mean.ts';
+import { formatTable } from '../../text/table.ts';
 import { escapeControlCharacters, truncateText } from '../../text/untrusted-text.ts';
-import { findPasteArtifact, formatNameSuggestion } from '../did-you-mean.ts';
-import { formatTable } from '../table.ts';
 import { type FileSettings, type RawSetting, readConfigurationFile } from './configuration-file.ts';
 import { validateSettingCombinations } from './configuration-rules.ts';
 import {

@@ -1,13 +1,13 @@
 import { resolve } from 'node:path';
 import type { Logger } from 'pino';
-import { systemClock } from '../../base/clock.ts';
-import type { SchedulerNode } from '../../node/api.ts';
-import { createBackupBucket } from '../../recovery/backup-bucket.ts';
-import type { BackupDestination } from '../../recovery/backup-destination.ts';
-import { createBackupDirectory } from '../../recovery/backup-directory.ts';
-import { parseBackupLocation } from '../../recovery/backup-location.ts';
-import { BackupScheduler } from '../../recovery/backup-scheduler.ts';
-import type { SettingValues } from './settings.ts';
+import { systemClock } from '../base/clock.ts';
+import type { SchedulerNode } from '../node/api.ts';
+import { createBackupBucket } from '../recovery/backup-bucket.ts';
+import type { BackupDestination } from '../recovery/backup-destination.ts';
+import { createBackupDirectory } from '../recovery/backup-directory.ts';
+import { parseBackupLocation } from '../recovery/backup-location.ts';
+import { BackupScheduler } from '../recovery/backup-scheduler.ts';
+import type { SettingValues } from './config/settings.ts';
 
 /** Creates the scheduler for `--backup-to`. Returns null if that setting is absent. */
 export function createScheduledBackups(

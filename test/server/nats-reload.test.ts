@@ -3,11 +3,11 @@ import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { pino } from 'pino';
-import { readSmallTextFile } from '../../../src/cli/read-text-file.ts';
-import { loadConfiguration, loadPeeringSettings } from '../../../src/cli/serve/configuration.ts';
-import { enableCredentialReload } from '../../../src/cli/serve/nats-reload.ts';
-import { createFrameSigner } from '../../../src/transport/frame.ts';
-import { createTemporaryDirectory } from '../cli-harness.ts';
+import { loadConfiguration, loadPeeringSettings } from '../../src/server/config/configuration.ts';
+import { readSmallTextFile } from '../../src/server/config/read-text-file.ts';
+import { enableCredentialReload } from '../../src/server/nats-reload.ts';
+import { createFrameSigner } from '../../src/transport/frame.ts';
+import { createTemporaryDirectory } from '../cli/cli-harness.ts';
 
 test('a node follows its cluster secret file, and keeps the secret while the file is unusable', async (t) => {
   const [first, second] = ['the-first-cluster-secret', 'the-second-cluster-secret'];

@@ -1,10 +1,10 @@
 import { statSync } from 'node:fs';
 import type { Logger } from 'pino';
-import type { Clock } from '../../base/clock.ts';
-import { ok, type Result, refused } from '../../base/result.ts';
-import { readSmallTextFile } from '../read-text-file.ts';
-import type { PeeringSettings } from './configuration.ts';
-import { SETTINGS } from './settings.ts';
+import type { Clock } from '../base/clock.ts';
+import { ok, type Result, refused } from '../base/result.ts';
+import type { PeeringSettings } from './config/configuration.ts';
+import { readSmallTextFile } from './config/read-text-file.ts';
+import { SETTINGS } from './config/settings.ts';
 
 const SECRET_RELOAD_INTERVAL_MS = 1_000;
 
@@ -15,7 +15,7 @@ export async function enableCredentialReload(
   log: Logger,
 ): Promise<PeeringSettings> {
   // Imported lazily, because a single node does not need the NATS client.
-  const { CredentialReloader } = await import('../../cluster/nats-connection.ts');
+  const { CredentialReloader } = await import('../cluster/nats-connection.ts');
   const reloader = new CredentialReloader({
     initial: peering.access,
     files: peering.files,

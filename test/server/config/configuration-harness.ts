@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { loadConfiguration } from '../../../src/cli/serve/configuration.ts';
-import type { SettingName } from '../../../src/cli/serve/settings.ts';
+import { loadConfiguration } from '../../../src/server/config/configuration.ts';
+import type { SettingName } from '../../../src/server/config/settings.ts';
 
 /** The configuration sources that a test can provide: flags, environment variables and files. */
 export interface ConfigurationSources {

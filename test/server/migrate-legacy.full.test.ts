@@ -6,10 +6,10 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { startHttpTarget } from '../../delivery/http/test-servers.ts';
-import { until } from '../../e2e/node-process.ts';
-import { writeLegacyLog } from '../../legacy/legacy-log-writer.ts';
-import { createTemporaryDirectory, runCliInProcess, spawnCli } from '../cli-harness.ts';
+import { createTemporaryDirectory, runCliInProcess, spawnCli } from '../cli/cli-harness.ts';
+import { startHttpTarget } from '../delivery/http/test-servers.ts';
+import { until } from '../e2e/node-process.ts';
+import { writeLegacyLog } from '../legacy/legacy-log-writer.ts';
 
 /** The configuration file that ships with the original xcron, except for the port. */
 const ORIGINAL_CONFIG = `

@@ -20,8 +20,8 @@ import { DEFAULT_LOOK_AHEAD_MS, LOOK_AHEAD_MAX_MS } from '../../scheduler/limits
 import { normalizeUrl } from '../../tasks/callbacks/normalize-url.ts';
 import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../tasks/fields/choices.ts';
 import { ENTRY_VERSION } from '../../tasks/log/entry-version.ts';
+import { findPasteArtifact } from '../../text/did-you-mean.ts';
 import { parseDuration, serializeDuration } from '../../text/duration.ts';
-import { findPasteArtifact } from '../did-you-mean.ts';
 import { isWildcardHost } from './listen-address.ts';
 
 /**

@@ -15,7 +15,7 @@ export interface PackageManifest {
  * the sources and in the compiled package.
  */
 export function readPackageManifest(): PackageManifest {
-  let directory = new URL('./', import.meta.url);
+  let directory = new URL('../cli/', import.meta.url);
   for (;;) {
     const file = fileURLToPath(new URL('package.json', directory));
     if (existsSync(file)) {

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { EXIT_CODES } from '../../../src/cli/action.ts';
-import { printStorageDiagnosis } from '../../../src/cli/serve/print-problems.ts';
-import { diagnoseStorageError } from '../../../src/cli/serve/storage-failure.ts';
-import { StorageFailed, StorageRefused } from '../../../src/store/log/log-store.ts';
+import { EXIT_CODES } from '../../src/cli/action.ts';
+import { printStorageDiagnosis } from '../../src/cli/serve/print-problems.ts';
+import { diagnoseStorageError } from '../../src/server/storage-failure.ts';
+import { StorageFailed, StorageRefused } from '../../src/store/log/log-store.ts';
 
 test('diagnoseStorageError recognizes disk errors, and returns null for bugs', () => {
   const refused = new StorageRefused('damaged', 'the log is damaged', 'do this');

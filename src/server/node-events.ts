@@ -1,9 +1,9 @@
 import type { Logger } from 'pino';
-import type { NodeEvents } from '../../node/dependencies.ts';
-import type { NatsConnectionEvents } from '../../node/startup/start-node.ts';
-import type { ClusterOperation } from '../../tasks/cluster/operation.ts';
-import { formatDownTargets, formatRecoveredTargets } from '../../tasks/notifications/outage-notification.ts';
-import type { Outage } from '../../tasks/retries/outage.ts';
+import type { NodeEvents } from '../node/dependencies.ts';
+import type { NatsConnectionEvents } from '../node/startup/start-node.ts';
+import type { ClusterOperation } from '../tasks/cluster/operation.ts';
+import { formatDownTargets, formatRecoveredTargets } from '../tasks/notifications/outage-notification.ts';
+import type { Outage } from '../tasks/retries/outage.ts';
 import { createLogOnce } from './node-log.ts';
 import { diagnoseStorageError, isDiskFullError } from './storage-failure.ts';
 

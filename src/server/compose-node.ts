@@ -1,37 +1,37 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Logger } from 'pino';
-import type { NatsEventPublisher } from '../../admin/nats-events.ts';
-import type { NatsService } from '../../admin/nats-service.ts';
-import type { HostProcessControls } from '../../admin/operation.ts';
-import { type Clock, systemClock } from '../../base/clock.ts';
-import { ok, type Result, refused } from '../../base/result.ts';
+import type { NatsEventPublisher } from '../admin/nats-events.ts';
+import type { NatsService } from '../admin/nats-service.ts';
+import type { HostProcessControls } from '../admin/operation.ts';
+import { type Clock, systemClock } from '../base/clock.ts';
+import { ok, type Result, refused } from '../base/result.ts';
 import {
   type CallbackRules,
   createCallbackGuard,
   createClusterAddressProvider,
   createSecretStore,
-} from '../../delivery/validate-callback.ts';
-import type { Certificate } from '../../http/connections/certificates.ts';
-import { ERROR_CATALOGUE } from '../../http/responses/error-catalogue.ts';
-import { createHttpServer } from '../../http/server.ts';
-import type { SchedulerNode } from '../../node/api.ts';
-import { DEFAULT_MAX_IN_FLIGHT } from '../../node/limits.ts';
-import { createDiskSampler } from '../../node/startup/disk-sampler.ts';
-import type { PrewarmedResources } from '../../node/startup/prewarm.ts';
-import { type PeeringOptions, ReceiverRegistry, startNode } from '../../node/startup/start-node.ts';
-import type { NodeId } from '../../raft/types.ts';
-import type { PackageManifest } from '../version.ts';
-import type { PeeringSettings } from './configuration.ts';
-import { extractUrlHost, getCertificateFiles, hasNatsLogin, isLoopbackHost } from './configuration-rules.ts';
-import { formatHttpUrl, isWildcardHost } from './listen-address.ts';
+} from '../delivery/validate-callback.ts';
+import type { Certificate } from '../http/connections/certificates.ts';
+import { ERROR_CATALOGUE } from '../http/responses/error-catalogue.ts';
+import { createHttpServer } from '../http/server.ts';
+import type { SchedulerNode } from '../node/api.ts';
+import { DEFAULT_MAX_IN_FLIGHT } from '../node/limits.ts';
+import { createDiskSampler } from '../node/startup/disk-sampler.ts';
+import type { PrewarmedResources } from '../node/startup/prewarm.ts';
+import { type PeeringOptions, ReceiverRegistry, startNode } from '../node/startup/start-node.ts';
+import type { NodeId } from '../raft/types.ts';
+import type { PeeringSettings } from './config/configuration.ts';
+import { extractUrlHost, getCertificateFiles, hasNatsLogin, isLoopbackHost } from './config/configuration-rules.ts';
+import { formatHttpUrl, isWildcardHost } from './config/listen-address.ts';
+import { computeDefaultMaxInFlight, readOpenFilesLimit } from './config/open-files.ts';
+import type { SettingValues } from './config/settings.ts';
 import { prepareLegacyMigration, startLegacyMigration } from './migrate-legacy.ts';
 import { enableCredentialReload } from './nats-reload.ts';
 import { createNatsEventLogger, createNodeEventLogger, type RestartHooks } from './node-events.ts';
 import { createLogOnce } from './node-log.ts';
-import { computeDefaultMaxInFlight, readOpenFilesLimit } from './open-files.ts';
 import { createScheduledBackups } from './scheduled-backups.ts';
-import type { SettingValues } from './settings.ts';
+import type { PackageManifest } from './version.ts';
 
 /**
  * The composition root of a running node: creates the SSRF guard, the scheduler node, the HTTP server and the NATS
@@ -329,7 +329,7 @@ async function startNatsAdminService(
   version: string,
   log: Logger,
 ): Promise<NatsService> {
-  const { startAdminService } = await import('../../admin/nats-service.ts');
+  const { startAdminService } = await import('../admin/nats-service.ts');
   const allowsWrites = isAdminSafe(values);
   if (!allowsWrites) {
     log.info(
@@ -364,7 +364,7 @@ async function startNatsEventPublisher(
   log: Logger,
 ): Promise<NatsEventPublisher | null> {
   if (!values.natsEvents) return null;
-  const { startEventPublisher } = await import('../../admin/nats-events.ts');
+  const { startEventPublisher } = await import('../admin/nats-events.ts');
   return startEventPublisher({
     access,
     cluster: values.cluster,
