@@ -1,5 +1,5 @@
 import { parse } from 'yaml';
-import { createMetricsRegistry } from '../../src/http/routes/metrics.ts';
+import { createMetricsRegistry } from '../../src/http/routes/monitoring/metrics.ts';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import { inlineCode, markdownTable } from './markdown.ts';
 

@@ -5,8 +5,8 @@ import { taskCreateBodySchema } from '../../src/http/requests/task-schema.ts';
 import * as answers from '../../src/http/responses/schemas.ts';
 import type { ApiRoute } from '../../src/http/route.ts';
 import { BASE_ROUTES } from '../../src/http/routes/api-routes.ts';
-import { occurrenceCountsSchema } from '../../src/http/routes/occurrence-report.ts';
-import { statisticsCountsSchema } from '../../src/http/routes/statistics.ts';
+import { statisticsCountsSchema } from '../../src/http/routes/monitoring/statistics.ts';
+import { occurrenceCountsSchema } from '../../src/http/routes/runs/occurrence-report.ts';
 import { type FieldRow, fieldRows, type JsonSchema } from './fields.ts';
 import { inlineCode, markdownTable, toSentence } from './markdown.ts';
 

@@ -1,11 +1,11 @@
 import { type Duplex, duplexPair } from 'node:stream';
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { parseDurationMs } from '../client/duration.ts';
-import { createApp, type WorkerStarter } from '../client/job-app.ts';
-import { createJobExecutor } from '../client/job-handler.ts';
-import { createCallbackServer, type Handler } from '../client/receive.ts';
-import type { Cancellation } from '../client/worker-job.ts';
-import { type CallbackServer, serveCallbacks } from '../client/worker-upgrade.ts';
+import { createApp, type WorkerStarter } from '../client/jobs/job-app.ts';
+import { createJobExecutor } from '../client/jobs/job-handler.ts';
+import { createCallbackServer, type Handler } from '../client/worker/receive.ts';
+import type { Cancellation } from '../client/worker/worker-job.ts';
+import { type CallbackServer, serveCallbacks } from '../client/worker/worker-upgrade.ts';
 import { qualifyReceiverName, type ReceiverRegistry } from '../node/startup/start-node.ts';
 import type { EmbeddedNode, NodeOptions } from './types.ts';
 

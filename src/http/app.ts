@@ -50,7 +50,7 @@ import {
   type ResponseStream,
   type StreamingResponse,
 } from './route.ts';
-import { ORIGINAL_API_PREFIX } from './routes/original-api.ts';
+import { ORIGINAL_API_PREFIX } from './routes/tasks/original-api.ts';
 import { serveUi, type UiFiles } from './routes/ui-files.ts';
 
 /**

@@ -17,7 +17,7 @@ import {
   waitSchema,
 } from './responses/schemas.ts';
 import type { ApiRoute } from './route.ts';
-import { healthReportSchema, incidentSchema } from './routes/task-health.ts';
+import { healthReportSchema, incidentSchema } from './routes/tasks/task-health.ts';
 
 /**
  * Component names for the schemas in /openapi.json, so that generated clients get one type `Task` instead of the same

@@ -6,7 +6,7 @@ import { buildNamedSchemas } from './named-schemas.ts';
 import { NAMESPACE_PATTERN } from './namespaces.ts';
 import { ERROR_CATALOGUE, type ErrorCode } from './responses/error-catalogue.ts';
 import type { ApiRoute } from './route.ts';
-import { ORIGINAL_API_PREFIX } from './routes/original-api.ts';
+import { ORIGINAL_API_PREFIX } from './routes/tasks/original-api.ts';
 
 /**
  * Generates /openapi.json from the route definitions that also serve and validate requests, so the two cannot diverge.

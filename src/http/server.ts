@@ -28,7 +28,7 @@ import type { TaskDefaults } from './requests/task-draft.ts';
 import { apiError } from './responses/api-error.ts';
 import type { ApiRoute } from './route.ts';
 import { API_ROUTES } from './routes/api-routes.ts';
-import { type BackupMetrics, createMetricsRegistry, createMetricsRoute } from './routes/metrics.ts';
+import { type BackupMetrics, createMetricsRegistry, createMetricsRoute } from './routes/monitoring/metrics.ts';
 import { readUiFiles } from './routes/ui-files.ts';
 
 export interface HttpServerOptions {

@@ -1,4 +1,4 @@
-import type { PollQueue } from '../delivery/poll-queue.ts';
+import type { PollQueue } from '../delivery/polling/poll-queue.ts';
 import type { ConnectedWorkers } from '../rpc/messages.ts';
 import type { WorkerSlots } from './limits/concurrency-limiter.ts';
 import type { ReceiverCapacity } from './limits/receiver-capacity.ts';

@@ -5,7 +5,7 @@ import { ADMIN_OPERATIONS } from '../../src/admin/operations.ts';
 import { buildProgram } from '../../src/cli/program.ts';
 import { ERROR_CATALOGUE, ERROR_CODES } from '../../src/http/responses/error-catalogue.ts';
 import { API_ROUTES } from '../../src/http/routes/api-routes.ts';
-import { createMetricsRegistry } from '../../src/http/routes/metrics.ts';
+import { createMetricsRegistry } from '../../src/http/routes/monitoring/metrics.ts';
 import { listAcceptedNames, SETTING_NAMES, toEnvVarName } from '../../src/server/config/settings.ts';
 import { openTypeReader } from './type-reader.ts';
 

@@ -19,7 +19,7 @@ import {
   receive,
   type Xcron,
 } from '../../src/client/client.ts';
-import { startWorker } from '../../src/client/worker.ts';
+import { startWorker } from '../../src/client/worker/worker.ts';
 import { serveInProcess, type TestNode } from './in-process-node.ts';
 import { until } from './node-process.ts';
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { removeOwn } from '../../ops/scripts/remove-own.mjs';
 import { connect, type ReceivedRun, receive } from '../../src/client/client.ts';
-import { connectSlots } from '../../src/client/worker-upgrade.ts';
+import { connectSlots } from '../../src/client/worker/worker-upgrade.ts';
 import { readJson, sendJson } from './client.ts';
 import { serveInProcess, type TestNode } from './in-process-node.ts';
 import { until } from './node-process.ts';

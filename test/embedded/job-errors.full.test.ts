@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { z } from 'zod';
 import { defineJob, JobFailedError, type JobRun, SnoozeError } from '../../src/client/client.ts';
-import { describeError } from '../../src/client/handler-error.ts';
+import { describeError } from '../../src/client/worker/handler-error.ts';
 import { formatSecretReference } from '../../src/delivery/http/redact-secrets.ts';
 import { movableClock, type NodeOptions, startNode } from '../../src/embedded/embedded.ts';
 import { until } from '../e2e/node-process.ts';

@@ -4,7 +4,7 @@ import { Compile } from 'typebox/compile';
 import { formatCsvRows } from '../../src/cli/report/report.ts';
 import { connect, type ReportFilter, receive } from '../../src/client/client.ts';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
-import { occurrenceReportRoute } from '../../src/http/routes/occurrence-report.ts';
+import { occurrenceReportRoute } from '../../src/http/routes/runs/occurrence-report.ts';
 import { runCliInProcess } from '../cli/cli-harness.ts';
 import { startRestartableNode } from './restartable-node.ts';
 

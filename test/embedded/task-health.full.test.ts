@@ -4,7 +4,7 @@ import { Compile } from 'typebox/compile';
 import { reservePort } from '../../ops/scripts/ports.ts';
 import type { HealthReport, HealthState } from '../../src/client/client.ts';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
-import { healthReportSchema } from '../../src/http/routes/task-health.ts';
+import { healthReportSchema } from '../../src/http/routes/tasks/task-health.ts';
 import { HEALTH_STATES } from '../../src/tasks/health/health-states.ts';
 import { startCallbackTarget } from './callback-target.ts';
 

@@ -95,11 +95,10 @@ export const SUBMODULE_RULES: Readonly<Record<string, Readonly<Record<string, re
   },
   http: {
     auth: ['responses'],
-    calendar: ['requests'],
     connections: ['auth', 'responses'],
     requests: ['responses'],
     responses: ['requests', 'routes'],
-    routes: ['auth', 'calendar', 'connections', 'requests', 'responses'],
+    routes: ['auth', 'connections', 'requests', 'responses'],
   },
   cli: {
     apply: ['client'],

@@ -1,6 +1,6 @@
-import { createRequestId } from '../../src/client/request-id.ts';
+import { createRequestId } from '../../src/client/requests/request-id.ts';
 import type { ApiContext } from '../../src/http/route.ts';
-import { enqueueJobsRoute } from '../../src/http/routes/jobs.ts';
+import { enqueueJobsRoute } from '../../src/http/routes/jobs/jobs.ts';
 import type { NodeMetrics } from '../../src/observability/metrics.ts';
 import { DEFAULT_LOOK_AHEAD_MS } from '../../src/scheduler/limits.ts';
 import { createRandom } from '../../src/sim/random.ts';

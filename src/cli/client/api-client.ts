@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
-import { createNodePool, parseNodeUrls } from '../../client/node-pool.ts';
+import { createNodePool, parseNodeUrls } from '../../client/requests/node-pool.ts';
 import { addNamespaceToPath } from '../../http/namespaces.ts';
 import { tryParseJson } from '../../text/try-parse-json.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { parseNodeUrls } from '../../client/node-pool.ts';
+import { parseNodeUrls } from '../../client/requests/node-pool.ts';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../http/namespaces.ts';
 import { readSmallTextFile } from '../../server/config/read-text-file.ts';
 import { SETTINGS } from '../../server/config/settings.ts';

@@ -140,7 +140,7 @@ async function listenAsReceiver(
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
   const { server, token, namespace } = client;
-  const { receive } = await import('../../client/receive.ts');
+  const { receive } = await import('../../client/worker/receive.ts');
   const refused = Promise.withResolvers<ExitCode>();
   const receiver = receive(
     {

@@ -10,7 +10,7 @@ import {
   type PageResponse,
   type StreamingResponse,
 } from '../route.ts';
-import { ORIGINAL_API_PREFIX, toErrorEnvelope, toOriginalApiErrorCode } from '../routes/original-api.ts';
+import { ORIGINAL_API_PREFIX, toErrorEnvelope, toOriginalApiErrorCode } from '../routes/tasks/original-api.ts';
 import { type ApiError, apiError, toProblemJson } from './api-error.ts';
 import { decryptRequestCursor, encryptCursor } from './encrypted-cursors.ts';
 import { ERROR_CATALOGUE } from './error-catalogue.ts';

@@ -3,7 +3,7 @@ import { duplexPair } from 'node:stream';
 import { test } from 'node:test';
 import { createServer as createTlsServer } from 'node:tls';
 import { systemClock } from '../../../src/base/clock.ts';
-import { createCallbackServer } from '../../../src/client/receive.ts';
+import { createCallbackServer } from '../../../src/client/worker/receive.ts';
 import { ReceiverRegistry } from '../../../src/delivery/http/receivers.ts';
 import { createSelfSigned } from './self-signed.ts';
 import {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { type Duplex, duplexPair } from 'node:stream';
 import { test } from 'node:test';
 import { systemClock } from '../../../src/base/clock.ts';
-import { createCallbackServer } from '../../../src/client/receive.ts';
+import { createCallbackServer } from '../../../src/client/worker/receive.ts';
 import { ReceiverRegistry } from '../../../src/delivery/http/receivers.ts';
 import { createSteppedClock } from '../../support/stepped-clock.ts';
 import { createCallbackRequest, createTestSender, sendAndWait } from './sender-fixture.ts';

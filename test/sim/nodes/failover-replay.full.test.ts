@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { ApiRequest } from '../../../src/http/route.ts';
-import { clusterTraceRoute } from '../../../src/http/routes/trace.ts';
+import { clusterTraceRoute } from '../../../src/http/routes/monitoring/trace.ts';
 import type { ApiResult, QueryParams } from '../../../src/ui/api/client.ts';
 import { fetchHistoricalTrace, type HistoricalTrace } from '../../../src/ui/debug/historical-trace.ts';
 import { parseReplayLink, replayUrl } from '../../../src/ui/debug/replay-link.ts';

@@ -1,0 +1,269 @@
+import type { CallOptions, NewTask } from '../types.ts';
+import type { ReceiveOptions, Receiving } from '../worker/receive.ts';
+import { guardHook } from '../worker/worker.ts';
+import { POLL_ITEMS_MAX } from '../worker/worker-outbox.ts';
+import type { JobDefinition } from './job-definition.ts';
+import { createSignedHandler, type JobHandlerOptions } from './job-handler.ts';
+import { type JobEnvelope, validatePayload } from './job-payload.ts';
+import { type EnqueuedJob, toEnqueuedJob } from './job-result.ts';
+import { createJobRunner, type JobRunner } from './job-runner.ts';
+import { type AppSchedules, type SyncOptions, type SyncResult, syncAndWork, syncSchedules } from './job-sync.ts';
+import type { JobReceipt, NewJob, TaskClient } from './job-task-client.ts';
+import { createKeyQueue, type KeyQueue } from './key-queue.ts';
+import { copyJson, preparePayload } from './stored-payload.ts';
+
+export interface AppOptions {
+  /** Delivers the jobs over HTTP instead of to workers: the URL of `handler()`, and the name of the signing secret. */
+  readonly endpoint?: { readonly url: string; readonly signature: string } | undefined;
+}
+
+export interface EnqueueOptions extends CallOptions {
+  /** A job has at most one pending run per key. A later call replaces the payload and the time of that run. */
+  readonly key?: string | undefined;
+}
+
+/** Forbids the options of the other timings. */
+type Timing<Own> = Own & { readonly [Option in Exclude<(typeof TIMING_OPTIONS)[number], keyof Own>]?: never };
+
+export type ScheduleOptions = EnqueueOptions &
+  (
+    | Timing<{
+        readonly at: Date | string;
+        /** Whether a job whose time is over a minute old runs immediately (the default) or is skipped. */
+        readonly ifPast?: 'run' | 'skip' | undefined;
+      }>
+    | Timing<{
+        /** A duration such as `30s` or `3 days`, measured by the clock of the node. */
+        readonly delay: string;
+      }>
+    | Timing<{
+        /** Runs the job once there has been no call with this key for a duration such as `30s`. */
+        readonly debounce: string;
+        /** The job is due at most this long after the first call, even if the calls continue. */
+        readonly maxWait?: string | undefined;
+        readonly key: string;
+      }>
+    | Timing<{
+        /** A cron expression or an interval. The job recurs until its key is cancelled. */
+        readonly cron: string;
+        readonly timezone?: string | undefined;
+        readonly key: string;
+      }>
+  );
+
+export interface JobClient<Input = unknown, Result = unknown> {
+  /** Runs the job as soon as possible. If a run with the same key has already started, another run follows it. */
+  enqueue(data: Input, options?: EnqueueOptions): Promise<EnqueuedJob<Result>>;
+  /** Runs the job later. A call with a `key` and `at` or `cron` is safe to repeat. */
+  schedule(data: Input, options: ScheduleOptions): Promise<EnqueuedJob<Result>>;
+  /** Cancels the job with this key. Returns false if there is none, or if it has finished. */
+  cancel(key: string, options?: CallOptions): Promise<boolean>;
+}
+
+export interface WorkOptions extends Pick<ReceiveOptions, 'concurrency' | 'onError'> {
+  /** False does not register the schedules. A token of the role `receiver` is not allowed to register them. */
+  readonly sync?: boolean | undefined;
+}
+
+interface AppMethods {
+  /** Registers the schedules and starts a worker. It never cancels a schedule. */
+  work(options?: WorkOptions): Promise<Receiving>;
+  /** Creates or updates the task of every job that has a `schedule`. */
+  sync(options?: SyncOptions): Promise<SyncResult>;
+  /** Returns a fetch handler that verifies the signature of a request and runs its job. */
+  handler(options: JobHandlerOptions): (request: Request) => Promise<Response>;
+}
+
+/** The jobs of an app. `then` is reserved, because it would make the app look like a promise. */
+export type AppJobs = Readonly<Record<string, JobDefinition>> & {
+  readonly [Name in keyof AppMethods | 'then']?: never;
+};
+
+export type App<Jobs extends AppJobs> = AppMethods & {
+  readonly [Name in keyof Jobs]: Jobs[Name] extends JobDefinition<infer Input, infer Result>
+    ? JobClient<Input, Serialized<Result>>
+    : never;
+};
+
+/** The type of a value after a round trip through JSON, in which a `Date` becomes a string. */
+type Serialized<T> = T extends { toJSON(): infer Json }
+  ? Json
+  : T extends object
+    ? { [Key in keyof T]: Serialized<T[Key]> }
+    : T;
+
+/** Starts the worker of an app: a polling worker, or an in-process one for a node with a movable clock. */
+export type WorkerStarter = (
+  options: Pick<ReceiveOptions, 'name' | 'jobs' | 'concurrency' | 'onError'>,
+  runJob: JobRunner,
+) => Receiving | Promise<Receiving>;
+
+/** A worker name that is short enough for the tag `app:NAME`. */
+const APP_NAME = /^[a-z0-9](?:[a-z0-9-]{0,58}[a-z0-9])?$/;
+const RESERVED_PROPERTIES = ['work', 'sync', 'handler', 'then'];
+
+interface AppContext extends AppOptions {
+  readonly client: TaskClient;
+  readonly name: string;
+  readonly namespace: string | undefined;
+}
+
+export function createApp<Jobs extends AppJobs>(
+  context: AppContext,
+  jobs: Jobs,
+  startWorker: WorkerStarter,
+): App<Jobs> {
+  const { name, endpoint } = context;
+  validateApp(context, jobs);
+  const definitions = Object.values(jobs);
+  const runJob = createJobRunner(name, definitions);
+  const inOrder = createKeyQueue();
+  const schedules = listSchedules(context, definitions);
+  const methods: AppMethods = {
+    sync: (options = {}) => syncSchedules(schedules, options),
+    async work({ sync = true, ...options } = {}) {
+      rejectUnknownOptions('work', options, ['concurrency', 'onError', 'sync']);
+      if (endpoint !== undefined)
+        throw new TypeError(`the app ${name} has an endpoint, so a worker would get no jobs: use handler() and sync()`);
+      const { concurrency = 1 } = options;
+      if (!Number.isSafeInteger(concurrency) || concurrency < 1)
+        throw new TypeError(`concurrency is ${concurrency}; allowed: a positive integer`);
+      // The worker of an app with more jobs than a poll can list gets all of them.
+      const declared = definitions.length > POLL_ITEMS_MAX ? undefined : definitions.map((job) => job.name);
+      const start = (): Receiving | Promise<Receiving> => startWorker({ ...options, name, jobs: declared }, runJob);
+      return sync ? syncAndWork(schedules, guardHook(options.onError), start) : start();
+    },
+    handler(options) {
+      if (endpoint === undefined)
+        throw new TypeError(`handler() would get no jobs: pass { endpoint: { url, signature } } to app('${name}', …)`);
+      return createSignedHandler(runJob, options);
+    },
+  };
+  const clients = Object.entries(jobs).map(([property, job]) => [property, createJobClient(context, job, inOrder)]);
+  return { ...Object.fromEntries(clients), ...methods };
+}
+
+function validateApp({ name, endpoint }: AppContext, jobs: AppJobs): void {
+  if (typeof name !== 'string' || !APP_NAME.test(name))
+    throw new TypeError(
+      `${JSON.stringify(name)} is not an app name: write up to 60 lowercase letters, digits and hyphens`,
+    );
+  if (endpoint !== undefined && !(endpoint.url && endpoint.signature))
+    throw new TypeError(`the endpoint of the app ${name} needs a url, and the name of a secret as signature`);
+  const names = new Set<string>();
+  for (const [property, job] of Object.entries(jobs)) {
+    if (RESERVED_PROPERTIES.includes(property))
+      throw new TypeError(`${property} is a reserved property of an app: pass the job under another property`);
+    if (job?.settings === undefined) throw new TypeError(`${property} is not a job: create it with defineJob()`);
+    if (names.has(job.name)) throw new TypeError(`the app ${name} has two jobs with the name ${job.name}`);
+    names.add(job.name);
+  }
+}
+
+function createJobClient(context: AppContext, job: JobDefinition, inOrder: KeyQueue): JobClient {
+  const { client, name: app, endpoint } = context;
+  const toTaskKey = (key: string): string => {
+    if (typeof key !== 'string' || key === '') throw new TypeError('the key of a job must be a non-empty string');
+    return `${toTaskName(context, job)}:${key}`;
+  };
+
+  async function submit(data: unknown, timing: JobTiming, { key, signal, timeoutMs }: EnqueueOptions) {
+    const taskKey = key === undefined ? null : toTaskKey(key);
+    const options = (signal ?? timeoutMs) === undefined ? undefined : { signal, timeoutMs };
+    const payload = preparePayload(job, data);
+    async function send(): Promise<JobReceipt> {
+      const { input, pinned } = await payload;
+      // The runs of a schedule must not share a default such as a random id.
+      const envelope = toEnvelope(job, timing.cron === undefined ? pinned : input);
+      const settings = { ...job.settings, signature: endpoint?.signature };
+      return client.enqueue({ app, ...envelope, key, ...timing, url: endpoint?.url, options: settings }, options);
+    }
+    const group = options === undefined ? JSON.stringify(timing) : undefined;
+    // An invalid payload rejects its call even if a later call replaces it.
+    const [receipt] = await Promise.all([taskKey === null ? send() : inOrder(taskKey, send, group), payload]);
+    return toEnqueuedJob(client, toTaskName(context, job), receipt);
+  }
+
+  return {
+    async enqueue(data, options = {}) {
+      rejectUnknownOptions('enqueue', options, ENQUEUE_OPTIONS);
+      return submit(data, {}, options);
+    },
+    async schedule(data, options) {
+      rejectUnknownOptions('schedule', options, [...TIMING_OPTIONS, ...ENQUEUE_OPTIONS]);
+      return submit(data, toTiming(options), options);
+    },
+    async cancel(key, options = {}) {
+      const taskKey = toTaskKey(key);
+      return inOrder(taskKey, async () => {
+        const task = await client.get({ key: taskKey }, options);
+        if (task === null || task.finished_at !== null) return false;
+        return (await client.cancel({ key: taskKey }, options)).state === 'cancelled';
+      });
+    },
+  };
+}
+
+const TIMING_OPTIONS = ['at', 'ifPast', 'delay', 'debounce', 'maxWait', 'cron', 'timezone'] as const;
+const ENQUEUE_OPTIONS = ['key', 'signal', 'timeoutMs'];
+
+/** Without this check, JavaScript callers would lose a misspelt key or a delay without any error. */
+function rejectUnknownOptions(method: string, options: object | undefined, allowed: readonly string[]): void {
+  const unknown = Object.keys(options ?? {}).find((option) => !allowed.includes(option));
+  if (unknown !== undefined)
+    throw new TypeError(`${method}() has no option ${unknown}; allowed: ${allowed.join(', ')}`);
+}
+
+type JobTiming = Pick<NewJob, 'at' | 'if_past' | 'delay' | 'max_wait' | 'cron' | 'timezone'>;
+
+/** Requires an offset, so that the time does not depend on the time zone of the process. */
+const TIMESTAMP = /^\d{4}-\d\d-\d\dT\d\d:\d\d.*(Z|[+-]\d\d:\d\d)$/i;
+
+function toTiming(options: ScheduleOptions | undefined): JobTiming {
+  const { key, at, ifPast, delay, debounce, maxWait, cron, timezone } = options ?? {};
+  if ([at, delay, debounce, cron].filter((one) => one !== undefined).length !== 1)
+    throw new TypeError('schedule() needs exactly one of the options at, delay, debounce and cron');
+  if (debounce !== undefined && key === undefined) throw new TypeError('debounce needs a key');
+  if (typeof maxWait === 'number') throw new TypeError("maxWait must be a duration with a unit, such as '5m'");
+  // The node rejects the other combinations that have no meaning.
+  const timing = { max_wait: maxWait, cron, timezone };
+  if (cron !== undefined) return timing;
+  if (at === undefined) {
+    if (typeof (delay ?? debounce) === 'string') return { ...timing, delay: delay ?? debounce };
+    throw new TypeError("delay and debounce must be durations with a unit, such as '30s'");
+  }
+  if (at instanceof Date || TIMESTAMP.test(at)) return { ...timing, at, if_past: ifPast };
+  throw new TypeError(`at must be a Date or a timestamp such as 2027-03-01T09:00:00Z, but is ${JSON.stringify(at)}`);
+}
+
+const toTaskName = ({ name }: AppContext, job: JobDefinition): string => `${name}:${job.name}`;
+
+const toEnvelope = ({ name, input }: JobDefinition, data: unknown): JobEnvelope => ({
+  job: name,
+  data,
+  ...(input && { validated: true }),
+});
+
+async function buildTask(context: AppContext, job: JobDefinition, data: unknown): Promise<Omit<NewTask, 'schedule'>> {
+  const body = toEnvelope(job, copyJson(data));
+  await validatePayload(job, body.data);
+  const { name, endpoint } = context;
+  return {
+    ...job.settings,
+    name: toTaskName(context, job),
+    callback: { url: endpoint?.url ?? `xcron://${name}/${job.name}`, body },
+    ...(endpoint === undefined ? {} : { signature: endpoint.signature }),
+  };
+}
+
+function listSchedules(context: AppContext, jobs: readonly JobDefinition[]): AppSchedules {
+  const schedules = jobs.flatMap((job) => {
+    if (job.recurrence === null) return [];
+    const { data, ...recurrence } = job.recurrence;
+    return {
+      key: toTaskName(context, job),
+      buildTask: async () => ({ ...(await buildTask(context, job, data)), ...recurrence }),
+    };
+  });
+  return { ...context, app: context.name, schedules };
+}

@@ -1,0 +1,104 @@
+import type { NewTask } from '../types.ts';
+import type { ReceivedRun } from '../worker/receive.ts';
+
+/** The part of Standard Schema (https://standardschema.dev) that jobs use. Zod, Valibot and ArkType implement it. */
+export interface StandardSchema<Input = unknown, Output = Input> {
+  readonly '~standard': {
+    readonly validate: (value: unknown) => Validation<Output> | Promise<Validation<Output>>;
+    readonly types?: { readonly input: Input; readonly output: Output } | undefined;
+  };
+}
+
+type Validation<Output> =
+  | { readonly value: Output; readonly issues?: undefined }
+  | { readonly issues: readonly ValidationIssue[] };
+
+interface ValidationIssue {
+  readonly message: string;
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+}
+
+/** The argument of a job's `run` function. */
+export interface JobRun<Data = void> extends Omit<ReceivedRun, 'json' | 'text' | 'path' | 'accepted'> {
+  readonly data: Data;
+}
+
+/** The task settings that apply to every run of a job. */
+export type JobSettings = Pick<
+  NewTask,
+  'retry' | 'timeout' | 'deadline' | 'delivery' | 'give_up_after' | 'limit' | 'tags' | 'on_failure' | 'on_success'
+>;
+
+/** The task settings that apply only to the recurring schedule of a job. */
+export type JobScheduleSettings = Omit<
+  NewTask,
+  keyof JobSettings | 'schedule' | 'callback' | 'key' | 'name' | 'signature' | 'completion' | 'if_past'
+>;
+
+/** A recurring job that takes a payload must provide it as `data`. */
+type Recurrence<Input> =
+  | { readonly schedule?: undefined }
+  | ({ readonly schedule: string } & JobScheduleSettings &
+      (undefined extends Input ? { readonly data?: Input } : { readonly data: Input }));
+
+export type JobOptions<Input, Data, Result> = JobSettings &
+  Recurrence<NoInfer<Input>> & {
+    /** Handles one attempt. The return value is stored as the result. If the function throws, the run is retried. */
+    readonly run: (run: JobRun<Data>) => Result | Promise<Result>;
+  };
+
+/** A job that is enqueued with `Input` and returns `Result`. */
+export interface JobDefinition<Input = unknown, Result = unknown> {
+  readonly name: string;
+  readonly input: StandardSchema | undefined;
+  readonly settings: JobSettings;
+  readonly recurrence: (JobScheduleSettings & { readonly schedule: string; readonly data?: unknown }) | null;
+  readonly run: (run: JobRun<unknown>) => unknown;
+  /** Exists only for the compiler. */
+  readonly types?: { readonly input: Input; readonly result: Result };
+}
+
+const JOB_NAME = /^[a-z0-9][\w.-]{0,63}$/i;
+
+/** Defines a job whose payload is validated by a schema, both when it is enqueued and before it runs. */
+export function defineJob<Input, Data, Result>(
+  name: string,
+  options: { readonly input: StandardSchema<Input, Data> } & JobOptions<Input, NoInfer<Data>, Result>,
+): JobDefinition<Input, Result>;
+/** Defines a job without a schema. To give it a payload, annotate the parameter of `run` as `JobRun<Payload>`. */
+export function defineJob<Data = void, Result = unknown>(
+  name: string,
+  options: { readonly input?: undefined } & JobOptions<Data, Data, Result>,
+): JobDefinition<Data, Result>;
+export function defineJob(
+  name: string,
+  options: { readonly input?: StandardSchema | undefined } & JobOptions<unknown, unknown, unknown>,
+): JobDefinition {
+  if (typeof name !== 'string' || !JOB_NAME.test(name))
+    throw new TypeError(
+      `${JSON.stringify(name)} is not a job name: write up to 64 letters, digits, dots, hyphens and underscores`,
+    );
+  const {
+    input,
+    run,
+    retry,
+    timeout,
+    deadline,
+    delivery,
+    give_up_after,
+    limit,
+    tags,
+    on_failure,
+    on_success,
+    ...rest
+  } = options;
+  if (typeof run !== 'function') throw new TypeError(`the job ${name} needs a run function`);
+  if (input !== undefined && typeof input?.['~standard']?.validate !== 'function')
+    throw new TypeError(`the input of the job ${name} is not a Standard Schema`);
+  const unused = rest.schedule === undefined ? Object.keys(rest).find((option) => option !== 'schedule') : undefined;
+  if (unused !== undefined)
+    throw new TypeError(`the option ${unused} of the job ${name} is unknown or needs a schedule`);
+  const settings = { retry, timeout, deadline, delivery, give_up_after, limit, tags, on_failure, on_success };
+  // JSON omits the undefined settings.
+  return { name, input, run, settings: settings as JobSettings, recurrence: rest.schedule === undefined ? null : rest };
+}

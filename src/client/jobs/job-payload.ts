@@ -1,0 +1,37 @@
+import { type FieldError, XcronError } from '../errors.ts';
+import type { JobDefinition } from './job-definition.ts';
+
+/** The callback body of a job. It includes the job name, because a signature covers the body but not the URL. */
+export interface JobEnvelope {
+  readonly job: string;
+  readonly data?: unknown;
+  /** The producer's schema has accepted the payload. */
+  readonly validated?: true | undefined;
+}
+
+export const isJobEnvelope = (body: unknown): body is JobEnvelope =>
+  typeof body === 'object' && body !== null && 'job' in body && typeof body.job === 'string';
+
+type ParsedPayload =
+  | { readonly isValid: true; readonly data: unknown }
+  | { readonly isValid: false; readonly message: string; readonly errors: readonly FieldError[] };
+
+/** Validates a payload against the job's schema, if it has one, and returns the output of the schema. */
+export async function parsePayload({ name, input }: JobDefinition, data: unknown): Promise<ParsedPayload> {
+  if (input === undefined) return { isValid: true, data };
+  const validation = await input['~standard'].validate(data);
+  if (validation.issues === undefined) return { isValid: true, data: validation.value };
+  const errors = validation.issues.map(({ path = [], message }) => ({
+    path: path.map((segment) => `/${String(typeof segment === 'object' ? segment.key : segment)}`).join(''),
+    message,
+  }));
+  const reasons = errors.map(({ path, message }) => (path === '' ? message : `${path}: ${message}`));
+  return { isValid: false, message: `the payload of the job ${name} is invalid: ${reasons.join('; ')}`, errors };
+}
+
+/** Returns the output of the schema, and throws if the payload is invalid. */
+export async function validatePayload(job: JobDefinition, data: unknown): Promise<unknown> {
+  const payload = await parsePayload(job, data);
+  if (payload.isValid) return payload.data;
+  throw new XcronError(payload.message, { code: 'validation_failed', status: 400, errors: payload.errors });
+}

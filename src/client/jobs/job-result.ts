@@ -1,0 +1,83 @@
+import { shareErrorClass, XcronError } from '../errors.ts';
+import type { CallOptions, Execution, Task } from '../types.ts';
+import type { JobReceipt, TaskClient } from './job-task-client.ts';
+
+/** A job that has been written to disk. */
+export interface EnqueuedJob<Result = unknown> {
+  /** The id of the task, for the other methods of the client. */
+  readonly id: string;
+  /** When the job is due. Null if it has already started or finished, was skipped, or is paused. */
+  readonly nextAt: Date | null;
+  /**
+   * Waits for the job and returns its stored result. Throws `JobFailedError` if the job ends without success. By
+   * default there is no timeout. After `timeoutMs`, it throws a `TimeoutError`, and the job continues.
+   */
+  result(options?: CallOptions): Promise<Result>;
+}
+
+/** Thrown by `result()` if the job failed permanently, was cancelled or was skipped. */
+export class JobFailedError extends Error {
+  static {
+    shareErrorClass(JobFailedError, 'JobFailedError');
+  }
+  override readonly name = 'JobFailedError';
+  readonly taskId: string;
+  readonly state: Execution['state'];
+  /** The last run with its attempts, or null if the job never started. */
+  readonly execution: Execution | null;
+  /** The `name`, `message` and `stack` of the error that the handler threw in its last attempt, if it threw. */
+  declare readonly cause?: Error;
+
+  constructor(task: Task, execution: Execution | null) {
+    const state = task.state === 'cancelled' ? 'cancelled' : (execution?.state ?? 'skipped');
+    const attempt = execution?.attempts.at(-1);
+    const reason = attempt?.excerpt || attempt?.error;
+    super(`the job ${task.name ?? task.id} ended in the state ${state}${reason ? `: ${reason}` : ''}`);
+    this.taskId = task.id;
+    this.state = state;
+    this.execution = execution;
+    if (attempt?.error_type !== undefined)
+      this.cause = Object.assign(new Error(reason ?? ''), { name: attempt.error_type, stack: attempt.error_stack });
+  }
+}
+
+/** Shorter than the hedge delay of the node pool, which would otherwise treat the node as unresponsive. */
+const LONG_POLL_WAIT = '2s';
+/** The maximum delay of a timer. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
+export function toEnqueuedJob(client: TaskClient, name: string, { id, run, next_at }: JobReceipt): EnqueuedJob {
+  return {
+    id,
+    nextAt: next_at === null ? null : new Date(next_at),
+    async result({ signal, timeoutMs } = {}) {
+      const timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(Math.min(timeoutMs, TIMER_MS_MAX));
+      // The Edge runtime of Next.js has no AbortSignal.any.
+      const either = new AbortController();
+      const message = `the job ${name} did not finish within ${timeoutMs} ms, and was not cancelled`;
+      const abort = (): void =>
+        either.abort(signal?.aborted ? signal.reason : new DOMException(message, 'TimeoutError'));
+      signal?.throwIfAborted();
+      for (const source of [signal, timeout]) source?.addEventListener('abort', abort);
+      return waitForResult(client, id, run, either.signal).finally(() => {
+        for (const source of [signal, timeout]) source?.removeEventListener('abort', abort);
+      });
+    },
+  };
+}
+
+/** Returns the result of the first run from `firstRun` that succeeds. A later run with the same key can supersede it. */
+async function waitForResult(client: TaskClient, id: string, firstRun: number, signal: AbortSignal): Promise<unknown> {
+  let execution: Execution | null = null;
+  for (let run = firstRun; ; ) {
+    const task = await client.get(id, { wait: LONG_POLL_WAIT, signal });
+    if (task === null)
+      throw new XcronError('the job is no longer retained', { code: 'task_not_found', status: 404, task_id: id });
+    for (; run <= task.run_count; run += 1) {
+      execution = await client.execution(id, run, { signal });
+      if (execution?.state === 'succeeded') return execution.result;
+      if (execution?.ended_at === null) break;
+    }
+    if (task.finished_at !== null && run > task.run_count) throw new JobFailedError(task, execution);
+  }
+}

@@ -1,0 +1,54 @@
+import { NonRetryableError, PayloadRejectedError } from '../errors.ts';
+import type { JobResult } from '../worker/worker-job.ts';
+import type { ReceivedRun } from '../worker/worker-types.ts';
+import type { JobDefinition } from './job-definition.ts';
+import { isJobEnvelope, parsePayload } from './job-payload.ts';
+
+/** Passes a callback to the job that it names. Throws if the attempt fails. */
+export type JobRunner = (run: ReceivedRun) => Promise<JobResult>;
+
+const RESULT_BYTES_MAX = 16 * 1_024;
+
+export function createJobRunner(app: string, jobs: readonly JobDefinition[]): JobRunner {
+  const jobsByName = new Map(jobs.map((job) => [job.name, job]));
+  return async (received) => {
+    const { json: body, id, taskId, scheduledAt, plannedAt, nominalAt, lastSuccessAt, attempt, headers } = received;
+    if (!isJobEnvelope(body)) throw new NonRetryableError('the body of a job must be {"job": NAME, "data": PAYLOAD}');
+    const job = jobsByName.get(body.job);
+    // The error is retryable, because a newer version of the app may know the job.
+    if (job === undefined) throw new Error(`the app ${app} has no job with the name ${JSON.stringify(body.job)}`);
+    const payload = await parsePayload(job, body.data);
+    if (!payload.isValid && body.validated === true) throw new PayloadRejectedError(payload.message);
+    if (!payload.isValid) throw new NonRetryableError(payload.message);
+    const result = await job.run({
+      data: payload.data,
+      id,
+      taskId,
+      scheduledAt,
+      plannedAt,
+      nominalAt,
+      lastSuccessAt,
+      attempt,
+      headers,
+      // The worker creates the signal on first use.
+      get signal() {
+        return received.signal;
+      },
+    });
+    const output = serializeResult(job.name, result);
+    return output === undefined ? { status: 204 } : { status: 200, output };
+  };
+}
+
+/** A result that cannot be stored fails the run without a retry, which would only repeat the effects of the job. */
+function serializeResult(job: string, result: unknown): string | undefined {
+  let output: string | undefined;
+  try {
+    output = JSON.stringify(result);
+  } catch (error) {
+    throw new NonRetryableError(`the job ${job} ran, but its result is not JSON: ${String(error)}`);
+  }
+  if (output !== undefined && new TextEncoder().encode(output).length > RESULT_BYTES_MAX)
+    throw new NonRetryableError(`the job ${job} ran, but its result exceeds ${RESULT_BYTES_MAX} bytes`);
+  return output;
+}

@@ -1,0 +1,165 @@
+import { type Problem, XcronError } from '../errors.ts';
+import type { JobReceipt } from '../jobs/job-task-client.ts';
+import { findBuiltin } from '../node-builtins.ts';
+import { nativeSetImmediate } from '../set-immediate.ts';
+import type { CallOptions, Task } from '../types.ts';
+import { type ClientRequest, isRetryable, type JsonResponse } from './retry.ts';
+
+/**
+ * Client-side batching of creates. Concurrent calls share one bulk request, which the node writes to disk in one batch.
+ * Each create has its own Idempotency-Key, so any of them can be retried individually.
+ */
+export interface CreateRequest {
+  /** The task or job as JSON. */
+  readonly text: string;
+  readonly idempotencyKey: string;
+}
+
+interface PendingCreate<Created> extends CreateRequest {
+  readonly resolve: (created: Created | null) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+interface ItemResult<Created> {
+  readonly created?: Created | undefined;
+  readonly error?: Problem | undefined;
+}
+
+type RequestSender = (request: ClientRequest, options?: CallOptions) => Promise<JsonResponse>;
+
+const listItems = <Item>({ json }: JsonResponse): readonly (Item & { readonly error?: Problem })[] =>
+  (json as { readonly items?: [] } | null)?.items ?? [];
+
+/** A node accepts 1,000 tasks and 2 MiB per request. A UTF-16 code unit takes at most three bytes in UTF-8. */
+const BATCH_TASKS_MAX = 1_000;
+const BATCH_CHARS_MAX = 640 * 1_024;
+/** Larger tasks are sent individually, because different limits apply to them. */
+const BATCHABLE_TASK_CHARS_MAX = 32 * 1_024;
+
+/** Splits tasks into batches that each fit into one request. */
+export function splitIntoBatches<Item extends { readonly text: string }>(
+  items: readonly Item[],
+  tasksMax: number = BATCH_TASKS_MAX,
+): readonly (readonly Item[])[] {
+  const batches: Item[][] = [];
+  let chars = 0;
+  for (const item of items) {
+    const batch = batches.at(-1);
+    chars += item.text.length;
+    if (batch !== undefined && batch.length < tasksMax && chars <= BATCH_CHARS_MAX) batch.push(item);
+    else {
+      batches.push([item]);
+      chars = item.text.length;
+    }
+  }
+  return batches;
+}
+
+/** The number of tasks that a node writes in one batch. Any excess is sent in concurrent requests. */
+const CREATE_BATCH_SIZE = 125;
+
+/** Defers a function to the end of the current event loop iteration. */
+const defer: (run: () => void) => unknown = nativeSetImmediate ?? queueMicrotask;
+
+/**
+ * Adds a create to the current batch. Resolves to null if the caller must send an individual request.
+ */
+type BatchedCreate<Created> = (creation: CreateRequest) => Promise<Created | null>;
+
+export const createTaskBatcher = (path: string, call: RequestSender): BatchedCreate<Task> =>
+  createBatcher(async (creations) => {
+    const keys = JSON.stringify(creations.map(({ idempotencyKey }) => idempotencyKey));
+    const text = `{"tasks":[${creations.map((one) => one.text).join()}],"idempotency_keys":${keys}}`;
+    const response = await call({ method: 'POST', path, text, isIdempotent: true });
+    const items = listItems<Pick<Task, 'warnings'> & { readonly task?: Task }>(response);
+    return items.map(({ task, warnings, error }) => ({
+      created: task && warnings ? { ...task, warnings } : task,
+      error,
+    }));
+  });
+
+/** Returns a function that sends a job. A call with options is not batched, because it may have to end early. */
+export function createJobSender(
+  path: string,
+  call: RequestSender,
+  timeoutMs: number,
+): (job: CreateRequest, options?: CallOptions) => Promise<JobReceipt> {
+  async function post(jobs: readonly CreateRequest[], options?: CallOptions): Promise<ItemResult<JobReceipt>[]> {
+    const text = `{"jobs":[${jobs.map((one) => one.text).join()}]}`;
+    const items = listItems<JobReceipt>(await call({ method: 'POST', path, text, isIdempotent: true }, options));
+    return items.map((item) => (item.error === undefined ? { created: item } : { error: item.error }));
+  }
+  const sendInBatch = createBatcher(post);
+  return async (job, options) => {
+    const deadlineMs = performance.now() + timeoutMs;
+    const batched = options === undefined ? await sendInBatch(job) : null;
+    if (batched !== null) return batched;
+    const [item] = await post([job], options ?? { timeoutMs: Math.max(1, deadlineMs - performance.now()) });
+    if (item?.created?.id !== undefined) return item.created;
+    throw new XcronError(item?.error?.detail ?? 'the server at the URL is not an xcron node', item?.error ?? {});
+  };
+}
+
+function createBatcher<Created>(
+  postBulk: (creations: readonly CreateRequest[]) => Promise<readonly ItemResult<Created>[]>,
+): BatchedCreate<Created> {
+  const pendingByContext = new Map<unknown, PendingCreate<Created>[]>();
+
+  function enqueue(context: unknown, creation: PendingCreate<Created>): void {
+    const pending = pendingByContext.get(context);
+    if (pending !== undefined) pending.push(creation);
+    else {
+      pendingByContext.set(context, [creation]);
+      // The deferred function inherits the caller's async context, from which a tracer takes the trace context.
+      defer(() => flush(context));
+    }
+  }
+
+  function flush(context: unknown): void {
+    const flushed = pendingByContext.get(context) ?? [];
+    pendingByContext.delete(context);
+    for (const batch of splitIntoBatches(flushed, CREATE_BATCH_SIZE)) void sendBatch(batch);
+  }
+
+  async function sendBatch(creations: readonly PendingCreate<Created>[]): Promise<void> {
+    let items: readonly ItemResult<Created>[] = [];
+    try {
+      if (creations.length > 1) items = await postBulk(creations);
+    } catch (error) {
+      // A retryable error means that the retries are exhausted, so all creates fail. Other errors fall back to
+      // individual requests, because older nodes reject this bulk request.
+      if (!(error instanceof XcronError) || isRetryable(error, true)) {
+        for (const { reject } of creations) reject(error);
+        return;
+      }
+    }
+    for (const [at, { resolve, reject }] of creations.entries()) {
+      const { created = null, error } = items[at] ?? {};
+      const refusal = error === undefined ? null : new XcronError(error.detail ?? '', error);
+      if (refusal === null || isRetryable(refusal, true)) resolve(created);
+      else reject(refusal);
+    }
+  }
+
+  return ({ text, idempotencyKey }) => {
+    const context = readOpenTelemetryContext();
+    // The context of any other tracer is not readable, so each create needs its own request.
+    if (text.length > BATCHABLE_TASK_CHARS_MAX || (context === undefined && isFetchInstrumented()))
+      return Promise.resolve(null);
+    return new Promise((resolve, reject) => enqueue(context, { text, idempotencyKey, resolve, reject }));
+  };
+}
+
+const OPEN_TELEMETRY_API = Symbol.for('opentelemetry.js.api.1');
+
+interface OpenTelemetryGlobal {
+  readonly [OPEN_TELEMETRY_API]?: { readonly context?: { active(): unknown } };
+}
+
+/** Returns the active context, if the program has registered OpenTelemetry. Only calls in one context share a batch. */
+const readOpenTelemetryContext = (): unknown =>
+  (globalThis as OpenTelemetryGlobal)[OPEN_TELEMETRY_API]?.context?.active();
+
+/** Whether a tracer subscribes to the requests of Node's `fetch`. */
+const isFetchInstrumented = (): boolean =>
+  findBuiltin('node:diagnostics_channel')?.hasSubscribers('undici:request:create') === true;

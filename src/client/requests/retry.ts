@@ -1,0 +1,193 @@
+import { type Problem, XcronError } from '../errors.ts';
+import type { CallOptions } from '../types.ts';
+import type { AttemptResult, NodeAttempt, NodePool } from './node-pool.ts';
+
+/**
+ * The client's retry loop: sends a request to the nodes, with exponential backoff, until it succeeds, fails permanently
+ * or times out.
+ */
+export interface ClientRequest {
+  readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
+  readonly path: string;
+  /** The serialized request body. */
+  readonly text?: string | undefined;
+  readonly headers?: Readonly<Record<string, string>> | undefined;
+  /** Whether the request is idempotent, and can therefore be retried even if its outcome is unknown. */
+  readonly isIdempotent: boolean;
+}
+
+export interface JsonResponse {
+  readonly json: unknown;
+  readonly headers: Headers;
+}
+
+interface RequestSenderOptions {
+  readonly nodes: NodePool;
+  readonly token: string | undefined;
+  readonly namespace: string | undefined;
+  readonly timeoutMs: number;
+  readonly closing: AbortSignal | undefined;
+}
+
+/** The maximum delay of setTimeout. A longer delay would fire immediately. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+const BACKOFF_INITIAL_MS = 200;
+const BACKOFF_MS_MAX = 2_000;
+
+export function createRequestSender({
+  nodes,
+  token,
+  namespace,
+  timeoutMs: defaultTimeoutMs,
+  closing,
+}: RequestSenderOptions) {
+  return async function call(
+    request: ClientRequest,
+    { signal, timeoutMs = defaultTimeoutMs }: CallOptions = {},
+  ): Promise<JsonResponse> {
+    const deadline = performance.now() + timeoutMs;
+    const controller = new AbortController();
+    const onAbort = (): void => controller.abort(signal?.reason);
+    signal?.addEventListener('abort', onAbort);
+    const onTimeout = (): void => controller.abort(new DOMException('the request timed out', 'TimeoutError'));
+    const timer = setTimeout(onTimeout, Math.min(timeoutMs, TIMER_MS_MAX));
+    const throwIfAborted = (): void => {
+      signal?.throwIfAborted();
+      closing?.throwIfAborted();
+    };
+    /** The attempts that have or may have been executed, including those in flight. */
+    let possibleExecutions = 0;
+    const attempt: NodeAttempt<JsonResponse | XcronError> = async (node, attemptSignal) => {
+      possibleExecutions += 1;
+      const attempted = await attemptOnNode(request, node, attemptSignal);
+      if (attempted.result instanceof XcronError && isNotExecuted(attempted.result)) possibleExecutions -= 1;
+      return attempted;
+    };
+    try {
+      for (let backoffMs = BACKOFF_INITIAL_MS; ; backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX)) {
+        throwIfAborted();
+        const result = await nodes.request(attempt, request.isIdempotent, controller.signal);
+        if (!(result instanceof XcronError)) return result;
+        throwIfAborted();
+        const taskPath = possibleExecutions > 1 ? findTaskOfRepeatedAction(request, result) : null;
+        if (taskPath !== null) {
+          const remaining = { signal, timeoutMs: Math.max(1, deadline - performance.now()) };
+          return await call({ method: 'GET', path: taskPath, isIdempotent: true }, remaining);
+        }
+        if (!isRetryable(result, request.isIdempotent) || performance.now() + backoffMs >= deadline) throw result;
+        await sleep(backoffMs, [controller.signal, closing]);
+      }
+    } finally {
+      clearTimeout(timer);
+      signal?.removeEventListener('abort', onAbort);
+    }
+  };
+
+  async function attemptOnNode(
+    request: ClientRequest,
+    node: string,
+    signal: AbortSignal,
+  ): Promise<AttemptResult<JsonResponse | XcronError>> {
+    if (closing?.aborted) return { result: new XcronError('this client is closed', {}), isRetryable: false };
+    const result = await fetchJson(request, node, signal);
+    return { result, isRetryable: result instanceof XcronError && isRetryable(result, request.isIdempotent) };
+  }
+
+  async function fetchJson(
+    { method, path, text: body, headers }: ClientRequest,
+    node: string,
+    signal: AbortSignal,
+  ): Promise<JsonResponse | XcronError> {
+    let response: Response;
+    let text: string;
+    try {
+      response = await fetch(node + path, {
+        method,
+        headers: {
+          ...(body === undefined ? {} : { 'content-type': 'application/json' }),
+          ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
+          ...headers,
+        },
+        body: body ?? null,
+        // Nodes never redirect. A redirect must come from another server, and following it could leak the token.
+        redirect: 'error',
+        signal,
+      });
+      text = await response.text();
+    } catch (error) {
+      return new XcronError(`no xcron node is reachable at ${node}`, {}, error);
+    }
+    const json = tryParseJson(text);
+    if (response.ok && json !== undefined) return { json, headers: response.headers };
+    const problem: Problem = typeof json === 'object' && json !== null ? json : {};
+    const detail = problem.detail ?? `the server at ${node} (status ${response.status}) is not an xcron node`;
+    const feature = path.endsWith('/jobs') ? 'this job API' : namespace && 'namespaces';
+    const isTooOld = feature !== undefined && problem.code === 'route_not_found';
+    return new XcronError(
+      isTooOld ? `the node at ${node} does not support ${feature}: its xcron version is too old` : detail,
+      {
+        ...problem,
+        status: response.status,
+      },
+    );
+  }
+}
+
+/** The codes with which a node responds 503. A proxy can also respond 503 after it has forwarded the request. */
+const UNAVAILABLE_CODES: ReadonlySet<string> = new Set([
+  'no_leader',
+  'overloaded',
+  'starting',
+  'stopping',
+  'storage_failed',
+  'too_many_connections',
+  'too_many_subscribers',
+]);
+
+/** Whether a failed request was certainly not executed. */
+const isNotExecuted = ({ status, code, cause }: XcronError): boolean =>
+  (status === 503 && UNAVAILABLE_CODES.has(code)) ||
+  status === 429 ||
+  (status === null && systemErrorCodeOf(cause) === 'ECONNREFUSED');
+
+/** Whether a failed request can be retried. After a network or gateway error, only an idempotent request can. */
+export const isRetryable = (error: XcronError, isIdempotent: boolean): boolean =>
+  isNotExecuted(error) || (isIdempotent && [null, 502, 503, 504].includes(error.status));
+
+/** The conflicts that an action causes when it is executed twice. A resumed one-time task can finish immediately. */
+const REPEATED_ACTION_CODES: Readonly<Record<string, readonly string[]>> = {
+  pause: ['task_paused'],
+  resume: ['task_not_paused', 'task_finished'],
+};
+
+/** Returns the path of the task if an earlier attempt of the same `pause` or `resume` can explain the error. */
+function findTaskOfRepeatedAction({ path }: ClientRequest, { code }: XcronError): string | null {
+  const [, taskPath = null, action = ''] = /^(.*\/tasks\/[^/]+)\/(pause|resume)$/.exec(path) ?? [];
+  return REPEATED_ACTION_CODES[action]?.includes(code) === true ? taskPath : null;
+}
+
+/** Returns the system error code of a failed `fetch`. Node provides it in `cause`; other platforms do not. */
+const systemErrorCodeOf = (error: unknown): unknown =>
+  (error as { cause?: { code?: unknown } } | undefined)?.cause?.code;
+
+/** Sleeps for `ms`, or until one of the signals aborts. Without `ref`, the process can exit meanwhile. */
+export async function sleep(ms: number, signals: readonly (AbortSignal | undefined)[], ref = true): Promise<void> {
+  await new Promise<void>((resolve) => {
+    const timer = setTimeout(done, ms);
+    if (!ref) timer.unref?.();
+    function done(): void {
+      clearTimeout(timer);
+      for (const signal of signals) signal?.removeEventListener('abort', done);
+      resolve();
+    }
+    for (const signal of signals) signal?.addEventListener('abort', done);
+  });
+}
+
+function tryParseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,136 @@
+import { tryParseJson } from '../../text/try-parse-json.ts';
+import { NonRetryableError, PayloadRejectedError, RetryAfterError, SnoozeError } from '../errors.ts';
+import { describeError, readText } from './handler-error.ts';
+import type { ErrorHook, ReceivedRun } from './worker-types.ts';
+
+/** One attempt of a run, in the form of an HTTP callback. Header names are in lower case. */
+export interface Job {
+  readonly method: string;
+  readonly path: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: string | null;
+}
+
+/** The result of a job, in the form of an HTTP response. */
+export interface JobResult {
+  readonly status: number;
+  readonly text?: string | undefined;
+  readonly retryAfterMs?: number | undefined;
+  /** JSON text that the node stores with a succeeded run. */
+  readonly output?: string | undefined;
+  /** Returns the job without using an attempt. A node that cannot defer it applies `status`. */
+  readonly deferred?: true;
+  readonly error?: { readonly type: string; readonly stack: string };
+}
+
+/** How long a handler may continue after its signal has aborted, before it is reported. */
+const STUCK_AFTER_MS = 5_000;
+
+/** Executes a job. The promise resolves when the handler has returned, and never rejects. */
+export type Executor = (job: Job, cancellation: Cancellation) => Promise<JobResult>;
+
+/** Creates its `AbortController` on first use, because a controller costs more than the rest of an empty job. */
+export class Cancellation {
+  #controller: AbortController | null = null;
+  #reason: DOMException | null = null;
+  onAbort: ((message: string) => void) | null = null;
+
+  get isAborted(): boolean {
+    return this.#reason !== null;
+  }
+
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    if (this.#reason !== null) this.#controller.abort(this.#reason);
+    return this.#controller.signal;
+  }
+
+  abort(message: string): void {
+    if (this.#reason === null) this.onAbort?.(message);
+    this.#reason ??= new DOMException(message, 'AbortError');
+    this.#controller?.abort(this.#reason);
+  }
+}
+
+export function toReceivedRun({ path, headers, body }: Job, cancellation: Pick<Cancellation, 'signal'>): ReceivedRun {
+  const scheduledAt = headers['xcron-scheduled-at'] ?? Number.NaN;
+  const lastSuccess = headers['xcron-last-success-at'];
+  const id = headers['webhook-id'] ?? '';
+  const token = headers['xcron-report-token'];
+  return {
+    id,
+    taskId: headers['xcron-task-id'] ?? '',
+    scheduledAt: new Date(scheduledAt),
+    // Older nodes do not send `xcron-planned-at`.
+    plannedAt: new Date(headers['xcron-planned-at'] ?? scheduledAt),
+    nominalAt: new Date(headers['xcron-nominal-at'] ?? scheduledAt),
+    lastSuccessAt: lastSuccess === undefined ? null : new Date(lastSuccess),
+    attempt: Number(headers['xcron-attempt'] ?? 1),
+    path,
+    headers,
+    accepted: token === undefined ? null : { id, token },
+    text: body ?? '',
+    json: body === null || body === '' ? undefined : tryParseJson(body),
+    get signal() {
+      return cancellation.signal;
+    },
+  };
+}
+
+/** Names an attempt in the worker's log. It omits the path, which can contain secrets, unless that is a job's name. */
+export function describeJob({ headers, path, body }: Job): string {
+  const { job }: { job?: unknown } = Object(tryParseJson(body ?? ''));
+  const jobName = typeof job === 'string' && path === `/${job}` ? ` (job ${job})` : '';
+  return `attempt ${headers['xcron-attempt'] ?? 1} of run ${headers['webhook-id'] ?? ''}${jobName}`;
+}
+
+/** Wraps an executor that may throw or hang. The wrapper reports both to the hook, and converts an error to a result. */
+export const catchHandlerErrors =
+  (execute: Executor, onError: ErrorHook): Executor =>
+  async (job, cancellation) => {
+    let stuckTimer: ReturnType<typeof setTimeout> | undefined;
+    cancellation.onAbort = (reason) => {
+      const message = `xcron: ${describeJob(job)} ignores its aborted signal (${reason}), and keeps its slot until it returns`;
+      stuckTimer = setTimeout(() => onError(message, null), STUCK_AFTER_MS);
+      // Outside Node.js, a timer is a number.
+      stuckTimer.unref?.();
+    };
+    try {
+      return await execute(job, cancellation);
+    } catch (error) {
+      const { type, message, stack, fullStack } = describeError(error);
+      const result = { ...classifyError(error), text: message, error: { type, stack } };
+      const isExpected = error instanceof SnoozeError || (cancellation.isAborted && type === 'AbortError');
+      const outcome = result.deferred ? `needs another version of the worker: ${message}` : `failed: ${fullStack}`;
+      if (!isExpected)
+        onError(`xcron: ${describeJob(job)} ${outcome}`, null, { error, run: toReceivedRun(job, cancellation) });
+      return result;
+    } finally {
+      cancellation.onAbort = null;
+      clearTimeout(stuckTimer);
+    }
+  };
+
+/** Maps a thrown value to a status. Names count too, because the error may come from an older copy of this package. */
+function classifyError(error: unknown): JobResult {
+  if (error instanceof SnoozeError) return { status: 503, retryAfterMs: error.delayMs, deferred: true };
+  if (error instanceof PayloadRejectedError) return { status: 422, deferred: true };
+  const name = readText(error, 'name');
+  if (error instanceof NonRetryableError || name === 'NonRetryableError') return { status: 422 };
+  if (error instanceof RetryAfterError || name === 'RetryAfterError')
+    return { status: 503, retryAfterMs: (error as RetryAfterError).delayMs };
+  return { status: 500 };
+}
+
+/** Converts the HTTP response of a handler to a result. */
+export function toJobResult(status: number, text: string, header: (name: string) => string | undefined): JobResult {
+  const isOutput = status < 300 && header('xcron-result') === 'json';
+  const retryAfter = header('retry-after') ?? '';
+  const retryAfterMs = /^\d+$/.test(retryAfter) ? Number(retryAfter) * 1_000 : Date.parse(retryAfter) - Date.now();
+  return {
+    status,
+    text,
+    retryAfterMs: Number.isNaN(retryAfterMs) ? undefined : Math.max(0, retryAfterMs),
+    output: isOutput ? text : undefined,
+  };
+}

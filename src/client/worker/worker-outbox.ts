@@ -1,0 +1,86 @@
+import { tryParseJson } from '../../text/try-parse-json.ts';
+import type { JobResult } from './worker-job.ts';
+
+/** The limits of a poll. Its body holds 256 KiB, and a UTF-16 code unit takes at most three bytes. */
+export const POLL_ITEMS_MAX = 1_000;
+const RESULTS_CHARS_MAX = 40 * 1_024;
+const LOST_POLLS_MAX = 100;
+const TEXT_CHARS_MAX = 1_000;
+const OUTPUT_BYTES_MAX = 16 * 1_024;
+
+interface EncodedResult {
+  readonly json: string;
+  readonly leaseMs: number;
+}
+
+export interface OutboxBatch {
+  readonly results: readonly EncodedResult[];
+  readonly released: readonly string[];
+  readonly lost: readonly string[];
+}
+
+export const EMPTY_BATCH: OutboxBatch = { results: [], released: [], lost: [] };
+
+export const isStorableOutput = (output: string): boolean =>
+  new TextEncoder().encode(output).length <= OUTPUT_BYTES_MAX && tryParseJson(output) !== undefined;
+
+/** Holds what a worker still has to send: results, released leases and the ids of lost polls. */
+export class Outbox {
+  readonly #results: EncodedResult[] = [];
+  readonly #released: string[] = [];
+  #lost: string[] = [];
+
+  get isEmpty(): boolean {
+    return this.#results.length + this.#released.length + this.#lost.length === 0;
+  }
+
+  get resultCount(): number {
+    return this.#results.length;
+  }
+
+  addResult(lease: string, leaseMs: number, result: JobResult, tookMs: number): void {
+    const { status, text, retryAfterMs, output, deferred, error } = result;
+    const json = JSON.stringify({
+      lease,
+      // A node rejects a whole poll if one result is out of range.
+      status: status >= 200 && status <= 599 ? status : 500,
+      text: text?.slice(0, TEXT_CHARS_MAX),
+      retry_after_ms: retryAfterMs === undefined ? undefined : Math.min(retryAfterMs, Number.MAX_SAFE_INTEGER),
+      took_ms: Math.round(tookMs),
+      output,
+      deferred,
+      error,
+    });
+    this.#results.push({ json, leaseMs });
+  }
+
+  addReleased(lease: string): void {
+    this.#released.push(lease);
+  }
+
+  addLost(...pollIds: readonly string[]): void {
+    this.#lost = [...this.#lost, ...pollIds].slice(-LOST_POLLS_MAX);
+  }
+
+  /** Removes and returns as much as fits into one poll. */
+  take(): OutboxBatch {
+    let [count, chars] = [0, 0];
+    for (const { json } of this.#results) {
+      chars += json.length;
+      if (count > 0 && (chars > RESULTS_CHARS_MAX || count === POLL_ITEMS_MAX)) break;
+      count += 1;
+    }
+    return {
+      results: this.#results.splice(0, count),
+      released: this.#released.splice(0, POLL_ITEMS_MAX),
+      lost: this.#lost.splice(0),
+    };
+  }
+
+  /** Puts back the batch of a failed poll. */
+  restore({ results, released, lost }: OutboxBatch): void {
+    this.#results.unshift(...results);
+    this.#released.unshift(...released);
+    this.addLost(...lost);
+  }
+}

@@ -1,0 +1,380 @@
+import { tryParseJson } from '../../text/try-parse-json.ts';
+import { findBuiltin } from '../node-builtins.ts';
+import { nativeSetImmediate } from '../set-immediate.ts';
+import { Failover } from './worker-failover.ts';
+import { Cancellation, describeJob, type Executor, type Job } from './worker-job.ts';
+import { EMPTY_BATCH, Outbox, type OutboxBatch, POLL_ITEMS_MAX } from './worker-outbox.ts';
+import { createTransport, type Reply, type RequestFailure, type Transport, toHttpFailure } from './worker-transport.ts';
+import type { ErrorHook } from './worker-types.ts';
+
+export interface PollerOptions {
+  readonly nodes: readonly string[];
+  /** The path of the worker name, such as `/v1/receivers/billing`. */
+  readonly path: string;
+  readonly token: string | undefined;
+  readonly concurrency: number;
+  readonly jobs?: readonly string[] | undefined;
+  readonly execute: Executor;
+  readonly onError: ErrorHook;
+  /** Called when a node accepts a poll for the first time, or after a failure. */
+  readonly onConnected: () => void;
+  /** Called when the nodes do not support polling yet. The poller tries again later. */
+  readonly onUnsupported: () => void;
+  /** Called when a job or a poll has ended. */
+  readonly onProgress: () => void;
+}
+
+interface LeasedJob extends Job {
+  readonly lease: string;
+  readonly lease_ms: number;
+}
+
+interface PollResponse {
+  readonly jobs: readonly LeasedJob[];
+  readonly stop?: readonly string[];
+}
+
+interface RunningJob {
+  readonly request: Job;
+  readonly lease: string;
+  readonly leaseMs: number;
+  readonly startedAtMs: number;
+  readonly cancellation: Cancellation;
+  /** Whether an open heartbeat lists the job. */
+  isListed: boolean;
+  /** When the job started or was last listed. */
+  listedAtMs: number;
+}
+
+/**
+ * An `offer` waits for jobs, and a `heartbeat` waits for cancellations. A `flush` does not wait: it delivers the
+ * outbox, or probes a node after a failure.
+ */
+type PollKind = 'offer' | 'heartbeat' | 'flush';
+
+interface OpenPoll {
+  readonly kind: PollKind;
+  readonly id: string;
+  readonly node: string;
+  readonly take: number;
+  readonly batch: OutboxBatch;
+  readonly listed: readonly RunningJob[];
+  readonly sentAtMs: number;
+  readonly timeout: Timer;
+  readonly abort: () => void;
+}
+
+type Timer = ReturnType<typeof setTimeout>;
+
+const WAIT_MS_MAX = 10_000;
+/** An offer that carries results returns sooner, because they count as undelivered until then. */
+const RESULTS_WAIT_MS_MAX = 500;
+/** A node requires a heartbeat within a third of the lease, and ignores one before a quarter. */
+const HEARTBEAT_LEASE_SHARE = 0.3;
+/** How much longer than its wait a poll may take. The margin shrinks with the lease, to leave time for a failover. */
+const RESPONSE_MARGIN_MS_MAX = 5_000;
+const RESPONSE_MARGIN_MS_MIN = 500;
+const RESPONSE_MARGIN_STOPPING_MS = 2_000;
+/** The limit of open offers, and that of open flushes. Further free slots are offered when an offer returns. */
+const OPEN_POLLS_MAX = 8;
+/** Beyond this many waiting results, offers carry them even during a backlog, so that jobs cannot outrun the commits. */
+const UNSENT_RESULTS_MAX = 250;
+/** A job is first listed after one to two intervals, so short jobs need no heartbeat. */
+const HEARTBEAT_CHECK_INTERVAL_MS = 200;
+/** The minimum interval of empty offers, in case a node returns them without waiting. */
+const EMPTY_OFFER_INTERVAL_MS = 50;
+const UNSUPPORTED_RETRY_MS = 15_000;
+
+/** Runs a function after the current I/O, so that all jobs that finish together share a poll. */
+const defer: (run: () => void) => unknown = nativeSetImmediate ?? ((run) => setTimeout(run, 0));
+
+/** The worker side of the polling protocol (docs/worker-protocol.md). */
+export class Poller {
+  readonly #options: PollerOptions;
+  readonly #transport: Transport;
+  readonly #failover: Failover;
+  readonly #identity = identifyProcess();
+  readonly #workerId = crypto.randomUUID();
+  readonly #outbox = new Outbox();
+  readonly #running = new Map<string, RunningJob>();
+  readonly #polls = new Set<OpenPoll>();
+  readonly #openCount: Record<PollKind, number> = { offer: 0, heartbeat: 0, flush: 0 };
+  #state: 'running' | 'draining' | 'closed' = 'running';
+  /** The slots that are not running a job, offered in a poll or reserved. */
+  #freeSlots: number;
+  #pollCount = 0;
+  #isConnected = false;
+  /** Whether the last offer got a job for every slot. */
+  #hasBacklog = false;
+  #isDispatchScheduled = false;
+  #backoffTimer: Timer | null = null;
+  #heartbeatTimer: Timer | null = null;
+
+  constructor(options: PollerOptions) {
+    this.#options = options;
+    this.#transport = createTransport(options.token);
+    this.#failover = new Failover(options.nodes, options.onError);
+    this.#freeSlots = options.concurrency;
+    this.#scheduleDispatch();
+  }
+
+  /** Whether a shutdown has nothing left to wait for. Lost polls alone are worth only one attempt per node. */
+  get isFlushed(): boolean {
+    if (this.#openCount.flush > 0) return false;
+    return this.#outbox.isEmpty || (this.#outbox.resultCount === 0 && this.#failover.hasEveryNodeFailed);
+  }
+
+  /** Takes all free slots out of polling, and returns their number. */
+  reserveFreeSlots(): number {
+    const reserved = this.#freeSlots;
+    this.#freeSlots = 0;
+    return reserved;
+  }
+
+  releaseSlots(count: number): void {
+    this.#freeSlots += count;
+    this.#scheduleDispatch();
+  }
+
+  /** Stops taking jobs. Heartbeats and results continue. */
+  drain(): void {
+    if (this.#state !== 'running') return;
+    this.#state = 'draining';
+    for (const poll of this.#polls) if (poll.kind !== 'heartbeat') this.#abandon(poll);
+    clearTimeout(this.#backoffTimer ?? undefined);
+    this.#backoffTimer = null;
+    this.#scheduleDispatch();
+  }
+
+  /** Ends all requests and timers, and returns the number of results that were not delivered. */
+  close(): number {
+    this.#state = 'closed';
+    for (const poll of this.#polls) this.#abandon(poll);
+    clearTimeout(this.#backoffTimer ?? undefined);
+    clearTimeout(this.#heartbeatTimer ?? undefined);
+    this.#transport.close();
+    return this.#outbox.resultCount;
+  }
+
+  #scheduleDispatch(): void {
+    if (this.#isDispatchScheduled) return;
+    this.#isDispatchScheduled = true;
+    defer(() => {
+      this.#isDispatchScheduled = false;
+      this.#dispatch();
+    });
+  }
+
+  #dispatch(): void {
+    if (this.#state === 'closed' || this.#backoffTimer !== null) return;
+    const open = this.#openCount;
+    if (this.#state === 'running' && !this.#isConnected) {
+      if (open.flush === 0) this.#send('flush', 0, this.#outbox.take(), []);
+      return;
+    }
+    // A node responds to a poll only after it has committed the poll's results. During a backlog they travel
+    // separately, so that the next jobs need not wait for that, and the results of one commit share a request.
+    const isSeparate = this.#state === 'running' && this.#hasBacklog && this.#outbox.resultCount < UNSENT_RESULTS_MAX;
+    while (this.#state === 'running' && this.#freeSlots > 0 && open.offer < OPEN_POLLS_MAX) {
+      const batch = isSeparate ? EMPTY_BATCH : this.#outbox.take();
+      this.#send('offer', Math.min(this.#freeSlots, POLL_ITEMS_MAX), batch, []);
+    }
+    const flushesMax = isSeparate ? 1 : OPEN_POLLS_MAX;
+    while (!this.#outbox.isEmpty && open.flush < flushesMax) this.#send('flush', 0, this.#outbox.take(), []);
+  }
+
+  #scheduleHeartbeats(): void {
+    if (this.#state === 'closed' || this.#running.size === 0) return;
+    this.#heartbeatTimer ??= setTimeout(() => {
+      this.#heartbeatTimer = null;
+      this.#sendHeartbeats();
+      this.#scheduleHeartbeats();
+    }, HEARTBEAT_CHECK_INTERVAL_MS);
+  }
+
+  #sendHeartbeats(): void {
+    if (this.#state === 'closed' || this.#backoffTimer !== null) return;
+    const nowMs = performance.now();
+    const unlisted = [...this.#running.values()].filter(
+      ({ isListed, cancellation, startedAtMs, leaseMs }) =>
+        !isListed &&
+        !cancellation.isAborted &&
+        nowMs - startedAtMs >= Math.min(HEARTBEAT_CHECK_INTERVAL_MS, leaseMs / 8),
+    );
+    while (unlisted.length > 0) this.#send('heartbeat', 0, EMPTY_BATCH, unlisted.splice(0, POLL_ITEMS_MAX));
+    // If aborted handlers hold all slots, only an empty heartbeat shows that the worker is still connected.
+    const isSilent = this.#state === 'running' && this.#polls.size === 0;
+    if (isSilent && [...this.#running.values()].some(({ cancellation }) => cancellation.isAborted))
+      this.#send('heartbeat', 0, EMPTY_BATCH, []);
+  }
+
+  /** Heartbeats are attempted even while no node responds, so only a blocked process sends none for a whole lease. */
+  #reportIfBlocked(job: RunningJob): void {
+    const silentMs = Math.round(performance.now() - job.listedAtMs);
+    if (silentMs <= job.leaseMs || job.cancellation.isAborted) return;
+    job.listedAtMs += silentMs;
+    const cause = `the process was blocked, and sent no heartbeat for ${silentMs} ms`;
+    const remedy = `Yield to the event loop, or raise the timeout of ${job.leaseMs} ms`;
+    this.#options.onError(`xcron: ${describeJob(job.request)} outlasted its lease: ${cause}. ${remedy}`, null);
+  }
+
+  #send(kind: PollKind, take: number, batch: OutboxBatch, listed: readonly RunningJob[]): void {
+    // Only the response confirms results and heartbeats, so it must arrive well within their leases.
+    const leaseMs = Math.min(shortestLeaseMs(batch.results), shortestLeaseMs(listed));
+    const waitMsMax = batch.results.length > 0 ? RESULTS_WAIT_MS_MAX : WAIT_MS_MAX;
+    const waitMs = kind === 'flush' ? 0 : Math.floor(Math.min(waitMsMax, leaseMs * HEARTBEAT_LEASE_SHARE));
+    const marginMsMax = this.#state === 'running' ? RESPONSE_MARGIN_MS_MAX : RESPONSE_MARGIN_STOPPING_MS;
+    const timeoutMs = waitMs + Math.min(marginMsMax, Math.max(RESPONSE_MARGIN_MS_MIN, Math.floor(leaseMs / 6)));
+    this.#pollCount += 1;
+    const id = `${this.#workerId}-${this.#pollCount}`;
+    const fields = JSON.stringify({
+      id,
+      worker: this.#workerId,
+      identity: kind === 'flush' ? undefined : this.#identity,
+      concurrency: this.#options.concurrency,
+      jobs: this.#options.jobs,
+      take,
+      wait_ms: waitMs,
+      running: omitIfEmpty(listed.map(({ lease }) => lease)),
+      released: omitIfEmpty(batch.released),
+      lost: omitIfEmpty(batch.lost),
+    });
+    const body = `${fields.slice(0, -1)},"results":[${batch.results.map(({ json }) => json).join()}]}`;
+    const { node } = this.#failover;
+    const onTimeout = (): void =>
+      this.#handleFailure(poll, { status: null, code: 'ETIMEDOUT', message: 'the poll timed out' });
+    const poll: OpenPoll = {
+      kind,
+      id,
+      node,
+      take,
+      batch,
+      listed,
+      sentAtMs: performance.now(),
+      timeout: setTimeout(onTimeout, timeoutMs),
+      abort: this.#transport.post(`${node}${this.#options.path}/poll`, body, (reply) => this.#handleReply(poll, reply)),
+    };
+    this.#polls.add(poll);
+    this.#openCount[kind] += 1;
+    this.#freeSlots -= take;
+    for (const job of listed) {
+      this.#reportIfBlocked(job);
+      job.isListed = true;
+      job.listedAtMs = poll.sentAtMs;
+    }
+  }
+
+  #remove(poll: OpenPoll): void {
+    this.#polls.delete(poll);
+    clearTimeout(poll.timeout);
+    this.#openCount[poll.kind] -= 1;
+    this.#freeSlots += poll.take;
+    for (const job of poll.listed) job.isListed = false;
+  }
+
+  /** Aborts a poll whose response will never be read, and queues its contents again. */
+  #abandon(poll: OpenPoll, batch: OutboxBatch = poll.batch): void {
+    this.#remove(poll);
+    poll.abort();
+    this.#outbox.restore(batch);
+    if (poll.take > 0) this.#outbox.addLost(poll.id);
+  }
+
+  #handleReply(poll: OpenPoll, reply: Reply): void {
+    if (!this.#polls.has(poll)) return;
+    if (!('text' in reply)) {
+      this.#handleFailure(poll, reply);
+      return;
+    }
+    const response = (reply.status === 200 ? tryParseJson(reply.text) : null) as PollResponse | null | undefined;
+    if (Array.isArray(response?.jobs)) this.#handleResponse(poll, response);
+    else this.#handleFailure(poll, toHttpFailure(reply.status, reply.text));
+  }
+
+  #handleResponse(poll: OpenPoll, { jobs, stop = [] }: PollResponse): void {
+    this.#remove(poll);
+    this.#failover.recordSuccess(poll.node);
+    if (!this.#isConnected) {
+      this.#isConnected = true;
+      this.#options.onConnected();
+    }
+    if (poll.kind === 'offer') this.#hasBacklog = jobs.length === poll.take;
+    for (const job of poll.listed) if (this.#running.has(job.lease)) this.#reportIfBlocked(job);
+    for (const lease of stop)
+      this.#running.get(lease)?.cancellation.abort('the run was cancelled or replaced, or its attempt timed out');
+    for (const job of jobs) {
+      // A handler can stop the worker while the other jobs of its response have not started.
+      if (this.#state === 'running') void this.#run(job);
+      else this.#outbox.addReleased(job.lease);
+    }
+    const tookMs = performance.now() - poll.sentAtMs;
+    if (poll.kind === 'heartbeat' && tookMs >= HEARTBEAT_CHECK_INTERVAL_MS) this.#sendHeartbeats();
+    if (poll.kind === 'offer' && jobs.length === 0 && tookMs < EMPTY_OFFER_INTERVAL_MS) {
+      this.#freeSlots -= poll.take;
+      setTimeout(() => this.releaseSlots(poll.take), EMPTY_OFFER_INTERVAL_MS - tookMs);
+    }
+    this.#scheduleDispatch();
+    this.#options.onProgress();
+  }
+
+  #handleFailure(poll: OpenPoll, failure: RequestFailure): void {
+    // A node would reject the same results again, which would block all later ones.
+    this.#abandon(poll, failure.code === 'validation_failed' ? EMPTY_BATCH : poll.batch);
+    this.#isConnected = false;
+    const isUnsupported =
+      this.#state === 'running' && (failure.code === 'route_not_found' || failure.code === 'feature_level_too_low');
+    const backoffMs = isUnsupported ? UNSUPPORTED_RETRY_MS : this.#failover.recordFailure(poll.node, failure);
+    for (const other of this.#polls) if (other.node !== this.#failover.node) this.#abandon(other);
+    if (isUnsupported) this.#options.onUnsupported();
+    this.#retryAfter(Math.min(backoffMs, shortestLeaseMs(this.#running.values()) / 8));
+    this.#options.onProgress();
+  }
+
+  #retryAfter(delayMs: number): void {
+    if (this.#state === 'closed') return;
+    this.#backoffTimer ??= setTimeout(() => {
+      this.#backoffTimer = null;
+      this.#dispatch();
+      this.#sendHeartbeats();
+    }, delayMs);
+  }
+
+  async #run(job: LeasedJob): Promise<void> {
+    const { lease, lease_ms: leaseMs } = job;
+    const cancellation = new Cancellation();
+    const startedAtMs = performance.now();
+    this.#freeSlots -= 1;
+    const running = {
+      request: job,
+      lease,
+      leaseMs,
+      startedAtMs,
+      cancellation,
+      isListed: false,
+      listedAtMs: startedAtMs,
+    };
+    this.#running.set(lease, running);
+    this.#scheduleHeartbeats();
+    const result = await this.#options.execute(job, cancellation);
+    this.#reportIfBlocked(running);
+    this.#running.delete(lease);
+    this.#outbox.addResult(lease, leaseMs, result, performance.now() - startedAtMs);
+    this.releaseSlots(1);
+    this.#options.onProgress();
+  }
+}
+
+function shortestLeaseMs(leases: Iterable<{ readonly leaseMs: number }>): number {
+  let shortestMs = Number.POSITIVE_INFINITY;
+  for (const { leaseMs } of leases) shortestMs = Math.min(shortestMs, leaseMs);
+  return shortestMs;
+}
+
+const omitIfEmpty = (items: readonly string[]): readonly string[] | undefined =>
+  items.length === 0 ? undefined : items;
+
+function identifyProcess(): object {
+  // Deno would prompt for the permission to read the host name.
+  const os = 'Deno' in globalThis ? null : findBuiltin('node:os');
+  return { ...(os && { host: os.hostname(), pid: globalThis.process.pid }), sdk: 'xcron-typescript' };
+}

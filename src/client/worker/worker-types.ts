@@ -1,0 +1,93 @@
+import type { AcceptedRun } from '../types.ts';
+
+/** Options for a worker, which needs no public URL. A worker polls the nodes for the runs of `xcron://NAME/…`. */
+export interface ReceiveOptions {
+  /** The URLs of the nodes, or of a load balancer. The worker fails over to the next URL when a poll fails. */
+  readonly url?: string | readonly string[] | undefined;
+  /**
+   * The worker name: the `NAME` in the callback URL `xcron://NAME/…` of its tasks. Several processes can share a name.
+   */
+  readonly name: string;
+  /** A token of the role `receiver` for this name. */
+  readonly token?: string | undefined;
+  /** The namespace of the tasks. */
+  readonly namespace?: string | undefined;
+  /** The number of runs that this process handles concurrently. The default is 1. */
+  readonly concurrency?: number;
+  /** The job types that this process can run. By default, it gets all of them. */
+  readonly jobs?: readonly string[] | undefined;
+  /** @deprecated Use `concurrency`, which takes precedence. */
+  readonly atOnce?: number;
+  /**
+   * Called when a handler throws or is stuck, or when a node is unreachable or rejects the worker. The worker keeps
+   * running. By default, the message is written to stderr.
+   */
+  readonly onError?: ErrorHook;
+  /** @deprecated Use `onError`, which takes precedence. */
+  readonly onProblem?: (message: string, status: number | null) => void;
+}
+
+/**
+ * `status` is the HTTP status of a node's response, if there was one. If a handler threw, `failure` is set and the
+ * message includes the stack.
+ */
+export type ErrorHook = (message: string, status: number | null, failure?: HandlerFailure) => void;
+
+export interface HandlerFailure {
+  /** The value that the handler threw. */
+  readonly error: unknown;
+  readonly run: ReceivedRun;
+}
+
+/** A callback as it is passed to a handler. */
+export interface ReceivedRun {
+  /** The ID of the run, identical for all its attempts. Use it to deduplicate callbacks. */
+  readonly id: string;
+  readonly taskId: string;
+  /** When the run was due. */
+  readonly scheduledAt: Date;
+  /** The time defined by the schedule. It is earlier than `scheduledAt` if the task has `jitter`. */
+  readonly plannedAt: Date;
+  /** The time that the schedule names, before a move to a workday and `jitter`. It identifies the occurrence. */
+  readonly nominalAt: Date;
+  /** When the last successful run was sent, for incremental processing. Null if no run has succeeded yet. */
+  readonly lastSuccessAt: Date | null;
+  /** The attempt number, starting at 1. */
+  readonly attempt: number;
+  /** The path and query of the URL, such as `/close`. */
+  readonly path: string;
+  readonly headers: Readonly<Record<string, string>>;
+  /** The value to pass to the client's `report` if the task has `completion: report`, otherwise null. */
+  readonly accepted: AcceptedRun | null;
+  /** The raw body and its parsed value. `json` is undefined if the body is not JSON. */
+  readonly text: string;
+  readonly json: unknown;
+  /**
+   * Aborts when the attempt has ended without the handler: the run was cancelled or replaced, its lease or deadline
+   * expired, or the timeout of `stop` passed. The slot stays occupied until the handler returns.
+   */
+  readonly signal: AbortSignal;
+}
+
+/**
+ * A function that handles a run, or an object with a `fetch` method. If the function throws, the attempt fails and is
+ * retried. Its return value is ignored.
+ */
+export type Handler =
+  | ((run: ReceivedRun) => unknown)
+  | { readonly fetch: (request: Request) => Response | Promise<Response> };
+
+export interface StopOptions {
+  /**
+   * How long running handlers may take before their signals abort: milliseconds, or a duration such as `25s`. By
+   * default, only the deadlines of their tasks limit them.
+   */
+  readonly timeout?: number | string | undefined;
+}
+
+export interface Receiving {
+  /** Resolves when a node has accepted the worker for the first time. */
+  readonly ready: Promise<void>;
+  /** Graceful shutdown: accepts no new runs, waits for the running handlers and delivers their results. */
+  stop(options?: StopOptions): Promise<void>;
+}

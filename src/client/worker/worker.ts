@@ -1,0 +1,167 @@
+import { parseDurationMs } from '../duration.ts';
+import { parseNodeUrls } from '../requests/node-pool.ts';
+import { type Cancellation, catchHandlerErrors, type Executor, type JobResult, toReceivedRun } from './worker-job.ts';
+import { isStorableOutput } from './worker-outbox.ts';
+import { Poller } from './worker-poller.ts';
+import type { ErrorHook, ReceivedRun, ReceiveOptions, Receiving } from './worker-types.ts';
+
+const DEFAULT_URL = 'http://127.0.0.1:8000';
+/** How long a shutdown waits for handlers whose signals have aborted. */
+const ABORT_GRACE_MS = 1_000;
+/** How long a shutdown tries to deliver the last results. */
+const FLUSH_TIMEOUT_MS = 5_000;
+const CONCURRENCY_MAX = 1_000_000;
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
+/** Starts a worker whose handler returns a result. A thrown error is reported to the hook and mapped to a status. */
+export const startWorker = (options: ReceiveOptions, handle: (run: ReceivedRun) => Promise<JobResult>): Receiving =>
+  runWorker(options, (onError) =>
+    catchHandlerErrors((job, cancellation) => handle(toReceivedRun(job, cancellation)), onError),
+  );
+
+export function runWorker(options: ReceiveOptions, createExecutor: (onError: ErrorHook) => Executor): Receiving {
+  const worker = new Worker(options, createExecutor);
+  return {
+    ready: worker.ready,
+    async stop(stopOptions) {
+      await worker.stop(parseDurationMs(stopOptions?.timeout ?? Number.POSITIVE_INFINITY, 'the stop timeout'));
+    },
+  };
+}
+
+/** Tracks the running handlers, switches between polling and the upgrade protocol, and shuts both down. */
+class Worker {
+  readonly ready: Promise<void>;
+  readonly #name: string;
+  readonly #endpoint: { readonly nodes: readonly string[]; readonly path: string; readonly token: string | undefined };
+  readonly #onError: ErrorHook;
+  readonly #executor: Executor;
+  readonly #poller: Poller;
+  readonly #handlers = new Set<Cancellation>();
+  readonly #waiters = new Set<() => void>();
+  readonly #closed = new AbortController();
+  #markReady = (): void => {};
+  /** Drains the connections of the upgrade protocol. Null while the worker polls. */
+  #fallback: AbortController | null = null;
+  #fallbackSlots = 0;
+
+  constructor(options: ReceiveOptions, createExecutor: (onError: ErrorHook) => Executor) {
+    const { name, token, namespace, url = DEFAULT_URL } = options;
+    const concurrency = Math.floor(options.concurrency ?? options.atOnce ?? 1);
+    if (!Number.isSafeInteger(concurrency) || concurrency < 0 || concurrency > CONCURRENCY_MAX)
+      throw new TypeError(`concurrency is ${options.concurrency ?? options.atOnce}; allowed: up to ${CONCURRENCY_MAX}`);
+    const urls = parseNodeUrls(url);
+    const namespacePath = namespace === undefined ? '' : `namespaces/${encodeURIComponent(namespace)}/`;
+    const path = `/v1/${namespacePath}receivers/${encodeURIComponent(name)}`;
+    this.#name = name;
+    this.#endpoint = { nodes: urls.length === 0 ? [DEFAULT_URL] : urls, path, token };
+    this.#onError = guardHook(options.onError ?? options.onProblem);
+    this.#executor = createExecutor(this.#onError);
+    this.ready = new Promise((resolve) => {
+      this.#markReady = resolve;
+    });
+    this.#poller = new Poller({
+      ...this.#endpoint,
+      concurrency,
+      jobs: options.jobs,
+      execute: this.#execute,
+      onError: this.#onError,
+      onConnected: () => {
+        this.#stopFallback();
+        this.#markReady();
+      },
+      onUnsupported: () => void this.#startFallback(),
+      onProgress: () => this.#notifyWaiters(),
+    });
+  }
+
+  async stop(timeoutMs: number): Promise<void> {
+    if (this.#closed.signal.aborted) return;
+    this.#poller.drain();
+    this.#stopFallback();
+    await this.#waitUntil(() => [...this.#handlers].every(({ isAborted }) => isAborted), timeoutMs);
+    for (const cancellation of this.#handlers) cancellation.abort('the worker is stopping');
+    await this.#waitUntil(() => this.#handlers.size === 0, ABORT_GRACE_MS);
+    // A handler that ignores its signal keeps its connection open, so the shutdown does not wait for that slot.
+    await this.#waitUntil(() => this.#poller.isFlushed && this.#fallbackSlots <= this.#handlers.size, FLUSH_TIMEOUT_MS);
+    if (this.#closed.signal.aborted) return;
+    this.#closed.abort();
+    this.#notifyWaiters();
+    const unreported = this.#poller.close() + this.#handlers.size;
+    if (unreported > 0)
+      this.#onError(`xcron: the worker ${this.#name} stopped with unreported runs: ${unreported}`, null);
+  }
+
+  readonly #execute: Executor = async (job, cancellation) => {
+    this.#handlers.add(cancellation);
+    const headers = job.headers.host === undefined ? { host: this.#name, ...job.headers } : job.headers;
+    const result = await this.#executor({ ...job, headers }, cancellation);
+    this.#handlers.delete(cancellation);
+    if (result.output === undefined || isStorableOutput(result.output)) return result;
+    // The node would fail the run too, but an oversized poll would never reach it.
+    const text = 'the result is not JSON of at most 16 KiB';
+    this.#onError(`xcron: run ${headers['webhook-id']} failed: ${text}`, null);
+    return { status: 422, text };
+  };
+
+  async #startFallback(): Promise<void> {
+    const slots = this.#poller.reserveFreeSlots();
+    if (slots === 0) return;
+    this.#fallback ??= new AbortController();
+    this.#fallbackSlots += slots;
+    const { signal: draining } = this.#fallback;
+    const releaseSlots = (count: number): void => {
+      this.#fallbackSlots -= count;
+      this.#poller.releaseSlots(count);
+      this.#notifyWaiters();
+    };
+    try {
+      const { connectSlots } = await import('./worker-upgrade.ts');
+      connectSlots({
+        ...this.#endpoint,
+        slots,
+        draining,
+        closed: this.#closed.signal,
+        execute: this.#execute,
+        onError: this.#onError,
+        onConnected: this.#markReady,
+        onSlotClosed: () => releaseSlots(1),
+      });
+    } catch (error) {
+      releaseSlots(slots);
+      this.#onError(`xcron: the nodes do not support polling yet, and ${(error as Error).message}`, null);
+    }
+  }
+
+  #stopFallback(): void {
+    this.#fallback?.abort();
+    this.#fallback = null;
+  }
+
+  #notifyWaiters(): void {
+    for (const check of this.#waiters) check();
+  }
+
+  /** Resolves when the condition holds, the timeout has passed or another call of `stop` has finished. */
+  #waitUntil(condition: () => boolean, timeoutMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const finish = (): void => {
+        clearTimeout(timer);
+        this.#waiters.delete(check);
+        resolve();
+      };
+      const check = (): void => {
+        if (this.#closed.signal.aborted || condition()) finish();
+      };
+      const timer = setTimeout(finish, Math.min(timeoutMs, TIMER_MS_MAX));
+      this.#waiters.add(check);
+      check();
+    });
+  }
+}
+
+/** Keeps a hook that throws or rejects from ending the worker or leaking a slot. */
+export const guardHook =
+  (hook: ErrorHook = (message) => console.error(message)): ErrorHook =>
+  (...report) =>
+    void (async () => hook(...report))().catch((error: unknown) => console.error('xcron: onError failed:', error));

@@ -1,0 +1,474 @@
+import { type Clock, sleep, type Timer } from '../../base/clock.ts';
+import type { ConnectedWorkers } from '../../rpc/messages.ts';
+import type { LeasedRequest, WorkerPoll } from '../../rpc/poll-messages.ts';
+import { splitReceiverName } from '../../tasks/callbacks/receiver.ts';
+import type { AttemptRef } from '../../tasks/evolve/event.ts';
+import type { Callback, TaskId } from '../../tasks/task.ts';
+import { HeartbeatTracker } from '../heartbeat-tracker.ts';
+import type { CallbackOutcome, WithheldReason } from '../http/callback.ts';
+import {
+  BUSY_WORKER_PRESENCE_MS,
+  DECLARED_JOBS_PER_NAME_MAX,
+  DECLARED_JOBS_PER_NAMESPACE_MAX,
+  HANDOUT_RECALL_MS,
+  IDLE_WORKER_PRESENCE_MS,
+  JOB_QUEUE_WAIT_MS,
+  LEASED_JOBS_MAX,
+  POLL_REPLY_CHARS_MAX,
+  POLLED_NAMES_MAX,
+  POLLERS_PER_NAME_MAX,
+  PREFETCH_JOBS_MAX,
+  PREFETCH_WINDOW_MS,
+  RESULT_BATCH_WINDOW_MS,
+  WAITING_POLLS_MAX,
+} from '../limits.ts';
+import { acceptsJob, type WorkerGroup, WorkerGroups } from './worker-groups.ts';
+
+/**
+ * Matches the leader's claims with the polls that wait at it. All polls go to the leader, so a claim is never stranded
+ * at a node that the worker's next request does not reach. A claim holds a slot only until it is handed out, because
+ * each poll states how many slots are free.
+ */
+export interface WaitingPoll extends Pick<WorkerPoll, 'receiver' | 'jobs' | 'take' | 'waitMs'> {
+  /** The relay's id of the poll, which is unique, and the worker's id. */
+  readonly ids: readonly string[];
+  /** The node that delivers the response. */
+  readonly relay: string;
+  readonly isReachable: () => boolean;
+  readonly respond: (jobs: readonly LeasedRequest[]) => void;
+}
+
+export interface PollReservation {
+  readonly ids: readonly string[];
+  /** Call it once, when the claim has been applied or rejected. */
+  settle(isApplied: boolean): void;
+}
+
+export interface PollQueueListener {
+  /** The first worker with a name has connected, or the last one has gone. */
+  onConnectionChanged(): void;
+  /** The workers with this name now declare other job types. */
+  onJobTypesChanged(receiver: string): void;
+  /** The workers with this name can take more claims. */
+  onSlotsFreed(receiver: string): void;
+  onHandedOut(taskId: TaskId, run: number): void;
+  /** A worker no longer runs this attempt, which may have ended earlier. */
+  onReturned(attempt: AttemptRef): void;
+}
+
+interface Job {
+  readonly request: LeasedRequest;
+  readonly mayStillSend: () => boolean;
+  readonly settled: (outcome: CallbackOutcome) => void;
+  readonly queue: WorkerQueue;
+  /** The only poll that may get the job, if its claim names one (D4). */
+  readonly boundTo: OpenPoll | undefined;
+  /** Limits the wait for a poll, and then the first lease. */
+  timer: Timer;
+  handout: { readonly poll: WaitingPoll; readonly atMs: number } | null;
+}
+
+interface OpenPoll extends WaitingPoll {
+  readonly group: WorkerGroup;
+  timer: Timer;
+  /** The slots that claims can still reserve. */
+  unreserved: number;
+  /** The claims that name this poll: those that are being committed, those that are applied, and their total size. */
+  readonly claims: { pending: number; applied: number; chars: number };
+}
+
+/** The polls and claims of one worker name. */
+interface WorkerQueue {
+  readonly receiver: string;
+  readonly sinceMs: number;
+  readonly polls: Set<OpenPoll>;
+  readonly groups: WorkerGroups;
+  readonly jobs: Set<Job>;
+  readonly pollers: Map<string, { readonly concurrency: number; readonly untilMs: number }>;
+  /** When the most recent jobs were handed out. This and the other times are monotonic. */
+  readonly handedAtMs: number[];
+  /** When a poll last had results that were all quick. */
+  quickAtMs: number;
+  /** The unreserved slots and the pending claims of all polls. */
+  freeSlots: number;
+  presenceTimer: Timer | null;
+}
+
+export class PollQueue {
+  listener: PollQueueListener | null = null;
+  readonly heartbeats: HeartbeatTracker;
+  readonly #clock: Clock;
+  readonly #queues = new Map<string, WorkerQueue>();
+  readonly #byKey = new Map<string, Job>();
+  readonly #byLease = new Map<string, Job>();
+  readonly #handedByTask = new Map<string, Set<Job>>();
+  readonly #changed = new Set<WorkerQueue>();
+  #waitingPolls = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.heartbeats = new HeartbeatTracker(clock);
+  }
+
+  /** The number of claims that are queued or in their first lease. */
+  get size(): number {
+    return this.#byKey.size;
+  }
+
+  /** Whether a worker that can run this job type is connected, even if it has no free slot. */
+  isConnected(receiver: string, jobType: string | null = null): boolean {
+    return this.#queues.get(receiver)?.groups.accepts(jobType) === true;
+  }
+
+  /** Includes the slots that pending claims of any type have reserved, because the scheduler subtracts all claims. */
+  slotsOf(receiver: string, jobType: string | null = null): number {
+    const queue = this.#queues.get(receiver);
+    if (!queue?.groups.accepts(jobType) || this.#byKey.size >= LEASED_JOBS_MAX) return 0;
+    return queue.freeSlots - queue.groups.countUnusableSlots(jobType);
+  }
+
+  queuedOf(receiver: string): number {
+    return this.#queues.get(receiver)?.jobs.size ?? 0;
+  }
+
+  /**
+   * Returns how many claims may wait beyond the free slots: as many as quick workers have just taken. The queue is only
+   * refilled when half of it is empty, so that many claims share an entry.
+   */
+  prefetchOf(receiver: string): number {
+    const queue = this.#queues.get(receiver);
+    const sinceMs = this.#clock.monotonicMs() - PREFETCH_WINDOW_MS;
+    if (queue === undefined || queue.quickAtMs < sinceMs || this.#byKey.size >= LEASED_JOBS_MAX) return 0;
+    // The next poll might not accept a prefetched job, and common types would crowd out those that few workers run.
+    if (queue.groups.size > 1) return 0;
+    const { handedAtMs, jobs } = queue;
+    while ((handedAtMs[0] ?? sinceMs) < sinceMs) handedAtMs.shift();
+    return 2 * jobs.size > handedAtMs.length ? 0 : handedAtMs.length;
+  }
+
+  get workers(): ConnectedWorkers {
+    const nowMs = this.#clock.monotonicMs();
+    const entries = [...this.#queues.values()].map(({ receiver, sinceMs, pollers }) => {
+      const present = [...pollers.values()].filter(({ untilMs }) => untilMs > nowMs);
+      const places = present.reduce((sum, { concurrency }) => sum + concurrency, 0);
+      return [receiver, { places, sinceMs, pollers: present.length }] as const;
+    });
+    return Object.fromEntries(entries);
+  }
+
+  /** The nodes that may still deliver a job of this task. */
+  relaysOf(taskId: TaskId): readonly string[] {
+    return [...(this.#handedByTask.get(taskId) ?? [])].flatMap(({ handout }) => handout?.poll.relay ?? []);
+  }
+
+  /** Returns a job that is in its first lease. */
+  findLeased(lease: string): { readonly request: LeasedRequest; readonly startedAtMs: number } | undefined {
+    const job = this.#byLease.get(lease);
+    return job?.handout == null ? undefined : { request: job.request, startedAtMs: job.handout.atMs };
+  }
+
+  hasCapacityFor({ receiver, jobs }: WorkerPoll): boolean {
+    if (this.#waitingPolls >= WAITING_POLLS_MAX) return false;
+    const groups = this.#queues.get(receiver)?.groups;
+    if (groups === undefined && this.#queues.size >= POLLED_NAMES_MAX) return false;
+    if (jobs === undefined || groups?.has(jobs)) return true;
+    if ((groups?.declarations ?? 0) + jobs.length > DECLARED_JOBS_PER_NAME_MAX) return false;
+    const { namespace } = splitReceiverName(receiver);
+    const neighbors = this.#queues
+      .values()
+      .filter((queue) => splitReceiverName(queue.receiver).namespace === namespace);
+    return (
+      neighbors.reduce((sum, queue) => sum + queue.groups.declarations, jobs.length) <= DECLARED_JOBS_PER_NAMESPACE_MAX
+    );
+  }
+
+  /** Records how fast the jobs of a worker are. */
+  recordResults({ receiver, results }: WorkerPoll): void {
+    const queue = results.length === 0 ? undefined : this.#queues.get(receiver);
+    const areQuick = results.every(({ tookMs }) => tookMs <= PREFETCH_WINDOW_MS);
+    if (queue !== undefined) queue.quickAtMs = areQuick ? this.#clock.monotonicMs() : -Infinity;
+  }
+
+  /** Records that a worker is connected. Returns a function to call when the poll ends. */
+  recordPoll({ receiver, worker, concurrency, jobs: declared, running, waitMs }: WorkerPoll): (jobs: number) => void {
+    const queue = this.#queueOf(receiver);
+    const nowMs = this.#clock.monotonicMs();
+    const group = queue.groups.getOrCreate(declared);
+    const markPresent = (forMs: number): void => {
+      const untilMs = this.#clock.monotonicMs() + forMs;
+      const { pollers } = queue;
+      if (pollers.size >= POLLERS_PER_NAME_MAX)
+        for (const [id, poller] of pollers) if (poller.untilMs <= nowMs) pollers.delete(id);
+      if (pollers.size < POLLERS_PER_NAME_MAX || pollers.has(worker)) pollers.set(worker, { concurrency, untilMs });
+      group.presentUntilMs = untilMs;
+    };
+    markPresent(waitMs + IDLE_WORKER_PRESENCE_MS);
+    return (jobs) => markPresent(jobs + running.length > 0 ? BUSY_WORKER_PRESENCE_MS : IDLE_WORKER_PRESENCE_MS);
+  }
+
+  #queueOf(receiver: string): WorkerQueue {
+    const known = this.#queues.get(receiver);
+    if (known !== undefined) return known;
+    const queue: WorkerQueue = {
+      receiver,
+      sinceMs: this.#clock.nowMs(),
+      polls: new Set(),
+      groups: new WorkerGroups(() => this.listener?.onJobTypesChanged(receiver)),
+      jobs: new Set(),
+      pollers: new Map(),
+      handedAtMs: [],
+      quickAtMs: -Infinity,
+      freeSlots: 0,
+      presenceTimer: null,
+    };
+    this.#queues.set(receiver, queue);
+    this.#watchPresence(queue);
+    this.listener?.onConnectionChanged();
+    return queue;
+  }
+
+  #watchPresence(queue: WorkerQueue): void {
+    queue.presenceTimer = this.#clock.setTimer(IDLE_WORKER_PRESENCE_MS, () => {
+      queue.groups.removeAbsent(this.#clock.monotonicMs());
+      if (queue.groups.size + queue.jobs.size > 0) return this.#watchPresence(queue);
+      this.#queues.delete(queue.receiver);
+      this.listener?.onConnectionChanged();
+    });
+  }
+
+  /** Adds a poll that waits for jobs. Returns a function that ends it, unless it is about to get some. */
+  wait(waiting: WaitingPoll): () => void {
+    const queue = this.#queueOf(waiting.receiver);
+    const claims = { pending: 0, applied: 0, chars: 0 };
+    const end = (): void => {
+      if (claims.pending + claims.applied === 0) this.#respond(queue, poll, []);
+    };
+    const group = queue.groups.getOrCreate(waiting.jobs);
+    const timer = this.#clock.setTimer(waiting.waitMs, end);
+    const poll = { ...waiting, group, claims, unreserved: waiting.take, timer };
+    group.waitingPolls += 1;
+    queue.groups.addUnreserved(group, poll.take);
+    queue.polls.add(poll);
+    queue.freeSlots += poll.take;
+    this.#waitingPolls += 1;
+    if (poll.take > 0) this.#matchSoon(queue);
+    return end;
+  }
+
+  #respond(queue: WorkerQueue, poll: OpenPoll, jobs: readonly LeasedRequest[]): void {
+    if (!queue.polls.delete(poll)) return;
+    poll.timer.cancel();
+    closeForClaims(queue, poll);
+    queue.freeSlots -= poll.claims.pending;
+    poll.group.waitingPolls -= 1;
+    this.#waitingPolls -= 1;
+    for (const job of queue.jobs) if (job.boundTo === poll) this.#withhold(job, 'given_back');
+    poll.respond(jobs);
+  }
+
+  /**
+   * Reserves a slot for a claim. The poll then waits for the commit instead of its timer, or a slow disk would starve
+   * the workers. It takes only the claims of this turn, as many as fit into a response, and none after a paced one.
+   */
+  reserve(receiver: string, jobType: string | null, callback: Callback, isPaced: boolean): PollReservation | undefined {
+    const queue = this.#queues.get(receiver);
+    const poll = queue?.polls.values().find(({ unreserved, group }) => unreserved > 0 && acceptsJob(group, jobType));
+    if (queue === undefined || poll === undefined) return undefined;
+    const { claims, ids } = poll;
+    const chars = estimateChars(callback);
+    poll.unreserved -= 1;
+    queue.groups.addUnreserved(poll.group, -1);
+    claims.pending += 1;
+    claims.chars += chars;
+    if (isPaced || claims.chars + chars > POLL_REPLY_CHARS_MAX) closeForClaims(queue, poll);
+    else if (claims.pending === 1) queueMicrotask(() => closeForClaims(queue, poll));
+    const settle = (isApplied: boolean): void => {
+      if (!queue.polls.has(poll)) return;
+      queue.freeSlots -= 1;
+      claims.pending -= 1;
+      if (isApplied) claims.applied += 1;
+      if (claims.pending > 0) return;
+      closeForClaims(queue, poll);
+      // An applied claim never arrives if its task is cancelled in the same turn.
+      poll.timer.cancel();
+      poll.timer = this.#clock.setTimer(claims.applied > 0 ? JOB_QUEUE_WAIT_MS : 0, () =>
+        this.#respond(queue, poll, []),
+      );
+      this.#matchSoon(queue);
+    };
+    return { ids, settle };
+  }
+
+  /** Queues a claim. `settled` is called exactly once, and never synchronously. */
+  add(receiver: string, claim: Pick<Job, 'request' | 'mayStillSend' | 'settled'>): void {
+    const [pollId] = claim.request.lease.poll ?? [];
+    const candidates = pollId === undefined ? undefined : this.#queues.get(receiver)?.polls.values();
+    const boundTo = candidates?.find(({ ids }) => ids[0] === pollId);
+    if (pollId !== undefined && boundTo === undefined) {
+      queueMicrotask(() => claim.settled({ kind: 'withheld', reason: 'given_back' }));
+      return;
+    }
+    const queue = this.#queueOf(receiver);
+    const timer = this.#clock.setTimer(JOB_QUEUE_WAIT_MS, () => this.#withhold(job, 'no_receiver'));
+    const job: Job = { ...claim, queue, boundTo, timer, handout: null };
+    this.#byKey.set(claim.request.key, job);
+    this.#byLease.set(claim.request.lease.id, job);
+    queue.jobs.add(job);
+    this.#matchSoon(queue);
+  }
+
+  /** Waits for a microtask, so that all claims of one entry share a response. */
+  #matchSoon(queue: WorkerQueue): void {
+    if (this.#changed.size === 0) queueMicrotask(() => this.#match());
+    this.#changed.add(queue);
+  }
+
+  #match(): void {
+    for (const queue of this.#changed) {
+      for (const poll of queue.polls) {
+        if (queue.jobs.size === 0) break;
+        if (poll.take > 0 && poll.claims.pending === 0) this.#fill(queue, poll);
+      }
+      if (queue.freeSlots > 0 || this.prefetchOf(queue.receiver) > 0) this.listener?.onSlotsFreed(queue.receiver);
+    }
+    this.#changed.clear();
+  }
+
+  /** Responds with the jobs that are bound to the poll. Prefetched jobs get the remaining room. */
+  #fill(queue: WorkerQueue, poll: OpenPoll): void {
+    const { take, claims } = poll;
+    if (claims.applied > 0 && !queue.jobs.values().some(({ boundTo }) => boundTo === poll)) return;
+    const jobs: LeasedRequest[] = [];
+    const isReachable = poll.isReachable();
+    let spareSlots = take - claims.applied;
+    let chars = 0;
+    for (const job of isReachable ? queue.jobs : []) {
+      if (job.boundTo === undefined ? spareSlots === 0 : job.boundTo !== poll) continue;
+      if (!acceptsJob(poll.group, job.request.lease.jobType ?? null)) continue;
+      if (job.boundTo === undefined) spareSlots -= 1;
+      chars += estimateChars(job.request);
+      if (jobs.length > 0 && chars > POLL_REPLY_CHARS_MAX) break;
+      if (job.mayStillSend()) jobs.push(this.#handOut(job, poll));
+      else this.#withhold(job, 'may_not_send');
+    }
+    if (jobs.length + claims.applied > 0 || !isReachable) this.#respond(queue, poll, jobs);
+  }
+
+  #handOut(job: Job, poll: WaitingPoll): LeasedRequest {
+    const { queue, request } = job;
+    queue.jobs.delete(job);
+    if (queue.handedAtMs.push(this.#clock.monotonicMs()) > PREFETCH_JOBS_MAX) queue.handedAtMs.shift();
+    job.handout = { poll, atMs: this.#clock.nowMs() };
+    this.#handedByTask.set(request.taskId, (this.#handedByTask.get(request.taskId) ?? new Set()).add(job));
+    this.#timeLease(job, job.handout.atMs);
+    this.listener?.onHandedOut(request.taskId as TaskId, request.lease.run);
+    return { ...request, lease: { ...request.lease, poll: undefined, jobType: undefined } };
+  }
+
+  #timeLease(job: Job, startedAtMs: number): void {
+    const { timeoutMs, deadlineMs = Infinity } = job.request;
+    const leftMs = startedAtMs + deadlineMs - this.#clock.nowMs();
+    job.timer.cancel();
+    job.timer = this.#clock.setTimer(Math.max(0, Math.min(timeoutMs, leftMs)), () =>
+      this.#settle(job, { kind: 'lease-expired', isOverdue: leftMs <= timeoutMs }),
+    );
+  }
+
+  /** Restarts the first lease of a job, until a renewal is in the log. */
+  renew(lease: string): void {
+    const job = this.#byLease.get(lease);
+    if (job?.handout != null) this.#timeLease(job, job.handout.atMs);
+  }
+
+  #settle(job: Job, outcome: CallbackOutcome): void {
+    const { key, lease, taskId } = job.request;
+    if (!this.#byKey.delete(key)) return;
+    this.#byLease.delete(lease.id);
+    job.timer.cancel();
+    job.queue.jobs.delete(job);
+    const handed = this.#handedByTask.get(taskId);
+    if (handed?.delete(job) === true && handed.size === 0) this.#handedByTask.delete(taskId);
+    queueMicrotask(() => job.settled(outcome));
+  }
+
+  #withhold(job: Job, reason: WithheldReason): void {
+    this.#settle(job, { kind: 'withheld', reason });
+  }
+
+  /** Withholds a claim that is still queued. */
+  withhold(key: string): void {
+    const job = this.#byKey.get(key);
+    if (job?.handout === null) this.#withhold(job, 'may_not_send');
+  }
+
+  /** Stops timing a job, because the state shows that its attempt has ended or that its lease is in the log. */
+  forget(key: string): void {
+    const job = this.#byKey.get(key);
+    if (job?.handout != null) this.#settle(job, { kind: 'leased' });
+  }
+
+  /** Takes back jobs that were handed out and will not start. */
+  release(leases: readonly string[]): void {
+    for (const lease of leases) {
+      const job = this.#byLease.get(lease);
+      if (job !== undefined) this.#withhold(job, 'given_back');
+    }
+  }
+
+  /** Ends the polls with these ids, and takes back their jobs, because no worker will read the responses. */
+  abandon(ids: ReadonlySet<string>): void {
+    const matches = (poll: WaitingPoll): boolean => poll.ids.some((id) => ids.has(id));
+    for (const queue of this.#queues.values())
+      for (const poll of queue.polls) if (matches(poll)) this.#respond(queue, poll, []);
+    for (const job of this.#byKey.values())
+      if (job.handout !== null && matches(job.handout.poll)) this.#withhold(job, 'given_back');
+  }
+
+  /**
+   * Ends all polls and returns the queued claims. A response may be on its way to a relay that no longer reads it, so
+   * jobs that were handed out can still be taken back for a while. Then their leases go into the log.
+   */
+  endTerm(): void {
+    this.#endPolls();
+    for (const job of this.#byKey.values()) {
+      job.timer.cancel();
+      job.timer = this.#clock.setTimer(HANDOUT_RECALL_MS, () => this.#settle(job, { kind: 'leased' }));
+    }
+  }
+
+  /** Waits before a shutdown for the jobs that only this node can take back, because their claims name no poll. */
+  async drain(graceMs: number): Promise<void> {
+    this.#endPolls();
+    const untilMs = this.#clock.monotonicMs() + Math.min(graceMs, HANDOUT_RECALL_MS);
+    while (this.#clock.monotonicMs() < untilMs && this.#byKey.values().some(({ boundTo }) => boundTo === undefined))
+      await sleep(this.#clock, RESULT_BATCH_WINDOW_MS);
+  }
+
+  /** Ends all polls and claims. The leases of running jobs go into the log, so nothing waits for those jobs. */
+  clear(): void {
+    this.#endPolls();
+    for (const job of this.#byKey.values()) this.#settle(job, { kind: 'leased' });
+  }
+
+  #endPolls(): void {
+    for (const queue of this.#queues.values()) {
+      for (const poll of queue.polls) this.#respond(queue, poll, []);
+      for (const job of queue.jobs) this.#withhold(job, 'given_back');
+      queue.presenceTimer?.cancel();
+    }
+    this.#queues.clear();
+  }
+}
+
+function closeForClaims(queue: WorkerQueue, poll: OpenPoll): void {
+  queue.freeSlots -= poll.unreserved;
+  queue.groups.addUnreserved(poll.group, -poll.unreserved);
+  poll.unreserved = 0;
+}
+
+/** An upper estimate of a request's length as JSON. A control character in the body takes six characters. */
+function estimateChars({ body, url, headers }: Callback): number {
+  let chars = 600 + url.length + JSON.stringify(body).length;
+  for (const name in headers) chars += name.length + 2 * (headers[name]?.length ?? 0) + 6;
+  return chars;
+}

@@ -1,0 +1,113 @@
+import { type Static, Type } from 'typebox';
+import { closedObject, nullable } from '../../../admin/schema-builders.ts';
+import { invariant } from '../../../base/invariant.ts';
+import { ok, type Result, refused } from '../../../base/result.ts';
+import type { SubmitOutcome } from '../../../rpc/outcomes.ts';
+import type { CreateTask, EnqueueJob } from '../../../tasks/decide/command.ts';
+import type { Task } from '../../../tasks/task.ts';
+import { extractRawJsonItems } from '../../../text/json-span.ts';
+import { BULK_WRITE_BATCH_SIZE } from '../../limits.ts';
+import { type JobRequest, parseJobRequest, toJobError } from '../../requests/job-request.ts';
+import { parseTraceHeaders, TRACEPARENT_HEADER, TRACESTATE_HEADER } from '../../requests/shared-parameters.ts';
+import { type ApiError, apiError, submitOutcomeToApiError, toProblemJson } from '../../responses/api-error.ts';
+import { ERROR_CATALOGUE } from '../../responses/error-catalogue.ts';
+import { serializeJson } from '../../responses/raw-json.ts';
+import { problemSchema } from '../../responses/schemas.ts';
+import { toTimestamp } from '../../responses/task-json.ts';
+import type { ApiContext, ApiRoute } from '../../route.ts';
+import { parseWriteCommand } from '../tasks/bulk-writes.ts';
+
+const jobsBody = closedObject({
+  jobs: Type.Array(Type.Unknown(), {
+    minItems: 1,
+    maxItems: BULK_WRITE_BATCH_SIZE,
+    description:
+      'Each item has `app` and `job`, and can have `data`, `key`, `at` with `if_past`, `delay` with `max_wait`, `cron` with `timezone`, `url`, `options`, `validated` and `request_id`. Items with the same key are applied in order.',
+  }),
+});
+
+const resultSchema = closedObject({
+  id: Type.Optional(Type.String({ description: 'The id of the task.' })),
+  run: Type.Optional(Type.Integer({ description: 'The first run that can have the result of this job.' })),
+  next_at: Type.Optional(nullable('string', 'The due time. Null if the job has started, has finished or is paused.')),
+  error: Type.Optional(problemSchema),
+});
+
+type Receipt = Required<Omit<Static<typeof resultSchema>, 'error'>>;
+
+export const enqueueJobsRoute: ApiRoute = {
+  id: 'enqueueJobs',
+  method: 'POST',
+  path: '/v1/jobs',
+  summary: 'Enqueue or schedule jobs',
+  isBulk: true,
+  body: jobsBody,
+  headers: [TRACEPARENT_HEADER, TRACESTATE_HEADER],
+  success: {
+    status: 200,
+    description:
+      'The result for each job, in the same order. A request with one job fails as a whole if its error is temporary.',
+    schema: closedObject({ items: Type.Array(resultSchema) }),
+  },
+  errors: ['outcome_unknown'],
+  async handle({ json, headers, params: { namespace } }, context) {
+    if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
+    const inherited = { ...parseTraceHeaders(headers), ...(namespace === undefined ? {} : { namespace }) };
+    const texts = extractRawJsonItems(json.text, ['jobs']);
+    const jobs = (json.value as Static<typeof jobsBody>).jobs.map((value, at) =>
+      parseJobRequest({ value, text: texts[at] ?? '' }, (task) => parseWriteCommand(task, context, inherited)),
+    );
+    const results = await Promise.all(submitJobs(jobs, context));
+    // Clients can then retry a single job like any other request.
+    const only = results.length === 1 ? results[0] : undefined;
+    if (only?.ok === false && ERROR_CATALOGUE[only.error.code].status >= 500) return only.error;
+    const items = results.map((result) => (result.ok ? result.value : { error: toProblemJson(result.error) }));
+    return { status: 200, body: serializeJson({ items }) };
+  },
+};
+
+/** Jobs without a key share a batch. The others need their task exactly as the write left it, for the run number. */
+function submitJobs(
+  jobs: readonly Result<JobRequest, ApiError>[],
+  { node, requestContext }: ApiContext,
+): readonly Promise<Result<Receipt, ApiError>>[] {
+  const creations = jobs.flatMap((job) => (job.ok && job.value.command.type === 'CreateTask' ? job.value.command : []));
+  const created = node.submitMany(creations, requestContext);
+  const lastByKey = new Map<string, Promise<SubmitOutcome>>();
+
+  async function awaitCreation(command: CreateTask): Promise<Receipt | SubmitOutcome> {
+    const outcome = (await created)[creations.indexOf(command)];
+    invariant(outcome !== undefined, 'I10', 'a job has no result');
+    if (outcome.outcome !== 'committed') return outcome;
+    const { taskId, firstAtMs } = outcome;
+    if (firstAtMs !== undefined) return { id: taskId, run: 1, next_at: toTimestamp(firstAtMs) };
+    const read = await node.read('task', taskId);
+    return read.ok && read.value ? toReceipt(read.value) : { outcome: 'unknown', taskId };
+  }
+
+  function submitInOrder(command: EnqueueJob): Promise<SubmitOutcome> {
+    const submitted = Promise.resolve(lastByKey.get(command.draft.key)).then((previous) => {
+      // The client will retry the previous job, which must not overwrite this one.
+      const isRetried = previous?.outcome === 'unknown' || previous?.outcome === 'unavailable';
+      return isRetried ? previous : node.submit(command, requestContext);
+    });
+    lastByKey.set(command.draft.key, submitted);
+    return submitted;
+  }
+
+  return jobs.map(async (job) => {
+    if (!job.ok) return job;
+    const { command, item } = job.value;
+    const result = await (command.type === 'CreateTask' ? awaitCreation(command) : submitInOrder(command));
+    if (!('outcome' in result)) return ok(result);
+    return result.outcome === 'committed'
+      ? ok(toReceipt(result.task))
+      : refused(toJobError(submitOutcomeToApiError(result), item));
+  });
+}
+
+const toReceipt = ({ taskId, state, nextAtMs, runCount }: Task): Receipt => ({
+  id: taskId,
+  run: nextAtMs === null ? Math.max(runCount, 1) : runCount + 1,
+  next_at: nextAtMs === null || state === 'paused' ? null : toTimestamp(nextAtMs),
+});

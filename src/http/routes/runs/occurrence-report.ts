@@ -1,0 +1,198 @@
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
+import { Type } from 'typebox';
+import { closedObject, countSchema, optionalText, timestampSchema } from '../../../admin/schema-builders.ts';
+import type { TaskOccurrences } from '../../../service/reads/occurrences.ts';
+import type { TaskFilter } from '../../../store/state/task-filter.ts';
+import { getScheduleTimeZone } from '../../../tasks/decide/decide.ts';
+import { OUTCOME_CATEGORIES } from '../../../tasks/ledger/ledger-history.ts';
+import { buildTaskReport, type OccurrenceCounts, REPORT_EXCEPTIONS_MAX } from '../../../tasks/ledger/report.ts';
+import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification.ts';
+import { parseTaskId, type TaskId } from '../../../tasks/task.ts';
+import { TASK_KEY_CHARS_MAX } from '../../../tasks/task-name.ts';
+import { PAGE_CHARS_MAX, PAGE_READ_BATCH_SIZE, REPORT_PAGE_SPANS_MAX, TAG_CHARS_MAX } from '../../limits.ts';
+import {
+  buildPageQuerySchema,
+  decodeReportCursor,
+  encodeReportCursor,
+  parsePageQuery,
+  TASK_PAGE_LIMITS,
+} from '../../requests/pagination.ts';
+import { parseReportPeriod, REPORT_PERIOD_PARAMETERS, type ZonedPeriod } from '../../requests/report-period.ts';
+import { parseConsistency } from '../../requests/shared-parameters.ts';
+import { enumSchema } from '../../requests/task-schema.ts';
+import { backpressureError, fieldError, unavailableError } from '../../responses/api-error.ts';
+import { RawJson } from '../../responses/raw-json.ts';
+import { pageSchema, taskReferenceSchema } from '../../responses/schemas.ts';
+import { toTaskReference, toTimestamp } from '../../responses/task-json.ts';
+import type { ApiRoute } from '../../route.ts';
+
+/** /v1/report: the outcomes of all occurrences in a period, for each task and day. */
+
+const countsOnly = Type.Boolean({
+  description:
+    'True if the ledger kept only counts for some of these occurrences. Their times, and their distribution over days, are approximate.',
+});
+
+export const occurrenceCountsSchema = closedObject({
+  due: countSchema('The number of occurrences: the sum of the next five fields.'),
+  succeeded: countSchema('Occurrences whose run succeeded.'),
+  failed: countSchema('Occurrences whose run failed permanently or has an unknown result.'),
+  skipped: countSchema('Occurrences that a user or a rule of the task skipped.'),
+  missed: countSchema('Occurrences that should have run, but did not.'),
+  pending: countSchema('Occurrences that are waiting or in flight.'),
+  outcomes: Type.Unsafe<Record<string, number>>({
+    type: 'object',
+    additionalProperties: { type: 'integer' },
+    description: 'The counts by outcome, such as `paused` or `no_sender`. New outcomes may be added.',
+  }),
+  counts_only: countsOnly,
+});
+
+const exceptionSchema = closedObject({
+  category: enumSchema(['failed', 'missed'], 'The count that includes these occurrences.'),
+  outcome: Type.String({ description: 'The outcome, such as `failed` or `no_sender`.' }),
+  from: timestampSchema('The first nominal time.'),
+  through: timestampSchema('The last nominal time.'),
+  count: countSchema('The number of occurrences.'),
+  counts_only: countsOnly,
+});
+
+const taskReportSchema = closedObject({
+  task: taskReferenceSchema,
+  timezone: Type.String({ description: 'The time zone of the days.' }),
+  from: timestampSchema('The start of the period.'),
+  to: timestampSchema('The end of the period (exclusive).'),
+  unknown_period: Type.Unsafe({
+    ...closedObject({ from: timestampSchema('Its start.'), to: timestampSchema('Its end (exclusive).') }),
+    type: ['object', 'null'],
+    description:
+      'The part of the period in which the task existed, but that its ledger does not cover. It is not counted.',
+  }),
+  total: occurrenceCountsSchema,
+  days: Type.Optional(
+    Type.Array(
+      closedObject({
+        date: Type.String({ description: 'The day, such as `2027-03-14`.' }),
+        ...occurrenceCountsSchema.properties,
+      }),
+      { description: 'The days that have occurrences, oldest first. Absent with `days=false`.' },
+    ),
+  ),
+  exceptions: Type.Array(exceptionSchema, {
+    description: `The newest ${REPORT_EXCEPTIONS_MAX} ranges of failed and missed occurrences, newest first.`,
+  }),
+  more_exceptions: countSchema('The number of ranges that are not listed.'),
+});
+
+export const occurrenceReportRoute: ApiRoute = {
+  id: 'readReport',
+  method: 'GET',
+  path: '/v1/report',
+  summary: 'Count the outcomes of all occurrences for each task and day; tasks that were removed are not covered',
+  query: buildPageQuerySchema(TASK_PAGE_LIMITS, {
+    ...REPORT_PERIOD_PARAMETERS,
+    task_id: optionalText(19, 'The id of a task to report alone, without `key`, `tag` and `cursor`.'),
+    key: optionalText(TASK_KEY_CHARS_MAX, 'Tasks that have this key, or had it when they finished.'),
+    tag: Type.Optional(
+      Type.String({
+        minLength: 1,
+        maxLength: TAG_CHARS_MAX,
+        description: `Tasks with this tag. Notifications are only included with the tag \`${NOTIFICATION_TAG}\`.`,
+      }),
+    ),
+    days: Type.Optional(enumSchema(['true', 'false'], '`false` omits the days.')),
+  }),
+  success: {
+    status: 200,
+    description: 'One page, with one item per task. A page can be shorter than `limit` even if more tasks follow.',
+    schema: pageSchema(taskReportSchema),
+  },
+  errors: ['cursor_refused', 'timezone_refused'],
+  async handle({ query, signal }, { node, clock, defaults, responseBudget }) {
+    const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeReportCursor);
+    if (!page.ok) return page.error;
+    const { limit } = page.value;
+    const nowMs = Math.min(clock.nowMs(), page.value.after?.nowMs ?? Number.POSITIVE_INFINITY);
+    const period = parseReportPeriod(query, nowMs);
+    if (!period.ok) return period.error;
+    const onlyId = query.task_id === undefined ? undefined : parseTaskId(query.task_id);
+    if (onlyId === null) return fieldError('validation_failed', '/task_id', 'must be the id of a task');
+    if (onlyId !== undefined && (query.key ?? query.tag ?? query.cursor) !== undefined)
+      return fieldError('validation_failed', '/task_id', 'cannot be combined with key, tag or cursor');
+    const serialize = (occurrences: TaskOccurrences) => {
+      const zoned = period.value(getScheduleTimeZone(occurrences.task.definition.schedule) ?? defaults.timezone);
+      return { text: taskReportJson(occurrences, zoned, query.days !== 'false'), days: zoned.dates.length };
+    };
+    if (onlyId !== undefined) {
+      const read = await node.read('occurrences', { taskId: onlyId }, { consistency: parseConsistency(query), signal });
+      if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+      const items = read.value === undefined ? [] : [new RawJson(serialize(read.value).text)];
+      return { page: { items }, nextCursor: null };
+    }
+    const filter: TaskFilter = {
+      ...(query.key === undefined ? {} : { key: { key: query.key } }),
+      ...(query.tag === undefined ? {} : { tag: query.tag }),
+      ...(query.tag === NOTIFICATION_TAG ? {} : { without: NOTIFICATION_TAG }),
+    };
+    const items: RawJson[] = [];
+    let [chars, spans] = [0, 0];
+    let after: TaskId | null = page.value.after?.taskId ?? null;
+    try {
+      for (;;) {
+        // Read one extra task to detect whether another page follows.
+        const batchSize = Math.min(limit - items.length + 1, PAGE_READ_BATCH_SIZE);
+        const tasks = await node.read(
+          'tasks',
+          { filter, after, limit: batchSize },
+          { consistency: parseConsistency(query), signal },
+        );
+        if (!tasks.ok) return unavailableError(tasks.reason, tasks.retryAfterMs);
+        for (const { taskId } of tasks.value) {
+          if (after !== null && (items.length === limit || chars >= PAGE_CHARS_MAX || spans >= REPORT_PAGE_SPANS_MAX))
+            return { page: { items }, nextCursor: encodeReportCursor({ nowMs, taskId: after }) };
+          // The task was just read on this node, so a stale read of its ledger is current enough.
+          const read = await node.read('occurrences', { taskId }, { consistency: 'stale', signal });
+          if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+          after = taskId;
+          if (read.value === undefined) continue;
+          const { text, days } = serialize(read.value);
+          items.push(new RawJson(text));
+          chars += text.length;
+          spans += read.value.history.spans.length + days;
+          responseBudget.add(text.length);
+          await yieldToEventLoop();
+        }
+        if (tasks.value.length < batchSize) return { page: { items }, nextCursor: null };
+        if (responseBudget.isFull) return backpressureError();
+      }
+    } finally {
+      responseBudget.add(-chars);
+    }
+  },
+};
+
+function taskReportJson({ task, history, nowMs }: TaskOccurrences, period: ZonedPeriod, withDays: boolean): string {
+  const { total, days, exceptions, moreExceptions, unknown } = buildTaskReport(task, history, period, nowMs);
+  return JSON.stringify({
+    task: toTaskReference(task),
+    timezone: period.timezone,
+    from: toTimestamp(period.fromMs),
+    to: toTimestamp(period.toMs),
+    unknown_period: unknown && { from: toTimestamp(unknown.fromMs), to: toTimestamp(unknown.toMs) },
+    total: countsJson(total),
+    days: withDays
+      ? days.map(({ index, counts }) => ({ date: period.dates[index], ...countsJson(counts) }))
+      : undefined,
+    exceptions: exceptions.map(({ outcome, fromMs, throughMs, count, isApproximate = false }) => ({
+      category: OUTCOME_CATEGORIES[outcome],
+      outcome,
+      from: toTimestamp(fromMs),
+      through: toTimestamp(throughMs),
+      count,
+      counts_only: isApproximate,
+    })),
+    more_exceptions: moreExceptions,
+  });
+}
+
+const countsJson = ({ isApproximate, ...counts }: OccurrenceCounts) => ({ ...counts, counts_only: isApproximate });

@@ -1,0 +1,183 @@
+import { randomUUID } from 'node:crypto';
+import { Type } from 'typebox';
+import { closedObject } from '../../../admin/schema-builders.ts';
+import { ok, type Result, refused } from '../../../base/result.ts';
+import { parseTaskId, type TaskId } from '../../../tasks/task.ts';
+import { extractRawJson } from '../../../text/json-span.ts';
+import type { JsonBody } from '../../requests/json-body.ts';
+import { IDEMPOTENCY_HEADER, parseIdempotencyKey, parseTraceHeaders } from '../../requests/shared-parameters.ts';
+import { draftOriginalApiTask } from '../../requests/task-draft.ts';
+import { toClientView } from '../../requests/task-lookup.ts';
+import { originalApiCreateBodySchema, originalApiDeleteBodySchema } from '../../requests/task-schema.ts';
+import { type ApiError, apiError, submitOutcomeToApiError, unavailableError } from '../../responses/api-error.ts';
+import { ERROR_CATALOGUE, type ErrorCode } from '../../responses/error-catalogue.ts';
+import { serializeJson } from '../../responses/raw-json.ts';
+import { toOriginalApiTaskJson } from '../../responses/task-json.ts';
+import type { ApiResponse, ApiRoute } from '../../route.ts';
+
+/**
+ * The original API (createTask, deleteTask, queryTask). It responds with status 200 and the envelope `{uuid, code,
+ * message?, data?}`.
+ */
+export const ORIGINAL_API_PREFIX = '/xcron/';
+
+const envelope = (data: object): ApiResponse => ({
+  status: 200,
+  body: serializeJson({ uuid: randomUUID(), code: 0, data }),
+});
+
+/**
+ * Serializes an error as the envelope. Existing clients switch on the number, which belongs to the first invalid field.
+ * The message is for humans and covers all fields, so it uses the general title.
+ */
+export function toErrorEnvelope(error: ApiError): string {
+  const { number } = ERROR_CATALOGUE[toOriginalApiErrorCode(error)];
+  const { title } = ERROR_CATALOGUE[error.code];
+  const message = error.detail === '' ? title : `${title}: ${error.detail}`;
+  const data = error.taskId === null ? {} : { data: { task_id: error.taskId } };
+  return JSON.stringify({ uuid: randomUUID(), code: number, message, ...data });
+}
+
+/** Maps a validation error to the field-specific error code that clients of the original API expect. */
+export function toOriginalApiErrorCode(error: ApiError): ErrorCode {
+  if (error.code !== 'validation_failed') return error.code;
+  const [first] = error.errors;
+  if (first?.path === '/type') return 'type_refused';
+  if (first?.path === '/format') return 'schedule_refused';
+  if (first?.path === '/callback/url' || first?.path === '/callback') return 'callback_url_refused';
+  return error.code;
+}
+
+const TASK_ID = Type.String({ description: 'The id of the task.' });
+const envelopeSchema = (data: Parameters<typeof Type.Object>[0]) =>
+  Type.Object({
+    uuid: Type.String({ description: 'A random id for each response.' }),
+    code: Type.Integer({ description: '0, or the number of an error.' }),
+    message: Type.Optional(Type.String({ description: 'The error message. Present only for errors.' })),
+    data: Type.Optional(Type.Object(data)),
+  });
+
+const createTask: ApiRoute = {
+  id: 'originalCreateTask',
+  method: 'POST',
+  path: '/xcron/createTask',
+  summary: 'Create a task (createTask API)',
+  body: originalApiCreateBodySchema,
+  headers: [IDEMPOTENCY_HEADER],
+  success: { status: 200, description: 'Created.', schema: envelopeSchema({ task_id: TASK_ID }) },
+  errors: [
+    'schedule_refused',
+    'instant_past',
+    'timezone_refused',
+    'callback_url_refused',
+    'callback_body_too_large',
+    'task_too_large',
+    'type_refused',
+    'idempotency_key_refused',
+    'idempotency_key_reused',
+    'outcome_unknown',
+  ],
+  async handle({ json, headers }, { node, rules, defaults, requestContext }) {
+    if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
+    const idempotency = parseIdempotencyKey(headers['idempotency-key'], 'POST /xcron/createTask', json.text);
+    if (!idempotency.ok) return idempotency.error;
+    const draft = draftOriginalApiTask(json, defaults, rules);
+    if (!draft.ok) return toOriginalFieldNames(draft.error);
+    const outcome = await node.submit(
+      { type: 'CreateTask', draft: { ...draft.value, ...parseTraceHeaders(headers) }, idempotency: idempotency.value },
+      requestContext,
+    );
+    if (outcome.outcome !== 'committed') return toOriginalFieldNames(submitOutcomeToApiError(outcome));
+    return envelope({ task_id: outcome.task.taskId });
+  },
+};
+
+/** Renames `/schedule` to `/format` in field errors, to match the original API. */
+function toOriginalFieldNames(error: ApiError): ApiError {
+  if (!error.errors.some(({ path }) => path === '/schedule')) return error;
+  const errors = error.errors.map((one) => (one.path === '/schedule' ? { ...one, path: '/format' } : one));
+  return { ...error, errors };
+}
+
+/**
+ * Returns the lookup key of a task that was migrated from the original xcron. The task has a new ID, and its old ID,
+ * which clients know, is its key.
+ */
+const migratedTaskName = (taskId: TaskId) => ({ key: taskId });
+
+const deleteTask: ApiRoute = {
+  id: 'originalDeleteTask',
+  method: 'POST',
+  path: '/xcron/deleteTask',
+  summary: 'Delete a task (createTask API)',
+  body: originalApiDeleteBodySchema,
+  success: { status: 200, description: 'Deleted.', schema: envelopeSchema({ task_id: TASK_ID }) },
+  errors: ['task_not_found', 'task_finished', 'outcome_unknown'],
+  async handle({ json }, { node, requestContext }) {
+    if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
+    const taskId = readTaskId(json);
+    if (!taskId.ok) return taskId.error;
+    const cancel = (id: TaskId) => node.submit({ type: 'CancelTask', taskId: id, version: null }, requestContext);
+    let outcome = await cancel(taskId.value);
+    if (outcome.outcome === 'refused' && outcome.refusal.code === 'task_not_found') {
+      const migrated = await node.read('task', migratedTaskName(taskId.value));
+      if (!migrated.ok) return unavailableError(migrated.reason, migrated.retryAfterMs);
+      if (migrated.value !== undefined) outcome = await cancel(migrated.value.taskId);
+    }
+    if (outcome.outcome !== 'committed') return submitOutcomeToApiError(outcome);
+    return envelope({ task_id: taskId.value });
+  },
+};
+
+/**
+ * Parses `task_id`. Existing clients send it as a number, which JSON.parse would round above 2^53, so the digits are
+ * read from the source text.
+ */
+function readTaskId(json: JsonBody): Result<TaskId, ApiError> {
+  const { task_id: parsed } = json.value as { readonly task_id: string | number };
+  const text = typeof parsed === 'string' ? parsed : (extractRawJson(json.text, ['task_id']) ?? '');
+  const taskId = parseTaskId(text);
+  if (taskId !== null) return ok(taskId);
+  return refused(apiError('task_not_found', 'a task id is a whole number from 1 to 2^63 - 1, in decimal digits'));
+}
+
+const queryTask: ApiRoute = {
+  id: 'originalQueryTask',
+  method: 'GET',
+  path: '/xcron/queryTask',
+  summary: 'Read a task (createTask API)',
+  query: closedObject({ task_id: Type.String({ description: 'The id that createTask returned.' }) }),
+  success: {
+    status: 200,
+    description: 'The task.',
+    schema: envelopeSchema({
+      task_id: TASK_ID,
+      create_time: Type.Integer({ description: 'Unix seconds.' }),
+      type: Type.Integer({ description: '1 for periodic, 2 for once.' }),
+      format: Type.String({ description: 'The schedule, as it was given.' }),
+      run_count: Type.Integer({ description: 'How many runs were started.' }),
+      callback: Type.Object({
+        url: Type.String({ description: 'The URL that is called.' }),
+        body: Type.Optional(Type.Unknown({ description: 'The body as it was given; absent if there is none.' })),
+      }),
+    }),
+  },
+  errors: ['task_not_found'],
+  async handle({ query }, { node }) {
+    const requestedId = query.task_id ?? '';
+    const taskId = parseTaskId(requestedId);
+    if (taskId === null) {
+      return apiError('task_not_found', 'a task id is a whole number from 1 to 2^63 - 1, in decimal digits');
+    }
+    let read = await node.read('task', taskId);
+    if (read.ok && read.value === undefined) read = await node.read('task', migratedTaskName(taskId));
+    if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+    // The response has no state field, so a cancelled task would appear to be active.
+    if (read.value === undefined || read.value.state === 'cancelled') {
+      return apiError('task_not_found', `no task has the id ${taskId}, or it was deleted`);
+    }
+    return envelope(toOriginalApiTaskJson(taskId, await toClientView(read.value, node)));
+  },
+};
+
+export const originalApiRoutes: readonly ApiRoute[] = [createTask, deleteTask, queryTask];

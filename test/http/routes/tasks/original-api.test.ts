@@ -1,0 +1,245 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { assertEnvelope, createTestServer, jsonBodyOf } from '../../test-server.ts';
+
+const TASK = { type: 1, format: '*/5 * * * *', callback: { url: 'https://example.com/hook' } };
+const BODY = String.raw`{ "2":1, "1":2, "k":3, "k":4, "id":289057701458138645, "s":"\u00e9", "a":1.0 }`;
+
+test('createTask returns the ID of the created task', async () => {
+  const { inject, node } = createTestServer();
+  const response = await inject('POST', '/xcron/createTask', { json: TASK });
+  assertEnvelope(response, 0);
+  const { task_id: taskId } = jsonBodyOf(response).data as { task_id: string };
+  assert.match(taskId, /^[1-9][0-9]{15,18}$/);
+  assert.deepEqual([...node.tasks.keys()], [taskId]);
+  const again = await inject('POST', '/xcron/createTask', { json: TASK });
+  assert.notEqual(jsonBodyOf(again).uuid, jsonBodyOf(response).uuid);
+});
+
+test('createTask stores the callback body byte for byte', async () => {
+  const { inject, node } = createTestServer();
+  const text = `{"type":1,"format":"* * * * *","callback":{"body":"no","url":"https://example.com/",\n "body" : ${BODY} } }`;
+  assertEnvelope(await inject('POST', '/xcron/createTask', { text }), 0);
+  const [task] = [...node.tasks.values()];
+  assert.equal(task?.definition.callback.body, BODY);
+  const response = await inject('GET', `/xcron/queryTask?task_id=${task?.taskId}`);
+  assert.ok(response.text.includes(`"body":${BODY}`), response.text);
+});
+
+test('createTask recognizes field names that contain JSON escapes', async () => {
+  const { inject, node } = createTestServer();
+  const text = String.raw`{"type":1,"format":"* * * * *","c\u0061llback":{"url":"https://example.com/","b\u006fdy":[1.0]}}`;
+  assertEnvelope(await inject('POST', '/xcron/createTask', { text }), 0);
+  assert.equal([...node.tasks.values()][0]?.definition.callback.body, '[1.0]');
+});
+
+test('createTask parses any content type as JSON, except in browser requests', async () => {
+  const { inject, node } = createTestServer();
+  const text = JSON.stringify(TASK);
+  const form = { 'content-type': 'application/x-www-form-urlencoded' };
+  assertEnvelope(await inject('POST', '/xcron/createTask', { text, headers: form }), 0);
+  assertEnvelope(await inject('POST', '/xcron/createTask', { text, headers: { 'content-type': 'text/plain' } }), 0);
+  assertEnvelope(await inject('POST', '/xcron/createTask', { text: 'type=1', headers: form }), 1000);
+  const host = '127.0.0.1:8000';
+  for (const browser of [
+    { origin: `http://${host}` },
+    { 'sec-fetch-site': 'cross-site', 'sec-fetch-mode': 'navigate' },
+  ]) {
+    const headers = { ...form, host, ...browser };
+    assertEnvelope(await inject('POST', '/xcron/createTask', { text, headers }), 1031);
+  }
+  assert.equal(node.tasks.size, 2);
+});
+
+test('createTask derives the schedule kind from the format field and ignores the type field', async () => {
+  const { inject, node } = createTestServer();
+  for (const type of [1, 2]) {
+    assertEnvelope(await inject('POST', '/xcron/createTask', { json: { ...TASK, type, format: '1893456000' } }), 0);
+    assertEnvelope(await inject('POST', '/xcron/createTask', { json: { ...TASK, type } }), 0);
+  }
+  const kinds = [...node.tasks.values()].map((task) => task.definition.schedule.kind);
+  assert.deepEqual(kinds, ['once', 'cron', 'once', 'cron']);
+});
+
+test('the legacy API ignores the letter case of field names, unknown fields, and text after the JSON body', async () => {
+  const { inject, node } = createTestServer();
+  for (const text of [
+    `{"Type":1,"FORMAT":"*/5 * * * *","callBack":{"URL":"https://example.com/hook","Body":${BODY},"method":"GET"},"name":"a"}`,
+    `{"type":1,"format":"*/5 * * * *","callback":{"url":"https://example.com/hook","body":${BODY}}}\n\n{"type":2} and so on`,
+    `{"format":"*/5 * * * *","Format":"no","type":1,"callback":{"url":" https://example.com/hook ","body":${BODY}}}`,
+  ]) {
+    assertEnvelope(await inject('POST', '/xcron/createTask', { text }), 0);
+    const { callback, schedule } = [...node.tasks.values()].at(-1)?.definition ?? assert.fail();
+    assert.deepEqual([callback.url, callback.body, schedule.format], ['https://example.com/hook', BODY, '*/5 * * * *']);
+  }
+  const spaced = { ...TASK, callback: { url: 'https://example.com/a b?c=d e' } };
+  assertEnvelope(await inject('POST', '/xcron/createTask', { json: spaced }), 0);
+  const [taskId, task] = [...node.tasks].at(-1) ?? assert.fail();
+  assert.equal(task.definition.callback.url, 'https://example.com/a%20b?c=d%20e');
+  assertEnvelope(await inject('POST', '/xcron/deleteTask', { text: `{"Task_ID":${taskId},"why":"x"}` }), 0);
+  for (const text of ['{"type":1', '[1] x', 'x {"type":1}', '{"type":1}}'])
+    assert.notEqual(jsonBodyOf(await inject('POST', '/xcron/createTask', { text })).code, 0, text);
+});
+
+test('the lenient JSON parsing of the createTask API does not apply to /v1, even if the base path is /xcron', async () => {
+  const { inject, node } = createTestServer({ basePath: '/xcron' });
+  const task = { schedule: '@daily', name: 'a', callback: { url: 'https://example.com/', method: 'PUT' } };
+  const response = await inject('POST', '/xcron/v1/tasks', { json: task });
+  assert.equal(response.status, 201, response.text);
+  assertEnvelope(await inject('POST', '/xcron/xcron/createTask', { json: { ...TASK, more: 1 } }), 0);
+  assert.deepEqual(
+    [...node.tasks.values()].map(({ definition }) => definition.callback.method),
+    ['PUT', 'POST'],
+  );
+});
+
+test('queryTask returns the task with the field names of the original API', async () => {
+  const { inject } = createTestServer();
+  const created = await inject('POST', '/xcron/createTask', {
+    json: { type: 1, format: '1893456000', callback: { url: 'https://example.com/hook' } },
+  });
+  const { task_id: taskId } = jsonBodyOf(created).data as { task_id: string };
+  const response = await inject('GET', `/xcron/queryTask?task_id=${taskId}`);
+  assertEnvelope(response, 0);
+  assert.deepEqual(jsonBodyOf(response).data, {
+    task_id: taskId,
+    create_time: Date.parse('2027-01-01T00:00:00Z') / 1_000,
+    type: 2,
+    format: '1893456000',
+    run_count: 0,
+    callback: { url: 'https://example.com/hook' },
+  });
+});
+
+test('queryTask returns a completed task but not a deleted one', async () => {
+  const { inject, node, clock } = createTestServer();
+  const now = String(clock.nowMs() / 1_000);
+  for (const format of [now, TASK.format]) await inject('POST', '/xcron/createTask', { json: { ...TASK, format } });
+  const [completed, deleted] = [...node.tasks.keys()];
+  assert.ok(completed !== undefined && deleted !== undefined);
+  const times = { startedAtMs: clock.nowMs(), endedAtMs: clock.nowMs() };
+  node.fire(completed, { kind: 'response', status: 200, retryAfterMs: null, excerpt: null, ...times });
+  assert.equal(node.tasks.get(completed)?.state, 'completed');
+  assertEnvelope(await inject('POST', '/xcron/deleteTask', { json: { task_id: deleted } }), 0);
+  assertEnvelope(await inject('GET', `/xcron/queryTask?task_id=${completed}`), 0);
+  assertEnvelope(await inject('GET', `/xcron/queryTask?task_id=${deleted}`), 1006, /deleted/);
+});
+
+test('deleteTask accepts the ID as a string and as a number above 2^53', async () => {
+  const { inject, node } = createTestServer();
+  // The next id ends in 1, and a double would round it.
+  await inject('POST', '/xcron/createTask', { json: TASK });
+  for (const quote of ['"', '']) {
+    const created = await inject('POST', '/xcron/createTask', { json: TASK });
+    const { task_id: taskId } = jsonBodyOf(created).data as { task_id: string };
+    if (quote === '') assert.ok(!Number.isSafeInteger(Number(taskId)));
+    const response = await inject('POST', '/xcron/deleteTask', { text: `{ "task_id" : ${quote}${taskId}${quote} }` });
+    assertEnvelope(response, 0);
+    assert.deepEqual(jsonBodyOf(response).data, { task_id: taskId });
+    assert.deepEqual([...node.tasks.values()].at(-1)?.state, 'cancelled');
+    assertEnvelope(await inject('POST', '/xcron/deleteTask', { json: { task_id: taskId } }), 1007);
+  }
+});
+
+test('an Idempotency-Key makes createTask safe to retry', async () => {
+  const { inject, node } = createTestServer();
+  const headers = { 'idempotency-key': 'k-1' };
+  const first = await inject('POST', '/xcron/createTask', { json: TASK, headers });
+  const second = await inject('POST', '/xcron/createTask', { json: TASK, headers });
+  assert.deepEqual(jsonBodyOf(second).data, jsonBodyOf(first).data);
+  const other = await inject('POST', '/xcron/createTask', { json: { ...TASK, format: '@daily' }, headers });
+  assertEnvelope(other, 1033);
+  assert.equal(node.tasks.size, 1);
+});
+
+const refusals: readonly (readonly [name: string, text: string, number: number, message: RegExp])[] = [
+  ['malformed JSON', '{"type":1,', 1000, /ends too early/],
+  ['an array body', '[]', 1000, /must be an object/],
+  ['type as text', JSON.stringify({ ...TASK, type: '1' }), 1020, /\/type must be one of 1, 2|must be a number/],
+  ['type 3', JSON.stringify({ ...TASK, type: 3 }), 1020, /must be one of 1, 2/],
+  ['no type', JSON.stringify({ ...TASK, type: undefined }), 1020, /\/type is required/],
+  ['format as a number', JSON.stringify({ ...TASK, format: 12 }), 1001, /\/format must be a string/],
+  ['an empty format', JSON.stringify({ ...TASK, format: '' }), 1001, /empty/],
+  ['an invalid cron field', JSON.stringify({ ...TASK, format: '* 25 * * *' }), 1001, /"25" is not an hour/],
+  ['a cron expression that never fires', JSON.stringify({ ...TASK, format: '0 0 30 2 *' }), 1001, /never|no/],
+  [
+    'a fractional Unix timestamp',
+    JSON.stringify({ ...TASK, type: 2, format: '1798761600.123' }),
+    1001,
+    /must not have a fraction. Write "1798761600"/,
+  ],
+  ['a past instant', JSON.stringify({ ...TASK, type: 2, format: '1700000000' }), 1002, /is in the past/],
+  ['no callback', JSON.stringify({ ...TASK, callback: undefined }), 1003, /failed validation: \/callback is required/],
+  [
+    'several missing fields',
+    '{}',
+    1020,
+    /failed validation: \/type is required; \/format is required; \/callback is required/,
+  ],
+  ['no URL', JSON.stringify({ ...TASK, callback: {} }), 1003, /\/callback\/url is required/],
+  ['a relative URL', JSON.stringify({ ...TASK, callback: { url: '/hook' } }), 1003, /not an absolute URL/],
+  [
+    'a URL blocked by the SSRF guard',
+    JSON.stringify({ ...TASK, callback: { url: 'http://169.254.169.254/' } }),
+    1003,
+    /metadata/,
+  ],
+  [
+    'a URL on the port of the node itself',
+    JSON.stringify({ ...TASK, callback: { url: 'http://localhost:8000/' } }),
+    1003,
+    /own HTTP ports/,
+  ],
+];
+for (const [name, text, number, message] of refusals) {
+  test(`createTask rejects ${name} with code ${number} and creates no task`, async () => {
+    const { inject, node } = createTestServer();
+    assertEnvelope(await inject('POST', '/xcron/createTask', { text }), number, message);
+    assert.equal(node.tasks.size, 0);
+  });
+}
+
+test('createTask returns code 1004 when the node is unavailable, and 1005 for an unknown outcome', async () => {
+  const { inject, node } = createTestServer();
+  node.stubOutcome({ outcome: 'unavailable', reason: 'no_leader', retryAfterMs: 300 });
+  const refused = await inject('POST', '/xcron/createTask', { json: TASK });
+  assertEnvelope(refused, 1004, /no leader/);
+  assert.equal(refused.headers['retry-after'], '1');
+  node.stubOutcome({ outcome: 'unknown', taskId: '77' as never });
+  const unknown = await inject('POST', '/xcron/createTask', { json: TASK });
+  assertEnvelope(unknown, 1005);
+  assert.deepEqual(jsonBodyOf(unknown).data, { task_id: '77' });
+});
+
+test('the legacy queryTask and deleteTask return code 1006 (not found) for unknown and malformed IDs', async () => {
+  const { inject } = createTestServer();
+  for (const id of ['1', '0', '-1', 'abc', '9223372036854775808', '']) {
+    assertEnvelope(await inject('GET', `/xcron/queryTask?task_id=${encodeURIComponent(id)}`), 1006);
+    assertEnvelope(await inject('POST', '/xcron/deleteTask', { json: { task_id: id } }), 1006);
+  }
+  assertEnvelope(await inject('GET', '/xcron/queryTask'), 1000, /task_id is required/);
+  assertEnvelope(await inject('POST', '/xcron/deleteTask', { json: { task_id: 1.5 } }), 1000);
+});
+
+test('deleteTask finds a migrated task by its old ID, and reports a failed lookup as unavailable (1004), not as missing', async () => {
+  const { inject, node } = createTestServer();
+  const task = { key: '651485250592964609', schedule: '@daily', callback: { url: 'https://example.com/' } };
+  assert.equal((await inject('POST', '/v1/tasks', { json: task })).status, 201);
+  const deleteByOldId = () => inject('POST', '/xcron/deleteTask', { json: { task_id: task.key } });
+  node.setHealth({ state: 'serving', ready: true, reason: null }, 'refused');
+  assertEnvelope(await deleteByOldId(), 1004);
+  node.setHealth({ state: 'serving', ready: true, reason: null });
+  assertEnvelope(await deleteByOldId(), 0);
+  assert.deepEqual(
+    [...node.tasks.values()].map(({ state }) => state),
+    ['cancelled'],
+  );
+});
+
+test('an unknown route or method under the legacy API gets an error response in the legacy format', async () => {
+  const { inject } = createTestServer();
+  assertEnvelope(await inject('POST', '/xcron/nothing', { json: {} }), 1034);
+  const response = await inject('GET', '/xcron/createTask');
+  assertEnvelope(response, 1034, /POST is allowed/);
+  assert.equal(response.headers.allow, 'POST');
+});
