@@ -7,7 +7,7 @@ import type { Browser, Page } from 'playwright-core';
 import type { StepRecord, TraceRecord } from '../../src/trace/format.ts';
 import { readTrace, writeTrace } from '../../src/trace/read-trace.ts';
 import type { ClusterHistoryResponse } from '../../src/ui/api/dashboard-responses.ts';
-import { replayUrl } from '../../src/ui/debug/replay-link.ts';
+import { replayUrl } from '../../src/ui/debugger/replay-link.ts';
 import { createTask, readJson } from '../../test/e2e/client.ts';
 import { type NatsCluster, openNatsCluster } from '../../test/e2e/nats-cluster.ts';
 import { startNodeProcess, until } from '../../test/e2e/node-process.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Page } from 'playwright-core';
 import { machines } from '../../machines/all.ts';
-import { formatActorLink, MACHINES_BY_KIND } from '../../src/ui/inspector/actor-link.ts';
+import { formatActorLink, MACHINES_BY_KIND } from '../../src/ui/debugger/inspector/actor-link.ts';
 import { createTask, readJson, sendJson } from '../../test/e2e/client.ts';
 import { startNodeProcess, until } from '../../test/e2e/node-process.ts';
 import { openSink } from '../../test/e2e/sink.ts';

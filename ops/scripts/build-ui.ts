@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build, type Plugin } from 'vite';
 import { PAGES, STAMP_FILE, stampOf } from '../../src/cli/launch/build.mjs';
-import { drawAllCharts } from '../statecharts/all.ts';
+import { drawAllCharts } from '../../src/ui/debugger/statechart/layout/all.ts';
 import { removeOwn } from './remove-own.mjs';
 import { buildAndReplaceDirectory } from './replace-directory.ts';
 import { buildStandalonePage } from './standalone-page.ts';

@@ -10,7 +10,7 @@ import { handleUrlChange, restoreScrollPosition, trackScrollPositions } from './
 import type { NavSection } from './components/sidebar.tsx';
 import { useDisplayZone } from './components/time-zone.ts';
 import { useTitle } from './components/title.ts';
-import { OverviewPage } from './now/now-page.tsx';
+import { OverviewPage } from './overview/overview-page.tsx';
 import { createPageContext, type PageContext } from './page.ts';
 import { LazyResourcePage } from './resources/lazy-resource-page.tsx';
 import { parseRoute, type Route } from './route.ts';

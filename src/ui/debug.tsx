@@ -1,7 +1,7 @@
 import { render } from 'preact';
 import { RoleProvider } from './components/permission.tsx';
-import { DebuggerPage } from './debug/debugger-page.tsx';
-import { Inspector } from './inspector/inspector.tsx';
+import { DebuggerPage } from './debugger/debugger-page.tsx';
+import { Inspector } from './debugger/inspector/inspector.tsx';
 import { createPageContext, isStandaloneFile } from './page.ts';
 import { GlobalSearch } from './search/search.tsx';
 

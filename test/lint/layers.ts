@@ -74,7 +74,7 @@ export const LAYER_RULES: Readonly<Record<string, LayerRule>> = {
   ui: {
     values: [...PURE, 'sim'],
     types: ['client'],
-    packages: ['preact', 'lucide-preact', 'uplot', 'xstate', 'virtual:statecharts', 'virtual:version'],
+    packages: ['preact', 'lucide-preact', 'uplot', 'elkjs', 'xstate', 'virtual:statecharts', 'virtual:version'],
   },
   // Simulated hosts, network, disks and clocks around the real Raft code. It also runs in the sandbox page.
   sim: { values: PURE, types: [], packages: [] },

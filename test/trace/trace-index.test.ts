@@ -5,7 +5,7 @@ import type { StepRecord } from '../../src/trace/format.ts';
 import { readTrace } from '../../src/trace/read-trace.ts';
 import { TraceIndex } from '../../src/trace/trace-index.ts';
 import { TraceEntityStore } from '../../src/trace/traced-tasks.ts';
-import { TraceActors } from '../../src/ui/debug/trace-actors.ts';
+import { TraceActors } from '../../src/ui/debugger/trace-actors.ts';
 import { simulateNodes } from '../sim/nodes/simulate-nodes.ts';
 
 const rows: string[] = [];

@@ -3,9 +3,9 @@ import { test } from 'node:test';
 import { serializeJson } from '../../src/http/responses/raw-json.ts';
 import { toExecutionJson, toTaskRecordJson } from '../../src/http/responses/task-json.ts';
 import type { Execution, Target, Task, TaskRecord } from '../../src/ui/api/responses.ts';
-import type { ActorEvent, ActorView } from '../../src/ui/inspector/actor-view.ts';
-import { buildTargetView } from '../../src/ui/inspector/target-view.ts';
-import { buildExecutionView, buildTaskView } from '../../src/ui/inspector/task-views.ts';
+import type { ActorEvent, ActorView } from '../../src/ui/debugger/inspector/actor-view.ts';
+import { buildTargetView } from '../../src/ui/debugger/inspector/target-view.ts';
+import { buildExecutionView, buildTaskView } from '../../src/ui/debugger/inspector/task-views.ts';
 import { errorOutcome, responseOutcome, Scenario } from '../tasks/scenario.ts';
 
 const DUE = '2027-01-01T00:01:00.000Z';

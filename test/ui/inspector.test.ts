@@ -4,12 +4,12 @@ import { machines } from '../../machines/all.ts';
 import { serializeJson } from '../../src/http/responses/raw-json.ts';
 import { toExecutionJson } from '../../src/http/responses/task-json.ts';
 import type { Execution, Target, TargetList, Task, TaskRecord } from '../../src/ui/api/responses.ts';
-import { formatActorLink, MACHINES_BY_KIND, parseActorLink } from '../../src/ui/inspector/actor-link.ts';
-import { type ActorView, formatStatus, toPath } from '../../src/ui/inspector/actor-view.ts';
-import { buildNodeViews } from '../../src/ui/inspector/node-views.ts';
-import type { MemberActors } from '../../src/ui/inspector/responses.ts';
-import { buildTargetView, findTargetState, toScopedTargetStates } from '../../src/ui/inspector/target-view.ts';
-import { buildAttemptView, buildExecutionView, buildTaskView } from '../../src/ui/inspector/task-views.ts';
+import { formatActorLink, MACHINES_BY_KIND, parseActorLink } from '../../src/ui/debugger/inspector/actor-link.ts';
+import { type ActorView, formatStatus, toPath } from '../../src/ui/debugger/inspector/actor-view.ts';
+import { buildNodeViews } from '../../src/ui/debugger/inspector/node-views.ts';
+import type { MemberActors } from '../../src/ui/debugger/inspector/responses.ts';
+import { buildTargetView, findTargetState, toScopedTargetStates } from '../../src/ui/debugger/inspector/target-view.ts';
+import { buildAttemptView, buildExecutionView, buildTaskView } from '../../src/ui/debugger/inspector/task-views.ts';
 import { inspectorUrl } from '../../src/ui/route.ts';
 import { responseOutcome, Scenario } from '../tasks/scenario.ts';
 

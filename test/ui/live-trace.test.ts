@@ -6,7 +6,7 @@ import { readTrace, writeTrace } from '../../src/trace/read-trace.ts';
 import { TraceIndex } from '../../src/trace/trace-index.ts';
 import type { ApiClient, ApiResult } from '../../src/ui/api/client.ts';
 import { unreachableProblem } from '../../src/ui/api/problem.ts';
-import { type TraceBatch, watchTraces } from '../../src/ui/debug/live-trace.ts';
+import { type TraceBatch, watchTraces } from '../../src/ui/debugger/live-trace.ts';
 
 const header: TraceHeader = {
   format: 'xcron-trace',

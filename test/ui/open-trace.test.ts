@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { StepRecord, TraceHeader } from '../../src/trace/format.ts';
 import { writeTrace } from '../../src/trace/read-trace.ts';
-import { Debugger } from '../../src/ui/debug/debugger.ts';
-import { describeUnsavedWork, replacesPage } from '../../src/ui/debug/leave-warning.ts';
-import type { TraceBatch } from '../../src/ui/debug/live-trace.ts';
+import { Debugger } from '../../src/ui/debugger/debugger.ts';
+import { describeUnsavedWork, replacesPage } from '../../src/ui/debugger/leave-warning.ts';
+import type { TraceBatch } from '../../src/ui/debugger/live-trace.ts';
 
 const HEADER: TraceHeader = {
   format: 'xcron-trace',

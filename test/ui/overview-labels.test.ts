@@ -8,8 +8,8 @@ import type {
   StatisticsResponse,
 } from '../../src/ui/api/responses.ts';
 import { findRecentElections } from '../../src/ui/cluster/cluster-labels.ts';
-import { incidentUrl } from '../../src/ui/now/incident-links.ts';
-import { formatStatisticsPeriod, formatSuccessRate, selectSeries } from '../../src/ui/now/statistics-series.ts';
+import { incidentUrl } from '../../src/ui/overview/incident-links.ts';
+import { formatStatisticsPeriod, formatSuccessRate, selectSeries } from '../../src/ui/overview/statistics-series.ts';
 
 const toIso = (atMs: number): string => new Date(atMs).toISOString();
 

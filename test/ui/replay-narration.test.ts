@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { StepRecord, TracedMessage, TraceRecord, TransitionRecord } from '../../src/trace/format.ts';
 import { canReplay } from '../../src/ui/cluster/cluster-labels.ts';
-import { parseReplayLink, replayUrl } from '../../src/ui/debug/replay-link.ts';
-import { narrateReplay } from '../../src/ui/debug/replay-narration.ts';
-import { describeNodeRole } from '../../src/ui/narration/node-labels.ts';
+import { describeNodeRole } from '../../src/ui/debugger/narration/node-labels.ts';
+import { parseReplayLink, replayUrl } from '../../src/ui/debugger/replay-link.ts';
+import { narrateReplay } from '../../src/ui/debugger/replay-narration.ts';
 
 /** Tests the narration of a real cluster's elections from the traces that its nodes have retained. */
 

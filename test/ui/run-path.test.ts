@@ -9,8 +9,8 @@ import { toExecutionJson } from '../../src/http/responses/task-json.ts';
 import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { RETAINED_ATTEMPTS_MAX } from '../../src/tasks/limits.ts';
 import type { Attempt } from '../../src/ui/api/responses.ts';
-import { deriveAttemptPath, deriveRunPath } from '../../src/ui/statechart/run-path.ts';
-import type { Transition } from '../../src/ui/statechart/transition.ts';
+import { deriveAttemptPath, deriveRunPath } from '../../src/ui/debugger/statechart/run-path.ts';
+import type { Transition } from '../../src/ui/debugger/statechart/transition.ts';
 import { errorOutcome, JOB_ACCEPTED, jobReport, responseOutcome, Scenario } from '../tasks/scenario.ts';
 
 const MINUTE_MS = 60_000;

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { createRandom } from '../../src/sim/random.ts';
-import { TARGET_LANE } from '../../src/ui/narration/message-arrows.ts';
-import { describeNodeRole } from '../../src/ui/narration/node-labels.ts';
+import { TARGET_LANE } from '../../src/ui/debugger/narration/message-arrows.ts';
+import { describeNodeRole } from '../../src/ui/debugger/narration/node-labels.ts';
 import { nextSandboxHint } from '../../src/ui/sandbox/hints.ts';
 import { PRESET_SCENARIOS } from '../../src/ui/sandbox/preset-scenarios.ts';
 import type { Sandbox } from '../../src/ui/sandbox/sandbox.ts';

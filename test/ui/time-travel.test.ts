@@ -2,11 +2,16 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { StepRecord } from '../../src/trace/format.ts';
 import { TraceIndex } from '../../src/trace/trace-index.ts';
-import { TraceActors } from '../../src/ui/debug/trace-actors.ts';
-import { toFields } from '../../src/ui/debug/trace-events.ts';
-import { parseActorLink } from '../../src/ui/inspector/actor-link.ts';
-import { type ActorEvent, formatStatus } from '../../src/ui/inspector/actor-view.ts';
-import { diffContext, findEventIndex, findStatusAfter, toEventPosition } from '../../src/ui/inspector/time-travel.ts';
+import { parseActorLink } from '../../src/ui/debugger/inspector/actor-link.ts';
+import { type ActorEvent, formatStatus } from '../../src/ui/debugger/inspector/actor-view.ts';
+import {
+  diffContext,
+  findEventIndex,
+  findStatusAfter,
+  toEventPosition,
+} from '../../src/ui/debugger/inspector/time-travel.ts';
+import { TraceActors } from '../../src/ui/debugger/trace-actors.ts';
+import { toFields } from '../../src/ui/debugger/trace-events.ts';
 
 const event = (fields: Partial<ActorEvent>): ActorEvent => ({ at: null, event: 'E', from: null, to: null, ...fields });
 

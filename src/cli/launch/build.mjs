@@ -12,7 +12,7 @@ export const PAGES = {
   builder: 'ops/scripts/build-ui.ts',
   sources: [
     ...['src/ui', 'machines', 'src/raft', 'src/tasks', 'src/schedule', 'src/trace', 'src/sim', 'src/base', 'src/text'],
-    ...['ops/scripts/standalone-page.ts', 'ops/statecharts'],
+    'ops/scripts/standalone-page.ts',
   ],
   except: [],
   doing: 'building the dashboard …',

@@ -14,7 +14,7 @@ import { useHasRole } from '../components/permission.tsx';
 import { formatDateTime, formatStartTime } from '../components/relative-time.ts';
 import { type Column, Table } from '../components/table.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
-import { replayUrl } from '../debug/replay-link.ts';
+import { replayUrl } from '../debugger/replay-link.ts';
 import { type LiveEvent, useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { inspectorUrl, runUrl } from '../route.ts';

@@ -1,8 +1,8 @@
 import { CalendarPlus, Gauge, type LucideIcon, Plug, Power, Snail, Unplug } from 'lucide-preact';
 import { Button } from '../components/button.tsx';
-import { formatEntry } from '../narration/entry-describer.ts';
-import { NodeHeader } from '../narration/node-header.tsx';
-import { getNodeStyle } from '../narration/node-labels.ts';
+import { formatEntry } from '../debugger/narration/entry-describer.ts';
+import { NodeHeader } from '../debugger/narration/node-header.tsx';
+import { getNodeStyle } from '../debugger/narration/node-labels.ts';
 import type { SandboxNode } from './sandbox.ts';
 import type { SandboxActionKind } from './scenario.ts';
 

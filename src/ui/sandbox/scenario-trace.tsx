@@ -1,6 +1,6 @@
 import { useEffect, useRef } from 'preact/hooks';
-import { useDebugger } from '../debug/debugger-page.tsx';
-import { TraceView } from '../debug/trace-view.tsx';
+import { useDebugger } from '../debugger/debugger-page.tsx';
+import { TraceView } from '../debugger/trace-view.tsx';
 import { isStandaloneFile } from '../page.ts';
 import type { Sandbox } from './sandbox.ts';
 

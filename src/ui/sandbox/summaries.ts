@@ -1,7 +1,7 @@
 import type { RaftRole } from '../../raft/role.ts';
 import { formatList } from '../../schedule/format-values.ts';
 import type { Task } from '../../tasks/task.ts';
-import { capitalize } from '../narration/narrator.ts';
+import { capitalize } from '../debugger/narration/narrator.ts';
 import type { Delivery } from './simulated-target.ts';
 
 /** The sentences that open and close a scenario. They are derived from the state of the simulation. */

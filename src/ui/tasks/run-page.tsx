@@ -17,10 +17,10 @@ import { useHasRole } from '../components/permission.tsx';
 import { LoadingPage, SkeletonLines } from '../components/placeholders.tsx';
 import { useNow } from '../components/timestamp.tsx';
 import { useTitle } from '../components/title.ts';
+import { deriveRunPath } from '../debugger/statechart/run-path.ts';
 import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { inspectorUrl, runUrl } from '../route.ts';
-import { deriveRunPath } from '../statechart/run-path.ts';
 import { AttemptList, NextAttempt, RunBadge, TriggerBadges } from './executions.tsx';
 import { getJobPayload, JobHeartbeats, JsonPanel } from './job-panels.tsx';
 import { describeRunStart } from './run-delays.ts';
@@ -250,7 +250,7 @@ function SentRequest({ run }: { readonly run: RunWithBody }) {
   );
 }
 
-type StatechartModule = typeof import('../statechart/statechart.tsx');
+type StatechartModule = typeof import('../debugger/statechart/statechart.tsx');
 
 interface RunStatechartProps {
   readonly run: Execution;
@@ -261,7 +261,7 @@ interface RunStatechartProps {
 function RunStatechart({ run, completion }: RunStatechartProps) {
   const [module, setModule] = useState<StatechartModule | 'loading' | 'failed'>('loading');
   useEffect(() => {
-    import('../statechart/statechart.tsx').then(setModule, () => setModule('failed'));
+    import('../debugger/statechart/statechart.tsx').then(setModule, () => setModule('failed'));
   }, []);
   if (module === 'loading') return <SkeletonLines lines={6} />;
   if (module === 'failed') return <p class="card-body quiet">The statechart could not be loaded. Reload the page.</p>;

@@ -1,0 +1,214 @@
+import { CalendarClock, Globe, type LucideIcon, Play, Server } from 'lucide-preact';
+import { useState } from 'preact/hooks';
+import type { RequestProblem } from '../../api/problem.ts';
+import type { Execution, NamedTask, PaginatedResponse, Task, TaskWithRuns } from '../../api/responses.ts';
+import { type FetchState, useFetch } from '../../api/use-fetch.ts';
+import { useDebounced } from '../../components/debounced-filter.ts';
+import { escapeBidiOverrides, formatTaskLabel } from '../../components/names.ts';
+import { useNamespacedPath } from '../../components/namespace.tsx';
+import { type LiveEvent, useReloadOnEvent } from '../../live/live-events.ts';
+import type { PageContext } from '../../page.ts';
+import { TASK_ID_PATTERN } from '../../route.ts';
+import { parseRunId } from '../../search/results.ts';
+import { type ActorRef, formatActorLink } from './actor-link.ts';
+import { formatStatus } from './actor-view.ts';
+import { buildNodeViews } from './node-views.ts';
+import type { MemberActorsResponse } from './responses.ts';
+import { findTargetState, type TargetStates } from './target-view.ts';
+import { findTargetName } from './task-views.ts';
+
+const DEBOUNCE_MS = 200;
+const ROWS_MAX = 6;
+/** The API's limit for the `name` filter. */
+const SEARCH_CHARS_MAX = 200;
+/** A search may scan many tasks, so it is repeated less often than the list of the newest tasks. */
+const LIST_REFRESH_MS = 5_000;
+const SEARCH_REFRESH_MS = 30_000;
+
+interface ActorRow {
+  readonly id: string;
+  readonly label: string;
+  readonly state: string;
+  /** A run number. It stays visible when the label is truncated. */
+  readonly suffix?: string;
+}
+
+interface ActorListProps {
+  readonly page: PageContext;
+  readonly selected: ActorRef | null;
+  readonly members: FetchState<MemberActorsResponse>;
+  readonly targets: FetchState<TargetStates>;
+}
+
+/** The searchable list of actors. The node searches the tasks, so the page never loads more than a few of them. */
+export function ActorList({ page, selected, members, targets }: ActorListProps) {
+  const [typed, setTyped] = useState('');
+  const text = useDebounced(typed.trim(), DEBOUNCE_MS);
+  const found = useTaskSearch(page, text);
+  const matches = (name: string): boolean => name.toLowerCase().includes(text.toLowerCase());
+  const nodes = (members.value?.items ?? [])
+    .filter(({ node_id }) => matches(node_id))
+    .map((member) => ({
+      id: member.node_id,
+      label: member.node_id,
+      state: buildNodeViews(member).map(formatStatus)[0] ?? '',
+    }));
+  const targetNames = new Set([
+    ...(targets.value?.items ?? []).map(({ target }) => target).filter(matches),
+    ...found.tasks.flatMap((task) => findTargetName(task) ?? []),
+  ]);
+  const { value: targetList } = targets;
+  const targetRows = [...targetNames].flatMap((id) =>
+    targetList === null
+      ? []
+      : [{ id, label: id.replace(/^https?:\/\//, ''), state: findTargetState(id, targetList) ?? 'no data' }],
+  );
+  const tasks = found.tasks.map((task) => ({ id: task.id, label: formatTaskLabel(task), state: task.state }));
+  const common = { selected, isSearch: text !== '' };
+  return (
+    <nav class="card actor-list" aria-label="Actors">
+      <input
+        class="input"
+        type="search"
+        aria-label="Search actors"
+        placeholder="Name, key, URL or ID"
+        autocomplete="off"
+        spellcheck={false}
+        maxLength={SEARCH_CHARS_MAX}
+        value={typed}
+        onInput={(event) => setTyped(event.currentTarget.value)}
+      />
+      <div class="actor-groups">
+        <ActorGroup
+          {...common}
+          kind="node"
+          title="Nodes"
+          icon={Server}
+          rows={nodes}
+          rowsMax={nodes.length}
+          request={members}
+        />
+        <ActorGroup
+          {...common}
+          kind="task"
+          title="Tasks"
+          icon={CalendarClock}
+          rows={tasks}
+          hasMore={found.hasMore}
+          request={found}
+        />
+        <ActorGroup {...common} kind="run" title="Runs" icon={Play} rows={found.runs} request={found} />
+        <ActorGroup {...common} kind="target" title="Targets" icon={Globe} rows={targetRows} request={targets} />
+      </div>
+    </nav>
+  );
+}
+
+/** Finds tasks by name, key, URL or ID, with their newest runs. A run ID finds that run. */
+function useTaskSearch({ client, events }: PageContext, text: string) {
+  const path = useNamespacedPath('v1/tasks');
+  const query = { order: 'newest', limit: ROWS_MAX, runs: ROWS_MAX };
+  const intervalMs = text === '' ? LIST_REFRESH_MS : SEARCH_REFRESH_MS;
+  const runId = parseRunId(text);
+  const taskId = runId?.taskId ?? (TASK_ID_PATTERN.test(text) ? text : null);
+  type TaskPage = PaginatedResponse<TaskWithRuns>;
+  const byName = useFetch<TaskPage>(
+    client,
+    path,
+    { ...query, ...(text === '' ? { notifications: 'false' } : { name: text }) },
+    intervalMs,
+  );
+  const byKeyOrUrl = useFetch<TaskPage>(client, text === '' ? null : path, { ...query, search: text }, intervalMs);
+  const byId = useFetch<Task>(client, taskId === null ? null : `v1/tasks/${taskId}`, {}, intervalMs);
+  const byRunId = useFetch<Execution>(client, runId === null ? null : `v1/executions/${runId.id}`, {}, intervalMs);
+  const runsPath = useNamespacedPath('v1/executions');
+  const newestRuns = useFetch<PaginatedResponse<Execution & { readonly task: NamedTask }>>(
+    client,
+    text === '' ? runsPath : null,
+    { limit: ROWS_MAX, notifications: 'false' },
+    intervalMs,
+  );
+  const currentValue = <T,>({ value, current }: FetchState<T>): readonly T[] =>
+    current && value !== null ? [value] : [];
+  const pages = [byName, byKeyOrUrl].flatMap(currentValue);
+  const listed = [...new Map(pages.flatMap(({ items }) => items).map((task) => [task.id, task])).values()];
+  const exact = currentValue(byId).filter(({ id }) => !listed.some((task) => task.id === id));
+  const tasks: readonly Task[] = [...exact, ...listed];
+  const runs = [
+    ...currentValue(byId).flatMap((task) => currentValue(byRunId).map((run) => ({ task, run }))),
+    ...currentValue(newestRuns).flatMap(({ items }) => items.map((run) => ({ task: run.task, run }))),
+    ...(text === '' ? [] : listed)
+      .flatMap((task) => task.recent_runs.map((run) => ({ task, run })))
+      .sort((one, other) => other.run.scheduled_at.localeCompare(one.run.scheduled_at)),
+  ].map(
+    ({ task, run: { run, state } }): ActorRow => ({
+      id: `${task.id}/${run}`,
+      label: formatTaskLabel(task),
+      suffix: `#${run}`,
+      state,
+    }),
+  );
+  const reload = (): void => {
+    for (const request of [byName, byKeyOrUrl, byId, byRunId, newestRuns]) request.reload();
+  };
+  const isListed = ({ task_id }: LiveEvent): boolean =>
+    tasks.some(({ id }) => id === task_id) || runs.some(({ id }) => id.startsWith(`${task_id}/`));
+  useReloadOnEvent(events, isListed, reload, text === '' ? 1_000 : LIST_REFRESH_MS);
+  const second = text === '' ? newestRuns : byKeyOrUrl;
+  const problem = byName.problem ?? second.problem;
+  const current = byName.current && second.current;
+  return { tasks, runs, problem, current, hasMore: pages.some(({ next_cursor }) => next_cursor !== null) };
+}
+
+interface ActorGroupProps {
+  readonly kind: ActorRef['kind'];
+  readonly title: string;
+  readonly icon: LucideIcon;
+  readonly rows: readonly ActorRow[];
+  readonly rowsMax?: number;
+  readonly hasMore?: boolean;
+  readonly request: { readonly current: boolean; readonly problem: RequestProblem | null };
+  readonly selected: ActorRef | null;
+  readonly isSearch: boolean;
+}
+
+function ActorGroup(props: ActorGroupProps) {
+  const { kind, title, icon: Icon, rows, rowsMax = ROWS_MAX, selected } = props;
+  const note = describeGroup(props, rows.length > rowsMax);
+  return (
+    <section aria-label={title}>
+      <h2>
+        <Icon size={14} aria-hidden="true" />
+        {title}
+      </h2>
+      <ul>
+        {rows.slice(0, rowsMax).map(({ id, label, suffix, state }) => (
+          <li key={id}>
+            <a
+              href={formatActorLink({ kind, id })}
+              title={label}
+              aria-current={selected?.kind === kind && selected.id === id}
+            >
+              <bdi>{escapeBidiOverrides(label)}</bdi> {suffix === undefined ? null : <span>{suffix}</span>}{' '}
+              <span class="actor-state" data-state-name={state}>
+                {state}
+              </span>
+            </a>
+          </li>
+        ))}
+      </ul>
+      {note === null ? null : <p class="quiet small">{note}</p>}
+    </section>
+  );
+}
+
+function describeGroup(
+  { kind, rows, request, hasMore = false, isSearch }: ActorGroupProps,
+  isCut: boolean,
+): string | null {
+  if (request.problem !== null)
+    return request.problem.code === 'forbidden' ? 'Your token cannot read these.' : `${request.problem.title}.`;
+  if (!request.current) return 'Loading …';
+  if (hasMore || (isCut && kind !== 'run')) return isSearch ? 'Refine the search to see more.' : 'Search to see more.';
+  return rows.length > 0 ? null : isSearch ? 'No match.' : 'None.';
+}

@@ -1,0 +1,200 @@
+import { describeAttemptError } from '../../../tasks/runs/attempt-errors.ts';
+import { describeDeferral, describeWait, describeWaitCause, describeWithheld } from '../../../tasks/runs/waits.ts';
+import type { Attempt, Execution, Task, TaskRecord } from '../../api/responses.ts';
+import { formatDateTimeWithZone } from '../../components/relative-time.ts';
+import { limitUrl } from '../../route.ts';
+import { describeHealthCause, type Subject } from '../../tasks/health-cause.ts';
+import { describeRecordActor } from '../../tasks/history-labels.ts';
+import type { RunTransition } from '../statechart/run-path.ts';
+import { formatActorLink } from './actor-link.ts';
+import type { Explanation } from './actor-view.ts';
+
+/** Explains why a task, a run or an attempt is in its state. A cause that is not stored is not named. */
+
+type Links = Explanation['links'];
+type WaitCause = Parameters<typeof describeWaitCause>[0];
+
+export const explain = (text: string, links: Links = []): Explanation => ({
+  text,
+  links: [...new Map(links.map((link) => [link.href, link])).values()],
+});
+
+export const formatTime = (at: string): string => formatDateTimeWithZone(Date.parse(at));
+
+export const isWorker = (target: string | null): boolean => target?.startsWith('xcron://') ?? false;
+
+/** A limit and the cluster have no state machine, so their links open the dashboard. */
+export function linkTo(kind: Subject['kind'] | 'node', id: string | null): Links {
+  if (kind === 'cluster') return [{ label: 'Cluster', href: './#/cluster' }];
+  if (id === null) return [];
+  if (kind === 'limit') return [{ label: `Limit ${id}`, href: `./${limitUrl(id)}` }];
+  const noun = kind === 'node' ? 'Node' : isWorker(id) ? 'Worker' : 'Target';
+  return [{ label: `${noun} ${id}`, href: formatActorLink({ kind, id }) }];
+}
+
+export const linkToRun = ({ task_id, run }: Execution): Links => [
+  { label: `Run ${run}`, href: formatActorLink({ kind: 'run', id: `${task_id}/${run}` }) },
+];
+
+export function linkToBlocker({ reason, name }: WaitCause): Links {
+  if (reason === 'no_leader' || reason === 'no_sender' || reason === 'node_concurrency') return linkTo('cluster', null);
+  return linkTo(reason === 'rate_limit' || reason === 'limit_concurrency' ? 'limit' : 'target', name);
+}
+
+export const describeBlocker = (cause: WaitCause): string => describeWaitCause(cause).replaceAll('`', '');
+
+/** Prefers the due time, because a leader change resets `queued.since`. */
+function explainQueued(subject: string, queued: NonNullable<Task['queued']>, dueAt: string | null): Explanation {
+  const since = formatTime(dueAt !== null && dueAt < queued.since ? dueAt : queued.since);
+  return explain(
+    `${subject} has been due since ${since}, and is queued ${describeBlocker(queued)}.`,
+    linkToBlocker(queued),
+  );
+}
+
+/** `runs` are the newest runs, newest first. */
+export function explainTask(
+  task: Task,
+  records: readonly TaskRecord[],
+  runs: readonly Execution[],
+  target: string | null,
+): Explanation {
+  const newest = runs.slice(0, 1).flatMap(linkToRun);
+  if (task.state === 'completed') {
+    const result = task.last_run == null ? '' : `, and its last run ended as ${task.last_run.state}`;
+    return explain(`The task has no more due times${result}.`, newest);
+  }
+  if (task.state !== 'scheduled') {
+    const types = task.state === 'paused' ? ['TaskPaused', 'TaskPausedAsGone'] : ['TaskCancelled'];
+    const record = records.findLast(({ type }) => types.includes(type));
+    const next = task.state === 'paused' ? ', and waits to be resumed' : '';
+    return explain(`The task was ${task.state}${record ? describeCommand(record) : ''}${next}.`);
+  }
+  const open = runs.findLast(({ queued }) => queued != null) ?? runs.findLast(({ ended_at }) => ended_at === null);
+  if (task.queued != null) {
+    const { text, links } = explainQueued('The next run', task.queued, task.next_at);
+    return explain(text, [...(open ? linkToRun(open) : []), ...links]);
+  }
+  if (open !== undefined) {
+    const { text, links } = explainRun(open, task, target);
+    return explain(text, [...linkToRun(open), ...links]);
+  }
+  const next = task.next_at == null ? 'its unfinished runs' : `its next due time, ${formatTime(task.next_at)}`;
+  if (task.health_cause == null) return explain(`The task waits for ${next}.`);
+  const parts = describeHealthCause(task.health_cause);
+  const cause = parts.map((part) => (typeof part === 'string' ? part : part.label)).join('');
+  const links = parts.flatMap((part) => (typeof part === 'string' ? [] : linkTo(part.kind, part.label)));
+  if (task.health === 'blocked') return explain(`The task is blocked because ${cause}.`, links);
+  return explain(`The task is ${task.health} because ${cause}, and waits for ${next}.`, [...newest, ...links]);
+}
+
+function describeCommand(record: TaskRecord): string {
+  const at = ` at ${formatTime(record.at)}`;
+  if (record.type === 'TaskPausedAsGone') return `${at} because its target responded with HTTP 410`;
+  const actor = describeRecordActor(record);
+  return actor === null ? at : `${at} by ${actor}`;
+}
+
+export function explainRun(run: Execution, { limit }: Task, target: string | null): Explanation {
+  const subject = `Run ${run.run}`;
+  const last = run.attempts.at(-1);
+  if (run.queued != null) {
+    const { text, links } = explainQueued(
+      subject,
+      run.queued,
+      last === undefined ? run.created_at : run.next_attempt_at,
+    );
+    const task = { label: 'Task', href: formatActorLink({ kind: 'task', id: run.task_id }) };
+    return explain(text, run.queued.reason === 'overlap' || run.queued.reason === 'paused' ? [task] : links);
+  }
+  const outcome = last === undefined ? '' : `: attempt ${last.number} ${describeOutcome(last, target)}`;
+  const links = last === undefined ? [] : explainAttempt(last, target).links;
+  switch (run.state) {
+    case 'attempting':
+      if (limit == null) return explain(`${subject} waits for a result${outcome}.`, links);
+      // The API does not report whether the sender still delays a claimed attempt to keep to the rate.
+      return explain(`${subject} waits for its turn under limit ${limit}, or for a result${outcome}.`, [
+        ...linkTo('limit', limit),
+        ...links,
+      ]);
+    case 'running': {
+      const deadline = run.deadline_at === null ? '' : ` until ${formatTime(run.deadline_at)}`;
+      return explain(`${subject} was accepted, and waits${deadline} for the next report.`, linkTo('target', target));
+    }
+    case 'waiting': {
+      const due = run.next_attempt_at === null ? '' : `, due at ${formatTime(run.next_attempt_at)}`;
+      return explain(`${subject} waits for its ${last ? 'next' : 'first'} attempt${due}${outcome}.`, links);
+    }
+    case 'succeeded':
+      return explain(`${subject} has finished${outcome}.`, links);
+    case 'failed':
+      return explain(`${subject} gets no more automatic retries${outcome}.`, links);
+    case 'unknown':
+      return explain(`${subject} may have been sent, and at-most-once delivery forbids a retry${outcome}.`, links);
+    case 'skipped':
+    case 'cancelled':
+      return explain(`${subject} was ${run.state} before it finished; the run does not record the cause.`, [
+        { label: 'Task history', href: formatActorLink({ kind: 'task', id: run.task_id }) },
+      ]);
+  }
+}
+
+/** Explains a past transition of a run, with only the facts that were true at that time. */
+export function explainTransition(
+  { event, to }: RunTransition,
+  attempt: Attempt | undefined,
+  target: string | null,
+): Explanation {
+  if (attempt === undefined) {
+    if (event === 'REQUEST') return explain('A client requested the run, which then waited for its first attempt.');
+    if (event === 'REVIVE') return explain('A client retried the run, which reset its failure count.');
+    return explain(event === 'FALL_DUE' ? 'The run became due.' : `The run ended as ${to}.`);
+  }
+  if (event === 'AWAIT')
+    return explain(
+      `Attempt ${attempt.number} was accepted, and the run waited for a report.`,
+      linkTo('target', target),
+    );
+  if (event === 'CLAIM' || event === 'HOLD') {
+    const { node_id, number, waits = [] } = attempt;
+    const early = event === 'HOLD' ? ' before its due time' : '';
+    const delay = waits.length === 0 ? '' : `, which ${waits.map(describeWait).join(' and ').replaceAll('`', '')}`;
+    return explain(`${node_id} claimed attempt ${number}${early}${delay}.`, [
+      ...waits.flatMap(linkToBlocker),
+      ...linkTo('node', node_id),
+    ]);
+  }
+  const next =
+    to === 'waiting'
+      ? ', so the run waited for another attempt'
+      : to === 'failed'
+        ? ', and no automatic retry followed'
+        : '';
+  return explain(
+    `Attempt ${attempt.number} ${describeOutcome(attempt, target)}${next}.`,
+    explainAttempt(attempt, target).links,
+  );
+}
+
+export function explainAttempt(attempt: Attempt, target: string | null): Explanation {
+  const isSettled = attempt.result === 'succeeded' || attempt.result === 'failed';
+  const links = [...(isSettled ? [] : linkTo('node', attempt.node_id)), ...linkTo('target', target)];
+  return explain(`Attempt ${attempt.number} ${describeOutcome(attempt, target)}.`, links);
+}
+
+/** The error or the status of an attempt. The status of a job is a detail of the worker protocol, so it is omitted. */
+export function describeAttemptResult({ error_type, error, status }: Attempt, target: string | null): string | null {
+  if (error_type != null) return error_type;
+  if (error !== null) return describeAttemptError(error);
+  return status === null || isWorker(target) ? null : `HTTP ${status}`;
+}
+
+function describeOutcome(attempt: Attempt, target: string | null): string {
+  const { result, node_id, deferred, withheld_reason = null } = attempt;
+  if (result === 'open') return `is claimed by ${node_id}, and has not ended`;
+  if (result === 'lost') return `ended without a result from ${node_id}`;
+  if (result === 'withheld')
+    return deferred ? `was ${describeDeferral(deferred)}` : `was not sent (${describeWithheld(withheld_reason)})`;
+  const detail = describeAttemptResult(attempt, target);
+  return detail === null ? result : `${result} (${detail})`;
+}
