@@ -24,7 +24,7 @@ import (
 	"time"
 )
 
-// These tests use the node at XCRON_URL, whose secret "test" is in XCRON_SECRET. ops/checks/go-sdk.test.ts runs them.
+// These tests use the node at XCRON_URL, whose secret "test" is in XCRON_SECRET. test/checks/go-sdk.test.ts runs them.
 var (
 	nodes  = &Client{URL: os.Getenv("XCRON_URL"), Token: os.Getenv("XCRON_API_TOKEN")}
 	ctx    = context.Background()

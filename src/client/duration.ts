@@ -1,4 +1,4 @@
-/** A copy of the syntax in `src/text/duration.ts`. `test/duration.test.ts` checks that the two agree. */
+/** A copy of the syntax in `src/text/duration.ts`. `test/text/duration.test.ts` checks that the two agree. */
 const UNITS: readonly (readonly [names: string, ms: number])[] = [
   ['ms|milliseconds?', 1],
   ['s|secs?|seconds?', 1_000],

@@ -1,4 +1,4 @@
-// Generated from the API schemas by ops/manual/response-types.ts. Do not edit: run `npm run manual`.
+// Generated from the API schemas by ops/tools/manual/response-types.ts. Do not edit: run `npm run manual`.
 
 export type TaskState = 'scheduled' | 'paused' | 'completed' | 'cancelled';
 

@@ -15,7 +15,7 @@ export interface PackageManifest {
  * the sources and in the compiled package.
  */
 export function readPackageManifest(): PackageManifest {
-  let directory = new URL('../cli/', import.meta.url);
+  let directory = new URL('./', import.meta.url);
   for (;;) {
     const file = fileURLToPath(new URL('package.json', directory));
     if (existsSync(file)) {
@@ -23,7 +23,7 @@ export function readPackageManifest(): PackageManifest {
       return { version: String(manifest.version), isClone: manifest.private === true, root: dirname(file) };
     }
     const parent = new URL('../', directory);
-    if (parent.href === directory.href) throw new Error('no package.json found in any parent directory of the CLI');
+    if (parent.href === directory.href) throw new Error('no package.json found in any parent directory');
     directory = parent;
   }
 }

@@ -1,9 +1,9 @@
 import { connect, createInbox, type NatsConnection } from 'nats';
-import type { NatsServer } from '../../ops/scripts/nats-server.ts';
+import type { NatsServer } from '../../ops/tools/nats-server.ts';
 import { type NatsService, type NatsServiceOptions, startAdminService } from '../../src/admin/nats-service.ts';
 import { systemClock } from '../../src/base/clock.ts';
 import { ERROR_CATALOGUE } from '../../src/http/responses/error-catalogue.ts';
-import { until } from '../e2e/node-process.ts';
+import { until } from '../harness/node-process.ts';
 import { createFakeNode, type FakeNode } from '../http/fake-node.ts';
 
 /**

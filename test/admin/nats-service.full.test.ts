@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { type NatsServer, startNatsServer } from '../../ops/scripts/nats-server.ts';
+import { type NatsServer, startNatsServer } from '../../ops/tools/nats-server.ts';
 import { ADMIN_OPERATIONS } from '../../src/admin/operations.ts';
 import type { StepRecord } from '../../src/trace/format.ts';
-import { until } from '../e2e/node-process.ts';
+import { until } from '../harness/node-process.ts';
 import { connectOperator, startAdminServiceFixture, withAdminNodes } from './nats-harness.ts';
 
 let server: NatsServer;

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { ExitCode } from '../../src/cli/action.ts';
 import { commandLine } from '../../src/cli/launch/build.mjs';
 import { runCommandLine } from '../../src/cli/program.ts';

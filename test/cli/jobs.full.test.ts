@@ -3,8 +3,8 @@ import { type TestContext, test } from 'node:test';
 import { connect, defineJob, type JobRun, SnoozeError } from '../../src/client/client.ts';
 import { startNode } from '../../src/embedded/embedded.ts';
 import { createScopedNode } from '../../src/node/scoped-node.ts';
-import { until } from '../e2e/node-process.ts';
 import { startRestartableNode } from '../embedded/restartable-node.ts';
+import { until } from '../harness/node-process.ts';
 import { runCliInProcess, startFakeNode } from './cli-harness.ts';
 
 const WIDTH = 80;

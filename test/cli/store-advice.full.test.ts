@@ -3,10 +3,10 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { diagnoseStorageError } from '../../src/server/storage-failure.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
-import { createTaskOn, startReadyNode } from '../support/running-node.ts';
+import { createTaskOn, startReadyNode } from '../harness/running-node.ts';
 import { runCliInProcess } from './cli-harness.ts';
 
 /**

@@ -6,8 +6,8 @@ import { prettyPrintLogLine } from '../../src/server/node-log.ts';
 import { findClosestName } from '../../src/text/did-you-mean.ts';
 import { formatTable } from '../../src/text/table.ts';
 import { escapeControlCharacters, truncateText } from '../../src/text/untrusted-text.ts';
-import { anyCharacter } from '../any-character.ts';
-import { randomizedTest } from '../randomized.ts';
+import { anyCharacter } from '../support/any-character.ts';
+import { randomizedTest } from '../support/randomized.ts';
 
 randomizedTest('escapeControlCharacters escapes terminal control characters and leaves plain text unchanged', () => {
   assert.equal(

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { connect } from '../../src/client/client.ts';
 import { createTemporaryDirectory, startFakeNode } from '../cli/cli-harness.ts';
-import { captureChildOutput } from '../e2e/node-process.ts';
+import { captureChildOutput } from '../harness/node-process.ts';
 import { createTestServer } from '../http/test-server.ts';
 
 /** Runs the script of docs/migrate-from-bullmq.md against a mock of BullMQ. */

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { startNode } from '../../src/embedded/embedded.ts';
-import { captureChildOutput } from '../e2e/node-process.ts';
+import { captureChildOutput } from '../harness/node-process.ts';
 
 const CLIENTS = join(import.meta.dirname, '..', '..', 'clients');
 

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { reservePort } from '../../ops/scripts/ports.ts';
 import { connect, type Task, type Xcron, XcronError } from '../../src/client/client.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { problemResponse, startFakeNode } from '../cli/cli-harness.ts';
+import { reservePort } from '../harness/ports.ts';
 import { JOB_ACCEPTED, responseOutcome } from '../tasks/scenario.ts';
 import { connectTestClient } from './test-client.ts';
 

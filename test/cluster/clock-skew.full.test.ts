@@ -5,12 +5,12 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { startNatsServer } from '../../ops/scripts/nats-server.ts';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { startNatsServer } from '../../ops/tools/nats-server.ts';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { PeeringOptions } from '../../src/node/startup/start-node.ts';
 import type { NodeId } from '../../src/raft/types.ts';
-import { until } from '../e2e/node-process.ts';
-import { createShiftableClock, createTaskOn, startReadyNode } from '../support/running-node.ts';
+import { until } from '../harness/node-process.ts';
+import { createShiftableClock, createTaskOn, startReadyNode } from '../harness/running-node.ts';
 
 const HOUR_MS = 3_600_000;
 /** The maximum skew of a signed callback's timestamp, according to Standard Webhooks. */

@@ -3,7 +3,6 @@ import { test } from 'node:test';
 import { parseDiscoveryMessage } from '../../src/raft/bootstrap.ts';
 import type { InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { until } from '../e2e/node-process.ts';
 import {
   by,
   committedTaskIdOf,
@@ -13,9 +12,10 @@ import {
   transferLeadership,
   waitUntilClusterReady,
   withCluster,
-} from '../support/cluster-actions.ts';
-import type { ClusterNode, MemoryCluster } from '../support/memory-cluster.ts';
-import { withSteppedCluster } from '../support/stepped-cluster.ts';
+} from '../harness/cluster-actions.ts';
+import type { ClusterNode, MemoryCluster } from '../harness/memory-cluster.ts';
+import { until } from '../harness/node-process.ts';
+import { withSteppedCluster } from '../harness/stepped-cluster.ts';
 import { draft } from '../tasks/scenario.ts';
 
 test('a task created on a follower is readable on every node and is sent exactly once', () =>

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { until } from '../e2e/node-process.ts';
 import {
   by,
   committedTaskIdOf,
@@ -10,9 +9,10 @@ import {
   submitCreateTask,
   waitUntilClusterReady,
   withCluster,
-} from '../support/cluster-actions.ts';
-import type { ClusterNode, MemoryCluster } from '../support/memory-cluster.ts';
-import { type VirtualTime, withSteppedCluster } from '../support/stepped-cluster.ts';
+} from '../harness/cluster-actions.ts';
+import type { ClusterNode, MemoryCluster } from '../harness/memory-cluster.ts';
+import { until } from '../harness/node-process.ts';
+import { type VirtualTime, withSteppedCluster } from '../harness/stepped-cluster.ts';
 import { draft } from '../tasks/scenario.ts';
 
 /** Runs `work` while this node is stopping and waits for its callbacks. */

@@ -3,10 +3,10 @@ import { type TestContext, test } from 'node:test';
 import { systemClock } from '../../src/base/clock.ts';
 import { CALLBACK_BODY_BYTES_MAX } from '../../src/http/limits.ts';
 import { FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
-import { until } from '../e2e/node-process.ts';
+import { followerOf, waitUntilClusterReady } from '../harness/cluster-actions.ts';
+import { startMemoryCluster } from '../harness/memory-cluster.ts';
+import { until } from '../harness/node-process.ts';
 import { createTestServer } from '../http/test-server.ts';
-import { followerOf, waitUntilClusterReady } from '../support/cluster-actions.ts';
-import { startMemoryCluster } from '../support/memory-cluster.ts';
 
 const url = 'http://127.0.0.1:9000/';
 /** Each of these bytes takes six in a request, and seven in a log entry. */

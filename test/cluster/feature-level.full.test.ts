@@ -5,7 +5,6 @@ import { type CalendarContent, encodeCalendar } from '../../src/schedule/calenda
 import type { ClusterOperation } from '../../src/tasks/cluster/operation.ts';
 import type { EntryContent, LogDecision } from '../../src/tasks/log/entry.ts';
 import { ENTRY_VERSION, FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
-import { until } from '../e2e/node-process.ts';
 import {
   by,
   committedTaskIdOf,
@@ -13,8 +12,9 @@ import {
   leaderOf,
   submitCreateTask,
   waitUntilClusterReady,
-} from '../support/cluster-actions.ts';
-import { type MemoryCluster, startMemoryCluster } from '../support/memory-cluster.ts';
+} from '../harness/cluster-actions.ts';
+import { type MemoryCluster, startMemoryCluster } from '../harness/memory-cluster.ts';
+import { until } from '../harness/node-process.ts';
 import { draft } from '../tasks/scenario.ts';
 
 async function withClusterOfLevel(level: number, work: (cluster: MemoryCluster) => Promise<void>): Promise<void> {

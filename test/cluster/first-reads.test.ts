@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { committedTaskIdOf, followerOf, leaderOf, submitCreateTask } from '../support/cluster-actions.ts';
-import { withSteppedCluster } from '../support/stepped-cluster.ts';
+import { committedTaskIdOf, followerOf, leaderOf, submitCreateTask } from '../harness/cluster-actions.ts';
+import { withSteppedCluster } from '../harness/stepped-cluster.ts';
 
 for (const [writerRole, writerOf] of Object.entries({ leader: leaderOf, follower: followerOf }))
   test(`both nodes of a new cluster read the first task as soon as the ${writerRole} has acknowledged it`, () =>

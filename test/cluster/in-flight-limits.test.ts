@@ -6,9 +6,9 @@ import type { MemberId } from '../../src/raft/types.ts';
 import { PEER_STATUS_INTERVAL_MS } from '../../src/rpc/limits.ts';
 import { parseRpcMessage } from '../../src/rpc/messages.ts';
 import { CLAIMS_PER_SLOT } from '../../src/scheduler/limits.ts';
-import { by, leaderOf } from '../support/cluster-actions.ts';
+import { by, leaderOf } from '../harness/cluster-actions.ts';
+import { withSteppedCluster } from '../harness/stepped-cluster.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
-import { withSteppedCluster } from '../support/stepped-cluster.ts';
 import { draft } from '../tasks/scenario.ts';
 
 const [n1, n2, outsider] = ['n1/i', 'n2/i', 'n9/i'] as [MemberId, MemberId, MemberId];

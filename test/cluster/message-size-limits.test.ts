@@ -33,8 +33,8 @@ import { ENTRY_VERSION, FIRST_RELEASED_ENTRY_VERSION } from '../../src/tasks/log
 import type { TaskId } from '../../src/tasks/task.ts';
 import { BATCH_BYTES_MAX } from '../../src/transport/limits.ts';
 import { noopTransport, type PeerBatch } from '../../src/transport/transport.ts';
-import { randomizedTest } from '../randomized.ts';
-import { createTaskOn, withNode } from '../support/running-node.ts';
+import { createTaskOn, withNode } from '../harness/running-node.ts';
+import { randomizedTest } from '../support/randomized.ts';
 import { draft, Scenario } from '../tasks/scenario.ts';
 
 const n1 = 'n1/i1' as MemberId;

@@ -1,7 +1,6 @@
 import { join } from 'node:path';
 import { API, SymbolFlags, type Type, type Symbol as TypeSymbol } from 'typescript/unstable/sync';
-
-const ROOT = join(import.meta.dirname, '..', '..');
+import { ROOT } from '../support/project-files.ts';
 
 /** Reads exports and property names from the compiler, because types do not exist at run time. */
 export function openTypeReader() {

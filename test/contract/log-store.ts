@@ -4,8 +4,8 @@ import fc from 'fast-check';
 import { InvariantBroken } from '../../src/base/invariant.ts';
 import type { Configuration, Entry, EntryKind, InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
 import { type LogStore, StorageFailed } from '../../src/store/log/log-store.ts';
-import { anyCharacter } from '../any-character.ts';
-import { randomizedTest } from '../randomized.ts';
+import { anyCharacter } from '../support/any-character.ts';
+import { randomizedTest } from '../support/randomized.ts';
 
 /** The fixture for the log store contract tests. Each implementation runs them on its own disk. */
 export interface LogStoreUnderTest {

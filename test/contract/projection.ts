@@ -18,12 +18,12 @@ import {
 import { encodeEntry } from '../../src/tasks/log/entry-codec.ts';
 import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { type DeclareTest, randomizedTest } from '../randomized.ts';
 import { openMemoryProjection } from '../sim/memory/memory-projection.ts';
 import { type HistoryStep, historyOf, historySteps } from '../store/projection-history.ts';
+import { type DeclareTest, randomizedTest } from '../support/randomized.ts';
+import { isThorough } from '../support/thorough.ts';
 import { InMemoryEntities } from '../tasks/in-memory-entities.ts';
 import { responseOutcome, Scenario, START_MS } from '../tasks/scenario.ts';
-import { isThorough } from '../thorough.ts';
 import { createReadOracle, FAR_FUTURE_MS, queryEverything, readAllPages } from './projection-queries.ts';
 
 /** The fixture for the projection contract tests. Each implementation runs them on its own disk. */

@@ -4,9 +4,9 @@ import { createRandom } from '../../src/sim/random.ts';
 import type { ChangeCommand } from '../../src/tasks/decide/command.ts';
 import { isVisibleToClients } from '../../src/tasks/runs/preclaim.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
+import { by, committedTaskIdOf, leaderOf, submitCreateTask } from '../harness/cluster-actions.ts';
+import { LOOK_AHEAD_MS, startMemoryCluster } from '../harness/memory-cluster.ts';
 import { createManualClock } from '../sim/year/manual-clock.ts';
-import { by, committedTaskIdOf, leaderOf, submitCreateTask } from '../support/cluster-actions.ts';
-import { LOOK_AHEAD_MS, startMemoryCluster } from '../support/memory-cluster.ts';
 
 /** Changes to a task whose next run is preclaimed. */
 

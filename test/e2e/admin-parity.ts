@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { connectOperator, type OperatorClient } from '../admin/nats-harness.ts';
 import { runCliInProcess } from '../cli/cli-harness.ts';
-import type { NatsCluster } from './nats-cluster.ts';
-import { until } from './node-process.ts';
+import type { NatsCluster } from '../harness/nats-cluster.ts';
+import { until } from '../harness/node-process.ts';
 
 /**
  * Sends the same admin operations over HTTP, over NATS and through the CLI to a cluster of real processes. All three

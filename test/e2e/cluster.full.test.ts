@@ -5,15 +5,15 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { startNatsServer } from '../../ops/scripts/nats-server.ts';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { startNatsServer } from '../../ops/tools/nats-server.ts';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { CONNECT_TIMEOUT_MS } from '../../src/transport/limits.ts';
+import { createTask, readJson, sendJson, tryCreateTask, YEARLY_TASK } from '../harness/client.ts';
+import { fetchClusterStatus, type NatsCluster, openNatsCluster } from '../harness/nats-cluster.ts';
+import { type NodeProcess, startNodeProcess, until } from '../harness/node-process.ts';
+import { openSink, type Sink } from '../harness/sink.ts';
 import { adminParityTests } from './admin-parity.ts';
-import { createTask, readJson, sendJson, tryCreateTask, YEARLY_TASK } from './client.ts';
 import { eventStreamTests } from './event-stream.ts';
-import { fetchClusterStatus, type NatsCluster, openNatsCluster } from './nats-cluster.ts';
-import { type NodeProcess, startNodeProcess, until } from './node-process.ts';
-import { openSink, type Sink } from './sink.ts';
 import { CLUSTER_SECRET, unauthorizedClientTests } from './unauthorized-nats-client.ts';
 
 /**

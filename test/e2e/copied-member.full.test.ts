@@ -3,12 +3,12 @@ import { cpSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { readIdentity } from '../../src/store/data-directory.ts';
-import { readJson } from './client.ts';
-import { serveInProcess, type TestNode } from './in-process-node.ts';
-import { fetchClusterStatus, type NatsCluster, openInProcessCluster } from './nats-cluster.ts';
-import { until } from './node-process.ts';
+import { readJson } from '../harness/client.ts';
+import { serveInProcess, type TestNode } from '../harness/in-process-node.ts';
+import { fetchClusterStatus, type NatsCluster, openInProcessCluster } from '../harness/nats-cluster.ts';
+import { until } from '../harness/node-process.ts';
 
 /** Tests of a duplicated member: its machine was cloned, or its data directory was restored from an older copy. */
 describe('a copy of the data directory of a member', () => {

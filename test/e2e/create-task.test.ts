@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createTemporaryDirectory } from '../cli/cli-harness.ts';
-import { createTask, sendJson, YEARLY_TASK } from './client.ts';
-import { startNodeProcess, until } from './node-process.ts';
-import { openSink } from './sink.ts';
+import { createTask, sendJson, YEARLY_TASK } from '../harness/client.ts';
+import { startNodeProcess, until } from '../harness/node-process.ts';
+import { openSink } from '../harness/sink.ts';
 
 test('createTask on a node process', async (t) => {
   const node = await startNodeProcess(createTemporaryDirectory(t));

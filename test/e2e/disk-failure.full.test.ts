@@ -5,10 +5,10 @@ import { cpSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { startNode } from '../../src/embedded/embedded.ts';
-import { createTask, readJson, tryCreateTask, YEARLY_TASK } from './client.ts';
-import { startNodeProcess, until } from './node-process.ts';
+import { createTask, readJson, tryCreateTask, YEARLY_TASK } from '../harness/client.ts';
+import { startNodeProcess, until } from '../harness/node-process.ts';
 
 /** After this many writes, every further write to one file fails. */
 const WRITES_BEFORE_FAILURE = 60;

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CALLBACK_BODY_BYTES_MAX } from '../../src/http/limits.ts';
-import { sendJson } from './client.ts';
-import { openNatsCluster } from './nats-cluster.ts';
+import { sendJson } from '../harness/client.ts';
+import { openNatsCluster } from '../harness/nats-cluster.ts';
 
 test('a body of the maximum size that is all escapes crosses NATS to the leader, and back to a worker', async (t) => {
   const nodeIds = ['n1', 'n2', 'n3'];

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { connectOperator, type OperatorClient } from '../admin/nats-harness.ts';
 import { runCliInProcess, spawnCli } from '../cli/cli-harness.ts';
-import { createTask, readJson, YEARLY_TASK } from './client.ts';
-import type { NatsCluster } from './nats-cluster.ts';
-import { until } from './node-process.ts';
+import { createTask, readJson, YEARLY_TASK } from '../harness/client.ts';
+import type { NatsCluster } from '../harness/nats-cluster.ts';
+import { until } from '../harness/node-process.ts';
 
 /** Tests of the event stream of a cluster of real processes, read from any node through the CLI and over NATS. */
 

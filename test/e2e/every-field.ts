@@ -1,5 +1,5 @@
 import { TASK_FIELD_ENTRIES } from '../../src/tasks/fields/task-fields.ts';
-import { SECRET_NAME } from './in-process-node.ts';
+import { SECRET_NAME } from '../harness/in-process-node.ts';
 
 /**
  * A non-default value for each field of `POST /v1/tasks`. Fields that are not listed here use the example from the

@@ -5,10 +5,10 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
+import { createTask, YEARLY_TASK } from '../harness/client.ts';
+import { startNodeProcess } from '../harness/node-process.ts';
 import { parseSyscalls } from '../store/strace.ts';
-import { createTask, YEARLY_TASK } from './client.ts';
-import { startNodeProcess } from './node-process.ts';
 
 /** Killing a process does not reveal a missing fsync, but its system calls do. */
 const SEQUENTIAL = 40;

@@ -7,10 +7,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { startNode } from '../../src/embedded/embedded.ts';
-import { createTask, tryCreateTask, YEARLY_TASK } from './client.ts';
-import { COMPILE_CACHE_DIR, captureChildOutput, until } from './node-process.ts';
+import { createTask, tryCreateTask, YEARLY_TASK } from '../harness/client.ts';
+import { COMPILE_CACHE_DIR, captureChildOutput, until } from '../harness/node-process.ts';
 
 const NODE = fileURLToPath(new URL('full-disk-process.ts', import.meta.url));
 

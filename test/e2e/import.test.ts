@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { startNode } from '../../src/embedded/embedded.ts';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import { runCliInProcess } from '../cli/cli-harness.ts';
-import { readJson, sendJson } from './client.ts';
+import { readJson, sendJson } from '../harness/client.ts';
 
 /** Imports a realistic crontab into a real node through the CLI. */
 const crontab = fileURLToPath(new URL('../fixtures/crontab-real.txt', import.meta.url));

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { startNatsServer } from '../../ops/scripts/nats-server.ts';
-import { createTask, readJson, tryCreateTask, YEARLY_TASK } from './client.ts';
-import type { TestNode } from './in-process-node.ts';
-import { fetchClusterStatus, openInProcessCluster } from './nats-cluster.ts';
-import { until } from './node-process.ts';
-import { openSink } from './sink.ts';
+import { startNatsServer } from '../../ops/tools/nats-server.ts';
+import { createTask, readJson, tryCreateTask, YEARLY_TASK } from '../harness/client.ts';
+import type { TestNode } from '../harness/in-process-node.ts';
+import { fetchClusterStatus, openInProcessCluster } from '../harness/nats-cluster.ts';
+import { until } from '../harness/node-process.ts';
+import { openSink } from '../harness/sink.ts';
 
 const describeMembers = async (node: TestNode): Promise<string> =>
   (await fetchClusterStatus(node)).members

@@ -7,13 +7,13 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import { createServer } from 'node:tls';
-import { startNatsServer } from '../../ops/scripts/nats-server.ts';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { startNatsServer } from '../../ops/tools/nats-server.ts';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { createSelfSigned } from '../delivery/http/self-signed.ts';
+import { createTask, readJson, YEARLY_TASK } from '../harness/client.ts';
+import { serveInProcess, type TestNode } from '../harness/in-process-node.ts';
+import { until } from '../harness/node-process.ts';
 import { createOperatorModeConfig } from '../transport/nats-credentials.ts';
-import { createTask, readJson, YEARLY_TASK } from './client.ts';
-import { serveInProcess, type TestNode } from './in-process-node.ts';
-import { until } from './node-process.ts';
 
 /** Starts a nats-server, and returns functions that write files and start nodes. */
 async function setUp(t: TestContext, configuration = '') {

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
-import { openInProcessCluster } from './nats-cluster.ts';
-import { until } from './node-process.ts';
+import { openInProcessCluster } from '../harness/nats-cluster.ts';
+import { until } from '../harness/node-process.ts';
 
 const NO_JOBS = '200 {"jobs":[],"stop":[]}';
 

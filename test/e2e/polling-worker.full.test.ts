@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { after, before, describe, type TestContext, test } from 'node:test';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import {
   connect,
   type Execution,
@@ -20,8 +20,8 @@ import {
   type Xcron,
 } from '../../src/client/client.ts';
 import { startWorker } from '../../src/client/worker/worker.ts';
-import { serveInProcess, type TestNode } from './in-process-node.ts';
-import { until } from './node-process.ts';
+import { serveInProcess, type TestNode } from '../harness/in-process-node.ts';
+import { until } from '../harness/node-process.ts';
 
 type ProxyMode =
   | 'forward'

@@ -5,9 +5,9 @@ import { test } from 'node:test';
 import { connect } from '../../src/client/client.ts';
 import type { Execution } from '../../src/client/responses.ts';
 import { RECORDED_WAIT_MIN_MS } from '../../src/tasks/runs/waits.ts';
-import { sendJson } from './client.ts';
-import { openNatsCluster } from './nats-cluster.ts';
-import { until } from './node-process.ts';
+import { sendJson } from '../harness/client.ts';
+import { openNatsCluster } from '../harness/nats-cluster.ts';
+import { until } from '../harness/node-process.ts';
 
 test('every node reports the runs beyond the concurrency of a target as queued, also with one node dead', async (t) => {
   const cluster = await openNatsCluster(['n1', 'n2', 'n3']);

@@ -3,11 +3,11 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { MISFIRE_AFTER_MS } from '../../src/tasks/limits.ts';
-import { createTestRandom } from '../seeds.ts';
-import { type NodeProcess, startNodeProcess, until } from './node-process.ts';
-import { openSink, runIdentityOf } from './sink.ts';
+import { type NodeProcess, startNodeProcess, until } from '../harness/node-process.ts';
+import { openSink, runIdentityOf } from '../harness/sink.ts';
+import { createTestRandom } from '../support/seeds.ts';
 
 const random = createTestRandom('kills');
 

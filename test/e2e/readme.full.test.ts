@@ -7,9 +7,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { commandLine } from '../../src/cli/launch/build.mjs';
-import { captureChildOutput, startNodeProcess, until } from './node-process.ts';
+import { captureChildOutput, startNodeProcess, until } from '../harness/node-process.ts';
 
 /** Runs the README's examples exactly as printed, except for the ports. */
 const readme = readFileSync(new URL('../../README.md', import.meta.url), 'utf8');

@@ -4,12 +4,12 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { connect, type ReceivedRun, receive } from '../../src/client/client.ts';
 import { connectSlots } from '../../src/client/worker/worker-upgrade.ts';
-import { readJson, sendJson } from './client.ts';
-import { serveInProcess, type TestNode } from './in-process-node.ts';
-import { until } from './node-process.ts';
+import { readJson, sendJson } from '../harness/client.ts';
+import { serveInProcess, type TestNode } from '../harness/in-process-node.ts';
+import { until } from '../harness/node-process.ts';
 
 /** Tests of receivers: workers without a public URL that open a connection to a node. */
 describe('callbacks over a connection opened by a worker', () => {

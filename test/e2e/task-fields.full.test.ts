@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { createTemporaryDirectory, runCliInProcess } from '../cli/cli-harness.ts';
-import { sendJson, YEARLY_TASK } from './client.ts';
+import { sendJson, YEARLY_TASK } from '../harness/client.ts';
+import { openInProcessCluster } from '../harness/nats-cluster.ts';
 import { TASK_WITH_ALL_FIELDS } from './every-field.ts';
-import { openInProcessCluster } from './nats-cluster.ts';
 
 interface Schema {
   readonly maxProperties?: number;

@@ -6,10 +6,10 @@ import type { ClusterId } from '../../src/raft/types.ts';
 import { parseOrigin } from '../../src/transport/batch-codec.ts';
 import { createFrameSigner, unpackFrame } from '../../src/transport/frame.ts';
 import { batchOf } from '../contract/transport.ts';
+import { createTask, readJson, YEARLY_TASK } from '../harness/client.ts';
+import { fetchClusterStatus, type NatsCluster } from '../harness/nats-cluster.ts';
+import { type NodeProcess, until } from '../harness/node-process.ts';
 import { buildFrame, SUBJECT } from '../transport/frames.ts';
-import { createTask, readJson, YEARLY_TASK } from './client.ts';
-import { fetchClusterStatus, type NatsCluster } from './nats-cluster.ts';
-import { type NodeProcess, until } from './node-process.ts';
 
 export const CLUSTER_SECRET = 'what-only-the-nodes-know';
 const FORGED_TERM = 1_000;

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { TargetList } from '../../src/client/types.ts';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import type { NodeEvents } from '../../src/node/dependencies.ts';
@@ -16,13 +16,13 @@ import { readIdentity } from '../../src/store/data-directory.ts';
 import { STORE_FORMAT_VERSION, selectStoreFormatVersion } from '../../src/store/store-format.ts';
 import { ENTRY_VERSION, FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import { runCliInProcess } from '../cli/cli-harness.ts';
+import { createTask, readJson, YEARLY_TASK } from '../harness/client.ts';
+import { openInProcessCluster } from '../harness/nats-cluster.ts';
+import { until } from '../harness/node-process.ts';
+import { createShiftableClock, startReadyNode } from '../harness/running-node.ts';
+import { openSink, type Sink } from '../harness/sink.ts';
 import { createTestServer } from '../http/test-server.ts';
 import { collectFailures } from '../support/ignored-events.ts';
-import { createShiftableClock, startReadyNode } from '../support/running-node.ts';
-import { createTask, readJson, YEARLY_TASK } from './client.ts';
-import { openInProcessCluster } from './nats-cluster.ts';
-import { until } from './node-process.ts';
-import { openSink, type Sink } from './sink.ts';
 
 const FIXTURES = fileURLToPath(new URL('../fixtures/data-directories', import.meta.url));
 

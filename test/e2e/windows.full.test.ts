@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createTemporaryDirectory } from '../cli/cli-harness.ts';
-import { createTask } from './client.ts';
-import { startNodeProcess, until } from './node-process.ts';
-import { openSink } from './sink.ts';
+import { createTask } from '../harness/client.ts';
+import { startNodeProcess, until } from '../harness/node-process.ts';
+import { openSink } from '../harness/sink.ts';
 
 const AS_WINDOWS = { NODE_OPTIONS: `--import ${new URL('./windows-process.ts', import.meta.url).href}` };
 

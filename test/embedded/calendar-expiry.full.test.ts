@@ -4,8 +4,8 @@ import { connect } from '../../src/client/client.ts';
 import { startNode } from '../../src/embedded/embedded.ts';
 import { CALENDAR_EXPIRY_WARNING_DAYS } from '../../src/schedule/limits.ts';
 import { createTemporaryDirectory, runCliInProcess } from '../cli/cli-harness.ts';
-import { until } from '../e2e/node-process.ts';
-import { readProjectFile } from '../lint/project-files.ts';
+import { until } from '../harness/node-process.ts';
+import { readProjectFile } from '../support/project-files.ts';
 import { startRestartableNode } from './restartable-node.ts';
 
 const DAY_MS = 86_400_000;

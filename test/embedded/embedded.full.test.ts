@@ -3,14 +3,14 @@ import { cpSync, existsSync, mkdtempSync, readdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { InvariantBroken } from '../../src/base/invariant.ts';
 import { type EmbeddedNode, type LogEntry, movableClock, startNode } from '../../src/embedded/embedded.ts';
 import { getClockInternals } from '../../src/embedded/movable-clock.ts';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import { CallbackRefused, verifyCallback } from '../../src/webhook/webhook.ts';
-import { sendJson } from '../e2e/client.ts';
-import { until } from '../e2e/node-process.ts';
+import { sendJson } from '../harness/client.ts';
+import { until } from '../harness/node-process.ts';
 import { type CallbackTarget, startCallbackTarget } from './callback-target.ts';
 
 const SECRET = Buffer.alloc(32, 7).toString('base64');

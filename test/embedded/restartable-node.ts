@@ -2,7 +2,7 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { NewTask } from '../../src/client/types.ts';
 import { type EmbeddedNode, movableClock, startNode } from '../../src/embedded/embedded.ts';
 import { startCallbackTarget } from './callback-target.ts';

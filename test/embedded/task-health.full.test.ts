@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Compile } from 'typebox/compile';
-import { reservePort } from '../../ops/scripts/ports.ts';
 import type { HealthReport, HealthState } from '../../src/client/client.ts';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 import { healthReportSchema } from '../../src/http/routes/tasks/task-health.ts';
 import { HEALTH_STATES } from '../../src/tasks/health/health-states.ts';
+import { reservePort } from '../harness/ports.ts';
 import { startCallbackTarget } from './callback-target.ts';
 
 const START = '2027-01-01T00:00:30.000Z';

@@ -3,7 +3,7 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 import { getTracestate, parseTraceContext } from '../../src/tasks/callbacks/trace-context.ts';
 import { applyFeatureGates } from '../../src/tasks/decide/feature-gates.ts';

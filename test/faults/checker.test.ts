@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { checkGuarantees, type Evidence, type ViolationKind } from '../../ops/faults/checker.ts';
-import { createLedger, type LedgerEntry, type TaskKind } from '../../ops/faults/ledger.ts';
-import { formatSoakReport, hasFailed } from '../../ops/faults/report.ts';
-import type { ReceivedCallback } from '../../ops/faults/sink.ts';
+import { checkGuarantees, type Evidence, type ViolationKind } from './checker.ts';
+import { createLedger, type LedgerEntry, type TaskKind } from './ledger.ts';
+import { formatSoakReport, hasFailed } from './report.ts';
+import type { ReceivedCallback } from './sink.ts';
 
 /** Feeds the checker of `npm run faults` with histories that it must reject. */
 const BEGAN_MS = 1_800_000_000_000;

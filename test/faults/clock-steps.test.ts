@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type ClockFaultTimeline, checkClockTask, type ObservedTask } from '../../ops/faults/clocks/checker.ts';
-import type { ReceivedCallback } from '../../ops/faults/sink.ts';
+import { type ClockFaultTimeline, checkClockTask, type ObservedTask } from './clocks/checker.ts';
+import type { ReceivedCallback } from './sink.ts';
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;

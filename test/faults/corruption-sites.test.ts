@@ -3,14 +3,10 @@ import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import {
-  CORRUPTION_SITE_COUNT,
-  corruptionSiteOf,
-  corruptSite,
-} from '../../ops/faults/damaged-places/corruption-site.ts';
-import { formatCorruptionTable } from '../../ops/faults/damaged-places/table.ts';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { groupPaths } from '../../src/store/store-layout.ts';
+import { CORRUPTION_SITE_COUNT, corruptionSiteOf, corruptSite } from './damaged-places/corruption-site.ts';
+import { formatCorruptionTable } from './damaged-places/table.ts';
 
 test('corruption test rounds cover every file, injection time and cluster size, and are deterministic', () => {
   const rounds = Array.from({ length: CORRUPTION_SITE_COUNT }, (_, at) => corruptionSiteOf(at + 1));

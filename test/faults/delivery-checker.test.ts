@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { findAnomalies, findPeakRate } from '../../ops/faults/delivery/checker.ts';
 import type { Execution } from '../../src/client/types.ts';
+import { findAnomalies, findPeakRate } from './delivery/checker.ts';
 
 const runOf = (state: string, results: readonly string[]) =>
   ({ id: 'run', task_id: 'task', state, failures: 0, attempts: results.map((result) => ({ result })) }) as Execution;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createFailoverTimer } from '../../ops/faults/failovers.ts';
+import { createFailoverTimer } from './failovers.ts';
 
 const leaderLogLine = (term: number): string => `{"level":"info","role":"leader","term":${term},"msg":"role changed"}`;
 

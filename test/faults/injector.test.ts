@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { ChaosCluster, Machine } from '../../ops/faults/cluster.ts';
-import { createFaultInjector } from '../../ops/faults/injector.ts';
+import type { ChaosCluster, Machine } from '../harness/chaos-cluster.ts';
+import { createFaultInjector } from './injector.ts';
 
 /** Creates three fake voters, and records the faults that would be injected into them. */
 function createThreeVoters(isReady: (nodeId: string) => boolean) {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createLogAgreement } from '../../ops/faults/log-agreement.ts';
 import type { Entry } from '../../src/raft/types.ts';
+import { createLogAgreement } from './log-agreement.ts';
 
 const entry = (index: number, term: number, data = `${index}`): Entry => ({ index, term, kind: 'events', data });
 const log = (...terms: readonly number[]): readonly Entry[] => terms.map((term, at) => entry(at + 1, term));

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { test } from 'node:test';
-import { headerOf, pathOf, readRequests } from '../../ops/faults/http-parser.ts';
-import { portOf } from '../../ops/scripts/ports.ts';
+import { portOf } from '../harness/ports.ts';
+import { headerOf, pathOf, readRequests } from './http-parser.ts';
 
 test('the raw HTTP parser emits each request once it is complete, however its bytes are split', async () => {
   const requests: string[] = [];

@@ -7,11 +7,11 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { connect, type TLSSocket } from 'node:tls';
 import { Agent, fetch } from 'undici';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { systemClock } from '../../src/base/clock.ts';
 import { readCertificate } from '../../src/http/connections/certificates.ts';
 import { createAuthority, createSelfSigned, type KeyAndCertificate } from '../delivery/http/self-signed.ts';
-import { until } from '../e2e/node-process.ts';
+import { until } from '../harness/node-process.ts';
 import { createTestServer } from './test-server.ts';
 
 /** HTTPS on the node's own port. */

@@ -6,7 +6,7 @@ import { clusterStatusSchema } from '../../src/admin/read-operations.ts';
 import { healthSchema, previewSchema } from '../../src/http/responses/schemas.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { parseDuration, serializeDuration } from '../../src/text/duration.ts';
-import { randomizedTest } from '../randomized.ts';
+import { randomizedTest } from '../support/randomized.ts';
 import { assertProblem, createTestServer, jsonBodyOf } from './test-server.ts';
 
 test('/livez returns 200 in any node state, and /readyz reports whether the node is ready', async () => {

@@ -3,13 +3,13 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { until } from '../e2e/node-process.ts';
-import { openSink } from '../e2e/sink.ts';
+import { until } from '../harness/node-process.ts';
+import { createShiftableClock, createTaskOn, startReadyNode, withFastHousekeeping } from '../harness/running-node.ts';
+import { openSink } from '../harness/sink.ts';
 import { collectFailures } from '../support/ignored-events.ts';
-import { createShiftableClock, createTaskOn, startReadyNode, withFastHousekeeping } from '../support/running-node.ts';
 
 const HOUR_MS = 3_600_000;
 const TEN_YEARS_MS = 3_652 * 24 * HOUR_MS;

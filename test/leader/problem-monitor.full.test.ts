@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { type HostStatus, parseRpcMessage, RPC_KINDS } from '../../src/rpc/messages.ts';
-import { startMemoryCluster } from '../support/memory-cluster.ts';
+import { startMemoryCluster } from '../harness/memory-cluster.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
 
 const START_MS = Date.UTC(2027, 0, 1);

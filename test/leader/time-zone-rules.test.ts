@@ -4,9 +4,9 @@ import type { Schedule } from '../../src/schedule/types.ts';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import type { SchedulePlanner } from '../../src/tasks/occurrences/due-times.ts';
 import { replanAfterTzdataChange } from '../../src/tasks/occurrences/replan.ts';
-import { until } from '../e2e/node-process.ts';
-import { by, committedTaskIdOf, leaderOf, waitUntilClusterReady } from '../support/cluster-actions.ts';
-import { startMemoryCluster } from '../support/memory-cluster.ts';
+import { by, committedTaskIdOf, leaderOf, waitUntilClusterReady } from '../harness/cluster-actions.ts';
+import { startMemoryCluster } from '../harness/memory-cluster.ts';
+import { until } from '../harness/node-process.ts';
 import { draft, Scenario } from '../tasks/scenario.ts';
 
 const HOUR_MS = 3_600_000;

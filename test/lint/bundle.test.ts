@@ -4,7 +4,7 @@ import { createLauncherProject, SATISFIED_ENGINES } from './launcher-project.ts'
 
 const XCRON = 'src/cli/xcron.mjs';
 const AS_NPM_SCRIPT = { npm_lifecycle_event: 'start' };
-const BUILDER = 'ops/scripts/build-bundle.ts';
+const BUILDER = 'ops/tools/build-bundle.ts';
 const BUNDLING_MESSAGE = 'xcron: bundling the node, so that it starts quickly …\n';
 
 /** A stub builder that bundles the text of one file and counts its runs. */

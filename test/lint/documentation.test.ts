@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { EVENT_KINDS } from '../../src/observability/events/feed-event.ts';
-import { listProjectFiles, ROOT, readProjectFile } from './project-files.ts';
+import { listProjectFiles, ROOT, readProjectFile } from '../support/project-files.ts';
 
 /** The documentation pages. Every file that they mention or link to must exist. */
 const pages = listProjectFiles().filter((path) => /^(?:[A-Z]+|docs\/[\w/-]+|ops\/[\w-]+)\.md$/.test(path));
@@ -78,7 +78,9 @@ test('every docs page is reachable from the README within two links', () => {
   const deeper = [...reached].flatMap((page = '') =>
     [...readProjectFile(page).matchAll(/\]\(([\w/-]+\.md)/g)].map(([, path]) => `docs/${path}`),
   );
-  const unreachable = pages.filter((path) => path.startsWith('docs/') && !reached.has(path) && !deeper.includes(path));
+  const unreachable = pages.filter(
+    (path) => /^docs\/(?!decisions\/)/.test(path) && !reached.has(path) && !deeper.includes(path),
+  );
   assert.deepEqual(unreachable, [], 'these pages are unreachable from the README');
 });
 

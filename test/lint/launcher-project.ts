@@ -13,9 +13,9 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { pinnedPackage } from '../../src/cli/launch/runtime.mjs';
-import { ROOT } from './project-files.ts';
+import { ROOT } from '../support/project-files.ts';
 
 export const SATISFIED_ENGINES = '>=22.19';
 /** An `engines` range for which every version of Node is too old. */
@@ -72,9 +72,9 @@ export function createLauncherProject(
     mkdirSync(dirname(join(root, path)), { recursive: true });
     writeFileSync(join(root, path), content);
   };
-  cpSync(join(ROOT, 'ops/scripts'), join(root, 'ops/scripts'), { recursive: true });
+  cpSync(join(ROOT, 'ops/tools'), join(root, 'ops/tools'), { recursive: true });
   // The packages that these builders need are not installed here.
-  for (const builder of ['build-bundle.ts', 'build-ui.ts']) rmSync(join(root, 'ops/scripts', builder));
+  for (const builder of ['build-bundle.ts', 'build-ui.ts']) rmSync(join(root, 'ops/tools', builder));
   for (const part of ['xcron.mjs', 'launch']) {
     cpSync(join(ROOT, 'src/cli', part), join(root, 'src/cli', part), { recursive: true });
   }

@@ -6,16 +6,16 @@ import { describe, type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { PAGES, stampOf } from '../../src/cli/launch/build.mjs';
 import { pinnedPackage } from '../../src/cli/launch/runtime.mjs';
+import { readProjectFile } from '../support/project-files.ts';
 import {
   createLauncherProject,
   type LauncherProject,
   SATISFIED_ENGINES,
   UNSATISFIABLE_ENGINES,
 } from './launcher-project.ts';
-import { readProjectFile } from './project-files.ts';
 
 const XCRON = 'src/cli/xcron.mjs';
-const RUN = 'ops/scripts/run.mjs';
+const RUN = 'ops/tools/run.mjs';
 const AS_NPM_SCRIPT = { npm_lifecycle_event: 'start' };
 
 /**
@@ -110,7 +110,7 @@ describe('Node version selection', () => {
 
   test('the pinned Node package names match the optional dependencies', () => {
     const machines = ['darwin arm64', 'darwin x64', 'linux arm64', 'linux x64', 'win32 x64'];
-    const { optionalDependencies } = JSON.parse(readProjectFile('ops/node/package.json'));
+    const { optionalDependencies } = JSON.parse(readProjectFile('ops/tools/node/package.json'));
     assert.deepEqual(
       machines.map((machine) => pinnedPackage(...machine.split(' '))),
       Object.keys(optionalDependencies),
@@ -368,7 +368,7 @@ describe('the dashboard build', () => {
   const createProjectWithUi = (t: TestContext) => {
     const fixture = createProject(t, SATISFIED_ENGINES, 'console.log("ran");');
     fixture.write('src/ui/index.html', '<title>page</title>');
-    fixture.write('ops/scripts/build-ui.ts', BUILD);
+    fixture.write('ops/tools/build-ui.ts', BUILD);
     return fixture;
   };
   const countBuilds = (fixture: LauncherProject): number =>
@@ -395,7 +395,7 @@ describe('the dashboard build', () => {
 
   test('npm start reports a failed dashboard build and starts the node without it', async (t) => {
     const fixture = createProjectWithUi(t);
-    fixture.write('ops/scripts/build-ui.ts', 'process.exit(1);');
+    fixture.write('ops/tools/build-ui.ts', 'process.exit(1);');
     const { code, stdout, stderr } = await fixture.run([XCRON, 'serve'], AS_NPM_SCRIPT);
     assert.deepEqual([code, stdout], [0, 'ran\n']);
     assert.match(stderr, /could not be built: see above; the API works without it/);

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { posix } from 'node:path';
 import { describe, test } from 'node:test';
 import { PAGES } from '../../src/cli/launch/build.mjs';
+import { listProjectFiles, readProjectFile } from '../support/project-files.ts';
 import { findFilesOutsideLayers, findForbiddenImports, findImportCycles, findImpureCalls } from './layering.ts';
-import { IMPORT_EXCEPTIONS, layerOf } from './layers.ts';
-import { listProjectFiles, readProjectFile } from './project-files.ts';
+import { IMPORT_EXCEPTIONS, LAYER_RULES, layerOf, TEST_FOLDERS } from './layers.ts';
 import { parseImports } from './source-code.ts';
 
 const production = [...listProjectFiles('src/'), ...listProjectFiles('machines/')].filter((path) =>
@@ -30,6 +30,20 @@ describe('layering rules', () => {
       loading.map(([path]) => path),
       ['src/cli/store/store-rescue.ts'],
     );
+  });
+  test('ops/ has no tests and imports none, and its only code is in ops/tools', () => {
+    const code = listProjectFiles('ops/').filter((path) => /\.(ts|mjs)$/.test(path));
+    const importsTests = (path: string) =>
+      parseImports(readProjectFile(path)).some(({ specifier }) =>
+        posix.join(path, '..', specifier).startsWith('test/'),
+      );
+    assertNoProblems(
+      code.filter((path) => !path.startsWith('ops/tools/') || path.endsWith('.test.ts') || importsTests(path)),
+    );
+  });
+  test('every file of test/ is in the folder of a layer, or in one of TEST_FOLDERS', () => {
+    const folders = [...Object.keys(LAYER_RULES), ...TEST_FOLDERS];
+    assertNoProblems(listProjectFiles('test/').filter((path) => !folders.includes(path.split('/')[1])));
   });
   test('the import graph has no cycles', () => assertNoProblems(findImportCycles(sources)));
   test('the layers have no import cycles, even of types', () => assertNoProblems(findImportCycles(sources, layerOf)));
@@ -66,6 +80,8 @@ describe('the layering checker', () => {
     ['src/store/a.ts', "new Worker(new URL('../node/worker.ts', import.meta.url))", /store may not know node/],
     ['src/node/a.ts', "import { listen } from '../http/server.ts';", /node may not know http/],
     ['src/http/a.ts', "import { Log } from '../store/log.ts';", /http may import types of store only/],
+    ['src/embedded/a.ts', "import { serve } from '../cli/serve/serve.ts';", /embedded may not know cli/],
+    ['src/server/a.ts', "import type { Terminal } from '../cli/terminal.ts';", /server may not know cli/],
     ['src/node/a.ts', "import { run } from '../sim/run.ts';", /node may not know sim/],
     ['src/cli/a.ts', "import { given } from '../../test/tasks/given.ts';", /production code only/],
     ['src/scheduler/a.ts', "import type { Leader } from '../leader/b.ts';", /scheduler may not know leader/],

@@ -87,6 +87,8 @@ export const LAYER_RULES: Readonly<Record<string, LayerRule>> = {
  */
 export const SUBMODULE_RULES: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   scheduler: { breaker: ['queues'], limits: ['queues'], queues: [] },
+  client: { jobs: ['requests', 'worker'], requests: [], worker: ['requests'] },
+  delivery: { http: [], polling: ['http'] },
   store: {
     log: [],
     repair: ['log', 'snapshots', 'state'],
@@ -113,6 +115,12 @@ export const SUBMODULE_RULES: Readonly<Record<string, Readonly<Record<string, re
     tasks: ['client', 'import'],
   },
 };
+
+/** The folders of `test/` that mirror no layer. CONTRIBUTING.md says what each is for. */
+export const TEST_FOLDERS: readonly string[] = [
+  ...['e2e', 'contract', 'compatibility', 'checks', 'faults', 'bench', 'lint', 'ops'],
+  ...['harness', 'support', 'fixtures', 'runner', 'verify'],
+];
 
 /** Layers without a clock, randomness or I/O (I9). */
 export const PURE_LAYERS: readonly string[] = [...PURE, 'sim'];

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { generatePages } from '../../ops/manual/pages.ts';
-import { listProjectFiles, ROOT, readProjectFile } from './project-files.ts';
+import { generatePages } from '../../ops/tools/manual/pages.ts';
+import { listProjectFiles, ROOT, readProjectFile } from '../support/project-files.ts';
 import {
   checkFileLength,
   checkFileName,
@@ -56,14 +56,16 @@ describe('lint rules', () => {
 
 describe('dependencies', () => {
   const manifest = JSON.parse(read('package.json'));
-  const pinnedNode: Readonly<Record<string, string>> = JSON.parse(read('ops/node/package.json')).optionalDependencies;
+  const pinnedNode: Readonly<Record<string, string>> = JSON.parse(
+    read('ops/tools/node/package.json'),
+  ).optionalDependencies;
   const dependencies = { ...manifest.dependencies, ...manifest.devDependencies, ...pinnedNode };
   const lockfile = JSON.parse(read('package-lock.json'));
   /** A package that is installed under another name is written `npm:NAME@VERSION`. */
   const versionOf = (wanted: string) => wanted.replace(/^npm:@?[\w/-]+@/, '');
 
   test('every dependency is justified in a decision record', () => {
-    const decisions = files.filter((path) => path.startsWith('ops/decisions/')).map(read);
+    const decisions = files.filter((path) => path.startsWith('docs/decisions/')).map(read);
     const isJustified = (name: string) => decisions.some((decision) => decision.includes(`\`${name}\``));
     assertNoProblems(Object.keys(dependencies).filter((name) => !isJustified(name)));
   });
@@ -75,7 +77,7 @@ describe('dependencies', () => {
   test('the lockfile matches package.json', () => {
     const root = lockfile.packages[''];
     for (const kind of ['dependencies', 'devDependencies']) assert.deepEqual(root[kind], manifest[kind], kind);
-    assert.deepEqual(lockfile.packages['ops/node'].optionalDependencies, pinnedNode);
+    assert.deepEqual(lockfile.packages['ops/tools/node'].optionalDependencies, pinnedNode);
     for (const [name, version] of Object.entries<string>(dependencies)) {
       assert.equal(lockfile.packages[`node_modules/${name}`]?.version, versionOf(version), name);
     }
@@ -121,7 +123,7 @@ describe('the lint rule implementations', () => {
     ['test/raft/a.test.ts', 'fc.sample(task, 10);'],
     ['test/raft/a.test.ts', 'const before = process.cpuUsage();'],
     ['test/raft/a.test.ts', 'assert.ok(performance.now() < deadlineMs);'],
-    ['ops/checks/a.test.ts', 'const isFast = Date.now() - startedAtMs < 100;'],
+    ['test/checks/a.test.ts', 'const isFast = Date.now() - startedAtMs < 100;'],
   ];
   for (const [path, source] of violations) {
     test(`the forbidden-pattern rule rejects ${JSON.stringify(source)} in ${path}`, () =>
@@ -172,9 +174,9 @@ describe('the lint rule implementations', () => {
     assert.equal(checkLockfile({ 'node_modules/a': { version: '1.0.0' } }).length, 1);
   });
   test('filesOfScript extracts the file paths from an npm script', () => {
-    assert.deepEqual(filesOfScript('exec node ops/scripts/run.mjs ops/bench/main.ts --seeds 3'), [
-      'ops/scripts/run.mjs',
-      'ops/bench/main.ts',
+    assert.deepEqual(filesOfScript('exec node ops/tools/run.mjs test/bench/main.ts --seeds 3'), [
+      'ops/tools/run.mjs',
+      'test/bench/main.ts',
     ]);
   });
 });

@@ -41,20 +41,26 @@ const FORBIDDEN_IN_TESTS: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** This file marks the randomized tests with `only`, so that the `properties` check can run them alone. */
-const TEST_SELECTOR = 'test/randomized.ts';
+const TEST_SELECTOR = 'test/support/randomized.ts';
+
+/** Programs that measure real time, and are not tests themselves. */
+const MEASURING_TOOLS = /^test\/(?:bench|faults)\//;
 
 /** Patterns that make the outcome of a test depend on the speed of the machine. */
 const FORBIDDEN_TIMING: readonly (readonly [RegExp, string])[] = [
   [
     /\b(?:cpuUsage|hrtime)\b|\b(?:performance|Date)\.now\(\) - [\w.]+\)? <|\bassert\b.*\bperformance\.now\b/,
-    'a test sets no limit on real time: count the work, use virtual time, or measure it in ops/bench',
+    'a test sets no limit on real time: count the work, use virtual time, or measure it in test/bench',
   ],
 ];
 
-const UNSEEDED_RANDOM = [/\bMath\.random\b/, 'a test has a fixed seed: use createTestRandom in test/seeds.ts'] as const;
+const UNSEEDED_RANDOM = [
+  /\bMath\.random\b/,
+  'a test has a fixed seed: use createTestRandom in test/support/seeds.ts',
+] as const;
 const UNSEEDED_PROPERTY = [
   /\bisThorough \?|\bfc\.(?:assert|check)\b|\bfc\.sample\b(?!.*\bseed\b)/,
-  'a test has a fixed seed and a thorough run: declare it with randomizedTest in test/randomized.ts',
+  'a test has a fixed seed and a thorough run: declare it with randomizedTest in test/support/randomized.ts',
 ] as const;
 
 export function findForbiddenPatterns(path: string, source: string): string[] {
@@ -72,15 +78,16 @@ export function findForbiddenPatterns(path: string, source: string): string[] {
   const code = maskSource(source, 'comments-and-strings');
   check(code, FORBIDDEN_IN_CODE);
   check(source, FORBIDDEN_IN_SOURCE);
-  if (path.startsWith('test/') && path !== TEST_SELECTOR) check(code, FORBIDDEN_IN_TESTS);
-  if (!/^(?:test|ops\/checks)\//.test(path)) return problems;
+  if (!path.startsWith('test/') || (MEASURING_TOOLS.test(path) && !path.endsWith('.test.ts'))) return problems;
+  // A check may skip a part whose optional program is missing, and `npm run verify` reports that.
+  if (path !== TEST_SELECTOR && !path.startsWith('test/checks/')) check(code, FORBIDDEN_IN_TESTS);
   check(code, [...FORBIDDEN_TIMING, UNSEEDED_RANDOM]);
   if (path !== TEST_SELECTOR && !source.includes("/randomized.ts'")) check(code, [UNSEEDED_PROPERTY]);
   return problems;
 }
 
 /** The only files that may remove directories. Each first checks that xcron owns the directory. */
-export const DIRECTORY_REMOVERS: readonly string[] = ['ops/scripts/remove-own.mjs', 'src/store/temp-dir.ts'];
+export const DIRECTORY_REMOVERS: readonly string[] = ['ops/tools/remove-own.mjs', 'src/store/temp-dir.ts'];
 const REMOVAL = /(?<![.\w$])(?:\w+\.)*rm(?:dir)?(?:Sync)?\s*\(/g;
 const REMOVED_BY_SHELL = /\brm['",\s[]+-(?:-recursive|\w*[rR])/;
 
@@ -94,7 +101,7 @@ export function findRecursiveRemovals(path: string, source: string): string[] {
   const report = (at: number): void => {
     const line = source.slice(0, at).split('\n').length;
     problems.push(
-      `${path}:${line} removes a folder: removeOwn in ops/scripts/remove-own.mjs does, or withTempDir in src/store`,
+      `${path}:${line} removes a folder: removeOwn in ops/tools/remove-own.mjs does, or withTempDir in src/store`,
     );
   };
   const shell = REMOVED_BY_SHELL.exec(isSource(path) ? maskSource(source, 'comments') : source);

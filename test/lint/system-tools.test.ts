@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { ensureSystemTools, findProgram, type HostMachine, type SystemTool } from '../../ops/scripts/system-tools.ts';
+import { ensureSystemTools, findProgram, type HostMachine, type SystemTool } from '../../ops/tools/system-tools.ts';
 
 const tool: SystemTool = {
   command: 'tracer',

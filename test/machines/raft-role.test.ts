@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import type { RaftRoleEvent } from '../../machines/raft-role.ts';
 import { createRoleSnapshot, type RaftRole, type RoleSnapshot, roleOf, transitionRole } from '../../src/raft/role.ts';
-import { randomizedTest } from '../randomized.ts';
+import { randomizedTest } from '../support/randomized.ts';
 
 const snapshotIn = (role: RaftRole, term = 3, votedFor: string | null = null): RoleSnapshot =>
   createRoleSnapshot(role, { self: 'a/1', term, votedFor, leader: null });

@@ -3,9 +3,9 @@ import { test } from 'node:test';
 import type { InstanceId, NodeId } from '../../src/raft/types.ts';
 import { LEADER_CONTACT_TIMEOUT_MS } from '../../src/replication/limits.ts';
 import type { SubmitOutcome } from '../../src/rpc/outcomes.ts';
-import { by, followerOf, leaderOf, submitCreateTask } from '../support/cluster-actions.ts';
-import type { ClusterNode } from '../support/memory-cluster.ts';
-import { startSteppedCluster } from '../support/stepped-cluster.ts';
+import { by, followerOf, leaderOf, submitCreateTask } from '../harness/cluster-actions.ts';
+import type { ClusterNode } from '../harness/memory-cluster.ts';
+import { startSteppedCluster } from '../harness/stepped-cluster.ts';
 import { draft } from '../tasks/scenario.ts';
 
 /**

@@ -4,7 +4,7 @@ import { IDLE_AFTER_HEARTBEATS, IDLE_HEARTBEAT_FACTOR } from '../../src/raft/lim
 import { ELECTION_TIMEOUT_MIN_MS, RAFT_HEARTBEAT_INTERVAL_MS } from '../../src/replication/limits.ts';
 import { Replica } from '../../src/replication/replica.ts';
 import { SenderPool } from '../../src/scheduler/sender-pool.ts';
-import { startSteppedCluster } from '../support/stepped-cluster.ts';
+import { startSteppedCluster } from '../harness/stepped-cluster.ts';
 
 const IDLE_MS = 3_000;
 

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { until } from '../e2e/node-process.ts';
 import {
   by,
   committedTaskIdOf,
@@ -10,8 +9,9 @@ import {
   submitCreateTask,
   waitUntilClusterReady,
   withCluster,
-} from '../support/cluster-actions.ts';
-import { startMemoryCluster } from '../support/memory-cluster.ts';
+} from '../harness/cluster-actions.ts';
+import { startMemoryCluster } from '../harness/memory-cluster.ts';
+import { until } from '../harness/node-process.ts';
 
 test('no due time is missed during a leadership transfer that times out (I7)', () =>
   withCluster(async (cluster) => {

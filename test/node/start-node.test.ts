@@ -3,12 +3,12 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { ClusterId, NodeId } from '../../src/raft/types.ts';
 import { openDataDirectory } from '../../src/store/data-directory.ts';
 import { StorageRefused } from '../../src/store/log/log-store.ts';
 import { openLogStore } from '../../src/store/log/sqlite-log-store.ts';
-import { startReadyNode } from '../support/running-node.ts';
+import { startReadyNode } from '../harness/running-node.ts';
 
 test('a node that joined a cluster but has no log entries yet refuses to start as a single node, and explains how to rejoin', async () => {
   const path = mkdtempSync(join(tmpdir(), 'xcron-node-'));

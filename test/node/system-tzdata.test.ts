@@ -3,13 +3,13 @@ import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, test } from 'node:test';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { findSystemTzdata, watchSystemTzdata } from '../../src/node/system-tzdata.ts';
 import { findZone, setZoneData } from '../../src/schedule/time-zone.ts';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
-import { until } from '../e2e/node-process.ts';
+import { until } from '../harness/node-process.ts';
+import { createTaskOn, startReadyNode } from '../harness/running-node.ts';
 import { buildTzif } from '../schedule/tzif-fixture.ts';
-import { createTaskOn, startReadyNode } from '../support/running-node.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
 
 const MINUTE_MS = 60_000;

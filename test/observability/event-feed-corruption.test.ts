@@ -4,13 +4,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import Database from 'better-sqlite3';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import type { EventStartPosition } from '../../src/observability/events/event-feed.ts';
 import type { FeedEvent } from '../../src/observability/events/feed-event.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
-import { until } from '../e2e/node-process.ts';
-import { createTaskOn, startReadyNode } from '../support/running-node.ts';
+import { until } from '../harness/node-process.ts';
+import { createTaskOn, startReadyNode } from '../harness/running-node.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'xcron-feed-'));
 after(() => removeOwn(directory));

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, statSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { systemClock } from '../../src/base/clock.ts';
 import { explainPreviousExit } from '../../src/observability/journal.ts';
 import { JournalFile, readJournal } from '../../src/observability/journal-file.ts';
@@ -11,7 +11,7 @@ import { TraceHistory } from '../../src/observability/trace-history.ts';
 import { Tracer } from '../../src/observability/tracer.ts';
 import { journalPath } from '../../src/store/store-layout.ts';
 import type { StepRecord } from '../../src/trace/format.ts';
-import { startReadyNode } from '../support/running-node.ts';
+import { startReadyNode } from '../harness/running-node.ts';
 
 function setUp(context: TestContext) {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-journal-'));

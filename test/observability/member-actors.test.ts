@@ -7,9 +7,9 @@ import { TargetTracer } from '../../src/observability/target-tracer.ts';
 import { parseRpcMessage } from '../../src/rpc/messages.ts';
 import type { TrackedTarget } from '../../src/scheduler/breaker/tracked-target.ts';
 import { FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
-import { until } from '../e2e/node-process.ts';
-import { followerOf, leaderOf, waitUntilClusterReady, withCluster } from '../support/cluster-actions.ts';
-import { type ClusterNode, startMemoryCluster } from '../support/memory-cluster.ts';
+import { followerOf, leaderOf, waitUntilClusterReady, withCluster } from '../harness/cluster-actions.ts';
+import { type ClusterNode, startMemoryCluster } from '../harness/memory-cluster.ts';
+import { until } from '../harness/node-process.ts';
 
 async function readStates(from: ClusterNode, of: ClusterNode): Promise<string> {
   const member = await from.node.view('actors', { nodeId: of.nodeId, attemptKey: null });

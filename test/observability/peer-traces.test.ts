@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseRpcMessage } from '../../src/rpc/messages.ts';
 import type { TracePage } from '../../src/trace/trace-page.ts';
-import { until } from '../e2e/node-process.ts';
-import { withCluster } from '../support/cluster-actions.ts';
+import { withCluster } from '../harness/cluster-actions.ts';
+import { until } from '../harness/node-process.ts';
 
 test('any node can page through the trace of another member, and gets null if it is unreachable', () =>
   withCluster(async (cluster) => {

@@ -3,12 +3,12 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import { StatisticsCollector } from '../../src/observability/statistics.ts';
-import { until } from '../e2e/node-process.ts';
-import { openSink } from '../e2e/sink.ts';
-import { by, createTaskOn, startReadyNode } from '../support/running-node.ts';
+import { until } from '../harness/node-process.ts';
+import { by, createTaskOn, startReadyNode } from '../harness/running-node.ts';
+import { openSink } from '../harness/sink.ts';
 import { draft } from '../tasks/scenario.ts';
 
 test('node statistics count created tasks and runs, and reset after a restart', async () => {

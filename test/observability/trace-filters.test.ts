@@ -10,8 +10,8 @@ import type { StepRecord, TransitionRecord } from '../../src/trace/format.ts';
 import { isHeartbeatStep } from '../../src/trace/step-kinds.ts';
 import type { TraceCursor, TracePage } from '../../src/trace/trace-page.ts';
 import { QUERY_TASK_LOOKUPS_MAX, selectRecords, type TraceQuery } from '../../src/trace/trace-query.ts';
-import { by, committedTaskIdOf, followerOf, leaderOf } from '../support/cluster-actions.ts';
-import { startSteppedCluster } from '../support/stepped-cluster.ts';
+import { by, committedTaskIdOf, followerOf, leaderOf } from '../harness/cluster-actions.ts';
+import { startSteppedCluster } from '../harness/stepped-cluster.ts';
 import { draft } from '../tasks/scenario.ts';
 
 const { cluster, pass, passUntil, waitUntilAllReady, stop } = startSteppedCluster();

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
-import { parseClusterFlags } from '../../ops/scripts/cluster-flags.ts';
-import { ROOT } from '../lint/project-files.ts';
+import { parseClusterFlags } from '../../ops/tools/cluster-flags.ts';
+import { ROOT } from '../support/project-files.ts';
 
 test('the cluster script accepts both --flag value and --flag=value, and has defaults', () => {
   const expected = { firstPort: 9001, natsPort: 4333, directory: 'a=b' };
@@ -29,7 +29,7 @@ test('the cluster script passes on the error messages of parseArgs', () => {
 
 test('the cluster script prints its usage for --help and after an invalid flag', () => {
   const run = (...args: string[]) =>
-    spawnSync(process.execPath, ['ops/scripts/cluster.ts', ...args], { cwd: ROOT, encoding: 'utf8' });
+    spawnSync(process.execPath, ['ops/tools/cluster.ts', ...args], { cwd: ROOT, encoding: 'utf8' });
   const help = run('--help');
   assert.deepEqual([help.status, help.stderr], [0, '']);
   assert.match(help.stdout, /^usage: npm run cluster/);

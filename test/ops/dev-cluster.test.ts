@@ -6,17 +6,17 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { reservePortRange } from '../../ops/scripts/ports.ts';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
-import { readJson } from '../e2e/client.ts';
-import { captureChildOutput, until } from '../e2e/node-process.ts';
-import { openSink } from '../e2e/sink.ts';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
+import { readJson } from '../harness/client.ts';
+import { captureChildOutput, until } from '../harness/node-process.ts';
+import { reservePortRange } from '../harness/ports.ts';
+import { openSink } from '../harness/sink.ts';
 
 /**
  * Runs `npm run cluster` and the three commands that docs/high-availability.md asks users to paste. Only the ports and the
  * directory differ.
  */
-const script = fileURLToPath(new URL('../../ops/scripts/cluster.ts', import.meta.url));
+const script = fileURLToPath(new URL('../../ops/tools/cluster.ts', import.meta.url));
 const page = readFileSync(new URL('../../docs/high-availability.md', import.meta.url), 'utf8');
 const DOCUMENTED_COMMANDS = /dev-cluster\.test\.ts -->\n```sh\n(curl [\s\S]*?)\n```/.exec(page)?.[1]?.split('\n') ?? [];
 

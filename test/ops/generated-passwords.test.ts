@@ -6,10 +6,10 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { type Services, servicesOfCompose, servicesOfKubernetes } from '../../ops/checks/containers/services.ts';
-import { startNatsServer } from '../../ops/scripts/nats-server.ts';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
-import { readProjectFile } from '../lint/project-files.ts';
+import { startNatsServer } from '../../ops/tools/nats-server.ts';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
+import { type Services, servicesOfCompose, servicesOfKubernetes } from '../checks/containers/services.ts';
+import { readProjectFile } from '../support/project-files.ts';
 
 /** The example files explain how to generate passwords. A real NATS server must accept every generated password. */
 const PASSWORD_COUNT = 3_000;

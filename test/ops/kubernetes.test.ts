@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { parseAllDocuments } from 'yaml';
-import { servicesOfKubernetes } from '../../ops/checks/containers/services.ts';
 import { healthRoutes } from '../../src/http/routes/monitoring/health.ts';
 import { FINAL_RESULTS_TIMEOUT_MS, STOP_TIMEOUT_MS } from '../../src/node/limits.ts';
-import { readProjectFile } from '../lint/project-files.ts';
+import { servicesOfKubernetes } from '../checks/containers/services.ts';
+import { readProjectFile } from '../support/project-files.ts';
 import { validateEnvironment } from './validate-settings.ts';
 
 /**

@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import { parse } from 'yaml';
 import { QUEUE_KINDS, WAIT_REASONS } from '../../src/tasks/runs/queue-kinds.ts';
 import { createTestServer } from '../http/test-server.ts';
-import { readProjectFile } from '../lint/project-files.ts';
+import { readProjectFile } from '../support/project-files.ts';
 import { createQueueStats } from '../support/queue-stats-fixture.ts';
 import { dashboardExpressions } from './grafana-dashboard.ts';
 import { findUnservedMetrics, parseServedMetrics } from './metric-use.ts';

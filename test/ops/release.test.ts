@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { planRelease } from '../../ops/package/release-files.ts';
-import { readProjectFile } from '../lint/project-files.ts';
+import { planRelease } from '../../ops/tools/package/release-files.ts';
+import { readProjectFile } from '../support/project-files.ts';
 
 const { version: currentVersion } = JSON.parse(readProjectFile('package.json'));
 /** Reads the project's files, with one more unreleased entry in the changelog. */

@@ -3,8 +3,8 @@ import { existsSync, mkdirSync, mkdtempSync, rmdirSync, symlinkSync } from 'node
 import { homedir, tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { describe, test } from 'node:test';
-import { isOwn, removeOwn } from '../../ops/scripts/remove-own.mjs';
-import { ROOT } from '../lint/project-files.ts';
+import { isOwn, removeOwn } from '../../ops/tools/remove-own.mjs';
+import { ROOT } from '../support/project-files.ts';
 
 /**
  * The first test only queries the guard and removes nothing, because a broken guard would otherwise delete what it

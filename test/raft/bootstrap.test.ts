@@ -13,7 +13,7 @@ import {
 } from '../../src/raft/bootstrap.ts';
 import type { ClusterId, InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
 import { memberId } from '../../src/raft/types.ts';
-import { randomizedTest } from '../randomized.ts';
+import { randomizedTest } from '../support/randomized.ts';
 
 const names = ['a', 'b', 'c'].map((name) => name as NodeId);
 const initialMembers = names.map((nodeId) => ({ nodeId, instance: '1', kind: 'voter' }));

@@ -5,7 +5,7 @@ import { READS_WAITING_MAX, TERM_JUMP_MAX } from '../../src/raft/limits.ts';
 import type { Message, MessageBody } from '../../src/raft/messages.ts';
 import { roleOf } from '../../src/raft/role.ts';
 import type { MemberId } from '../../src/raft/types.ts';
-import { randomizedTest } from '../randomized.ts';
+import { randomizedTest } from '../support/randomized.ts';
 import {
   createCluster,
   currentRole,

@@ -11,7 +11,7 @@ import {
 import type { MembershipChange } from '../../src/raft/ports.ts';
 import { isQuorum, memberIdOf, voterSetsOf } from '../../src/raft/quorum.ts';
 import type { Configuration, InstanceId, Member, MemberId, NodeId } from '../../src/raft/types.ts';
-import { randomizedTest } from '../randomized.ts';
+import { randomizedTest } from '../support/randomized.ts';
 import { votersNamed } from './cluster/cluster.ts';
 import { addMember, promoteMember, removeMember } from './cluster/membership-changes.ts';
 

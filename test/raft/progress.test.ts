@@ -11,7 +11,7 @@ import {
   recordLogLoss,
   recordSent,
 } from '../../src/raft/progress.ts';
-import { randomizedTest } from '../randomized.ts';
+import { randomizedTest } from '../support/randomized.ts';
 
 /** Property tests for a leader's replication progress. Its invariants must hold for any order of events. */
 

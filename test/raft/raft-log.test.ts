@@ -14,7 +14,7 @@ import {
   truncateFrom,
 } from '../../src/raft/raft-log.ts';
 import type { Entry } from '../../src/raft/types.ts';
-import { randomizedTest } from '../randomized.ts';
+import { randomizedTest } from '../support/randomized.ts';
 
 /**
  * Model-based test: compares the Raft log, which caches only its tail, with a plain array of all entries. Appends and

@@ -20,7 +20,7 @@ import { addMember, changeMembership, removeMember } from './cluster/membership-
 import { inject, ofType, preVote, proposals, requestVote } from './cluster/messages.ts';
 import { coreOf, crashNode, startNode } from './cluster/node.ts';
 
-/** Tests for members that are removed and later re-added (ops/decisions/0007). */
+/** Tests for members that are removed and later re-added (docs/decisions/0007). */
 
 const createThreeVoters = () => createCluster(votersNamed('n1', 'n2', 'n3'));
 

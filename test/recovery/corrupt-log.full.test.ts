@@ -3,13 +3,13 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import { checkStore } from '../../src/store/repair/store-check.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
-import { until } from '../e2e/node-process.ts';
+import { until } from '../harness/node-process.ts';
+import { createTaskOn, startReadyNode } from '../harness/running-node.ts';
 import { collectFailures } from '../support/ignored-events.ts';
-import { createTaskOn, startReadyNode } from '../support/running-node.ts';
 
 /** In these tests, a single node is killed and the disk then corrupts one byte of its most recent log writes. */
 const TASKS = 12;

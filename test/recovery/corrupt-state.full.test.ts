@@ -13,18 +13,18 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { type Clock, systemClock } from '../../src/base/clock.ts';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import { rebuildState } from '../../src/recovery/rebuild-state.ts';
 import { checkStore } from '../../src/store/repair/store-check.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { until } from '../e2e/node-process.ts';
-import { openSink, type Sink } from '../e2e/sink.ts';
-import { randomizedTest } from '../randomized.ts';
-import { by, createTaskOn, startReadyNode } from '../support/running-node.ts';
-import { isThorough } from '../thorough.ts';
+import { until } from '../harness/node-process.ts';
+import { by, createTaskOn, startReadyNode } from '../harness/running-node.ts';
+import { openSink, type Sink } from '../harness/sink.ts';
+import { randomizedTest } from '../support/randomized.ts';
+import { isThorough } from '../support/thorough.ts';
 
 /**
  * In these tests, the disk corrupts one byte while the node is stopped. Whichever byte it is, every task is sent on

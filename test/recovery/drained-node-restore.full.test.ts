@@ -3,11 +3,11 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { NodeId } from '../../src/raft/types.ts';
 import { forceNewCluster } from '../../src/store/repair/force-new-cluster.ts';
 import { restoreStore } from '../../src/store/repair/store-restore.ts';
-import { by, startReadyNode } from '../support/running-node.ts';
+import { by, startReadyNode } from '../harness/running-node.ts';
 
 test('a restore or force-new-cluster clears the drained flag of a node, and a restart does not', async () => {
   const path = mkdtempSync(join(tmpdir(), 'xcron-node-'));

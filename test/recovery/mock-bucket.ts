@@ -4,8 +4,8 @@ import { createServer, type IncomingMessage, type RequestListener } from 'node:h
 import { createServer as createTlsServer } from 'node:https';
 import { buffer } from 'node:stream/consumers';
 import type { TestContext } from 'node:test';
-import { portOf } from '../../ops/scripts/ports.ts';
 import type { KeyAndCertificate } from '../delivery/http/self-signed.ts';
+import { portOf } from '../harness/ports.ts';
 
 // Without credentials, the AWS SDK would query the EC2 metadata address.
 process.env.AWS_EC2_METADATA_DISABLED = 'true';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import Database from 'better-sqlite3';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { NodeId } from '../../src/raft/types.ts';
 import { backupStore } from '../../src/recovery/offline-backup.ts';
 import { rescueStore } from '../../src/recovery/salvage/rescue-command.ts';
@@ -15,7 +15,7 @@ import { restoreStore } from '../../src/store/repair/store-restore.ts';
 import { NEWER_DATA_REMEDY, STORE_FORMAT_VERSION } from '../../src/store/store-format.ts';
 import { identityPaths } from '../../src/store/store-layout.ts';
 import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
-import { startReadyNode } from '../support/running-node.ts';
+import { startReadyNode } from '../harness/running-node.ts';
 
 /** Tests that this build rejects data from a newer xcron version. */
 

@@ -3,8 +3,8 @@ import { mkdirSync, mkdtempSync, readdirSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { test } from 'node:test';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
-import { startReadyNode } from '../support/running-node.ts';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
+import { startReadyNode } from '../harness/running-node.ts';
 
 test('an online backup first removes the unfinished backups that a kill left behind', async () => {
   const path = mkdtempSync(join(tmpdir(), 'xcron-node-'));

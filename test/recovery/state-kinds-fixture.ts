@@ -14,8 +14,8 @@ import { findKeyKind, type StateKind } from '../../src/tasks/state-kinds.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { savePurgedRunCount } from '../../src/tasks/task-key.ts';
 import { runCliInProcess } from '../cli/cli-harness.ts';
+import { by, createTaskOn, startReadyNode } from '../harness/running-node.ts';
 import { readSnapshotEntities } from '../store/snapshot-entities.ts';
-import { by, createTaskOn, startReadyNode } from '../support/running-node.ts';
 import { responseOutcome, Scenario } from '../tasks/scenario.ts';
 
 const DAY_MS = 86_400_000;

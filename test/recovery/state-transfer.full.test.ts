@@ -3,17 +3,17 @@ import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, afterEach, before, beforeEach, describe, test } from 'node:test';
-import { type NatsServer, startNatsServer } from '../../ops/scripts/nats-server.ts';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { type NatsServer, startNatsServer } from '../../ops/tools/nats-server.ts';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import type { PeeringOptions } from '../../src/node/startup/start-node.ts';
 import type { NodeId } from '../../src/raft/types.ts';
 import { checkStore } from '../../src/store/repair/store-check.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { until } from '../e2e/node-process.ts';
+import { until } from '../harness/node-process.ts';
+import { by, createTaskOn, startReadyNode } from '../harness/running-node.ts';
 import { collectFailures } from '../support/ignored-events.ts';
-import { by, createTaskOn, startReadyNode } from '../support/running-node.ts';
 
 /**
  * In these tests, both the state and the latest snapshot of one member are corrupt. The member fetches the state from

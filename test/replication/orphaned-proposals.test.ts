@@ -4,9 +4,9 @@ import { NO_LEADER_WAIT_MS } from '../../src/replication/limits.ts';
 import { OrphanedProposals } from '../../src/replication/proposal-queue.ts';
 import type { ApplyResult } from '../../src/tasks/log/entry.ts';
 import { decodeCreatedTasks } from '../../src/tasks/log/entry-codec.ts';
-import { committedTaskIdOf, leaderOf, submitCreateTask } from '../support/cluster-actions.ts';
-import type { ClusterNode, MemoryCluster } from '../support/memory-cluster.ts';
-import { type VirtualTime, withSteppedCluster } from '../support/stepped-cluster.ts';
+import { committedTaskIdOf, leaderOf, submitCreateTask } from '../harness/cluster-actions.ts';
+import type { ClusterNode, MemoryCluster } from '../harness/memory-cluster.ts';
+import { type VirtualTime, withSteppedCluster } from '../harness/stepped-cluster.ts';
 
 const APPLIED: ApplyResult = { applied: true };
 const FAILED: ApplyResult = { applied: false, failed: { type: 'key-is-free', key: 'k' } };

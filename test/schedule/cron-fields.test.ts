@@ -7,8 +7,8 @@ import {
   expandCronField,
 } from '../../src/schedule/cron-fields.ts';
 import { nextFireMs } from '../../src/schedule/next-fire.ts';
-import { randomizedTest } from '../randomized.ts';
-import { isThorough } from '../thorough.ts';
+import { randomizedTest } from '../support/randomized.ts';
+import { isThorough } from '../support/thorough.ts';
 
 /** Enumerates the values from `first` to `last`. Sunday is always 0. */
 function enumerateValues(rule: CronFieldRule, first: number, last: number, step: number): readonly number[] {

@@ -3,7 +3,7 @@ import { describe } from 'node:test';
 import fc from 'fast-check';
 import { compileZonedCron, computeNextFireMs, latestFireMs, nextFireMs } from '../../src/schedule/next-fire.ts';
 import type { CronSchedule } from '../../src/schedule/types.ts';
-import { randomizedTest } from '../randomized.ts';
+import { randomizedTest } from '../support/randomized.ts';
 import { mustParseSchedule } from './schedule-fixtures.ts';
 import {
   clockChangeDays,

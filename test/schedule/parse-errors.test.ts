@@ -4,8 +4,8 @@ import fc from 'fast-check';
 import { SCHEDULE_CHARS_MAX } from '../../src/schedule/limits.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import type { ScheduleRefusalCode } from '../../src/schedule/types.ts';
-import { anyCharacter } from '../any-character.ts';
-import { randomizedTest } from '../randomized.ts';
+import { anyCharacter } from '../support/any-character.ts';
+import { randomizedTest } from '../support/randomized.ts';
 import { countOffsetLookups, PATHOLOGICAL_INPUTS } from './expensive-schedules.ts';
 import { createScheduleContext, mustRejectSchedule } from './schedule-fixtures.ts';
 

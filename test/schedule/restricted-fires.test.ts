@@ -5,7 +5,7 @@ import { mergeDaySpans } from '../../src/schedule/days-off.ts';
 import { latestFireMs, nextFireMs, plannedFireMs } from '../../src/schedule/next-fire.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import type { Schedule, ScheduleRestrictionsInput } from '../../src/schedule/types.ts';
-import { randomizedTest } from '../randomized.ts';
+import { randomizedTest } from '../support/randomized.ts';
 import { createScheduleContext, listFires } from './schedule-fixtures.ts';
 
 const DAY_MS = 86_400_000;

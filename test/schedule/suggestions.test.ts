@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { parseSchedule } from '../../src/schedule/parse.ts';
-import { randomizedTest } from '../randomized.ts';
+import { randomizedTest } from '../support/randomized.ts';
 import { type NaiveCron, parseNaiveCron } from './naive-cron.ts';
 import { createScheduleContext, mustRejectSchedule } from './schedule-fixtures.ts';
 

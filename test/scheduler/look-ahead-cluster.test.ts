@@ -12,9 +12,9 @@ import {
   leaderOf,
   submitCreateTask,
   transferLeadership,
-} from '../support/cluster-actions.ts';
-import type { ClusterNode, MemoryCluster } from '../support/memory-cluster.ts';
-import { type VirtualTime, withSteppedCluster } from '../support/stepped-cluster.ts';
+} from '../harness/cluster-actions.ts';
+import type { ClusterNode, MemoryCluster } from '../harness/memory-cluster.ts';
+import { type VirtualTime, withSteppedCluster } from '../harness/stepped-cluster.ts';
 
 /** Runs `work` with three nodes that use the maximum look-ahead. */
 const withLookAhead = (work: (cluster: MemoryCluster, time: VirtualTime) => Promise<void>): Promise<void> =>

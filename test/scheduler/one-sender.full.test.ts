@@ -10,9 +10,9 @@ import type { ClusterOperation } from '../../src/tasks/cluster/operation.ts';
 import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { by, committedTaskIdOf, followerOf, leaderOf, nodeOf, transferLeadership } from '../support/cluster-actions.ts';
-import type { ClusterNode, MemoryCluster } from '../support/memory-cluster.ts';
-import { type VirtualTime, withSteppedCluster } from '../support/stepped-cluster.ts';
+import { by, committedTaskIdOf, followerOf, leaderOf, nodeOf, transferLeadership } from '../harness/cluster-actions.ts';
+import type { ClusterNode, MemoryCluster } from '../harness/memory-cluster.ts';
+import { type VirtualTime, withSteppedCluster } from '../harness/stepped-cluster.ts';
 import { draft } from '../tasks/scenario.ts';
 import { type ReceivedRequest, RecordedTargets } from './recorded-targets.ts';
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
-import { randomizedTest } from '../randomized.ts';
-import { firstSeeds, seedsFromEnvironment } from '../seeds.ts';
 import { ExemptionCounter, formatExemptions } from '../sim/exemptions.ts';
-import { isThorough } from '../thorough.ts';
+import { randomizedTest } from '../support/randomized.ts';
+import { firstSeeds, seedsFromEnvironment } from '../support/seeds.ts';
+import { isThorough } from '../support/thorough.ts';
 import { findViolations } from './partial-failure-invariants.ts';
 import { drawScenario } from './partial-failure-scenarios.ts';
 

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
+import { by, committedTaskIdOf } from '../harness/cluster-actions.ts';
+import { LOOK_AHEAD_MS, startMemoryCluster } from '../harness/memory-cluster.ts';
 import { createManualClock } from '../sim/year/manual-clock.ts';
-import { by, committedTaskIdOf } from '../support/cluster-actions.ts';
-import { LOOK_AHEAD_MS, startMemoryCluster } from '../support/memory-cluster.ts';
 import { draft } from '../tasks/scenario.ts';
 
 /** Tests of preclaimed runs when all nodes are down or suspended around the due time. */

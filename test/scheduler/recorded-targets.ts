@@ -4,7 +4,7 @@ import { SENDER_LIMITS } from '../../src/delivery/http/limits.ts';
 import type { Sender } from '../../src/delivery/http/sender.ts';
 import { computeSlotsPerNode } from '../../src/delivery/http/slots.ts';
 import type { CallbackRequest } from '../../src/rpc/callback-request.ts';
-import type { SenderDeps, SentCallback } from '../support/memory-cluster.ts';
+import type { SenderDeps, SentCallback } from '../harness/memory-cluster.ts';
 
 export interface ReceivedRequest extends SentCallback {
   /** The number of open requests at the origin, including this one. */

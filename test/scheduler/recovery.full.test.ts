@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
-import { randomizedTest } from '../randomized.ts';
+import { randomizedTest } from '../support/randomized.ts';
 import { LONG_TICK_MS, SchedulerSimulator } from '../support/scheduler-simulator.ts';
+import { isThorough } from '../support/thorough.ts';
 import { START_MS } from '../tasks/scenario.ts';
-import { isThorough } from '../thorough.ts';
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from './partial-failure-scenarios.ts';
 import {
   createOneShotDraft,

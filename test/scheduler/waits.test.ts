@@ -14,7 +14,7 @@ import type { Execution } from '../../src/tasks/execution.ts';
 import { encodeDecision } from '../../src/tasks/log/entry-codec.ts';
 import { describeWait, sumWaits, toWait } from '../../src/tasks/runs/waits.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
-import { randomizedTest } from '../randomized.ts';
+import { randomizedTest } from '../support/randomized.ts';
 import { SchedulerSimulator, type SchedulerSimulatorOptions } from '../support/scheduler-simulator.ts';
 import { START_MS } from '../tasks/scenario.ts';
 

@@ -2,13 +2,13 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { pino } from 'pino';
-import { reservePort } from '../../ops/scripts/ports.ts';
 import { composeNode, formatJoinCommand } from '../../src/server/compose-node.ts';
 import { loadConfiguration, loadPeeringSettings } from '../../src/server/config/configuration.ts';
 import { probeListenAddress } from '../../src/server/config/listen-address.ts';
 import type { SettingName, SettingValues } from '../../src/server/config/settings.ts';
 import { readPackageManifest } from '../../src/server/version.ts';
 import { createTemporaryDirectory, occupyPort } from '../cli/cli-harness.ts';
+import { reservePort } from '../harness/ports.ts';
 
 /** Starts a node that tries to discover its cluster through unreachable NATS servers. */
 function startTestNode(dataDir: string, httpPort: number, change = (same: SettingValues): SettingValues => same) {

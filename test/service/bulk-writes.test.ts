@@ -5,7 +5,6 @@ import type { BulkItemOutcome, WriteCommand } from '../../src/rpc/outcomes.ts';
 import { RPC_BATCH_TASKS_MAX } from '../../src/service/limits.ts';
 import type { CreateTask } from '../../src/tasks/decide/command.ts';
 import { FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
-import { until } from '../e2e/node-process.ts';
 import {
   by,
   committedTaskIdOf,
@@ -14,8 +13,9 @@ import {
   submitCreateTask,
   waitUntilClusterReady,
   withCluster,
-} from '../support/cluster-actions.ts';
-import { type ClusterNode, type MemoryCluster, startMemoryCluster } from '../support/memory-cluster.ts';
+} from '../harness/cluster-actions.ts';
+import { type ClusterNode, type MemoryCluster, startMemoryCluster } from '../harness/memory-cluster.ts';
+import { until } from '../harness/node-process.ts';
 import { draft } from '../tasks/scenario.ts';
 
 /** Bulk writes that are submitted to a follower. */

@@ -7,9 +7,9 @@ import {
   parseCalendarDays,
 } from '../../src/schedule/calendar-content.ts';
 import { CALENDARS_EVENTS_CHARS_MAX } from '../../src/tasks/cluster/named-limits.ts';
+import { startMemoryCluster } from '../harness/memory-cluster.ts';
 import { createTestServer } from '../http/test-server.ts';
 import { createManualClock } from '../sim/year/manual-clock.ts';
-import { startMemoryCluster } from '../support/memory-cluster.ts';
 
 /** Starts a node on Saturday, 6 February 2027, shortly before 09:00. */
 async function startNode(t: TestContext) {

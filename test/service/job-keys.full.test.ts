@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Replica } from '../../src/replication/replica.ts';
 import { collectEntityRefs } from '../../src/tasks/log/entry.ts';
-import { withSteppedCluster } from '../support/stepped-cluster.ts';
+import { withSteppedCluster } from '../harness/stepped-cluster.ts';
 import { draft } from '../tasks/scenario.ts';
 import { startPolledCluster } from './polled-cluster.ts';
 

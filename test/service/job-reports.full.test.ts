@@ -3,7 +3,6 @@ import { test } from 'node:test';
 import type { Node } from '../../src/node/node.ts';
 import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { until } from '../e2e/node-process.ts';
 import {
   by,
   committedTaskIdOf,
@@ -11,8 +10,9 @@ import {
   leaderOf,
   waitUntilClusterReady,
   withCluster,
-} from '../support/cluster-actions.ts';
-import type { MemoryCluster } from '../support/memory-cluster.ts';
+} from '../harness/cluster-actions.ts';
+import type { MemoryCluster } from '../harness/memory-cluster.ts';
+import { until } from '../harness/node-process.ts';
 import { draft } from '../tasks/scenario.ts';
 
 /**

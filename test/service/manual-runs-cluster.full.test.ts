@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { LOOK_AHEAD_MAX_MS } from '../../src/scheduler/limits.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
-import { until } from '../e2e/node-process.ts';
 import {
   by,
   committedTaskIdOf,
@@ -10,9 +9,10 @@ import {
   leaderOf,
   submitCreateTask,
   withCluster,
-} from '../support/cluster-actions.ts';
-import type { MemoryCluster } from '../support/memory-cluster.ts';
-import { withSteppedCluster } from '../support/stepped-cluster.ts';
+} from '../harness/cluster-actions.ts';
+import type { MemoryCluster } from '../harness/memory-cluster.ts';
+import { until } from '../harness/node-process.ts';
+import { withSteppedCluster } from '../harness/stepped-cluster.ts';
 import { draft } from '../tasks/scenario.ts';
 
 const HOUR_MS = 3_600_000;

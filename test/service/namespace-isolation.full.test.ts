@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { API_ROUTES } from '../../src/http/routes/api-routes.ts';
+import { type ServedCluster, serveCluster } from '../harness/served-cluster.ts';
 import { assertProblem, jsonBodyOf, type TestResponse } from '../http/test-server.ts';
-import { type ServedCluster, serveCluster } from '../support/served-cluster.ts';
 
 /**
  * Two teams share a cluster. Each has a token for its own namespace and uses the same 30 keys. Each team must get

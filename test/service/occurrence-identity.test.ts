@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { buildRequestHeaders } from '../../src/delivery/http/callback-headers.ts';
 import { createRandom } from '../../src/sim/random.ts';
+import { type ServedCluster, serveCluster } from '../harness/served-cluster.ts';
 import { jsonBodyOf } from '../http/test-server.ts';
-import { type ServedCluster, serveCluster } from '../support/served-cluster.ts';
 
 /**
  * An occurrence keeps its identity and its outcome across edits, calendar uploads and backfills. Each scenario runs on

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import type { WorkerPoll } from '../../src/rpc/poll-messages.ts';
 import type { PolledJob, PollOutcome } from '../../src/service/poll-relay.ts';
-import type { ClusterNode } from '../support/memory-cluster.ts';
-import { serveCluster } from '../support/served-cluster.ts';
+import type { ClusterNode } from '../harness/memory-cluster.ts';
+import { serveCluster } from '../harness/served-cluster.ts';
 
 const START_MS = Date.UTC(2027, 0, 1);
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createRandom } from '../../src/sim/random.ts';
+import { serveCluster } from '../harness/served-cluster.ts';
 import { jsonBodyOf } from '../http/test-server.ts';
-import { serveCluster } from '../support/served-cluster.ts';
 
 /**
  * A randomized scenario: a shop sends reminders to its customers. It reschedules and corrects them, sometimes at the

@@ -5,8 +5,8 @@ import type { ReadOutcome } from '../../src/rpc/outcomes.ts';
 import { TargetHealthTracker } from '../../src/scheduler/breaker/target-health.ts';
 import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { EMPTY_META } from '../../src/tasks/entities.ts';
-import { by, followerOf, leaderOf } from '../support/cluster-actions.ts';
-import { startSteppedCluster } from '../support/stepped-cluster.ts';
+import { by, followerOf, leaderOf } from '../harness/cluster-actions.ts';
+import { startSteppedCluster } from '../harness/stepped-cluster.ts';
 import { draft } from '../tasks/scenario.ts';
 
 async function setUp(t: TestContext) {

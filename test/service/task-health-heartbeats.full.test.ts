@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { formatIncident } from '../../src/tasks/health/incident-title.ts';
-import { by, followerOf, leaderOf } from '../support/cluster-actions.ts';
+import { by, followerOf, leaderOf } from '../harness/cluster-actions.ts';
 import { startPolledCluster } from './polled-cluster.ts';
 
 const SILENT = 'No heartbeat from running jobs: mail';

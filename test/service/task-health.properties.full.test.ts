@@ -9,8 +9,8 @@ import type { ExecutionState } from '../../src/tasks/execution.ts';
 import type { Outage } from '../../src/tasks/retries/outage.ts';
 import { decideDeferral } from '../../src/tasks/runs/deferral.ts';
 import { applyToProjection } from '../contract/projection.ts';
-import { randomizedTest } from '../randomized.ts';
 import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../store/projection-directory.ts';
+import { randomizedTest } from '../support/randomized.ts';
 import { errorOutcome, responseOutcome, Scenario, START_MS } from '../tasks/scenario.ts';
 
 /** Stores the entries of a scenario in SQLite, and reads the health of its task as the API does. */

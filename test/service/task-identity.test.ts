@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { type ServedCluster, serveCluster } from '../harness/served-cluster.ts';
 import { assertProblem, jsonBodyOf, type TestResponse } from '../http/test-server.ts';
-import { type ServedCluster, serveCluster } from '../support/served-cluster.ts';
 
 /**
  * A keyed task keeps its identity when it is rescheduled, corrected, or registered again weeks later. Between two

@@ -11,8 +11,8 @@ import {
   leaderOf,
   waitUntilClusterReady,
   withCluster,
-} from '../support/cluster-actions.ts';
-import { type ClusterNode, startMemoryCluster } from '../support/memory-cluster.ts';
+} from '../harness/cluster-actions.ts';
+import { type ClusterNode, startMemoryCluster } from '../harness/memory-cluster.ts';
 import { draft } from '../tasks/scenario.ts';
 
 const put = (

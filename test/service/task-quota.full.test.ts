@@ -3,11 +3,11 @@ import { type TestContext, test } from 'node:test';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import { createRandom } from '../../src/sim/random.ts';
 import type { CreateTask, TaskDraft } from '../../src/tasks/decide/command.ts';
+import { by, committedTaskIdOf, followerOf, leaderOf } from '../harness/cluster-actions.ts';
+import { startMemoryCluster } from '../harness/memory-cluster.ts';
+import { withNode } from '../harness/running-node.ts';
 import { createTestServer, type TestServer } from '../http/test-server.ts';
 import { createManualClock } from '../sim/year/manual-clock.ts';
-import { by, committedTaskIdOf, followerOf, leaderOf } from '../support/cluster-actions.ts';
-import { startMemoryCluster } from '../support/memory-cluster.ts';
-import { withNode } from '../support/running-node.ts';
 import { draft } from '../tasks/scenario.ts';
 
 /** Invariant I13. */

@@ -8,8 +8,8 @@ import {
   FORMER_TENANT_AUDIT_RECORDS_MAX,
   TENANT_AUDIT_RECORDS_MAX,
 } from '../../src/tasks/limits.ts';
+import { startMemoryCluster } from '../harness/memory-cluster.ts';
 import { createManualClock } from '../sim/year/manual-clock.ts';
-import { startMemoryCluster } from '../support/memory-cluster.ts';
 import { ROOT_TOKEN, startTenantNode } from '../support/tenant-node.ts';
 
 test("a tenant's operations evict only its own from the audit log", async (t) => {

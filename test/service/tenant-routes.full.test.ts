@@ -1,6 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type ExampleRequest, sendExampleRequests, sendMembershipRequests } from '../../ops/manual/example-requests.ts';
+import {
+  type ExampleRequest,
+  sendExampleRequests,
+  sendMembershipRequests,
+} from '../../ops/tools/manual/example-requests.ts';
 import {
   LAST_EVENT_MARKER,
   ROOT_TOKEN,

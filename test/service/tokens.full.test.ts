@@ -7,10 +7,10 @@ import type { TokenCheckResult } from '../../src/service/token-authenticator.ts'
 import type { DeadLetter } from '../../src/store/state/queries/failures.ts';
 import type { TaskFilter } from '../../src/store/state/task-filter.ts';
 import { NOTIFICATION_TAG } from '../../src/tasks/notifications/notification.ts';
-import { by, committedTaskIdOf, followerOf, leaderOf, withCluster } from '../support/cluster-actions.ts';
-import type { ClusterNode, MemoryCluster } from '../support/memory-cluster.ts';
-import { createTaskOn as createTask, withNode } from '../support/running-node.ts';
-import { withSteppedCluster } from '../support/stepped-cluster.ts';
+import { by, committedTaskIdOf, followerOf, leaderOf, withCluster } from '../harness/cluster-actions.ts';
+import type { ClusterNode, MemoryCluster } from '../harness/memory-cluster.ts';
+import { createTaskOn as createTask, withNode } from '../harness/running-node.ts';
+import { withSteppedCluster } from '../harness/stepped-cluster.ts';
 import { draft, Scenario } from '../tasks/scenario.ts';
 
 const createToken = ({ node }: ClusterNode, name: string) =>

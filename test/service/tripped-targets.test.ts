@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import type { TargetStatusList } from '../../src/rpc/target-status.ts';
-import { until } from '../e2e/node-process.ts';
-import { by, followerOf, leaderOf, withCluster } from '../support/cluster-actions.ts';
+import { by, followerOf, leaderOf, withCluster } from '../harness/cluster-actions.ts';
+import { until } from '../harness/node-process.ts';
 import { draft } from '../tasks/scenario.ts';
 
 const listTargets = async (node: SchedulerNode): Promise<TargetStatusList> => {

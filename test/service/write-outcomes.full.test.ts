@@ -10,8 +10,6 @@ import { applyEntry, type EntryContent } from '../../src/tasks/log/entry.ts';
 import { encodeEntry } from '../../src/tasks/log/entry-codec.ts';
 import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { until } from '../e2e/node-process.ts';
-import { openMemoryProjection } from '../sim/memory/memory-projection.ts';
 import {
   by,
   committedTaskIdOf,
@@ -20,9 +18,11 @@ import {
   submitCreateTask,
   waitUntilClusterReady,
   withCluster,
-} from '../support/cluster-actions.ts';
-import { startMemoryCluster } from '../support/memory-cluster.ts';
-import { withSteppedCluster } from '../support/stepped-cluster.ts';
+} from '../harness/cluster-actions.ts';
+import { startMemoryCluster } from '../harness/memory-cluster.ts';
+import { until } from '../harness/node-process.ts';
+import { withSteppedCluster } from '../harness/stepped-cluster.ts';
+import { openMemoryProjection } from '../sim/memory/memory-projection.ts';
 import { draft, START_MS } from '../tasks/scenario.ts';
 
 test('a delayed response to a task update contains the version that this update produced, not a later version', () =>

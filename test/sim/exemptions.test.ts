@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { ROOT } from '../support/project-files.ts';
 import { EXEMPTIONS, ExemptionCounter, formatExemptions } from './exemptions.ts';
 
-const ROOT = join(import.meta.dirname, '../..');
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
 
 test('every exemption stands for a row of the known issues or of the exceptions to a guarantee', () => {
@@ -14,7 +14,7 @@ test('every exemption stands for a row of the known issues or of the exceptions 
 });
 
 test('every exemption is used by a checker or a workload', () => {
-  const sources = globSync(['test/{sim,scheduler,support}/**/*.ts', 'ops/faults/**/*.ts'], { cwd: ROOT })
+  const sources = globSync('test/{faults,harness,scheduler,sim,support}/**/*.ts', { cwd: ROOT })
     .filter((path) => !path.endsWith('.test.ts') && !path.endsWith('exemptions.ts'))
     .map(read);
   const unused = Object.keys(EXEMPTIONS).filter((name) => !sources.some((text) => text.includes(`'${name}'`)));

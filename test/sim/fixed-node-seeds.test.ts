@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { thoroughTest } from '../randomized.ts';
+import { thoroughTest } from '../support/randomized.ts';
 import { simulateNodes } from './nodes/simulate-nodes.ts';
 
 /**

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import { randomizedTest } from '../randomized.ts';
-import { firstSeeds } from '../seeds.ts';
-import { isThorough } from '../thorough.ts';
+import { randomizedTest } from '../support/randomized.ts';
+import { firstSeeds } from '../support/seeds.ts';
+import { isThorough } from '../support/thorough.ts';
 import { hasJobApp, simulatePolling } from './nodes/simulate-polling.ts';
 
 const STEPS = 12_000;

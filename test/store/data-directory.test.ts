@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { NodeId } from '../../src/raft/types.ts';
 import { parseChecksummedJson, toChecksummedJson } from '../../src/store/checksummed-json.ts';
 import { openDataDirectory } from '../../src/store/data-directory.ts';

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { Entry, HardState, MemberId } from '../../src/raft/types.ts';
 import { inspectLog } from '../../src/store/log/log-inspection.ts';
 import { StorageRefused } from '../../src/store/log/log-store.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
 import { logEntry } from '../contract/log-store.ts';
-import { randomizedTest } from '../randomized.ts';
-import { SEED_OFFSET } from '../seeds.ts';
-import { isThorough } from '../thorough.ts';
+import { randomizedTest } from '../support/randomized.ts';
+import { SEED_OFFSET } from '../support/seeds.ts';
+import { isThorough } from '../support/thorough.ts';
 import { openLog, removeDirectory, temporaryDirectory } from './log-directory.ts';
 import { copyImage, createCrashImage, createSeededRandom, flipBit } from './log-image.ts';
 

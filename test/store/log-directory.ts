@@ -1,7 +1,7 @@
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { NodeId } from '../../src/raft/types.ts';
 import { openDataDirectory } from '../../src/store/data-directory.ts';
 import type { LogStore } from '../../src/store/log/log-store.ts';

@@ -1,6 +1,6 @@
 import { cpSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { groupPaths } from '../../src/store/store-layout.ts';
 import { temporaryDirectory } from './log-directory.ts';
 

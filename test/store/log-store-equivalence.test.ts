@@ -3,8 +3,8 @@ import fc from 'fast-check';
 import type { Configuration, Entry, EntryKind, MemberId } from '../../src/raft/types.ts';
 import type { LogStore } from '../../src/store/log/log-store.ts';
 import { logEntry } from '../contract/log-store.ts';
-import { randomizedTest } from '../randomized.ts';
 import { createMemoryLogDisk, openMemoryLogStore } from '../sim/memory/memory-log-store.ts';
+import { randomizedTest } from '../support/randomized.ts';
 import { type OpenedLog, openLog, removeDirectory, temporaryDirectory } from './log-directory.ts';
 
 /**

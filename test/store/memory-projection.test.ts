@@ -2,8 +2,8 @@ import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { createLogStub, type ProjectionUnderTest, projectionContract, replayEntries } from '../contract/projection.ts';
 import { projectionReplacementContract } from '../contract/projection-replacement.ts';
-import { thoroughTest } from '../randomized.ts';
 import { createMemoryStateDisk, openMemoryProjection } from '../sim/memory/memory-projection.ts';
+import { thoroughTest } from '../support/randomized.ts';
 
 for (const [name, declareTest, delay] of [
   ['memory', test, async () => undefined],

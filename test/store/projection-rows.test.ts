@@ -20,7 +20,7 @@ import type { StateMeta } from '../../src/tasks/entities.ts';
 import type { Execution, ExecutionId } from '../../src/tasks/execution.ts';
 import { applyEntry } from '../../src/tasks/log/entry.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { randomizedTest } from '../randomized.ts';
+import { randomizedTest } from '../support/randomized.ts';
 import { InMemoryEntities } from '../tasks/in-memory-entities.ts';
 import { historyOf, historySteps } from './projection-history.ts';
 

@@ -6,7 +6,7 @@ import {
   diagnoseIncompatibleBinary,
   readRequiredGlibcVersion,
 } from '../../src/store/sqlite-support.ts';
-import { readProjectFile } from '../lint/project-files.ts';
+import { readProjectFile } from '../support/project-files.ts';
 
 const BINARIES = fileURLToPath(new URL('../../node_modules/better-sqlite3/prebuilds', import.meta.url));
 const errorWithCode = (code: string, message: string): Error => Object.assign(new Error(message), { code });

@@ -6,10 +6,10 @@ import { DEFAULT_LOOK_AHEAD_MS } from '../../src/scheduler/limits.ts';
 import { createRandom } from '../../src/sim/random.ts';
 import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
+import { by, committedTaskIdOf, leaderOf } from '../harness/cluster-actions.ts';
+import { LOOK_AHEAD_MS, type MemoryCluster, startMemoryCluster } from '../harness/memory-cluster.ts';
 import { draft } from '../tasks/scenario.ts';
-import { by, committedTaskIdOf, leaderOf } from './cluster-actions.ts';
 import { countStatements } from './count-statements.ts';
-import { LOOK_AHEAD_MS, type MemoryCluster, startMemoryCluster } from './memory-cluster.ts';
 import { createSteppedClock } from './stepped-clock.ts';
 
 /**

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { MessageChannel } from 'node:worker_threads';
 import Database from 'better-sqlite3';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { ProjectionChannel, ProjectionThread } from '../../src/store/state/projection-client.ts';
 import { FLUSH_AFTER_MS } from '../../src/store/state/projection-limits.ts';
 import { serveProjection } from '../../src/store/state/projection-server.ts';

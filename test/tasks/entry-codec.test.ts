@@ -11,7 +11,7 @@ import type { LogDecision, Precondition } from '../../src/tasks/log/entry.ts';
 import { decodeEntry, encodeEntry } from '../../src/tasks/log/entry-codec.ts';
 import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { randomizedTest } from '../randomized.ts';
+import { randomizedTest } from '../support/randomized.ts';
 import { draft, Scenario, START_MS } from './scenario.ts';
 
 const TASK_ID = '127434563994517504' as TaskId;

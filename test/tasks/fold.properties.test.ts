@@ -4,7 +4,7 @@ import { isEnded } from '../../src/tasks/evolve/evolve-execution.ts';
 import { hasOpenAttempt } from '../../src/tasks/execution.ts';
 import { applyEntry, type LogDecision } from '../../src/tasks/log/entry.ts';
 import { isLaterTaskId, nextTaskId, parseTaskId, type TaskId } from '../../src/tasks/task.ts';
-import { randomizedTest } from '../randomized.ts';
+import { randomizedTest } from '../support/randomized.ts';
 import { InMemoryEntities } from './in-memory-entities.ts';
 import { draft, errorOutcome, JOB_ACCEPTED, jobReport, responseOutcome, Scenario, START_MS } from './scenario.ts';
 

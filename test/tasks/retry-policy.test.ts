@@ -8,7 +8,7 @@ import { classifyTargetFailure } from '../../src/tasks/retries/outage.ts';
 import { earliestRetryMs, mayExpediteRetry } from '../../src/tasks/retries/retry-policy.ts';
 import { type AttemptOutcome, decideOutcome } from '../../src/tasks/runs/outcome.ts';
 import type { RetryPolicy } from '../../src/tasks/task.ts';
-import { randomizedTest } from '../randomized.ts';
+import { randomizedTest } from '../support/randomized.ts';
 import { errorOutcome, responseOutcome, Scenario, START_MS } from './scenario.ts';
 
 const MINUTE_MS = 60_000;

@@ -3,13 +3,13 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { startNatsServer } from '../../ops/scripts/nats-server.ts';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { startNatsServer } from '../../ops/tools/nats-server.ts';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { MemberId } from '../../src/raft/types.ts';
 import type { NatsConnectionConfig, NatsCredential } from '../../src/transport/nats-access.ts';
 import { batchOf, recordTransport } from '../contract/transport.ts';
 import { createSelfSigned } from '../delivery/http/self-signed.ts';
-import { until } from '../e2e/node-process.ts';
+import { until } from '../harness/node-process.ts';
 import { createOperatorModeConfig, createUserSeed } from './nats-credentials.ts';
 import { openNatsNetwork } from './nats-network.ts';
 

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { connect } from 'nats';
-import { type NatsServer, startNatsServer } from '../../ops/scripts/nats-server.ts';
+import { type NatsServer, startNatsServer } from '../../ops/tools/nats-server.ts';
 import { systemClock } from '../../src/base/clock.ts';
 import type { Incarnation, MemberId } from '../../src/raft/types.ts';
 import type { Transport } from '../../src/transport/transport.ts';
 import { batchOf, recordTransport } from '../contract/transport.ts';
-import { until } from '../e2e/node-process.ts';
+import { until } from '../harness/node-process.ts';
 import { openNatsNetwork } from './nats-network.ts';
 
 const [N1, N2] = ['n1/i-n1' as MemberId, 'n2/i-n2' as MemberId];

@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { canFragment, FrameReassembler, fragmentFrame } from '../../src/transport/fragments.ts';
 import { FRAME_BYTES_MAX, PARTIAL_FRAMES_MAX } from '../../src/transport/limits.ts';
-import { randomizedTest } from '../randomized.ts';
+import { randomizedTest } from '../support/randomized.ts';
 
 const frameOf = (length: number, first = 0): Uint8Array => Uint8Array.from({ length }, (_, at) => (first + at) % 251);
 const FRAGMENT_BYTES_MIN = 256;

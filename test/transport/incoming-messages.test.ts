@@ -7,7 +7,7 @@ import { fragmentFrame } from '../../src/transport/fragments.ts';
 import type { IncomingMessage } from '../../src/transport/incoming-messages.ts';
 import type { PeerBatch } from '../../src/transport/transport.ts';
 import { batchOf, SAMPLE_MESSAGES } from '../contract/transport.ts';
-import { randomizedTest } from '../randomized.ts';
+import { randomizedTest } from '../support/randomized.ts';
 import { buildFrame, buildFrameWithHeader, createValidatorForN2, type FrameFields, SECRET, SUBJECT } from './frames.ts';
 
 const withEnvelope = (body: MessageBody) => ({

@@ -1,9 +1,9 @@
-import { type NatsServer, startNatsServer } from '../../ops/scripts/nats-server.ts';
+import { type NatsServer, startNatsServer } from '../../ops/tools/nats-server.ts';
 import { systemClock } from '../../src/base/clock.ts';
 import type { ClusterId, Incarnation, InstanceId, NodeId } from '../../src/raft/types.ts';
 import { createNatsTransport, type NatsTransportOptions } from '../../src/transport/nats-transport.ts';
 import type { Transport } from '../../src/transport/transport.ts';
-import { until } from '../e2e/node-process.ts';
+import { until } from '../harness/node-process.ts';
 
 /** A set of transports on a dedicated nats-server, with a record of the events that they reported. */
 export interface NatsNetwork {

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { type NatsServer, startNatsServer } from '../../ops/scripts/nats-server.ts';
+import { type NatsServer, startNatsServer } from '../../ops/tools/nats-server.ts';
 import type { MemberId } from '../../src/raft/types.ts';
 import { SEND_BUFFER_BYTES_MAX } from '../../src/transport/limits.ts';
 import { batchOf, recordTransport, transportContract } from '../contract/transport.ts';
-import { until } from '../e2e/node-process.ts';
+import { until } from '../harness/node-process.ts';
 import { openNatsNetwork, waitUntilConnected } from './nats-network.ts';
 
 const [N1, N2] = ['n1/i-n1' as MemberId, 'n2/i-n2' as MemberId];

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { connect } from 'nats';
-import type { NatsServer } from '../../ops/scripts/nats-server.ts';
+import type { NatsServer } from '../../ops/tools/nats-server.ts';
 import type { DiscoveryMessage } from '../../src/raft/bootstrap.ts';
 import type { InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
 import { parsePermissionViolation } from '../../src/transport/reconnecting-connection.ts';
 import { batchOf, type RecordingEndpoint, recordTransport } from '../contract/transport.ts';
-import { until } from '../e2e/node-process.ts';
+import { until } from '../harness/node-process.ts';
 import { type NatsNetwork, openNatsNetwork, waitUntilConnected } from './nats-network.ts';
 import { passwordOf, startShippedServers } from './shipped-servers.ts';
 

@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url';
-import { type NatsServer, startNatsServer } from '../../ops/scripts/nats-server.ts';
-import { reservePort } from '../../ops/scripts/ports.ts';
+import { type NatsServer, startNatsServer } from '../../ops/tools/nats-server.ts';
+import { reservePort } from '../harness/ports.ts';
 
 /** Starts a cluster of three NATS servers with the configuration in ops/nats. Only addresses and ports differ. */
 const CONFIGURATION = fileURLToPath(new URL('../../ops/nats/nats-server.conf', import.meta.url));

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { computeValueTicks, formatValueTick, snapRange, stackSeries } from '../../src/ui/charts/chart-data.ts';
-import { randomizedTest } from '../randomized.ts';
+import { randomizedTest } from '../support/randomized.ts';
 
 randomizedTest('value ticks are whole numbers in their unit, start at zero and cover the largest value', () => {
   fc.assert(

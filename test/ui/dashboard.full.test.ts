@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import type { Browser } from 'playwright-core';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
-import { createTask, sendJson, YEARLY_TASK } from '../e2e/client.ts';
-import { type NodeProcess, startNodeProcess, until } from '../e2e/node-process.ts';
-import { openSink } from '../e2e/sink.ts';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
+import { createTask, sendJson, YEARLY_TASK } from '../harness/client.ts';
+import { type NodeProcess, startNodeProcess, until } from '../harness/node-process.ts';
+import { openSink } from '../harness/sink.ts';
 import { assertAccessible } from './accessibility.ts';
 import { openBrowser, openPage } from './browser.ts';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { ensureBuilt, PAGES } from '../../src/cli/launch/build.mjs';
-import { ROOT } from '../lint/project-files.ts';
+import { ROOT } from '../support/project-files.ts';
 
 const FIRST_LOAD_BYTES_MAX = 150 * 1_024;
 

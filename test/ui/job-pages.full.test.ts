@@ -3,8 +3,8 @@ import { spawn } from 'node:child_process';
 import { hostname } from 'node:os';
 import { test } from 'node:test';
 import { connect, defineJob } from '../../src/client/client.ts';
-import { sendJson } from '../e2e/client.ts';
-import { openInProcessCluster } from '../e2e/nats-cluster.ts';
+import { sendJson } from '../harness/client.ts';
+import { openInProcessCluster } from '../harness/nats-cluster.ts';
 import { assertAccessible } from './accessibility.ts';
 import { openBrowser, openPage } from './browser.ts';
 

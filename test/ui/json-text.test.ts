@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { extractJsonMemberText, prettyPrintJson } from '../../src/ui/api/json-text.ts';
-import { randomizedTest } from '../randomized.ts';
+import { randomizedTest } from '../support/randomized.ts';
 
 describe('token-level JSON functions', () => {
   test('extractJsonMemberText returns the exact source text of a nested member', () => {

@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
-import { sendJson } from '../e2e/client.ts';
-import { type NodeProcess, startNodeProcess } from '../e2e/node-process.ts';
-import { openSink, type Sink } from '../e2e/sink.ts';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
+import { sendJson } from '../harness/client.ts';
+import { type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
+import { openSink, type Sink } from '../harness/sink.ts';
 import { assertAccessible } from './accessibility.ts';
 import { openBrowser, openPage } from './browser.ts';
 

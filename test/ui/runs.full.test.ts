@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import type { Browser } from 'playwright-core';
-import { removeOwn } from '../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { connect, defineJob, NonRetryableError, type Xcron } from '../../src/client/client.ts';
-import { type NodeProcess, startNodeProcess } from '../e2e/node-process.ts';
 import { type CallbackTarget, startCallbackTarget } from '../embedded/callback-target.ts';
 import { startRestartableNode } from '../embedded/restartable-node.ts';
+import { type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
 import { assertAccessible } from './accessibility.ts';
 import { openBrowser, openPage } from './browser.ts';
 

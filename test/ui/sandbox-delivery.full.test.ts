@@ -5,9 +5,9 @@ import { decodeEntry } from '../../src/tasks/log/entry-codec.ts';
 import type { NoteRecord, TracedEntry, TraceRecord } from '../../src/trace/format.ts';
 import { Sandbox } from '../../src/ui/sandbox/sandbox.ts';
 import { encodeScenarioLink, type SandboxActionKind } from '../../src/ui/sandbox/scenario.ts';
-import { randomizedTest } from '../randomized.ts';
-import { firstSeeds } from '../seeds.ts';
-import { isThorough } from '../thorough.ts';
+import { randomizedTest } from '../support/randomized.ts';
+import { firstSeeds } from '../support/seeds.ts';
+import { isThorough } from '../support/thorough.ts';
 
 /** Checks the delivery guarantee of the sandbox against its Raft trace, over random sequences of user actions. */
 

@@ -8,9 +8,9 @@ import { PRESET_SCENARIOS } from '../../src/ui/sandbox/preset-scenarios.ts';
 import type { Sandbox } from '../../src/ui/sandbox/sandbox.ts';
 import { encodeScenarioLink, parseScenarioLink, type SandboxActionKind } from '../../src/ui/sandbox/scenario.ts';
 import { ScenarioPlayer } from '../../src/ui/sandbox/scenario-player.ts';
-import { randomizedTest } from '../randomized.ts';
-import { firstSeeds } from '../seeds.ts';
-import { isThorough } from '../thorough.ts';
+import { randomizedTest } from '../support/randomized.ts';
+import { firstSeeds } from '../support/seeds.ts';
+import { isThorough } from '../support/thorough.ts';
 
 /** Tests the sandbox without a browser: scenarios, links and narration. */
 

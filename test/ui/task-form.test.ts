@@ -16,7 +16,7 @@ import {
   type TaskForm,
   toTaskForm,
 } from '../../src/ui/tasks/task-form.ts';
-import { randomizedTest } from '../randomized.ts';
+import { randomizedTest } from '../support/randomized.ts';
 
 const FORM: TaskForm = { ...DEFAULT_TASK_FORM, schedule: '@daily', url: 'http://127.0.0.1:9000/' };
 

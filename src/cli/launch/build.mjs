@@ -9,10 +9,10 @@ import { isClone, pinnedNode } from './runtime.mjs';
 /** The dashboard build. */
 export const PAGES = {
   directory: 'dist/ui',
-  builder: 'ops/scripts/build-ui.ts',
+  builder: 'ops/tools/build-ui.ts',
   sources: [
     ...['src/ui', 'machines', 'src/raft', 'src/tasks', 'src/schedule', 'src/trace', 'src/sim', 'src/base', 'src/text'],
-    'ops/scripts/standalone-page.ts',
+    'ops/tools/standalone-page.ts',
   ],
   except: [],
   doing: 'building the dashboard …',
@@ -25,7 +25,7 @@ export const PAGES = {
  */
 export const BUNDLE = {
   directory: 'dist/bundle',
-  builder: 'ops/scripts/build-bundle.ts',
+  builder: 'ops/tools/build-bundle.ts',
   sources: ['src', 'machines', 'package.json'],
   except: ['src/ui', 'src/sim'],
   doing: 'bundling the node, so that it starts quickly …',

@@ -26,7 +26,7 @@ export function isInstalled(root, { dev }) {
   if (!existsSync(record)) return false;
   const installed = readJson(record).packages;
   return Object.entries(readJson(join(root, 'package-lock.json')).packages).every(([path, wanted]) => {
-    // Skip the project itself, and ops/node, whose packages have their own entries.
+    // Skip the project itself, and ops/tools/node, whose packages have their own entries.
     if (!path.startsWith('node_modules/') || wanted.link === true) return true;
     const found = installed[path];
     if (found === undefined) {

@@ -5,9 +5,9 @@ import fc from 'fast-check';
 import { TASK_FILE_FORMATS } from '../../../src/cli/apply/export.ts';
 import { TASK_FIELD_ENTRIES } from '../../../src/tasks/fields/task-fields.ts';
 import { extractRawJson, extractRawJsonItems } from '../../../src/text/json-span.ts';
-import { anyCharacter } from '../../any-character.ts';
-import { randomizedTest } from '../../randomized.ts';
-import { isThorough } from '../../thorough.ts';
+import { anyCharacter } from '../../support/any-character.ts';
+import { randomizedTest } from '../../support/randomized.ts';
+import { isThorough } from '../../support/thorough.ts';
 import { createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
 import { startInMemoryNode } from '../in-memory-node.ts';
 

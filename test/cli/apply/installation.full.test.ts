@@ -5,7 +5,7 @@ import { type TestContext, test } from 'node:test';
 import { TASK_FILE_FORMATS } from '../../../src/cli/apply/export.ts';
 import { SECTIONS_BY_KIND, SETTING_SECTIONS } from '../../../src/cli/apply/section-names.ts';
 import { STATE_KINDS } from '../../../src/tasks/state-kinds.ts';
-import { serveCluster } from '../../support/served-cluster.ts';
+import { serveCluster } from '../../harness/served-cluster.ts';
 import { createTemporaryDirectory, runCliInProcess, startFakeNode } from '../cli-harness.ts';
 
 const START_MS = Date.UTC(2027, 0, 4, 8, 0, 0);

@@ -9,8 +9,8 @@ import { startNode } from '../../../src/embedded/embedded.ts';
 import { BACKUP_DOWNLOADS_MAX } from '../../../src/recovery/limits.ts';
 import { verifyBackup } from '../../../src/recovery/offline-commands.ts';
 import { startHttpTarget } from '../../delivery/http/test-servers.ts';
-import { YEARLY_TASK } from '../../e2e/client.ts';
-import { until } from '../../e2e/node-process.ts';
+import { YEARLY_TASK } from '../../harness/client.ts';
+import { until } from '../../harness/node-process.ts';
 import { CLI_ENTRY, createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
 
 const TOKEN = 'token-of-the-backup-test';

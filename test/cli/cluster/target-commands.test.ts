@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EXIT_CODES } from '../../../src/cli/action.ts';
-import { serveCluster } from '../../support/served-cluster.ts';
+import { serveCluster } from '../../harness/served-cluster.ts';
 import { runCliInProcess, startFakeNode } from '../cli-harness.ts';
 
 test('target set sends --concurrency as a number, or as null for "default"', async (t) => {

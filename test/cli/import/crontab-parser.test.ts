@@ -6,7 +6,7 @@ import { CRONTAB_LINE_CHARS_MAX, parseCrontabFile } from '../../../src/cli/impor
 import { parseImportFile } from '../../../src/cli/import/import-file.ts';
 import { buildImportLines, type ImportTaskSettings } from '../../../src/cli/import/import-requests.ts';
 import { UNDECODABLE_MARKER } from '../../../src/text/text-encoding.ts';
-import { randomizedTest } from '../../randomized.ts';
+import { randomizedTest } from '../../support/randomized.ts';
 
 const parseTasks = (text: string) => parseCrontabFile(text).tasks;
 function buildLines(text: string, options: ImportTaskSettings, salt = '') {

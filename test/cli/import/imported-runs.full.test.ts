@@ -5,9 +5,9 @@ import { createServer, type RequestListener, type ServerResponse } from 'node:ht
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
-import { reservePort } from '../../../ops/scripts/ports.ts';
 import { startNode } from '../../../src/embedded/embedded.ts';
 import { startRestartableNode } from '../../embedded/restartable-node.ts';
+import { reservePort } from '../../harness/ports.ts';
 import { createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
 
 /** Tests of how imported tasks run on a real node. */

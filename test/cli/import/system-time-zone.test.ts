@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { removeOwn } from '../../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../../ops/tools/remove-own.mjs';
 import { findConflictingSystemZone } from '../../../src/cli/import/system-time-zone.ts';
 
 test('findConflictingSystemZone returns the zone of /etc/localtime only if it differs from TZ', () => {

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { verifyCallback } from '../../../src/webhook/webhook.ts';
 import { startHttpTarget } from '../../delivery/http/test-servers.ts';
-import { serveInProcess } from '../../e2e/in-process-node.ts';
-import { until } from '../../e2e/node-process.ts';
+import { serveInProcess } from '../../harness/in-process-node.ts';
+import { until } from '../../harness/node-process.ts';
 import { createTemporaryDirectory, runCliInProcess, spawnCli } from '../cli-harness.ts';
 
 const KEY = Buffer.alloc(32, 3).toString('base64');

@@ -12,8 +12,8 @@ import { pathToFileURL } from 'node:url';
 import { Agent, request } from 'undici';
 import { diagnoseStorageError } from '../../../src/server/storage-failure.ts';
 import { createSelfSigned } from '../../delivery/http/self-signed.ts';
-import { serveInProcess } from '../../e2e/in-process-node.ts';
-import { startReadyNode } from '../../support/running-node.ts';
+import { serveInProcess } from '../../harness/in-process-node.ts';
+import { startReadyNode } from '../../harness/running-node.ts';
 import {
   CLI_ENTRY,
   createTemporaryDirectory,

@@ -7,7 +7,7 @@ import { crc32 } from 'node:zlib';
 import { recomputeStateHash } from '../../../src/store/state/projection-verify.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
-import { by, createTaskOn, startReadyNode } from '../../support/running-node.ts';
+import { by, createTaskOn, startReadyNode } from '../../harness/running-node.ts';
 import { draft } from '../../tasks/scenario.ts';
 import { CLI_ENTRY, createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
 

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { groupPaths } from '../../../src/store/store-layout.ts';
-import { createTaskOn, startReadyNode } from '../../support/running-node.ts';
+import { createTaskOn, startReadyNode } from '../../harness/running-node.ts';
 import { createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
 
 test('store rescue prints "No task is missing" only if it can verify that no data was lost', async (t) => {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { reservePort } from '../../../ops/scripts/ports.ts';
+import { reservePort } from '../../harness/ports.ts';
 import {
   createTemporaryDirectory,
   type FakeResponse,

@@ -4,9 +4,9 @@ import { mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { removeOwn } from '../../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../../ops/tools/remove-own.mjs';
+import { ROOT } from '../../support/project-files.ts';
 
-const ROOT = join(import.meta.dirname, '..', '..');
 const GUIDE = readFileSync(join(ROOT, 'docs', 'migrate-from-bullmq.md'), 'utf8');
 const [BULLMQ_APP = '', XCRON_APP = ''] = [...GUIDE.matchAll(/```typescript\n([\s\S]*?)```/g)].map(([, code]) => code);
 

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { CommandId } from '../../../src/tasks/decide/command.ts';
-import { until } from '../../e2e/node-process.ts';
 import {
   by,
   committedTaskIdOf,
@@ -10,7 +9,8 @@ import {
   submitCreateTask,
   waitUntilClusterReady,
   withCluster,
-} from '../../support/cluster-actions.ts';
+} from '../../harness/cluster-actions.ts';
+import { until } from '../../harness/node-process.ts';
 
 const requestId = (id: string): CommandId => id as CommandId;
 

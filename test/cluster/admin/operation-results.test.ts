@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { AdminOperationOutcome } from '../../../src/tasks/cluster/operation.ts';
 import type { CommandId } from '../../../src/tasks/decide/command.ts';
-import { until } from '../../e2e/node-process.ts';
 import {
   by,
   committedTaskIdOf,
@@ -11,8 +10,9 @@ import {
   submitCreateTask,
   waitUntilClusterReady,
   withCluster,
-} from '../../support/cluster-actions.ts';
-import type { ClusterNode, MemoryCluster } from '../../support/memory-cluster.ts';
+} from '../../harness/cluster-actions.ts';
+import type { ClusterNode, MemoryCluster } from '../../harness/memory-cluster.ts';
+import { until } from '../../harness/node-process.ts';
 
 const requestId = (id: string): CommandId => id as CommandId;
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import type { ServerResponse } from 'node:http';
 import { test } from 'node:test';
-import { reservePort } from '../../../ops/scripts/ports.ts';
 import type { CallbackOutcome } from '../../../src/delivery/http/callback.ts';
+import { reservePort } from '../../harness/ports.ts';
 import { createSteppedClock } from '../../support/stepped-clock.ts';
 import { createCallbackRequest, createTestSender, sendAndWait, until } from './sender-fixture.ts';
 import { startHttpTarget, startRawTarget } from './test-servers.ts';

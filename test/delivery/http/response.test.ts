@@ -11,7 +11,7 @@ import {
   RESPONSE_EXCERPT_BYTES_MAX,
   RETRY_AFTER_MS_MAX,
 } from '../../../src/delivery/http/response.ts';
-import { randomizedTest } from '../../randomized.ts';
+import { randomizedTest } from '../../support/randomized.ts';
 import { createCallbackRequest, createTestSender, sendAndWait } from './sender-fixture.ts';
 import { startRawTarget } from './test-servers.ts';
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { Webhook } from 'standardwebhooks';
-import { removeOwn } from '../../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../../ops/tools/remove-own.mjs';
 import { createSecretStore, type SecretStore } from '../../../src/delivery/http/secrets.ts';
 import { verifyCallback } from '../../../src/webhook/webhook.ts';
 import { createCallbackRequest, createTestSender, sendAndWait } from './sender-fixture.ts';

@@ -14,7 +14,7 @@ import {
 import type { Sender } from '../../../src/delivery/http/sender.ts';
 import { IN_FLIGHT_LIMIT_MAX } from '../../../src/node/limits.ts';
 import { TARGET_CONCURRENCY_MAX } from '../../../src/tasks/cluster/named-limits.ts';
-import { randomizedTest } from '../../randomized.ts';
+import { randomizedTest } from '../../support/randomized.ts';
 import { createCallbackRequest, createTestSender, sendAndWait, until } from './sender-fixture.ts';
 import { startHttpTarget, startRawTarget } from './test-servers.ts';
 

@@ -10,7 +10,7 @@ import {
   parseCidrs,
   parseIpv6Bytes,
 } from '../../../src/delivery/http/ssrf-guard.ts';
-import { randomizedTest } from '../../randomized.ts';
+import { randomizedTest } from '../../support/randomized.ts';
 import { parseCidrList } from './sender-fixture.ts';
 
 const rules = (change: Partial<AddressRules> = {}): AddressRules => ({

@@ -5,8 +5,8 @@ import { type AddressInfo, createServer as createRawServer, type Server, type So
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { reservePort } from '../../../ops/scripts/ports.ts';
-import { removeOwn } from '../../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../../ops/tools/remove-own.mjs';
+import { reservePort } from '../../harness/ports.ts';
 
 /** A real server on loopback. It is closed when the test ends. */
 export interface TestServer {

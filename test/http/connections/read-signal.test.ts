@@ -7,7 +7,7 @@ import type { ApiRequest, ApiRoute } from '../../../src/http/route.ts';
 import type { SchedulerNode } from '../../../src/node/api.ts';
 import { type ProjectionThread, startProjectionThread } from '../../../src/store/state/projection-client.ts';
 import { SEARCH_DEFINITIONS_MAX } from '../../../src/store/state/projection-limits.ts';
-import { by, createTaskOn, NEVER_DUE, withNode } from '../../support/running-node.ts';
+import { by, createTaskOn, NEVER_DUE, withNode } from '../../harness/running-node.ts';
 import { draft } from '../../tasks/scenario.ts';
 import { createTestServer } from '../test-server.ts';
 

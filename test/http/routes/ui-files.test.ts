@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
-import { removeOwn } from '../../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../../ops/tools/remove-own.mjs';
 import { UI_BYTES_MAX } from '../../../src/http/limits.ts';
 import { readUiFiles } from '../../../src/http/routes/ui-files.ts';
 import { createTestServer } from '../test-server.ts';

@@ -3,7 +3,7 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { removeOwn } from '../../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../../ops/tools/remove-own.mjs';
 import type { SchedulerNode } from '../../../src/node/api.ts';
 import { createScopedNode } from '../../../src/node/scoped-node.ts';
 import type { EventStartPosition } from '../../../src/observability/events/event-feed.ts';
@@ -14,8 +14,8 @@ import { FEED_CACHE_EVENTS_MAX, SUBSCRIBERS_MAX } from '../../../src/observabili
 import type { NodeId } from '../../../src/raft/types.ts';
 import { openDataDirectory } from '../../../src/store/data-directory.ts';
 import { openLogStore } from '../../../src/store/log/sqlite-log-store.ts';
-import { until } from '../../e2e/node-process.ts';
-import { by, createTaskOn, startReadyNode } from '../../support/running-node.ts';
+import { until } from '../../harness/node-process.ts';
+import { by, createTaskOn, startReadyNode } from '../../harness/running-node.ts';
 
 /** One node, which some tests restart on the same directory. */
 

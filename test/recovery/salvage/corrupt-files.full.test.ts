@@ -2,15 +2,15 @@ import assert from 'node:assert/strict';
 import { cpSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe } from 'node:test';
-import { corruptFile, FILE_CORRUPTIONS } from '../../../ops/faults/disk-corruption.ts';
 import { rescueStore } from '../../../src/recovery/salvage/rescue-command.ts';
 import { createRandom } from '../../../src/sim/random.ts';
 import { verifyBackup } from '../../../src/store/repair/backup-file.ts';
 import { groupPaths, identityPaths } from '../../../src/store/store-layout.ts';
-import { randomizedTest } from '../../randomized.ts';
-import { firstSeeds, seedsFromEnvironment } from '../../seeds.ts';
+import { corruptFile, FILE_CORRUPTIONS } from '../../faults/disk-corruption.ts';
 import { removeDirectory, temporaryDirectory } from '../../store/log-directory.ts';
-import { isThorough } from '../../thorough.ts';
+import { randomizedTest } from '../../support/randomized.ts';
+import { firstSeeds, seedsFromEnvironment } from '../../support/seeds.ts';
+import { isThorough } from '../../support/thorough.ts';
 import { checkSalvage, type SalvageVerdict } from './salvage-checker.ts';
 import {
   buildExpectedState,

@@ -3,7 +3,7 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { removeOwn } from '../../../ops/scripts/remove-own.mjs';
+import { removeOwn } from '../../../ops/tools/remove-own.mjs';
 import { systemClock } from '../../../src/base/clock.ts';
 import { openSalvagedState } from '../../../src/recovery/salvage/state-reader.ts';
 import { openProjection } from '../../../src/store/state/sqlite-projection.ts';

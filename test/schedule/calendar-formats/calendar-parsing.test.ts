@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { parseCalendar } from '../../../src/schedule/calendar-formats/parse-calendar.ts';
-import { randomizedTest } from '../../randomized.ts';
+import { randomizedTest } from '../../support/randomized.ts';
 
 const DAY_MS = 86_400_000;
 const NOW_MS = Date.parse('2026-12-22T12:00:00Z');

@@ -16,7 +16,7 @@ import {
   toEnvVarName,
   toTomlKey,
 } from '../../../src/server/config/settings.ts';
-import { randomizedTest } from '../../randomized.ts';
+import { randomizedTest } from '../../support/randomized.ts';
 import { createOperatorModeConfig, createUserSeed } from '../../transport/nats-credentials.ts';
 import {
   type ConfigurationSources,

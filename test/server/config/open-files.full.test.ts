@@ -33,7 +33,7 @@ test('an explicit max_in_flight is checked against the file descriptor limit', (
 
 test('Node raises the soft file limit to the hard limit, and /proc and the diagnostic report agree', () => {
   assert.equal(
-    evaluate(256, 900, 'cli/serve/open-files.ts', '[m.readOpenFilesLimit(), m.readOpenFilesLimitFromReport()]'),
+    evaluate(256, 900, 'server/config/open-files.ts', '[m.readOpenFilesLimit(), m.readOpenFilesLimitFromReport()]'),
     '900,900',
   );
   assert.equal(readOpenFilesLimitFromReport(), readOpenFilesLimit());

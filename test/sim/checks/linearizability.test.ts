@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { randomizedTest } from '../../randomized.ts';
+import { randomizedTest } from '../../support/randomized.ts';
 import {
   checkLinearizable,
   type HistoryOperation,

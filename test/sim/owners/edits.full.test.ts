@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import { randomizedTest } from '../../randomized.ts';
-import { firstSeeds } from '../../seeds.ts';
-import { isThorough } from '../../thorough.ts';
+import { randomizedTest } from '../../support/randomized.ts';
+import { firstSeeds } from '../../support/seeds.ts';
+import { isThorough } from '../../support/thorough.ts';
 import { simulateEdits } from './simulate-edits.ts';
 
 const SEEDS = isThorough ? 20 : 2;

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { randomizedTest } from '../../randomized.ts';
-import { firstSeeds } from '../../seeds.ts';
-import { isThorough } from '../../thorough.ts';
+import { randomizedTest } from '../../support/randomized.ts';
+import { firstSeeds } from '../../support/seeds.ts';
+import { isThorough } from '../../support/thorough.ts';
 import { simulateOwners } from './simulate-owners.ts';
 
 const SEEDS = firstSeeds(isThorough ? 40 : 3);

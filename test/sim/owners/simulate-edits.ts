@@ -1,7 +1,7 @@
 import type { CallbackRequest } from '../../../src/rpc/callback-request.ts';
 import { hashToIndex } from '../../../src/schedule/hash-slot.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
-import type { SentCallback } from '../../support/memory-cluster.ts';
+import type { SentCallback } from '../../harness/memory-cluster.ts';
 import { ExemptionCounter, type ExemptionCounts } from '../exemptions.ts';
 import { createManualClock, type ManualClock } from '../year/manual-clock.ts';
 import { formatTime } from './alert-model.ts';

@@ -3,7 +3,7 @@ import { createRandom, type Random } from '../../../src/sim/random.ts';
 import type { ChangeCommand } from '../../../src/tasks/decide/command.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
 import type { SchedulePlanner } from '../../../src/tasks/occurrences/due-times.ts';
-import { LOOK_AHEAD_MS, type MemoryCluster, startMemoryCluster } from '../../support/memory-cluster.ts';
+import { LOOK_AHEAD_MS, type MemoryCluster, startMemoryCluster } from '../../harness/memory-cluster.ts';
 import { ExemptionCounter, type ExemptionCounts } from '../exemptions.ts';
 import { createManualClock, type ManualClock } from '../year/manual-clock.ts';
 import { type ClusterTimeline, findViolations, type SchedulingGap } from './expected-runs.ts';

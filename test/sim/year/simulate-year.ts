@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 import type { TaskDraft } from '../../../src/tasks/decide/command.ts';
+import { startMemoryCluster } from '../../harness/memory-cluster.ts';
 import { naiveFires, parseNaiveCron, sampleOffsetPeriods } from '../../schedule/naive-cron.ts';
-import { startMemoryCluster } from '../../support/memory-cluster.ts';
 import { draft } from '../../tasks/scenario.ts';
 import { createManualClock } from './manual-clock.ts';
 import { type ExcludedPeriod, modelSentRuns, type TimelineEvent } from './naive-runs.ts';

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, test } from 'node:test';
 import fc from 'fast-check';
 import type { MemberId } from '../../../src/raft/types.ts';
 import { type GuardRecord, openGuardFile, readGuard } from '../../../src/store/log/guard-file.ts';
-import { randomizedTest } from '../../randomized.ts';
+import { randomizedTest } from '../../support/randomized.ts';
 import { removeDirectory, temporaryDirectory } from '../log-directory.ts';
 
 const record = (lastIndex: number): GuardRecord => ({

@@ -21,7 +21,7 @@ import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
 import { logEntries, logEntry } from '../../contract/log-store.ts';
 import { applyToProjection } from '../../contract/projection.ts';
 import { snapshotStoreContract } from '../../contract/snapshot-store.ts';
-import { thoroughTest } from '../../randomized.ts';
+import { thoroughTest } from '../../support/randomized.ts';
 import { checkEachCrashPoint } from '../crash-points.ts';
 import { removeDirectory, temporaryDirectory, testNode } from '../log-directory.ts';
 import { bulkEntry, bulkHashes } from '../projection-bulk.ts';

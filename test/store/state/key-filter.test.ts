@@ -11,7 +11,7 @@ import { prepareKeyScan } from '../../../src/store/state/row-reader.ts';
 import type { SqliteProjection } from '../../../src/store/state/sqlite-projection.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
-import { randomizedTest } from '../../randomized.ts';
+import { randomizedTest } from '../../support/randomized.ts';
 import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
 
 const listKeys = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, at) => prefix + at);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { TaskFilter } from '../../../src/store/state/task-filter.ts';
-import { createTaskOn, withNode } from '../../support/running-node.ts';
+import { createTaskOn, withNode } from '../../harness/running-node.ts';
 import { draft } from '../../tasks/scenario.ts';
 
 const callback = (url: string) => ({ ...draft({}).callback, url });

@@ -15,7 +15,7 @@ import {
   replayEntries,
 } from '../../contract/projection.ts';
 import { projectionReplacementContract } from '../../contract/projection-replacement.ts';
-import { thoroughTest } from '../../randomized.ts';
+import { thoroughTest } from '../../support/randomized.ts';
 import { draft, Scenario } from '../../tasks/scenario.ts';
 import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
 import { sharedThread } from '../shared-thread.ts';

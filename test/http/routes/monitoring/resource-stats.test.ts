@@ -7,8 +7,8 @@ import type {
   LimitListResponse,
   TargetStatsResponse,
 } from '../../../../src/ui/api/dashboard-responses.ts';
+import { type ClusterNode, startMemoryCluster } from '../../../harness/memory-cluster.ts';
 import { createManualClock } from '../../../sim/year/manual-clock.ts';
-import { type ClusterNode, startMemoryCluster } from '../../../support/memory-cluster.ts';
 import { createTestServer, type TestServer } from '../../test-server.ts';
 
 const ROOT_TOKEN = 'correct-horse-battery-staple';

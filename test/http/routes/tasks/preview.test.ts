@@ -5,7 +5,7 @@ import { Compile } from 'typebox/compile';
 import { previewSchema } from '../../../../src/http/responses/schemas.ts';
 import type { TaskId } from '../../../../src/tasks/task.ts';
 import { parseDuration } from '../../../../src/text/duration.ts';
-import { randomizedTest } from '../../../randomized.ts';
+import { randomizedTest } from '../../../support/randomized.ts';
 import { assertProblem, createTestServer, jsonBodyOf, type TestResponse, type TestServer } from '../../test-server.ts';
 
 interface Preview {

@@ -7,7 +7,7 @@ import type { Point } from './routing.ts';
 
 /**
  * Lays out the detailed diagram of a machine. ELK positions the boxes and arrows, so that few arrows cross and
- * labels cover nothing (ops/decisions/0001-packages.md).
+ * labels cover nothing (docs/decisions/0001-packages.md).
  */
 
 /** The width of a character in the dashboard's monospace font, at the chart font size. No fallback font is wider. */

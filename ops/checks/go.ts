@@ -1,4 +1,0 @@
-import { ensureSystemTools, GO, localMachine } from '../scripts/system-tools.ts';
-
-/** Whether Go is available. It is installed first if possible. */
-export const hasGo = await ensureSystemTools([GO], localMachine, 'some of the checks need');

@@ -1,0 +1,171 @@
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import { ERROR_CODES } from '../../../src/http/responses/error-catalogue.ts';
+import { BASE_ROUTES } from '../../../src/http/routes/api-routes.ts';
+import type { JsonSchema } from './fields.ts';
+import { toSentence } from './markdown.ts';
+
+/**
+ * The response types that `xcron/client` exports. Each source is a route ID, followed by a path into the route's
+ * response schema. `[]` selects the items of an array, and a trailing `-name` omits a field.
+ */
+const CLIENT_TYPES = {
+  TaskState: 'readTask.state',
+  ExecutionState: 'readExecution.state',
+  HealthState: 'readTask.health',
+  LastRun: 'readTask.last_run',
+  DroppedRuns: 'readTask.dropped_runs',
+  Task: 'readTask',
+  RecentRun: 'listTasks.items[].recent_runs[]',
+  ListedTask: 'listTasks.items[]',
+  Wait: 'readExecution.waits[]',
+  Attempt: 'readExecution.attempts[]',
+  Execution: 'readExecution',
+  NamedTask: 'listDeadLetters.items[].task',
+  ListedExecution: 'listAllExecutions.items[]',
+  RunOfTask: 'listDeadLetters.items[]',
+  FailureGroup: 'listFailureGroups.items[]',
+  FailureCause: 'listFailureCauses.items[]',
+  MissedRuns: 'listMissed.items[]',
+  OccurrenceCounts: 'readReport.items[].total',
+  TaskReport: 'readReport.items[]',
+  TaskRecord: 'listTaskEvents.items[]',
+  Skipped: 'skipRun',
+  Preview: 'previewTask',
+  Reported: 'reportExecution',
+  ItemError: 'writeTasks.items[].error',
+  BulkWriteResult: 'writeTasks.items[] -task',
+  BulkActionResult: 'pauseTasks -next_cursor',
+  Incident: 'readHealth.incidents[]',
+  ClusterProblem: 'readHealth.problems[]',
+  HealthReport: 'readHealth',
+  Changed: 'setTarget',
+  Calendar: 'getCalendar',
+  TargetQueue: 'listTargets.items[].queues[]',
+  Target: 'listTargets.items[]',
+  TargetList: 'listTargets',
+};
+
+/** The response types that only the dashboard uses. They have their own file, which is not published. */
+const DASHBOARD_TYPES = {
+  BackfillResponse: 'backfillTask',
+  BulkResponse: 'pauseTasks',
+  RetryResponse: 'retryDeadLetters',
+  FailureCausesResponse: 'listFailureCauses',
+  MemberResponse: 'readCluster.members[]',
+  ClusterResponse: 'readCluster',
+  ClusterHistoryResponse: 'historyCluster',
+  CountsResponse: 'readStatistics.total',
+  StatisticsBucketResponse: 'readStatistics.buckets[]',
+  StatisticsResponse: 'readStatistics',
+  QueueResponse: 'listLimits.items[].queues[]',
+  PathLatencyResponse: 'readTargetStats.items[].paths[]',
+  TargetUsageResponse: 'readTargetStats.items[]',
+  TargetStatsResponse: 'readTargetStats',
+  LimitResponse: 'listLimits.items[]',
+  LimitListResponse: 'listLimits',
+  CalendarListResponse: 'listCalendars',
+  JobTypeResponse: 'listJobTypes.items[]',
+  JobTypeListResponse: 'listJobTypes',
+  WorkerProcessResponse: 'listWorkers.items[]',
+  WorkerListResponse: 'listWorkers',
+};
+
+const HEADER =
+  '// Generated from the API schemas by ops/tools/manual/response-types.ts. Do not edit: run `npm run manual`.';
+const LINE_WIDTH = 120;
+
+type NamedSchema = readonly [name: string, schema: JsonSchema];
+
+/** Returns the content of the generated TypeScript files, by path. */
+export function renderResponseTypes(root: string): readonly (readonly [path: string, text: string])[] {
+  const [client, dashboard] = [resolveSchemas(CLIENT_TYPES), resolveSchemas(DASHBOARD_TYPES)];
+  const dashboardText = renderDeclarations(dashboard, [...client, ...dashboard]);
+  const code = dashboardText.replace(/\/\*\*[\s\S]*?\*\//g, '');
+  const imported = Object.keys(CLIENT_TYPES).filter((name) => new RegExp(`\\b${name}\\b`).test(code));
+  const importLine = `import type { ${imported.sort().join(', ')} } from '../../client/responses.ts';`;
+  return Object.entries({
+    'src/client/responses.ts': renderDeclarations(client, client),
+    'src/ui/api/dashboard-responses.ts': `${importLine}\n\n${dashboardText}`,
+  }).map(([path, text]) => [
+    path,
+    execFileSync(join(root, 'node_modules', '.bin', 'biome'), ['format', `--stdin-file-path=${path}`], {
+      cwd: root,
+      input: `${HEADER}\n\n${text}`,
+      encoding: 'utf8',
+    }),
+  ]);
+}
+
+function resolveSchemas(sources: Readonly<Record<string, string>>): readonly NamedSchema[] {
+  return Object.entries(sources).map(([name, source]) => {
+    const [path = '', omitted] = source.split(' -');
+    const [routeId, ...steps] = path.replaceAll('[]', '.[]').split('.');
+    let schema = BASE_ROUTES.find(({ id }) => id === routeId)?.success.schema as JsonSchema | undefined;
+    for (const step of steps) schema = step === '[]' ? schema?.items : schema?.properties?.[step];
+    if (schema === undefined) throw new Error(`the type ${name} refers to ${source}, which is not a response schema`);
+    if (omitted === undefined) return [name, schema];
+    const { [omitted]: _, ...properties } = schema.properties ?? {};
+    return [name, { ...schema, properties }];
+  });
+}
+
+function renderDeclarations(declared: readonly NamedSchema[], named: readonly NamedSchema[]): string {
+  const declarations = declared.map(([name, schema]) => {
+    const others = named.filter(([other]) => other !== name);
+    if (schema.properties === undefined) return `export type ${name} = ${renderType(schema, others, 0)};`;
+    const base = others.find(([, other]) => other.properties !== undefined && includesFields(schema, other));
+    const fields = Object.entries(schema.properties).filter(([field]) => base?.[1].properties?.[field] === undefined);
+    const body = renderObject({ ...schema, properties: Object.fromEntries(fields) }, others, 0);
+    return `export interface ${name} ${base === undefined ? '' : `extends ${base[0]} `}${body}`;
+  });
+  return declarations.join('\n\n');
+}
+
+/** Whether `schema` has every field of `base`. Schemas are compared by their text, because TypeBox copies them. */
+const includesFields = (schema: JsonSchema, base: JsonSchema): boolean =>
+  Object.entries(base.properties ?? {}).every(
+    ([name, field]) =>
+      JSON.stringify(schema.properties?.[name]) === JSON.stringify(field) &&
+      schema.required?.includes(name) === base.required?.includes(name),
+  );
+
+/** Identifies an object or an enum, regardless of its description and of whether it is nullable. */
+const shapeOf = ({ properties, required, enum: values }: JsonSchema): string =>
+  JSON.stringify([properties, required, values]);
+
+function renderType(schema: JsonSchema, named: readonly NamedSchema[], depth: number): string {
+  const types = [schema.type ?? 'unknown'].flat();
+  const name = named.find(([, other]) => shapeOf(other) === shapeOf(schema))?.[0];
+  if (name !== undefined) return types.includes('null') ? `${name} | null` : name;
+  if (schema.const !== undefined) return JSON.stringify(schema.const);
+  // Error codes are an open list: a newer node may return codes that this client does not know.
+  if (schema.enum?.join() === ERROR_CODES.join()) return 'string';
+  if (schema.enum !== undefined) return schema.enum.map((value) => JSON.stringify(value)).join(' | ');
+  const alternatives = types.map((type) => {
+    if (type === 'array') return `readonly (${renderType(schema.items ?? {}, named, depth)})[]`;
+    if (type === 'object') return renderObject(schema, named, depth);
+    return type === 'integer' ? 'number' : type;
+  });
+  return alternatives.join(' | ');
+}
+
+function renderObject(schema: JsonSchema, named: readonly NamedSchema[], depth: number): string {
+  const { properties, required = [], additionalProperties: values } = schema;
+  if (properties === undefined)
+    return `Readonly<Record<string, ${renderType(typeof values === 'object' ? values : {}, named, depth)}>>`;
+  const fields = Object.entries(properties).flatMap(([name, field]) => [
+    ...(field.description === undefined ? [] : [renderComment(field.description, depth + 1)]),
+    `readonly ${name}${required.includes(name) ? '' : '?'}: ${renderType(field, named, depth + 1)};`,
+  ]);
+  return `{\n${fields.join('\n')}\n}`;
+}
+
+/** Renders a doc comment. Biome indents comments, but does not wrap them. */
+function renderComment(description: string, depth: number): string {
+  const text = toSentence(description).replaceAll('*/', '*\\/');
+  const width = LINE_WIDTH - 2 * depth;
+  if (`/** ${text} */`.length <= width) return `/** ${text} */`;
+  const lines = text.match(new RegExp(`\\S.{0,${width - 4}}(?=\\s|$)|\\S+`, 'g')) ?? [];
+  return ['/**', ...lines.map((line) => ` * ${line}`), ' */'].join('\n');
+}

@@ -1,0 +1,105 @@
+import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync } from 'node:fs';
+import type { Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { startNatsServer } from '../../ops/tools/nats-server.ts';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
+import { type RunningServer, startNode } from './measuring.ts';
+
+/**
+ * Creates a directory that is removed when the measurement ends, even if it fails or is killed. The servers below are
+ * scoped the same way.
+ */
+export function createTempDir(cleanup: AsyncDisposableStack, name: string): string {
+  const folder = mkdtempSync(join(tmpdir(), `xcron-bench-${name}-`));
+  registerCleanup(cleanup, folder, () => removeOwn(folder));
+  return folder;
+}
+
+let cleanupPipe: Socket | null = null;
+
+/** `resource` is a directory or a process id. If this process is killed, `after-a-kill.ts` releases it. */
+function registerCleanup(
+  cleanup: AsyncDisposableStack,
+  resource: string | number,
+  release: () => void | Promise<void>,
+): void {
+  cleanupPipe ??= startCleanupProcess();
+  cleanupPipe.write(`+${resource}\n`);
+  cleanup.defer(async () => {
+    await release();
+    cleanupPipe?.write(`-${resource}\n`);
+  });
+}
+
+function startCleanupProcess(): Socket {
+  // Detached, because Ctrl-C signals the whole process group and must not stop the cleanup process.
+  const child = spawn(process.execPath, [fileURLToPath(new URL('after-a-kill.ts', import.meta.url))], {
+    stdio: ['pipe', 'ignore', 'ignore'],
+    detached: true,
+  });
+  const input = child.stdin as Socket;
+  child.unref();
+  input.unref();
+  return input;
+}
+
+export function spawnServer(
+  cleanup: AsyncDisposableStack,
+  program: string,
+  flags: readonly string[],
+  options: SpawnOptions = {},
+): ChildProcess {
+  const child = spawn(program, flags, { stdio: 'ignore', ...options });
+  const ended = once(child, 'exit');
+  registerCleanup(cleanup, child.pid ?? 0, async () => {
+    // On SIGINT, PostgreSQL terminates its backends. On SIGTERM it would wait for its clients.
+    child.kill('SIGINT');
+    await ended;
+  });
+  return child;
+}
+
+export async function startNodeIn(
+  cleanup: AsyncDisposableStack,
+  folder: string,
+  flags: readonly string[] = [],
+  program?: string,
+): Promise<RunningServer> {
+  const node = await startNode(folder, flags, program);
+  registerCleanup(cleanup, node.pid, () => node.stop('SIGKILL'));
+  return node;
+}
+
+export async function startBenchNode(
+  cleanup: AsyncDisposableStack,
+  program?: string,
+): Promise<readonly RunningServer[]> {
+  return [await startNodeIn(cleanup, createTempDir(cleanup, 'node'), [], program)];
+}
+
+/** Starts three nodes and returns them with the leader first. */
+export async function startBenchCluster(
+  cleanup: AsyncDisposableStack,
+  program?: string,
+  moreFlags: readonly string[] = [],
+): Promise<readonly RunningServer[]> {
+  const folder = createTempDir(cleanup, 'cluster');
+  const nats = await startNatsServer();
+  registerCleanup(cleanup, nats.pid, () => nats.kill('SIGKILL'));
+  const names = ['n1', 'n2', 'n3'];
+  const flags = ['--cluster', 'bench', '--nats-url', nats.url, '--peers', names.join(','), ...moreFlags];
+  const nodes = await Promise.all(
+    names.map((name) => startNodeIn(cleanup, join(folder, name), ['--node-id', name, ...flags], program)),
+  );
+  let leader: RunningServer | undefined;
+  while (leader === undefined) {
+    const response = await fetch(`http://127.0.0.1:${nodes[0]?.port}/v1/cluster`);
+    const { leader_id } = (await response.json()) as { readonly leader_id: string | null };
+    leader = nodes[names.indexOf(leader_id ?? '')];
+  }
+  return [leader, ...nodes.filter((node) => node !== leader)];
+}

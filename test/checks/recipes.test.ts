@@ -1,0 +1,358 @@
+import assert from 'node:assert/strict';
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { createRequire } from 'node:module';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import { after, before, describe, type TestContext, test } from 'node:test';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
+import { findProgram } from '../../ops/tools/system-tools.ts';
+import { connect, type Execution, type Task, type Xcron } from '../../src/client/client.ts';
+import { movableClock, startNode } from '../../src/embedded/embedded.ts';
+import { captureChildOutput, type NodeProcess, startNodeProcess, until } from '../harness/node-process.ts';
+import { reservePort } from '../harness/ports.ts';
+import { ROOT } from '../support/project-files.ts';
+import { hasVenv } from './python.ts';
+import { BLOCK_FIRST_LINES, createDocsReader, type DocsReader, PROGRAM_NAMES } from './recipes/reader.ts';
+import { assertAcceptsOnlySigned, SECRET } from './signed-callbacks.ts';
+
+/**
+ * Runs the programs and commands of docs/recipes.md and the migration guides against a real node, copied verbatim from the
+ * pages.
+ */
+
+const DAY_MS = 86_400_000;
+const CRONTAB = ['CRON_TZ=UTC', '0 3 * * * cat > proof%hello', '0 4 * * * exit 3'];
+
+const post = (url: string, json: unknown, method = 'POST'): Promise<Response> =>
+  fetch(url, { method, headers: { 'content-type': 'application/json' }, body: JSON.stringify(json) });
+
+describe('the recipes in the docs', () => {
+  let data: string;
+  let tarball: string;
+  let node: NodeProcess;
+  let xcron: Xcron;
+  let reader: DocsReader;
+
+  before(async () => {
+    data = mkdtempSync(join(tmpdir(), 'xcron-recipes-data-'));
+    const made = spawnSync(process.execPath, ['ops/tools/package/main.ts'], { cwd: ROOT, encoding: 'utf8' });
+    assert.equal(made.status, 0, made.stderr);
+    tarball = join(ROOT, made.stdout.trim().split('\n').at(-1) ?? '');
+    node = await startNodeProcess(join(data, 'node'), { environment: { XCRON_SECRET_CRON: SECRET } });
+    xcron = connect({ url: node.url });
+    const stubs = { crontab: `printf '%s\\n' ${CRONTAB.map((line) => `'${line}'`).join(' ')}` };
+    // The text of these recipes mentions Fastify and BullMQ.
+    reader = await createDocsReader({ nodeUrl: node.url, tarball: `${tarball} fastify bullmq ioredis`, stubs });
+    await reader.run('npm install express');
+  });
+  after(async () => {
+    await node?.kill('SIGKILL');
+    reader?.remove();
+    removeOwn(data);
+  });
+
+  const taskOf = async (key: string): Promise<Task> => (await xcron.get({ key })) ?? assert.fail(`no task ${key}`);
+  const newestRun = async (key: string): Promise<Execution | undefined> =>
+    (await xcron.executions({ key }).next()).value ?? undefined;
+  const waitForRunState = (key: string, state: Execution['state'], output: () => string): Promise<void> =>
+    until(async () => (await newestRun(key))?.state === state, output);
+
+  test('the reminder recipe fires an hour before an appointment, and can be rescheduled or cancelled', async (t) => {
+    const { url, output } = await reader.start(t, 'reminders.mjs');
+    const put = async (id: number, atMs: number): Promise<unknown> => {
+      const response = await post(`${url}/appointments/${id}`, { at: new Date(atMs).toISOString() }, 'PUT');
+      assert.equal(response.status, 200, output());
+      return response.json();
+    };
+    const later = Date.now() + 2 * DAY_MS;
+    assert.deepEqual(await put(1, later), { reminder_at: new Date(later - 3_600_000).toISOString() });
+    await put(2, later);
+    await put(1, Date.now() + 600_000);
+    await until(() => output().includes('appointment 1 begins'), output);
+    await until(async () => (await taskOf('clinic:remind:1')).state === 'completed', output);
+    assert.equal((await fetch(`${url}/appointments/2`, { method: 'DELETE' })).status, 204);
+    assert.equal((await taskOf('clinic:remind:2')).state, 'cancelled');
+  });
+
+  test('the report recipe schedules its task idempotently and writes the report when run', async (t) => {
+    for (const _ of ['first', 'second']) {
+      const { output, stop } = reader.startWithoutPort(t, 'report.mjs');
+      await until(() => output().includes('scheduled'), output);
+      await stop();
+    }
+    const { version } = await taskOf('office:report');
+    assert.equal(version, 1);
+    const { output } = reader.startWithoutPort(t, 'report.mjs');
+    await reader.run('npx --no -- xcron task run key:office:report');
+    await until(() => readdirSync(reader.folder).some((name) => /^report-\d{4}-\d\d-\d\d\.txt$/.test(name)), output);
+    await waitForRunState('office:report', 'succeeded', output);
+  });
+
+  test('the outbox recipe runs a job once per committed transaction, even if the relay repeats a row', async (t) => {
+    const { url, output } = await reader.start(t, 'outbox.mjs');
+    t.after(() => xcron.cancel({ key: 'orders:relay' }));
+    assert.equal((await post(`${url}/orders/1`, {})).status, 201);
+    assert.equal((await post(`${url}/orders/1`, {})).status, 409);
+    const db = new DatabaseSync(join(reader.folder, 'orders.db'), { timeout: 5_000 });
+    t.after(() => db.close());
+    const row = ['repeated', 'confirm', '{"order":"2"}', new Date(Date.now() - 3_600_000).toISOString()];
+    for (const _ of ['first', 'after a crash of the relay']) {
+      db.prepare('INSERT INTO outbox VALUES (?, ?, ?, ?)').run(...row);
+      await until(() => db.prepare('SELECT 1 FROM outbox').get() === undefined, output);
+      await waitForRunState('orders:confirm:repeated', 'succeeded', output);
+    }
+    await until(() => output().includes('confirmed order 1'), output);
+    const jobs = await Array.fromAsync(xcron.list({ name: 'orders:confirm' }));
+    assert.deepEqual(
+      jobs.map(({ run_count, next_at }) => [run_count, next_at]),
+      Array(2).fill([1, null]),
+    );
+  });
+
+  test('the chaining recipe runs the second job with the output of the first', async (t) => {
+    const { output } = reader.startWithoutPort(t, 'chain.mjs');
+    await until(() => output().includes('published intro.mp4'), output);
+  });
+
+  test('the deduplication recipe processes a repeated callback once, even after a restart', async (t) => {
+    const run = { 'content-type': 'application/json', 'webhook-id': '7-1' };
+    const call = async (url: string): Promise<number> =>
+      (await fetch(`${url}/invoice`, { method: 'POST', headers: run, body: '{"customer":"Ada"}' })).status;
+    const first = await reader.start(t, 'once.mjs');
+    assert.deepEqual((await Promise.all([call(first.url), call(first.url)])).sort(), [204, 503]);
+    assert.equal(await call(first.url), 204);
+    assert.equal(first.output().match(/wrote the invoice/g)?.length, 1);
+    await first.stop();
+    const second = await reader.start(t, 'once.mjs');
+    assert.equal(await call(second.url), 204);
+    assert.doesNotMatch(second.output(), /wrote the invoice/);
+  });
+
+  test('the connected worker recipe writes each invoice once, even after a restart', async (t) => {
+    const invoice = { schedule: '@yearly', callback: { url: 'xcron://shop/invoice', body: { customer: 'Ada' } } };
+    await xcron.put('invoice', invoice);
+    for (const times of [1, 2]) {
+      const { output, stop } = reader.startWithoutPort(t, 'once-without-port.mjs');
+      await xcron.run({ key: 'invoice' });
+      await until(() => output().includes('wrote the invoice for Ada'), output);
+      await waitForRunState('invoice', 'succeeded', output);
+      assert.equal((await Array.fromAsync(xcron.executions({ key: 'invoice' }))).length, times);
+      await stop();
+    }
+  });
+
+  test('the payment recipe retries a declined payment a day later', async (t) => {
+    const { url, output } = await reader.start(t, 'payments.mjs');
+    await post(`${url}/orders/1`, { card: 'good' });
+    await post(`${url}/orders/2`, { card: 'refused' });
+    await waitForRunState('payment-1', 'succeeded', output);
+    await post(`${url}/orders/1`, { card: 'good' });
+    assert.equal((await Array.fromAsync(xcron.executions({ key: 'payment-1' }))).length, 1);
+    await waitForRunState('payment-2', 'waiting', output);
+    const waitMs = Date.parse((await newestRun('payment-2'))?.next_attempt_at ?? '') - Date.now();
+    assert.ok(waitMs > DAY_MS - 60_000 && waitMs <= DAY_MS + 60_000, `${waitMs}`);
+    assert.match(output(), /order 1 is paid/);
+    assert.match(output(), /order 2 is open/);
+    // This is the notification body that docs/alerts.md describes.
+    assert.equal((await post(`${url}/unpaid`, { task: { key: 'payment-2' } })).status, 204);
+  });
+
+  test('the payment recipe retries ten declined cards exactly once per day', async (t) => {
+    const clock = movableClock();
+    const fakeClockNode = await startNode({ clock });
+    t.after(fakeClockNode.stop);
+    const secondReader = await createDocsReader({ nodeUrl: fakeClockNode.url, tarball });
+    t.after(secondReader.remove);
+    await secondReader.run('npm install express');
+    const { url, output } = await secondReader.start(t, 'payments.mjs');
+    const orders = Array.from({ length: 10 }, (_, at) => at);
+    for (const order of orders) await post(`${url}/orders/${order}`, { card: 'refused' });
+    await clock.advance('168h');
+    for (const order of orders) {
+      const [run, ...others] = await Array.fromAsync(fakeClockNode.client.executions({ key: `payment-${order}` }));
+      const startedMs = run?.attempts.map(({ started_at }) => Date.parse(started_at ?? '')) ?? [];
+      const delaysMs = startedMs.slice(1).map((ms, at) => ms - (startedMs[at] ?? 0));
+      assert.deepEqual(delaysMs, Array(6).fill(DAY_MS), output());
+      assert.deepEqual([run?.state, others.length], ['failed', 0]);
+    }
+  });
+
+  test('applying a schedules file creates its tasks and cancels the ones removed from it', async () => {
+    reader.save('schedules.yaml');
+    assert.match(await reader.run('export XCRON_SERVER'), /2 created/);
+    const file = join(reader.folder, 'schedules.yaml');
+    writeFileSync(file, readFileSync(file, 'utf8').replace(/ {2}- key: shop-clean-up[\s\S]*$/, ''));
+    await reader.run('export XCRON_SERVER');
+    assert.equal((await taskOf('shop-clean-up')).state, 'cancelled');
+    assert.equal((await taskOf('shop-invoices')).state, 'scheduled');
+  });
+
+  for (const name of ['signed.mjs', 'signed-fastify.mjs']) {
+    test(`${name} accepts only signed callbacks`, async (t) => {
+      const { url, output } = await reader.start(t, name, { BILLING_SECRET: SECRET });
+      await assertAcceptsOnlySigned(t, `${url}/`, output);
+    });
+  }
+
+  test('signed.py accepts only signed callbacks', { skip: !hasVenv && 'python3-venv is not installed' }, async (t) => {
+    reader.save('signed.py');
+    const { url, output } = await reader.follow(t, 'python3 -m venv', { BILLING_SECRET: SECRET });
+    await assertAcceptsOnlySigned(t, `${url}/`, output);
+  });
+
+  test('the crontab recipe imports a crontab and runs its commands', async (t) => {
+    const { url, output } = await reader.start(t, 'run-commands.mjs', { CRON_SECRET: SECRET });
+    assert.match(await reader.run('crontab -l'), /2 created/);
+    const imported = (await Array.fromAsync(xcron.list())).filter(({ key }) => key?.startsWith('crontab-'));
+    const keyOf = (command: string): string =>
+      imported.find(({ name }) => name?.startsWith(command))?.key ?? assert.fail(`${command} was not imported`);
+    for (const { id } of imported) await xcron.run(id);
+    await waitForRunState(keyOf('cat'), 'succeeded', output);
+    assert.equal(readFileSync(join(reader.folder, 'proof'), 'utf8'), 'hello\n');
+    await waitForRunState(keyOf('exit'), 'failed', output);
+    assert.equal((await newestRun(keyOf('exit')))?.attempts.length, 1);
+    assert.equal((await post(`${url}/run`, { command: 'touch unsigned' })).status, 401);
+    assert.ok(!existsSync(join(reader.folder, 'unsigned')));
+  });
+
+  test('the node-cron recipe replaces a node-cron job with a callback', async (t) => {
+    const { output } = reader.startWithoutPort(t, 'jobs.mjs');
+    await until(async () => (await xcron.get({ key: 'cron:clean-up' })) !== null, output);
+    await xcron.run({ key: 'cron:clean-up' });
+    await until(() => output().includes('cleaned up'), output);
+    const { schedule, timezone, overlap } = await taskOf('cron:clean-up');
+    assert.deepEqual([schedule, timezone, overlap], ['0 3 * * *', 'Europe/Berlin', 'skip']);
+  });
+
+  const hasRedis = findProgram('redis-server') !== null;
+  const needsRedis = { skip: !hasRedis && 'redis-server is not installed' };
+  async function startRedis(t: TestContext): Promise<number> {
+    const port = await reservePort();
+    const flags = ['--port', String(port), '--bind', '127.0.0.1', '--dir', data, '--save', ''];
+    const redis = spawn('redis-server', flags, { stdio: ['ignore', 'pipe', 'inherit'] });
+    t.after(async () => {
+      redis.kill('SIGKILL');
+      await once(redis, 'exit');
+    });
+    return port;
+  }
+
+  for (const name of ['clinic-bullmq.mts', 'clinic-xcron.mts']) {
+    test(`${name} books, moves and cancels reminders`, needsRedis, async (t) => {
+      reader.save(name, { 6379: await startRedis(t) });
+      const script = `const { book, cancel } = await import('./${name}');
+        const tomorrow = new Date(Date.now() + ${DAY_MS});
+        await book('moved', 'Ada', tomorrow);
+        await book('cancelled', 'Grace', tomorrow);
+        console.log('cancelled:', Boolean(await cancel('cancelled')));
+        await book('moved', 'Ada', new Date(Date.now() - 3_600_000));`;
+      const app = captureChildOutput(
+        spawn(process.execPath, ['--input-type=module', '-e', script], { cwd: reader.folder }),
+      );
+      try {
+        await until(() => /cancelled: true.*reminding Ada/s.test(app.output()), app.output);
+      } finally {
+        app.process.kill('SIGKILL');
+        await app.ended;
+      }
+    });
+  }
+
+  test('the BullMQ recipe converts delayed and repeating jobs to tasks', needsRedis, async (t) => {
+    const port = await startRedis(t);
+    const { Queue } = createRequire(join(reader.folder, 'package.json'))('bullmq');
+    const queue = new Queue('mail', { connection: { host: '127.0.0.1', port } });
+    const job = await queue.add('welcome', { to: 'zoe' }, { delay: DAY_MS });
+    await queue.upsertJobScheduler(
+      'digest',
+      { pattern: '0 8 * * 1', tz: 'Europe/Paris' },
+      { name: 'digest', data: [1] },
+    );
+    await queue.upsertJobScheduler('local', { pattern: '0 9 * * *' }, { name: 'local' });
+    await queue.upsertJobScheduler('poll', { every: 90_000, startDate: Date.now() + DAY_MS }, { name: 'poll' });
+    await queue.close();
+    for (const _ of ['first', 'second']) await reader.runProgram('from-bullmq.mjs', { 6379: port });
+    const { schedule, callback } = await taskOf(`mail:welcome:${job.id}`);
+    assert.equal(Date.parse(schedule), job.timestamp + DAY_MS);
+    assert.match(callback.url, /\/mail\/welcome$/);
+    assert.deepEqual(callback.body, { job: 'welcome', data: { to: 'zoe' } });
+    const digest = await taskOf('mail-digest');
+    assert.deepEqual(
+      [digest.schedule, digest.timezone, digest.callback.body],
+      ['0 8 * * 1', 'Europe/Paris', { job: 'digest', data: [1] }],
+    );
+    const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
+    assert.equal((await taskOf('mail-local')).timezone, timeZone);
+    assert.equal((await taskOf('mail-poll')).schedule, '@every 90000ms');
+    assert.equal((await Array.fromAsync(xcron.list())).filter(({ key }) => key?.startsWith('mail')).length, 4);
+  });
+
+  test('the Dkron recipe converts Dkron jobs to tasks', async (t) => {
+    const dkron = createServer((request, response) => {
+      assert.equal(request.url, '/v1/jobs');
+      response.setHeader('content-type', 'application/json').end(JSON.stringify(DKRON_JOBS));
+    }).listen(0, '127.0.0.1');
+    t.after(() => dkron.close());
+    await once(dkron, 'listening');
+    reader.save('from-dkron.mjs', { 8080: (dkron.address() as AddressInfo).port });
+    assert.match(await reader.run('node from-dkron.mjs'), /3 created/);
+    const call = await taskOf('dkron-call');
+    assert.deepEqual(
+      [call.schedule, call.timezone, call.overlap, call.retry.attempts],
+      ['0 30 4 * * *', 'Asia/Tokyo', 'skip', 3],
+    );
+    assert.deepEqual(
+      [call.timeout, call.callback.headers, call.callback.body],
+      ['20s', { 'X-Team': 'a: b' }, { a: 1 }],
+    );
+    const shell = await taskOf('dkron-shell');
+    assert.deepEqual([shell.signature, shell.callback.body], ['cron', { command: 'date' }]);
+    assert.equal((await taskOf('dkron-once')).schedule, '2099-01-01T00:00:00Z');
+  });
+
+  test('this file runs every program and command block of the recipe pages', () => {
+    const here = readFileSync(import.meta.filename, 'utf8');
+    assert.ok(PROGRAM_NAMES.length > 10 && BLOCK_FIRST_LINES.length > 5);
+    for (const name of PROGRAM_NAMES) assert.ok(here.includes(`'${name}'`), name);
+    const run = [...here.matchAll(/reader\.(?:run|follow)\((?:t, )?'([^']+)'/g)].map(([, prefix = '']) => prefix);
+    for (const line of BLOCK_FIRST_LINES)
+      assert.ok(
+        run.some((prefix) => line.startsWith(prefix)),
+        line,
+      );
+  });
+});
+
+/** Jobs in the format that Dkron's API documentation describes. */
+const DKRON_JOB = { timezone: '', disabled: false, parent_job: '', retries: 0, concurrency: 'allow' };
+const DKRON_JOBS = [
+  {
+    ...DKRON_JOB,
+    ...{ name: 'dkron-call', schedule: '0 30 4 * * *', timezone: 'Asia/Tokyo', retries: 2, concurrency: 'forbid' },
+    executor: 'http',
+    executor_config: {
+      ...{ method: 'POST', url: 'http://127.0.0.1:9/', timeout: '20', expectCode: '200' },
+      headers: '["X-Team: a: b"]',
+      body: '{"a":1}',
+    },
+  },
+  {
+    ...DKRON_JOB,
+    name: 'dkron-shell',
+    schedule: '@every 1h30m',
+    executor: 'shell',
+    executor_config: { command: 'date' },
+  },
+  {
+    ...DKRON_JOB,
+    ...{ name: 'dkron-once', schedule: '@at 2099-01-01T00:00:00Z', executor: 'http' },
+    executor_config: { method: 'GET', url: 'http://127.0.0.1:9/' },
+  },
+  { ...DKRON_JOB, name: 'dkron-by-hand', schedule: '@manually', executor: 'shell', executor_config: { command: 'a' } },
+  { ...DKRON_JOB, name: 'dkron-off', schedule: '@daily', disabled: true, executor: 'shell', executor_config: {} },
+];

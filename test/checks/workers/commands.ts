@@ -1,0 +1,41 @@
+import { execFileSync } from 'node:child_process';
+import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { ROOT } from '../../support/project-files.ts';
+import type { Command } from './testbed.ts';
+
+const PROGRAMS = join(import.meta.dirname, 'programs');
+/** The last release whose workers use only the upgrade protocol. */
+const UPGRADE_RELEASE = '428038b2';
+
+export const TYPESCRIPT_WORKER: Command = [process.execPath, join(PROGRAMS, 'worker.ts')];
+export const TYPESCRIPT_APP: Command = [process.execPath, join(PROGRAMS, 'app.ts')];
+
+type Program = 'worker' | 'app';
+
+export function findPythonWorker(style: 'sync' | 'async', program: Program = 'worker'): Command {
+  // A version manager's shim takes longer to start than the interpreter.
+  const python = execFileSync('python3', ['-c', 'import sys; print(sys.executable)'], { encoding: 'utf8' }).trim();
+  return [python, '-B', join(PROGRAMS, `${program}.py`), join(ROOT, 'clients', 'python'), style];
+}
+
+export function buildGoWorker(directory: string, program: Program = 'worker'): Command {
+  const cwd = join(directory, `go-${program}`);
+  mkdirSync(cwd);
+  copyFileSync(join(PROGRAMS, `${program}.go`), join(cwd, 'worker.go'));
+  const client = JSON.stringify(join(ROOT, 'clients', 'go'));
+  writeFileSync(join(cwd, 'go.mod'), `module worker\ngo 1.19\nrequire xcron v0.0.0\nreplace xcron => ${client}\n`);
+  execFileSync('go', ['build', '-buildvcs=false', '-o', 'worker', '.'], { cwd, stdio: 'pipe' });
+  return [join(cwd, 'worker')];
+}
+
+/** Checks out only the released client, which needs no packages. */
+export function checkOutReleasedWorker(directory: string): Command {
+  const archive = join(directory, 'released.tar');
+  const paths = ['package.json', 'src/client', 'src/parsed-json.ts'];
+  execFileSync('git', ['archive', '--prefix=released/', '--output', archive, UPGRADE_RELEASE, ...paths], { cwd: ROOT });
+  execFileSync('tar', ['-xf', archive], { cwd: directory });
+  const receive = join(directory, 'released', 'src', 'client', 'receive.ts');
+  return [process.execPath, join(PROGRAMS, 'released-worker.ts'), receive];
+}

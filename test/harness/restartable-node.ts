@@ -1,0 +1,147 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createWriteStream, mkdirSync } from 'node:fs';
+import { createInterface } from 'node:readline';
+import { fileURLToPath } from 'node:url';
+import { commandLine } from '../../src/cli/launch/build.mjs';
+import { nodeFlags } from '../../src/cli/launch/runtime.mjs';
+import { ROOT } from '../support/project-files.ts';
+import { killOnExit, untrackChild } from './child-cleanup.ts';
+
+/** Preloaded into the node, so that it exits when this process is gone, even if this process was killed. */
+const FOLLOW = fileURLToPath(new URL('../../src/cli/launch/follow-launcher.cjs', import.meta.url));
+const COMPILED = fileURLToPath(new URL('../../node_modules/.cache/compiled', import.meta.url));
+
+/** One node of the cluster. Each start spawns a new process. */
+export interface NodeProcess {
+  readonly nodeId: string;
+  readonly url: string;
+  readonly dataDirectory: string;
+  readonly isRunning: boolean;
+  readonly pid: number;
+  /** Whether the node's disk was just corrupted, so that it may refuse to start. */
+  isCorrupted: boolean;
+  /** Whether the node kept running after its log was corrupted. */
+  hasCorruptLog: boolean;
+  /** The CLI path that the next start runs. Defaults to this checkout. */
+  program: string;
+  start(flags?: readonly string[]): void;
+  /**
+   * Sends the signal, and resolves to the exit status when the process has exited. Resolves at once if it is not
+   * running.
+   */
+  stop(signal: 'SIGKILL' | 'SIGTERM'): Promise<ProcessExit>;
+  /** Returns and clears the exit status of the last process if it exited unexpectedly; otherwise returns null. */
+  takeUnexpectedExit(): ProcessExit | null;
+  freeze(): void;
+  thaw(): void;
+}
+
+export interface ProcessExit {
+  readonly status: number | string;
+  /** The last lines of the process's log. */
+  readonly logTail: string;
+}
+
+export interface NodeProcessOptions {
+  readonly nodeId: string;
+  readonly port: number;
+  readonly dataDirectory: string;
+  readonly logFile: string;
+  readonly flags: readonly string[];
+  readonly environment: Readonly<Record<string, string>>;
+  /** Called with each line of the node's log. */
+  readonly onLogLine: (nodeId: string, line: string) => void;
+}
+
+const LOG_TAIL_LINES = 20;
+
+export function createNodeProcess(options: NodeProcessOptions): NodeProcess {
+  const { nodeId, port, dataDirectory, flags } = options;
+  mkdirSync(dataDirectory, { recursive: true });
+  const log = createWriteStream(options.logFile, { flags: 'a' });
+  let child: ChildProcess | null = null;
+  let exited: Promise<ProcessExit> = Promise.resolve({ status: 0, logTail: '' });
+  let isStopRequested = false;
+  let unexpectedExit: ProcessExit | null = null;
+  let isFrozen = false;
+
+  const isRunning = (): boolean => child !== null && child.exitCode === null && child.signalCode === null;
+  const signal = (name: NodeJS.Signals): void => {
+    if (isRunning()) child?.kill(name);
+  };
+
+  const node: NodeProcess = {
+    nodeId,
+    isCorrupted: false,
+    hasCorruptLog: false,
+    program: commandLine(ROOT),
+    url: `http://127.0.0.1:${port}`,
+    dataDirectory,
+    get isRunning() {
+      return isRunning();
+    },
+    get pid() {
+      return child?.pid ?? 0;
+    },
+    start(more = []) {
+      if (isRunning()) throw new Error(`${nodeId} runs already`);
+      isStopRequested = false;
+      isFrozen = false;
+      const own = ['--node-id', nodeId, '--http-port', String(port), '--data-dir', dataDirectory];
+      const started = spawn(
+        process.execPath,
+        [...nodeFlags(['serve']), '--require', FOLLOW, node.program, 'serve', ...own, ...flags, ...more],
+        {
+          stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+          env: {
+            PATH: process.env.PATH ?? '',
+            NODE_COMPILE_CACHE: COMPILED,
+            XCRON_FOLLOW_LAUNCHER: '1',
+            ...options.environment,
+          },
+        },
+      );
+      child = started;
+      const pid = started.pid ?? 0;
+      killOnExit(pid);
+      const logTail: string[] = [];
+      log.write(`started as process ${pid} at ${new Date().toISOString()}\n`);
+      started.stdout?.resume();
+      createInterface({ input: started.stderr as NodeJS.ReadableStream }).on('line', (line) => {
+        log.write(`${line}\n`);
+        logTail.push(line);
+        if (logTail.length > LOG_TAIL_LINES) logTail.shift();
+        options.onLogLine(nodeId, line);
+      });
+      exited = once(started, 'close').then(([code, name]) => {
+        untrackChild(pid);
+        const end: ProcessExit = { status: (code ?? name) as number | string, logTail: logTail.join('\n') };
+        log.write(`ended: ${end.status} at ${new Date().toISOString()}\n`);
+        if (!isStopRequested) unexpectedExit = end;
+        return end;
+      });
+    },
+    stop(name) {
+      isStopRequested = true;
+      // A frozen process does not react to SIGTERM.
+      if (isFrozen) signal('SIGCONT');
+      signal(name);
+      return exited;
+    },
+    takeUnexpectedExit() {
+      const end = unexpectedExit;
+      unexpectedExit = null;
+      return end;
+    },
+    freeze() {
+      isFrozen = true;
+      signal('SIGSTOP');
+    },
+    thaw() {
+      isFrozen = false;
+      signal('SIGCONT');
+    },
+  };
+  return node;
+}

@@ -1,0 +1,197 @@
+/**
+ * `npm test` and `npm run test:full`: run the tests of xcron itself with Node's own test runner.
+ *
+ *   npm test -- 'test/raft/**' --test-name-pattern=vote
+ */
+import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
+import { ensureSystemTools, localMachine } from '../../ops/tools/system-tools.ts';
+import { ensureBuilt } from '../../src/cli/launch/build.mjs';
+import { runNode } from '../../src/cli/launch/child.mjs';
+import { ROOT } from '../support/project-files.ts';
+import { readDurations, writeDurations } from './durations.ts';
+import { chooseSeed, formatSeed, RERUN_OPTIONS, readRunRecord, writeRunRecord } from './rerun.ts';
+import { countProcesses, planShards } from './shards.ts';
+import { FULL_TIER_SUFFIX, findNeededTools, isCheck, isInFullTier } from './tiers.ts';
+
+const FLAG = { type: 'boolean' } as const;
+const OPTIONS = { ...RERUN_OPTIONS, full: FLAG, 'full-only': FLAG, thorough: FLAG, record: FLAG } as const;
+const USAGE =
+  'usage: npm test -- [PATTERN … | --failed] [--full | --full-only | --thorough] [--fresh-seeds | --seed N] [--record] [--test-FLAG=VALUE …]';
+/** The flags of Node's test runner, which are passed on. */
+const RUNNER_FLAG = /^--(?:experimental-)?test-/;
+/** Without its value, such a flag would consume the first test file. */
+const VALUED_RUNNER_FLAG = /^--test-(?:(?:name|skip)-pattern|timeout|concurrency|reporter|shard)$/;
+const QUIET_REPORTER_FLAG = `--test-reporter=${import.meta.resolve('./quiet-reporter.ts')}`;
+const PROCESSES = countProcesses(availableParallelism());
+const PROGRESS_INTERVAL_MS = 15_000;
+/** The timeout of all files of one process together. */
+const PROCESS_MS_MAX = 3_600_000;
+/** The simulators allocate much short-lived data. Collecting it less often saves about a sixth of their CPU time. */
+const YOUNG_GENERATION_FLAG = '--min-semi-space-size=64';
+/** A file declares randomized tests itself, or through a contract suite. */
+const RANDOMIZED_IMPORT = /\/randomized\.ts'|\/contract\//;
+const EXIT_USAGE = 2;
+const EXIT_FAILED = 1;
+
+/** `full` is both tiers, `full-only` is what `quick` leaves out, and `thorough` is the randomized tests of both. */
+type Suite = 'quick' | 'full' | 'full-only' | 'thorough';
+
+interface TestRun {
+  readonly suite: Suite;
+  readonly seed: number;
+  readonly runnerFlags: readonly string[];
+}
+
+process.exitCode = await main(process.argv.slice(2));
+
+async function main(args: readonly string[]): Promise<number> {
+  const parsed = parseFlags(args.filter((argument) => !RUNNER_FLAG.test(argument)));
+  if (typeof parsed === 'string') return reject(`${parsed}\n${USAGE}`);
+  const { values: flags, positionals: patterns } = parsed;
+  const suite: Suite = (['thorough', 'full-only', 'full'] as const).find((name) => flags[name]) ?? 'quick';
+  const { failed: isRerun = false, record: isRecording = false } = flags;
+  const runnerFlags = args.filter((argument) => RUNNER_FLAG.test(argument));
+  const isFiltered = patterns.length + runnerFlags.length > 0;
+  const valueless = runnerFlags.find((flag) => VALUED_RUNNER_FLAG.test(flag));
+  if (valueless !== undefined) return reject(`write ${valueless}=VALUE`);
+  if (isRerun && isFiltered) return reject('--failed selects the tests itself: omit the patterns and runner flags');
+  if (isRecording && (isRerun || isFiltered)) return reject('--record needs all tests: omit the other selections');
+
+  const last = readRunRecord(pathsOf(suite).record);
+  const seed = chooseSeed(flags, last);
+  if (!seed.ok) return reject(seed.error);
+  if (isRerun && last === null) return reject('--failed needs an earlier run of all tests in this clone');
+  // A file that passed with other seeds may still fail with these.
+  const unpassed = isRerun && last?.seed === seed.value ? last.unpassed : null;
+  if (unpassed?.length === 0) {
+    localMachine.print('no test file failed in the last run');
+    return 0;
+  }
+  const { selected, leftOutCount } = selectFiles(patterns, suite);
+  const files = selected.filter((file) => unpassed?.includes(file) ?? true);
+  // The test runner would report success for zero tests.
+  if (files.length === 0 && leftOutCount > 0) return reject(formatLeftOut(leftOutCount));
+  if (files.length === 0)
+    return reject(
+      `no *.test.ts ${suite === 'thorough' ? 'with randomized tests ' : ''}under ${patterns.join(' ') || 'test/'}`,
+    );
+
+  // `npm test` installs nothing outside the clone, even as root.
+  const machine = suite === 'quick' ? { ...localMachine, isRoot: false } : localMachine;
+  if (!(await ensureSystemTools(findNeededTools(files.filter((file) => isInFullTier(file) || isCheck(file))), machine)))
+    return EXIT_USAGE;
+  if (!(await ensureBuilt(ROOT, localMachine.print))) return EXIT_FAILED;
+  if (seed.value !== 0) localMachine.print(formatSeed(seed.value));
+  const run = { suite, seed: seed.value, runnerFlags };
+  // Files that are selected explicitly run separately, without sharding.
+  const code = await (patterns.length > 0 ? runTests(run, PROCESSES, files) : runInShards(run, files, isRecording));
+  if (code !== 0 && seed.value !== 0) localMachine.print(formatSeed(seed.value));
+  if (leftOutCount > 0) console.log(formatLeftOut(leftOutCount));
+  return code;
+}
+
+function parseFlags(args: string[]) {
+  try {
+    return parseArgs({ args, options: OPTIONS, allowPositionals: true });
+  } catch (error) {
+    return error instanceof Error ? error.message : String(error);
+  }
+}
+
+function reject(message: string): number {
+  localMachine.print(message);
+  return EXIT_USAGE;
+}
+
+function isInSuite(path: string, suite: Suite): boolean {
+  if (suite === 'thorough') return RANDOMIZED_IMPORT.test(readFileSync(path, 'utf8'));
+  return suite === 'full' || isInFullTier(path) === (suite === 'full-only');
+}
+
+function selectFiles(patterns: readonly string[], suite: Suite) {
+  const matches = globSync(patterns.length > 0 ? patterns : 'test/**/*.test.ts')
+    .filter((path) => path.endsWith('.test.ts') && (patterns.length > 0 || !isCheck(path)))
+    .sort();
+  // `npm test` also runs a file of the full tier that is selected by its name.
+  const named = suite === 'quick' ? globSync(patterns.filter(isInFullTier)) : [];
+  const selected = matches.filter((path) => isInSuite(path, suite) || named.includes(path));
+  return { selected, leftOutCount: suite === 'quick' ? matches.length - selected.length : 0 };
+}
+
+function formatLeftOut(count: number): string {
+  return `left out ${count} *${FULL_TIER_SUFFIX} ${count === 1 ? 'file' : 'files'} (slow, or needing Linux, NATS, Chromium or Python): see "npm run test:full"`;
+}
+
+/** Each suite has its own files, because `npm run verify` runs several. */
+function pathsOf(suite: Suite) {
+  const name = `${suite}-tests`;
+  return {
+    shards: join('dist', name),
+    record: join('dist', `${name}.json`),
+    durations: join('test', 'runner', suite === 'thorough' ? 'thorough-durations.tsv' : 'durations.tsv'),
+  };
+}
+
+async function runInShards(run: TestRun, files: readonly string[], isRecording: boolean): Promise<number> {
+  const paths = pathsOf(run.suite);
+  removeOwn(paths.shards);
+  mkdirSync(paths.shards, { recursive: true });
+  const [measured, passedList] = [join(paths.shards, 'durations.tsv'), join(paths.shards, 'passed.txt')];
+  const durations = readDurations(paths.durations);
+  const shardFiles = planShards(files, durations, PROCESSES).map((shard, at) => {
+    const path = join(paths.shards, `shard-${at + 1}.test.mjs`);
+    const [module, ...args] = [import.meta.resolve('./shard-process.ts'), shard, measured].map((one) =>
+      JSON.stringify(one),
+    );
+    writeFileSync(path, `import { runShard } from ${module};\nrunShard(${args.join(', ')});\n`);
+    return path;
+  });
+  // Node's runner holds back the results of a process until the processes before it have ended.
+  setInterval(
+    () => console.log(`${readDurations(measured).size} of ${files.length} files have run`),
+    PROGRESS_INTERVAL_MS,
+  ).unref();
+  // A run that omits tests proves nothing about their files.
+  if (run.runnerFlags.length > 0) return runTests(run, shardFiles.length, shardFiles);
+
+  // If this process is killed, no file counts as passed.
+  writeRunRecord(paths.record, { seed: run.seed, unpassed: files });
+  const runnerFlags = [
+    QUIET_REPORTER_FLAG,
+    '--test-reporter-destination=stdout',
+    `--test-reporter=${import.meta.resolve('./passed-files-reporter.ts')}`,
+    `--test-reporter-destination=${passedList}`,
+  ];
+  const code = await runTests({ ...run, runnerFlags }, shardFiles.length, shardFiles);
+  const passed = existsSync(passedList) ? readFileSync(passedList, 'utf8').split('\n') : [];
+  const failed = files.filter((file) => !passed.includes(file));
+  // A process can also fail outside its files, for example with an unhandled rejection. Any of them may be the cause.
+  writeRunRecord(paths.record, { seed: run.seed, unpassed: code === 0 ? [] : failed.length > 0 ? failed : files });
+  if (isRecording && code === 0) {
+    const existing = [...durations].filter(([file]) => existsSync(file));
+    writeDurations(paths.durations, new Map([...existing, ...readDurations(measured)]));
+  }
+  return code;
+}
+
+function runTests(run: TestRun, concurrency: number, files: readonly string[]): Promise<number> {
+  const args = [
+    YOUNG_GENERATION_FLAG,
+    '--test',
+    ...(run.runnerFlags.some((flag) => flag.startsWith('--test-reporter=')) ? [] : [QUIET_REPORTER_FLAG]),
+    `--test-concurrency=${concurrency}`,
+    `--test-timeout=${PROCESS_MS_MAX}`,
+    ...(run.suite === 'thorough' ? ['--test-only'] : []),
+    ...run.runnerFlags,
+    ...files,
+  ];
+  const env = { TEST_SEED: String(run.seed), TEST_THOROUGH: run.suite === 'thorough' ? '1' : '0' };
+  // Linux shares the CPU between sessions before it looks at priorities (sched(7), "The autogroup feature"), so the
+  // runner stays in this session.
+  return runNode(process.execPath, args, { env, detached: false });
+}

@@ -1,0 +1,134 @@
+/** The checks of `npm run verify`. CONTRIBUTING.md says what each one verifies. */
+import { globSync } from 'node:fs';
+import { join } from 'node:path';
+import { GO, NGINX, OPENSSL, type SystemTool } from '../../ops/tools/system-tools.ts';
+import { FAKETIME } from '../harness/clock-shift.ts';
+import { TOOL_FOLDERS } from '../runner/tiers.ts';
+
+/**
+ * - `static`: reads the code. These checks run first, and nothing else runs if one fails.
+ * - `alone`: starts as many nodes as the machine can run, so it precedes the checks that wait.
+ * - `waits`: runs real nodes, and spends much of its time waiting for them.
+ * - `computes`: uses no real time, so it runs at a low priority beside the other two lanes.
+ */
+export type Lane = 'static' | 'alone' | 'waits' | 'computes';
+
+export interface Check {
+  readonly name: string;
+  readonly lane: Lane;
+  /** The program and its arguments. */
+  readonly command: readonly [string, ...string[]];
+  /** A directory that the check rewrites. Checks with the same one never run at the same time. */
+  readonly lock?: string;
+  /** Programs beyond those of the full tier. They are installed in advance, because apt allows only one installation. */
+  readonly needs?: readonly SystemTool[];
+}
+
+export interface CheckOptions {
+  /** The number that is added to every fixed seed. */
+  readonly seed: number;
+  /** The checks that failed in the last run, if this is a rerun. Those with many files repeat only the failed ones. */
+  readonly failedBefore: readonly string[];
+}
+
+const node = process.execPath;
+const bin = (name: string): string => join('node_modules', '.bin', name);
+/** The spec reporter shows which parts were skipped for lack of a program, and why. */
+const tests = (...files: readonly string[]): Check['command'] => [
+  node,
+  ...['--test', '--test-reporter=spec', '--test-concurrency=1', ...files],
+];
+const lintTests = (...names: readonly string[]) => tests(...names.map((name) => `test/lint/${name}.test.ts`));
+const checkTests = (...names: readonly string[]) => tests(...names.map((name) => `test/checks/${name}.test.ts`));
+
+const PACKAGE_DIRECTORY = 'dist/package';
+const CONDA_CACHE = 'node_modules/.cache/conda-tools';
+/** This seed covers many kinds of fault in half a minute. */
+const FAULTS_SEED = 35;
+const QUIET_FAULTS = ['lost-wal', 'damaged-task', 'wrong-clock'];
+
+/** Within a lane, checks start in this order. The longest come first, so that the lanes end together. */
+export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check[] {
+  const testRunner = (name: string, ...flags: readonly string[]): Check['command'] => [
+    node,
+    ...['test/runner/main.ts', '--seed', String(seed), ...flags],
+    ...(failedBefore.includes(name) ? ['--failed'] : []),
+  ];
+  const faults = (...flags: readonly string[]): Check['command'] => [node, 'test/faults/main.ts', ...flags];
+  const sim = (...flags: readonly string[]): Check['command'] => [node, 'test/sim/main.ts', ...flags];
+  return [
+    { name: 'format-and-lint', lane: 'static', command: [bin('biome'), 'ci', '--error-on-warnings', '.'] },
+    { name: 'unused-exports', lane: 'static', command: [bin('knip'), '--no-progress', '--no-config-hints'] },
+    { name: 'types', lane: 'static', command: [bin('tsc'), '-p', '.'] },
+    { name: 'types-of-pages', lane: 'static', command: [bin('tsc'), '-p', 'src/ui'] },
+    { name: 'layering', lane: 'static', command: lintTests('layering') },
+    { name: 'repository-rules', lane: 'static', command: lintTests('rules', 'documentation') },
+
+    { name: 'tests', lane: 'alone', command: testRunner('tests') },
+    { name: 'full-tests', lane: 'alone', command: testRunner('full-tests', '--full-only') },
+
+    { name: 'released', lane: 'waits', command: checkTests('released') },
+    { name: 'workers', lane: 'waits', command: checkTests('workers'), needs: [GO, NGINX, OPENSSL] },
+    { name: 'pages', lane: 'waits', command: checkTests('pages', 'cluster-page', 'overview-page', 'job-run-pages') },
+    {
+      name: 'debugger',
+      lane: 'waits',
+      command: checkTests(
+        'debugger',
+        'debugger-alone',
+        'inspector',
+        'node-history',
+        'run-history',
+        'sandbox',
+        'statecharts',
+      ),
+    },
+    { name: 'recipes', lane: 'waits', command: checkTests('recipes'), lock: PACKAGE_DIRECTORY },
+    { name: 'manual', lane: 'waits', command: checkTests('manual') },
+    { name: 'runbook', lane: 'waits', command: checkTests('runbook'), lock: PACKAGE_DIRECTORY },
+    {
+      name: 'package',
+      lane: 'waits',
+      command: checkTests('package', 'client-package', 'programs'),
+      lock: PACKAGE_DIRECTORY,
+    },
+    { name: 'kills', lane: 'waits', command: checkTests('kills') },
+    {
+      name: 'quiet-faults',
+      lane: 'waits',
+      command: faults(...QUIET_FAULTS.flatMap((name) => ['--scenario', name]), '--rounds', '1'),
+      needs: [FAKETIME],
+    },
+    {
+      name: 'faults',
+      lane: 'waits',
+      command: faults('--minutes', '0.35', '--seed', String(seed + FAULTS_SEED)),
+      needs: [FAKETIME],
+    },
+    {
+      name: 'planned',
+      lane: 'waits',
+      command: faults('--scenario', 'planned', '--rounds', '3'),
+      needs: [FAKETIME, GO],
+    },
+    { name: 'deploy', lane: 'waits', command: faults('--scenario', 'deploy', '--rounds', '1'), needs: [FAKETIME] },
+    { name: 'nats-servers', lane: 'waits', command: checkTests('nats-servers') },
+    { name: 'receivers', lane: 'waits', command: checkTests('receivers'), needs: [GO] },
+    { name: 'python-sdk', lane: 'waits', command: checkTests('python-sdk') },
+    { name: 'go-sdk', lane: 'waits', command: checkTests('go-sdk'), needs: [GO] },
+    { name: 'containers', lane: 'waits', command: checkTests('containers') },
+    { name: 'helm', lane: 'waits', command: checkTests('helm'), lock: CONDA_CACHE },
+    { name: 'image', lane: 'waits', command: checkTests('image') },
+    { name: 'backups', lane: 'waits', command: checkTests('backups'), lock: CONDA_CACHE },
+    { name: 'launcher', lane: 'waits', command: lintTests('launcher', 'bundle', 'system-tools') },
+    { name: 'tools', lane: 'waits', command: tests(...globSync(`test/{${TOOL_FOLDERS}}/*.test.ts`).sort()) },
+    { name: 'counts', lane: 'waits', command: checkTests('counts') },
+    { name: 'kubernetes', lane: 'waits', command: checkTests('kubernetes') },
+    { name: 'monitoring', lane: 'waits', command: checkTests('monitoring') },
+
+    { name: 'properties', lane: 'computes', command: testRunner('properties', '--thorough') },
+    { name: 'simulated-nodes', lane: 'computes', command: sim('--nodes', '--seeds', '10') },
+    { name: 'simulator', lane: 'computes', command: sim('--seeds', '50') },
+    { name: 'simulated-year', lane: 'computes', command: checkTests('year') },
+  ];
+}

@@ -1,0 +1,105 @@
+/**
+ * `npm run verify`: runs the checks that must pass before a change is pushed, several at a time, and prints one line
+ * per check. The output of a failed check follows its line.
+ */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { performance } from 'node:perf_hooks';
+import { fileURLToPath } from 'node:url';
+import { ensureSystemTools, localMachine, SYSTEM_TOOLS } from '../../ops/tools/system-tools.ts';
+import { ensureBuilt } from '../../src/cli/launch/build.mjs';
+import { formatSeed, readRunRecord, writeRunRecord } from '../runner/rerun.ts';
+import { ROOT } from '../support/project-files.ts';
+import { runCheckProcess } from './check-process.ts';
+import { type Check, listChecks } from './checks.ts';
+import { parseVerifyFlags, USAGE, type VerifyFlags } from './flags.ts';
+import { runChecks } from './schedule.ts';
+
+const EXIT_FAILED = 1;
+const EXIT_USAGE = 2;
+/** Holds the output of each check, and the record of those that have not passed. */
+const OUTPUT_DIR = join('dist', 'verify');
+const RECORD = join(OUTPUT_DIR, 'record.json');
+const SKIPPED_TEST = /^\s*﹣ (.*) \([\d.]+ms\) # (.*)$/gm;
+/** The same in the output of `npm run faults`. */
+const SKIPPED_PART = /^ {2}skipped: (.*?): (.*)$/gm;
+
+const last = readRunRecord(RECORD);
+const names = listChecks({ seed: 0, failedBefore: [] }).map(({ name }) => name);
+const flags = parseVerifyFlags(process.argv.slice(2), names, last);
+if (!flags.ok) {
+  localMachine.print(`${flags.error}\n${USAGE}`);
+  process.exitCode = EXIT_USAGE;
+} else if (flags.value.selected.length === 0) {
+  console.log('no check is left to rerun');
+} else {
+  process.exitCode = (await verify(flags.value)) ? 0 : EXIT_FAILED;
+}
+
+async function verify({ selected, seed, isRerun }: VerifyFlags): Promise<boolean> {
+  const startedAtMs = performance.now();
+  const failedBefore = isRerun ? (last?.failed ?? []) : [];
+  const checks = listChecks({ seed, failedBefore }).filter(({ name }) => selected.includes(name));
+  // A check stays in the record until it passes, so `--failed` also runs those that a failure or Ctrl-C prevented.
+  const unpassed = new Set([...(last?.unpassed ?? []), ...selected]);
+  const failed = new Set((last?.failed ?? []).filter((name) => isRerun || !selected.includes(name)));
+  // A run of other checks must not replace the seed with which a check has failed.
+  const recordedSeed = seed === 0 && last?.unpassed.some((name) => !selected.includes(name)) ? last.seed : seed;
+  const save = (): void => writeRunRecord(RECORD, { seed: recordedSeed, unpassed: [...unpassed], failed: [...failed] });
+  const stop = new AbortController();
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => stop.abort());
+  const failedNow: string[] = [];
+
+  async function run(check: Check): Promise<boolean> {
+    if (stop.signal.aborted) return false;
+    const { name } = check;
+    const checkStartedAtMs = performance.now();
+    const { hasPassed, output } = await runCheckProcess(check, seed, stop.signal);
+    if (stop.signal.aborted) return false;
+    writeFileSync(join(OUTPUT_DIR, `${name}.log`), output);
+    console.log(
+      `${hasPassed ? 'ok    ' : 'FAILED'}  ${name.padEnd(16)} ${formatElapsed(checkStartedAtMs).padStart(8)}`,
+    );
+    if (hasPassed) {
+      for (const [, part, why] of [...output.matchAll(SKIPPED_TEST), ...output.matchAll(SKIPPED_PART)])
+        console.log(`        skipped: ${part}: ${why}`);
+      unpassed.delete(name);
+      failed.delete(name);
+    } else {
+      process.stdout.write(output);
+      failed.add(name);
+      failedNow.push(name);
+    }
+    save();
+    return hasPassed;
+  }
+
+  save();
+  if (seed !== 0) console.log(formatSeed(seed));
+  await runChecks(checks, run, () => prepare(checks));
+  const notRun = selected.filter((name) => unpassed.has(name) && !failedNow.includes(name));
+  if (failedNow.length + notRun.length === 0) {
+    console.log(`${checks.length} of ${checks.length} checks passed (${formatElapsed(startedAtMs)})`);
+    return true;
+  }
+  const parts = [
+    ...(failedNow.length > 0 ? [`${failedNow.length} failed: ${failedNow.join(', ')}`] : []),
+    ...(notRun.length > 0 ? [`${notRun.length} did not run`] : []),
+  ];
+  console.log(`of ${checks.length} checks, ${parts.join('; ')} (${formatElapsed(startedAtMs)})`);
+  if (seed !== 0) console.log(formatSeed(seed));
+  console.log('to continue: npm run verify -- --failed');
+  return false;
+}
+
+async function prepare(checks: readonly Check[]): Promise<boolean> {
+  if (!(await ensureSystemTools(SYSTEM_TOOLS, localMachine, 'the checks need'))) return false;
+  // A check that lacks one of these programs says so itself.
+  const needed = new Set(checks.flatMap(({ needs = [] }) => needs));
+  await ensureSystemTools([...needed], localMachine, 'some of the checks need');
+  return ensureBuilt(ROOT, localMachine.print);
+}
+
+function formatElapsed(sinceMs: number): string {
+  return `${((performance.now() - sinceMs) / 1000).toFixed(1)} s`;
+}
