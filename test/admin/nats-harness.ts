@@ -3,7 +3,7 @@ import type { NatsServer } from '../../ops/tools/nats-server.ts';
 import { type NatsService, type NatsServiceOptions, startAdminService } from '../../src/admin/nats-service.ts';
 import { systemClock } from '../../src/base/clock.ts';
 import { ERROR_CATALOGUE } from '../../src/http/responses/error-catalogue.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { createFakeNode, type FakeNode } from '../http/fake-node.ts';
 
 /**

@@ -3,7 +3,7 @@ import { after, before, test } from 'node:test';
 import { type NatsServer, startNatsServer } from '../../ops/tools/nats-server.ts';
 import { ADMIN_OPERATIONS } from '../../src/admin/operations.ts';
 import type { StepRecord } from '../../src/trace/format.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { connectOperator, startAdminServiceFixture, withAdminNodes } from './nats-harness.ts';
 
 let server: NatsServer;

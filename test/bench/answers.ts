@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
-import { CREATE_TASK_REQUEST, type RunningServer, readMetric } from './measuring.ts';
+import type { NodeProcess } from '../harness/node-process.ts';
+import { CREATE_TASK_REQUEST, readMetric } from './measuring.ts';
 
 /**
  * Checks that a load generator cannot make by counting HTTP statuses. A throughput figure is valid only if the
@@ -33,7 +34,7 @@ export async function createSampleTasks(port: number): Promise<readonly string[]
  * because a request without a response may or may not have created a task.
  */
 export async function assertTasksExist(
-  node: RunningServer,
+  node: NodeProcess,
   ids: readonly string[],
   acknowledged: number,
   unacknowledged: number,

@@ -6,8 +6,8 @@ import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { normalizeResponseHead } from '../../src/delivery/http/response.ts';
 import { latestFireMs, nextFireMs } from '../../src/schedule/next-fire.ts';
 import { scanWal } from '../../src/store/log/wal-scan.ts';
-import { OVERSIZED_BODIES } from '../../test/http/oversized-bodies.ts';
-import { createTestServer } from '../../test/http/test-server.ts';
+import { OVERSIZED_BODIES } from '../http/oversized-bodies.ts';
+import { createTestServer } from '../http/test-server.ts';
 import {
   EXPENSIVE_SCHEDULES,
   EXPENSIVE_ZONE,
@@ -15,8 +15,8 @@ import {
   PATHOLOGICAL_INPUTS,
   RARE_EXPRESSIONS,
   withEmptyCaches,
-} from '../../test/schedule/expensive-schedules.ts';
-import { mustParseSchedule, mustRejectSchedule } from '../../test/schedule/schedule-fixtures.ts';
+} from '../schedule/expensive-schedules.ts';
+import { mustParseSchedule, mustRejectSchedule } from '../schedule/schedule-fixtures.ts';
 
 const ROUNDS = 5;
 /** No request may block the event loop for longer (invariant I10). */

@@ -1,9 +1,4 @@
-import {
-  type ClusterCosts,
-  DEPLOYMENTS,
-  measureClusterCosts,
-  type OperationCost,
-} from '../../test/support/cluster-costs.ts';
+import { type ClusterCosts, DEPLOYMENTS, measureClusterCosts, type OperationCost } from '../support/cluster-costs.ts';
 
 /**
  * Prints the cost of a creation and of a run as machine-independent counts. The `counts` check enforces their limits.

@@ -27,7 +27,7 @@ const runLoad = (port: number, { connections, closing }: ClientConfig): Promise<
 async function measureBaseline(http: 'node:http' | 'fastify', clients: ClientConfig): Promise<LoadResult> {
   const sketch = await startBaselineServer(http);
   const result = await runLoad(sketch.port, clients);
-  await sketch.stop();
+  await sketch.kill('SIGTERM');
   return result;
 }
 
@@ -40,12 +40,12 @@ async function measureNode(clients: ClientConfig): Promise<LoadResult> {
   const node = await startNodeIn(cleanup, directory);
   const result = await runLoad(node.port, clients);
   const ids = await createSampleTasks(node.port);
-  await node.stop('SIGKILL');
+  await node.kill('SIGKILL');
   const restarted = await startNodeIn(cleanup, directory);
   // When a load ends, each connection has one request without a response. That happens twice: after the warm-up and
   // after the measurement.
   await assertTasksExist(restarted, ids, result.responses + ids.length, 2 * clients.connections);
-  await restarted.stop();
+  await restarted.kill('SIGTERM');
   return result;
 }
 

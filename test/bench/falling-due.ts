@@ -1,5 +1,5 @@
 import { request } from 'undici';
-import type { RunningServer } from './measuring.ts';
+import type { NodeProcess } from '../harness/node-process.ts';
 import { BULK_BATCH_SIZE } from './queue-process.ts';
 
 /** Creates the tasks whose callbacks a benchmark measures. */
@@ -9,7 +9,7 @@ export const YEAR_MS = 365 * 86_400_000;
 
 /** Creates tasks with due times `intervalMs` apart, and resolves to the number created per second. */
 export async function createBulkTasks(
-  node: Pick<RunningServer, 'port'>,
+  node: Pick<NodeProcess, 'port'>,
   count: number,
   url: (dueAtMs: number) => string,
   dueAtMs: number,

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 
 const OWN_SERVERS = pathToFileURL('test/bench/own-servers.ts').href;
 

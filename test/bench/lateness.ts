@@ -1,9 +1,10 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { ensureSystemTools, localMachine, NATS_SERVER } from '../../ops/tools/system-tools.ts';
 import { BACKUP_FILES_MAX } from '../../src/recovery/limits.ts';
+import type { NodeProcess } from '../harness/node-process.ts';
 import { type BenchTarget, startTarget } from './calls.ts';
 import { createBulkTasks, createDueSoon, YEAR_MS } from './falling-due.ts';
-import { type RunningServer, readMetric } from './measuring.ts';
+import { readMetric } from './measuring.ts';
 import { startBenchCluster, startBenchNode } from './own-servers.ts';
 
 /**
@@ -15,9 +16,9 @@ const SECONDS = 60;
 const IMPORT_SECONDS = 110;
 const IMPORTED_MAX = 1_000_000;
 
-type Disturbance = (nodes: readonly RunningServer[], target: BenchTarget, signal: AbortSignal) => Promise<string>;
+type Disturbance = (nodes: readonly NodeProcess[], target: BenchTarget, signal: AbortSignal) => Promise<string>;
 
-async function importTasks(nodes: readonly RunningServer[], target: BenchTarget, signal: AbortSignal): Promise<string> {
+async function importTasks(nodes: readonly NodeProcess[], target: BenchTarget, signal: AbortSignal): Promise<string> {
   const node = nodes.at(-1);
   let imported = 0;
   while (node !== undefined && !signal.aborted && imported < IMPORTED_MAX) {
@@ -28,7 +29,7 @@ async function importTasks(nodes: readonly RunningServer[], target: BenchTarget,
 }
 
 /** Takes backups back to back. The last one may finish after the callbacks. */
-async function backUp([node]: readonly RunningServer[], _target: BenchTarget, signal: AbortSignal): Promise<string> {
+async function backUp([node]: readonly NodeProcess[], _target: BenchTarget, signal: AbortSignal): Promise<string> {
   const port = node?.port ?? 0;
   const tasks = await readMetric(port, 'xcron_tasks\\{state="scheduled"\\}');
   for (let count = 0; count < BACKUP_FILES_MAX && !signal.aborted; count += 1) {
@@ -39,14 +40,14 @@ async function backUp([node]: readonly RunningServer[], _target: BenchTarget, si
   return `while ${tasks.toLocaleString('en')} tasks were backed up`;
 }
 
-async function killLeader([leader]: readonly RunningServer[]): Promise<string> {
+async function killLeader([leader]: readonly NodeProcess[]): Promise<string> {
   await pause((SECONDS * 1_000) / 2);
-  await leader?.stop('SIGKILL');
+  await leader?.kill('SIGKILL');
   return 'while the leader was killed';
 }
 
 async function measure(
-  nodes: readonly RunningServer[],
+  nodes: readonly NodeProcess[],
   target: BenchTarget,
   disturb: Disturbance,
   seconds: number = SECONDS,

@@ -1,8 +1,9 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { ensureSystemTools, localMachine, NATS_SERVER } from '../../ops/tools/system-tools.ts';
+import type { NodeProcess } from '../harness/node-process.ts';
 import { startTarget } from './calls.ts';
 import { createBulkTasks } from './falling-due.ts';
-import { median, type RunningServer, readMetric } from './measuring.ts';
+import { median, readMetric } from './measuring.ts';
 import { startBenchCluster } from './own-servers.ts';
 
 /** Compares the lateness and the CPU time of three nodes with and without look-ahead, in alternating rounds. */
@@ -20,7 +21,7 @@ interface Sample {
   readonly cpuMsPerRun: number;
 }
 
-async function readCpuMs(nodes: readonly RunningServer[]): Promise<number> {
+async function readCpuMs(nodes: readonly NodeProcess[]): Promise<number> {
   const seconds = await Promise.all(nodes.map(({ port }) => readMetric(port, 'process_cpu_seconds_total')));
   return seconds.reduce((sum, one) => sum + one * 1_000, 0);
 }

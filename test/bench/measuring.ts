@@ -1,8 +1,8 @@
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { execFile, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { nodeFlags } from '../../src/cli/launch/runtime.mjs';
+import { captureChildOutput, type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
+import { waitFor } from '../harness/wait.ts';
 import type { LoadOptions, LoadResult } from './load.ts';
 import { hasWrk, runWrk } from './wrk.ts';
 
@@ -10,67 +10,23 @@ import { hasWrk, runWrk } from './wrk.ts';
 
 const file = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 
-export interface RunningServer {
-  readonly port: number;
-  readonly pid: number;
-  /** Time from the start of the process until it reported that it is ready. */
-  readonly readyMs: number;
-  /** Returns everything that the process has printed. */
-  output(): string;
-  stop(signal?: 'SIGTERM' | 'SIGKILL'): Promise<void>;
-}
+/** The default program of the benchmarks. `npm start` also uses it. */
+export const LAUNCHER = file('../../src/cli/xcron.mjs');
 
-async function waitForServer(child: ChildProcess, portOf: (output: string) => number | null): Promise<RunningServer> {
-  const startedAtMs = performance.now();
-  let output = '';
-  const ended = once(child, 'exit');
-  child.stdout?.setEncoding('utf8').on('data', (text: string) => {
-    output += text;
-  });
-  child.stderr?.setEncoding('utf8').on('data', (text: string) => {
-    output += text;
-  });
-  let port = portOf(output);
-  while (port === null) {
-    const status = child.exitCode ?? child.signalCode;
-    if (status !== null) throw new Error(`ended with ${status}:\n${output}`);
-    await new Promise((resolve) => setTimeout(resolve, 2));
-    port = portOf(output);
-  }
+/** Starts a node with the environment of this process. A large directory may take any time to open. */
+export const startNode = (directory: string, flags: readonly string[] = [], program = LAUNCHER): Promise<NodeProcess> =>
+  startNodeProcess(directory, { flags, program, environment: process.env, timeoutMs: Infinity });
+
+export async function startBaselineServer(http: 'node:http' | 'fastify'): Promise<Pick<NodeProcess, 'port' | 'kill'>> {
+  const { process: child, output, ended } = captureChildOutput(spawn(process.execPath, [file('bare-sketch.ts'), http]));
+  const [, port] = await waitFor(() => /"port":(\d+)/.exec(output()), output);
   return {
-    port,
-    pid: child.pid ?? 0,
-    readyMs: performance.now() - startedAtMs,
-    output: () => output,
-    async stop(signal = 'SIGTERM') {
+    port: Number(port),
+    kill(signal) {
       child.kill(signal);
-      await ended;
+      return ended;
     },
   };
-}
-
-export function startBaselineServer(http: 'node:http' | 'fastify'): Promise<RunningServer> {
-  const child = spawn(process.execPath, [file('bare-sketch.ts'), http], { stdio: ['pipe', 'pipe', 'inherit'] });
-  return waitForServer(child, (output) =>
-    output.includes('\n') ? (JSON.parse(output) as { port: number }).port : null,
-  );
-}
-
-/** Starts a node. The default `program` is the launcher of this checkout, which `npm start` also uses. */
-export function startNode(
-  dataDirectory: string,
-  more: readonly string[] = [],
-  program = file('../../src/cli/xcron.mjs'),
-): Promise<RunningServer> {
-  const flags = ['serve', '--http-port', '0', '--data-dir', dataDirectory, ...more];
-  // With these flags the launcher runs the node in-process instead of in a child, so signals reach the node directly.
-  const child = spawn(process.execPath, [...nodeFlags(['serve']), program, ...flags], {
-    stdio: ['ignore', 'pipe', 'pipe'],
-  });
-  return waitForServer(child, (output) => {
-    const port = /listens on http:\/\/127\.0\.0\.1:(\d+)/.exec(output)?.[1];
-    return port !== undefined && output.includes('"msg":"ready"') ? Number(port) : null;
-  });
 }
 
 export const CREATE_TASK_REQUEST = {

@@ -27,7 +27,7 @@ export async function benchMillion(tasks = TASKS): Promise<void> {
     `with ${await countTasks()} tasks under load: RSS at most ${peakRssMb.toFixed(0)} MB (goal < ${RSS_MB_MAX})`,
   );
   for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
-    await node.stop(signal);
+    await node.kill(signal);
     node = await startNode(directory);
     console.log(
       `ready ${node.readyMs.toFixed(0)} ms after a restart that followed ${signal} (goal < ${READY_MS_MAX}), RSS ${(await readRssMb(node.port)).toFixed(0)} MB`,
@@ -35,6 +35,6 @@ export async function benchMillion(tasks = TASKS): Promise<void> {
     // The SIGKILL that follows must hit a busy node, so that the restart has something to replay.
     if (signal === 'SIGTERM') await runHttpLoad(node.port, CONNECTIONS, 2);
   }
-  await node.stop();
+  await node.kill('SIGTERM');
   removeOwn(directory);
 }

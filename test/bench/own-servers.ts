@@ -3,11 +3,12 @@ import { once } from 'node:events';
 import { mkdtempSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { startNatsServer } from '../../ops/tools/nats-server.ts';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
-import { type RunningServer, startNode } from './measuring.ts';
+import { openNatsCluster } from '../harness/nats-cluster.ts';
+import type { NodeProcess } from '../harness/node-process.ts';
+import { LAUNCHER, startNode } from './measuring.ts';
 
 /**
  * Creates a directory that is removed when the measurement ends, even if it fails or is killed. The servers below are
@@ -22,11 +23,7 @@ export function createTempDir(cleanup: AsyncDisposableStack, name: string): stri
 let cleanupPipe: Socket | null = null;
 
 /** `resource` is a directory or a process id. If this process is killed, `after-a-kill.ts` releases it. */
-function registerCleanup(
-  cleanup: AsyncDisposableStack,
-  resource: string | number,
-  release: () => void | Promise<void>,
-): void {
+function registerCleanup(cleanup: AsyncDisposableStack, resource: string | number, release: () => unknown): void {
   cleanupPipe ??= startCleanupProcess();
   cleanupPipe.write(`+${resource}\n`);
   cleanup.defer(async () => {
@@ -68,38 +65,29 @@ export async function startNodeIn(
   folder: string,
   flags: readonly string[] = [],
   program?: string,
-): Promise<RunningServer> {
+): Promise<NodeProcess> {
   const node = await startNode(folder, flags, program);
-  registerCleanup(cleanup, node.pid, () => node.stop('SIGKILL'));
+  registerCleanup(cleanup, node.pid, () => node.kill('SIGKILL'));
   return node;
 }
 
-export async function startBenchNode(
-  cleanup: AsyncDisposableStack,
-  program?: string,
-): Promise<readonly RunningServer[]> {
+export async function startBenchNode(cleanup: AsyncDisposableStack, program?: string): Promise<readonly NodeProcess[]> {
   return [await startNodeIn(cleanup, createTempDir(cleanup, 'node'), [], program)];
 }
 
 /** Starts three nodes and returns them with the leader first. */
 export async function startBenchCluster(
   cleanup: AsyncDisposableStack,
-  program?: string,
+  program = LAUNCHER,
   moreFlags: readonly string[] = [],
-): Promise<readonly RunningServer[]> {
-  const folder = createTempDir(cleanup, 'cluster');
-  const nats = await startNatsServer();
-  registerCleanup(cleanup, nats.pid, () => nats.kill('SIGKILL'));
+): Promise<readonly NodeProcess[]> {
+  // Benchmarks measure the default election timeout.
+  const cluster = await openNatsCluster([], { XCRON_ELECTION_TIMEOUT: undefined, ...process.env }, [], program);
+  registerCleanup(cleanup, dirname(cluster.directoryOf('n1')), cluster.close);
+  registerCleanup(cleanup, cluster.nats.pid, cluster.close);
   const names = ['n1', 'n2', 'n3'];
-  const flags = ['--cluster', 'bench', '--nats-url', nats.url, '--peers', names.join(','), ...moreFlags];
-  const nodes = await Promise.all(
-    names.map((name) => startNodeIn(cleanup, join(folder, name), ['--node-id', name, ...flags], program)),
-  );
-  let leader: RunningServer | undefined;
-  while (leader === undefined) {
-    const response = await fetch(`http://127.0.0.1:${nodes[0]?.port}/v1/cluster`);
-    const { leader_id } = (await response.json()) as { readonly leader_id: string | null };
-    leader = nodes[names.indexOf(leader_id ?? '')];
-  }
+  const nodes = await Promise.all(names.map((name) => cluster.start(name, ['--peers', names.join(','), ...moreFlags])));
+  for (const node of nodes) registerCleanup(cleanup, node.pid, () => node.kill('SIGKILL'));
+  const leader = cluster.node(await cluster.leader());
   return [leader, ...nodes.filter((node) => node !== leader)];
 }

@@ -4,12 +4,13 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { Pool } from 'undici';
 import { ensureSystemTools, findProgram, localMachine, NATS_SERVER } from '../../ops/tools/system-tools.ts';
 import { checkOutRelease } from '../checks/released/checkout.ts';
+import type { NodeProcess } from '../harness/node-process.ts';
 import { startBullMq } from './bullmq.ts';
 import { type BenchTarget, startTarget } from './calls.ts';
 import { measureGrpcPuts, PUT, startEtcd } from './etcd.ts';
 import { BODY, createBulkTasks, createDueSoon, YEAR_MS } from './falling-due.ts';
 import type { LoadResult } from './load.ts';
-import { median, type RunningServer, readMetric, runHttpLoad } from './measuring.ts';
+import { median, readMetric, runHttpLoad } from './measuring.ts';
 import { createTempDir, startBenchCluster, startBenchNode } from './own-servers.ts';
 import { findInitdb, startPgBoss } from './pg-boss.ts';
 import type { QueueProcess } from './queue-process.ts';
@@ -94,7 +95,7 @@ const selectMetric = <Name extends string>(
   rounds.map((round) => Object.fromEntries(Object.entries(round).map(([side, figures]) => [side, figures[name]])));
 
 export async function measureCreations(
-  nodes: readonly RunningServer[],
+  nodes: readonly NodeProcess[],
   connections: number,
   seconds: number,
 ): Promise<LoadResult> {
@@ -173,7 +174,7 @@ async function compareWithQueues(
   const target = await startTarget(cleanup);
   const [[current], [released]] = [await startBenchNode(cleanup), await startBenchNode(cleanup, baseline)];
   if (current === undefined || released === undefined) return;
-  const bothVersions = (measure: (node: RunningServer) => Promise<number>): Round<Measure<number>> => ({
+  const bothVersions = (measure: (node: NodeProcess) => Promise<number>): Round<Measure<number>> => ({
     [BASELINE]: () => measure(released),
     [XCRON]: () => measure(current),
   });
@@ -216,7 +217,7 @@ async function measureThroughFollower({ rounds, tasks, baseline }: Setup): Promi
   const [leader, follower] = await startBenchCluster(cleanup);
   const [, releasedFollower] = await startBenchCluster(cleanup, baseline);
   if (leader === undefined || follower === undefined || releasedFollower === undefined) return;
-  const through = (node: RunningServer) => (): Promise<number> =>
+  const through = (node: NodeProcess) => (): Promise<number> =>
     createBulkTasks(node, tasks, () => 'http://127.0.0.1:9/', Date.now() + YEAR_MS);
   const results = await runAlternating(rounds, {
     'through the leader': through(leader),
@@ -233,7 +234,7 @@ interface SteadyLoadResult {
 
 async function measureSteadyLoad(
   count: number,
-  nodes: readonly RunningServer[],
+  nodes: readonly NodeProcess[],
   target: BenchTarget,
 ): Promise<SteadyLoadResult> {
   const [first] = nodes;

@@ -10,7 +10,7 @@ import { pathToFileURL } from 'node:url';
  *
  *   node test/bench/profile.ts [FOLDER]
  *
- * The profiler loads the test harness of that version. If it has no `test/support`, run its own copy of this script.
+ * The profiler loads the test harness of that version. If it has no `test/harness`, run its own copy of this script.
  */
 const COUNT = 1_000;
 const ROUNDS = 3;
@@ -34,7 +34,7 @@ const SUBSYSTEMS: readonly (readonly [part: string, files: RegExp])[] = [
 
 const folder = pathToFileURL(`${resolve(process.argv[2] ?? '.')}/`);
 const load = (path: string): Promise<unknown> => import(new URL(path, folder).href);
-const { draft } = (await load('test/tasks/scenario.ts')) as typeof import('../../test/tasks/scenario.ts');
+const { draft } = (await load('test/tasks/scenario.ts')) as typeof import('../tasks/scenario.ts');
 const { by, leaderOf } = (await load(
   'test/harness/cluster-actions.ts',
 )) as typeof import('../harness/cluster-actions.ts');
@@ -43,7 +43,7 @@ const { startMemoryCluster } = (await load(
 )) as typeof import('../harness/memory-cluster.ts');
 const { createSteppedClock } = (await load(
   'test/support/stepped-clock.ts',
-)) as typeof import('../../test/support/stepped-clock.ts');
+)) as typeof import('../support/stepped-clock.ts');
 
 const clock = createSteppedClock(Date.UTC(2027, 0, 1));
 const cluster = startMemoryCluster(['n1', 'n2', 'n3'], clock);

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { encodeIdempotencyRecord } from '../../src/store/state/rows.ts';
-import { START_MS } from '../../test/tasks/scenario.ts';
 import { openSink } from '../faults/sink.ts';
+import { START_MS } from '../tasks/scenario.ts';
 import { median, startNode } from './measuring.ts';
 import { DAY_MS, simulateTask, type TaskProfile } from './report/simulate-task.ts';
 import { storeTasks } from './report/store-tasks.ts';
@@ -46,7 +46,7 @@ export async function benchReport(): Promise<void> {
   const sink = await openSink(null);
   try {
     const flags = ['--node-id', NODE_ID];
-    await (await startNode(directory, flags)).stop();
+    await (await startNode(directory, flags)).kill('SIGTERM');
     const untilMs = Date.now();
     const year = { fromMs: untilMs - YEAR_DAYS * DAY_MS, untilMs, url: sink.url };
     const tasks = MIX.flatMap(([count, simulated, profile]) =>
@@ -61,7 +61,7 @@ export async function benchReport(): Promise<void> {
     try {
       await measureReports(node.port, runs);
     } finally {
-      await node.stop();
+      await node.kill('SIGTERM');
     }
   } finally {
     await sink.close();

@@ -1,5 +1,6 @@
 import { TRACE_WATCH_MS_MAX } from '../../src/observability/limits.ts';
-import { median, type RunningServer, runHttpLoad } from './measuring.ts';
+import type { NodeProcess } from '../harness/node-process.ts';
+import { median, runHttpLoad } from './measuring.ts';
 import { createTempDir, startNodeIn } from './own-servers.ts';
 
 /**
@@ -16,7 +17,7 @@ const POLL_INTERVAL_MS = 250;
 
 type TraceMode = 'off' | 'kept' | 'watched';
 
-async function setTracing(node: RunningServer, on: boolean): Promise<void> {
+async function setTracing(node: NodeProcess, on: boolean): Promise<void> {
   const response = await fetch(`http://127.0.0.1:${node.port}/v1/cluster/trace`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
@@ -26,7 +27,7 @@ async function setTracing(node: RunningServer, on: boolean): Promise<void> {
 }
 
 /** Polls the trace until aborted, and resolves to the number of records read. */
-async function pollTrace(node: RunningServer, until: AbortSignal): Promise<number> {
+async function pollTrace(node: NodeProcess, until: AbortSignal): Promise<number> {
   let cursor = '';
   let lines = 0;
   while (!until.aborted) {
@@ -40,7 +41,7 @@ async function pollTrace(node: RunningServer, until: AbortSignal): Promise<numbe
 }
 
 async function measure(
-  node: RunningServer,
+  node: NodeProcess,
   kind: TraceMode,
 ): Promise<{ readonly perSecond: number; readonly seen: number }> {
   await setTracing(node, kind !== 'off');

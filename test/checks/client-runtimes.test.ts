@@ -6,8 +6,9 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { after, before, describe, test } from 'node:test';
 import { connect, defineJob } from '../../src/client/client.ts';
-import { captureChildOutput, type NodeProcess, startNodeProcess, until } from '../harness/node-process.ts';
+import { captureChildOutput, type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
 import { reservePort } from '../harness/ports.ts';
+import { until } from '../harness/wait.ts';
 import { ClientProject } from './client-project.ts';
 
 const TOOLS = ['jest@30', 'esbuild@0.28', 'next@16', 'react@19', 'react-dom@19', 'bun@1', 'deno@2'];

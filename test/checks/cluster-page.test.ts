@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { type Browser, errors } from 'playwright-core';
-import { assertAccessible } from '../../test/ui/accessibility.ts';
-import { openBrowser, openPage } from '../../test/ui/browser.ts';
 import { createTask, sendJson } from '../harness/client.ts';
 import { type NatsCluster, openNatsCluster } from '../harness/nats-cluster.ts';
-import { until } from '../harness/node-process.ts';
 import { openSink, type Sink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
+import { assertAccessible } from '../ui/accessibility.ts';
+import { openBrowser, openPage } from '../ui/browser.ts';
 
 /** Tests the dashboard of a cluster of real processes in Chromium. */
 

@@ -1,11 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import {
-  type ClusterCosts,
-  DEPLOYMENTS,
-  measureClusterCosts,
-  type OperationCost,
-} from '../../test/support/cluster-costs.ts';
+import { type ClusterCosts, DEPLOYMENTS, measureClusterCosts, type OperationCost } from '../support/cluster-costs.ts';
 
 /**
  * The maximum cost of one creation and one run. These are counts rather than times, so they are the same on every

@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
-import { runCliInProcess } from '../../test/cli/cli-harness.ts';
-import { simulate } from '../../test/sim/simulate.ts';
-import { openBrowser, openPage } from '../../test/ui/browser.ts';
+import { runCliInProcess } from '../cli/cli-harness.ts';
+import { simulate } from '../sim/simulate.ts';
+import { openBrowser, openPage } from '../ui/browser.ts';
 
 test('the standalone debugger page opens a trace file without a server or other resources', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-alone-'));

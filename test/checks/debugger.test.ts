@@ -9,13 +9,14 @@ import type { StepRecord, TraceRecord } from '../../src/trace/format.ts';
 import { readTrace, writeTrace } from '../../src/trace/read-trace.ts';
 import type { ClusterHistoryResponse } from '../../src/ui/api/dashboard-responses.ts';
 import { replayUrl } from '../../src/ui/debugger/replay-link.ts';
-import { simulate } from '../../test/sim/simulate.ts';
-import { assertAccessible } from '../../test/ui/accessibility.ts';
-import { openBrowser, openPage } from '../../test/ui/browser.ts';
 import { createTask, readJson } from '../harness/client.ts';
 import { type NatsCluster, openNatsCluster } from '../harness/nats-cluster.ts';
-import { startNodeProcess, until } from '../harness/node-process.ts';
+import { startNodeProcess } from '../harness/node-process.ts';
 import { openSink, type Sink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
+import { simulate } from '../sim/simulate.ts';
+import { assertAccessible } from '../ui/accessibility.ts';
+import { openBrowser, openPage } from '../ui/browser.ts';
 
 /**
  * Tests the debugger with three nodes of which one is killed, with more data than a page can show, and with corrupt

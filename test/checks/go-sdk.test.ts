@@ -6,9 +6,10 @@ import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { startNode } from '../../src/embedded/embedded.ts';
-import { runClientTestSuite } from '../../test/client/client-suite-runner.ts';
-import { extractCodeBlocks } from '../../test/e2e/docs-commands.ts';
-import { captureChildOutput, until } from '../harness/node-process.ts';
+import { runClientTestSuite } from '../client/client-suite-runner.ts';
+import { extractCodeBlocks } from '../e2e/docs-commands.ts';
+import { captureChildOutput } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { ROOT } from '../support/project-files.ts';
 import { hasGo } from './go.ts';
 

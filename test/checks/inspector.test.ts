@@ -5,13 +5,14 @@ import { join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
-import { assertAccessible } from '../../test/ui/accessibility.ts';
-import { openBrowser, openPage } from '../../test/ui/browser.ts';
 import { createTask, readJson, sendJson } from '../harness/client.ts';
 import { type NatsCluster, openNatsCluster } from '../harness/nats-cluster.ts';
-import { startNodeProcess, until } from '../harness/node-process.ts';
+import { startNodeProcess } from '../harness/node-process.ts';
 import { reservePort } from '../harness/ports.ts';
 import { openSink, type Sink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
+import { assertAccessible } from '../ui/accessibility.ts';
+import { openBrowser, openPage } from '../ui/browser.ts';
 
 /** Tests the inspector in a browser, on a three-node cluster. */
 

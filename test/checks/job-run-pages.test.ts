@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
-import { assertAccessible } from '../../test/ui/accessibility.ts';
-import { openBrowser, openPage } from '../../test/ui/browser.ts';
 import { createTask } from '../harness/client.ts';
 import { type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
+import { assertAccessible } from '../ui/accessibility.ts';
+import { openBrowser, openPage } from '../ui/browser.ts';
 
 const WORKER = `
   import { connect, defineJob, SnoozeError } from '${new URL('../../src/client/client.ts', import.meta.url)}';

@@ -16,16 +16,11 @@ import { after, before, describe, test } from 'node:test';
 import { type NatsServer, startNatsServer } from '../../ops/tools/nats-server.ts';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { commandLine } from '../../src/cli/launch/build.mjs';
-import { type CodeBlock, extractCodeBlocks } from '../../test/e2e/docs-commands.ts';
+import { type CodeBlock, extractCodeBlocks } from '../e2e/docs-commands.ts';
 import { createTask, YEARLY_TASK } from '../harness/client.ts';
-import {
-  COMPILE_CACHE_DIR,
-  captureChildOutput,
-  type NodeProcess,
-  startNodeProcess,
-  until,
-} from '../harness/node-process.ts';
+import { COMPILE_CACHE_DIR, captureChildOutput, type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
 import { openSink, type Sink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
 import { ROOT } from '../support/project-files.ts';
 import { SECRET } from './signed-callbacks.ts';
 

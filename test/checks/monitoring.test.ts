@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { stringify } from 'yaml';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
-import { dashboardExpressions, substituteGrafanaVariables } from '../../test/ops/grafana-dashboard.ts';
+import { dashboardExpressions, substituteGrafanaVariables } from '../ops/grafana-dashboard.ts';
 import { ROOT } from '../support/project-files.ts';
 import { findPromtool } from './promtool.ts';
 

@@ -7,8 +7,9 @@ import { startNatsServer } from '../../ops/tools/nats-server.ts';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { createTask, readJson, tryCreateTask, YEARLY_TASK } from '../harness/client.ts';
 import { type NatsCluster, openNatsCluster } from '../harness/nats-cluster.ts';
-import { type NodeProcess, until } from '../harness/node-process.ts';
+import type { NodeProcess } from '../harness/node-process.ts';
 import { reservePort } from '../harness/ports.ts';
+import { until } from '../harness/wait.ts';
 
 /**
  * Tests the cluster with misconfigured or failing NATS servers: a low payload limit, a missing permission, or a hang.

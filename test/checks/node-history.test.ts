@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readJournal } from '../../src/observability/journal-file.ts';
 import { journalPath } from '../../src/store/store-layout.ts';
-import { assertAccessible } from '../../test/ui/accessibility.ts';
-import { openBrowser, openPage } from '../../test/ui/browser.ts';
 import { createTask } from '../harness/client.ts';
 import { openNatsCluster } from '../harness/nats-cluster.ts';
-import { until } from '../harness/node-process.ts';
 import { openSink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
+import { assertAccessible } from '../ui/accessibility.ts';
+import { openBrowser, openPage } from '../ui/browser.ts';
 
 const MEMBERS = ['n1', 'n2', 'n3'];
 

@@ -6,11 +6,12 @@ import { after, before, type TestContext, test } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { connect, defineJob } from '../../src/client/client.ts';
-import { assertAccessible } from '../../test/ui/accessibility.ts';
-import { openBrowser, openPage } from '../../test/ui/browser.ts';
 import { sendJson } from '../harness/client.ts';
-import { type NodeProcess, startNodeProcess, until } from '../harness/node-process.ts';
+import { type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
 import { openSink, type Sink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
+import { assertAccessible } from '../ui/accessibility.ts';
+import { openBrowser, openPage } from '../ui/browser.ts';
 
 /** Tests the overview page and its charts in Chromium, on a node with several planted problems. */
 

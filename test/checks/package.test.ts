@@ -6,8 +6,9 @@ import { dirname, join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { createTask } from '../harness/client.ts';
-import { captureChildOutput, until } from '../harness/node-process.ts';
+import { captureChildOutput } from '../harness/node-process.ts';
 import { openSink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
 import { ROOT } from '../support/project-files.ts';
 import { cleanEnvironment } from './clean-environment.ts';
 

@@ -6,12 +6,13 @@ import { after, before, describe, test } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { MISFIRE_AFTER_MS } from '../../src/tasks/limits.ts';
-import { assertAccessible } from '../../test/ui/accessibility.ts';
-import { openBrowser, openPage } from '../../test/ui/browser.ts';
 import { createTask, sendJson, YEARLY_TASK } from '../harness/client.ts';
 import { type NatsCluster, openNatsCluster } from '../harness/nats-cluster.ts';
-import { type NodeProcess, startNodeProcess, until } from '../harness/node-process.ts';
+import { type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
 import { openSink, type Sink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
+import { assertAccessible } from '../ui/accessibility.ts';
+import { openBrowser, openPage } from '../ui/browser.ts';
 
 /**
  * Tests every dashboard page in each viewport size and both themes, by keyboard, on a cluster, and when its node dies.

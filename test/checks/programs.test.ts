@@ -5,8 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
-import { extractCodeBlocks } from '../../test/e2e/docs-commands.ts';
-import { COMPILE_CACHE_DIR, captureChildOutput, until } from '../harness/node-process.ts';
+import { extractCodeBlocks } from '../e2e/docs-commands.ts';
+import { COMPILE_CACHE_DIR, captureChildOutput } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { ROOT } from '../support/project-files.ts';
 
 /**

@@ -6,9 +6,10 @@ import { delimiter, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
-import { runClientTestSuite } from '../../test/client/client-suite-runner.ts';
-import { extractCodeBlocks } from '../../test/e2e/docs-commands.ts';
-import { captureChildOutput, startNodeProcess, until } from '../harness/node-process.ts';
+import { runClientTestSuite } from '../client/client-suite-runner.ts';
+import { extractCodeBlocks } from '../e2e/docs-commands.ts';
+import { captureChildOutput, startNodeProcess } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { ROOT } from '../support/project-files.ts';
 import { hasVenv } from './python.ts';
 

@@ -4,11 +4,11 @@ import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeF
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { Execution } from '../../src/client/types.ts';
 import { createTask, sendJson } from '../harness/client.ts';
-import { captureChildOutput, startNodeProcess, until } from '../harness/node-process.ts';
+import { captureChildOutput, startNodeProcess } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { ROOT } from '../support/project-files.ts';
 import { hasGo } from './go.ts';
 import { assertAcceptsOnlySigned, SECRET } from './signed-callbacks.ts';

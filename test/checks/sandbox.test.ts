@@ -7,10 +7,10 @@ import { pathToFileURL } from 'node:url';
 import type { Browser, Page } from 'playwright-core';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { PRESET_SCENARIOS } from '../../src/ui/sandbox/preset-scenarios.ts';
-import { runCliInProcess } from '../../test/cli/cli-harness.ts';
-import { assertAccessible } from '../../test/ui/accessibility.ts';
-import { openBrowser, openPage } from '../../test/ui/browser.ts';
+import { runCliInProcess } from '../cli/cli-harness.ts';
 import { type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
+import { assertAccessible } from '../ui/accessibility.ts';
+import { openBrowser, openPage } from '../ui/browser.ts';
 
 /** Browser tests of the sandbox from a newcomer's point of view, both served by a node and opened as a file. */
 

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { systemClock } from '../../src/base/clock.ts';
 import { createSecretStore } from '../../src/delivery/http/secrets.ts';
-import { createCallbackRequest, createTestSender, sendAndWait } from '../../test/delivery/http/sender-fixture.ts';
-import { until } from '../harness/node-process.ts';
+import { createCallbackRequest, createTestSender, sendAndWait } from '../delivery/http/sender-fixture.ts';
+import { until } from '../harness/wait.ts';
 
 /** The signing secret of all receivers in these checks. */
 export const SECRET = Buffer.alloc(32, 5).toString('base64');

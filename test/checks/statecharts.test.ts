@@ -7,11 +7,12 @@ import type { Page } from 'playwright-core';
 import { machines } from '../../machines/all.ts';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { formatActorLink, MACHINES_BY_KIND } from '../../src/ui/debugger/inspector/actor-link.ts';
-import { assertAccessible } from '../../test/ui/accessibility.ts';
-import { openBrowser, openPage } from '../../test/ui/browser.ts';
 import { createTask, readJson, sendJson } from '../harness/client.ts';
-import { startNodeProcess, until } from '../harness/node-process.ts';
+import { startNodeProcess } from '../harness/node-process.ts';
 import { openSink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
+import { assertAccessible } from '../ui/accessibility.ts';
+import { openBrowser, openPage } from '../ui/browser.ts';
 
 /** Measures the diagram as rendered: its smallest font, and how much of it the window and its containers show. */
 const measureDiagram = (page: Page, machine: string) =>

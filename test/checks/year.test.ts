@@ -1,5 +1,5 @@
 import { test } from 'node:test';
-import { simulateYear } from '../../test/sim/year/simulate-year.ts';
+import { simulateYear } from '../sim/year/simulate-year.ts';
 import { SEED_OFFSET } from '../support/seeds.ts';
 
 /** A full year with 1,000 tasks takes 15 minutes of CPU time: `YEAR_TASKS=1000 YEAR_DAYS=365`. */

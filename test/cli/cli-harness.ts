@@ -11,11 +11,10 @@ import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { ExitCode } from '../../src/cli/action.ts';
 import { commandLine } from '../../src/cli/launch/build.mjs';
 import { runCommandLine } from '../../src/cli/program.ts';
+import { COMPILE_CACHE_DIR } from '../harness/node-process.ts';
 
 export const CLI_ENTRY = commandLine(fileURLToPath(new URL('../..', import.meta.url)));
 const CLI_SOURCE_ENTRY = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url));
-/** The launcher sets this too. Without the compile cache, startup is dominated by compilation. */
-const COMPILE_CACHE_DIR = fileURLToPath(new URL('../../node_modules/.cache/compiled', import.meta.url));
 
 export interface CliResult {
   readonly code: ExitCode | number | null;

@@ -4,7 +4,7 @@ import { connect, defineJob, type JobRun, SnoozeError } from '../../src/client/c
 import { startNode } from '../../src/embedded/embedded.ts';
 import { createScopedNode } from '../../src/node/scoped-node.ts';
 import { startRestartableNode } from '../embedded/restartable-node.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { runCliInProcess, startFakeNode } from './cli-harness.ts';
 
 const WIDTH = 80;

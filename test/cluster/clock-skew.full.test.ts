@@ -9,8 +9,8 @@ import { startNatsServer } from '../../ops/tools/nats-server.ts';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { PeeringOptions } from '../../src/node/startup/start-node.ts';
 import type { NodeId } from '../../src/raft/types.ts';
-import { until } from '../harness/node-process.ts';
 import { createShiftableClock, createTaskOn, startReadyNode } from '../harness/running-node.ts';
+import { until } from '../harness/wait.ts';
 
 const HOUR_MS = 3_600_000;
 /** The maximum skew of a signed callback's timestamp, according to Standard Webhooks. */

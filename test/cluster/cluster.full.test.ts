@@ -14,8 +14,8 @@ import {
   withCluster,
 } from '../harness/cluster-actions.ts';
 import type { ClusterNode, MemoryCluster } from '../harness/memory-cluster.ts';
-import { until } from '../harness/node-process.ts';
 import { withSteppedCluster } from '../harness/stepped-cluster.ts';
+import { until } from '../harness/wait.ts';
 import { draft } from '../tasks/scenario.ts';
 
 test('a task created on a follower is readable on every node and is sent exactly once', () =>

@@ -5,7 +5,7 @@ import { type DiscoveredCluster, type Discovery, discoverCluster } from '../../s
 import type { DiscoveryMessage } from '../../src/raft/bootstrap.ts';
 import type { ClusterId, InstanceId, NodeId } from '../../src/raft/types.ts';
 import { memberId } from '../../src/raft/types.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { createMemoryNetwork, type MemoryNetwork } from '../transport/memory-network.ts';
 
 const peers = ['n1', 'n2', 'n3'].map((name) => name as NodeId);

@@ -11,8 +11,8 @@ import {
   withCluster,
 } from '../harness/cluster-actions.ts';
 import type { ClusterNode, MemoryCluster } from '../harness/memory-cluster.ts';
-import { until } from '../harness/node-process.ts';
 import { type VirtualTime, withSteppedCluster } from '../harness/stepped-cluster.ts';
+import { until } from '../harness/wait.ts';
 import { draft } from '../tasks/scenario.ts';
 
 /** Runs `work` while this node is stopping and waits for its callbacks. */

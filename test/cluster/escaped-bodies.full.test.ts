@@ -5,7 +5,7 @@ import { CALLBACK_BODY_BYTES_MAX } from '../../src/http/limits.ts';
 import { FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
 import { followerOf, waitUntilClusterReady } from '../harness/cluster-actions.ts';
 import { startMemoryCluster } from '../harness/memory-cluster.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { createTestServer } from '../http/test-server.ts';
 
 const url = 'http://127.0.0.1:9000/';

@@ -14,7 +14,7 @@ import {
   waitUntilClusterReady,
 } from '../harness/cluster-actions.ts';
 import { type MemoryCluster, startMemoryCluster } from '../harness/memory-cluster.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { draft } from '../tasks/scenario.ts';
 
 async function withClusterOfLevel(level: number, work: (cluster: MemoryCluster) => Promise<void>): Promise<void> {

@@ -14,10 +14,11 @@ import { decodeExecution } from '../../src/store/state/rows.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { runCliInProcess } from '../../test/cli/cli-harness.ts';
+import { runCliInProcess } from '../cli/cli-harness.ts';
 import { createTask, readJson } from '../harness/client.ts';
-import { type NodeProcess, startNodeProcess, until } from '../harness/node-process.ts';
+import { type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
 import { reservePort } from '../harness/ports.ts';
+import { until } from '../harness/wait.ts';
 
 /**
  * Packs a data directory and a backup written by this version, as compatibility fixtures for later versions. Run it
@@ -74,7 +75,7 @@ const request = async (method: string, path: string, body?: string): Promise<voi
   if (!ok) throw new Error(`${method} ${path} returned ${status}`);
 };
 const fixture = (name: string): string =>
-  fileURLToPath(new URL(`../../test/fixtures/data-directories/${name}`, import.meta.url));
+  fileURLToPath(new URL(`../fixtures/data-directories/${name}`, import.meta.url));
 const inMs = (ms: number): string => new Date(Date.now() + ms).toISOString();
 const waitForState = (taskId: string, state: string): Promise<void> =>
   until(

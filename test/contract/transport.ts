@@ -5,7 +5,7 @@ import type { Message, MessageBody } from '../../src/raft/messages.ts';
 import type { Configuration, Entry, InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
 import { memberId } from '../../src/raft/types.ts';
 import type { PeerBatch, Transport } from '../../src/transport/transport.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 
 /** A network that connects the nodes of one cluster. */
 export interface NetworkUnderTest {

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { Lease } from '../../src/delivery/dispatcher.ts';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import { replanAfterBackwardStep } from '../../src/tasks/occurrences/replan.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { createDispatcherHarness, type DispatcherHarness } from '../support/dispatcher-harness.ts';
 import { createSteppedClock, type SteppedClock } from '../support/stepped-clock.ts';
 import { Scenario, START_MS } from '../tasks/scenario.ts';

@@ -4,7 +4,7 @@ import { systemClock } from '../../src/base/clock.ts';
 import { RESULT_BATCH_WINDOW_MS } from '../../src/delivery/limits.ts';
 import type { ClaimHolder } from '../../src/tasks/evolve/event.ts';
 import { type AttemptOutcome, decideOutcome } from '../../src/tasks/runs/outcome.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { createDispatcherHarness, OK_RESPONSE } from '../support/dispatcher-harness.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
 import { Scenario, START_MS } from '../tasks/scenario.ts';

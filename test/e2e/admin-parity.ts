@@ -3,7 +3,7 @@ import { after, before, test } from 'node:test';
 import { connectOperator, type OperatorClient } from '../admin/nats-harness.ts';
 import { runCliInProcess } from '../cli/cli-harness.ts';
 import type { NatsCluster } from '../harness/nats-cluster.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 
 /**
  * Sends the same admin operations over HTTP, over NATS and through the CLI to a cluster of real processes. All three

@@ -8,7 +8,7 @@ import { readIdentity } from '../../src/store/data-directory.ts';
 import { readJson } from '../harness/client.ts';
 import { serveInProcess, type TestNode } from '../harness/in-process-node.ts';
 import { fetchClusterStatus, type NatsCluster, openInProcessCluster } from '../harness/nats-cluster.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 
 /** Tests of a duplicated member: its machine was cloned, or its data directory was restored from an older copy. */
 describe('a copy of the data directory of a member', () => {

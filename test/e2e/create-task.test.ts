@@ -2,8 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createTemporaryDirectory } from '../cli/cli-harness.ts';
 import { createTask, sendJson, YEARLY_TASK } from '../harness/client.ts';
-import { startNodeProcess, until } from '../harness/node-process.ts';
+import { startNodeProcess } from '../harness/node-process.ts';
 import { openSink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
 
 test('createTask on a node process', async (t) => {
   const node = await startNodeProcess(createTemporaryDirectory(t));

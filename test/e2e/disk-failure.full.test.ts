@@ -8,7 +8,8 @@ import { after, before, test } from 'node:test';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { startNode } from '../../src/embedded/embedded.ts';
 import { createTask, readJson, tryCreateTask, YEARLY_TASK } from '../harness/client.ts';
-import { startNodeProcess, until } from '../harness/node-process.ts';
+import { startNodeProcess } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 
 /** After this many writes, every further write to one file fails. */
 const WRITES_BEFORE_FAILURE = 60;

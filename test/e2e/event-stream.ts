@@ -4,7 +4,7 @@ import { connectOperator, type OperatorClient } from '../admin/nats-harness.ts';
 import { runCliInProcess, spawnCli } from '../cli/cli-harness.ts';
 import { createTask, readJson, YEARLY_TASK } from '../harness/client.ts';
 import type { NatsCluster } from '../harness/nats-cluster.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 
 /** Tests of the event stream of a cluster of real processes, read from any node through the CLI and over NATS. */
 

@@ -10,7 +10,8 @@ import { fileURLToPath } from 'node:url';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { startNode } from '../../src/embedded/embedded.ts';
 import { createTask, tryCreateTask, YEARLY_TASK } from '../harness/client.ts';
-import { COMPILE_CACHE_DIR, captureChildOutput, until } from '../harness/node-process.ts';
+import { COMPILE_CACHE_DIR, captureChildOutput } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 
 const NODE = fileURLToPath(new URL('full-disk-process.ts', import.meta.url));
 

@@ -5,7 +5,7 @@ import { inspect, isDeepStrictEqual } from 'node:util';
 import { connect, defineJob, NonRetryableError } from '../../src/client/client.ts';
 import { sendJson } from '../harness/client.ts';
 import { openInProcessCluster } from '../harness/nats-cluster.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 
 test('every node lists the job types and worker processes of a namespace, also after a leader change', async (t) => {
   const cluster = await openInProcessCluster(['n1', 'n2', 'n3']);

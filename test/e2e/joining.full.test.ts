@@ -4,8 +4,8 @@ import { startNatsServer } from '../../ops/tools/nats-server.ts';
 import { createTask, readJson, tryCreateTask, YEARLY_TASK } from '../harness/client.ts';
 import type { TestNode } from '../harness/in-process-node.ts';
 import { fetchClusterStatus, openInProcessCluster } from '../harness/nats-cluster.ts';
-import { until } from '../harness/node-process.ts';
 import { openSink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
 
 const describeMembers = async (node: TestNode): Promise<string> =>
   (await fetchClusterStatus(node)).members

@@ -12,7 +12,7 @@ import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { createSelfSigned } from '../delivery/http/self-signed.ts';
 import { createTask, readJson, YEARLY_TASK } from '../harness/client.ts';
 import { serveInProcess, type TestNode } from '../harness/in-process-node.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { createOperatorModeConfig } from '../transport/nats-credentials.ts';
 
 /** Starts a nats-server, and returns functions that write files and start nodes. */

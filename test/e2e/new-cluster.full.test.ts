@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import { openInProcessCluster } from '../harness/nats-cluster.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 
 const NO_JOBS = '200 {"jobs":[],"stop":[]}';
 

@@ -21,7 +21,7 @@ import {
 } from '../../src/client/client.ts';
 import { startWorker } from '../../src/client/worker/worker.ts';
 import { serveInProcess, type TestNode } from '../harness/in-process-node.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 
 type ProxyMode =
   | 'forward'

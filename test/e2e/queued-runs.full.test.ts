@@ -7,7 +7,7 @@ import type { Execution } from '../../src/client/responses.ts';
 import { RECORDED_WAIT_MIN_MS } from '../../src/tasks/runs/waits.ts';
 import { sendJson } from '../harness/client.ts';
 import { openNatsCluster } from '../harness/nats-cluster.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 
 test('every node reports the runs beyond the concurrency of a target as queued, also with one node dead', async (t) => {
   const cluster = await openNatsCluster(['n1', 'n2', 'n3']);

@@ -5,8 +5,9 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { MISFIRE_AFTER_MS } from '../../src/tasks/limits.ts';
-import { type NodeProcess, startNodeProcess, until } from '../harness/node-process.ts';
+import { type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
 import { openSink, runIdentityOf } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
 import { createTestRandom } from '../support/seeds.ts';
 
 const random = createTestRandom('kills');

@@ -9,7 +9,8 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { commandLine } from '../../src/cli/launch/build.mjs';
-import { captureChildOutput, startNodeProcess, until } from '../harness/node-process.ts';
+import { captureChildOutput, startNodeProcess } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 
 /** Runs the README's examples exactly as printed, except for the ports. */
 const readme = readFileSync(new URL('../../README.md', import.meta.url), 'utf8');

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { connect, type ReceivedRun, receive } from '../../src/client/client.ts';
 import { openNatsCluster } from '../harness/nats-cluster.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 
 const RUNS = 30;
 const CONCURRENCY = 3;

@@ -9,7 +9,7 @@ import { connect, type ReceivedRun, receive } from '../../src/client/client.ts';
 import { connectSlots } from '../../src/client/worker/worker-upgrade.ts';
 import { readJson, sendJson } from '../harness/client.ts';
 import { serveInProcess, type TestNode } from '../harness/in-process-node.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 
 /** Tests of receivers: workers without a public URL that open a connection to a node. */
 describe('callbacks over a connection opened by a worker', () => {

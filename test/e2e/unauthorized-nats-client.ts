@@ -8,7 +8,8 @@ import { createFrameSigner, unpackFrame } from '../../src/transport/frame.ts';
 import { batchOf } from '../contract/transport.ts';
 import { createTask, readJson, YEARLY_TASK } from '../harness/client.ts';
 import { fetchClusterStatus, type NatsCluster } from '../harness/nats-cluster.ts';
-import { type NodeProcess, until } from '../harness/node-process.ts';
+import type { NodeProcess } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { buildFrame, SUBJECT } from '../transport/frames.ts';
 
 export const CLUSTER_SECRET = 'what-only-the-nodes-know';

@@ -18,9 +18,9 @@ import { ENTRY_VERSION, FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../
 import { runCliInProcess } from '../cli/cli-harness.ts';
 import { createTask, readJson, YEARLY_TASK } from '../harness/client.ts';
 import { openInProcessCluster } from '../harness/nats-cluster.ts';
-import { until } from '../harness/node-process.ts';
 import { createShiftableClock, startReadyNode } from '../harness/running-node.ts';
 import { openSink, type Sink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
 import { createTestServer } from '../http/test-server.ts';
 import { collectFailures } from '../support/ignored-events.ts';
 

@@ -2,8 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createTemporaryDirectory } from '../cli/cli-harness.ts';
 import { createTask } from '../harness/client.ts';
-import { startNodeProcess, until } from '../harness/node-process.ts';
+import { startNodeProcess } from '../harness/node-process.ts';
 import { openSink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
 
 const AS_WINDOWS = { NODE_OPTIONS: `--import ${new URL('./windows-process.ts', import.meta.url).href}` };
 

@@ -4,7 +4,7 @@ import { connect } from '../../src/client/client.ts';
 import { startNode } from '../../src/embedded/embedded.ts';
 import { CALENDAR_EXPIRY_WARNING_DAYS } from '../../src/schedule/limits.ts';
 import { createTemporaryDirectory, runCliInProcess } from '../cli/cli-harness.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { readProjectFile } from '../support/project-files.ts';
 import { startRestartableNode } from './restartable-node.ts';
 

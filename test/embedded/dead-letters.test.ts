@@ -3,7 +3,7 @@ import { type TestContext, test } from 'node:test';
 import { defineJob, NonRetryableError } from '../../src/client/client.ts';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 import { applyFeatureGates } from '../../src/tasks/decide/feature-gates.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 
 async function startShop(t: TestContext) {
   const clock = movableClock('2027-03-01T00:00:00Z');

@@ -10,7 +10,7 @@ import { getClockInternals } from '../../src/embedded/movable-clock.ts';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import { CallbackRefused, verifyCallback } from '../../src/webhook/webhook.ts';
 import { sendJson } from '../harness/client.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { type CallbackTarget, startCallbackTarget } from './callback-target.ts';
 
 const SECRET = Buffer.alloc(32, 7).toString('base64');

@@ -5,7 +5,7 @@ import { defineJob, JobFailedError, type JobRun, SnoozeError } from '../../src/c
 import { describeError } from '../../src/client/worker/handler-error.ts';
 import { formatSecretReference } from '../../src/delivery/http/redact-secrets.ts';
 import { movableClock, type NodeOptions, startNode } from '../../src/embedded/embedded.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 
 const SECRET = 'zq7-a-secret-that-is-long-enough-to-be-cut-in-its-middle';
 const once = { retry: { attempts: 1 } };

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { connect, defineJob, NonRetryableError, XcronError } from '../../src/client/client.ts';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 import { runCliInProcess } from '../cli/cli-harness.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 
 async function start(t, namespace?: string) {
   const clock = movableClock('2027-03-10T12:00:00Z');

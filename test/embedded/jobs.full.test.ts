@@ -6,7 +6,7 @@ import { type TestContext, test } from 'node:test';
 import { z } from 'zod';
 import { connect, defineJob, type JobRun, NonRetryableError, RetryAfterError } from '../../src/client/client.ts';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 
 const START = '2027-03-10T12:00:00Z';
 const quiet = { onError: () => {} };

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { startCallbackTarget } from './callback-target.ts';
 
 async function setUp(t: TestContext) {

@@ -7,7 +7,7 @@ import { systemClock } from '../../src/base/clock.ts';
 import { formatSecretReference } from '../../src/delivery/http/redact-secrets.ts';
 import { startNode } from '../../src/embedded/embedded.ts';
 import { RESULT_BYTES_MAX } from '../../src/tasks/limits.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 
 const SECRET = '1234-private';
 const DECLARED = { 'xcron-result': 'json' };

@@ -1,6 +1,6 @@
 import { MISFIRE_AFTER_MS } from '../../src/tasks/limits.ts';
-import { checkLinearizable, type HistoryOperation } from '../../test/sim/checks/linearizability.ts';
-import { type TaskModelCall, type TaskModelState, taskModel } from '../../test/sim/checks/task-model.ts';
+import { checkLinearizable, type HistoryOperation } from '../sim/checks/linearizability.ts';
+import { type TaskModelCall, type TaskModelState, taskModel } from '../sim/checks/task-model.ts';
 import { type LedgerEntry, taskIdOf } from './ledger.ts';
 import type { ReceivedCallback } from './sink.ts';
 

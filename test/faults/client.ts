@@ -1,7 +1,7 @@
-import type { OperationOutcome } from '../../test/sim/checks/linearizability.ts';
-import type { TaskModelCall, TaskModelState } from '../../test/sim/checks/task-model.ts';
 import { type CallOptions, type CallResult, call } from '../harness/call.ts';
 import { sleepUnless } from '../harness/wait.ts';
+import type { OperationOutcome } from '../sim/checks/linearizability.ts';
+import type { TaskModelCall, TaskModelState } from '../sim/checks/task-model.ts';
 import { type Ledger, type LedgerEntry, taskIdOf } from './ledger.ts';
 
 /** The task operations of a chaos test client. Each call goes to a random node and is recorded in the ledger. */

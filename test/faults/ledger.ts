@@ -1,5 +1,5 @@
-import type { HistoryOperation } from '../../test/sim/checks/linearizability.ts';
-import type { TaskModelCall, TaskModelState } from '../../test/sim/checks/task-model.ts';
+import type { HistoryOperation } from '../sim/checks/linearizability.ts';
+import type { TaskModelCall, TaskModelState } from '../sim/checks/task-model.ts';
 
 /** The ledger records the clients' requests and the responses, per task. It contains no other data from the nodes. */
 

@@ -1,5 +1,5 @@
 import { call } from '../harness/call.ts';
-import type { NodeProcess } from '../harness/restartable-node.ts';
+import type { RestartableNode } from '../harness/restartable-node.ts';
 import { runXcron } from '../harness/run-xcron.ts';
 
 /** The diagnostics that a node exposes to clients and to its operator. */
@@ -56,7 +56,7 @@ function recordOf(line: string): Readonly<Record<string, unknown>> {
 }
 
 export async function collectDiagnostics(
-  node: NodeProcess,
+  node: RestartableNode,
   collector: WarningCollector,
   environment: Readonly<Record<string, string>> = {},
 ): Promise<NodeDiagnostics> {
@@ -82,7 +82,10 @@ export async function collectDiagnostics(
 /** Matches the warning that the port is in use, which is expected because the node itself uses it. */
 const OWN_PORT = /^warning +port +an xcron node is already running/;
 
-async function runDoctor(node: NodeProcess, environment: Readonly<Record<string, string>>): Promise<readonly string[]> {
+async function runDoctor(
+  node: RestartableNode,
+  environment: Readonly<Record<string, string>>,
+): Promise<readonly string[]> {
   const args = ['doctor', '--http-port', new URL(node.url).port, '--data-dir', node.dataDirectory];
   const { output } = await runXcron(args, environment);
   const lines = output.split('\n').filter((line) => line !== '' && !line.startsWith('ok '));

@@ -75,7 +75,6 @@ export async function runSoakTest(options: SoakOptions): Promise<SoakReport> {
   try {
     const open = await openCluster({
       directory,
-      voters: 3,
       workers: 1,
       brokers,
       flags,

@@ -4,7 +4,7 @@ import { type Broker, openBrokers } from './broker.ts';
 import { call } from './call.ts';
 import { faketimeEnvironment } from './clock-shift.ts';
 import { reservePorts } from './ports.ts';
-import { createNodeProcess, type NodeProcess } from './restartable-node.ts';
+import { createRestartableNode, type RestartableNode } from './restartable-node.ts';
 import { openTcpProxy, type TcpProxy } from './tcp-proxy.ts';
 import { until } from './wait.ts';
 
@@ -28,7 +28,7 @@ export interface ChaosCluster {
 
 /** A node process, its link to the broker, and its clock. */
 export interface Machine {
-  readonly node: NodeProcess;
+  readonly node: RestartableNode;
   /** The proxy on the broker link, or null if the link cannot be partitioned. */
   readonly proxy: TcpProxy | null;
   readonly broker: Broker;
@@ -38,24 +38,25 @@ export interface Machine {
 
 export interface ClusterOptions {
   readonly directory: string;
-  readonly voters: number;
-  readonly workers: number;
+  /** The default is three voters and no other members. */
+  readonly voters?: number;
+  readonly workers?: number;
   readonly joiners?: number;
-  /** One broker for all nodes, or one per node. */
-  readonly brokers: 'one' | 'routed';
+  /** One broker for all nodes, which is the default, or one per node. */
+  readonly brokers?: 'one' | 'routed';
   /** Makes the clocks shiftable, which slows the nodes slightly. */
-  readonly shiftableClocks: boolean;
+  readonly shiftableClocks?: boolean;
   /** The initial offset of the shiftable clocks. */
   readonly aheadMs?: number;
   /**
    * Routes the broker links through proxies so that they can be partitioned. Scenarios that measure latency disable
    * this, because all messages between nodes would pass through this process.
    */
-  readonly partitionableLinks: boolean;
+  readonly partitionableLinks?: boolean;
   readonly flags?: readonly string[];
   /** The CLI path of another xcron version to start the nodes with. */
   readonly program?: string;
-  readonly onLogLine: (nodeId: string, line: string) => void;
+  readonly onLogLine?: (nodeId: string, line: string) => void;
 }
 
 /** Far longer than normally needed, because the machine may be heavily loaded. */
@@ -94,11 +95,11 @@ export async function isReady({ node }: Pick<Machine, 'node'>): Promise<boolean>
 
 export async function openCluster(options: ClusterOptions): Promise<ChaosCluster> {
   const { directory, shiftableClocks } = options;
-  const voterIds = Array.from({ length: options.voters }, (_, at) => `n${at + 1}`);
-  const workerIds = Array.from({ length: options.workers }, (_, at) => `w${at + 1}`);
+  const voterIds = Array.from({ length: options.voters ?? 3 }, (_, at) => `n${at + 1}`);
+  const workerIds = Array.from({ length: options.workers ?? 0 }, (_, at) => `w${at + 1}`);
   const joinerIds = Array.from({ length: options.joiners ?? 0 }, (_, at) => `n${voterIds.length + at + 1}`);
   const nodeIds = [...voterIds, ...workerIds, ...joinerIds];
-  const brokerCount = options.brokers === 'one' ? 1 : nodeIds.length;
+  const brokerCount = options.brokers === 'routed' ? nodeIds.length : 1;
   const ports = await reservePorts(nodeIds.length + 2 * brokerCount);
   const httpPorts = ports.slice(0, nodeIds.length);
   const clientPorts = ports.slice(nodeIds.length, nodeIds.length + brokerCount);
@@ -116,7 +117,7 @@ export async function openCluster(options: ClusterOptions): Promise<ChaosCluster
       : joinerIds.includes(nodeId)
         ? ['--join']
         : ['--peers', voterIds.join(',')];
-    const node = createNodeProcess({
+    const node = createRestartableNode({
       nodeId,
       port: httpPorts[at] ?? 0,
       dataDirectory: join(directory, nodeId),

@@ -4,7 +4,7 @@ import type { SubmitOutcome } from '../../src/rpc/outcomes.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { draft } from '../tasks/scenario.ts';
 import { type ClusterNode, type MemoryCluster, startMemoryCluster } from './memory-cluster.ts';
-import { until } from './node-process.ts';
+import { until } from './wait.ts';
 
 /** Shared steps for tests that run an in-memory cluster. */
 export const by = { by: 'test' };

@@ -6,7 +6,8 @@ import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { readJson } from './client.ts';
 import { LONG_ELECTION_TIMEOUT } from './election-timeout.ts';
 import { serveInProcess, type TestNode } from './in-process-node.ts';
-import { type NodeProcess, READY_MS_MAX, startNodeProcess, until } from './node-process.ts';
+import { type NodeProcess, READY_MS_MAX, startNodeProcess } from './node-process.ts';
+import { until } from './wait.ts';
 
 /**
  * A cluster on a dedicated nats-server. Its nodes are separate processes, or run in the test process
@@ -56,15 +57,17 @@ export const fetchClusterStatus = async ({ url }: TestNode): Promise<ClusterStat
  */
 export const openNatsCluster = (
   initialNodes: readonly string[],
-  environment: Readonly<Record<string, string>> = {},
+  environment: NodeJS.ProcessEnv = {},
   initialFlags: readonly string[] = [],
+  program?: string,
 ): Promise<NatsCluster> =>
   openCluster(initialNodes, ['--peers', initialNodes.join(','), ...initialFlags], (location, flags = [], until) => {
     const server = flags.includes('--nats-url') ? [] : ['--nats-url', location.natsUrl];
     return startNodeProcess(location.directory, {
       flags: ['--node-id', location.nodeId, '--cluster', 'demo', ...server, ...flags],
       environment: { XCRON_ELECTION_TIMEOUT: LONG_ELECTION_TIMEOUT, ...environment },
-      ...(until === undefined ? {} : { until }),
+      program,
+      until,
     });
   });
 

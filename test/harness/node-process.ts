@@ -2,14 +2,20 @@ import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { commandLine } from '../../src/cli/launch/build.mjs';
+import { nodeFlags } from '../../src/cli/launch/runtime.mjs';
+import { ROOT } from '../support/project-files.ts';
 import { trackNodeLog } from './node-logs.ts';
+import { sleep } from './wait.ts';
 
 /** A node in its own process, listening on a free port. */
 export interface NodeProcess {
   readonly url: string;
+  readonly port: number;
   readonly pid: number;
+  /** The time from the start of the process until the awaited startup stage. */
+  readonly readyMs: number;
   readonly process: ChildProcess;
   /** Everything that the node has printed, for test failure messages. */
   readonly output: () => string;
@@ -17,50 +23,67 @@ export interface NodeProcess {
   kill(signal: 'SIGKILL' | 'SIGTERM'): Promise<number | string>;
 }
 
-const main = commandLine(fileURLToPath(new URL('../..', import.meta.url)));
+export interface SpawnOptions {
+  /** The CLI path of another version. The default is this checkout. */
+  readonly program?: string | undefined;
+  /** A command that runs the node, such as strace. */
+  readonly wrap?: readonly string[];
+  readonly environment?: NodeJS.ProcessEnv;
+}
+
 /** The compile cache directory, which the launcher also sets. Without it, a start spends most of its time compiling. */
-export const COMPILE_CACHE_DIR = fileURLToPath(new URL('../../node_modules/.cache/compiled', import.meta.url));
+export const COMPILE_CACHE_DIR = join(ROOT, 'node_modules/.cache/compiled');
 export const READY_MS_MAX = 120_000;
+/** Preloaded into the node, so that it exits when this process is gone, even if this process was killed. */
+const FOLLOW_PARENT = join(ROOT, 'src/cli/launch/follow-launcher.cjs');
+
+/** Runs `xcron serve` with the V8 flags of production. Tests, fault injection and benchmarks all start nodes here. */
+export function spawnNode(flags: readonly string[], options: SpawnOptions): ChildProcess {
+  const { program = commandLine(ROOT), wrap = [], environment } = options;
+  const node = [process.execPath, ...nodeFlags(['serve']), '--require', FOLLOW_PARENT];
+  const [command = '', ...args] = [...wrap, ...node, program, 'serve', ...flags];
+  return spawn(command, args, {
+    stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+    env: { PATH: process.env.PATH, NODE_COMPILE_CACHE: COMPILE_CACHE_DIR, XCRON_FOLLOW_LAUNCHER: '1', ...environment },
+  });
+}
 
 export async function startNodeProcess(
   dataDirectory: string,
-  options: {
+  options: SpawnOptions & {
     readonly flags?: readonly string[];
-    readonly wrap?: readonly string[];
-    readonly environment?: Readonly<Record<string, string>>;
     /** The startup stage to wait for. A node that has to wait for its peers may not become ready for a long time. */
-    readonly until?: 'ready' | 'listening';
+    readonly until?: 'ready' | 'listening' | undefined;
+    readonly timeoutMs?: number;
   } = {},
 ): Promise<NodeProcess> {
-  const { flags = [], wrap = [], environment = {} } = options;
-  const isReady = (): boolean => options.until === 'listening' || printed().includes('"msg":"ready"');
-  const command = [...wrap, process.execPath, main, 'serve', '--http-port', '0', '--data-dir', dataDirectory, ...flags];
-  const child = spawn(command[0] ?? '', command.slice(1), {
-    stdio: ['ignore', 'pipe', 'pipe'],
-    env: { PATH: process.env.PATH ?? '', NODE_COMPILE_CACHE: COMPILE_CACHE_DIR, ...environment },
-  });
-  const { output: printed, ended } = captureChildOutput(child);
-  const deadline = Date.now() + READY_MS_MAX;
-  const matchOutput = (pattern: RegExp) => pattern.exec(printed())?.[1];
-  while (matchOutput(/listens on (http:\S+)/) === undefined || !isReady()) {
-    if (child.exitCode !== null || child.signalCode !== null || Date.now() > deadline) {
+  const { flags = [], wrap = [], timeoutMs = READY_MS_MAX } = options;
+  const child = spawnNode(['--http-port', '0', '--data-dir', dataDirectory, ...flags], options);
+  const startedAtMs = performance.now();
+  const { output, ended } = captureChildOutput(child);
+  const isRunning = (): boolean => child.exitCode === null && child.signalCode === null;
+  let url: string | undefined;
+  while (url === undefined || (options.until !== 'listening' && !output().includes('"msg":"ready"'))) {
+    if (!isRunning() || performance.now() > startedAtMs + timeoutMs) {
       child.kill('SIGKILL');
-      throw new Error(`the node did not become ready:\n${printed()}`);
+      throw new Error(`the node did not become ready:\n${output()}`);
     }
-    await new Promise((resolve) => setTimeout(resolve, 5));
+    await sleep(5);
+    url = /listens on (http:\S+)/.exec(output())?.[1];
   }
   assert.ok(child.pid !== undefined);
   // A wrapper such as strace does not forward signals, so they are sent to the node process that it started.
   const pid = wrap.length === 0 ? child.pid : childOf(child.pid);
-  const url = matchOutput(/listens on (http:\S+)/) ?? '';
-  void ended.then(trackNodeLog(url, printed));
+  void ended.then(trackNodeLog(url, output));
   return {
     url,
+    port: Number(new URL(url).port),
     pid,
+    readyMs: performance.now() - startedAtMs,
     process: child,
-    output: printed,
+    output,
     kill(signal) {
-      if (child.exitCode === null && child.signalCode === null) process.kill(pid, signal);
+      if (isRunning()) process.kill(pid, signal);
       return ended;
     },
   };
@@ -84,27 +107,4 @@ export function captureChildOutput(child: ChildProcess): {
   }
   const ended = once(child, 'exit').then(([code, signal]) => (code ?? signal) as number | string);
   return { process: child, output: () => output, ended };
-}
-
-const POLL_INTERVAL_MS = 20;
-
-/**
- * Polls until the condition holds. A target in the test process needs the event loop in order to respond, so each pause
- * is at least as long as the last check took. A slow check thus delays the target but never starves it.
- */
-export async function until(
-  condition: () => boolean | Promise<boolean>,
-  describeFailure: () => string | Promise<string>,
-  timeoutMs = 60_000,
-): Promise<void> {
-  const deadline = Date.now() + timeoutMs;
-  for (;;) {
-    const startedAtMs = performance.now();
-    const result = condition();
-    // For an asynchronous check, only the time until its first await counts.
-    const tookMs = performance.now() - startedAtMs;
-    if (await result) return;
-    if (Date.now() > deadline) throw new Error(`timed out after ${timeoutMs} ms: ${await describeFailure()}`);
-    await new Promise((resolve) => setTimeout(resolve, Math.max(POLL_INTERVAL_MS, Math.ceil(tookMs))));
-  }
 }

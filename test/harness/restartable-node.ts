@@ -1,19 +1,15 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { createWriteStream, mkdirSync } from 'node:fs';
 import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
 import { commandLine } from '../../src/cli/launch/build.mjs';
-import { nodeFlags } from '../../src/cli/launch/runtime.mjs';
 import { ROOT } from '../support/project-files.ts';
 import { killOnExit, untrackChild } from './child-cleanup.ts';
-
-/** Preloaded into the node, so that it exits when this process is gone, even if this process was killed. */
-const FOLLOW = fileURLToPath(new URL('../../src/cli/launch/follow-launcher.cjs', import.meta.url));
-const COMPILED = fileURLToPath(new URL('../../node_modules/.cache/compiled', import.meta.url));
+import { trackNodeLog } from './node-logs.ts';
+import { spawnNode } from './node-process.ts';
 
 /** One node of the cluster. Each start spawns a new process. */
-export interface NodeProcess {
+export interface RestartableNode {
   readonly nodeId: string;
   readonly url: string;
   readonly dataDirectory: string;
@@ -43,7 +39,7 @@ export interface ProcessExit {
   readonly logTail: string;
 }
 
-export interface NodeProcessOptions {
+export interface RestartableNodeOptions {
   readonly nodeId: string;
   readonly port: number;
   readonly dataDirectory: string;
@@ -51,12 +47,12 @@ export interface NodeProcessOptions {
   readonly flags: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
   /** Called with each line of the node's log. */
-  readonly onLogLine: (nodeId: string, line: string) => void;
+  readonly onLogLine?: ((nodeId: string, line: string) => void) | undefined;
 }
 
 const LOG_TAIL_LINES = 20;
 
-export function createNodeProcess(options: NodeProcessOptions): NodeProcess {
+export function createRestartableNode(options: RestartableNodeOptions): RestartableNode {
   const { nodeId, port, dataDirectory, flags } = options;
   mkdirSync(dataDirectory, { recursive: true });
   const log = createWriteStream(options.logFile, { flags: 'a' });
@@ -71,7 +67,7 @@ export function createNodeProcess(options: NodeProcessOptions): NodeProcess {
     if (isRunning()) child?.kill(name);
   };
 
-  const node: NodeProcess = {
+  const node: RestartableNode = {
     nodeId,
     isCorrupted: false,
     hasCorruptLog: false,
@@ -89,33 +85,26 @@ export function createNodeProcess(options: NodeProcessOptions): NodeProcess {
       isStopRequested = false;
       isFrozen = false;
       const own = ['--node-id', nodeId, '--http-port', String(port), '--data-dir', dataDirectory];
-      const started = spawn(
-        process.execPath,
-        [...nodeFlags(['serve']), '--require', FOLLOW, node.program, 'serve', ...own, ...flags, ...more],
-        {
-          stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-          env: {
-            PATH: process.env.PATH ?? '',
-            NODE_COMPILE_CACHE: COMPILED,
-            XCRON_FOLLOW_LAUNCHER: '1',
-            ...options.environment,
-          },
-        },
-      );
+      const started = spawnNode([...own, ...flags, ...more], {
+        program: node.program,
+        environment: options.environment,
+      });
       child = started;
       const pid = started.pid ?? 0;
       killOnExit(pid);
       const logTail: string[] = [];
       log.write(`started as process ${pid} at ${new Date().toISOString()}\n`);
+      const untrackLog = trackNodeLog(node.url, () => logTail.join('\n'));
       started.stdout?.resume();
       createInterface({ input: started.stderr as NodeJS.ReadableStream }).on('line', (line) => {
         log.write(`${line}\n`);
         logTail.push(line);
         if (logTail.length > LOG_TAIL_LINES) logTail.shift();
-        options.onLogLine(nodeId, line);
+        options.onLogLine?.(nodeId, line);
       });
       exited = once(started, 'close').then(([code, name]) => {
         untrackChild(pid);
+        untrackLog();
         const end: ProcessExit = { status: (code ?? name) as number | string, logTail: logTail.join('\n') };
         log.write(`ended: ${end.status} at ${new Date().toISOString()}\n`);
         if (!isStopRequested) unexpectedExit = end;

@@ -12,7 +12,7 @@ import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { collectFailures } from '../support/ignored-events.ts';
 import { draft } from '../tasks/scenario.ts';
-import { until } from './node-process.ts';
+import { until } from './wait.ts';
 
 /** Starts a node in this process. Resolves when it is ready. */
 export async function startReadyNode(

@@ -1,18 +1,45 @@
-const POLL_INTERVAL_MS = 50;
-
 export const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Polls until a condition is true. On timeout, throws an error with the text from `describeFailure`. */
+const POLL_INTERVAL_MS = 20;
+
+/**
+ * Polls until the condition holds. A target in the test process needs the event loop in order to respond, so each pause
+ * is at least as long as the last check took. A slow check thus delays the target but never starves it.
+ */
 export async function until(
   condition: () => boolean | Promise<boolean>,
   describeFailure: () => string | Promise<string>,
-  timeoutMs: number,
+  timeoutMs = 60_000,
 ): Promise<void> {
-  const deadlineMs = performance.now() + timeoutMs;
-  while (!(await condition())) {
-    if (performance.now() > deadlineMs) throw new Error(`timed out after ${timeoutMs} ms: ${await describeFailure()}`);
-    await sleep(POLL_INTERVAL_MS);
+  const deadline = Date.now() + timeoutMs;
+  for (;;) {
+    const startedAtMs = performance.now();
+    const result = condition();
+    // For an asynchronous check, only the time until its first await counts.
+    const tookMs = performance.now() - startedAtMs;
+    if (await result) return;
+    if (Date.now() > deadline) throw new Error(`timed out after ${timeoutMs} ms: ${await describeFailure()}`);
+    await sleep(Math.max(POLL_INTERVAL_MS, Math.ceil(tookMs)));
   }
+}
+
+/** This timeout only ends a test that hangs. It is far longer than a heavily loaded machine needs. */
+const TIMEOUT_MS = 90_000;
+/** Many tests poll at the same time, so long waits back off. */
+const INTERVAL_MS_MAX = 250;
+
+/** Polls until `find` returns something other than false, null or undefined, and resolves to that value. */
+export async function waitFor<Value>(
+  find: () => Value | false | null | undefined | Promise<Value | false | null | undefined>,
+  describeFailure: () => string | Promise<string>,
+): Promise<Value> {
+  const deadlineMs = performance.now() + TIMEOUT_MS;
+  for (let intervalMs = 10; performance.now() < deadlineMs; intervalMs = Math.min(2 * intervalMs, INTERVAL_MS_MAX)) {
+    const found = (await find()) ?? false;
+    if (found !== false) return found;
+    await sleep(intervalMs);
+  }
+  throw new Error(`timed out: ${await describeFailure()}`);
 }
 
 /** Sleeps for `ms`, but returns early once `isStopped` is true. */

@@ -11,7 +11,7 @@ import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { systemClock } from '../../src/base/clock.ts';
 import { readCertificate } from '../../src/http/connections/certificates.ts';
 import { createAuthority, createSelfSigned, type KeyAndCertificate } from '../delivery/http/self-signed.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { createTestServer } from './test-server.ts';
 
 /** HTTPS on the node's own port. */

@@ -6,9 +6,9 @@ import { test } from 'node:test';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { until } from '../harness/node-process.ts';
 import { createShiftableClock, createTaskOn, startReadyNode, withFastHousekeeping } from '../harness/running-node.ts';
 import { openSink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
 import { collectFailures } from '../support/ignored-events.ts';
 
 const HOUR_MS = 3_600_000;

@@ -6,9 +6,9 @@ import type { ProposeOutcome } from '../../src/replication/proposal-queue.ts';
 import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { applyEntry, type LogDecision } from '../../src/tasks/log/entry.ts';
 import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
-import { until } from '../harness/node-process.ts';
 import { by, createShiftableClock, createTaskOn, withNode } from '../harness/running-node.ts';
 import { openSink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
 import { driveService } from '../support/leader-services.ts';
 import {
   SchedulerSimulator,

@@ -10,9 +10,9 @@ import {
   RETAINED_EXECUTIONS_PER_TASK,
 } from '../../src/tasks/limits.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
-import { until } from '../harness/node-process.ts';
 import { by, createShiftableClock, createTaskOn, withFastHousekeeping, withNode } from '../harness/running-node.ts';
 import { openSink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
 
 const HOUR_MS = 3_600_000;
 

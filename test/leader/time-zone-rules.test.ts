@@ -6,7 +6,7 @@ import type { SchedulePlanner } from '../../src/tasks/occurrences/due-times.ts';
 import { replanAfterTzdataChange } from '../../src/tasks/occurrences/replan.ts';
 import { by, committedTaskIdOf, leaderOf, waitUntilClusterReady } from '../harness/cluster-actions.ts';
 import { startMemoryCluster } from '../harness/memory-cluster.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { draft, Scenario } from '../tasks/scenario.ts';
 
 const HOUR_MS = 3_600_000;

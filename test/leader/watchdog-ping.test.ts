@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { until } from '../harness/node-process.ts';
 import { by, createShiftableClock, withNode } from '../harness/running-node.ts';
 import { openSink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
 
 test('the watchdog pings its monitor once a minute, except while scheduling is paused', async (t) => {
   const clock = createShiftableClock();

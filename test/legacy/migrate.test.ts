@@ -10,8 +10,8 @@ import { markLegacyMigrationPending } from '../../src/node/startup/detect-data-d
 import { groupPaths } from '../../src/store/store-layout.ts';
 import { createTemporaryDirectory } from '../cli/cli-harness.ts';
 import { startHttpTarget } from '../delivery/http/test-servers.ts';
-import { until } from '../harness/node-process.ts';
 import { withNode } from '../harness/running-node.ts';
+import { until } from '../harness/wait.ts';
 import { draft } from '../tasks/scenario.ts';
 import { writeLegacyLog } from './legacy-log-writer.ts';
 

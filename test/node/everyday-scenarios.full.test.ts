@@ -6,9 +6,9 @@ import type { SchedulerNode } from '../../src/node/api.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import { DEFAULT_RETRY_POLICY, FINISHED_TASK_RETENTION_MS } from '../../src/tasks/limits.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
-import { until } from '../harness/node-process.ts';
 import { by, createShiftableClock, createTaskOn, withFastHousekeeping, withNode } from '../harness/running-node.ts';
 import { openSink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
 
 const MINUTE_MS = 60_000;
 

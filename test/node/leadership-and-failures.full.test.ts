@@ -11,7 +11,7 @@ import {
   withCluster,
 } from '../harness/cluster-actions.ts';
 import { startMemoryCluster } from '../harness/memory-cluster.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 
 test('no due time is missed during a leadership transfer that times out (I7)', () =>
   withCluster(async (cluster) => {

@@ -7,8 +7,8 @@ import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { findSystemTzdata, watchSystemTzdata } from '../../src/node/system-tzdata.ts';
 import { findZone, setZoneData } from '../../src/schedule/time-zone.ts';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
-import { until } from '../harness/node-process.ts';
 import { createTaskOn, startReadyNode } from '../harness/running-node.ts';
+import { until } from '../harness/wait.ts';
 import { buildTzif } from '../schedule/tzif-fixture.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
 

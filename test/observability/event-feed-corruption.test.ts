@@ -9,8 +9,8 @@ import type { SchedulerNode } from '../../src/node/api.ts';
 import type { EventStartPosition } from '../../src/observability/events/event-feed.ts';
 import type { FeedEvent } from '../../src/observability/events/feed-event.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
-import { until } from '../harness/node-process.ts';
 import { createTaskOn, startReadyNode } from '../harness/running-node.ts';
+import { until } from '../harness/wait.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'xcron-feed-'));
 after(() => removeOwn(directory));

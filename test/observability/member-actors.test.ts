@@ -9,7 +9,7 @@ import type { TrackedTarget } from '../../src/scheduler/breaker/tracked-target.t
 import { FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
 import { followerOf, leaderOf, waitUntilClusterReady, withCluster } from '../harness/cluster-actions.ts';
 import { type ClusterNode, startMemoryCluster } from '../harness/memory-cluster.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 
 async function readStates(from: ClusterNode, of: ClusterNode): Promise<string> {
   const member = await from.node.view('actors', { nodeId: of.nodeId, attemptKey: null });

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { parseRpcMessage } from '../../src/rpc/messages.ts';
 import type { TracePage } from '../../src/trace/trace-page.ts';
 import { withCluster } from '../harness/cluster-actions.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 
 test('any node can page through the trace of another member, and gets null if it is unreachable', () =>
   withCluster(async (cluster) => {

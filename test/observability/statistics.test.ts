@@ -6,9 +6,9 @@ import { test } from 'node:test';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import { StatisticsCollector } from '../../src/observability/statistics.ts';
-import { until } from '../harness/node-process.ts';
 import { by, createTaskOn, startReadyNode } from '../harness/running-node.ts';
 import { openSink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
 import { draft } from '../tasks/scenario.ts';
 
 test('node statistics count created tasks and runs, and reset after a restart', async () => {

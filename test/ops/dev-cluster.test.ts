@@ -8,9 +8,10 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { readJson } from '../harness/client.ts';
-import { captureChildOutput, until } from '../harness/node-process.ts';
+import { captureChildOutput } from '../harness/node-process.ts';
 import { reservePortRange } from '../harness/ports.ts';
 import { openSink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
 
 /**
  * Runs `npm run cluster` and the three commands that docs/high-availability.md asks users to paste. Only the ports and the

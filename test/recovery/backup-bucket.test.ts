@@ -10,7 +10,7 @@ import { createS3Caller } from '../../src/recovery/s3-client.ts';
 import { createTemporaryDirectory, runCliInProcess, spawnCli } from '../cli/cli-harness.ts';
 import { createAuthority } from '../delivery/http/self-signed.ts';
 import { writeCertificateFile } from '../delivery/http/test-servers.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { createMemoryBackup } from './memory-backup.ts';
 import { CREDENTIALS, type MockBucket, startMockBucket } from './mock-bucket.ts';
 

@@ -7,7 +7,7 @@ import { nameBackup } from '../../src/recovery/backup-destination.ts';
 import { parseBackupLocation } from '../../src/recovery/backup-location.ts';
 import { BackupScheduler } from '../../src/recovery/backup-scheduler.ts';
 import { BACKUP_CLEANUP_MS_MAX, S3_PART_BYTES } from '../../src/recovery/limits.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { createMemoryBackup } from './memory-backup.ts';
 import { CREDENTIALS, type MockBucket, startMockBucket } from './mock-bucket.ts';
 

@@ -7,8 +7,8 @@ import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import { checkStore } from '../../src/store/repair/store-check.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
-import { until } from '../harness/node-process.ts';
 import { createTaskOn, startReadyNode } from '../harness/running-node.ts';
+import { until } from '../harness/wait.ts';
 import { collectFailures } from '../support/ignored-events.ts';
 
 /** In these tests, a single node is killed and the disk then corrupts one byte of its most recent log writes. */

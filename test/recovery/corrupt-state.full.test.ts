@@ -20,9 +20,9 @@ import { rebuildState } from '../../src/recovery/rebuild-state.ts';
 import { checkStore } from '../../src/store/repair/store-check.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { until } from '../harness/node-process.ts';
 import { by, createTaskOn, startReadyNode } from '../harness/running-node.ts';
 import { openSink, type Sink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
 import { randomizedTest } from '../support/randomized.ts';
 import { isThorough } from '../support/thorough.ts';
 

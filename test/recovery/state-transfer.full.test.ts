@@ -11,8 +11,8 @@ import type { NodeId } from '../../src/raft/types.ts';
 import { checkStore } from '../../src/store/repair/store-check.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { until } from '../harness/node-process.ts';
 import { by, createTaskOn, startReadyNode } from '../harness/running-node.ts';
+import { until } from '../harness/wait.ts';
 import { collectFailures } from '../support/ignored-events.ts';
 
 /**

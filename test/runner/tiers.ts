@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { SYSTEM_TOOLS, type SystemTool } from '../../ops/tools/system-tools.ts';
-import { parseImports } from '../../test/lint/source-code.ts';
+import { parseImports } from '../lint/source-code.ts';
 
 export const FULL_TIER_SUFFIX = '.full.test.ts';
 export const isInFullTier = (path: string): boolean => path.endsWith(FULL_TIER_SUFFIX);

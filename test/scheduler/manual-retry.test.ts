@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
 import type { RetryPolicy, TaskId } from '../../src/tasks/task.ts';
-import { until } from '../harness/node-process.ts';
 import { by, createShiftableClock, createTaskOn, withNode } from '../harness/running-node.ts';
 import { openSink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
 import {
   LONG_TICK_MS,
   SchedulerSimulator,

@@ -4,8 +4,8 @@ import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { PathLatencyTracker, SLOW_REQUEST_THRESHOLD_MS, TRACKED_PATHS_MAX } from '../../src/delivery/http/slots.ts';
 import { DEFAULT_TARGET_CONCURRENCY, TARGET_QUEUED_CLAIMS_MAX } from '../../src/scheduler/limits.ts';
-import { until } from '../harness/node-process.ts';
 import { createTaskOn, withNode } from '../harness/running-node.ts';
+import { until } from '../harness/wait.ts';
 
 test('runs for a URL path use the slow queue until the path responds quickly, and then the fast queue for a limited time', () => {
   const speeds = new PathLatencyTracker();

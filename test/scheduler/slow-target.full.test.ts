@@ -5,8 +5,8 @@ import { test } from 'node:test';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import { DEFAULT_TARGET_CONCURRENCY, TARGET_QUEUED_CLAIMS_MAX } from '../../src/scheduler/limits.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { until } from '../harness/node-process.ts';
 import { by, createTaskOn, withNode } from '../harness/running-node.ts';
+import { until } from '../harness/wait.ts';
 
 /** A target that responds only once the test releases it. */
 interface SlowTarget {

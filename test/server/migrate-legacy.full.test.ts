@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { createTemporaryDirectory, runCliInProcess, spawnCli } from '../cli/cli-harness.ts';
 import { startHttpTarget } from '../delivery/http/test-servers.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { writeLegacyLog } from '../legacy/legacy-log-writer.ts';
 
 /** The configuration file that ships with the original xcron, except for the port. */

@@ -15,7 +15,7 @@ import {
   withCluster,
 } from '../harness/cluster-actions.ts';
 import { type ClusterNode, type MemoryCluster, startMemoryCluster } from '../harness/memory-cluster.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { draft } from '../tasks/scenario.ts';
 
 /** Bulk writes that are submitted to a follower. */

@@ -12,7 +12,7 @@ import {
   withCluster,
 } from '../harness/cluster-actions.ts';
 import type { MemoryCluster } from '../harness/memory-cluster.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { draft } from '../tasks/scenario.ts';
 
 /**

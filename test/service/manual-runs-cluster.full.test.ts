@@ -11,8 +11,8 @@ import {
   withCluster,
 } from '../harness/cluster-actions.ts';
 import type { MemoryCluster } from '../harness/memory-cluster.ts';
-import { until } from '../harness/node-process.ts';
 import { withSteppedCluster } from '../harness/stepped-cluster.ts';
+import { until } from '../harness/wait.ts';
 import { draft } from '../tasks/scenario.ts';
 
 const HOUR_MS = 3_600_000;

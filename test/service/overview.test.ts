@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { until } from '../harness/node-process.ts';
 import { createShiftableClock, createTaskOn, withNode } from '../harness/running-node.ts';
 import { openSink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
 
 test('the forecast drops a run soon after it has been delivered', async (t) => {
   const clock = createShiftableClock();

@@ -3,9 +3,9 @@ import { test } from 'node:test';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { FINISHED_TASK_RETENTION_MS } from '../../src/tasks/limits.ts';
-import { until } from '../harness/node-process.ts';
 import { by, createShiftableClock, createTaskOn, withFastHousekeeping, withNode } from '../harness/running-node.ts';
 import { openSink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
 import { draft } from '../tasks/scenario.ts';
 
 const DAY_MS = 86_400_000;

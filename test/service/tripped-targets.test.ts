@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import type { TargetStatusList } from '../../src/rpc/target-status.ts';
 import { by, followerOf, leaderOf, withCluster } from '../harness/cluster-actions.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { draft } from '../tasks/scenario.ts';
 
 const listTargets = async (node: SchedulerNode): Promise<TargetStatusList> => {

@@ -20,8 +20,8 @@ import {
   withCluster,
 } from '../harness/cluster-actions.ts';
 import { startMemoryCluster } from '../harness/memory-cluster.ts';
-import { until } from '../harness/node-process.ts';
 import { withSteppedCluster } from '../harness/stepped-cluster.ts';
+import { until } from '../harness/wait.ts';
 import { openMemoryProjection } from '../sim/memory/memory-projection.ts';
 import { draft, START_MS } from '../tasks/scenario.ts';
 

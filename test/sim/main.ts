@@ -3,17 +3,17 @@
 import { createWriteStream } from 'node:fs';
 import { performance } from 'node:perf_hooks';
 import { hashText, mix } from '../../src/sim/hash.ts';
-import { type ExemptionCounts, formatExemptions } from '../../test/sim/exemptions.ts';
-import { parseSimFlags, type SimFlags, USAGE } from '../../test/sim/flags.ts';
-import { MUTANTS } from '../../test/sim/mutants.ts';
-import { type MutantDetection, testMutants } from '../../test/sim/mutation-gate.ts';
-import { simulateEdits } from '../../test/sim/owners/simulate-edits.ts';
-import { OWNER_COUNT, simulateOwners } from '../../test/sim/owners/simulate-owners.ts';
-import { runSeeds } from '../../test/sim/seed-runner.ts';
-import { runSimulation, type Scenario } from '../../test/sim/seed-worker.ts';
-import { shrink } from '../../test/sim/shrink.ts';
-import type { SimulationReport } from '../../test/sim/simulate.ts';
 import { firstSeeds, SEED_OFFSET } from '../support/seeds.ts';
+import { type ExemptionCounts, formatExemptions } from './exemptions.ts';
+import { parseSimFlags, type SimFlags, USAGE } from './flags.ts';
+import { MUTANTS } from './mutants.ts';
+import { type MutantDetection, testMutants } from './mutation-gate.ts';
+import { simulateEdits } from './owners/simulate-edits.ts';
+import { OWNER_COUNT, simulateOwners } from './owners/simulate-owners.ts';
+import { runSeeds } from './seed-runner.ts';
+import { runSimulation, type Scenario } from './seed-worker.ts';
+import { shrink } from './shrink.ts';
+import type { SimulationReport } from './simulate.ts';
 
 const EXIT_FAILED = 1;
 const EXIT_USAGE = 2;

@@ -9,7 +9,7 @@ import type { MemberId } from '../../src/raft/types.ts';
 import type { NatsConnectionConfig, NatsCredential } from '../../src/transport/nats-access.ts';
 import { batchOf, recordTransport } from '../contract/transport.ts';
 import { createSelfSigned } from '../delivery/http/self-signed.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { createOperatorModeConfig, createUserSeed } from './nats-credentials.ts';
 import { openNatsNetwork } from './nats-network.ts';
 

@@ -6,7 +6,7 @@ import { systemClock } from '../../src/base/clock.ts';
 import type { Incarnation, MemberId } from '../../src/raft/types.ts';
 import type { Transport } from '../../src/transport/transport.ts';
 import { batchOf, recordTransport } from '../contract/transport.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { openNatsNetwork } from './nats-network.ts';
 
 const [N1, N2] = ['n1/i-n1' as MemberId, 'n2/i-n2' as MemberId];

@@ -3,7 +3,7 @@ import { systemClock } from '../../src/base/clock.ts';
 import type { ClusterId, Incarnation, InstanceId, NodeId } from '../../src/raft/types.ts';
 import { createNatsTransport, type NatsTransportOptions } from '../../src/transport/nats-transport.ts';
 import type { Transport } from '../../src/transport/transport.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 
 /** A set of transports on a dedicated nats-server, with a record of the events that they reported. */
 export interface NatsNetwork {

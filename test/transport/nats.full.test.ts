@@ -4,7 +4,7 @@ import { type NatsServer, startNatsServer } from '../../ops/tools/nats-server.ts
 import type { MemberId } from '../../src/raft/types.ts';
 import { SEND_BUFFER_BYTES_MAX } from '../../src/transport/limits.ts';
 import { batchOf, recordTransport, transportContract } from '../contract/transport.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { openNatsNetwork, waitUntilConnected } from './nats-network.ts';
 
 const [N1, N2] = ['n1/i-n1' as MemberId, 'n2/i-n2' as MemberId];

@@ -6,7 +6,7 @@ import type { DiscoveryMessage } from '../../src/raft/bootstrap.ts';
 import type { InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
 import { parsePermissionViolation } from '../../src/transport/reconnecting-connection.ts';
 import { batchOf, type RecordingEndpoint, recordTransport } from '../contract/transport.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { type NatsNetwork, openNatsNetwork, waitUntilConnected } from './nats-network.ts';
 import { passwordOf, startShippedServers } from './shipped-servers.ts';
 

@@ -9,7 +9,7 @@ import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { MemberId } from '../../src/raft/types.ts';
 import type { NatsConnectionConfig } from '../../src/transport/nats-access.ts';
 import { batchOf, recordTransport, transportContract } from '../contract/transport.ts';
-import { until } from '../harness/node-process.ts';
+import { until } from '../harness/wait.ts';
 import { openNatsNetwork, waitUntilConnected } from './nats-network.ts';
 
 const [N1, N2] = ['n1/i-n1' as MemberId, 'n2/i-n2' as MemberId];

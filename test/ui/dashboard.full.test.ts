@@ -6,8 +6,9 @@ import { after, before, describe, test } from 'node:test';
 import type { Browser } from 'playwright-core';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { createTask, sendJson, YEARLY_TASK } from '../harness/client.ts';
-import { type NodeProcess, startNodeProcess, until } from '../harness/node-process.ts';
+import { type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
 import { openSink } from '../harness/sink.ts';
+import { until } from '../harness/wait.ts';
 import { assertAccessible } from './accessibility.ts';
 import { openBrowser, openPage } from './browser.ts';
 

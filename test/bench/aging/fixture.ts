@@ -131,7 +131,7 @@ async function runSampleTask(releaseRoot: string, dataDirectory: string, delayMs
   const isInTime = Date.parse(JSON.parse(text).next_at) <= due.getTime();
   if (isInTime) await called;
   // A graceful shutdown records the result of the callback and flushes the state.
-  await node.stop();
+  await node.kill('SIGTERM');
   return isInTime;
 }
 

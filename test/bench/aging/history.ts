@@ -49,7 +49,7 @@ export async function* measureHistory(setup: Setup): AsyncGenerator<TableLine> {
     await node.waitForStartCheck();
     const cpuSeconds = readCpuSeconds(node) - before;
     await assertHistory(node, setup);
-    if (round < checkRounds - 1) await node.stop();
+    if (round < checkRounds - 1) await node.kill('SIGTERM');
     return { node, cpuSeconds };
   });
   const line = createLineBuilder('check', checks);
@@ -104,7 +104,7 @@ async function* measureUpgrade(setup: Setup, directories: ByVersion<string>) {
   yield once('conversion and indexing: time, s', (performance.now() - startedAtMs) / 1_000);
   yield once('conversion: bytes written per task, including copies of the state', readWrittenBytes(node) / agedTasks);
   await assertHistory(node, setup);
-  await node.stop();
+  await node.kill('SIGTERM');
   yield perTask('bytes per task after the conversion, pages in use', readUsedBytes(node.paths.state, setup));
 
   startedAtMs = performance.now();

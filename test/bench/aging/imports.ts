@@ -64,7 +64,7 @@ async function measureOneImport(node: ObservedNode, count: number, hasKeys: bool
   const perSecond = await importTasks(node, count, hasKeys);
   const cpuUs = ((readCpuSeconds(node) - cpuBefore) * 1e6) / count;
   const bytes = (readWrittenBytes(node) - bytesBefore) / count;
-  await node.stop('SIGKILL');
+  await node.kill('SIGKILL');
   return { perSecond, cpuUs, bytes };
 }
 

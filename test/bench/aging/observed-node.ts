@@ -1,13 +1,14 @@
 import { readFileSync, statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type GroupPaths, groupPaths } from '../../../src/store/store-layout.ts';
-import { type RunningServer, readMetric } from '../measuring.ts';
+import type { NodeProcess } from '../../harness/node-process.ts';
+import { readMetric } from '../measuring.ts';
 import { startNodeIn } from '../own-servers.ts';
 import { NODE_FLAGS } from './fixture.ts';
 
 /** Observes a node from outside, through /proc and its files, because a scrape of its metrics uses processor time. */
 
-export interface ObservedNode extends RunningServer {
+export interface ObservedNode extends NodeProcess {
   readonly paths: GroupPaths;
   /** Resolves when the node has copied and verified its state, which replaces snapshot.db. */
   waitForStartCheck(): Promise<void>;
@@ -20,7 +21,7 @@ const TIMEOUT_MS = 3_600_000;
 const CALLBACKS_TIMEOUT_MS = 180_000;
 
 /** Returns the user and system time of all threads, including those that have ended. */
-export function readCpuSeconds({ pid }: RunningServer): number {
+export function readCpuSeconds({ pid }: NodeProcess): number {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
   // The fields after the command name start at number 3. utime and stime are numbers 14 and 15 (proc_pid_stat(5)).
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
@@ -31,16 +32,16 @@ export function readCpuSeconds({ pid }: RunningServer): number {
  * Returns the bytes of all write calls of the process. `write_bytes` would depend on the kernel, which may count a
  * whole large folio for each page.
  */
-export const readWrittenBytes = ({ pid }: RunningServer): number =>
+export const readWrittenBytes = ({ pid }: NodeProcess): number =>
   Number(/^wchar: (\d+)$/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]);
 
-export const readPeakMemoryBytes = ({ pid }: RunningServer): number =>
+export const readPeakMemoryBytes = ({ pid }: NodeProcess): number =>
   Number(/^VmHWM:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) * 1_024;
 
 export const readFileBytes = (path: string): number => statSync(path, { throwIfNoEntry: false })?.size ?? 0;
 
 /** Polls `isDone`. Rejects if the node exits or logs an error, such as a failed check. */
-export async function waitUntil(node: RunningServer, event: string, isDone: () => boolean | Promise<boolean>) {
+export async function waitUntil(node: NodeProcess, event: string, isDone: () => boolean | Promise<boolean>) {
   const deadlineMs = performance.now() + TIMEOUT_MS;
   for (;;) {
     const hasExited = statSync(`/proc/${node.pid}`, { throwIfNoEntry: false }) === undefined;
@@ -66,7 +67,7 @@ export async function startObservedNode(
 }
 
 /** The gauge can lag behind the responses until the node has flushed its state. */
-export async function assertTaskCount(node: RunningServer, expected: number): Promise<void> {
+export async function assertTaskCount(node: NodeProcess, expected: number): Promise<void> {
   let actual = 0;
   for (let attempt = 0; attempt < 300; attempt += 1) {
     actual = await readMetric(node.port, 'xcron_tasks\\{state="scheduled"\\}');
@@ -76,7 +77,7 @@ export async function assertTaskCount(node: RunningServer, expected: number): Pr
   throw new Error(`the node has ${actual} scheduled tasks instead of ${expected}`);
 }
 
-export async function getJson<Body>(node: RunningServer, path: string, signal?: AbortSignal): Promise<Body> {
+export async function getJson<Body>(node: NodeProcess, path: string, signal?: AbortSignal): Promise<Body> {
   const response = await fetch(`http://127.0.0.1:${node.port}${path}`, { signal: signal ?? null });
   if (!response.ok) throw new Error(`GET ${path} returned ${response.status}: ${await response.text()}`);
   return (await response.json()) as Body;

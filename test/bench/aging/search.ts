@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { NodeProcess } from '../../harness/node-process.ts';
 import type { BenchTarget } from '../calls.ts';
 import { createBulkTasks } from '../falling-due.ts';
-import type { RunningServer } from '../measuring.ts';
 import { getJson, withCallbackTimeout } from './observed-node.ts';
 
 /** The row `search`: a user types eight letters, and each new search aborts the previous request. */
@@ -14,7 +14,7 @@ const CALLBACK_DELAY_MS = 2_000;
 const BASELINE_WINDOW_MS = 2_000;
 
 /** Resolves to the duration of the search. */
-async function search(node: RunningServer, text: string, signal?: AbortSignal): Promise<number> {
+async function search(node: NodeProcess, text: string, signal?: AbortSignal): Promise<number> {
   const startedAtMs = performance.now();
   type Page = { readonly items: readonly unknown[]; readonly next_cursor: string | null };
   const page = await getJson<Page>(node, `/v1/tasks?search=${text}`, signal);
@@ -23,7 +23,7 @@ async function search(node: RunningServer, text: string, signal?: AbortSignal): 
 }
 
 /** Resolves to the duration of the last search. */
-async function searchWhileTyping(node: RunningServer, intervalMs: number): Promise<number> {
+async function searchWhileTyping(node: NodeProcess, intervalMs: number): Promise<number> {
   let abortedCount = 0;
   for (let length = 1; length < TYPED_TEXT.length; length += 1) {
     const signal = AbortSignal.timeout(intervalMs);
@@ -37,7 +37,7 @@ async function searchWhileTyping(node: RunningServer, intervalMs: number): Promi
 }
 
 /** Runs `work` while the node sends 100 callbacks a second for `windowMs`. */
-async function runWithCallbacks<T>(node: RunningServer, target: BenchTarget, windowMs: number, work: () => Promise<T>) {
+async function runWithCallbacks<T>(node: NodeProcess, target: BenchTarget, windowMs: number, work: () => Promise<T>) {
   const count = Math.ceil(windowMs / CALLBACK_INTERVAL_MS);
   const calls = target.waitForCalls(count);
   const firstDueMs = Date.now() + CALLBACK_DELAY_MS;
@@ -48,7 +48,7 @@ async function runWithCallbacks<T>(node: RunningServer, target: BenchTarget, win
   return { result, lateMs: (await withCallbackTimeout(calls)).maxLateMs };
 }
 
-export async function measureSearch(node: RunningServer, target: BenchTarget) {
+export async function measureSearch(node: NodeProcess, target: BenchTarget) {
   // This search warms the caches, and gives the scale for the windows below.
   const estimateMs = await search(node, TYPED_TEXT);
   const baseline = await runWithCallbacks(node, target, BASELINE_WINDOW_MS, async () => null);

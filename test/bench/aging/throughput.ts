@@ -1,10 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ensureSystemTools, findProgram, localMachine, NATS_SERVER } from '../../../ops/tools/system-tools.ts';
+import type { NodeProcess } from '../../harness/node-process.ts';
 import { startBullMq } from '../bullmq.ts';
 import { type BenchTarget, startTarget } from '../calls.ts';
 import { PUT, startEtcd } from '../etcd.ts';
 import { BODY, createBulkTasks } from '../falling-due.ts';
-import { type RunningServer, runHttpLoad } from '../measuring.ts';
+import { runHttpLoad } from '../measuring.ts';
 import { createTempDir, startBenchCluster, startNodeIn } from '../own-servers.ts';
 import { INSTALL_HINTS, measureBurst, measureCreations } from '../peers.ts';
 import { readCpuSeconds, readPeakMemoryBytes, withCallbackTimeout } from './observed-node.ts';
@@ -24,7 +25,7 @@ const BURST_TASKS = 10_000;
 /** The time that a node gets to record and flush the results of a burst. */
 const BURST_FLUSH_MS = 1_500;
 
-const sumCpuSeconds = (nodes: readonly RunningServer[]): number =>
+const sumCpuSeconds = (nodes: readonly NodeProcess[]): number =>
   nodes.reduce((sum, node) => sum + readCpuSeconds(node), 0);
 
 export async function* measureCreate({ programs, rounds }: Setup): AsyncGenerator<TableLine> {
@@ -34,7 +35,7 @@ export async function* measureCreate({ programs, rounds }: Setup): AsyncGenerato
   if (etcd === null) console.error(`skipped ${INSTALL_HINTS.etcd}`);
   const etcdPort = etcd === null ? null : await startEtcd(cleanup, etcd);
   const clusters = await runConcurrently((version) => startBenchCluster(cleanup, programs[version]));
-  const measure = async (nodes: readonly RunningServer[], connections: number) => {
+  const measure = async (nodes: readonly NodeProcess[], connections: number) => {
     const before = sumCpuSeconds(nodes);
     const { perSecond, responses, errors } = await measureCreations(nodes, connections, LOAD_SECONDS);
     if (errors > 0 || perSecond === 0) throw new Error(`${errors} of ${responses} createTask requests failed`);
@@ -58,7 +59,7 @@ export async function* measureCreate({ programs, rounds }: Setup): AsyncGenerato
 }
 
 /** Sends a burst of new tasks through the node, and measures its rate and the node's processor time. */
-async function measureNodeBurst(node: RunningServer, target: BenchTarget) {
+async function measureNodeBurst(node: NodeProcess, target: BenchTarget) {
   let before = 0;
   const perSecond = await runBurst(target, async (dueAtMs) => {
     await createBulkTasks(node, BURST_TASKS, () => `${target.origin}/${dueAtMs}`, dueAtMs);
@@ -72,7 +73,7 @@ const runBurst = (target: BenchTarget, create: (dueAtMs: number) => Promise<unkn
   withCallbackTimeout(measureBurst(BURST_TASKS, target, create));
 
 /** The row `sizing`: the burst of `due` on nodes with aged tasks, and their peak memory since the start. */
-export async function* measureSizing({ rounds }: Setup, nodes: ByVersion<RunningServer>): AsyncGenerator<TableLine> {
+export async function* measureSizing({ rounds }: Setup, nodes: ByVersion<NodeProcess>): AsyncGenerator<TableLine> {
   await using cleanup = new AsyncDisposableStack();
   const target = await startTarget(cleanup);
   const results = await runInterleaved(rounds + 1, async (version) => ({

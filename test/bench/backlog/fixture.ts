@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { ensureSystemTools, localMachine, NATS_SERVER } from '../../../ops/tools/system-tools.ts';
 import { fetchNodeStatus, isReady, openCluster } from '../../harness/chaos-cluster.ts';
 import { reservePort } from '../../harness/ports.ts';
-import { createNodeProcess } from '../../harness/restartable-node.ts';
+import { createRestartableNode } from '../../harness/restartable-node.ts';
 import { until } from '../../harness/wait.ts';
 import { createTempDir, spawnServer } from '../own-servers.ts';
 import type { Report } from './targets-process.ts';
@@ -47,14 +47,13 @@ export async function startTargets(cleanup: AsyncDisposableStack, count: number)
 export async function startSingleNode(cleanup: AsyncDisposableStack, program: string): Promise<Deployment> {
   const folder = createTempDir(cleanup, 'backlog');
   const port = await reservePort();
-  const node = createNodeProcess({
+  const node = createRestartableNode({
     nodeId: 'n1',
     port,
     dataDirectory: join(folder, 'n1'),
     logFile: join(folder, 'n1.log'),
     flags: [],
     environment: {},
-    onLogLine: () => {},
   });
   node.program = program;
   cleanup.defer(async () => void (await node.stop('SIGKILL')));
@@ -75,13 +74,7 @@ export async function startThreeNodes(cleanup: AsyncDisposableStack, program: st
   if (!(await ensureSystemTools([NATS_SERVER], localMachine, 'the bench needs'))) throw new Error('no nats-server');
   const cluster = await openCluster({
     directory: createTempDir(cleanup, 'backlog'),
-    voters: 3,
-    workers: 0,
-    brokers: 'one',
-    shiftableClocks: false,
-    partitionableLinks: false,
     program,
-    onLogLine: () => {},
   });
   cleanup.defer(() => cluster.close());
   const findLeader = async () => {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createRandom } from '../../../src/sim/random.ts';
 import { DEFAULT_RETRY_POLICY, RETAINED_EXECUTIONS_PER_TASK } from '../../../src/tasks/limits.ts';
 import { nextTaskId } from '../../../src/tasks/task.ts';
-import { responseOutcome, Scenario } from '../../../test/tasks/scenario.ts';
+import { responseOutcome, Scenario } from '../../tasks/scenario.ts';
 
 export const DAY_MS = 86_400_000;
 const PAUSE_MS = 3 * DAY_MS;

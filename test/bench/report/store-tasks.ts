@@ -4,8 +4,8 @@ import { openDataDirectory } from '../../../src/store/data-directory.ts';
 import { encodeEntry } from '../../../src/tasks/log/entry-codec.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
 import { nextTaskId } from '../../../src/tasks/task.ts';
-import { collectFailures } from '../../../test/support/ignored-events.ts';
-import type { Scenario } from '../../../test/tasks/scenario.ts';
+import { collectFailures } from '../../support/ignored-events.ts';
+import type { Scenario } from '../../tasks/scenario.ts';
 
 /**
  * Writes a copy of each scenario's rows, under a new task id, into the state of a stopped node. An empty log entry

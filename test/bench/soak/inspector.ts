@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import type { RunningServer } from '../measuring.ts';
+import type { NodeProcess } from '../../harness/node-process.ts';
 
 /** Reads the memory of a node's threads through the V8 inspector, because each thread has a heap of its own. */
 
@@ -84,7 +84,7 @@ function createThread(name: string, channel: Channel): Thread {
 /** Connects to a node that was started with `INSPECT_FLAG`. */
 export async function inspectThreads(
   cleanup: AsyncDisposableStack,
-  node: RunningServer,
+  node: NodeProcess,
 ): Promise<readonly [main: Thread, projection: Thread]> {
   const url = /ws:\/\/127\.0\.0\.1:\S+/.exec(node.output())?.[0];
   if (url === undefined) throw new Error(`the node printed no inspector URL:\n${node.output()}`);

@@ -7,8 +7,9 @@ import { request } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
-import { captureChildOutput, until } from '../../harness/node-process.ts';
+import { captureChildOutput } from '../../harness/node-process.ts';
 import { reservePorts } from '../../harness/ports.ts';
+import { until } from '../../harness/wait.ts';
 import { findCondaTool } from '../conda-tools.ts';
 
 /** Runs etcd, kube-apiserver and the StatefulSet controller on loopback. No program sees the user's kubeconfig. */

@@ -5,8 +5,9 @@ import { delimiter, dirname, join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { promisify } from 'node:util';
 import { type NatsServer, startNatsServer } from '../../../ops/tools/nats-server.ts';
-import { captureChildOutput, until } from '../../harness/node-process.ts';
+import { captureChildOutput } from '../../harness/node-process.ts';
 import { reservePort } from '../../harness/ports.ts';
+import { until } from '../../harness/wait.ts';
 import { ROOT } from '../../support/project-files.ts';
 
 /** Runs the pods of a rendered StatefulSet as processes on loopback, with a directory for each volume. */

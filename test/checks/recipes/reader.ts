@@ -5,10 +5,10 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import { removeOwn } from '../../../ops/tools/remove-own.mjs';
-import { captureChildOutput, until } from '../../harness/node-process.ts';
+import { captureChildOutput } from '../../harness/node-process.ts';
 import { reservePort } from '../../harness/ports.ts';
+import { until } from '../../harness/wait.ts';
 import { ROOT } from '../../support/project-files.ts';
 import { cleanEnvironment } from '../clean-environment.ts';
 

@@ -6,7 +6,7 @@ import { createAgedDirectory } from '../../bench/aging/fixture.ts';
 import { withScenarioFixture } from '../../faults/scenarios/scenario.ts';
 import { call } from '../../harness/call.ts';
 import { type ChaosCluster, fetchNodeStatus } from '../../harness/chaos-cluster.ts';
-import type { NodeProcess } from '../../harness/restartable-node.ts';
+import type { RestartableNode } from '../../harness/restartable-node.ts';
 import { runXcron } from '../../harness/run-xcron.ts';
 import { until } from '../../harness/wait.ts';
 import {
@@ -95,7 +95,7 @@ async function addJoiners(cluster: ChaosCluster): Promise<void> {
 }
 
 /** Creates a one-time task, and returns the id of its run when the node has applied the run's success. */
-async function runKeyedTask({ url }: NodeProcess, key: string, callbackUrl: string): Promise<string> {
+async function runKeyedTask({ url }: RestartableNode, key: string, callbackUrl: string): Promise<string> {
   const taskUrl = `${url}/v1/tasks/key:${key}`;
   const body = { schedule: new Date().toISOString(), callback: { url: callbackUrl } };
   let run: { readonly id: string; readonly state: string } | undefined;

@@ -3,10 +3,10 @@ import { readSnapshotMetadata } from '../../../src/store/snapshots/snapshot-read
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import { hasCompactRuns, isRunConversionComplete } from '../../../src/tasks/retention/run-conversion.ts';
 import { isLaterTaskId, type TaskId } from '../../../src/tasks/task.ts';
-import { readSnapshotEntities } from '../../../test/store/snapshot-entities.ts';
 import { call } from '../../harness/call.ts';
-import type { NodeProcess } from '../../harness/restartable-node.ts';
+import type { RestartableNode } from '../../harness/restartable-node.ts';
 import { until } from '../../harness/wait.ts';
+import { readSnapshotEntities } from '../../store/snapshot-entities.ts';
 
 export const CONVERSION_TIMEOUT_MS = 600_000;
 
@@ -15,7 +15,7 @@ export const readTaskIds = (file: string): readonly TaskId[] =>
     .flatMap(({ tasks }) => tasks.map(({ taskId }) => taskId))
     .toArray();
 
-export async function readGauge({ url }: NodeProcess, name: string): Promise<number> {
+export async function readGauge({ url }: RestartableNode, name: string): Promise<number> {
   const text = await (await fetch(`${url}/metrics`)).text();
   return Number(new RegExp(`^${name} (\\S+)$`, 'm').exec(text)?.[1] ?? assert.fail(`there is no metric ${name}`));
 }
@@ -24,7 +24,7 @@ export async function readGauge({ url }: NodeProcess, name: string): Promise<num
  * Waits until the node's trace shows a log entry that converts the runs of this fraction of the tasks. The node is then
  * about to apply or flush that batch.
  */
-export async function waitForBatch(node: NodeProcess, taskIds: readonly TaskId[], fraction: number): Promise<void> {
+export async function waitForBatch(node: RestartableNode, taskIds: readonly TaskId[], fraction: number): Promise<void> {
   const taskId = taskIds[Math.ceil(taskIds.length * fraction) - 1] ?? assert.fail('there are no tasks');
   let after = 0;
   await until(
@@ -41,7 +41,7 @@ export async function waitForBatch(node: NodeProcess, taskIds: readonly TaskId[]
   );
 }
 
-export const waitForConversion = (node: NodeProcess): Promise<void> =>
+export const waitForConversion = (node: RestartableNode): Promise<void> =>
   until(
     async () => (await readGauge(node, 'xcron_runs_conversion_pending')) === 0,
     () => `${node.nodeId} does not complete the conversion`,
@@ -49,7 +49,7 @@ export const waitForConversion = (node: NodeProcess): Promise<void> =>
   );
 
 /** Kills a node, and asserts that its conversion is incomplete. Returns the number of tasks that it has converted. */
-export async function killDuringConversion(node: NodeProcess, taskIds: readonly TaskId[]): Promise<number> {
+export async function killDuringConversion(node: RestartableNode, taskIds: readonly TaskId[]): Promise<number> {
   await node.stop('SIGKILL');
   const { meta } = readSnapshotMetadata(groupPaths(node.dataDirectory).state);
   assert.ok(!isRunConversionComplete(meta), `${node.nodeId} completed the conversion before the kill: use more tasks`);

@@ -7,7 +7,7 @@ import { launchSingleNode, type SingleNode } from '../../faults/scenarios/single
 import { type CallOptions, call } from '../../harness/call.ts';
 import { isReady } from '../../harness/chaos-cluster.ts';
 import { YEARLY_TASK } from '../../harness/client.ts';
-import type { NodeProcess } from '../../harness/restartable-node.ts';
+import type { RestartableNode } from '../../harness/restartable-node.ts';
 import { runXcron } from '../../harness/run-xcron.ts';
 import { until } from '../../harness/wait.ts';
 
@@ -71,7 +71,7 @@ async function startSingleNode(t: TestContext, directory: string): Promise<Singl
 }
 
 /** Starts a stopped node with a released version, and asserts that it rejects the data directory. */
-export async function assertRefusesToStart(node: NodeProcess, program: string): Promise<void> {
+export async function assertRefusesToStart(node: RestartableNode, program: string): Promise<void> {
   node.program = program;
   node.start();
   await until(
@@ -95,7 +95,7 @@ function assertVersionError({
   assert.match(output, /newer xcron/);
 }
 
-async function seedData(node: NodeProcess): Promise<void> {
+async function seedData(node: RestartableNode): Promise<void> {
   await request(node, { method: 'POST', path: '/v1/cluster/set-limit', body: { name: 'mail', rate: '2/m' } });
   await request(node, { method: 'POST', path: '/v1/tokens', body: { name: 'ci', role: 'editor' } });
   await request(node, { method: 'PUT', path: '/v1/targets', body: HEALTH_CHECK });
@@ -105,7 +105,7 @@ async function seedData(node: NodeProcess): Promise<void> {
 }
 
 /** Returns all user data that the node's API shows: tasks, tokens, limits and health checks. */
-async function contentOf(node: NodeProcess) {
+async function contentOf(node: RestartableNode) {
   const read = (path: string) => request(node, { method: 'GET', path });
   const { items: tasks } = await read('/v1/tasks');
   const { items: tokens } = await read('/v1/tokens');
@@ -115,7 +115,10 @@ async function contentOf(node: NodeProcess) {
   return { tasks, tokens, limits, healthChecks };
 }
 
-async function request({ url }: NodeProcess, { path, ...what }: Omit<CallOptions, 'url'> & { readonly path: string }) {
+async function request(
+  { url }: RestartableNode,
+  { path, ...what }: Omit<CallOptions, 'url'> & { readonly path: string },
+) {
   const response = await call({ ...what, url: url + path });
   assert.ok(response.kind === 'answered' && response.status < 300, `${path}: ${JSON.stringify(response)}`);
   return response.value;

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { TASK_FIELD_ENTRIES } from '../../../src/tasks/fields/task-fields.ts';
 import { FEATURE_LEVELS } from '../../../src/tasks/log/entry-version.ts';
-import { TASK_WITH_ALL_FIELDS } from '../../../test/e2e/every-field.ts';
+import { TASK_WITH_ALL_FIELDS } from '../../e2e/every-field.ts';
 import { withScenarioFixture } from '../../faults/scenarios/scenario.ts';
 import { checkStates } from '../../faults/state-check.ts';
 import { call } from '../../harness/call.ts';

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { openStateFileReadOnly } from '../../../src/store/state/projection-file.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
-import { readSnapshotEntities } from '../../../test/store/snapshot-entities.ts';
 import { call } from '../../harness/call.ts';
-import type { NodeProcess } from '../../harness/restartable-node.ts';
+import type { RestartableNode } from '../../harness/restartable-node.ts';
 import { until } from '../../harness/wait.ts';
+import { readSnapshotEntities } from '../../store/snapshot-entities.ts';
 
 const BACKFILL_TIMEOUT_MS = 300_000;
 
@@ -15,7 +15,7 @@ export function* readRuns(file: string): Generator<Execution> {
 }
 
 /** Counts the rows of a stopped node whose form depends on the entry version. */
-export function countRowForms({ dataDirectory }: NodeProcess) {
+export function countRowForms({ dataDirectory }: RestartableNode) {
   const database = openStateFileReadOnly(groupPaths(dataDirectory).state);
   const count = (rows: string): number => Number(database.prepare(`SELECT count(*) FROM ${rows}`).pluck().get());
   try {
@@ -31,14 +31,14 @@ export function countRowForms({ dataDirectory }: NodeProcess) {
 }
 
 /** Asserts that a stopped node has runs and task keys, and stores all of them as entry versions below 10 do. */
-export function assertReleasedRowForms(node: NodeProcess): void {
+export function assertReleasedRowForms(node: RestartableNode): void {
   const { runs, compactRuns, keyedTasks, keyTags } = countRowForms(node);
   assert.ok(runs > 0 && keyedTasks > 0, `${node.nodeId} has ${runs} runs and ${keyedTasks} keyed tasks`);
   assert.deepEqual({ compactRuns, keyTags }, { compactRuns: 0, keyTags: keyedTasks }, node.nodeId);
 }
 
 /** Waits for the backfill of the index of all runs, during which GET /v1/executions responds with 503. */
-export const waitForRunIndex = ({ nodeId, url }: NodeProcess): Promise<void> =>
+export const waitForRunIndex = ({ nodeId, url }: RestartableNode): Promise<void> =>
   until(
     async () => (await call({ method: 'GET', url: `${url}/v1/executions` })).kind === 'answered',
     () => `${nodeId} does not list its runs`,
@@ -46,7 +46,7 @@ export const waitForRunIndex = ({ nodeId, url }: NodeProcess): Promise<void> =>
   );
 
 /** Asserts that GET /v1/executions lists each of these runs once, and no other run. */
-export async function assertListsRuns(node: NodeProcess, executionIds: Iterable<string>): Promise<void> {
+export async function assertListsRuns(node: RestartableNode, executionIds: Iterable<string>): Promise<void> {
   await waitForRunIndex(node);
   const url = `${node.url}/v1/executions?limit=100`;
   const unlisted = new Set(executionIds);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import type { Execution, Task } from '../../../src/client/types.ts';
+import { waitFor } from '../../harness/wait.ts';
 import type { Scenario } from './job-scenarios.ts';
-import { waitFor } from './wait-for.ts';
 
 interface ListedWorker {
   readonly host: string | null;

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import type { Task } from '../../../src/client/types.ts';
+import { waitFor } from '../../harness/wait.ts';
 import { type Fault, INTERCEPTED } from './interceptor.ts';
 import { type Command, LEASE_MS, type Testbed } from './testbed.ts';
-import { waitFor } from './wait-for.ts';
 import type { WorkerProcess } from './worker-process.ts';
 
 /** A test that leaves the cluster and nginx intact, so it can run concurrently with the others. */

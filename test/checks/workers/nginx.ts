@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { findProgram } from '../../../ops/tools/system-tools.ts';
 import { killOnExit, untrackChild } from '../../harness/child-cleanup.ts';
 import { reservePort } from '../../harness/ports.ts';
+import { waitFor } from '../../harness/wait.ts';
 import { INTERCEPTED } from './interceptor.ts';
-import { waitFor } from './wait-for.ts';
 
 /** A round-robin load balancer with HTTPS and HTTP/2. */
 export interface Nginx {

@@ -6,11 +6,12 @@ import type { Execution } from '../../../src/client/types.ts';
 import { type CallOptions, type CallResult, call } from '../../harness/call.ts';
 import { type ChaosCluster, type Machine, openCluster } from '../../harness/chaos-cluster.ts';
 import { LONG_ELECTION_TIMEOUT } from '../../harness/election-timeout.ts';
+import { formatNodeLogs } from '../../harness/node-logs.ts';
+import { waitFor } from '../../harness/wait.ts';
 import { cleanEnvironment } from '../clean-environment.ts';
 import { App } from './app.ts';
 import { type Interceptor, startInterceptor } from './interceptor.ts';
 import { type Nginx, startNginx } from './nginx.ts';
-import { waitFor } from './wait-for.ts';
 import { WorkerProcess } from './worker-process.ts';
 
 /** The lease of most jobs. It is short, so that jobs outlive it, but leaves time for heartbeats on a loaded machine. */
@@ -33,13 +34,8 @@ export class Testbed {
   static async start(cleanup: AsyncDisposableStack, directory: string): Promise<Testbed> {
     const cluster = await openCluster({
       directory,
-      voters: 3,
-      workers: 0,
       brokers: 'routed',
-      partitionableLinks: false,
-      shiftableClocks: false,
       flags: ['--election-timeout', LONG_ELECTION_TIMEOUT],
-      onLogLine: () => {},
     });
     cleanup.defer(() => cluster.close());
     const urls = cluster.machines.map(({ node }) => node.url);
@@ -80,7 +76,7 @@ export class Testbed {
       },
       () => `${method} ${path}: ${JSON.stringify(last)}`,
     );
-    assert.ok(response.status < 300, `${method} ${path}: ${JSON.stringify(response)}`);
+    assert.ok(response.status < 300, `${method} ${path}: ${JSON.stringify(response)}${formatNodeLogs()}`);
     return response.value as Body;
   }
 

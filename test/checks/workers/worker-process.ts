@@ -4,7 +4,7 @@ import { constants, getPriority, setPriority } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { killOnExit, untrackChild } from '../../harness/child-cleanup.ts';
-import { waitFor } from './wait-for.ts';
+import { waitFor } from '../../harness/wait.ts';
 
 /** A line that a worker program prints. `abort` means that the handler received its cancellation signal. */
 export interface WorkerEvent {

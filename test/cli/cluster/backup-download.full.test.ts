@@ -10,7 +10,7 @@ import { BACKUP_DOWNLOADS_MAX } from '../../../src/recovery/limits.ts';
 import { verifyBackup } from '../../../src/recovery/offline-commands.ts';
 import { startHttpTarget } from '../../delivery/http/test-servers.ts';
 import { YEARLY_TASK } from '../../harness/client.ts';
-import { until } from '../../harness/node-process.ts';
+import { until } from '../../harness/wait.ts';
 import { CLI_ENTRY, createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
 
 const TOKEN = 'token-of-the-backup-test';

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { verifyCallback } from '../../../src/webhook/webhook.ts';
 import { startHttpTarget } from '../../delivery/http/test-servers.ts';
 import { serveInProcess } from '../../harness/in-process-node.ts';
-import { until } from '../../harness/node-process.ts';
+import { until } from '../../harness/wait.ts';
 import { createTemporaryDirectory, runCliInProcess, spawnCli } from '../cli-harness.ts';
 
 const KEY = Buffer.alloc(32, 3).toString('base64');

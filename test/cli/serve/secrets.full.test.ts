@@ -3,7 +3,7 @@ import { globSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } fr
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { startHttpTarget } from '../../delivery/http/test-servers.ts';
-import { until } from '../../harness/node-process.ts';
+import { until } from '../../harness/wait.ts';
 import { createTemporaryDirectory, runCliInProcess, runCliProcess, spawnCli } from '../cli-harness.ts';
 
 const SECRET = 'sesame-open-4711';

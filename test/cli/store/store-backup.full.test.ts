@@ -3,8 +3,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
-import { until } from '../../harness/node-process.ts';
 import { createShiftableClock, createTaskOn, startReadyNode } from '../../harness/running-node.ts';
+import { until } from '../../harness/wait.ts';
 import { createTemporaryDirectory, runCliInProcess, startFakeNode } from '../cli-harness.ts';
 
 describe('xcron store backup, restore, force-new-cluster', () => {

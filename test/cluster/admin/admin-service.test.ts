@@ -10,7 +10,7 @@ import {
   waitUntilClusterReady,
   withCluster,
 } from '../../harness/cluster-actions.ts';
-import { until } from '../../harness/node-process.ts';
+import { until } from '../../harness/wait.ts';
 
 const requestId = (id: string): CommandId => id as CommandId;
 

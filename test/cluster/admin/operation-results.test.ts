@@ -12,7 +12,7 @@ import {
   withCluster,
 } from '../../harness/cluster-actions.ts';
 import type { ClusterNode, MemoryCluster } from '../../harness/memory-cluster.ts';
-import { until } from '../../harness/node-process.ts';
+import { until } from '../../harness/wait.ts';
 
 const requestId = (id: string): CommandId => id as CommandId;
 

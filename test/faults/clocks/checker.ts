@@ -1,4 +1,4 @@
-import { ExemptionCounter } from '../../../test/sim/exemptions.ts';
+import { ExemptionCounter } from '../../sim/exemptions.ts';
 import type { ReceivedCallback } from '../sink.ts';
 
 /** Checks what a node with a wrong clock did with one task against the task's schedule. All times are true times. */

@@ -1,5 +1,5 @@
 import { call } from '../../harness/call.ts';
-import type { NodeProcess } from '../../harness/restartable-node.ts';
+import type { RestartableNode } from '../../harness/restartable-node.ts';
 import { until } from '../../harness/wait.ts';
 import type { CreatedTask } from '../scenarios/rounds.ts';
 
@@ -11,7 +11,7 @@ const CALLBACK_TIMEOUT_MS = 180_000;
  * reports as lost are not waited for, and are returned.
  */
 export async function waitUntilCalledOrLost(
-  { url }: NodeProcess,
+  { url }: RestartableNode,
   tasks: readonly CreatedTask[],
   isCalled: (task: CreatedTask) => boolean,
 ): Promise<readonly CreatedTask[]> {

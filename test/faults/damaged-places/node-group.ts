@@ -1,6 +1,6 @@
 import { mkdirSync } from 'node:fs';
 import { isReady, openCluster } from '../../harness/chaos-cluster.ts';
-import type { NodeProcess } from '../../harness/restartable-node.ts';
+import type { RestartableNode } from '../../harness/restartable-node.ts';
 import { until } from '../../harness/wait.ts';
 import { createSingleNode } from '../scenarios/single-node.ts';
 
@@ -8,7 +8,7 @@ import { createSingleNode } from '../scenarios/single-node.ts';
  * A single node or a three-node cluster, started on existing data directories. A node that refuses to start has exited.
  */
 export interface NodeGroup {
-  readonly nodes: readonly NodeProcess[];
+  readonly nodes: readonly RestartableNode[];
   /** Resolves when every node is ready or has exited. */
   waitUntilReady(): Promise<void>;
   close(): Promise<void>;
@@ -30,12 +30,8 @@ export async function openNodeGroup(
   if (size === 'three') {
     const cluster = await openCluster({
       directory,
-      voters: 3,
-      workers: 0,
-      brokers: 'one',
       shiftableClocks: true,
       aheadMs,
-      partitionableLinks: false,
       onLogLine,
     });
     return {

@@ -1,7 +1,7 @@
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { removeOwn } from '../../../ops/tools/remove-own.mjs';
-import type { NodeProcess } from '../../harness/restartable-node.ts';
+import type { RestartableNode } from '../../harness/restartable-node.ts';
 import { createWarningCollector } from '../node-diagnostics.ts';
 import type { CreatedTask } from '../scenarios/rounds.ts';
 import type { Sink } from '../sink.ts';
@@ -57,7 +57,7 @@ async function startAndCheck(
   const warnings = createWarningCollector();
   const group = await openNodeGroup(site.size, directory, dueMs - DUE_MS - Date.now(), warnings.onLogLine);
   try {
-    const node = group.nodes.find((one) => one.nodeId === nodeId) as NodeProcess;
+    const node = group.nodes.find((one) => one.nodeId === nodeId) as RestartableNode;
     const isRefused = !node.isRunning;
     if (isRefused) await restartWithSuggestedCommands(group, node, log);
     if (!node.isRunning) return ['the node does not start, and its advice does not help'];
@@ -93,7 +93,7 @@ async function startAndCheck(
 
 async function restartWithSuggestedCommands(
   group: NodeGroup,
-  node: NodeProcess,
+  node: RestartableNode,
   log: (message: string) => void,
 ): Promise<void> {
   const { logTail } = await node.stop('SIGKILL');

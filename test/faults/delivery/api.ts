@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import type { Execution } from '../../../src/client/types.ts';
-import { waitFor } from '../../checks/workers/wait-for.ts';
 import { type CallOptions, type CallResult, call } from '../../harness/call.ts';
 import type { ChaosCluster, Machine } from '../../harness/chaos-cluster.ts';
+import { waitFor } from '../../harness/wait.ts';
 
 const BULK_TASKS_MAX = 1_000;
 

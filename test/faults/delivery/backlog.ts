@@ -1,4 +1,4 @@
-import { waitFor } from '../../checks/workers/wait-for.ts';
+import { waitFor } from '../../harness/wait.ts';
 import type { ClusterApi } from './api.ts';
 import { type Anomalies, type Delivery, findAnomalies } from './checker.ts';
 import { defineTasks } from './fixture.ts';

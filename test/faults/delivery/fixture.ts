@@ -28,11 +28,6 @@ export async function withCluster(
   let elections = 0;
   const cluster = await openCluster({
     directory,
-    voters: 3,
-    workers: 0,
-    brokers: 'one',
-    shiftableClocks: false,
-    partitionableLinks: false,
     onLogLine(_, line) {
       if (line.includes('"role":"leader"')) elections += 1;
     },

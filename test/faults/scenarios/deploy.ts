@@ -1,9 +1,8 @@
 import assert from 'node:assert/strict';
 import { fileURLToPath } from 'node:url';
 import { cleanEnvironment } from '../../checks/clean-environment.ts';
-import { waitFor } from '../../checks/workers/wait-for.ts';
 import { WorkerProcess } from '../../checks/workers/worker-process.ts';
-import { sleep } from '../../harness/wait.ts';
+import { sleep, waitFor } from '../../harness/wait.ts';
 import { type Delivery, findAnomalies, formatAnomalyCounts, listExamples } from '../delivery/checker.ts';
 import { type DeliveryFixture, STABLE_LEADER, withCluster } from '../delivery/fixture.ts';
 import { connectShop, type ShopVersion } from '../deploy/shop.ts';

@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import type { Command } from '../../checks/workers/testbed.ts';
-import { waitFor } from '../../checks/workers/wait-for.ts';
 import { portOf } from '../../harness/ports.ts';
-import type { NodeProcess } from '../../harness/restartable-node.ts';
+import type { RestartableNode } from '../../harness/restartable-node.ts';
+import { waitFor } from '../../harness/wait.ts';
 import { findAnomalies, formatAnomalyCounts, listExamples } from '../delivery/checker.ts';
 import {
   AT_MOST_ONCE,
@@ -55,8 +55,8 @@ interface Loss {
 /** Starts a proxy that kills the leader instead of forwarding its first jobs, and then connects to the follower. */
 async function startKillingProxy(
   cleanup: AsyncDisposableStack,
-  leader: NodeProcess,
-  follower: NodeProcess,
+  leader: RestartableNode,
+  follower: RestartableNode,
 ): Promise<{ readonly url: string; findLoss(): Loss | null }> {
   let loss: Loss | null = null;
   const server = createServer((client) => {

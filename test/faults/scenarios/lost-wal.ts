@@ -31,10 +31,6 @@ export const lostWalScenario: Scenario = {
     const sink = await openSink(null);
     const cluster = await openCluster({
       directory: context.directory,
-      voters: 3,
-      workers: 0,
-      brokers: 'one',
-      shiftableClocks: false,
       partitionableLinks: true,
       onLogLine: warnings.onLogLine,
     });

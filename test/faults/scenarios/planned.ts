@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import type { Command } from '../../checks/workers/testbed.ts';
-import { waitFor } from '../../checks/workers/wait-for.ts';
 import type { Machine } from '../../harness/chaos-cluster.ts';
+import { waitFor } from '../../harness/wait.ts';
 import { Backlog, type Queue } from '../delivery/backlog.ts';
 import { checkLimit, findPeakRate, formatAnomalyCounts, listExamples } from '../delivery/checker.ts';
 import { AT_MOST_ONCE, type DeliveryFixture, STABLE_LEADER, withCluster } from '../delivery/fixture.ts';

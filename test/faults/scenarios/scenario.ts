@@ -65,11 +65,6 @@ export async function withScenarioFixture<T>(
   const sink = await openSink(null);
   const cluster = await openCluster({
     directory,
-    voters: 3,
-    workers: 0,
-    brokers: 'one',
-    shiftableClocks: false,
-    partitionableLinks: false,
     onLogLine: failovers.onLogLine,
     ...shape,
   });

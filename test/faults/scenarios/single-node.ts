@@ -3,14 +3,14 @@ import { join } from 'node:path';
 import { call } from '../../harness/call.ts';
 import { faketimeEnvironment } from '../../harness/clock-shift.ts';
 import { reservePort } from '../../harness/ports.ts';
-import { createNodeProcess, type NodeProcess } from '../../harness/restartable-node.ts';
+import { createRestartableNode, type RestartableNode } from '../../harness/restartable-node.ts';
 import { until } from '../../harness/wait.ts';
 import type { WarningCollector } from '../node-diagnostics.ts';
 import type { ScenarioContext } from './scenario.ts';
 
 /** A node that runs without a cluster. */
 export interface SingleNode {
-  readonly node: NodeProcess;
+  readonly node: RestartableNode;
   /** The libfaketime environment, or an empty object if the node's clock cannot be shifted. */
   readonly environment: Readonly<Record<string, string>>;
   /** Starts the node, and resolves when it is ready. */
@@ -44,7 +44,7 @@ export async function createSingleNode(
   const shiftClock = (byMs: number): void => writeFileSync(clockFile, `${byMs < 0 ? '' : '+'}${byMs / 1_000}\n`);
   shiftClock(0);
   const environment = clock === 'movable' ? faketimeEnvironment(clockFile) : {};
-  const node = createNodeProcess({
+  const node = createRestartableNode({
     nodeId,
     port,
     dataDirectory: join(directory, nodeId),

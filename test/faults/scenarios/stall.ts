@@ -1,5 +1,4 @@
-import { waitFor } from '../../checks/workers/wait-for.ts';
-import { sleep } from '../../harness/wait.ts';
+import { sleep, waitFor } from '../../harness/wait.ts';
 import { checkLimit, findAnomalies, formatAnomalyCounts, listExamples } from '../delivery/checker.ts';
 import { AT_MOST_ONCE, type DeliveryFixture, defineTasks, runCases, withCluster } from '../delivery/fixture.ts';
 import { startTarget } from '../delivery/target.ts';

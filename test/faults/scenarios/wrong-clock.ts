@@ -1,5 +1,5 @@
-import { ExemptionCounter, formatExemptions } from '../../../test/sim/exemptions.ts';
 import { sleep, until } from '../../harness/wait.ts';
+import { ExemptionCounter, formatExemptions } from '../../sim/exemptions.ts';
 import { type ClockChangeTiming, clockCaseOfRound } from '../clocks/cases.ts';
 import { checkClockTask } from '../clocks/checker.ts';
 import { type ClockRound, formatClockTable } from '../clocks/table.ts';

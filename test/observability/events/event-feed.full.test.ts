@@ -14,8 +14,8 @@ import { FEED_CACHE_EVENTS_MAX, SUBSCRIBERS_MAX } from '../../../src/observabili
 import type { NodeId } from '../../../src/raft/types.ts';
 import { openDataDirectory } from '../../../src/store/data-directory.ts';
 import { openLogStore } from '../../../src/store/log/sqlite-log-store.ts';
-import { until } from '../../harness/node-process.ts';
 import { by, createTaskOn, startReadyNode } from '../../harness/running-node.ts';
+import { until } from '../../harness/wait.ts';
 
 /** One node, which some tests restart on the same directory. */
 

@@ -7,8 +7,8 @@ import type { SchedulerNode } from '../../../../src/node/api.ts';
 import type { FeedEvent } from '../../../../src/observability/events/feed-event.ts';
 import type { EventSubscription } from '../../../../src/observability/events/subscription.ts';
 import { createServerSentEventReader, type ServerSentEvent } from '../../../../src/text/server-sent-events.ts';
-import { until } from '../../../harness/node-process.ts';
 import { by, createTaskOn, withNode } from '../../../harness/running-node.ts';
+import { until } from '../../../harness/wait.ts';
 import { createSteppedClock } from '../../../support/stepped-clock.ts';
 import { assertProblem, createTestServer, jsonBodyOf, type TestServer } from '../../test-server.ts';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { until } from './node-process.ts';
+import { until } from './wait.ts';
 
 const POLL_DURATION_MS = 100;
 /** An upper bound on the rounding error of timers and the clock. */
