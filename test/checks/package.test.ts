@@ -175,7 +175,6 @@ describe('the npm package', () => {
       assert.equal(await node.ended, 0, node.output());
       assert.match(node.output(), /"msg":"stopped"/);
     } finally {
-      // This kills the launcher, and the node that it started must exit too.
       node.process.kill('SIGKILL');
       await sink.close();
     }

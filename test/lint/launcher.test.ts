@@ -73,6 +73,13 @@ describe('Node version selection', () => {
     assert.equal(code, 0);
   });
 
+  test('xcron serve is one process, so SIGKILL ends it at once', async (t) => {
+    const launcher = createProject(t, SATISFIED_ENGINES, SERVER).start([XCRON, 'serve']);
+    await launcher.waitForOutput(/pid=/);
+    launcher.process.kill('SIGKILL');
+    assert.deepEqual(await launcher.ended, { code: null, stdout: `pid=${launcher.process.pid}\n`, stderr: '' });
+  });
+
   test('on an old Node, the launcher starts the pinned Node and puts it first on PATH', async (t) => {
     const main = 'console.log(process.ppid, process.env.PATH?.split(":")[0], ...process.argv.slice(2));';
     const { start, root } = createProject(t, UNSATISFIABLE_ENGINES, main);
@@ -136,7 +143,7 @@ describe('Node version selection', () => {
     const fixture = createPublishedProject(t, SATISFIED_ENGINES, 'console.log(process.execArgv.join(" "));');
     assert.match(
       (await fixture.run([XCRON, 'serve'])).stdout,
-      / --min-semi-space-size=4 --max-semi-space-size=16 --heap-growing-percent=50\n$/,
+      /^--min-semi-space-size=4 --max-semi-space-size=16 --heap-growing-percent=50\n$/,
     );
   });
 

@@ -24,6 +24,11 @@ export async function launch({ root, entry, args, dev }) {
   // Only when npx runs xcron itself: other commands under npx may start nodes that are meant to outlive them.
   if (process.env.npm_command === 'exec' && process.env.npm_lifecycle_script?.includes('xcron')) exitWhenNpxExits();
   const newEnough = isNewEnough(process.versions.node, minimumNode(root));
+  const flags = nodeFlags(args);
+  const hasFlags = flags.every((flag) => process.execArgv.includes(flag));
+  // `execve` throws on Windows, and would close the IPC channel of a supervisor (Node's API docs, "process.execve").
+  if (newEnough && !hasFlags && process.platform !== 'win32' && process.channel === undefined)
+    process.execve?.(process.execPath, [process.execPath, ...flags, ...process.argv.slice(1)], process.env);
   const clone = isClone(root);
   if (!newEnough && !(clone && isPinned(root))) return failWithUsageError(tooOldMessage(root));
   let file = clone && entry === CLI_ENTRY ? commandLine(root) : join(root, entry);
@@ -45,8 +50,7 @@ export async function launch({ root, entry, args, dev }) {
   // Starting from the sources is dominated by type stripping and compilation: 2.0 s of CPU time without this cache, 0.9
   // s with it. The variable is set as well, because worker threads and the pinned Node read it.
   if (clone) process.env.NODE_COMPILE_CACHE ??= join(root, 'node_modules', '.cache', 'compiled');
-  const flags = nodeFlags(args);
-  if (newEnough && flags.every((flag) => process.execArgv.includes(flag))) {
+  if (newEnough && hasFlags) {
     if (process.env.NODE_COMPILE_CACHE !== undefined) module.enableCompileCache(process.env.NODE_COMPILE_CACHE);
     process.argv = [process.execPath, file, ...args];
     await import(pathToFileURL(file).href);
