@@ -1,4 +1,4 @@
-/** The checks of `npm run verify`. CONTRIBUTING.md says what each one verifies. */
+/** The checks of `npm run verify`. docs/contributing/checks.md says what each one verifies. */
 import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { GO, NGINX, OPENSSL, type SystemTool } from '../../ops/tools/system-tools.ts';

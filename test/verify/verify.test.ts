@@ -98,8 +98,8 @@ test('a check gets the seed, and fails on a nonzero exit code or a missing file 
   assert.match((await run('xcron-no-such-program')).output, /ENOENT/);
 });
 
-test('CONTRIBUTING.md describes every check', () => {
-  const text = readFileSync(new URL('../../CONTRIBUTING.md', import.meta.url), 'utf8');
+test('docs/contributing/checks.md describes every check', () => {
+  const text = readFileSync(new URL('../../docs/contributing/checks.md', import.meta.url), 'utf8');
   const described = [...text.matchAll(/^\| ([a-z, -]+) \|/gm)].flatMap(([, names = '']) => names.split(', '));
   const names = listChecks({ seed: 0, failedBefore: [] }).map(({ name }) => name);
   assert.deepEqual(
