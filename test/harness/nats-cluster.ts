@@ -81,16 +81,20 @@ export const openInProcessCluster = (
   initialNodes: readonly string[],
   initialSettings: Settings = {},
 ): Promise<NatsCluster<TestNode, Settings>> =>
-  openCluster(initialNodes, { peers: initialNodes, ...initialSettings }, async (location, settings = {}, until) => {
-    const node = await serveInProcess(location.directory, {
-      node_id: location.nodeId,
-      cluster: 'demo',
-      nats_url: location.natsUrl,
-      ...settings,
-    });
-    if (until !== 'listening') await waitUntilReady(node);
-    return node;
-  });
+  openCluster<TestNode, Settings>(
+    initialNodes,
+    { peers: initialNodes, ...initialSettings },
+    async (location, settings = {}, until) => {
+      const node = await serveInProcess(location.directory, {
+        node_id: location.nodeId,
+        cluster: 'demo',
+        nats_url: location.natsUrl,
+        ...settings,
+      });
+      if (until !== 'listening') await waitUntilReady(node);
+      return node;
+    },
+  );
 
 async function waitUntilReady(node: TestNode): Promise<void> {
   try {

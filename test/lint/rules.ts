@@ -43,8 +43,8 @@ const FORBIDDEN_IN_TESTS: readonly (readonly [RegExp, string])[] = [
 /** This file marks the randomized tests with `only`, so that the `properties` check can run them alone. */
 const TEST_SELECTOR = 'test/support/randomized.ts';
 
-/** Programs that measure real time, and are not tests themselves. */
-const MEASURING_TOOLS = /^test\/(?:bench|faults)\//;
+/** Programs that measure real time or draw new seeds, and are not tests themselves. */
+const MEASURING_TOOLS = /^test\/(?:bench\/|faults\/|sim\/main\.ts$)/;
 
 /** Patterns that make the outcome of a test depend on the speed of the machine. */
 const FORBIDDEN_TIMING: readonly (readonly [RegExp, string])[] = [
