@@ -1,4 +1,4 @@
-"""Tests xcron.py against the node at XCRON_URL, whose secret `test` is in XCRON_SECRET. `npm run test:full` runs this file."""
+"""Tests the SDK against the node at XCRON_URL, whose secret `test` is in XCRON_SECRET."""
 
 from __future__ import annotations
 
@@ -495,7 +495,7 @@ class Workers(unittest.TestCase):
                 if is_old:
                     raise xcron.NonRetryableError("invalid")
 
-            with patch.object(xcron, "_PROBE_INTERVAL_SECONDS", 0.05), serving(OldNode) as address:
+            with patch("xcron._worker._PROBE_INTERVAL_SECONDS", 0.05), serving(OldNode) as address:
                 with working(f"old-{status}", work, address, concurrency=2, on_error=lambda *_: None):
                     task = enqueue(f"old-{status}")
                     until(lambda: last_state(task) == "failed")

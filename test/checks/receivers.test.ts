@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { copyFileSync, cpSync, mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
@@ -73,7 +73,7 @@ async function launchProgram(
   // Link xcron where an installed package would be.
   mkdirSync(join(directory, 'node_modules'));
   symlinkSync(ROOT, join(directory, 'node_modules', 'xcron'));
-  if (language === 'python') copyFileSync(join(ROOT, 'clients/python/xcron.py'), join(directory, 'xcron.py'));
+  if (language === 'python') cpSync(join(ROOT, 'clients/python/xcron'), join(directory, 'xcron'), { recursive: true });
   if (language === 'go') {
     mkdirSync(join(directory, 'xcron'));
     copyFileSync(join(ROOT, 'clients/go/xcron.go'), join(directory, 'xcron', 'xcron.go'));

@@ -139,11 +139,11 @@ export function checkFileLength(path: string, source: string): string[] {
   return [`${path} has ${lines} lines: one job a file, at most ${FILE_LINES_MAX} lines, or a reason in LONG_FILES`];
 }
 
-/** File names that other tools require, which are exempt from kebab-case. */
+/** File names that other tools or languages expect, which are exempt from kebab-case. */
 const CONVENTIONAL_NAME =
-  /^(?:[A-Z]+(?:\.md)?|Dockerfile|Chart\.yaml|_[a-z-]+\.tpl|\.[a-z-]+|test_[a-z]+\.py|[a-z]+_test\.go)$/;
+  /^(?:[A-Z]+(?:\.md)?|Dockerfile|Chart\.yaml|_[a-z-]+\.tpl|\.[a-z-]+|[a-z_]+\.py|[a-z]+_test\.go)$/;
 const KEBAB = /^[a-z0-9]+(?:[-.][a-z0-9]+)*$/;
-const GENERIC_NAME = /^(?:utils?|helpers?|misc|common|lib)(?:\.|$)/;
+const GENERIC_NAME = /^_?(?:utils?|helpers?|misc|common|lib)(?:\.|$)/;
 
 export function checkFileName(path: string): string[] {
   const problems: string[] = [];

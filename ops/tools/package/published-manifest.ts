@@ -24,7 +24,7 @@ export const COPIED_FILES = [
   'LICENSE',
   'CHANGELOG.md',
   'docs',
-  'clients/python/xcron.py',
+  'clients/python/xcron',
   'clients/go/go.mod',
   'clients/go/jobs.go',
   'clients/go/xcron.go',

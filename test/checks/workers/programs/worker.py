@@ -1,4 +1,4 @@
-"""Like worker.ts, with two more arguments in front: the directory of xcron.py, and "sync" or "async"."""
+"""Like worker.ts, with two more arguments in front: the directory of the SDK, and "sync" or "async"."""
 
 import asyncio
 import json

@@ -1,0 +1,38 @@
+"""Tests the public names of the package. These tests need no node."""
+
+import pickle
+import sys
+import typing
+import unittest
+
+import xcron
+
+TYPE_ALIASES = ["Duration", "ExecutionState", "Instant"]
+CLASSES_AND_FUNCTIONS = """
+    App Attempt Callback CallbackRefused Client EnqueuedJob Execution Expected Failure FieldError GiveUp HeaderItems
+    History Job JobFailedError LastRun NewTask NonRetryableError Notice PayloadRejectedError Receiver Retry
+    RetryAfterError Run SnoozeError Task TaskInShort XcronError current_run verify
+""".split()
+
+
+class ExportsTest(unittest.TestCase):
+    def test_exports_exactly_the_public_names(self) -> None:
+        self.assertCountEqual(xcron.__all__, TYPE_ALIASES + CLASSES_AND_FUNCTIONS)
+
+    def test_pickles_and_tracebacks_name_the_package(self) -> None:
+        for name in CLASSES_AND_FUNCTIONS:
+            with self.subTest(name):
+                value = getattr(xcron, name)
+                self.assertEqual(value.__module__, "xcron")
+                self.assertIs(pickle.loads(pickle.dumps(value)), value)
+
+    @unittest.skipIf(sys.version_info < (3, 10), "Python 3.9 cannot evaluate X | None")
+    def test_type_hints_resolve(self) -> None:
+        for name in CLASSES_AND_FUNCTIONS:
+            with self.subTest(name):
+                value = getattr(xcron, name)
+                self.assertCountEqual(typing.get_type_hints(value), getattr(value, "__annotations__", {}))
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,86 @@
+"""
+Jobs, a client and a worker for xcron. Install it with pip, or copy this folder into your project. It needs Python 3.9
+or newer, and no packages. docs/python-sdk.md shows how to use it.
+"""
+
+# typing.get_type_hints resolves the annotations of a class in its __module__, so it needs these names here.
+from collections.abc import Mapping, Sequence  # noqa: F401
+from datetime import datetime  # noqa: F401
+from typing import Any, Literal  # noqa: F401
+
+from ._app import App, Job
+from ._client import Client
+from ._enqueued_job import EnqueuedJob
+from ._errors import (
+    CallbackRefused,
+    GiveUp,
+    JobFailedError,
+    NonRetryableError,
+    PayloadRejectedError,
+    RetryAfterError,
+    SnoozeError,
+    XcronError,
+)
+from ._run import Run, current_run
+from ._types import (
+    Attempt,
+    Callback,
+    Duration,
+    Execution,
+    ExecutionState,
+    Expected,
+    Failure,
+    FieldError,
+    History,
+    Instant,
+    LastRun,
+    NewTask,
+    Notice,
+    Retry,
+    Task,
+    TaskInShort,
+)
+from ._webhook import HeaderItems, verify
+from ._worker import Receiver
+
+__all__ = [
+    "App",
+    "Attempt",
+    "Callback",
+    "CallbackRefused",
+    "Client",
+    "Duration",
+    "EnqueuedJob",
+    "Execution",
+    "ExecutionState",
+    "Expected",
+    "Failure",
+    "FieldError",
+    "GiveUp",
+    "HeaderItems",
+    "History",
+    "Instant",
+    "Job",
+    "JobFailedError",
+    "LastRun",
+    "NewTask",
+    "NonRetryableError",
+    "Notice",
+    "PayloadRejectedError",
+    "Receiver",
+    "Retry",
+    "RetryAfterError",
+    "Run",
+    "SnoozeError",
+    "Task",
+    "TaskInShort",
+    "XcronError",
+    "current_run",
+    "verify",
+]
+
+# Pickles and tracebacks contain __module__, so it must not depend on the private module that defines a name.
+for _name in __all__:
+    if globals()[_name].__module__.startswith(f"{__name__}."):
+        globals()[_name].__module__ = __name__
+del _name

@@ -1,0 +1,294 @@
+"""The job API: an app, its jobs and their worker."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import json
+import re
+import threading
+import time
+import typing
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from functools import cached_property, partial, update_wrapper
+from typing import Any, Generic, Literal, Protocol, TypedDict, TypeVar, cast, overload
+from weakref import WeakValueDictionary
+
+from ._client import Client
+from ._encoding import _format_duration
+from ._enqueued_job import EnqueuedJob
+from ._error_reporting import _log
+from ._errors import NonRetryableError, PayloadRejectedError, XcronError
+from ._payload import _copy_payload, _parse_payload, _to_json
+from ._poll import _BATCH_MAX
+from ._run import Run, _current_run
+from ._transport import _request_id
+from ._types import Duration, Instant, NewTask
+from ._worker import Receiver
+
+if typing.TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+_RESULT_BYTES_MAX = 16 * 1024
+
+# Tells a schedule that has ended from a wrong one, which has the same error code.
+_NO_RUNS_LEFT = re.compile("never fires with this ends_at|no due time in the future|has already run")
+
+# The settings that apply to every run of a job. The others apply only to its schedule.
+_RUN_FIELDS = {"retry", "timeout", "deadline", "delivery", "give_up_after", "limit", "tags", "on_failure", "on_success"}
+
+_Data = TypeVar("_Data")
+_Return = TypeVar("_Return")
+
+
+class _JobSettings(NewTask, total=False):
+    data: object  # The payload of the runs of `schedule`.
+
+
+class _Timing(TypedDict, total=False):
+    at: Instant
+    if_past: Literal["run", "skip"]
+    delay: Duration
+    debounce: Duration
+    max_wait: Duration
+    cron: str
+    timezone: str
+
+
+class _WorkOptions(TypedDict, total=False):
+    concurrency: int
+    sync: bool
+    on_error: Callable[[BaseException, Run | None], None]
+    loop: asyncio.AbstractEventLoop
+
+
+class Job(Generic[_Data, _Return]):
+    """A function that `App.job` has decorated. Calling it runs the function in this process."""
+
+    def __init__(self, app: App, handler: Callable[..., _Return], name: str, settings: Mapping[str, Any]) -> None:
+        update_wrapper(self, handler)
+        self.name = name
+        self._app = app
+        self._handler = handler
+        self._settings = settings
+        self._parameters = list(inspect.signature(handler).parameters.values())
+        if len(self._parameters) > 1 or any(one.kind > one.POSITIONAL_OR_KEYWORD for one in self._parameters):
+            raise TypeError(f"the job {name} can take only one positional parameter: put its fields into a dataclass")
+        if "schedule" not in settings and (unused := settings.keys() - _RUN_FIELDS):
+            raise TypeError(f"the option {min(unused)} of the job {name} is unknown or needs a schedule")
+
+    def __call__(self, *data: _Data) -> _Return:
+        return self._handler(*data)
+
+    def enqueue(self, data: _Data | None = None, *, key: str | None = None) -> EnqueuedJob:
+        """Runs the job as soon as possible. A later call with the same key replaces a run that has not started."""
+        return self._submit(data, key, {})
+
+    def schedule(self, data: _Data | None = None, *, key: str | None = None, **timing: Unpack[_Timing]) -> EnqueuedJob:
+        """Runs the job `at` a time, after a `delay`, after `debounce` without a call, or repeatedly by `cron`."""
+        given: dict[str, Any] = {name: value for name, value in timing.items() if value is not None}
+        if len(given.keys() & {"at", "delay", "debounce", "cron"}) != 1:
+            raise TypeError("schedule() needs exactly one of the options at, delay, debounce and cron")
+        if "debounce" in given:
+            if key is None:
+                raise TypeError("debounce needs a key")
+            given["delay"] = given.pop("debounce")
+        durations = {name: _format_duration(given[name]) for name in ("delay", "max_wait") if name in given}
+        return self._submit(data, key, given | durations)
+
+    def cancel(self, key: str) -> bool:
+        """Cancels the job with this key. Returns False if there is none, or if it has finished."""
+        client, address = self._app.client, f"key:{self._app.name}:{self.name}:{key}"
+        with self._app._in_order((self.name, key)):
+            task = client.get(address)
+            return task is not None and task["finished_at"] is None and client.cancel(address)["state"] == "cancelled"
+
+    def _submit(self, data: object, key: str | None, timing: Mapping[str, Any]) -> EnqueuedJob:
+        client, request_id = self._app.client, _request_id()
+        options = {name: value for name, value in self._settings.items() if name in _RUN_FIELDS}
+        item = {**timing, "app": self._app.name, "options": options, "request_id": request_id}
+        with self._app._in_order((self.name, key or request_id)):
+            item |= self._envelope(data, is_recurring="cron" in timing) | ({} if key is None else {"key": key})
+            [receipt] = client.call("POST", f"{client._root}/jobs", {"jobs": [item]}, repeatable=True)["items"]
+        if "error" in receipt:
+            raise XcronError(receipt["error"]["detail"], receipt["error"])
+        return EnqueuedJob(receipt["id"], receipt["next_at"], receipt["run"], client)
+
+    @cached_property
+    def _payload_type(self) -> Any:
+        """Resolved on first use, because the annotation may name a class that is defined after the job."""
+        return typing.get_type_hints(self._handler).get(self._parameters[0].name, Any) if self._parameters else Any
+
+    def _envelope(self, data: object, *, is_recurring: bool) -> dict[str, Any]:
+        """Validates a payload, and returns the callback body."""
+        payload_type = self._payload_type
+        try:
+            given = _copy_payload(data)
+            parsed = _parse_payload(payload_type, given)
+            complete = _copy_payload(parsed)
+            again = _parse_payload(payload_type, complete)
+            if again != parsed and _copy_payload(again) != complete:  # A class may not define equality.
+                raise ValueError("it changes each time that it is validated")
+        except (TypeError, ValueError, AssertionError) as error:
+            detail = f"the payload of the job {self.name} is invalid: {error}"
+            raise XcronError(detail, {"code": "validation_failed", "status": 400}, was_sent=False) from error
+        # All attempts of a run share a default such as a random ID, but the runs of a schedule must not.
+        stored = given if is_recurring else complete
+        envelope = {"job": self.name, "data": stored, "validated": None if payload_type is Any else True}
+        return {name: value for name, value in envelope.items() if value is not None}
+
+    def _register(self) -> str:
+        """Creates or updates the task of the job's schedule, and returns what happened to it."""
+        app, task = self._app, dict(self._settings)
+        key = f"{app.name}:{self.name}"
+        body = self._envelope(task.pop("data", None), is_recurring=True)
+        task["callback"] = {"url": f"xcron://{app.name}/{self.name}", "body": body}
+        task |= {"name": key, "tags": [f"app:{app.name}", *task.get("tags", ())]}
+        try:
+            stored, result = app.client.put(key, cast(NewTask, task))
+        except XcronError as error:
+            error.args = (f"the schedule of the job {key} is not registered: {error}",)
+            raise
+        if result == "changed":
+            _log.warning("sync changed the schedule of the job %s, which is now %s", key, stored["schedule"])
+        return result
+
+
+class _JobDecorator(Protocol):
+    @overload
+    def __call__(self, handler: Callable[[_Data], _Return], /) -> Job[_Data, _Return]: ...
+    @overload
+    def __call__(self, handler: Callable[[], _Return], /) -> Job[None, _Return]: ...
+
+
+class App:
+    """A set of jobs that share their workers. Pass a client to set the nodes, the token or the namespace."""
+
+    def __init__(self, name: str, client: Client | None = None) -> None:
+        if re.fullmatch(r"[a-z0-9]([a-z0-9-]{0,58}[a-z0-9])?", name) is None:
+            raise ValueError(f"{name!r} is not an app name: write up to 60 lowercase letters, digits and hyphens")
+        self.name = name
+        self.client = client or Client()
+        self._jobs: dict[str, Job[Any, Any]] = {}
+        self._lock = threading.Lock()
+        self._last_calls: WeakValueDictionary[tuple[str, str], threading.Event] = WeakValueDictionary()
+
+    @overload
+    def job(self, handler: Callable[[_Data], _Return], /) -> Job[_Data, _Return]: ...
+    @overload
+    def job(self, handler: Callable[[], _Return], /) -> Job[None, _Return]: ...
+    @overload
+    def job(self, /, **settings: Unpack[_JobSettings]) -> _JobDecorator: ...
+    def job(self, handler: Any = None, /, **settings: Any) -> Any:
+        """Decorates a function as a job. The annotation of its parameter validates the payload."""
+        if handler is None:
+            return partial(self.job, **settings)
+        if not callable(handler):
+            raise TypeError(f"job() takes only keyword options, such as name={handler!r}")
+        name = settings.pop("name", None) or handler.__name__
+        if re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,63}", name) is None:
+            raise ValueError(f"{name!r} is not a job name: write up to 64 letters, digits and inner . - _")
+        if name in self._jobs:
+            raise ValueError(f"the app {self.name} has two jobs with the name {name}")
+        self._jobs[name] = Job(self, handler, name, settings)
+        return self._jobs[name]
+
+    def sync(self, *, prune: bool = False) -> dict[str, list[str]]:
+        """Registers the schedules, and returns their keys by outcome. `prune` cancels those that no job defines."""
+        keys: dict[str, list[str]] = {"created": [], "changed": [], "unchanged": [], "pruned": []}
+        defined = {f"{self.name}:{name}": job for name, job in self._jobs.items() if "schedule" in job._settings}
+        for key, job in defined.items():
+            keys[job._register()].append(key)
+        for task in self.client.list(tag=f"app:{self.name}") if prune else ():
+            key = task["key"] or ""
+            # A client without a namespace lists the tasks of all namespaces.
+            is_own = task.get("namespace") == self.client._namespace and key.rpartition(":")[0] == self.name
+            if is_own and key not in defined and task["finished_at"] is None:
+                self.client.cancel(task["id"])
+                keys["pruned"].append(key)
+        return keys
+
+    def work(self, *, stop_timeout: float | None = None, **options: Unpack[_WorkOptions]) -> None:
+        """Registers the schedules, and runs jobs until SIGTERM or Ctrl-C."""
+        self.worker(**options).run(stop_timeout=stop_timeout)
+
+    def worker(self, **options: Unpack[_WorkOptions]) -> Receiver:
+        """Returns a worker to `start` and `stop` in the background. It registers the schedules when it starts."""
+        return _AppWorker(self, **options)
+
+    @contextmanager
+    def _in_order(self, job_key: tuple[str, str]) -> Iterator[None]:
+        """Waits for the previous call with this key, so that its retries cannot overwrite this call."""
+        with self._lock:
+            previous = self._last_calls.get(job_key)
+            done = self._last_calls[job_key] = threading.Event()
+        try:
+            if previous is not None:
+                previous.wait()
+            yield
+        finally:
+            done.set()
+
+
+class _AppWorker(Receiver):
+    def __init__(self, app: App, *, sync: bool = True, **options: Any) -> None:
+        super().__init__(app.name, self._run_job, url=app.client._nodes, namespace=app.client._namespace, **options)
+        self._headers = app.client._headers
+        # An annotation that cannot be resolved fails here, and not in every run.
+        self._definitions = {name: (job, job._payload_type) for name, job in app._jobs.items()}
+        self._schedules = [job for job in app._jobs.values() if sync and "schedule" in job._settings]
+        if len(app._jobs) <= _BATCH_MAX:  # Otherwise the worker gets all job types.
+            self._description["jobs"] = list(app._jobs)
+
+    def start(self) -> None:
+        for job in self._schedules:
+            try:
+                job._register()
+            except XcronError as error:
+                # A full quota must not stop the worker that frees it.
+                has_ended = error.code == "instant_past" or _NO_RUNS_LEFT.search(error.detail)
+                if not has_ended and error.code != "quota_exceeded":
+                    raise
+                self._report_error(error, None)
+                if not has_ended:
+                    threading.Thread(target=self._register_later, args=(job,), daemon=True).start()
+        super().start()
+
+    def _register_later(self, job: Job[Any, Any]) -> None:
+        delay = 1
+        while not self._is_stopping:
+            try:
+                job._register()
+                return
+            except XcronError as error:
+                if error.code != "quota_exceeded":
+                    self._report_error(error, None)
+            time.sleep(delay)
+            delay = min(2 * delay, 60)
+
+    def _run_job(self, run: Run) -> object:
+        try:
+            body = run.json()
+            name = body["job"]
+        except (ValueError, TypeError, KeyError):
+            raise NonRetryableError('the body of a job must be {"job": NAME, "data": PAYLOAD}') from None
+        if name not in self._definitions:  # This is retried, because a newer version may know the job.
+            raise LookupError(f"the app has no job with the name {name!r}")
+        job, payload_type = self._definitions[name]
+        try:
+            data = _parse_payload(payload_type, body.get("data"))
+        except (TypeError, ValueError, AssertionError) as error:
+            rejection = PayloadRejectedError if body.get("validated") is True else NonRetryableError
+            raise rejection(f"the payload of the job {name} is invalid: {error}") from None
+        _current_run.set(run)  # The task of an async handler inherits the context of this thread.
+        return job(data) if job._parameters else job()
+
+    def _success_result(self, returned: object) -> dict[str, Any]:
+        try:
+            output = json.dumps(returned, ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_to_json)
+            if len(output.encode()) > _RESULT_BYTES_MAX:
+                raise ValueError(f"it exceeds {_RESULT_BYTES_MAX} bytes")
+        except Exception as error:  # A retry would only repeat the effects of the job.
+            raise NonRetryableError(f"the job ran, but its result cannot be stored: {error}") from None
+        return {"status": 204} if returned is None else {"status": 200, "output": output}

@@ -1,0 +1,200 @@
+"""The client of the task API, with retries and failover."""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import datetime
+from typing import Any, Literal, cast
+from urllib.parse import quote, urlencode
+
+from ._encoding import _encode_json
+from ._errors import XcronError
+from ._transport import _authorization, _idempotency, _parse_nodes, _path_prefix, _send_once
+from ._types import Execution, Failure, Instant, NewTask, Task
+
+# The error codes with which a node responds 503 before it executes a request.
+_NOT_EXECUTED_CODES = (
+    "starting",
+    "no_leader",
+    "stopping",
+    "storage_failed",
+    "overloaded",
+    "too_many_connections",
+    "too_many_subscribers",
+)
+
+
+class Client:
+    """
+    Creates and updates tasks. Methods identify a task by its ID, or by `key:` followed by its key.
+
+    Without a URL, the client uses the nodes in XCRON_URL or XCRON_SERVER. With several URLs, it fails over to the next
+    node when one does not respond. `timeout` limits a call including its retries, in seconds. `try_timeout` limits each
+    request to a node: a healthy node responds within 5 seconds, even if only to report that there is no leader. The
+    client is thread-safe.
+    """
+
+    def __init__(
+        self,
+        url: str | Sequence[str] | None = None,
+        *,
+        token: str | None = None,
+        namespace: str | None = None,
+        timeout: float = 30,
+        try_timeout: float = 6,
+    ) -> None:
+        self._nodes = _parse_nodes(url)
+        self._first = 0
+        self._headers = _authorization(token)
+        self._namespace = namespace
+        self._root = _path_prefix(namespace)
+        self._timeout = timeout
+        self._try_timeout = try_timeout
+
+    def create(self, task: NewTask) -> Task:
+        """Creates a task. The request has an idempotency key, so its retries never create a duplicate."""
+        return cast(Task, self._send("POST", f"{self._root}/tasks", task, _idempotency(), True)[0])
+
+    def put(self, key: str, task: NewTask) -> tuple[Task, Literal["created", "changed", "unchanged"]]:
+        """Creates the task with this key, or updates it to match `task` exactly. Call it on every program start."""
+        result, headers = self._send("PUT", self._path(f"key:{key}"), task, {}, True)
+        return result, cast(Any, headers["xcron-result"])
+
+    def get(self, task: str) -> Task | None:
+        """Returns the task, or None if it does not exist."""
+        return cast("Task | None", self._find(self._path(task)))
+
+    def list(self, *, tag: str | None = None, state: str | None = None, name: str | None = None) -> Iterator[Task]:
+        """Yields all matching tasks, fetching pages as needed. `name` matches a substring of the name."""
+        return self._paginate(f"{self._root}/tasks", {"tag": tag, "state": state, "name": name})
+
+    def update(self, task: str, changes: NewTask, *, seen: Task | None = None) -> Task:
+        """
+        Updates the given fields. Pass a previously read task as `seen` to make the update conditional: the node rejects
+        it if the task has changed since.
+        """
+        headers = {} if seen is None else {"if-match": f'"{seen["id"]}-{seen["version"]}"'}
+        # A conditional update is not idempotent: it increments the version, so the node would reject a retry.
+        return cast(Task, self._send("PATCH", self._path(task), changes, headers, seen is None)[0])
+
+    def pause(self, task: str) -> Task:
+        return cast(Task, self.call("POST", f"{self._path(task)}/pause", repeatable=True))
+
+    def resume(self, task: str) -> Task:
+        return cast(Task, self.call("POST", f"{self._path(task)}/resume", repeatable=True))
+
+    def run(self, task: str, body: object = None) -> Task:
+        """Runs the task once now, in addition to its schedule. `body` overrides the callback body for this run."""
+        given = {} if body is None else {"body": body}
+        return cast(Task, self._send("POST", f"{self._path(task)}/run", given, _idempotency(), True)[0])
+
+    def skip(self, task: str, at: Instant | None = None) -> datetime | None:
+        """
+        Skips the next run and returns the due time of the following one. Passing the task's `next_at` as `at` makes the
+        call idempotent.
+        """
+        given = {} if at is None else {"at": at}
+        result = self.call("POST", f"{self._path(task)}/skip", given, repeatable=at is not None)
+        return cast("datetime | None", result["next_at"])
+
+    def cancel(self, task: str) -> Task:
+        """Ends the task permanently. If the task has already finished, returns it unchanged."""
+        try:
+            return cast(Task, self.call("DELETE", self._path(task)))
+        except XcronError as error:
+            # A retry also gets this error if the response to the first request was lost.
+            if error.code == "task_finished":
+                return cast(Task, self.call("GET", self._path(task)))
+            raise
+
+    def executions(self, task: str) -> Iterator[Execution]:
+        """Yields the runs of the task, newest first."""
+        return self._paginate(f"{self._path(task)}/executions", {})
+
+    def failures(self) -> Iterator[Failure]:
+        """Yields the permanently failed runs of all tasks, most recent first."""
+        return self._paginate(f"{self._root}/dead-letters", {})
+
+    def retry(self, run: Execution) -> Task:
+        """Retries a run that has failed permanently or is waiting for its next attempt."""
+        return cast(Task, self.call("POST", f"{self._path(run['task_id'])}/executions/{run['run']}/retry"))
+
+    def report(
+        self,
+        run_id: str,
+        token: str,
+        status: Literal["running", "succeeded", "failed"],
+        *,
+        progress: int | None = None,
+        message: str | None = None,
+    ) -> None:
+        """
+        Reports the progress or outcome of a long-running job. `run_id` and `token` are the run's `id` and
+        `report_token`. If the error has the code `report_late`, the run has already finished and the caller can stop
+        the job.
+        """
+        given = {"status": status, "progress": progress, "message": message}
+        # The run's report token replaces the client's API token.
+        self._send("POST", f"/v1/executions/{quote(run_id, safe='')}/report", given, _authorization(token), True)
+
+    def call(self, method: str, path: str, body: object = None, *, repeatable: bool | None = None) -> Any:
+        """
+        Sends any other request of docs/http-api.md. The path starts with `/v1`. Set `repeatable` if the request is
+        idempotent. Timestamps in the response are converted to datetimes.
+        """
+        may_repeat = method in ("GET", "PUT", "DELETE") if repeatable is None else repeatable
+        return self._send(method, path, body, {}, may_repeat)[0]
+
+    def _path(self, task: str) -> str:
+        return f"{self._root}/tasks/{quote(task, safe='')}"
+
+    def _find(self, path: str) -> Any:
+        try:
+            return self.call("GET", path)
+        except XcronError as error:
+            if error.code in ("task_not_found", "execution_not_found"):
+                return None
+            raise
+
+    def _paginate(self, path: str, query: Mapping[str, str | None]) -> Iterator[Any]:
+        params = {name: value for name, value in query.items() if value is not None}
+        while True:
+            page = self.call("GET", f"{path}?{urlencode(params)}")
+            yield from page["items"]
+            if page["next_cursor"] is None:
+                return
+            params["cursor"] = page["next_cursor"]
+
+    def _send(
+        self,
+        method: str,
+        path: str,
+        body: object,
+        headers: Mapping[str, str],
+        repeatable: bool,
+        within: float = math.inf,
+    ) -> tuple[Any, Mapping[str, str]]:
+        content = None if body is None else _encode_json(body)
+        sent = {"content-type": "application/json", **self._headers, **headers}
+        deadline = time.monotonic() + min(self._timeout, within)
+        attempts = 0
+        while True:
+            at = self._first
+            limit = max(0.001, min(self._try_timeout, deadline - time.monotonic()))
+            try:
+                return _send_once(self._nodes[at], limit, method, path, content, sent)
+            except XcronError as error:
+                attempts += 1
+                # A proxy can respond with 503 after it has forwarded the request, so the status alone proves nothing.
+                was_rejected = error.status == 429 or error.code in _NOT_EXECUTED_CODES or not error.was_sent
+                is_unknown = error.status in (None, 502, 503, 504)
+                backoff = min(0.2 * 2 ** (attempts // len(self._nodes)), 2)
+                if not (was_rejected or (is_unknown and repeatable)) or time.monotonic() + backoff >= deadline:
+                    raise
+            # Another thread may have failed over already.
+            if self._first == at:
+                self._first = (at + 1) % len(self._nodes)
+            if attempts % len(self._nodes) == 0:
+                time.sleep(backoff)

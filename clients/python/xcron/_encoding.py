@@ -1,0 +1,54 @@
+"""Converts request bodies, timestamps and durations to and from the formats of the API."""
+
+from __future__ import annotations
+
+import json
+import re
+from datetime import datetime, timedelta, timezone
+from typing import Any
+
+from ._errors import XcronError
+from ._types import Duration
+
+
+def _encode_json(body: object) -> bytes:
+    return json.dumps(body, ensure_ascii=False, allow_nan=False, default=_encode_datetime).encode()
+
+
+def _encode_datetime(value: object) -> str:
+    """Serializes a datetime, for which JSON has no type."""
+    if not isinstance(value, datetime):
+        raise TypeError(f"{value!r} is not JSON serializable")
+    if value.tzinfo is None:
+        remedy = "add .astimezone() if it is local time, or .replace(tzinfo=timezone.utc) if it is UTC"
+        # Use the status that a node would return, because callers forward it.
+        problem = {"code": "validation_failed", "status": 400}
+        raise XcronError(f"{value} has no time zone: {remedy}", problem, was_sent=False)
+    return value.astimezone(timezone.utc).isoformat(timespec="milliseconds")
+
+
+def _parse_times(value: Any) -> Any:
+    """Converts the timestamps in a response to datetimes. Bodies, headers and results are user data and stay as is."""
+    if isinstance(value, list):
+        return [_parse_times(one) for one in value]
+    if not isinstance(value, dict):
+        return value
+    return {
+        name: one
+        if name in ("body", "headers", "result")
+        else _parse_time(one)
+        if isinstance(one, str) and (name in ("at", "next", "through") or name.endswith("_at"))
+        else _parse_times(one)
+        for name, one in value.items()
+    }
+
+
+def _parse_time(text: str) -> datetime:
+    # Before Python 3.11, fromisoformat accepts no Z suffix, and only fractions of three or six digits.
+    text = re.sub(r"\.\d+", lambda fraction: fraction[0][:7].ljust(7, "0"), text)
+    return datetime.fromisoformat(text.replace("Z", "+00:00"))
+
+
+def _format_duration(duration: Duration) -> str:
+    seconds = duration.total_seconds() if isinstance(duration, timedelta) else duration
+    return seconds if isinstance(seconds, str) else f"{round(seconds * 1000)}ms"

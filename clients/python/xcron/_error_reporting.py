@@ -1,0 +1,60 @@
+"""Reports a handler's error to the log and to the node."""
+
+from __future__ import annotations
+
+import logging
+import math
+import traceback
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Any
+
+from ._errors import NonRetryableError, PayloadRejectedError, RetryAfterError, SnoozeError
+from ._run import Run
+
+_log = logging.getLogger("xcron")
+
+# The limits of an error in a poll request.
+_TEXT_MAX = 1000
+_CAUSES_MAX = 8
+_STACK_BYTES_MAX = 4096
+_RETRY_AFTER_MAX_SECONDS = 86_400
+
+
+def _log_error(error: BaseException, run: Run | None) -> None:
+    if run is None:
+        _log.warning("%s", error)
+    elif isinstance(error, PayloadRejectedError):
+        _log.warning("run %s needs another version of the worker: %s", run.id, error)
+    else:
+        _log.error("run %s failed", run.id, exc_info=error)
+
+
+def _error_result(error: BaseException) -> dict[str, Any]:
+    result: dict[str, Any] = {"status": 422 if isinstance(error, NonRetryableError) else 500}
+    if isinstance(error, RetryAfterError):
+        delay = min(error.delay, 2**32 if isinstance(error, SnoozeError) else _RETRY_AFTER_MAX_SECONDS)
+        result = {"status": 503, "retry_after_ms": max(1, math.ceil(delay * 1000))}
+    if isinstance(error, (SnoozeError, PayloadRejectedError)):
+        result["deferred"] = True
+    texts: list[str] = []
+    stacks = []
+    cause: BaseException | None = error
+    while cause is not None and len(texts) < _CAUSES_MAX:
+        text = type(cause).__name__
+        with suppress(Exception):  # A broken __str__ must not cost the slot.
+            text = str(cause) if isinstance(cause, (NonRetryableError, RetryAfterError)) else f"{text}: {cause}"
+        # The innermost frame comes first, so that truncation keeps it.
+        stacks += [f"Caused by: {text}" if texts else text, "".join(traceback.format_tb(cause.__traceback__)[::-1])]
+        texts.append(text)
+        cause = cause.__cause__ if cause.__suppress_context__ else cause.__context__
+    thrown = {"type": type(error).__name__[:100], "stack": _join_within(stacks, "\n", _STACK_BYTES_MAX)}
+    return {**result, "text": _join_within(texts, ": ", _TEXT_MAX), "error": thrown}
+
+
+def _join_within(parts: Sequence[str], separator: str, bytes_max: int) -> str:
+    """Gives each part an equal share. The mark lets the node redact a secret that was cut."""
+    share, mark = bytes_max // len(parts) - len(separator), b"[truncated]"
+    encoded = [part.encode(errors="replace") for part in parts]
+    shortened = [part if len(part) <= share else part[: share - len(mark)] + mark for part in encoded]
+    return separator.join(part.decode(errors="ignore") for part in shortened)

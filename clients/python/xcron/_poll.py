@@ -1,0 +1,84 @@
+"""The requests, jobs and reports of the poll protocol."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import math
+import socket
+import time
+import uuid
+from collections.abc import Sequence
+from concurrent.futures import Future
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Any, Literal, NamedTuple
+
+from ._run import Run, _parse_run
+from ._transport import _parse_error
+
+# The limits of a poll request.
+_BATCH_MAX = 1000
+_REPORTS_MAX = 100
+_REPORT_BYTES_MAX = 128 * 1024
+
+
+@dataclass(eq=False)
+class _Job:
+    """A run that occupies a slot until its handler returns."""
+
+    run: Run
+    lease: str | None = None  # None in the upgrade protocol.
+    lease_seconds: float = math.inf
+    started_at: float = field(default_factory=time.monotonic)
+    is_listed: bool = False  # An open poll lists the lease.
+    is_revoked: bool = False  # The node has ended the attempt, and ignores its result.
+    task: asyncio.Task[Any] | None = None
+    result: Future[dict[str, Any]] = field(default_factory=Future)
+
+    def cancel(self) -> None:
+        if not self.run.cancelled.is_set():
+            self.run.cancelled.set()
+            if self.task is not None:
+                with suppress(RuntimeError):  # The event loop may be closed.
+                    self.task.get_loop().call_soon_threadsafe(self.task.cancel)
+
+
+class _Report(NamedTuple):
+    """An item that the worker resends until a poll that contains it succeeds."""
+
+    kind: Literal["results", "released", "lost"]
+    value: object
+    lease_seconds: float = math.inf
+
+
+@dataclass(eq=False)
+class _Poll:
+    """A request in flight. A connection of the upgrade protocol counts as a poll that offers one slot."""
+
+    take: int = 0
+    wait: float = 0
+    reports: Sequence[_Report] = ()
+    jobs: Sequence[_Job] = ()
+    is_upgrade: bool = False
+    id: str = field(default_factory=lambda: uuid.uuid4().hex)
+    cursor: int = 0  # The worker's failover cursor when the request started.
+    sock: socket.socket | None = None
+    is_aborted: bool = False
+
+
+def _parse_poll_response(status: int, text: bytes, node: str) -> tuple[Sequence[_Job], set[str]]:
+    """Returns the new jobs and the leases to stop."""
+    if status == 200:
+        with suppress(ValueError, TypeError, KeyError):
+            response = json.loads(text)
+            jobs = [
+                _Job(
+                    _parse_run(job["headers"], (job["body"] or "").encode("utf-8", "replace"), job["path"]),
+                    job["lease"],
+                    job["lease_ms"] / 1000,
+                )
+                for job in response["jobs"]
+            ]
+            return jobs, set(response["stop"])
+    raise _parse_error(status, text, node)

@@ -1,0 +1,75 @@
+"""The run that a handler receives."""
+
+from __future__ import annotations
+
+import json
+import threading
+from collections.abc import Mapping
+from contextvars import ContextVar
+from dataclasses import dataclass
+from datetime import datetime
+from functools import cached_property
+from typing import Any, cast
+
+from ._encoding import _parse_time
+
+_current_run: ContextVar[Run] = ContextVar("xcron.current_run")
+
+
+@dataclass(frozen=True)
+class Run:
+    """A received callback."""
+
+    id: str  # The same for all attempts. Use it to deduplicate work.
+    task_id: str
+    scheduled_at: datetime
+    planned_at: datetime  # The time in the schedule. It is earlier than scheduled_at if the task has `jitter`.
+    last_success_at: datetime | None
+    attempt: int
+    path: str  # The path and query of an `xcron://` URL. For HTTP callbacks, get them from your server.
+    headers: Mapping[str, str]  # Header names are lowercase.
+    body: bytes
+
+    @property
+    def nominal_at(self) -> datetime:
+        """The time that the schedule names, before a move to a workday and `jitter`. It identifies the occurrence."""
+        nominal_at = self.headers.get("xcron-nominal-at")
+        return self.scheduled_at if nominal_at is None else _parse_time(nominal_at)
+
+    @cached_property
+    def cancelled(self) -> threading.Event:
+        """A worker sets this event when the handler should stop. It is never set for an HTTP callback."""
+        return cast(threading.Event, self.__dict__.setdefault("cancelled", threading.Event()))
+
+    def __getstate__(self) -> dict[str, Any]:
+        # An event cannot be pickled or copied.
+        return {name: value for name, value in self.__dict__.items() if name != "cancelled"}
+
+    def json(self) -> Any:
+        return json.loads(self.body)
+
+    @property
+    def report_token(self) -> str:
+        """The token to pass to `Client.report` if the task has `"completion": "report"`."""
+        return self.headers["xcron-report-token"]
+
+
+def current_run() -> Run:
+    """Returns the run that the calling job handles. Raises LookupError outside a job's worker."""
+    return _current_run.get()
+
+
+def _parse_run(headers: Mapping[str, str], body: bytes, path: str) -> Run:
+    scheduled_at = headers["xcron-scheduled-at"]
+    last_success_at = headers.get("xcron-last-success-at")
+    return Run(
+        id=headers["webhook-id"],
+        task_id=headers["xcron-task-id"],
+        scheduled_at=_parse_time(scheduled_at),
+        planned_at=_parse_time(headers.get("xcron-planned-at", scheduled_at)),
+        last_success_at=None if last_success_at is None else _parse_time(last_success_at),
+        attempt=int(headers["xcron-attempt"]),
+        path=path,
+        headers=headers,
+        body=body,
+    )

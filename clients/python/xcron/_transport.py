@@ -1,0 +1,85 @@
+"""Node addresses, request headers and single HTTP requests."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import time
+from collections.abc import Mapping, Sequence
+from contextlib import closing
+from http.client import HTTPConnection, HTTPException, HTTPSConnection
+from typing import Any
+from urllib.parse import urlsplit
+
+from ._encoding import _parse_times
+from ._errors import XcronError
+
+
+def _parse_nodes(url: str | Sequence[str] | None) -> Sequence[str]:
+    known = (os.environ.get("XCRON_URL"), os.environ.get("XCRON_SERVER"), "http://127.0.0.1:8000")
+    given = next(one for one in (url, *known) if one)
+    nodes = [one.strip().rstrip("/") for one in (given.split(",") if isinstance(given, str) else given)]
+    for node in nodes or [""]:
+        if re.match("https?://[^/]", node, re.IGNORECASE) is None:
+            raise ValueError(f"{node!r} is not the URL of a node: write http://127.0.0.1:8000, for example")
+    return nodes
+
+
+def _path_prefix(namespace: str | None) -> str:
+    if namespace is None:
+        return "/v1"
+    if re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,63}", namespace) is None:
+        raise ValueError(
+            f"{namespace!r} is not a namespace: write up to 64 letters, digits, dots, hyphens and underscores"
+        )
+    return f"/v1/namespaces/{namespace}"
+
+
+def _authorization(token: str | None) -> Mapping[str, str]:
+    return {} if token is None else {"authorization": f"Bearer {token}"}
+
+
+def _request_id() -> str:
+    """Returns a unique id that starts with the time, because a node stores ordered ids with fewer page writes."""
+    return f"{time.time_ns() // 1_000_000:012x}{os.urandom(10).hex()}"
+
+
+def _idempotency() -> Mapping[str, str]:
+    """Returns a new idempotency key header. A duplicate request with the same key has no effect."""
+    return {"idempotency-key": _request_id()}
+
+
+def _connection(node: str, timeout: float) -> HTTPConnection:
+    parts = urlsplit(node)
+    return (HTTPSConnection if parts.scheme == "https" else HTTPConnection)(parts.netloc, timeout=timeout)
+
+
+def _send_once(
+    node: str, timeout: float, method: str, path: str, content: bytes | None, headers: Mapping[str, str]
+) -> tuple[Any, Mapping[str, str]]:
+    with closing(_connection(node, timeout)) as connection:
+        try:
+            connection.connect()
+        except OSError as error:
+            raise XcronError(f"no xcron node is reachable at {node}: {error}", was_sent=False) from error
+        try:
+            connection.request(method, urlsplit(node).path + path, content, headers)
+            response = connection.getresponse()
+            text = response.read()
+        except (OSError, HTTPException) as error:
+            raise XcronError(f"the node at {node} did not respond: {error}") from error
+    if response.status >= 300:
+        raise _parse_error(response.status, text, node)
+    try:
+        return _parse_times(json.loads(text)), {name.lower(): value for name, value in response.headers.items()}
+    except ValueError:
+        raise _parse_error(response.status, text, node) from None
+
+
+def _parse_error(status: int, text: bytes, node: str) -> XcronError:
+    try:
+        problem = json.loads(text)
+        return XcronError(problem["detail"], {**problem, "status": status})
+    except (ValueError, TypeError, KeyError):
+        return XcronError(f"the server at {node} (status {status}) is not an xcron node", {"status": status})

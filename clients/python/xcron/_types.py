@@ -1,0 +1,168 @@
+"""The types of task definitions and responses. docs/http-api.md explains each field."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from datetime import datetime, timedelta
+from typing import Any, Literal, TypedDict, Union
+
+Instant = Union[datetime, str]  # A datetime needs a time zone.
+Duration = Union[timedelta, float, str]  # A number is in seconds. A string has a unit, such as "30s".
+ExecutionState = Literal["attempting", "running", "waiting", "succeeded", "failed", "skipped", "cancelled", "unknown"]
+
+
+class Callback(TypedDict, total=False):
+    url: str
+    method: Literal["POST", "PUT", "PATCH", "GET", "DELETE"]
+    headers: Mapping[str, str | None]
+    body: Any
+
+
+class Retry(TypedDict, total=False):
+    attempts: int
+    backoff: str
+    backoff_max: str
+
+
+class Notice(TypedDict, total=False):
+    url: str | None
+    headers: Mapping[str, str | None]
+    format: Literal["json", "chat", "discord"]
+    waiting: bool
+    recovered: bool
+
+
+class History(TypedDict, total=False):
+    runs: int | None
+    age: str | None
+
+
+class Expected(TypedDict, total=False):
+    succeeded_by: str
+    within: str
+
+
+# `except` is a Python keyword, so the class syntax cannot declare this field.
+_Except = TypedDict("_Except", {"except": "Sequence[str] | None"}, total=False)
+
+
+class _Settings(_Except, total=False):
+    tags: Sequence[str]
+    name: str | None
+    dst: Literal["once", "skip", "both"]
+    callback: Callback
+    retry: Retry
+    timeout: str
+    completion: Literal["response", "report"]
+    deadline: str | None
+    delivery: Literal["at_least_once", "at_most_once"]
+    misfire: Literal["latest", "skip", "all"]
+    misfire_max: int
+    overlap: Literal["allow", "skip", "queue", "replace"]
+    max_runs: int | None
+    give_up_after: str | None
+    limit: str | None
+    jitter: str | None
+    otherwise: Literal["skip", "next_workday", "previous_workday"]
+    workdays: str | None
+    signature: str | None
+    expect: Expected | None
+    on_failure: Notice | None
+    on_success: Notice | None
+    history: History | None
+
+
+class NewTask(_Settings, total=False):
+    """A new task requires `schedule` and `callback`. An update contains only the fields to change."""
+
+    key: str
+    schedule: Instant
+    if_past: Literal["run", "skip"]
+    timezone: str
+    starts_at: Instant | None
+    ends_at: Instant | None
+
+
+class LastRun(TypedDict):
+    id: str
+    state: ExecutionState
+    scheduled_at: datetime
+    ended_at: datetime | None
+    status: int | None
+    error: str | None
+    attempts: int
+
+
+class Task(_Settings):
+    id: str
+    namespace: str | None
+    key: str | None
+    schedule: str
+    timezone: str | None
+    starts_at: datetime | None
+    ends_at: datetime | None
+    state: Literal["scheduled", "paused", "completed", "cancelled"]
+    version: int
+    next_at: datetime | None
+    last_scheduled_at: datetime | None
+    run_count: int
+    open_executions: int
+    last_run: LastRun | None
+    created_at: datetime
+    updated_at: datetime
+    finished_at: datetime | None
+
+
+class _Thrown(TypedDict, total=False):
+    error_type: str
+    error_stack: str
+
+
+class Attempt(_Thrown):
+    number: int
+    result: Literal["open", "succeeded", "failed", "lost", "withheld"]
+    node_id: str
+    started_at: datetime | None
+    ended_at: datetime | None
+    status: int | None
+    error: str | None
+    excerpt: str | None
+
+
+class _Result(TypedDict, total=False):
+    result: Any  # The JSON value that a succeeded run stored, if any.
+
+
+class Execution(_Result):
+    id: str
+    task_id: str
+    run: int
+    trigger: Literal["schedule", "manual", "backfill"]
+    scheduled_at: datetime
+    nominal_at: datetime
+    late: bool
+    state: ExecutionState
+    failures: int
+    next_attempt_at: datetime | None
+    deadline_at: datetime | None
+    created_at: datetime
+    ended_at: datetime | None
+    attempts: Sequence[Attempt]
+
+
+class TaskInShort(TypedDict):
+    id: str
+    namespace: str | None
+    key: str | None
+    name: str | None
+    state: str
+
+
+class Failure(TypedDict):
+    task: TaskInShort
+    execution: Execution
+
+
+class FieldError(TypedDict):
+    path: str
+    message: str

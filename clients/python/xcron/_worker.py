@@ -1,0 +1,503 @@
+"""The worker, which polls for runs and executes them in its slots."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import inspect
+import json
+import math
+import os
+import random
+import selectors
+import signal
+import socket
+import threading
+import time
+import uuid
+from collections.abc import Callable, Sequence
+from concurrent.futures import CancelledError, wait
+from contextlib import closing, suppress
+from http.client import HTTPConnection, parse_headers
+from io import BufferedReader
+from itertools import accumulate
+from queue import SimpleQueue
+from typing import Any, cast
+from urllib.parse import quote, urlsplit
+
+from ._error_reporting import _error_result, _log, _log_error
+from ._errors import SnoozeError, XcronError
+from ._event_loop import _await_handler, _run_event_loop
+from ._poll import _BATCH_MAX, _REPORT_BYTES_MAX, _REPORTS_MAX, _Job, _parse_poll_response, _Poll, _Report
+from ._run import Run, _parse_run
+from ._transport import _authorization, _connection, _parse_error, _parse_nodes, _path_prefix
+from ._upgrade import _IDLE_TIMEOUT_SECONDS, _NOT_STARTED_RESPONSE, _UPGRADE_CHECK_INTERVAL_SECONDS, _send_keep_alives
+
+_POLL_WAIT_SECONDS = 10
+# A job needs a heartbeat once it is this old. Shorter jobs cost no extra request.
+_HEARTBEAT_DELAY_SECONDS = 0.5
+# How long a shutdown waits for cancelled handlers, and then for a node to accept the results.
+_CANCEL_GRACE_SECONDS = 2
+_FLUSH_TIMEOUT_SECONDS = 10
+_CANCELLED_TEXT = "the worker stopped before the handler finished"
+# How long a handler may continue after the node has ended its attempt, before it is reported.
+_STUCK_AFTER_SECONDS = 5
+# A proxy may have closed a connection that was idle for longer.
+_REUSE_SECONDS = 2
+# The number of open polls that offer slots.
+_OFFERS_MAX = 4
+
+# The interval at which a worker that uses the upgrade protocol tries polling again.
+_PROBE_INTERVAL_SECONDS = 10
+
+
+class Receiver:
+    """
+    A worker. It polls the nodes for the runs of `xcron://NAME/…`, so it needs no listening address.
+
+    The worker calls the handler `work` in up to `concurrency` threads (`at_once` is an alias). If the handler raises,
+    the run is retried. If it returns an awaitable, the worker awaits it on `loop`, or else on its own event loop.
+    `on_error` receives handler errors with their run, and connection errors with None. By default they are logged.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        work: Callable[[Run], object],
+        *,
+        url: str | Sequence[str] | None = None,
+        token: str | None = None,
+        namespace: str | None = None,
+        concurrency: int | None = None,
+        at_once: int = 1,
+        on_error: Callable[[BaseException, Run | None], None] | None = None,
+        loop: asyncio.AbstractEventLoop | None = None,
+    ) -> None:
+        self._concurrency = at_once if concurrency is None else concurrency
+        if self._concurrency < 1:
+            raise ValueError(f"concurrency must be at least 1, got {self._concurrency}")
+        self._work = work
+        self._on_error = on_error or _log_error
+        self._nodes = _parse_nodes(url)
+        self._path = f"{_path_prefix(namespace)}/receivers/{quote(name, safe='')}"
+        self._headers = _authorization(token)
+        self._id = uuid.uuid4().hex
+        identity = {"host": socket.gethostname(), "pid": os.getpid(), "sdk": "xcron-python"}
+        self._description: dict[str, Any] = {"identity": identity}  # Every poll has these fields.
+        self._queue: SimpleQueue[_Job | None] = SimpleQueue()
+        self._dispatcher = threading.Thread(target=self._dispatch, daemon=True)
+        self._threads = [threading.Thread(target=self._run_slot, daemon=True) for _ in range(self._concurrency)]
+        # Guards the fields below, and wakes the dispatcher when they change.
+        self._changed = threading.Condition()
+        self._loop = loop
+        self._loop_thread: threading.Thread | None = None
+        self._jobs: set[_Job] = set()
+        self._polls: set[_Poll] = set()
+        self._reports: list[_Report] = []
+        self._has_backlog = False  # Whether the last offer got a job for every slot.
+        self._idle_connections: list[tuple[HTTPConnection, float]] = []  # To the current node, with the time of use.
+        self._cursor = 0  # Selects the node, and increases with each failover.
+        self._failures = 0
+        self._resume_at = 0.0
+        self._reported_errors: set[str] = set()
+        self._probe_at: float | None = None  # When to try polling again. Set only during the fallback.
+        self._is_stopping = False
+        self._cancel_at = math.inf
+
+    def run(self, *, stop_timeout: float | None = None) -> None:
+        """Handles runs until SIGTERM or Ctrl-C, then calls `stop(stop_timeout)`."""
+        signal.signal(signal.SIGTERM, signal.default_int_handler)
+        with suppress(KeyboardInterrupt):
+            self.start()
+            while not self._is_stopping:
+                time.sleep(1)
+        self.stop(stop_timeout)
+
+    def start(self) -> None:
+        """Starts handling runs in background threads."""
+        for thread in (*self._threads, self._dispatcher):
+            thread.start()
+
+    def stop(self, timeout: float | None = None) -> None:
+        """
+        Stops accepting runs, waits for the handlers in flight and sends their results. After `timeout` seconds, the
+        worker cancels the handlers, and abandons those that have not returned two seconds later.
+        """
+        with self._changed:
+            self._is_stopping = True
+            if timeout is not None:
+                self._cancel_at = min(self._cancel_at, time.monotonic() + timeout)
+            self._changed.notify()
+        # A handler that stops its own worker cannot wait for itself.
+        if self._dispatcher.is_alive() and threading.current_thread() not in (*self._threads, self._loop_thread):
+            self._dispatcher.join()
+
+    def _dispatch(self) -> None:
+        """Sends polls until the worker stops, then shuts it down gracefully."""
+        with self._changed:
+            self._poll_until(lambda: self._is_stopping, lambda: math.inf)
+            for poll in [poll for poll in self._polls if poll.take > 0]:
+                self._abort(poll)
+            self._poll_until(lambda: all(job.run.cancelled.is_set() for job in self._jobs), lambda: self._cancel_at)
+            for job in self._jobs:
+                job.cancel()
+            abandon_at = time.monotonic() + _CANCEL_GRACE_SECONDS
+            self._poll_until(lambda: not self._jobs, lambda: abandon_at)
+            flush_until = time.monotonic() + _FLUSH_TIMEOUT_SECONDS
+            self._poll_until(self._is_flushed, lambda: flush_until)
+            for poll in list(self._polls):
+                self._abort(poll)
+            self._close_idle_connections()
+            for _ in self._threads:
+                self._queue.put(None)
+            if self._loop is not None and self._loop_thread is not None:
+                self._loop.call_soon_threadsafe(self._loop.stop)
+
+    def _is_flushed(self) -> bool:
+        reports = [*self._reports, *(report for poll in self._polls for report in poll.reports)]
+        if self._failures >= max(2, len(self._nodes)):
+            # No node is reachable. Only results justify delaying the shutdown further.
+            return all(report.kind == "lost" for report in reports)
+        # The upgrade connection of an abandoned handler never closes.
+        return not reports and not any(poll.take > 0 and not (poll.is_upgrade and self._jobs) for poll in self._polls)
+
+    def _poll_until(self, is_done: Callable[[], bool], deadline: Callable[[], float]) -> None:
+        while not is_done() and (now := time.monotonic()) < deadline():
+            if now < self._resume_at:
+                wake_at = self._resume_at
+            else:
+                self._offer_slots()
+                wake_at = min(self._send_reports(now), self._send_heartbeats(now))
+            self._changed.wait(min(wake_at, deadline(), now + 60) - now)
+
+    def _offer_slots(self) -> None:
+        offers = [poll.take for poll in self._polls if poll.take > 0]
+        free = self._concurrency - sum(offers) - sum(job.lease is not None for job in self._jobs)
+        if free <= 0 and not self._polls and all(job.is_revoked for job in self._jobs):
+            # The worker must count as connected while cancelled handlers occupy all slots.
+            self._start_poll(_Poll(wait=_POLL_WAIT_SECONDS))
+        if free <= 0 or self._is_stopping:
+            return
+        if self._probe_at is not None:
+            for _ in range(free):
+                self._start_poll(_Poll(take=1, is_upgrade=True))
+        elif len(offers) < _OFFERS_MAX:
+            # A node responds only after it has committed a poll's results. During a backlog they travel separately,
+            # so that the next jobs need not wait for that, unless the jobs outrun the commits.
+            is_separate = self._has_backlog and len(self._reports) < _REPORTS_MAX
+            reports = () if is_separate else self._take_reports()
+            # Only the response confirms the reports, so a poll that contains some is short.
+            wait = min([1, *(report.lease_seconds / 4 for report in reports)]) if reports else _POLL_WAIT_SECONDS
+            self._start_poll(_Poll(take=min(free, _BATCH_MAX), wait=wait, reports=reports))
+
+    def _send_reports(self, now: float) -> float:
+        """Sends the remaining reports, or the probe that ends the fallback. Returns the time of the next probe."""
+        if any(poll.take == 0 and poll.wait == 0 for poll in self._polls):
+            return math.inf
+        probe_at = math.inf if self._probe_at is None or self._is_stopping else self._probe_at
+        if not self._reports and now < probe_at:
+            return probe_at
+        self._start_poll(_Poll(reports=self._take_reports()))
+        return math.inf
+
+    def _send_heartbeats(self, now: float) -> float:
+        """Lists each long job in an open poll, which renews its lease. Returns when the next job needs a poll."""
+        delays = {
+            job: min(_HEARTBEAT_DELAY_SECONDS, job.lease_seconds / 4)
+            for job in self._jobs
+            if job.lease is not None and not job.is_listed and not job.is_revoked
+        }
+        due_at = min((job.started_at + delay for job, delay in delays.items()), default=math.inf)
+        if now < due_at:
+            return due_at
+        # Jobs that are almost due share the poll.
+        jobs = [job for job, delay in delays.items() if job.started_at + delay / 2 <= now][:_BATCH_MAX]
+        for job in jobs:
+            job.is_listed = True
+        # A node requires a heartbeat after a third of the lease, and ignores one before a quarter.
+        self._start_poll(_Poll(wait=min(_POLL_WAIT_SECONDS, *(job.lease_seconds * 0.3 for job in jobs)), jobs=jobs))
+        return self._send_heartbeats(now)
+
+    def _take_reports(self) -> Sequence[_Report]:
+        sizes = accumulate(len(json.dumps(report.value)) for report in self._reports[:_REPORTS_MAX])
+        count = sum(size <= _REPORT_BYTES_MAX for size in sizes)
+        taken, self._reports = self._reports[:count], self._reports[count:]
+        return taken
+
+    def _start_poll(self, poll: _Poll) -> None:
+        poll.cursor = self._cursor
+        self._polls.add(poll)
+        threading.Thread(target=self._run_poll, args=(poll,), daemon=True).start()
+
+    def _abort(self, poll: _Poll) -> None:
+        poll.is_aborted = True
+        if poll.sock is None:  # The request is still connecting, and will not be sent.
+            self._finish(poll, is_confirmed=False)
+        elif not poll.is_upgrade:
+            with suppress(OSError):
+                # SSLSocket.shutdown is not safe while another thread reads.
+                socket.socket.shutdown(poll.sock, socket.SHUT_RDWR)
+
+    def _finish(self, poll: _Poll, *, is_confirmed: bool) -> None:
+        if poll not in self._polls:
+            return
+        self._polls.remove(poll)
+        for job in poll.jobs:
+            job.is_listed = False
+        if not is_confirmed:
+            self._reports[:0] = poll.reports
+            if poll.take > 0 and poll.sock is not None and not poll.is_upgrade:
+                self._reports.append(_Report("lost", poll.id))
+                for oldest in [report for report in self._reports if report.kind == "lost"][:-_REPORTS_MAX]:
+                    self._reports.remove(oldest)
+        self._changed.notify()
+
+    def _run_poll(self, poll: _Poll) -> None:
+        node = self._nodes[poll.cursor % len(self._nodes)]
+        try:
+            (self._serve_upgrade if poll.is_upgrade else self._send_poll)(poll, node)
+        except Exception as cause:
+            error = cause
+            if not isinstance(cause, XcronError):
+                error = XcronError(f"the node at {node} did not respond: {cause}")
+                error.__cause__ = cause
+            with self._changed:
+                self._finish(poll, is_confirmed=False)
+                should_report = not poll.is_aborted and self._fail_over(poll, cast(XcronError, error))
+            if should_report:
+                self._report_error(error, None)
+
+    def _fail_over(self, poll: _Poll, error: XcronError) -> bool:
+        """Selects the next node or the fallback after a failed request. Returns whether to report the error."""
+        now = time.monotonic()
+        if error.code in ("route_not_found", "feature_level_too_low") and not poll.is_upgrade:
+            self._probe_at = now + _PROBE_INTERVAL_SECONDS
+            self._reports = [report for report in self._reports if report.kind != "lost"]
+            if not poll.jobs and not self._reports:
+                return False
+        if poll.cursor != self._cursor:  # Another request has failed over already.
+            return False
+        self._cursor += 1
+        self._failures += 1
+        self._close_idle_connections()
+        rounds, remainder = divmod(self._failures, len(self._nodes))
+        if remainder == 0:
+            leases = [*(job.lease_seconds for job in self._jobs), *(one.lease_seconds for one in self._reports)]
+            backoff = min(0.05 * 2 ** min(rounds, 6), 2, *(lease / 8 for lease in leases))
+            self._resume_at = now + backoff * random.uniform(0.5, 1)
+        # A single failure is normal during a failover, unless the node rejected the request as invalid.
+        if (self._failures == 1 and not 400 <= (error.status or 0) < 500) or error.detail in self._reported_errors:
+            return False
+        if len(self._reported_errors) >= _REPORTS_MAX:
+            self._reported_errors.clear()
+        self._reported_errors.add(error.detail)
+        return True
+
+    def _reset_failures(self) -> None:
+        self._failures = 0
+        self._reported_errors.clear()
+
+    def _close_idle_connections(self) -> None:
+        while self._idle_connections:
+            self._idle_connections.pop()[0].close()
+
+    def _connect(self, poll: _Poll, node: str, timeout: float) -> HTTPConnection:
+        """Returns a connection for this poll, and reuses an idle one if possible."""
+        with self._changed:
+            if self._idle_connections and time.monotonic() - self._idle_connections[-1][1] > _REUSE_SECONDS:
+                self._close_idle_connections()
+            can_reuse = self._idle_connections and poll.cursor == self._cursor
+            connection = self._idle_connections.pop()[0] if can_reuse else None
+        try:
+            if connection is None:
+                connection = _connection(node, timeout)
+                connection.connect()
+            connection.sock.settimeout(poll.wait + timeout)
+            with self._changed:
+                if poll.is_aborted:
+                    raise ConnectionAbortedError
+                poll.sock = connection.sock
+            return connection
+        except OSError:
+            if connection is not None:
+                connection.close()
+            raise
+
+    def _send_poll(self, poll: _Poll, node: str) -> None:
+        body: dict[str, Any] = {
+            **self._description,
+            "id": poll.id,
+            "worker": self._id,
+            "concurrency": self._concurrency,
+            "take": poll.take,
+            "wait_ms": math.ceil(poll.wait * 1000),
+            "running": [job.lease for job in poll.jobs],
+        }
+        for report in poll.reports:
+            body.setdefault(report.kind, []).append(report.value)
+        # The request must time out early enough for a failover before a lease expires.
+        leases = [*(job.lease_seconds for job in poll.jobs), *(report.lease_seconds for report in poll.reports)]
+        timeout = max(1, min([2 if self._is_stopping else 5, *(lease / 5 for lease in leases)]))
+        sent_at = time.monotonic()
+        connection = self._connect(poll, node, timeout)
+        try:
+            headers = {"content-type": "application/json", **self._headers}
+            connection.request("POST", f"{urlsplit(node).path}{self._path}/poll", json.dumps(body).encode(), headers)
+            response = connection.getresponse()
+            jobs, revoked = _parse_poll_response(response.status, response.read(), node)
+        except Exception:
+            connection.close()
+            raise
+        if poll.wait > 0 and not (jobs or revoked or poll.reports):
+            # Avoid a busy loop if the server responds immediately.
+            time.sleep(max(0, sent_at + min(0.05, poll.wait) - time.monotonic()))
+        with self._changed:
+            if connection.sock is None or poll.is_aborted or poll.cursor != self._cursor:
+                connection.close()
+            else:
+                self._idle_connections.append((connection, time.monotonic()))
+            self._finish(poll, is_confirmed=True)
+            self._reset_failures()
+            if poll.take > 0:
+                self._has_backlog = len(jobs) == poll.take
+            if self._probe_at is not None:
+                self._probe_at = None
+                for upgrade in [one for one in self._polls if one.is_upgrade]:
+                    self._abort(upgrade)
+            for job in poll.jobs:
+                if job.lease in revoked:
+                    job.is_revoked = True
+                    job.cancel()
+                    threading.Thread(target=self._report_if_stuck, args=(job,), daemon=True).start()
+            for job in jobs:
+                if not self._start_job(job):
+                    self._reports.append(_Report("released", job.lease, job.lease_seconds))
+
+    def _report_if_stuck(self, job: _Job) -> None:
+        if wait([job.result], _STUCK_AFTER_SECONDS).not_done:
+            error = TimeoutError("the handler ignores its cancellation, and keeps its slot until it returns")
+            self._report_error(error, job.run)
+
+    def _start_job(self, job: _Job) -> bool:
+        """Passes the job to a slot. Returns False if the worker is stopping."""
+        with self._changed:
+            if self._is_stopping:
+                return False
+            self._jobs.add(job)
+            self._queue.put(job)
+            return True
+
+    def _run_slot(self) -> None:
+        while (job := self._queue.get()) is not None:
+            result = self._execute(job)
+            job.result.set_result(result)
+            with self._changed:
+                self._jobs.remove(job)
+                if job.lease is not None and not job.is_revoked:
+                    took_ms = round((time.monotonic() - job.started_at) * 1000)
+                    value = {"lease": job.lease, "took_ms": took_ms, **result}
+                    self._reports.append(_Report("results", value, job.lease_seconds))
+                self._changed.notify()
+
+    def _execute(self, job: _Job) -> dict[str, Any]:
+        """Calls the handler, and returns the result for the node."""
+        try:
+            returned = self._work(job.run)
+            if inspect.isawaitable(returned):
+                loop = returned.get_loop() if asyncio.isfuture(returned) else self._event_loop()
+                returned, failure = asyncio.run_coroutine_threadsafe(_await_handler(job, returned), loop).result()
+                if failure is not None:
+                    raise failure
+            if not job.run.cancelled.is_set():
+                return self._success_result(returned)
+        except SnoozeError as snooze:
+            return _error_result(snooze)
+        except BaseException as error:
+            if not (job.run.cancelled.is_set() and isinstance(error, (asyncio.CancelledError, CancelledError))):
+                self._report_error(error, job.run)
+                return _error_result(error)
+        # A cancelled handler may have returned early, so its run must not count as succeeded.
+        return {"status": 500, "text": _CANCELLED_TEXT}
+
+    def _success_result(self, returned: object) -> dict[str, Any]:
+        return {"status": 200}
+
+    def _event_loop(self) -> asyncio.AbstractEventLoop:
+        """Returns the loop that all handlers share, so that they can share connection pools and locks."""
+        with self._changed:
+            if self._loop is None:
+                self._loop = asyncio.new_event_loop()
+                self._loop_thread = threading.Thread(target=_run_event_loop, args=(self._loop,), daemon=True)
+                self._loop_thread.start()
+            return self._loop
+
+    def _report_error(self, error: BaseException, run: Run | None) -> None:
+        try:
+            self._on_error(error, run)
+        except BaseException:
+            _log.exception("on_error failed")
+
+    def _serve_upgrade(self, poll: _Poll, node: str) -> None:
+        """The fallback for older nodes: upgrades a connection, and handles its requests one at a time."""
+        with closing(self._connect(poll, node, 10)) as connection, selectors.DefaultSelector() as ready:
+            sock = connection.sock
+            headers = {"connection": "upgrade", "upgrade": "xcron", **self._headers}
+            connection.request("POST", urlsplit(node).path + self._path, headers=headers)
+            response = connection.getresponse()
+            if response.status != 101:
+                raise _parse_error(response.status, response.read(), node)
+            ready.register(sock, selectors.EVENT_READ)
+            # The first ping follows immediately, and may already be buffered with the upgrade response.
+            if not self._handle_request(sock, response.fp, ready):
+                raise ConnectionError("the connection closed before the first request")
+            with self._changed:
+                self._reset_failures()
+            idle_since = time.monotonic()
+            while not poll.is_aborted and time.monotonic() - idle_since < _IDLE_TIMEOUT_SECONDS:
+                if ready.select(_UPGRADE_CHECK_INTERVAL_SECONDS) and not poll.is_aborted:
+                    if not self._handle_request(sock, response.fp, ready):
+                        break
+                    idle_since = time.monotonic()
+            sock.settimeout(1)
+            with suppress(OSError):
+                sock.sendall(_NOT_STARTED_RESPONSE)
+                while sock.recv(4096):
+                    pass
+        with self._changed:
+            self._finish(poll, is_confirmed=True)
+
+    def _handle_request(self, sock: socket.socket, requests: BufferedReader, ready: selectors.BaseSelector) -> bool:
+        """Handles one request of the upgrade protocol. Returns False if the connection must close."""
+        line = requests.readline().decode("latin-1").split()
+        if len(line) != 3:
+            return False
+        method, path, _ = line
+        headers = {name.lower(): value for name, value in parse_headers(requests).items()}
+        length = int(headers.get("content-length", 0))
+        body = requests.read(length)
+        if len(body) < length:
+            return False
+        result: dict[str, Any] = {"status": 200}
+        if method != "OPTIONS":  # An OPTIONS request is the node's liveness ping.
+            job = _Job(_parse_run(headers, body, path))
+            if not self._start_job(job):
+                return False
+            if not _send_keep_alives(job, sock, ready):
+                with self._changed:
+                    job.cancel()
+                    self._changed.notify()
+                job.result.result()
+                return False
+            result = job.result.result()
+        text = result.get("output", result.get("text", "")).encode()
+        head = f"HTTP/1.1 {result['status']} Result\r\ncontent-type: text/plain; charset=utf-8\r\n"
+        if "output" in result:
+            head += "xcron-result: json\r\n"
+        if "deferred" in result:
+            head += "xcron-deferred: yes\r\n"
+        for name, value in result.get("error", {}).items():
+            head += f"xcron-error-{name}: {base64.b64encode(value.encode()).decode()}\r\n"
+        if "retry_after_ms" in result:
+            head += f"retry-after: {math.ceil(result['retry_after_ms'] / 1000)}\r\n"
+        sock.sendall(f"{head}content-length: {len(text)}\r\n\r\n".encode() + text)
+        return True
