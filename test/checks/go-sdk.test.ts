@@ -46,9 +46,8 @@ async function buildAndRunApplication(t: TestContext, buildEnv: Readonly<Record<
 }
 
 describe('the Go SDK', { skip: !hasGo && 'go is not installed' }, () => {
-  test('passes go vet, as a module and as the single file xcron.go', () => {
-    for (const target of ['.', 'xcron.go'])
-      assert.doesNotThrow(() => execFileSync('go', ['vet', target], { cwd: SDK }));
+  test('passes go vet', () => {
+    assert.doesNotThrow(() => execFileSync('go', ['vet', '.'], { cwd: SDK }));
   });
 
   test('passes its tests against a node', (t) => runClientTestSuite(t, 'go', 'go', 'test', '-count=1', '.'));

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { copyFileSync, cpSync, mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
@@ -75,8 +75,8 @@ async function launchProgram(
   symlinkSync(ROOT, join(directory, 'node_modules', 'xcron'));
   if (language === 'python') cpSync(join(ROOT, 'clients/python/xcron'), join(directory, 'xcron'), { recursive: true });
   if (language === 'go') {
-    mkdirSync(join(directory, 'xcron'));
-    copyFileSync(join(ROOT, 'clients/go/xcron.go'), join(directory, 'xcron', 'xcron.go'));
+    const filter = (file: string) => !/(?:go\.mod|_test\.go)$/.test(file);
+    cpSync(join(ROOT, 'clients/go'), join(directory, 'xcron'), { recursive: true, filter });
     writeFileSync(join(directory, 'go.mod'), 'module worker\n\ngo 1.19\n');
     const built = captureChildOutput(spawn('go', ['build', '.'], { cwd: directory }));
     assert.equal(await built.ended, 0, built.output());

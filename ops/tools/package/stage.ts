@@ -20,7 +20,7 @@ import {
 
 export const STAGE_DIR = join(ROOT, 'dist', 'package');
 export const CLIENT_STAGE_DIR = join(ROOT, 'dist', 'client-package');
-const UNPUBLISHED = /__pycache__$/;
+const UNPUBLISHED = /(?:__pycache__|_test\.go)$/;
 
 /**
  * The tsc arguments that emit declarations for the embedded node. All exports of these files have explicit types, so

@@ -1,0 +1,77 @@
+package xcron
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"time"
+)
+
+// noRunsLeft tells a schedule that has ended from a wrong one, which has the same error code.
+var noRunsLeft = regexp.MustCompile(`never fires with this ends_at|no due time in the future|has already run`)
+
+// WorkOptions configures App.Work. Worker explains the fields that they share.
+type WorkOptions struct {
+	Concurrency int
+	OnError     func(err error, run *Run)
+	StopTimeout time.Duration
+	SkipSync    bool // Does not register the schedules, which a token of the role "receiver" may not do.
+}
+
+// Work registers the schedules, and runs the jobs until ctx is done, like Client.Work. options may be nil. A schedule that has
+// ended or exceeds the quota is only reported to OnError, because it is the worker that frees the quota.
+func (a *App) Work(ctx context.Context, options *WorkOptions) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	given := orZero(options)
+	worker := Worker{Name: a.name, Concurrency: given.Concurrency, OnError: given.OnError, StopTimeout: given.StopTimeout}
+	for _, task := range a.schedules {
+		if given.SkipSync {
+			break
+		}
+		switch _, err := a.register(ctx, task); {
+		case ctx.Err() != nil:
+			return nil
+		case IsCode(err, "quota_exceeded"):
+			worker.reportError(err, nil)
+			go a.registerLater(ctx, task, worker)
+		case IsCode(err, "instant_past"), IsCode(err, "schedule_refused") && noRunsLeft.MatchString(err.Error()):
+			worker.reportError(err, nil)
+		case err != nil:
+			return err
+		}
+	}
+	declared := []string{}
+	for name, execute := range a.executors {
+		if execute != nil {
+			declared = append(declared, name)
+		}
+	}
+	return a.client.work(ctx, worker, declared, a.execute)
+}
+
+// registerLater retries a schedule until the quota has room.
+func (a *App) registerLater(ctx context.Context, task NewTask, worker Worker) {
+	for delay := time.Second; ctx.Err() == nil; delay = shortest(2*delay, time.Minute) {
+		sleep(ctx, delay)
+		if _, err := a.register(ctx, task); err == nil {
+			return
+		} else if ctx.Err() == nil && !IsCode(err, "quota_exceeded") {
+			worker.reportError(err, nil)
+		}
+	}
+}
+
+func (a *App) execute(run Run) ([]byte, error) {
+	var body envelope
+	if json.Unmarshal(run.Body, &body) != nil || body.Job == "" {
+		return nil, NonRetryable(errors.New(`the body of a job must be {"job": NAME, "data": PAYLOAD}`))
+	}
+	if execute := a.executors[body.Job]; execute != nil {
+		return execute(run, body)
+	}
+	// The error is retryable, because a newer version of the app may know the job.
+	return nil, fmt.Errorf("the app %s has no job with the name %q", a.name, body.Job)
+}

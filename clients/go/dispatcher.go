@@ -1,0 +1,243 @@
+package xcron
+
+import (
+	"context"
+	"net/http"
+	"time"
+)
+
+const (
+	pollWait = 10 * time.Second
+	// A job needs a heartbeat once it is this old. Shorter jobs cost no extra request.
+	heartbeatDelay = 500 * time.Millisecond
+	// How long a shutdown waits for cancelled handlers, and then for a node to accept the results.
+	cancelGrace  = 2 * time.Second
+	flushTimeout = 10 * time.Second
+	// How long a handler may continue after the node has ended its attempt, before it is reported.
+	stuckAfter = 5 * time.Second
+	// The number of open polls that offer slots.
+	offersMax = 4
+)
+
+// dispatcher is the state of a worker. Only the goroutine of Work uses the mutable fields. Other goroutines call post.
+type dispatcher struct {
+	Worker
+	ctx             context.Context
+	id, token, path string
+	nodes           []string
+	events          chan func()
+	done            chan struct{}
+	identity        map[string]any
+	jobTypes        []string // Nil for a worker that takes all types.
+	execute         func(Run) (output []byte, err error)
+
+	client         *http.Client
+	jobs           map[*job]bool
+	polls          map[*poll]bool
+	pollCount      int
+	reports        []pollReport
+	hasBacklog     bool // Whether the last offer got a job for every slot.
+	cursor         int  // Selects the node, and increases with each failover.
+	failures       int
+	resumeAt       time.Time
+	reportedErrors map[string]bool
+	probeAt        time.Time // When to try polling again. Set only during the fallback.
+}
+
+// post runs event on the dispatcher's goroutine. It returns false if the worker has stopped.
+func (d *dispatcher) post(event func()) bool {
+	select {
+	case d.events <- event:
+		return true
+	case <-d.done:
+		return false
+	}
+}
+
+func (d *dispatcher) isStopping() bool { return d.ctx.Err() != nil }
+
+// run sends polls until the worker's context is done, then shuts the worker down gracefully.
+func (d *dispatcher) run() {
+	d.pollUntil(d.isStopping, forever, d.ctx.Done())
+	for poll := range d.polls {
+		if poll.take > 0 {
+			poll.abort()
+		}
+	}
+	d.pollUntil(d.areJobsCancelled, orDefault(d.StopTimeout, forever), nil)
+	for job := range d.jobs {
+		job.cancel()
+	}
+	d.pollUntil(func() bool { return len(d.jobs) == 0 }, cancelGrace, nil)
+	d.pollUntil(d.isFlushed, flushTimeout, nil)
+	close(d.done)
+	for poll := range d.polls {
+		poll.abort()
+	}
+	d.client.CloseIdleConnections()
+}
+
+func (d *dispatcher) areJobsCancelled() bool {
+	for job := range d.jobs {
+		if job.run.ctx.Err() == nil {
+			return false
+		}
+	}
+	return true
+}
+
+func (d *dispatcher) isFlushed() bool {
+	reports := append([]pollReport{}, d.reports...)
+	isOffering := false
+	for poll := range d.polls {
+		reports = append(reports, poll.reports...)
+		// The upgrade connection of an abandoned handler never closes.
+		isOffering = isOffering || poll.take > 0 && !(poll.isUpgrade && len(d.jobs) > 0)
+	}
+	if d.failures >= 2 && d.failures >= len(d.nodes) {
+		// No node is reachable. Only results justify delaying the shutdown further.
+		return len(trimLost(reports, 0)) == 0
+	}
+	return len(reports) == 0 && !isOffering
+}
+
+func (d *dispatcher) pollUntil(isDone func() bool, timeout time.Duration, wake <-chan struct{}) {
+	for deadline := time.Now().Add(timeout); !isDone() && time.Now().Before(deadline); {
+		delay := time.Until(d.resumeAt)
+		if delay <= 0 {
+			d.offerSlots()
+			delay = shortest(d.sendReports(), d.sendHeartbeats())
+		}
+		timer := time.NewTimer(shortest(delay, time.Until(deadline)))
+		select {
+		case event := <-d.events:
+			event()
+		case <-timer.C:
+		case <-wake:
+		}
+		timer.Stop()
+		d.drainEvents()
+	}
+}
+
+// drainEvents handles the events that are ready, so that their results share a poll.
+func (d *dispatcher) drainEvents() {
+	for {
+		select {
+		case event := <-d.events:
+			event()
+		default:
+			return
+		}
+	}
+}
+
+func (d *dispatcher) offerSlots() {
+	free, offers := d.Concurrency, 0
+	for job := range d.jobs {
+		if job.lease != "" {
+			free--
+		}
+	}
+	for poll := range d.polls {
+		if poll.take > 0 {
+			free -= poll.take
+			offers++
+		}
+	}
+	switch {
+	case free <= 0 && len(d.polls) == 0 && d.areJobsCancelled():
+		// The worker must count as connected while cancelled handlers occupy all slots.
+		d.startPoll(&poll{wait: pollWait})
+	case free <= 0 || d.isStopping():
+	case !d.probeAt.IsZero():
+		for ; free > 0; free-- {
+			d.startPoll(&poll{take: 1, isUpgrade: true})
+		}
+	case offers < offersMax:
+		p := &poll{take: free, wait: pollWait}
+		// A node responds only after it has committed a poll's results. During a backlog they travel separately,
+		// so that the next jobs need not wait for that, unless the jobs outrun the commits.
+		if !d.hasBacklog || len(d.reports) >= reportsMax {
+			p.reports = d.takeReports()
+		}
+		if free > batchMax {
+			p.take = batchMax
+		}
+		// Only the response confirms the reports, so a poll that contains some is short.
+		if len(p.reports) > 0 {
+			p.wait = shortest(time.Second, shortestLease(nil, p.reports)/4)
+		}
+		d.startPoll(p)
+	}
+}
+
+// sendReports sends the remaining reports, or the probe that ends the fallback. It returns the time until the next probe.
+func (d *dispatcher) sendReports() time.Duration {
+	for poll := range d.polls {
+		if poll.take == 0 && poll.wait == 0 {
+			return forever
+		}
+	}
+	delay := forever
+	if !d.probeAt.IsZero() && !d.isStopping() {
+		delay = time.Until(d.probeAt)
+	}
+	if len(d.reports) == 0 && delay > 0 {
+		return delay
+	}
+	d.startPoll(&poll{reports: d.takeReports()})
+	return forever
+}
+
+// sendHeartbeats lists each long job in an open poll, which renews its lease. It returns the time until the next job needs one.
+func (d *dispatcher) sendHeartbeats() time.Duration {
+	next := forever
+	var jobs []*job
+	for job := range d.jobs {
+		if job.lease == "" || job.isListed || job.isRevoked {
+			continue
+		}
+		delay, age := shortest(heartbeatDelay, job.leaseTime/4), time.Since(job.startedAt)
+		next = shortest(next, delay-age)
+		// Jobs that are almost due share the poll.
+		if age >= delay/2 && len(jobs) < batchMax {
+			jobs = append(jobs, job)
+		}
+	}
+	if next > 0 {
+		return next
+	}
+	for _, job := range jobs {
+		job.isListed = true
+	}
+	// A node requires a heartbeat after a third of the lease, and ignores one before a quarter.
+	d.startPoll(&poll{wait: shortest(pollWait, shortestLease(jobs, nil)/10*3), jobs: jobs})
+	return d.sendHeartbeats()
+}
+
+func (d *dispatcher) takeReports() (taken []pollReport) {
+	for size := 0; len(d.reports) > 0 && len(taken) < reportsMax && size < reportBytesMax; d.reports = d.reports[1:] {
+		taken = append(taken, d.reports[0])
+		size += len(d.reports[0].value)
+	}
+	return taken
+}
+
+// trimLost returns the reports without the oldest IDs of lost polls, so that at most limit of these remain.
+func trimLost(reports []pollReport, limit int) (kept []pollReport) {
+	excess := -limit
+	for _, report := range reports {
+		if report.kind == "lost" {
+			excess++
+		}
+	}
+	for _, report := range reports {
+		if report.kind == "lost" && excess > 0 {
+			excess--
+		} else {
+			kept = append(kept, report)
+		}
+	}
+	return kept
+}

@@ -1,0 +1,30 @@
+package xcron
+
+import "errors"
+
+// Error is an error response from a node. If no node responded, Code is "not_reached" and Status is 0.
+type Error struct {
+	Code   string       `json:"code"` // docs/errors.md lists them.
+	Status int          `json:"status"`
+	Detail string       `json:"detail"`
+	Errors []FieldError `json:"errors"`
+	TaskID string       `json:"task_id"`
+
+	cause   error
+	notSent bool
+}
+
+// FieldError describes one invalid field of the request.
+type FieldError struct {
+	Path    string `json:"path"`
+	Message string `json:"message"`
+}
+
+func (e *Error) Error() string { return e.Detail }
+func (e *Error) Unwrap() error { return e.cause }
+
+// IsCode reports whether err is an *Error with the given code, such as "task_not_found".
+func IsCode(err error, code string) bool {
+	var apiErr *Error
+	return errors.As(err, &apiErr) && apiErr.Code == code
+}

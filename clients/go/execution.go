@@ -1,0 +1,58 @@
+package xcron
+
+import (
+	"encoding/json"
+	"time"
+)
+
+// LastRun summarizes the most recent run of a task.
+type LastRun struct {
+	ID          string     `json:"id"`
+	State       string     `json:"state"`
+	ScheduledAt time.Time  `json:"scheduled_at"`
+	EndedAt     *time.Time `json:"ended_at"`
+	Status      int        `json:"status"`
+	Error       string     `json:"error"`
+	Attempts    int        `json:"attempts"`
+}
+
+// Execution is a run with its attempts.
+type Execution struct {
+	ID            string     `json:"id"`
+	TaskID        string     `json:"task_id"`
+	Run           int        `json:"run"`
+	Trigger       string     `json:"trigger"`
+	ScheduledAt   time.Time  `json:"scheduled_at"`
+	NominalAt     time.Time  `json:"nominal_at"`
+	Late          bool       `json:"late"`
+	State         string     `json:"state"`
+	Failures      int        `json:"failures"`
+	NextAttemptAt *time.Time `json:"next_attempt_at"`
+	DeadlineAt    *time.Time `json:"deadline_at"`
+	CreatedAt     time.Time  `json:"created_at"`
+	EndedAt       *time.Time `json:"ended_at"`
+	Attempts      []Attempt  `json:"attempts"`
+	// The JSON value that a succeeded run stored, or nil.
+	Result json.RawMessage `json:"result,omitempty"`
+}
+
+// Attempt is one request to the target.
+type Attempt struct {
+	Number    int        `json:"number"`
+	Result    string     `json:"result"`
+	NodeID    string     `json:"node_id"`
+	StartedAt *time.Time `json:"started_at"`
+	EndedAt   *time.Time `json:"ended_at"`
+	Status    int        `json:"status"`
+	Error     string     `json:"error"`
+	Excerpt   string     `json:"excerpt"`
+	// The type and the stack of the handler's error.
+	ErrorType  string `json:"error_type,omitempty"`
+	ErrorStack string `json:"error_stack,omitempty"`
+}
+
+// Failure is a run that has failed permanently. Its Task has only the ID, namespace, key, name and state.
+type Failure struct {
+	Task      Task      `json:"task"`
+	Execution Execution `json:"execution"`
+}

@@ -1,0 +1,56 @@
+package xcron
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+)
+
+// ErrGiveUp fails the run without further attempts when a handler returns or wraps it. See also NonRetryable.
+var ErrGiveUp = errors.New("given up")
+
+// NonRetryable wraps a handler's error, so that the run fails without further attempts. The result matches ErrGiveUp.
+func NonRetryable(err error) error {
+	if err == nil {
+		return ErrGiveUp
+	}
+	return &resultError{err, jobResult{Status: http.StatusUnprocessableEntity}}
+}
+
+// RetryAfter wraps a handler's error, so that the next attempt starts after at least the delay. err may be nil.
+func RetryAfter(delay time.Duration, err error) error {
+	if err == nil {
+		err = fmt.Errorf("retry after %v", delay)
+	}
+	return &resultError{err, jobResult{Status: http.StatusServiceUnavailable, RetryAfterMs: retryAfterMs(delay)}}
+}
+
+// Snooze returns an error with which a handler runs again after the delay, without using an attempt.
+func Snooze(delay time.Duration) error {
+	result := jobResult{Status: http.StatusServiceUnavailable, Deferred: true, RetryAfterMs: longest(delay, time.Millisecond).Milliseconds()}
+	return &resultError{fmt.Errorf("snoozed for %v", delay), result}
+}
+
+func retryAfterMs(delay time.Duration) int64 {
+	return shortest(longest(delay, time.Millisecond), retryAfterMax).Milliseconds()
+}
+
+// resultError is a handler error that determines the status of the attempt.
+type resultError struct {
+	error
+	result jobResult
+}
+
+func (e *resultError) Unwrap() error { return e.error }
+func (e *resultError) Is(target error) bool {
+	return target == ErrGiveUp && e.result.Status == http.StatusUnprocessableEntity
+}
+
+// PanicError is the error that Worker.OnError receives when a handler panics.
+type PanicError struct {
+	Value any
+	Stack []byte
+}
+
+func (e *PanicError) Error() string { return fmt.Sprint(e.Value) }

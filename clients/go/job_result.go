@@ -1,0 +1,67 @@
+package xcron
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+)
+
+type jobResult struct {
+	Lease        string       `json:"lease"`
+	Status       int          `json:"status"`
+	Text         string       `json:"text,omitempty"`
+	RetryAfterMs int64        `json:"retry_after_ms,omitempty"`
+	TookMs       int64        `json:"took_ms"`
+	Output       string       `json:"output,omitempty"`
+	Deferred     bool         `json:"deferred,omitempty"`
+	Error        *errorReport `json:"error,omitempty"`
+}
+
+type errorReport struct {
+	Type  string `json:"type"`
+	Stack string `json:"stack,omitempty"`
+}
+
+func errorResult(err error) jobResult {
+	result := jobResult{Status: http.StatusInternalServerError}
+	var explicit *resultError
+	if errors.As(err, &explicit) {
+		result = explicit.result
+	}
+	if errors.Is(err, ErrGiveUp) && result.Status != http.StatusUnprocessableEntity {
+		result = jobResult{Status: http.StatusUnprocessableEntity}
+	}
+	// Unlike err.Error, Sprint tolerates a nil pointer.
+	result.Text, result.Error = truncate(fmt.Sprint(err), textMax), orDefault(result.Error, describeError(err))
+	return result
+}
+
+// genericErrorType matches the types that only carry a message or wrap another error.
+var genericErrorType = regexp.MustCompile(`^\*(errors|fmt)\.|\.resultError$`)
+
+// describeError returns the first specific type among err and its causes. They also serve as the stack, unless err is a panic.
+func describeError(err error) *errorReport {
+	if panicked, ok := err.(*PanicError); ok {
+		return &errorReport{"panic", truncate(string(panicked.Stack), stackMax)}
+	}
+	var errorType string
+	var causes []string
+	for ; err != nil && len(causes) < causesMax; err = errors.Unwrap(err) {
+		if name := fmt.Sprintf("%T", err); errorType == "" && !genericErrorType.MatchString(name) {
+			errorType = strings.TrimPrefix(name, "*")
+		}
+		causes = append(causes, truncate(fmt.Sprintf("%T: %+v", err, err), textMax))
+	}
+	return &errorReport{orDefault(errorType, "error"), truncate(strings.Join(causes, "\nCaused by: "), stackMax)}
+}
+
+// truncate marks the cut, so that the node also redacts a secret that was cut there.
+func truncate(text string, bytesMax int) string {
+	const mark = "[truncated]"
+	if len(text) <= bytesMax {
+		return text
+	}
+	return strings.ToValidUTF8(text[:bytesMax-len(mark)], "") + mark
+}

@@ -1,0 +1,125 @@
+package xcron
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"regexp"
+)
+
+const resultBytesMax = 16 << 10
+
+// taskName matches APP:JOB.
+var taskName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,58}[a-z0-9])?:[A-Za-z0-9][\w.-]{0,63}$`)
+
+// None is the payload or result of a job that has none.
+type None = struct{}
+
+// Job is one attempt with its decoded payload.
+type Job[T any] struct {
+	Run
+	Data T
+}
+
+// JobOptions are the task fields for every run of a job. Durations are strings such as "30s" or "3d", as in NewTask.
+type JobOptions struct {
+	Retry       *Retry   `json:"retry,omitempty"`
+	Timeout     string   `json:"timeout,omitempty"`
+	Deadline    string   `json:"deadline,omitempty"`
+	Delivery    string   `json:"delivery,omitempty"`
+	GiveUpAfter string   `json:"give_up_after,omitempty"`
+	Limit       string   `json:"limit,omitempty"`
+	Tags        []string `json:"tags,omitempty"`
+	OnFailure   *Notice  `json:"on_failure,omitempty"`
+	OnSuccess   *Notice  `json:"on_success,omitempty"`
+}
+
+// JobType enqueues jobs with the payload T and the result R.
+type JobType[T, R any] struct {
+	app     *App
+	name    string
+	options JobOptions
+}
+
+// Define adds a job to the app. options may be nil, and so may handler if another program runs the job. If T has a method
+// Validate() error, it checks the payload in Enqueue and before each attempt. Define panics on an invalid or duplicate name.
+func Define[T any](app *App, name string, handler func(context.Context, *Job[T]) error, options *JobOptions) *JobType[T, None] {
+	if handler == nil {
+		return DefineWithResult[T, None](app, name, nil, options)
+	}
+	return DefineWithResult(app, name, func(ctx context.Context, job *Job[T]) (None, error) { return None{}, handler(ctx, job) }, options)
+}
+
+// DefineWithResult is like Define, for a handler whose result is stored. A result can be 16 KiB of JSON.
+func DefineWithResult[T, R any](app *App, name string, handler func(context.Context, *Job[T]) (R, error), options *JobOptions) *JobType[T, R] {
+	j := &JobType[T, R]{app, name, orZero(options)}
+	if _, isTaken := app.executors[name]; isTaken || !taskName.MatchString(j.taskName()) {
+		panic(fmt.Sprintf("xcron: the name %q must be unique and match %v", j.taskName(), taskName))
+	}
+	app.executors[name] = nil
+	if handler == nil {
+		return j
+	}
+	app.executors[name] = func(run Run, body envelope) ([]byte, error) {
+		data, err := j.decode(body.Data)
+		if err != nil {
+			// If the producer accepted the payload, another version of the worker may accept it too.
+			rejected := jobResult{Status: http.StatusUnprocessableEntity, Deferred: body.Validated, Error: &errorReport{Type: "PayloadRejectedError"}}
+			return nil, &resultError{err, rejected}
+		}
+		result, err := handler(run.Context(), &Job[T]{run, data})
+		if _, isNone := any(result).(None); err != nil || isNone {
+			return nil, err
+		}
+		// A retry would only repeat the effects of the job.
+		output, err := encodeJSON(&result)
+		if err != nil {
+			return nil, NonRetryable(fmt.Errorf("the job %s ran, but its result is not JSON: %w", name, err))
+		} else if len(output) > resultBytesMax {
+			return nil, NonRetryable(fmt.Errorf("the job %s ran, but its result exceeds %d bytes", name, resultBytesMax))
+		}
+		return output, nil
+	}
+	return j
+}
+
+func (j *JobType[T, R]) taskName() string { return j.app.name + ":" + j.name }
+
+// envelope is the callback body of a job.
+type envelope struct {
+	Job       string          `json:"job"`
+	Data      json.RawMessage `json:"data,omitempty"`
+	Validated bool            `json:"validated,omitempty"`
+}
+
+func (j *JobType[T, R]) encode(data T) (body envelope, err error) {
+	body.Job = j.name
+	switch any(&data).(type) {
+	case *None:
+		return body, nil
+	case *any, *map[string]any, *json.RawMessage: // These types validate nothing.
+	default:
+		body.Validated = true
+	}
+	if body.Data, err = encodeJSON(&data); err == nil {
+		_, err = j.decode(body.Data) // Validate the payload as a worker will see it.
+	}
+	return body, err
+}
+
+func (j *JobType[T, R]) decode(text json.RawMessage) (data T, err error) {
+	if _, isNone := any(data).(None); !isNone && text != nil {
+		err = json.Unmarshal(text, &data)
+	}
+	for _, receiver := range []any{&data, data} { // T may be a pointer itself.
+		if validator, ok := receiver.(interface{ Validate() error }); ok && err == nil {
+			err = validator.Validate()
+			break
+		}
+	}
+	if err != nil {
+		err = fmt.Errorf("the payload of the job %s is invalid: %w", j.name, err)
+	}
+	return data, err
+}

@@ -1,0 +1,226 @@
+package xcron
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"time"
+)
+
+const (
+	// The limits of a poll request.
+	batchMax       = 1000
+	reportsMax     = 100
+	reportBytesMax = 128 << 10
+	stackMax       = 4096
+	causesMax      = 8
+	textMax        = 1000
+	retryAfterMax  = 24 * time.Hour
+)
+
+// pollReport is an item that the worker resends until a poll that contains it succeeds.
+type pollReport struct {
+	kind      string // The field of the request: "results", "released" or "lost".
+	value     json.RawMessage
+	leaseTime time.Duration
+}
+
+func newPollReport(kind string, value any, leaseTime time.Duration) pollReport {
+	encoded, _ := json.Marshal(value) // Strings and results always encode.
+	return pollReport{kind, encoded, leaseTime}
+}
+
+// poll is a request in flight. A connection of the upgrade protocol counts as a poll that offers one slot.
+type poll struct {
+	id        string
+	take      int
+	wait      time.Duration
+	reports   []pollReport
+	jobs      []*job
+	isUpgrade bool
+	cursor    int // The worker's failover cursor when the request started.
+	ctx       context.Context
+	abort     context.CancelFunc
+}
+
+// shortestLease returns the shortest lease of the jobs and reports, or forever.
+func shortestLease(jobs []*job, reports []pollReport) time.Duration {
+	lease := forever
+	for _, job := range jobs {
+		lease = shortest(lease, job.leaseTime)
+	}
+	for _, report := range reports {
+		lease = shortest(lease, report.leaseTime)
+	}
+	return lease
+}
+
+func (d *dispatcher) startPoll(p *poll) {
+	d.pollCount++
+	p.id, p.cursor = fmt.Sprintf("%s-%d", d.id, d.pollCount), d.cursor
+	p.ctx, p.abort = context.WithCancel(context.Background())
+	d.polls[p] = true
+	node, client := d.nodes[d.cursor%len(d.nodes)], d.client
+	go func() {
+		var resp pollResponse
+		var err *Error
+		if p.isUpgrade {
+			err = d.serveUpgrade(p, node)
+		} else {
+			err = d.sendPoll(client, p, node, &resp)
+		}
+		d.post(func() { d.finishPoll(p, resp, err) })
+	}()
+}
+
+type pollResponse struct {
+	Jobs []struct {
+		Lease, Method, Path, Body string
+		LeaseMs                   int64 `json:"lease_ms"`
+		Headers                   map[string]string
+	}
+	Stop []string
+}
+
+func (d *dispatcher) sendPoll(client *http.Client, p *poll, node string, resp *pollResponse) *Error {
+	running := make([]string, len(p.jobs))
+	for index, job := range p.jobs {
+		running[index] = job.lease
+	}
+	body := map[string]any{
+		"id": p.id, "worker": d.id, "concurrency": d.Concurrency, "take": p.take, "wait_ms": p.wait.Milliseconds(), "running": running,
+		"identity": d.identity,
+	}
+	if d.jobTypes != nil && len(d.jobTypes) <= batchMax {
+		body["jobs"] = d.jobTypes
+	}
+	for _, report := range p.reports {
+		values, _ := body[report.kind].([]json.RawMessage)
+		body[report.kind] = append(values, report.value)
+	}
+	content, _ := json.Marshal(body) // The body has only strings, numbers and valid JSON.
+	// The request must time out early enough for a failover before a lease expires.
+	margin := longest(time.Second, shortest(5*time.Second, shortestLease(p.jobs, p.reports)/5))
+	if d.isStopping() {
+		margin = shortest(margin, 2*time.Second)
+	}
+	sentAt := time.Now()
+	req := request{method: "POST", path: d.path + "/poll"}
+	header := d.authorize(http.Header{"Content-Type": {"application/json"}})
+	_, err := sendOnce(p.ctx, client, p.wait+margin, node, req, header, content, resp)
+	if err == nil && len(resp.Jobs)+len(resp.Stop)+len(p.reports) == 0 {
+		// Avoid a busy loop if the server responds immediately.
+		sleep(p.ctx, shortest(50*time.Millisecond, p.wait)-time.Since(sentAt))
+	}
+	return err
+}
+
+func (d *dispatcher) authorize(header http.Header) http.Header {
+	if d.token != "" {
+		header.Set("Authorization", "Bearer "+d.token)
+	}
+	return header
+}
+
+func (d *dispatcher) finishPoll(p *poll, resp pollResponse, err *Error) {
+	defer p.abort()
+	delete(d.polls, p)
+	for _, job := range p.jobs {
+		job.isListed = false
+	}
+	if err != nil {
+		d.reports = append(p.reports, d.reports...)
+		if p.take > 0 && !p.isUpgrade && !err.notSent {
+			d.reports = trimLost(append(d.reports, newPollReport("lost", p.id, forever)), reportsMax)
+		}
+		if p.ctx.Err() == nil {
+			d.failOver(p, err)
+		}
+	} else if !p.isUpgrade {
+		d.handleResponse(p, resp)
+	}
+}
+
+func (d *dispatcher) handleResponse(p *poll, resp pollResponse) {
+	d.resetFailures()
+	d.probeAt = time.Time{}
+	if p.take > 0 {
+		d.hasBacklog = len(resp.Jobs) == p.take
+	}
+	for other := range d.polls {
+		if other.isUpgrade {
+			other.abort()
+		}
+	}
+	for _, lease := range resp.Stop {
+		for _, job := range p.jobs {
+			if job.lease == lease && !job.isRevoked {
+				job.isRevoked = true
+				job.cancel()
+				go d.reportIfStuck(job)
+			}
+		}
+	}
+	for _, received := range resp.Jobs {
+		header := http.Header{}
+		for name, value := range received.Headers {
+			header.Set(name, value)
+		}
+		job := &job{lease: received.Lease, leaseTime: time.Duration(received.LeaseMs) * time.Millisecond}
+		if !d.startJob(job, received.Method, received.Path, header, []byte(received.Body)) {
+			d.reports = append(d.reports, newPollReport("released", job.lease, job.leaseTime))
+		}
+	}
+}
+
+func (d *dispatcher) resetFailures() {
+	if d.failures > 0 {
+		d.failures, d.reportedErrors = 0, map[string]bool{}
+	}
+}
+
+// failOver selects the next node or the fallback after a failed request.
+func (d *dispatcher) failOver(p *poll, err *Error) {
+	if (err.Code == "route_not_found" || err.Code == "feature_level_too_low") && !p.isUpgrade {
+		d.probeAt = time.Now().Add(probeInterval)
+		d.reports = trimLost(d.reports, 0)
+		if len(p.jobs)+len(d.reports) == 0 {
+			return
+		}
+	}
+	if p.cursor != d.cursor { // Another request has failed over already.
+		return
+	}
+	d.cursor++
+	d.failures++
+	if err.Status == 0 {
+		// An HTTP/2 connection survives the timeout of a request even if it is dead, so later polls use new connections.
+		d.client.CloseIdleConnections()
+		d.client = newWorkerClient()
+	}
+	if d.failures%len(d.nodes) == 0 {
+		backoff := 100 * time.Millisecond
+		for round := 1; round < d.failures/len(d.nodes) && backoff < 2*time.Second; round++ {
+			backoff = nextBackoff(backoff)
+		}
+		for job := range d.jobs {
+			backoff = shortest(backoff, job.leaseTime/8)
+		}
+		backoff = shortest(backoff, shortestLease(nil, d.reports)/8)
+		jitter := time.Duration(time.Now().UnixNano()) % (backoff/2 + 1)
+		d.resumeAt = time.Now().Add(backoff - jitter)
+	}
+	// A single failure is normal during a failover, unless the node rejected the request as invalid.
+	key := fmt.Sprint(p.cursor%len(d.nodes), err.Status)
+	if (d.failures > 1 || err.Status/100 == 4) && !d.reportedErrors[key] {
+		d.reportedErrors[key] = true
+		go d.reportError(err, nil)
+	}
+}
+
+// newWorkerClient returns a client with its own connection pool.
+func newWorkerClient() *http.Client {
+	transport := httpClient.Transport.(*http.Transport).Clone()
+	return &http.Client{Transport: transport, CheckRedirect: httpClient.CheckRedirect}
+}

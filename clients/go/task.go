@@ -1,0 +1,111 @@
+package xcron
+
+import (
+	"encoding/json"
+	"time"
+)
+
+// NewTask is the definition of a task. Schedule and Callback are required. docs/http-api.md explains each field.
+type NewTask struct {
+	// A cron expression, a macro such as "@daily", an interval such as "@every 90s", or a single instant (see At).
+	Schedule    string     `json:"schedule"`
+	Callback    Callback   `json:"callback"`
+	Key         string     `json:"key,omitempty"`
+	Name        string     `json:"name,omitempty"`
+	Tags        []string   `json:"tags,omitempty"`
+	Timezone    string     `json:"timezone,omitempty"`
+	DST         string     `json:"dst,omitempty"`
+	Retry       *Retry     `json:"retry,omitempty"`
+	Timeout     string     `json:"timeout,omitempty"`
+	Completion  string     `json:"completion,omitempty"`
+	Deadline    string     `json:"deadline,omitempty"`
+	Delivery    string     `json:"delivery,omitempty"`
+	Misfire     string     `json:"misfire,omitempty"`
+	MisfireMax  int        `json:"misfire_max,omitempty"`
+	Overlap     string     `json:"overlap,omitempty"`
+	StartsAt    *time.Time `json:"starts_at,omitempty"`
+	EndsAt      *time.Time `json:"ends_at,omitempty"`
+	MaxRuns     int        `json:"max_runs,omitempty"`
+	GiveUpAfter string     `json:"give_up_after,omitempty"`
+	Limit       string     `json:"limit,omitempty"`
+	Jitter      string     `json:"jitter,omitempty"`
+	Except      []string   `json:"except,omitempty"`
+	Otherwise   string     `json:"otherwise,omitempty"`
+	Workdays    string     `json:"workdays,omitempty"`
+	Signature   string     `json:"signature,omitempty"`
+	Expect      *Expected  `json:"expect,omitempty"`
+	OnFailure   *Notice    `json:"on_failure,omitempty"`
+	OnSuccess   *Notice    `json:"on_success,omitempty"`
+	History     *History   `json:"history,omitempty"`
+	// What to do if Schedule is an instant in the past: "run" or "skip".
+	IfPast string `json:"if_past,omitempty"`
+}
+
+// At returns the schedule of a task that runs once, at the given instant.
+func At(instant time.Time) string { return instant.UTC().Format("2006-01-02T15:04:05.000Z") }
+
+// Callback is the request that xcron sends for each run. Body is any value that encoding/json can marshal.
+type Callback struct {
+	URL     string            `json:"url"`
+	Method  string            `json:"method,omitempty"`
+	Headers map[string]string `json:"headers,omitempty"`
+	Body    any               `json:"body,omitempty"`
+}
+
+// Retry is the retry policy for failed attempts.
+type Retry struct {
+	Attempts   int    `json:"attempts,omitempty"`
+	Backoff    string `json:"backoff,omitempty"`
+	BackoffMax string `json:"backoff_max,omitempty"`
+}
+
+// History limits the finished runs that a task retains, by count and by an age such as "30d".
+type History struct {
+	Runs int    `json:"runs,omitempty"`
+	Age  string `json:"age,omitempty"`
+}
+
+// Expected is the deadline by which a run must have succeeded.
+type Expected struct {
+	SucceededBy string `json:"succeeded_by,omitempty"`
+	Within      string `json:"within,omitempty"`
+}
+
+// Notice is a notification that xcron sends after a run fails or succeeds. An empty URL disables the notification, even if the
+// nodes have a default.
+type Notice struct {
+	URL       string            `json:"url"`
+	Headers   map[string]string `json:"headers,omitempty"`
+	Format    string            `json:"format,omitempty"`
+	Waiting   bool              `json:"waiting,omitempty"`
+	Recovered bool              `json:"recovered,omitempty"`
+}
+
+// MarshalJSON encodes an empty URL as null.
+func (notice Notice) MarshalJSON() ([]byte, error) {
+	type plain Notice
+	if notice.URL != "" {
+		return json.Marshal(plain(notice))
+	}
+	return json.Marshal(struct {
+		plain
+		URL *string `json:"url"`
+	}{plain: plain(notice)})
+}
+
+// Task is a task as a node returns it.
+type Task struct {
+	NewTask
+	ID              string     `json:"id"`
+	Namespace       string     `json:"namespace"`
+	State           string     `json:"state"`
+	Version         int        `json:"version"`
+	NextAt          *time.Time `json:"next_at"`
+	LastScheduledAt *time.Time `json:"last_scheduled_at"`
+	RunCount        int        `json:"run_count"`
+	OpenExecutions  int        `json:"open_executions"`
+	LastRun         *LastRun   `json:"last_run"`
+	CreatedAt       time.Time  `json:"created_at"`
+	UpdatedAt       time.Time  `json:"updated_at"`
+	FinishedAt      *time.Time `json:"finished_at"`
+}

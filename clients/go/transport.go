@@ -1,0 +1,200 @@
+package xcron
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptrace"
+	"os"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+type request struct {
+	method string
+	// Relative to the namespace, unless it starts with /v1.
+	path   string
+	body   any
+	header http.Header
+	// The request is idempotent.
+	repeatable bool
+	// The request gets an idempotency key, so a duplicate has no effect.
+	needsIdempotencyKey bool
+}
+
+func (c *Client) send(ctx context.Context, req request, result any) (http.Header, error) {
+	nodes, root, err := c.endpoints()
+	if err != nil {
+		return nil, err
+	}
+	var content []byte
+	if req.body != nil {
+		if content, err = encodeJSON(req.body); err != nil {
+			return nil, err
+		}
+	}
+	header := http.Header{"Content-Type": {"application/json"}}
+	if c.Token != "" {
+		header.Set("Authorization", "Bearer "+c.Token)
+	}
+	for name, values := range req.header {
+		header[name] = values
+	}
+	if req.needsIdempotencyKey {
+		key, err := randomID()
+		if err != nil {
+			return nil, err
+		}
+		header.Set("Idempotency-Key", key)
+	}
+	if !strings.HasPrefix(req.path, "/v1/") {
+		req.path = root + req.path
+	}
+	ctx, cancel := context.WithTimeout(ctx, orDefault(c.Timeout, callTimeout))
+	defer cancel()
+	backoff := 200 * time.Millisecond
+	for attempts := 1; ; attempts++ {
+		first := c.first.Load()
+		node := nodes[int(first)%len(nodes)]
+		respHeader, apiErr := sendOnce(ctx, httpClient, orDefault(c.TryTimeout, 6*time.Second), node, req, header, content, result)
+		if apiErr == nil {
+			return respHeader, nil
+		}
+		// A proxy can respond with 503 after it has forwarded the request, so the status alone proves nothing.
+		wasRejected := notExecutedCodes[apiErr.Code] || apiErr.Status == 429 || apiErr.notSent
+		isUnknown := apiErr.Status == 0 || apiErr.Status == 502 || apiErr.Status == 503 || apiErr.Status == 504
+		if !wasRejected && !(isUnknown && (req.repeatable || req.needsIdempotencyKey)) {
+			return nil, apiErr
+		}
+		// Another goroutine may have failed over already.
+		c.first.CompareAndSwap(first, first+1)
+		if attempts%len(nodes) == 0 {
+			sleep(ctx, backoff)
+			backoff = nextBackoff(backoff)
+		}
+		if ctx.Err() != nil {
+			return nil, apiErr
+		}
+	}
+}
+
+const callTimeout = 30 * time.Second
+
+// encodeJSON does not escape HTML, because the target receives a body exactly as it is encoded here.
+func encodeJSON(value any) ([]byte, error) {
+	var text bytes.Buffer
+	writer := json.NewEncoder(&text)
+	writer.SetEscapeHTML(false)
+	err := writer.Encode(value)
+	return bytes.TrimSpace(text.Bytes()), err
+}
+
+// notExecutedCodes are the error codes with which a node responds 503 before it executes a request.
+var notExecutedCodes = map[string]bool{
+	"starting": true, "no_leader": true, "stopping": true, "storage_failed": true, "overloaded": true,
+	"too_many_connections": true, "too_many_subscribers": true,
+}
+
+// randomID returns a unique id that starts with the time, because a node stores ordered ids with fewer page writes.
+func randomID() (string, error) {
+	random := make([]byte, 10)
+	_, err := rand.Read(random)
+	return fmt.Sprintf("%012x%s", time.Now().UnixMilli(), hex.EncodeToString(random)), err
+}
+
+func unreachable(node string, cause error) *Error {
+	return &Error{Code: "not_reached", Detail: fmt.Sprintf("no xcron node is reachable at %s: %v", node, cause), cause: cause}
+}
+
+func sendOnce(
+	ctx context.Context, client *http.Client, limit time.Duration,
+	node string, req request, header http.Header, content []byte, result any,
+) (http.Header, *Error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	var isConnected atomic.Bool
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { isConnected.Store(true) }})
+	httpReq, err := http.NewRequestWithContext(ctx, req.method, node+req.path, bytes.NewReader(content))
+	if err != nil {
+		return nil, &Error{Code: "not_reached", Detail: err.Error(), cause: err}
+	}
+	httpReq.Header = header
+	resp, err := client.Do(httpReq)
+	var text []byte
+	if err == nil {
+		text, err = io.ReadAll(resp.Body)
+		resp.Body.Close()
+	}
+	if err != nil {
+		apiErr := unreachable(node, err)
+		apiErr.notSent = !isConnected.Load()
+		return nil, apiErr
+	}
+	if resp.StatusCode >= 300 {
+		return nil, parseError(resp.StatusCode, text, node)
+	}
+	if result != nil {
+		reader := json.NewDecoder(bytes.NewReader(text))
+		// Preserve the precision of large numbers in a callback body.
+		reader.UseNumber()
+		if err := reader.Decode(result); err != nil {
+			return nil, parseError(resp.StatusCode, text, node)
+		}
+	}
+	return resp.Header, nil
+}
+
+func parseError(status int, text []byte, node string) *Error {
+	var apiErr Error
+	if json.Unmarshal(text, &apiErr) != nil || apiErr.Detail == "" {
+		apiErr = Error{Code: "not_reached", Detail: fmt.Sprintf("the server at %s (status %d) is not an xcron node", node, status)}
+	}
+	apiErr.Status = status
+	return &apiErr
+}
+
+// httpClient closes idle connections before the node does, which is after 30 s. It does not follow redirects: nodes never
+// redirect, so a redirect comes from another server, and following it could leak the token.
+var httpClient = func() *http.Client {
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.IdleConnTimeout = 20 * time.Second
+	transport.MaxIdleConnsPerHost = 100
+	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	return &http.Client{Transport: transport, CheckRedirect: noRedirect}
+}()
+
+var (
+	nodeURL       = regexp.MustCompile(`(?i)^https?://[^/]`)
+	namespaceName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{0,63}$`)
+)
+
+// endpoints returns the node URLs and the path prefix of the namespace.
+func (c *Client) endpoints() (nodes []string, root string, err error) {
+	var given string
+	for _, given = range []string{c.URL, os.Getenv("XCRON_URL"), os.Getenv("XCRON_SERVER"), "http://127.0.0.1:8000"} {
+		if given != "" {
+			break
+		}
+	}
+	for _, one := range strings.Split(given, ",") {
+		node := strings.TrimRight(strings.TrimSpace(one), "/")
+		if !nodeURL.MatchString(node) {
+			return nil, "", fmt.Errorf("%q is not the URL of a node: write http://127.0.0.1:8000, for example", node)
+		}
+		nodes = append(nodes, node)
+	}
+	if c.Namespace == "" {
+		return nodes, "/v1", nil
+	}
+	if !namespaceName.MatchString(c.Namespace) {
+		return nil, "", fmt.Errorf("%q is not a namespace: write up to 64 letters, digits, dots, hyphens and underscores", c.Namespace)
+	}
+	return nodes, "/v1/namespaces/" + c.Namespace, nil
+}
