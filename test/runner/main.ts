@@ -6,7 +6,6 @@
 import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { ensureSystemTools, localMachine } from '../../ops/tools/system-tools.ts';
@@ -170,6 +169,8 @@ async function runInShards(run: TestRun, files: readonly string[], isRecording: 
   const code = await runTests({ ...run, runnerFlags }, shardFiles.length, shardFiles);
   const passed = existsSync(passedList) ? readFileSync(passedList, 'utf8').split('\n') : [];
   const failed = files.filter((file) => !passed.includes(file));
+  if (code !== 0 && failed.length > 0)
+    console.log(`failed or did not finish (--failed repeats them): ${failed.join(' ')}`);
   // A process can also fail outside its files, for example with an unhandled rejection. Any of them may be the cause.
   writeRunRecord(paths.record, { seed: run.seed, unpassed: code === 0 ? [] : failed.length > 0 ? failed : files });
   if (isRecording && code === 0) {

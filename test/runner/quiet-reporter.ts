@@ -7,11 +7,13 @@ type Failure = Extract<TestEvent, { type: 'test:fail' }>['data'];
 const HELD_LINES_MAX = 100;
 
 /**
- * A reporter for Node's test runner. It prints each failure in full, and the totals. What a shard prints appears only
- * before a failure. What a selected file prints appears at once.
+ * A reporter for Node's test runner. It prints each failure in full, and the totals. What the shards print appears only
+ * in a run that fails. What a selected file prints appears at once.
  */
 export default async function* reportQuietly(events: AsyncIterable<TestEvent>): AsyncGenerator<string> {
   const heldOutput: string[] = [];
+  const takeOutput = (): string => heldOutput.splice(0).slice(-HELD_LINES_MAX).join('');
+  let hasAnyFailed = false;
   /** The diagnostics of a test follow its result. */
   let hasLastFailed = false;
   for await (const { type, data } of events) {
@@ -20,8 +22,10 @@ export default async function* reportQuietly(events: AsyncIterable<TestEvent>): 
       else heldOutput.push(data.message);
     }
     if (type === 'test:pass' || type === 'test:fail') hasLastFailed = type === 'test:fail';
-    if (type === 'test:fail' && !isCausedBySubtest(data))
-      yield heldOutput.splice(0).slice(-HELD_LINES_MAX).join('') + formatFailure(data);
+    if (type === 'test:fail' && !isCausedBySubtest(data)) yield takeOutput() + formatFailure(data);
+    hasAnyFailed ||= hasLastFailed;
+    // Node does not report the crash of a process that already had a failure, so its output is the only trace.
+    if (type === 'test:plan' && data.nesting === 0 && hasAnyFailed) yield takeOutput();
     // The top level has the totals, and errors that were thrown after their test had ended.
     if (type === 'test:diagnostic' && (data.nesting === 0 || hasLastFailed)) yield `ℹ ${data.message}\n`;
   }
@@ -33,5 +37,5 @@ const isCausedBySubtest = ({ details: { error } }: Failure): boolean =>
 function formatFailure({ name, file = '', line, details: { error } }: Failure): string {
   // The error of a process that has crashed has its exit code and signal, and no informative cause.
   const cause = 'exitCode' in error ? error : (error.cause ?? error);
-  return `\n✖ ${name}\n  ${relative('.', file)}:${line}\n${inspect(cause).replace(/^/gm, '  ')}\n\n`;
+  return `\n✖ ${name}\n  ${relative('.', file)}:${line}\n${inspect(cause, { depth: 10 }).replace(/^/gm, '  ')}\n\n`;
 }

@@ -69,6 +69,7 @@ describe('npm test', () => {
     const { code, output } = await waitForExit(start(t, files));
     assert.equal(code, 1);
     assert.match(output, /^context\n\n✖ two\n {2}test\/b\.test\.ts:2\n {2}Error: red\n +at .*ℹ pass 1\nℹ fail 1\n/s);
+    assert.match(output, /did not finish .*: test\/b\.test\.ts\n$/);
   });
 
   test('npm test leaves out the full tier and says so, unless a file is selected by its name', async (t) => {
