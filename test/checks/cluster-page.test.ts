@@ -34,31 +34,14 @@ test('the cluster page transfers leadership, drains a node, and updates without 
   await page.getByText('live', { exact: true }).waitFor();
   await assertAccessible(page, 'cluster');
   const dialog = page.getByRole('dialog');
-  /**
-   * On a busy machine the leader may change by itself. The transfer is then refused or no longer offered, and must be
-   * retried.
-   */
-  const transferLeadership = async (): Promise<readonly [from: string, to: string] | null> => {
-    const leader = (await leaderRow.locator('strong').textContent()) ?? '';
-    const next = ['n1', 'n2', 'n3'].find((nodeId) => nodeId !== leader) ?? '';
-    try {
-      await page.getByRole('button', { name: `Make leader: ${next}` }).click({ timeout: 5_000 });
-      await dialog.getByText('Writes are delayed by a few tens of milliseconds').waitFor();
-      await assertAccessible(page, 'what will happen');
-      await dialog.getByRole('button', { name: `Make ${next} the leader` }).click();
-      await dialog.getByText(`${next} is the leader.`).waitFor({ timeout: 5_000 });
-      await dialog.getByRole('button', { name: 'Close' }).click();
-      return [leader, next];
-    } catch (error) {
-      if (!(error instanceof errors.TimeoutError)) throw error;
-      await page.keyboard.press('Escape');
-      return null;
-    }
-  };
-  let transfer = await transferLeadership();
-  for (let attempt = 0; attempt < 3 && transfer === null; attempt += 1) transfer = await transferLeadership();
-  assert.ok(transfer !== null, 'no leader lasted long enough for a transfer');
-  const [leader, next] = transfer;
+  const leader = (await leaderRow.locator('strong').textContent()) ?? '';
+  const next = ['n1', 'n2', 'n3'].find((nodeId) => nodeId !== leader) ?? '';
+  await page.getByRole('button', { name: `Make leader: ${next}` }).click();
+  await dialog.getByText('Writes are delayed by a few tens of milliseconds').waitFor();
+  await assertAccessible(page, 'what will happen');
+  await dialog.getByRole('button', { name: `Make ${next} the leader` }).click();
+  await dialog.getByText(`${next} is the leader.`).waitFor();
+  await dialog.getByRole('button', { name: 'Close' }).click();
   await leaderRow.filter({ hasText: next }).waitFor();
   await page.getByText('a leader was elected for term').first().waitFor();
 

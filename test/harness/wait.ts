@@ -11,14 +11,14 @@ export async function until(
   describeFailure: () => string | Promise<string>,
   timeoutMs = 60_000,
 ): Promise<void> {
-  const deadline = Date.now() + timeoutMs;
+  const deadline = performance.now() + timeoutMs;
   for (;;) {
     const startedAtMs = performance.now();
     const result = condition();
     // For an asynchronous check, only the time until its first await counts.
     const tookMs = performance.now() - startedAtMs;
     if (await result) return;
-    if (Date.now() > deadline) throw new Error(`timed out after ${timeoutMs} ms: ${await describeFailure()}`);
+    if (performance.now() > deadline) throw new Error(`timed out after ${timeoutMs} ms: ${await describeFailure()}`);
     await sleep(Math.max(POLL_INTERVAL_MS, Math.ceil(tookMs)));
   }
 }

@@ -74,7 +74,7 @@ export const LAYER_RULES: Readonly<Record<string, LayerRule>> = {
   ui: {
     values: [...PURE, 'sim'],
     types: ['client'],
-    packages: ['preact', 'lucide-preact', 'uplot', 'elkjs', 'xstate', 'virtual:statecharts', 'virtual:version'],
+    packages: ['preact', 'lucide-preact', 'uplot', 'xstate', 'virtual:statecharts', 'virtual:version'],
   },
   // Simulated hosts, network, disks and clocks around the real Raft code. It also runs in the sandbox page.
   sim: { values: PURE, types: [], packages: [] },
@@ -135,6 +135,7 @@ export const CLOCK_FILE = 'src/base/clock.ts';
  * folder.
  */
 export const IMPORT_EXCEPTIONS: Readonly<Record<string, string>> = {
+  'src/ui/debugger/statechart/layout/layout.ts → elkjs/lib/elk.bundled.js': 'only the build runs the layout',
   'src/store/state/* → src/tasks/fields/stored-fields.ts': 'a row stores the task fields in the order of their table',
   'src/store/state/* → src/tasks/occurrences/due-times.ts': 'the due index orders tasks by their next due time',
   'src/store/state/* → src/tasks/callbacks/target-filter.ts':

@@ -120,7 +120,7 @@ async function runWorkload(served: ServedCluster, team: Team): Promise<void> {
     }
 }
 
-/** The other team's task id gets the same response as an unknown id. tenant-routes.test.ts covers leaks and writes. */
+/** The other team's task id gets the same response as an unknown id. tenant-routes.full.test.ts covers leaks and writes. */
 async function assertTaskHidden(served: ServedCluster, { name, headers }: Team, other: string): Promise<void> {
   const theirs = await served.request('GET', `/v1/namespaces/${other}/tasks`, { headers: ADMIN });
   const [id = ''] = /\d{18}/.exec(theirs.text) ?? [];

@@ -1,4 +1,5 @@
 // @needs strace
+// @needs prlimit
 
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';

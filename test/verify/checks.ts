@@ -121,7 +121,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     { name: 'image', lane: 'waits', command: checkTests('image') },
     { name: 'backups', lane: 'waits', command: checkTests('backups'), lock: CONDA_CACHE },
     { name: 'launcher', lane: 'waits', command: lintTests('launcher', 'bundle', 'system-tools') },
-    { name: 'tools', lane: 'waits', command: tests(...globSync(`test/{${TOOL_FOLDERS}}/*.test.ts`).sort()) },
+    { name: 'tools', lane: 'waits', command: tests(...globSync(`test/{${TOOL_FOLDERS}}/**/*.test.ts`).sort()) },
     { name: 'counts', lane: 'waits', command: checkTests('counts') },
     { name: 'kubernetes', lane: 'waits', command: checkTests('kubernetes') },
     { name: 'monitoring', lane: 'waits', command: checkTests('monitoring') },

@@ -1,7 +1,7 @@
 import type { TaskReport } from '../../../src/client/types.ts';
 import { sleep } from '../../harness/wait.ts';
 import { describeRun, formatAnomalyCounts, listExamples } from '../delivery/checker.ts';
-import { type DeliveryFixture, defineTasks, dueAt, runCases, withCluster } from '../delivery/fixture.ts';
+import { type DeliveryFixture, defineTasks, dueAt, runCases, STABLE_LEADER, withCluster } from '../delivery/fixture.ts';
 import { startTarget } from '../delivery/target.ts';
 import type { Scenario, ScenarioOutcome } from './scenario.ts';
 
@@ -16,7 +16,10 @@ const FLAGS = { 'without look-ahead': ['--look-ahead', '0s'], 'with look-ahead':
 export const lateChangeScenario: Scenario = {
   name: 'late-change',
   goal: 'tasks are cancelled or moved just before they are due: every delivered request is in the history and the report',
-  run: (context) => runCases(Object.entries(FLAGS), (flags) => withCluster(context, { flags }, changeTasks)),
+  run: (context) =>
+    runCases(Object.entries(FLAGS), (flags) =>
+      withCluster(context, { flags: [...STABLE_LEADER.flags, ...flags] }, changeTasks),
+    ),
 };
 
 const isMoved = (at: number): boolean => at % 2 === 1;

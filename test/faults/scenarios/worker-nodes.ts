@@ -1,7 +1,7 @@
 import type { Execution } from '../../../src/client/types.ts';
 import { sleep } from '../../harness/wait.ts';
 import { findAnomalies, formatAnomalyCounts, listExamples } from '../delivery/checker.ts';
-import { type DeliveryFixture, defineTasks, dueAt, withCluster } from '../delivery/fixture.ts';
+import { type DeliveryFixture, defineTasks, dueAt, STABLE_LEADER, withCluster } from '../delivery/fixture.ts';
 import { findWorstLateness, startTarget } from '../delivery/target.ts';
 import type { Scenario, ScenarioOutcome } from './scenario.ts';
 
@@ -13,7 +13,7 @@ const WORST_MS_MAX = 1_500;
 export const workerNodesScenario: Scenario = {
   name: 'worker-nodes',
   goal: `two worker nodes and the leader share ${TARGETS} targets, and one worker node is killed: only its targets move, only its requests repeat, worst lateness < ${WORST_MS_MAX} ms`,
-  run: (context) => withCluster(context, { workers: 2 }, killWorkerNode),
+  run: (context) => withCluster(context, { ...STABLE_LEADER, workers: 2 }, killWorkerNode),
 };
 
 async function killWorkerNode({ api, cluster, cleanup }: DeliveryFixture): Promise<ScenarioOutcome> {
