@@ -114,6 +114,34 @@ for (const overlap of ['skip', 'queue'] as const)
     assert.deepEqual(listMissedDeadlines(given, carriedMs + withinMs), [carriedMs + withinMs]);
   });
 
+/** Claims the first run, and removes the jitter just before the second. Returns the due time of that carried run. */
+function carrySecondRun(given: Scenario): number {
+  assert.ok(given.at(given.task.nextAtMs ?? 0).claim());
+  update(given.at((given.task.nextAtMs ?? 0) - 500), { jitterMs: null });
+  return given.nowMs + 1;
+}
+
+for (const endsAtMs of [null, january(4, 22) + HOUR_MS / 2])
+  test(`all runs that are skipped behind a carried run keep their deadlines${endsAtMs ? ' after ends_at' : ''}`, () => {
+    const withinMs = 30 * HOUR_MS;
+    const fields = { schedule: '0 * * * *', jitterMs: 600_000, overlap: 'queue', expect: { withinMs } } as const;
+    const given = new Scenario().at(january(4, 1) - 1).create({ ...fields, endsAtMs });
+    const carriedMs = carrySecondRun(given);
+    given.at(carriedMs + 20 * HOUR_MS).outcome(1, responseOutcome(200));
+    assert.ok(given.claim());
+    const regularMs = Array.from({ length: 19 }, (_, hours) => january(4, 3 + hours) + withinMs);
+    assert.deepEqual(listMissedDeadlines(given, january(4, 21) + withinMs), [carriedMs + withinMs, ...regularMs]);
+    assert.equal(readWatch(given).expected?.dueAtMs, january(4, 22));
+  });
+
+test('a skip of a carried run does not make the past times of a new schedule expected', () => {
+  const fields = { schedule: '0 9 * * *', misfire: 'skip', expect: { withinMs: 24 * HOUR_MS } } as const;
+  const given = new Scenario().at(january(4)).create(fields);
+  update(given.at(january(4, 12)), { schedule: '0 10 * * *' });
+  assert.ok(given.skipDueTimes());
+  assert.deepEqual(listMissedDeadlines(given, january(6)), [january(5, 9)]);
+});
+
 test('a run is not expected if an edit adds it after its nominal time', () => {
   const given = new Scenario().create({ schedule: '0 9 * * 2', jitterMs: 10 * HOUR_MS }).at(january(4, 9) + 1_000);
   update(given, { schedule: '0 9 * * 1', expect: { withinMs: HOUR_MS } });

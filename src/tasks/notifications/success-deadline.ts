@@ -7,7 +7,14 @@ import type { SuccessDeadline } from '../fields/field-codecs.ts';
 import { readLedger, type StoredOutcome } from '../ledger/ledger.ts';
 import { MISFIRE_AFTER_MS, UNSENT_EXPECTED_MAX } from '../limits.ts';
 import type { LogDecision, Precondition } from '../log/entry.ts';
-import { hasReachedMaxRuns, nextDueMs, occurrenceAt, type SchedulePlanner } from '../occurrences/due-times.ts';
+import {
+  hasReachedMaxRuns,
+  latestDueMs,
+  nextDueMs,
+  occurrenceAt,
+  restrictToCurrentSchedule,
+  type SchedulePlanner,
+} from '../occurrences/due-times.ts';
 import { listManuallySkippedSpans } from '../occurrences/replan.ts';
 import { wasWithdrawnUnsent } from '../runs/preclaim.ts';
 import type { DueSpan, Occurrence, Task, TaskDefinition, TaskId } from '../task.ts';
@@ -168,10 +175,20 @@ export function expectSkippedCarried(
   throughMs: number,
   { nowMs, planner }: Pick<DeadlineCheckContext, 'nowMs' | 'planner'>,
 ): readonly SuccessExpected[] {
-  const firstMs = task.carried?.[0]?.dueAtMs ?? Infinity;
-  if (firstMs > throughMs || task.definition.expect === undefined) return [];
-  const unsent = listUnsentRuns(task, nowMs, planner, firstMs - 1);
-  return [{ ...expectAfterChange(task, [], nowMs, planner), unsent }];
+  const skippedMs = task.carried?.map(({ dueAtMs }) => dueAtMs).filter((ms) => ms <= throughMs);
+  if (skippedMs?.[0] === undefined) return [];
+  const due = listUnsentRuns(task, nowMs, planner, skippedMs[0] - 1);
+  const unsent = due.filter(({ dueAtMs }) => dueAtMs <= Math.max(...skippedMs));
+  const lastMs = unsent.at(-1)?.dueAtMs;
+  if (lastMs === undefined) return [];
+  // The list is limited, so the runs that follow must come from the schedule, even if they are skipped too.
+  const current = restrictToCurrentSchedule(task);
+  const resumesAtMs = nextDueMs(current, lastMs, planner) ?? DEADLINE_CHECK_MAX_MS;
+  const event = expectAfterChange(task, [], nowMs, planner);
+  // A schedule that has ended has no upcoming run, but the deadline of its last run may be open.
+  const latest = occurrenceAt(task, latestDueMs(current, lastMs, nowMs, planner), planner);
+  const watch = event.watch ?? createWatch(task, nowMs, latest, planner);
+  return [{ ...event, watch: watch !== null && watch.checkAtMs > nowMs ? { ...watch, resumesAtMs } : null, unsent }];
 }
 
 /** Recomputes the success deadline after due times have moved. Returns null if it is unchanged. */
