@@ -142,6 +142,16 @@ test('a skip of a carried run does not make the past times of a new schedule exp
   assert.deepEqual(listMissedDeadlines(given, january(6)), [january(5, 9)]);
 });
 
+test('a carried run that a pause skips keeps its deadline while an earlier one is open', () => {
+  const withinMs = 60 * HOUR_MS;
+  const given = new Scenario().create({ schedule: '0 9 * * *', jitterMs: HOUR_MS, expect: { withinMs } });
+  const carriedMs = carrySecondRun(given);
+  given.outcome(1, responseOutcome(200));
+  assert.equal(given.when({ type: 'PauseTask', version: null }), null);
+  assert.equal(given.at(carriedMs + HOUR_MS).when({ type: 'ResumeTask', version: null }), null);
+  assert.deepEqual(listMissedDeadlines(given, carriedMs + withinMs), [carriedMs + withinMs]);
+});
+
 test('a run is not expected if an edit adds it after its nominal time', () => {
   const given = new Scenario().create({ schedule: '0 9 * * 2', jitterMs: 10 * HOUR_MS }).at(january(4, 9) + 1_000);
   update(given, { schedule: '0 9 * * 1', expect: { withinMs: HOUR_MS } });

@@ -20,7 +20,12 @@ import { transitionTask } from '../lifecycle.ts';
 import type { LogDecision, Precondition } from '../log/entry.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import { getNamespacedKey } from '../namespaced-key.ts';
-import { expectAfterChange, nextDeadlineWatch, validateSuccessDeadline } from '../notifications/success-deadline.ts';
+import {
+  expectAfterChange,
+  expectSkippedCarried,
+  nextDeadlineWatch,
+  validateSuccessDeadline,
+} from '../notifications/success-deadline.ts';
 import { describeSkipped, hasReachedMaxRuns, nextDueMs, type SchedulePlanner } from '../occurrences/due-times.ts';
 import {
   effectiveNowMs,
@@ -236,6 +241,8 @@ export function decideChange(
     events.push({ type: 'SuccessExpected', taskId, watch: null });
   if (instantSkipped === undefined && command.type === 'UpdateTask' && event.type === 'TaskUpdated')
     events.push(...deadlineEventsAfterUpdate(command, event, task, dropped, context));
+  if (event.type === 'TaskResumed' && event.unsent !== undefined)
+    events.push(...expectSkippedCarried(task, context.nowMs, context));
   const skipped = event.type === 'TaskUpdated' ? spanSkippedByUpdate(event, task, context) : null;
   const reason = context.level < FEATURE_LEVELS.preclaimState ? {} : ({ reason: 'changed' } as const);
   if (skipped !== null) {
