@@ -10,6 +10,7 @@ import { checkSuccessDeadline, decideSuccessDeadline } from '../../src/tasks/not
 import { findLastReplanMs, scanBackfillDueTimes } from '../../src/tasks/occurrences/backfill.ts';
 import { replanAfterCalendarChange } from '../../src/tasks/occurrences/calendar-change.ts';
 import { listOverdueOccurrences } from '../../src/tasks/occurrences/schedule-change.ts';
+import { decideBacklogWait } from '../../src/tasks/retries/backlog-policy.ts';
 import { isVisibleToClients } from '../../src/tasks/runs/preclaim.ts';
 import { responseOutcome, Scenario } from './scenario.ts';
 
@@ -151,6 +152,25 @@ test('a carried run that a pause skips keeps its deadline while an earlier one i
   assert.equal(given.at(carriedMs + HOUR_MS).when({ type: 'ResumeTask', version: null }), null);
   assert.deepEqual(listMissedDeadlines(given, carriedMs + withinMs), [carriedMs + withinMs]);
 });
+
+for (const state of ['unclaimed', 'withheld', 'retrying'] as const)
+  test(`a carried run that is ${state} keeps its deadline if it is skipped because its target is down`, () => {
+    const withinMs = 60 * HOUR_MS;
+    const given = new Scenario().create({ schedule: '*/10 * * * *', jitterMs: 300_000, expect: { withinMs } });
+    const carriedMs = carrySecondRun(given);
+    given.outcome(1, responseOutcome(200));
+    if (state !== 'unclaimed') {
+      assert.ok(given.at(carriedMs).claim());
+      given.outcome(2, state === 'withheld' ? { kind: state, changed: false } : responseOutcome(503));
+    }
+    const { task, nowMs, openRuns } = given.at(carriedMs + 2 * HOUR_MS);
+    const context = { nowMs, planner, aheadMs: 0, sender: given.sender, awaySinceMs: carriedMs };
+    const verdict = decideBacklogWait(task, openRuns[0], context);
+    assert.ok(verdict.kind === 'ends');
+    given.apply(verdict.decision);
+    assert.ok(listOutcomes(given).includes('target_down'));
+    assert.deepEqual(listMissedDeadlines(given, carriedMs + withinMs), [carriedMs + withinMs]);
+  });
 
 test('a run is not expected if an edit adds it after its nominal time', () => {
   const given = new Scenario().create({ schedule: '0 9 * * 2', jitterMs: 10 * HOUR_MS }).at(january(4, 9) + 1_000);

@@ -89,7 +89,8 @@ function firstExpectedRun(
   { planner, newest }: DeadlineCheckContext,
 ): ExpectedRun | null {
   const started = newest
-    .filter((run) => run.trigger === 'schedule' && !wasWithdrawnUnsent(run) && !isExcused(task, run.scheduledAtMs))
+    .filter((run) => run.trigger === 'schedule' && !isExcused(task, run.scheduledAtMs))
+    .filter((run) => run.state === 'skipped' || !wasWithdrawnUnsent(run))
     .map((run) => ({ nominalMs: nominalMsOf(run), dueAtMs: run.scheduledAtMs }));
   const candidates: ExpectedRun[] = [...started, ...unsent, ...listExpectedDrops(task)].filter(
     ({ dueAtMs }) => dueAtMs > afterMs,
