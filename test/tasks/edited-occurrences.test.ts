@@ -510,6 +510,16 @@ test('a success before a change of the time zone does not meet the next deadline
   assert.deepEqual(listMissedDeadlines(given, january(5, 23)), [january(5, 22)]);
 });
 
+test('runs before a change of the time zone still share the deadline that one of them has met', () => {
+  const given = new Scenario().at(january(4, 8)).create({ schedule: '0 9,23 * * 1', expect: { byMinutes: 7 * 60 } });
+  given.fireUntil(january(4, 9));
+  assert.ok(given.at(january(4, 23)).claim());
+  given.outcome(2, responseOutcome(400));
+  // In Tokyo, the deadline is at 22:00 UTC, between the two runs.
+  update(given.at(january(5)), { timezone: 'Asia/Tokyo' });
+  assert.deepEqual(listMissedDeadlines(given, january(7)), []);
+});
+
 for (const [expect, backfilledHours, missedMs] of [
   [{ withinMs: HOUR_MS }, [9], [january(4, 21)]],
   [{ withinMs: HOUR_MS }, [17], [january(4, 21)]],

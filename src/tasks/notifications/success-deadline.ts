@@ -17,7 +17,7 @@ import {
 } from '../occurrences/due-times.ts';
 import { listManuallySkippedSpans } from '../occurrences/replan.ts';
 import { wasWithdrawnUnsent } from '../runs/preclaim.ts';
-import type { DueSpan, Occurrence, Task, TaskDefinition, TaskId } from '../task.ts';
+import type { DueSpan, Occurrence, Task, TaskDefinition, TaskId, TaskRecord } from '../task.ts';
 import { DEADLINE_CHECK_MAX_MS, resumesAtMsOf } from './monitored-tasks.ts';
 
 /**
@@ -290,7 +290,10 @@ export function checkSuccessDeadline(
   if ('byMinutes' in expect) {
     // After a change of the time zone, the next day can begin before this deadline.
     const dayEndMs = Math.min(untilMs, successDeadlineMs(expect, schedule, dueAtMs, planner) ?? untilMs);
-    if (metMs !== undefined) return { missing: null, watch: next(dayEndMs - 1) };
+    // The runs that were due before that change still share this deadline.
+    const zoneChange = task.records.find((record) => record.atMs >= dueAtMs && setsTimezone(record));
+    const sharedUntilMs = Math.max(dayEndMs, Math.min(untilMs, zoneChange?.atMs ?? 0));
+    if (metMs !== undefined) return { missing: null, watch: next(sharedUntilMs - 1) };
     // If the cluster was down for several days, one notification is enough.
     const lastUntilMs = planner.latestFireMs(dailyScheduleAt(expect, schedule), dayEndMs, nowMs);
     return { missing: missingRunOf(task, due, dueAtMs), watch: next(lastUntilMs - 1) };
@@ -300,6 +303,10 @@ export function checkSuccessDeadline(
   const missing = missingRunOf(task, due.toReversed(), dueAtMs);
   return { missing, watch: next(Math.max(dueAtMs, nowMs - expect.withinMs)) };
 }
+
+/** Only a cron schedule records its previous time zone. */
+const setsTimezone = ({ before, changed }: TaskRecord): boolean =>
+  before?.timezone !== undefined || changed?.includes('timezone') === true;
 
 function missingRunOf(task: Task, due: readonly Execution[], dueAtMs: number): MissingRun {
   const started = due.find(({ trigger }) => trigger === 'schedule');
