@@ -15,6 +15,7 @@ import { COMPILE_CACHE_DIR } from '../harness/node-process.ts';
 
 export const CLI_ENTRY = commandLine(fileURLToPath(new URL('../..', import.meta.url)));
 const CLI_SOURCE_ENTRY = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url));
+const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 export interface CliResult {
   readonly code: ExitCode | number | null;
@@ -38,7 +39,11 @@ export async function runCliInProcess(
     errIsTty: false,
     stdoutClosed: new AbortController().signal,
   };
+  const listeners = new Set(STOP_SIGNALS.flatMap((signal) => process.listeners(signal)));
   const code = await runCommandLine(args, { terminal, environment });
+  // A command leaves its signal handlers, with which this process would ignore Ctrl-C.
+  for (const signal of STOP_SIGNALS)
+    for (const listener of process.listeners(signal)) if (!listeners.has(listener)) process.off(signal, listener);
   return { code, out: out.join('\n'), err: err.join('\n') };
 }
 

@@ -18,13 +18,14 @@ const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'uncaughtException', 'unhandledR
 
 describe('an embedded node with a movable clock', () => {
   const clock = movableClock('2027-03-27T00:00:00Z');
-  const listeners = SIGNALS.map((name) => process.listenerCount(name));
+  let listeners: readonly number[];
   // Use a private TMPDIR, because concurrent tests also create node directories in the system's temporary directory.
   const { TMPDIR } = process.env;
   const folder = mkdtempSync(join(tmpdir(), 'xcron-test-'));
   let target: CallbackTarget;
   let node: EmbeddedNode;
   before(async () => {
+    listeners = SIGNALS.map((name) => process.listenerCount(name));
     process.env.TMPDIR = folder;
     target = await startCallbackTarget();
     node = await startNode({ clock, namespace: 'mail', secrets: { mine: SECRET } });
