@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { createTemporaryDirectory, occupyPort, runCliInProcess, runCliProcess, startFakeNode } from './cli-harness.ts';
@@ -38,14 +37,17 @@ describe('the xcron process', () => {
       /machine "king" does not exist; available: raft-role, task, execution, attempt, target, node/,
     ],
     [['store', 'check', '--data-dir', 'none'], 2, /directory .*none does not exist/],
-    [['store', 'check', '--data-dir', tmpdir()], 0, /no log was ever written here/],
+    [['store', 'check', '--data-dir', 'EMPTY_DIR'], 0, /no log was ever written here/],
     [['store', 'truncate', '--data-dir', 'none'], 1, /nothing was changed/],
   ];
   /** One case per exit code runs as a real process. All other cases exit through the same code path. */
   const spawnedCases = ['--version', 'sevre', 'task list --server http://127.0.0.1:1'];
   for (const [args, code, expected] of calls) {
     test(`xcron ${args.join(' ')} exits with ${code} and prints the expected message`, async (t) => {
-      const result = spawnedCases.includes(args.join(' ')) ? await runCliProcess(t, args) : await runCliInProcess(args);
+      const given = args.map((argument) => (argument === 'EMPTY_DIR' ? createTemporaryDirectory(t) : argument));
+      const result = spawnedCases.includes(args.join(' '))
+        ? await runCliProcess(t, given)
+        : await runCliInProcess(given);
       assert.equal(result.code, code, result.err);
       assert.match(code === 0 ? result.out : result.err, expected);
       assert.doesNotMatch(result.out + result.err, /sesame|node:internal|\n {4}at /);
