@@ -3,7 +3,7 @@
  *
  *   npm test -- 'test/raft/**' --test-name-pattern=vote
  */
-import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, globSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -51,7 +51,12 @@ process.exitCode = await main(process.argv.slice(2));
 async function main(args: readonly string[]): Promise<number> {
   const parsed = parseFlags(args.filter((argument) => !RUNNER_FLAG.test(argument)));
   if (typeof parsed === 'string') return reject(`${parsed}\n${USAGE}`);
-  const { values: flags, positionals: patterns } = parsed;
+  const { values: flags, positionals } = parsed;
+  const patterns = positionals.map((path) =>
+    statSync(path, { throwIfNoEntry: false })?.isDirectory() ? join(path, '**') : path,
+  );
+  const unmatched = patterns.find((pattern) => globSync(pattern).length === 0);
+  if (unmatched !== undefined) return reject(describeUnmatched(unmatched));
   const suite: Suite = (['thorough', 'full-only', 'full'] as const).find((name) => flags[name]) ?? 'quick';
   const { failed: isRerun = false, record: isRecording = false } = flags;
   const runnerFlags = args.filter((argument) => RUNNER_FLAG.test(argument));
@@ -107,6 +112,11 @@ function reject(message: string): number {
   return EXIT_USAGE;
 }
 
+function describeUnmatched(pattern: string): string {
+  const inFullTier = pattern.replace(/\.test\.ts$/, FULL_TIER_SUFFIX);
+  return `no *.test.ts under ${pattern}${existsSync(inFullTier) ? `; did you mean ${inFullTier}?` : ''}`;
+}
+
 function isInSuite(path: string, suite: Suite): boolean {
   if (suite === 'thorough') return RANDOMIZED_IMPORT.test(readFileSync(path, 'utf8'));
   return suite === 'full' || isInFullTier(path) === (suite === 'full-only');
@@ -123,7 +133,7 @@ function selectFiles(patterns: readonly string[], suite: Suite) {
 }
 
 function formatLeftOut(count: number): string {
-  return `left out ${count} *${FULL_TIER_SUFFIX} ${count === 1 ? 'file' : 'files'} (slow, or needing Linux, NATS, Chromium or Python): see "npm run test:full"`;
+  return `left out ${count} *${FULL_TIER_SUFFIX} ${count === 1 ? 'file' : 'files'} (slow, or needing Linux, NATS, Chromium or Python): add --full, or use "npm run test:full"`;
 }
 
 /** Each suite has its own files, because `npm run verify` runs several. */

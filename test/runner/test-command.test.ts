@@ -78,9 +78,10 @@ describe('npm test', () => {
       'b.full.test.ts': `${IMPORT_TEST}test('two', () => {});\ntest('three', () => {});`,
     });
     const run = async (...args: string[]) => (await waitForExit(startIn(t, root, args))).output;
-    for (const args of [[], ['test/*']])
+    for (const args of [[], ['test']])
       assert.match(await run(...args), /ℹ pass 1\n.*\nleft out 1 \*\.full\.test\.ts file .*test:full"\n$/s);
     assert.match(await run('test/b.full.test.ts'), /ℹ pass 2\n/);
+    assert.match(await run('test/a.test.ts', 'test/b.test.ts'), /did you mean test\/b\.full\.test\.ts/);
     assert.match(await run('--full-only'), /ℹ pass 2\n/);
     assert.match(await run('--full'), /ℹ pass 3\n/);
   });
