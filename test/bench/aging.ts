@@ -1,6 +1,5 @@
 import { cpus, loadavg } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { checkOutRelease } from '../checks/released/checkout.ts';
 import { ROOT } from '../support/project-files.ts';

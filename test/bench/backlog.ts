@@ -1,5 +1,4 @@
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { checkOutRelease } from '../checks/released/checkout.ts';
 import { ROOT } from '../support/project-files.ts';

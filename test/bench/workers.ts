@@ -1,6 +1,5 @@
 import { cpus, loadavg } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { ensureSystemTools, findProgram, localMachine, NATS_SERVER } from '../../ops/tools/system-tools.ts';
 import { checkOutRelease } from '../checks/released/checkout.ts';

@@ -5,7 +5,6 @@
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { ensureSystemTools, localMachine, NATS_SERVER } from '../../ops/tools/system-tools.ts';
 import { BUNDLE, ensureBuilt } from '../../src/cli/launch/build.mjs';

@@ -1,5 +1,4 @@
 import { execFile } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
 import { commandLine } from '../../src/cli/launch/build.mjs';
 import { ROOT } from '../support/project-files.ts';
 

@@ -5,7 +5,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
-import { fileURLToPath } from 'node:url';
 import { ensureSystemTools, localMachine, SYSTEM_TOOLS } from '../../ops/tools/system-tools.ts';
 import { ensureBuilt } from '../../src/cli/launch/build.mjs';
 import { formatSeed, readRunRecord, writeRunRecord } from '../runner/rerun.ts';

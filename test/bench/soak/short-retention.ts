@@ -1,6 +1,5 @@
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { BUNDLE, commandLine, ensureBuilt } from '../../../src/cli/launch/build.mjs';
 import { ROOT } from '../../support/project-files.ts';
 import { createTempDir } from '../own-servers.ts';

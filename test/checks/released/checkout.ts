@@ -1,7 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { commandLine } from '../../../src/cli/launch/build.mjs';
 import { ROOT } from '../../support/project-files.ts';
 import { cleanEnvironment } from '../clean-environment.ts';
