@@ -51,7 +51,8 @@ const EXPORTS = {
 /** `linkedFiles` lists the additional files that the docs link to. */
 export function createPublishedManifest(manifest: ProjectManifest, linkedFiles: readonly string[] = []) {
   const { name, version, description, license, type, bin, engines, dependencies } = manifest;
-  const files = [...COPIED_FILES, ...linkedFiles, ...GENERATED_FILES];
+  // An installation from git packs the whole clone by this list, so the exclusions belong here.
+  const files = [...COPIED_FILES, ...linkedFiles, ...GENERATED_FILES, '!clients/go/*_test.go', '!**/__pycache__'];
   return { name, version, description, license, type, bin, exports: EXPORTS, engines, files, dependencies };
 }
 

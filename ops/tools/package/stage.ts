@@ -20,7 +20,6 @@ import {
 
 export const STAGE_DIR = join(ROOT, 'dist', 'package');
 export const CLIENT_STAGE_DIR = join(ROOT, 'dist', 'client-package');
-const UNPUBLISHED = /(?:__pycache__|_test\.go)$/;
 
 /**
  * The tsc arguments that emit declarations for the embedded node. All exports of these files have explicit types, so
@@ -56,7 +55,7 @@ async function stageFullPackage(): Promise<number> {
   const linkedFiles = findLinkedFiles(ROOT, COPIED_FILES);
   for (const path of [...COPIED_FILES, ...linkedFiles]) {
     mkdirSync(dirname(join(STAGE_DIR, path)), { recursive: true });
-    cpSync(join(ROOT, path), join(STAGE_DIR, path), { recursive: true, filter: (file) => !UNPUBLISHED.test(file) });
+    cpSync(join(ROOT, path), join(STAGE_DIR, path), { recursive: true });
   }
   const manifest = readJson('package.json') as ProjectManifest;
   const { optionalDependencies } = readJson('ops/tools/node/package.json') as {
