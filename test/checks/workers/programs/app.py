@@ -3,6 +3,7 @@
 import asyncio
 import json
 import os
+import select
 import signal
 import sys
 from dataclasses import dataclass
@@ -118,7 +119,15 @@ def execute(method, job=None, data=None, key=None, **call):
     return None
 
 
-for line in sys.stdin.buffer:
+def read_line():
+    # Python runs a signal handler only between two instructions of the main thread. A signal that reaches another
+    # thread, or arrives just before a blocking read, would wait until that read ends.
+    while not select.select([sys.stdin], [], [], 0.1)[0]:
+        pass
+    return sys.stdin.buffer.raw.readline()
+
+
+while line := read_line():
     try:
         print_event("reply", value=execute(**json.loads(line)))
     except xcron.JobFailedError as error:
