@@ -11,6 +11,7 @@ export const RELEASED_VERSIONS = [
   { commit: '0d77eb82', entryVersion: 8 },
   { commit: '428038b2', entryVersion: 9 },
   { commit: '887c302e', entryVersion: 10 },
+  { commit: '33c9af71', entryVersion: 11 },
 ] as const;
 
 /** Returns the reason why the released versions cannot be checked out from this clone, or undefined if they can. */
