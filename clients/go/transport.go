@@ -47,12 +47,17 @@ func (c *Client) send(ctx context.Context, req request, result any) (http.Header
 	for name, values := range req.header {
 		header[name] = values
 	}
-	if req.needsIdempotencyKey {
-		key, err := randomID()
+	isRepeatable := req.repeatable || req.needsIdempotencyKey
+	hasRequestID := isRepeatable && req.method != "GET"
+	if hasRequestID {
+		id, err := randomID()
 		if err != nil {
 			return nil, err
 		}
-		header.Set("Idempotency-Key", key)
+		header.Set("Xcron-Request-Id", id)
+		if req.needsIdempotencyKey {
+			header.Set("Idempotency-Key", id)
+		}
 	}
 	if !strings.HasPrefix(req.path, "/v1/") {
 		req.path = root + req.path
@@ -70,8 +75,14 @@ func (c *Client) send(ctx context.Context, req request, result any) (http.Header
 		// A proxy can respond with 503 after it has forwarded the request, so the status alone proves nothing.
 		wasRejected := notExecutedCodes[apiErr.Code] || apiErr.Status == 429 || apiErr.notSent
 		isUnknown := apiErr.Status == 0 || apiErr.Status == 502 || apiErr.Status == 503 || apiErr.Status == 504
-		if !wasRejected && !(isUnknown && (req.repeatable || req.needsIdempotencyKey)) {
+		if !wasRejected && !(isUnknown && isRepeatable) {
 			return nil, apiErr
+		}
+		// This copy may still be executed, so the node must record the next response even if nothing changes. The transport
+		// may still be reading the old header.
+		if !wasRejected && hasRequestID {
+			header = header.Clone()
+			header.Set("Xcron-Request-Retry", "true")
 		}
 		// Another goroutine may have failed over already.
 		c.first.CompareAndSwap(first, first+1)

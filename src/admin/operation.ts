@@ -2,7 +2,7 @@ import type { TObject, TSchema } from 'typebox';
 import type { CallbackRules } from '../delivery/validate-callback.ts';
 import type { SchedulerNode } from '../node/api.ts';
 import type { OperationRefusalCode, UnavailableReason } from '../rpc/outcomes.ts';
-import type { RequestContext } from '../service/command-router.ts';
+import type { RequestContext } from '../service/client-request.ts';
 import type { Role } from '../tasks/access/grant.ts';
 import type { CommandId, RefusalCode } from '../tasks/decide/command.ts';
 import type { TaskId } from '../tasks/task.ts';

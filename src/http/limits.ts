@@ -209,3 +209,6 @@ export const NAMESPACE_LIST_MAX = 1_000;
 /** The maximum length of a target, and of the name of a limit or calendar, in a query. */
 export const TARGET_NAME_CHARS_MAX = 2_048;
 export const RESOURCE_NAME_CHARS_MAX = 64;
+export const REQUEST_ID_CHARS_MAX = 64;
+/** A longer response is not stored for the other copies of its request. They still have no second effect. */
+export const RECORDED_RESPONSE_CHARS_MAX = 64 * 1_024;

@@ -4,6 +4,7 @@ import { TASK_NAME_PATTERN } from '../tasks/task-name.ts';
 import { getRequiredRole } from './auth/authorize.ts';
 import { buildNamedSchemas } from './named-schemas.ts';
 import { NAMESPACE_PATTERN } from './namespaces.ts';
+import { REQUEST_ID_HEADERS, takesRequestId } from './requests/request-id.ts';
 import { ERROR_CATALOGUE, type ErrorCode } from './responses/error-catalogue.ts';
 import type { ApiRoute } from './route.ts';
 import { ORIGINAL_API_PREFIX } from './routes/tasks/original-api.ts';
@@ -49,6 +50,7 @@ export function listRouteErrorCodes(route: ApiRoute): readonly ErrorCode[] {
       ...(route.isPublic === true ? [] : AUTH_ERRORS),
       ...(route.body === undefined ? [] : BODY_ERRORS),
       ...(route.query === undefined ? [] : (['validation_failed'] as const)),
+      ...(takesRequestId(route) ? (['validation_failed', 'request_answered', 'outcome_unknown'] as const) : []),
       ...(usesNode ? NODE_ERRORS : []),
     ]),
   ];
@@ -156,14 +158,16 @@ function queryParameters({ query }: ApiRoute) {
   }));
 }
 
-const headerParameters = ({ headers = [] }: ApiRoute) =>
-  headers.map(({ name, description, form }) => ({
-    name,
-    in: 'header',
-    required: false,
-    description,
-    schema: { type: 'string', ...form },
-  }));
+const headerParameters = (route: ApiRoute) =>
+  [...(route.headers ?? []), ...(takesRequestId(route) ? REQUEST_ID_HEADERS : [])].map(
+    ({ name, description, form }) => ({
+      name,
+      in: 'header',
+      required: false,
+      description,
+      schema: { type: 'string', ...form },
+    }),
+  );
 
 function responses(route: ApiRoute) {
   const { status, description, schema, headers = {}, contentType = 'application/json' } = route.success;

@@ -4,7 +4,7 @@ import type { HostProcessControls } from '../admin/operation.ts';
 import type { Clock } from '../base/clock.ts';
 import type { CallbackRules } from '../delivery/validate-callback.ts';
 import type { SchedulerNode } from '../node/api.ts';
-import type { RequestContext } from '../service/command-router.ts';
+import type { RequestContext } from '../service/client-request.ts';
 import type { Role } from '../tasks/access/grant.ts';
 import type { Caller } from './auth/authenticate.ts';
 import type { ResponseBufferBudget } from './connections/backpressure.ts';
@@ -35,6 +35,8 @@ export interface ApiRoute {
   readonly coversAllTasks?: true;
   /** The route is authenticated with the report token of a callback instead of an API token. */
   readonly usesReportToken?: true;
+  /** The route is no write to the cluster's state, or its response must not be stored (I15). */
+  readonly ignoresRequestId?: true;
   /** Marks a bulk route. Its body may be larger, and the handler validates each task itself. */
   readonly isBulk?: true;
   /** Replaces the default limits for the size of the body and for the members of each array or object in it. */
@@ -103,7 +105,12 @@ export interface ApiContext {
   readonly basePath: string;
 }
 
-export interface ApiResponse {
+interface Recordable {
+  /** The request has changed something, and a later copy could not compute this response again (I15). */
+  readonly needsRecord?: boolean;
+}
+
+export interface ApiResponse extends Recordable {
   readonly status: number;
   /** The serialized body: JSON unless `contentType` specifies another type. */
   readonly body: string;
@@ -112,7 +119,7 @@ export interface ApiResponse {
 }
 
 /** One page of a list or of a bulk action. The cursor is separate, because it is encrypted for some callers. */
-export interface PageResponse {
+export interface PageResponse extends Recordable {
   /** The members of the body other than `next_cursor`. They may contain `RawJson`. */
   readonly page: object;
   readonly nextCursor: string | null;

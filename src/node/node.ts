@@ -70,8 +70,9 @@ export class Node implements SchedulerNode {
   dryRun: SchedulerNode['dryRun'] = (commands, { by }, assumed) => this.#node.requests.dryRun(commands, by, assumed);
   read: SchedulerNode['read'] = (...args) => this.#node.requests.reader.read(...args);
   view: SchedulerNode['view'] = (...args) => this.#node.requests.reader.view(...args);
-  operate: SchedulerNode['operate'] = (operation, { by }, requestId) =>
-    this.#node.requests.adminService.operate(operation, by, requestId ?? this.#node.nextRpcId());
+  operate: SchedulerNode['operate'] = (...args) => this.#node.requests.adminService.operate(...args);
+  recordResponse: SchedulerNode['recordResponse'] = (...args) =>
+    this.#node.requests.commandRouter.recordResponse(...args);
   operateLocally: SchedulerNode['operateLocally'] = (operation, { by }, requestId, work) =>
     this.#node.requests.adminService.operateLocally(operation, by, requestId ?? this.#node.nextRpcId(), work);
   retryTarget: SchedulerNode['retryTarget'] = (url) => this.#node.requests.targets.query(url);

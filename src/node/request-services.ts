@@ -105,6 +105,7 @@ export class RequestServices {
       commandHandler,
       level,
       leaderForwarder,
+      nextRpcId,
       nextCommandId: () => (isSingleNode() ? null : nextRpcId()),
       unreadyReason: options.unreadyReason,
       unavailableReason: options.writeUnavailableReason,
@@ -242,7 +243,12 @@ export class RequestServices {
           outcomes: await this.#bulkCommandHandler.submit(request.commands, request.by, rpcId),
         };
       case 'operate':
-        return { type: 'operated', outcome: await this.adminService.decide(request.operation, request.by, rpcId) };
+        return {
+          type: 'operated',
+          outcome: await this.adminService.decide(request.operation, request.by, rpcId, request.partOf),
+        };
+      case 'record-response':
+        return { type: 'operated', outcome: await this.#commandHandler.recordResponse(request.record, request.by) };
       case 'targets':
         return { type: 'targets', seen: this.targets.queryLocally(request.retry, request.scope) };
       case 'workers':

@@ -91,6 +91,7 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
       return createScopedFeed(node.feed, isVisible);
     },
     operate: (...args) => node.operate(...args),
+    recordResponse: (...args) => node.recordResponse(...args),
     operateLocally: (...args) => node.operateLocally(...args),
     retryTarget: (url) => node.retryTarget(url),
     compactLog: () => node.compactLog(),

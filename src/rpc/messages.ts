@@ -32,7 +32,10 @@ export type RpcRequest =
   /** A batch of task writes from one client request. */
   | { readonly type: 'submit-many'; readonly commands: readonly WriteCommand[]; readonly by: string }
   | { readonly type: 'report'; readonly report: AttemptReport }
-  | { readonly type: 'operate'; readonly operation: ClusterOperation; readonly by: string }
+  /** `partOf` is the id of the client's request. Since entry version 12. */
+  | { readonly type: 'operate'; readonly operation: ClusterOperation; readonly by: string; readonly partOf?: CommandId }
+  /** Since entry version 12. */
+  | { readonly type: 'record-response'; readonly record: ResponseToRecord; readonly by: string }
   /** The result of an admin operation, from the node that executed it. */
   | {
       readonly type: 'operation-ended';
@@ -48,6 +51,13 @@ export type RpcRequest =
   | { readonly type: 'workers'; readonly list: 'processes' | 'types'; readonly scope: WorkerScope }
   /** Registers a node's new incarnation, so that it can be assigned claims. */
   | { readonly type: 'start'; readonly nodeId: string; readonly instance: string; readonly incarnation: number };
+
+export interface ResponseToRecord {
+  readonly requestId: CommandId;
+  /** Null if the response is too large to store. */
+  readonly response: string | null;
+  readonly isRefusal: boolean;
+}
 
 /** Requests the live status of runs. Run 0 is the next occurrence of its task. */
 export interface QueueQuery {
@@ -212,6 +222,7 @@ const REQUEST_TYPES: ReadonlySet<unknown> = new Set<RpcRequest['type']>([
   'start',
   'operate',
   'operation-ended',
+  'record-response',
   'queued',
   'targets',
   'workers',

@@ -4,16 +4,23 @@ import type { RaftCore } from '../raft/core.ts';
 import { recentEntry } from '../raft/raft-log.ts';
 import type { Replica } from '../replication/replica.ts';
 import type { LeaderClient, LeaderForwarder } from '../rpc/leader-rpc.ts';
-import { estimateJsonBytes } from '../rpc/messages.ts';
-import type { BulkItemOutcome, SubmitOutcome, UnavailableReason, WriteCommand } from '../rpc/outcomes.ts';
+import { estimateJsonBytes, type ResponseToRecord } from '../rpc/messages.ts';
+import type {
+  BulkItemOutcome,
+  OperationOutcome,
+  SubmitOutcome,
+  UnavailableReason,
+  WriteCommand,
+} from '../rpc/outcomes.ts';
 import type { Projection } from '../store/state/projection.ts';
 import { type Command, type CommandId, formatCommandResultKey, type PutTask } from '../tasks/decide/command.ts';
 import { type DecisionContext, reconstructTaskAtVersion } from '../tasks/decide/decide.ts';
 import { applyFeatureGates } from '../tasks/decide/feature-gates.ts';
+import { NO_TASK } from '../tasks/decide/request-record.ts';
 import { parseResultTaskVersion } from '../tasks/evolve/evolve.ts';
 import { decodeEntry } from '../tasks/log/entry-codec.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
-import type { TaskId } from '../tasks/task.ts';
+import { bindToRequest, type RequestContext } from './client-request.ts';
 import {
   type BulkCommandHandler,
   type CommandHandler,
@@ -28,20 +35,11 @@ import {
   RPC_BATCH_TASKS_MAX,
 } from './limits.ts';
 
-export interface RequestContext {
-  /**
-   * The caller as recorded in task events: `token`, or `anonymous` if no token is configured. Never the token itself
-   * (I11).
-   */
-  readonly by: string;
-  /** Idempotency key: requests with the same id are executed only once. */
-  readonly requestId?: CommandId | null;
-}
-
 interface CommandRouterOptions {
   readonly clock: Clock;
   readonly commandHandler: CommandHandler;
   readonly leaderForwarder: LeaderForwarder;
+  readonly nextRpcId: () => CommandId;
   /**
    * Returns null on a single-node cluster, where writes are never retried internally and results need not be stored.
    */
@@ -72,11 +70,27 @@ export class CommandRouter {
     this.#options = options;
   }
 
-  write(command: Command, context: RequestContext): Promise<SubmitOutcome> {
+  write(requested: Command, context: RequestContext): Promise<SubmitOutcome> {
+    const command = bindToRequest(requested, context);
     const readable = applyFeatureGates(this.#options.level(), command);
     return readable.ok && this.#mayWrite(readable.value, command)
       ? this.#writeNow(readable.value, context)
       : this.#writeWhenLevelKnown(command, context);
+  }
+
+  /** Does nothing during an upgrade, when the writes of a request do not carry its id either. */
+  async recordResponse(record: ResponseToRecord, { by }: RequestContext): Promise<OperationOutcome> {
+    const { level, unreadyReason, leaderForwarder, commandHandler, nextRpcId } = this.#options;
+    if (level() < FEATURE_LEVELS.requestIds)
+      return unreadyReason() === null ? { outcome: 'done', changed: false } : { outcome: 'unknown' };
+    return leaderForwarder.execute<OperationOutcome>({
+      rpcId: nextRpcId(),
+      body: { type: 'record-response', record, by },
+      runLocally: () => commandHandler.recordResponse(record, by),
+      parseResponse: (response) => (response.type === 'operated' ? response.outcome : null),
+      unavailable: unavailableOutcome,
+      unknown: () => ({ outcome: 'unknown' }),
+    });
   }
 
   /** A command must not be downgraded for a level that may be outdated. */
@@ -116,8 +130,10 @@ export class CommandRouter {
    * Fast path for a put that changes nothing, which needs only a read. This is the usual case, because applications put
    * their tasks at every start. Resolves to null if the leader must decide the command.
    */
-  findUnchangedOutcome(command: Command, { by }: RequestContext): Promise<SubmitOutcome | null> {
-    return command.type === 'PutTask' ? this.#options.findUnchangedOutcome(command, by) : Promise.resolve(null);
+  findUnchangedOutcome(command: Command, { by, request }: RequestContext): Promise<SubmitOutcome | null> {
+    // A retry may find the task unchanged because of its first copy, whose outcome only the leader replays.
+    const mayBeUnchanged = command.type === 'PutTask' && request?.isRetry !== true;
+    return mayBeUnchanged ? this.#options.findUnchangedOutcome(command, by) : Promise.resolve(null);
   }
 
   #decide(command: Command, { by, requestId }: RequestContext): Promise<SubmitOutcome> {
@@ -130,7 +146,7 @@ export class CommandRouter {
 
   async #forwardToLeader(command: Command, by: string, rpcId: CommandId, isOwnId: boolean): Promise<SubmitOutcome> {
     const { commandHandler, leaderForwarder, resolveUnknownCreation } = this.#options;
-    const canTrackInLog = command.type === 'CreateTask' && isOwnId;
+    const canTrackInLog = command.type === 'CreateTask' && isOwnId && command.request?.commandId === undefined;
     const outcome = await leaderForwarder.execute<SubmitOutcome>({
       rpcId,
       body: { type: 'submit', command, by },
@@ -146,7 +162,7 @@ export class CommandRouter {
     // If the outcome is unknown, the client needs the task id to look the task up.
     if (outcome.outcome !== 'unknown' || outcome.taskId !== null) return outcome;
     if ('taskId' in command) return { ...outcome, taskId: command.taskId };
-    return (await resolveUnknownCreation(rpcId, command, by)) ?? outcome;
+    return (await resolveUnknownCreation(command.request?.commandId ?? rpcId, command, by)) ?? outcome;
   }
 }
 
@@ -166,6 +182,7 @@ export async function findCreationOutcome(
     const taskId = findTaskIdInLog(commandId, replica);
     return taskId === null ? null : { outcome: 'unknown', taskId };
   }
+  if (record.taskId === NO_TASK) return null;
   const task = await projection.readTask(record.taskId);
   // The change was committed, but only a leader knows whether a node may still send the old version of the task. The
   // outcome is therefore reported as unknown.
@@ -191,7 +208,7 @@ function findTaskIdInLog(
     const decoded = decodeEntry(entry.data);
     const events = decoded.ok ? decoded.value.pairs.flatMap((decision) => decision.events) : [];
     const done = events.find((event) => event.type === 'CommandDone' && event.commandId === commandId);
-    if (done?.type === 'CommandDone') return done.taskId satisfies TaskId;
+    if (done?.type === 'CommandDone') return done.taskId === NO_TASK ? null : done.taskId;
   }
   return null;
 }
@@ -217,7 +234,8 @@ export class BulkCommandRouter {
   async write(commands: readonly WriteCommand[], context: RequestContext): Promise<readonly BulkItemOutcome[]> {
     const { leaderClient, commandRouter, level } = this.#options;
     // Only individual writes pass through the feature gates.
-    const isGated = commands.some((command) => !applyFeatureGates(level(), command).ok);
+    const dropsRequestId = context.request !== undefined && level() < FEATURE_LEVELS.requestIds;
+    const isGated = dropsRequestId || commands.some((command) => !applyFeatureGates(level(), command).ok);
     // Write individually if the leader is too old to respond to a batch, or if this node is the leader.
     if (isGated || !leaderClient.supportsBulk || level() < FEATURE_LEVELS.runs)
       return Promise.all(

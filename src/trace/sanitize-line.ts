@@ -23,18 +23,16 @@ export function stripEntryData({ index, term, kind }: TracedEntry): TracedEntry 
   return { index, term, kind };
 }
 
-const HEADERS_JSON_MARKER = '"headers":{"';
-const REPORT_KEY_JSON_MARKER = '"reportKey":';
+const SECRET_JSON_MARKERS = ['"headers":{"', '"reportKey":', '"recordedResponse":'];
 const REDACTED = 'hidden';
 
 /**
- * Redacts callback header values, which often contain tokens, and the report key. Header names are kept, because they
- * help to diagnose missing headers.
+ * Redacts callback header values, which often contain tokens, recorded responses, and the report key. Header names are
+ * kept, because they help to diagnose missing headers.
  */
 function redactSecrets(entry: TracedEntry): TracedEntry {
   const { data } = entry;
-  if (data === undefined || !(data.includes(HEADERS_JSON_MARKER) || data.includes(REPORT_KEY_JSON_MARKER)))
-    return entry;
+  if (data === undefined || !SECRET_JSON_MARKERS.some((marker) => data.includes(marker))) return entry;
   try {
     return { ...entry, data: JSON.stringify(JSON.parse(data, redactingReviver)) };
   } catch {
@@ -43,7 +41,7 @@ function redactSecrets(entry: TracedEntry): TracedEntry {
 }
 
 function redactingReviver(key: string, value: unknown): unknown {
-  if (key === 'reportKey') return REDACTED;
+  if (key === 'reportKey' || key === 'recordedResponse') return REDACTED;
   if (key !== 'headers' || typeof value !== 'object' || value === null) return value;
   return Object.fromEntries(Object.keys(value).map((name) => [name, REDACTED]));
 }

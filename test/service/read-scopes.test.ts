@@ -77,7 +77,7 @@ function aimAt(namespace, taskId) {
 }
 
 /** These only add to tasks and runs that the caller has read, or return no task data. */
-const SHARED = ['taskViews', 'barrier', 'queueStatus', 'actors'];
+const SHARED = ['taskViews', 'requestRecord', 'barrier', 'queueStatus', 'actors'];
 /** These have nothing of a tenant's own. */
 const WITHOUT_OWN_DATA = ['namespaces', 'history'];
 /** Tags do not restrict the settings of a namespace. */

@@ -21,6 +21,8 @@ export interface SimFlags {
   readonly owners: boolean;
   /** Simulate weeks of schedule edits and calendar uploads, and account for every occurrence. */
   readonly edits: boolean;
+  /** Simulate HTTP clients whose requests are repeated and delayed. */
+  readonly requests: boolean;
 }
 
 export const USAGE = `npm run sim -- [flags]
@@ -34,6 +36,7 @@ export const USAGE = `npm run sim -- [flags]
   --polling        run production nodes with polling workers that crash, hang and lose responses
   --owners         many owners on a cluster, who pause, change and skip; judged by a model of all policies
   --edits          weeks of schedule edits, calendar uploads and outages; checks every occurrence and alert
+  --requests       HTTP clients whose requests are repeated and delayed; each must take effect once
   --mutants        put known bugs of consensus in, one by one: each must be caught.
                    --seeds N tries each with seeds 1 to N (600)`;
 
@@ -72,10 +75,11 @@ export function parseSimFlags(args: readonly string[]): SimFlags | string {
     polling: given.has('--polling'),
     owners: given.has('--owners'),
     edits: given.has('--edits'),
+    requests: given.has('--requests'),
   };
 }
 
-const SWITCHES = ['--mutants', '--nodes', '--mixed-timeouts', '--polling', '--owners', '--edits'];
+const SWITCHES = ['--mutants', '--nodes', '--mixed-timeouts', '--polling', '--owners', '--edits', '--requests'];
 const FLAGS = ['--seeds', '--seed', '--steps', '--faults', '--trace', '--minutes', ...SWITCHES];
 
 function isValidValue(name: string, value: string): boolean {

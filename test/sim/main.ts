@@ -10,6 +10,7 @@ import { MUTANTS } from './mutants.ts';
 import { type MutantDetection, testMutants } from './mutation-gate.ts';
 import { simulateEdits } from './owners/simulate-edits.ts';
 import { OWNER_COUNT, simulateOwners } from './owners/simulate-owners.ts';
+import { simulateRequests } from './requests/simulate-requests.ts';
 import { runSeeds } from './seed-runner.ts';
 import { runSimulation, type Scenario } from './seed-worker.ts';
 import { shrink } from './shrink.ts';
@@ -172,6 +173,21 @@ async function runOwners(flags: SimFlags): Promise<number> {
   return wrong === 0 ? 0 : EXIT_FAILED;
 }
 
+async function runRequests(flags: SimFlags): Promise<number> {
+  const totals = { seeds: 0, failed: 0, calls: 0, retries: 0, lateCopies: 0 };
+  for (const seed of selectSeeds(flags)) {
+    const { violations, counts } = await simulateRequests(seed);
+    totals.seeds += 1;
+    for (const name of ['calls', 'retries', 'lateCopies'] as const) totals[name] += counts[name];
+    if (violations.length === 0) continue;
+    totals.failed += 1;
+    console.log(`npm run sim -- --requests --seed ${seed}\n  ${violations.join('\n  ')}`);
+  }
+  const { seeds, calls, retries, lateCopies, failed } = totals;
+  console.log(`${seeds} seeds, ${calls} calls, ${retries} retries, ${lateCopies} late copies; ${failed} seeds failed`);
+  return failed === 0 ? 0 : EXIT_FAILED;
+}
+
 const hasFailed = ({ failure }: SimulationReport): boolean => failure !== null;
 
 const randomSeed = (): number => RANDOM_SEED_MIN + Math.floor(Math.random() * RANDOM_SEED_COUNT);
@@ -226,6 +242,8 @@ if (typeof flags === 'string') {
   process.exitCode = await runMutants(flags);
 } else if (flags.edits) {
   process.exitCode = await runEdits(flags);
+} else if (flags.requests) {
+  process.exitCode = await runRequests(flags);
 } else if (flags.owners) {
   process.exitCode = await runOwners(flags);
 } else if (flags.seed !== null) {

@@ -11,7 +11,7 @@ from urllib.parse import quote, urlencode
 
 from ._encoding import _encode_json
 from ._errors import XcronError
-from ._transport import _authorization, _idempotency, _parse_nodes, _path_prefix, _send_once
+from ._transport import _authorization, _idempotency, _parse_nodes, _path_prefix, _request_id, _send_once
 from ._types import Execution, Failure, Instant, NewTask, Task
 
 # The error codes with which a node responds 503 before it executes a request.
@@ -178,6 +178,8 @@ class Client:
     ) -> tuple[Any, Mapping[str, str]]:
         content = None if body is None else _encode_json(body)
         sent = {"content-type": "application/json", **self._headers, **headers}
+        if repeatable and method != "GET":
+            sent["xcron-request-id"] = _request_id()
         deadline = time.monotonic() + min(self._timeout, within)
         attempts = 0
         while True:
@@ -193,6 +195,9 @@ class Client:
                 backoff = min(0.2 * 2 ** (attempts // len(self._nodes)), 2)
                 if not (was_rejected or (is_unknown and repeatable)) or time.monotonic() + backoff >= deadline:
                     raise
+                # This copy may still be executed, so the node must record the next response even if nothing changes.
+                if not was_rejected and "xcron-request-id" in sent:
+                    sent["xcron-request-retry"] = "true"
             # Another thread may have failed over already.
             if self._first == at:
                 self._first = (at + 1) % len(self._nodes)

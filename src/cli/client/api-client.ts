@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
 import { createNodePool, parseNodeUrls } from '../../client/requests/node-pool.ts';
+import { type CopyOutcome, RequestCopies } from '../../client/requests/request-id.ts';
 import { addNamespaceToPath } from '../../http/namespaces.ts';
 import { tryParseJson } from '../../text/try-parse-json.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
@@ -57,7 +58,8 @@ export interface ApiRequest {
 }
 
 export interface ApiClient extends ClientOptions {
-  send(request: ApiRequest): Promise<ApiResponse>;
+  /** A caller that may repeat a write passes the same `copies` each time. */
+  send(request: ApiRequest, copies?: RequestCopies): Promise<ApiResponse>;
   /** Opens a streaming GET response. Reading the body throws if the connection breaks. */
   open(path: string, signal: AbortSignal, kind?: StreamKind): Promise<OpenStreamResult>;
 }
@@ -155,11 +157,13 @@ export function createApiClient({ server: given, token, namespace }: ClientOptio
     },
     token,
     namespace,
-    async send(request) {
+    async send(request, copies = new RequestCopies()) {
       const isIdempotent = isIdempotentRequest(request);
       let failure: ApiFailure | null = null;
       return nodes.request<ApiResponse>(async (server, signal) => {
-        const result = await sendTo(server, request, signal);
+        const sendCopy = (headers: ApiRequest['headers']) =>
+          sendTo(server, { ...request, headers: { ...request.headers, ...headers } }, signal);
+        const result = await (request.method === 'GET' ? sendCopy({}) : copies.send(sendCopy, classifyCopy));
         if (result.ok || !canFailOver(result, isIdempotent)) {
           current = server;
           return { result, isRetryable: false };
@@ -206,6 +210,13 @@ const isIdempotentRequest = ({ method, headers = {} }: ApiRequest): boolean =>
 /** Whether the request may be sent to another node: either it was not executed, or it is idempotent. */
 const canFailOver = ({ exit }: ApiFailure, isIdempotent: boolean): boolean =>
   exit === EXIT_CODES.unavailable || (exit === EXIT_CODES.unknown && isIdempotent);
+
+function classifyCopy(response: ApiResponse): CopyOutcome {
+  if (response.ok || (response.exit !== EXIT_CODES.unavailable && response.exit !== EXIT_CODES.unknown))
+    return 'answered';
+  // A proxy can respond with 502 or 503 after it has forwarded the request.
+  return response.exit === EXIT_CODES.unavailable && response.retryAfterMs !== null ? 'not-executed' : 'unknown';
+}
 
 /** Ranks failures to choose the one to report if all nodes fail: first an unknown outcome, then a retryable failure. */
 const failurePriority = ({ exit, retryAfterMs }: ApiFailure): number =>
@@ -416,9 +427,10 @@ export async function sendWithRetries(
   request: ApiRequest,
   isIdempotent = true,
 ): Promise<{ readonly response: ApiResponse; readonly mayHaveExecuted: boolean }> {
+  const copies = new RequestCopies();
   let mayHaveExecuted = false;
   for (let attempt = 1; ; attempt += 1) {
-    const response = await client.send(request);
+    const response = await client.send(request, copies);
     if (response.ok || response.retryAfterMs === null || attempt === ATTEMPTS_MAX) return { response, mayHaveExecuted };
     if (response.exit === EXIT_CODES.unknown && !isIdempotent) return { response, mayHaveExecuted: true };
     mayHaveExecuted ||= response.exit === EXIT_CODES.unknown;

@@ -6,3 +6,37 @@ export function createRequestId(): string {
   const time = Date.now().toString(16).padStart(12, '0');
   return `${time.slice(0, 8)}-${time.slice(8)}-7${crypto.randomUUID().slice(15)}`;
 }
+
+/** What the response to one copy of a request shows. */
+export type CopyOutcome = 'answered' | 'unknown' | 'not-executed';
+
+/** Sends one copy of a request, with the given additional headers. */
+type CopySender<Result> = (headers: Readonly<Record<string, string>>) => Promise<Result>;
+
+/**
+ * The copies of one write. They share an id, so that they take effect once. A node records a response that changed
+ * nothing only if the copy is marked as a retry, and that record stops the copies that are still on their way.
+ */
+export class RequestCopies {
+  readonly #id = createRequestId();
+  #possibleExecutions = 0;
+
+  /** The copies that have or may have been executed, including those in flight. */
+  get possibleExecutions(): number {
+    return this.#possibleExecutions;
+  }
+
+  async send<Result>(sendCopy: CopySender<Result>, classify: (result: Result) => CopyOutcome): Promise<Result> {
+    const isRetry = this.#possibleExecutions > 0;
+    this.#possibleExecutions += 1;
+    const result = await sendCopy({
+      'xcron-request-id': this.#id,
+      ...(isRetry ? { 'xcron-request-retry': 'true' } : {}),
+    });
+    const outcome = classify(result);
+    if (outcome === 'not-executed') this.#possibleExecutions -= 1;
+    // The first copy has won against a hedged one, which only the record of a retry can stop.
+    const leavesCopy = outcome === 'answered' && !isRetry && this.#possibleExecutions > 1;
+    return leavesCopy ? this.send(sendCopy, classify) : result;
+  }
+}

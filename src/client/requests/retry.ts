@@ -1,6 +1,7 @@
 import { type Problem, XcronError } from '../errors.ts';
 import type { CallOptions } from '../types.ts';
 import type { AttemptResult, NodeAttempt, NodePool } from './node-pool.ts';
+import { type CopyOutcome, RequestCopies } from './request-id.ts';
 
 /**
  * The client's retry loop: sends a request to the nodes, with exponential backoff, until it succeeds, fails permanently
@@ -55,21 +56,19 @@ export function createRequestSender({
       signal?.throwIfAborted();
       closing?.throwIfAborted();
     };
-    /** The attempts that have or may have been executed, including those in flight. */
-    let possibleExecutions = 0;
-    const attempt: NodeAttempt<JsonResponse | XcronError> = async (node, attemptSignal) => {
-      possibleExecutions += 1;
-      const attempted = await attemptOnNode(request, node, attemptSignal);
-      if (attempted.result instanceof XcronError && isNotExecuted(attempted.result)) possibleExecutions -= 1;
-      return attempted;
-    };
+    const copies = request.isIdempotent && request.method !== 'GET' ? new RequestCopies() : null;
+    const attempt: NodeAttempt<JsonResponse | XcronError> = (node, attemptSignal) =>
+      copies?.send(
+        (headers) => attemptOnNode({ ...request, headers: { ...request.headers, ...headers } }, node, attemptSignal),
+        classifyCopy,
+      ) ?? attemptOnNode(request, node, attemptSignal);
     try {
       for (let backoffMs = BACKOFF_INITIAL_MS; ; backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX)) {
         throwIfAborted();
         const result = await nodes.request(attempt, request.isIdempotent, controller.signal);
         if (!(result instanceof XcronError)) return result;
         throwIfAborted();
-        const taskPath = possibleExecutions > 1 ? findTaskOfRepeatedAction(request, result) : null;
+        const taskPath = (copies?.possibleExecutions ?? 0) > 1 ? findTaskOfRepeatedAction(request, result) : null;
         if (taskPath !== null) {
           const remaining = { signal, timeoutMs: Math.max(1, deadline - performance.now()) };
           return await call({ method: 'GET', path: taskPath, isIdempotent: true }, remaining);
@@ -150,11 +149,19 @@ const isNotExecuted = ({ status, code, cause }: XcronError): boolean =>
   status === 429 ||
   (status === null && systemErrorCodeOf(cause) === 'ECONNREFUSED');
 
+function classifyCopy({ result, isRetryable }: AttemptResult<JsonResponse | XcronError>): CopyOutcome {
+  if (result instanceof XcronError && isNotExecuted(result)) return 'not-executed';
+  return isRetryable ? 'unknown' : 'answered';
+}
+
 /** Whether a failed request can be retried. After a network or gateway error, only an idempotent request can. */
 export const isRetryable = (error: XcronError, isIdempotent: boolean): boolean =>
   isNotExecuted(error) || (isIdempotent && [null, 502, 503, 504].includes(error.status));
 
-/** The conflicts that an action causes when it is executed twice. A resumed one-time task can finish immediately. */
+/**
+ * The conflicts that an action causes when a node without request ids executes it twice. A resumed one-time task can
+ * finish immediately.
+ */
 const REPEATED_ACTION_CODES: Readonly<Record<string, readonly string[]>> = {
   pause: ['task_paused'],
   resume: ['task_not_paused', 'task_finished'],

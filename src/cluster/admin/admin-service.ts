@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { type Clock, sleep } from '../../base/clock.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
 import { memberIdOf } from '../../raft/quorum.ts';
@@ -7,7 +8,8 @@ import { SUBMIT_DEADLINE_MS } from '../../rpc/limits.ts';
 import type { OperationOutcome, UnavailableReason } from '../../rpc/outcomes.ts';
 import { stripCalendarEvents } from '../../schedule/calendar-content.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../../scheduler/limits.ts';
-import { unavailableOutcome } from '../../service/command-handler.ts';
+import type { RequestContext } from '../../service/client-request.ts';
+import { REQUEST_ANSWERED_MESSAGE, unavailableOutcome } from '../../service/command-handler.ts';
 import { FEATURE_LEVEL_POLL_INTERVAL_MS, FEATURE_LEVEL_TIMEOUT_MS } from '../../service/limits.ts';
 import {
   type AdminOperationOutcome,
@@ -16,11 +18,13 @@ import {
   type OperationRecord,
   redactForAudit,
 } from '../../tasks/cluster/operation.ts';
-import { type CommandId, formatCommandResultKey } from '../../tasks/decide/command.ts';
+import type { CommandId } from '../../tasks/decide/command.ts';
+import { requireUnusedId } from '../../tasks/decide/request-record.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import type { TaskEvent } from '../../tasks/evolve/event.ts';
 import { findOperationRecord } from '../../tasks/evolve/evolve-cluster.ts';
 import { COMMAND_RESULT_RETENTION_MS } from '../../tasks/limits.ts';
+import type { LogDecision } from '../../tasks/log/entry.ts';
 import { FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../../tasks/log/entry-version.ts';
 import { ageCutoffMs } from '../../tasks/occurrences/clock-jumps.ts';
 import type { ClusterEvents } from '../events.ts';
@@ -92,9 +96,18 @@ export class AdminService {
     this.results = new OperationResultRecorder(options);
   }
 
-  operate(requested: ClusterOperation, by: string, requestId: CommandId): Promise<OperationOutcome> {
+  operate(
+    requested: ClusterOperation,
+    { by, request }: RequestContext,
+    givenId: CommandId | null,
+  ): Promise<OperationOutcome> {
     const { core } = this.#options.replica;
     const level = featureLevelOf(core.configuration);
+    const partOf = level < FEATURE_LEVELS.requestIds ? undefined : request?.id;
+    if (partOf !== request?.id && this.#options.unreadyReason() !== null)
+      return Promise.resolve(this.#refuseAtLevel(level));
+    const requestId =
+      givenId ?? (partOf === undefined ? this.#options.nextRpcId() : (`${partOf}/operation` as CommandId));
     // Calendar files must stay importable during an upgrade, although older members cannot store event names.
     const isDowngraded = requested.type === 'set-calendar' && level === FEATURE_LEVELS.calendars;
     if (isDowngraded && this.#options.unreadyReason() !== null) return Promise.resolve(this.#refuseAtLevel(level));
@@ -106,7 +119,7 @@ export class AdminService {
       return this.#waitForFeatureLevel(requiredFeatureLevel(operation)).then(
         (refusal) => refusal ?? this.#submit(operation, by, requestId),
       );
-    return this.#submit(operation, by, requestId);
+    return this.#submit(operation, by, requestId, partOf);
   }
 
   #refuseAtLevel(level: number): OperationOutcome {
@@ -130,11 +143,16 @@ export class AdminService {
     }
   }
 
-  #submit(operation: ClusterOperation, by: string, requestId: CommandId): Promise<OperationOutcome> {
+  #submit(
+    operation: ClusterOperation,
+    by: string,
+    requestId: CommandId,
+    partOf?: CommandId,
+  ): Promise<OperationOutcome> {
     return this.#options.leaderForwarder.execute<OperationOutcome>({
       rpcId: requestId,
-      body: { type: 'operate', operation, by },
-      runLocally: () => this.decide(operation, by, requestId),
+      body: { type: 'operate', operation, by, ...(partOf === undefined ? {} : { partOf }) },
+      runLocally: () => this.decide(operation, by, requestId, partOf),
       parseResponse: (response) => (response.type === 'operated' ? response.outcome : null),
       unavailable: unavailableOutcome,
       unknown: () => OPERATION_UNKNOWN,
@@ -151,7 +169,7 @@ export class AdminService {
     requestId: CommandId,
     work: () => Promise<LocalOperationResult<T>>,
   ): Promise<LocalOperationOutcome<T>> {
-    const audit = await this.operate(operation, by, requestId);
+    const audit = await this.operate(operation, { by }, requestId);
     const { result, end } = await work();
     const { outcome } = audit;
     this.#options.events.operationFinished({ operation, by, end });
@@ -164,7 +182,12 @@ export class AdminService {
    * Decides an operation on the leader. Operations are serialized: two concurrent drains could each be valid and
    * together leave no node to send callbacks.
    */
-  async decide(requested: ClusterOperation, by: string, requestId: CommandId): Promise<OperationOutcome> {
+  async decide(
+    requested: ClusterOperation,
+    by: string,
+    requestId: CommandId,
+    partOf?: CommandId,
+  ): Promise<OperationOutcome> {
     const previous = this.#previousCommit;
     const { promise, resolve: settled } = Promise.withResolvers<void>();
     this.#previousCommit = promise;
@@ -180,11 +203,14 @@ export class AdminService {
     const { events } = verdict;
     const operation = redactForAudit(verdict.operation);
     const audit = { type: 'OperationRequested', requestId, operation, ...this.#findTenant(by) } as const;
-    const audited = await this.#commit(audit, events, by, settled);
+    const requires = (partOf === undefined ? [requestId] : [requestId, partOf]).map(requireUnusedId);
+    const audited = await this.#commit({ requires, events: [audit, ...events], by }, settled);
     switch (audited.kind) {
       case 'applied':
         return this.#execute(operation, by, requestId, audited.index);
       case 'not-applied':
+        if (isDeepStrictEqual(audited.failed, requires[1]))
+          return { outcome: 'refused', code: 'request_answered', message: REQUEST_ANSWERED_MESSAGE };
         // The request id is already in the state, so this is a retry. The outcome depends on the recorded result of the
         // first request.
         return isRaftOperation(operation) ? OPERATION_UNKNOWN : this.#confirm(operation, OPERATION_DONE);
@@ -306,21 +332,12 @@ export class AdminService {
     return operation.type === 'transfer-leadership' && operation.to === extractNodeId(this.#options.replica.core.self);
   }
 
-  #commit(
-    audit: Extract<TaskEvent, { type: 'OperationRequested' }>,
-    events: readonly TaskEvent[],
-    by: string,
-    settled: () => void,
-  ): Promise<ProposeOutcome> {
+  #commit(decision: LogDecision, settled: () => void): Promise<ProposeOutcome> {
     const { replica, clock } = this.#options;
     return new Promise((settle) => {
       const deadline = clock.setTimer(SUBMIT_DEADLINE_MS, () => settle({ kind: 'unknown' }));
       replica.propose(
-        {
-          requires: [{ type: 'key-is-free', key: formatCommandResultKey(audit.requestId) }],
-          events: [audit, ...events],
-          by,
-        },
+        decision,
         (outcome) => {
           deadline.cancel();
           // This can run after the deadline, because the entry may still be committed.

@@ -230,6 +230,7 @@ const ALLOWED_HEADERS: ReadonlySet<string> = new Set([
   'idempotency-key',
   'origin',
   'user-agent',
+  'xcron-request-id',
 ]);
 
 /** Parses a request head. Returns null if it is incomplete or does not qualify for the fast path. */

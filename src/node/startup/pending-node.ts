@@ -66,6 +66,8 @@ export class PendingNode implements SchedulerNode {
   view: SchedulerNode['view'] = (...args) => (this.#node ?? this.#reader).view(...args);
   operate: SchedulerNode['operate'] = (operation, context, requestId) =>
     this.#node?.operate(operation, context, requestId) ?? Promise.resolve(STARTING_OUTCOME);
+  recordResponse: SchedulerNode['recordResponse'] = (...args) =>
+    this.#node?.recordResponse(...args) ?? Promise.resolve(STARTING_OUTCOME);
   operateLocally: SchedulerNode['operateLocally'] = async (operation, context, requestId, work) =>
     this.#node?.operateLocally(operation, context, requestId, work) ?? {
       audited: false,

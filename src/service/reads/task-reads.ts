@@ -4,7 +4,8 @@ import type { FailingTask } from '../../store/state/queries/failures.ts';
 import { createTaskPredicate, type TaskFilter } from '../../store/state/task-filter.ts';
 import { isInScope, pickAccessScope } from '../../tasks/access/access-scope.ts';
 import { findQuota } from '../../tasks/cluster/quotas.ts';
-import type { AccessScope } from '../../tasks/decide/command.ts';
+import { type AccessScope, type CommandId, formatCommandResultKey } from '../../tasks/decide/command.ts';
+import { toRequestRecord } from '../../tasks/decide/request-record.ts';
 import { toNamespacedKey } from '../../tasks/namespaced-key.ts';
 import { excludeNotifications } from '../../tasks/notifications/notification.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
@@ -34,6 +35,15 @@ export const TASK_READS = {
       const task = await query(typeof name === 'string' ? name : { ...name, ...namespaceField(scope.pathNamespace) });
       return task !== undefined && isInScope(task, scope) ? task : undefined;
     },
+  }),
+
+  /** The id of a request includes its caller, so no other caller can name the record. */
+  requestRecord: defineRead({
+    async query(requestId: CommandId, { projection }: ReadContext) {
+      const row = await projection.readKey(formatCommandResultKey(requestId));
+      return row && toRequestRecord(row);
+    },
+    scope: 'shared',
   }),
 
   tasks: defineRead({

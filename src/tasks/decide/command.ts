@@ -51,7 +51,16 @@ export interface AccessScope {
   readonly namespace?: string;
 }
 
-export interface CreateTask extends AccessScope {
+interface CommandBase extends AccessScope {
+  /** The client's request that the command belongs to (I15). Since entry version 12. */
+  readonly request?: {
+    readonly id: CommandId;
+    /** Replaces the id that the receiving node generates. Absent if an idempotency key records the result. */
+    readonly commandId?: CommandId;
+  };
+}
+
+export interface CreateTask extends CommandBase {
   readonly type: 'CreateTask';
   readonly draft: TaskDraft;
   /** The idempotency key and a fingerprint of the request. Reusing the key with a different request is rejected. */
@@ -61,7 +70,7 @@ export interface CreateTask extends AccessScope {
 }
 
 /** Ensures that the job with this key runs at the draft's time (jobs/enqueue.ts). Since entry version 11. */
-export interface EnqueueJob extends AccessScope, Pick<CreateTask, 'idempotency'> {
+export interface EnqueueJob extends CommandBase, Pick<CreateTask, 'idempotency'> {
   readonly type: 'EnqueueJob';
   readonly draft: TaskDraft & { readonly key: string };
   /** Caps a delay. It counts from the first call for the pending run. */
@@ -70,7 +79,7 @@ export interface EnqueueJob extends AccessScope, Pick<CreateTask, 'idempotency'>
 }
 
 /** Upsert: creates the task with this key, or updates it to match the draft. */
-export interface PutTask extends AccessScope {
+export interface PutTask extends CommandBase {
   readonly type: 'PutTask';
   readonly draft: TaskDraft & { readonly key: string };
   /** The precondition on the existing task. Members with entry version 8 send `any` if the task only has to exist. */
@@ -95,7 +104,7 @@ export interface TaskVersion {
   readonly version: number;
 }
 
-interface TaskCommandBase extends AccessScope {
+interface TaskCommandBase extends CommandBase {
   readonly taskId: TaskId;
   readonly version: ExpectedVersion;
 }
@@ -203,7 +212,9 @@ export type RefusalCode =
   | 'timezone_refused'
   /** A member runs a version that cannot read the new log entry. */
   | 'feature_level_too_low'
-  | 'idempotency_key_reused';
+  | 'idempotency_key_reused'
+  /** Another copy of the request has been answered. */
+  | 'request_answered';
 
 export interface Refusal {
   readonly code: RefusalCode;

@@ -20,6 +20,10 @@ import {
  */
 export function applyFeatureGates(level: number, command: Command): Result<Command, Refusal> {
   if (level >= ENTRY_VERSION) return ok(command);
+  if (command.request !== undefined && level < FEATURE_LEVELS.requestIds) {
+    const { request: _, ...unbound } = command;
+    return applyFeatureGates(level, unbound);
+  }
   if ((command.type === 'DiscardRun' || command.type === 'EnqueueJob') && level < FEATURE_LEVELS.jobs)
     return COMMAND_REFUSED;
   if (level < FEATURE_LEVELS.largeEntries && needsLargeEntry(command)) {

@@ -431,6 +431,8 @@ export interface CommandDone {
   readonly taskId: TaskId;
   /** The version of the task after a change. Since entry version 8. */
   readonly version?: number;
+  /** The response to a whole request, which has no task (I15). Since entry version 12. */
+  readonly recordedResponse?: string;
 }
 
 /**

@@ -5,6 +5,7 @@ import type { Schedule } from '../../schedule/types.ts';
 import { archiveCallback, dropPlaintextSecrets, trimCallbackHistory } from '../callbacks/callback-history.ts';
 import { applySettingEvent } from '../cluster/settings.ts';
 import { type CommandId, formatCommandResultKey } from '../decide/command.ts';
+import { NO_TASK } from '../decide/request-record.ts';
 import type { EntityStore, IdempotencyRecord } from '../entities.ts';
 import { type Execution, nominalMsOf } from '../execution.ts';
 import { returnCancelledClaim } from '../jobs/cancelled-claims.ts';
@@ -374,7 +375,7 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
       for (const key of event.keys) state.removeKey(key);
       return;
     case 'CommandDone':
-      storeCommandResult(state, event.commandId, event.taskId, atMs, event.version);
+      storeCommandResult(state, event.commandId, event.taskId, atMs, event.recordedResponse ?? event.version);
       // The event can reserve a range of ids for tasks that are created later.
       if (isLaterTaskId(event.taskId, state.meta().lastTaskId))
         state.putMeta({ ...state.meta(), lastTaskId: event.taskId });
@@ -408,19 +409,16 @@ export function evolve(state: EntityStore, event: TaskEvent, by: string, atMs: n
   }
 }
 
-/** Placeholder task id for the result of a cluster operation, which has no task. */
-const NO_TASK = '0' as TaskId;
-
 function storeCommandResult(
   state: EntityStore,
   commandId: CommandId,
   taskId: TaskId,
   atMs: number,
-  version?: number,
+  result?: number | string,
 ): void {
   const expiresAtMs = atMs + COMMAND_RESULT_RETENTION_MS;
-  // Only clients' idempotency keys need a fingerprint, so the field can store the version here.
-  const fingerprint = version === undefined ? '' : String(version);
+  // Only clients' idempotency keys need a fingerprint, so the field can store the version or the response here.
+  const fingerprint = String(result ?? '');
   state.putKey({ key: formatCommandResultKey(commandId), fingerprint, taskId, expiresAtMs });
 }
 

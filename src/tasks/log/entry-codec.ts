@@ -1,4 +1,5 @@
 import { ok, type Result, refused } from '../../base/result.ts';
+import { isCommandResultKey } from '../decide/command.ts';
 import type { ExecutionClaimed, ExecutionSucceeded, TaskCreated, TaskEvent } from '../evolve/event.ts';
 import { createTask } from '../evolve/new-task.ts';
 import { formatScheduledExecutionId } from '../execution.ts';
@@ -89,8 +90,8 @@ function expandDecision(decision: LogDecision | CompactDecision | null, version:
 
 /**
  * The compact form of a simple task creation. It holds only the non-default fields, and its only preconditions are
- * that the id is new and that its idempotency key (since entry version 11) and its key (since 10) are unused
- * (decision 0020).
+ * that the id is new and that its idempotency key (since entry version 11) and its key (since 10) are unused,
+ * and that its request (since 12) is unanswered (decision 0020).
  */
 interface CompactCreation {
   readonly created: {
@@ -98,6 +99,7 @@ interface CompactCreation {
     readonly nextAtMs: number;
     readonly definition: NonDefaultFields;
     readonly idempotency?: TaskCreated['idempotency'];
+    readonly requestKey?: string;
   };
   readonly by: string;
 }
@@ -117,16 +119,23 @@ const NO_TAGS: readonly string[] = [];
 const NO_HEADERS: Callback['headers'] = {};
 
 function compactCreation(decision: LogDecision, version: number): CompactCreation | null {
-  const created = simpleCreationOf(decision, version);
+  const { requires, events, by } = decision;
+  const last = requires.at(-1);
+  const isOfRequest =
+    version >= FEATURE_LEVELS.requestIds && last?.type === 'key-is-free' && isCommandResultKey(last.key);
+  const created = simpleCreationOf(isOfRequest ? requires.slice(0, -1) : requires, events, version);
   if (created === null) return null;
-  const { taskId, nextAtMs, definition, idempotency } = created;
-  return {
-    created: { taskId, nextAtMs, definition: omitDefaults(definition, implicitRetryFor(version)), idempotency },
-    by: decision.by,
-  };
+  const { taskId, nextAtMs, idempotency } = created;
+  const definition = omitDefaults(created.definition, implicitRetryFor(version));
+  const requestKey = (isOfRequest ? last.key : undefined) as string;
+  return { created: { taskId, nextAtMs, definition, idempotency, requestKey }, by };
 }
 
-function simpleCreationOf({ requires, events }: LogDecision, version: number): TaskCreated | null {
+function simpleCreationOf(
+  requires: LogDecision['requires'],
+  events: LogDecision['events'],
+  version: number,
+): TaskCreated | null {
   const [event] = events;
   if (event?.type !== 'TaskCreated' || events.length > 1 || (event.trace ?? event.scheduledRuns) !== undefined)
     return null;
@@ -180,7 +189,7 @@ const isSameRetry = (one: RetryPolicy, other: RetryPolicy): boolean =>
   one.attempts === other.attempts && one.backoffMs === other.backoffMs && one.backoffMaxMs === other.backoffMaxMs;
 
 function expandCreation({ created, by }: CompactCreation, version: number): LogDecision {
-  const { taskId, nextAtMs, definition, idempotency } = created;
+  const { taskId, nextAtMs, definition, idempotency, requestKey } = created;
   const { name = null, tags = NO_TAGS, schedule, retry = implicitRetryFor(version) } = definition;
   const { misfire = 'latest', overlap = 'allow', delivery = 'at_least_once' } = definition;
   const { url, method = 'POST', headers = NO_HEADERS, body, isText } = definition.callback;
@@ -192,6 +201,7 @@ function expandCreation({ created, by }: CompactCreation, version: number): LogD
   if (idempotency !== undefined) requires.push({ type: 'key-is-free', key: idempotency.key });
   const newKey = getNamespacedKey(definition);
   if (newKey !== null) requires.push({ type: 'task-key-is-free', key: newKey, former: null });
+  if (requestKey !== undefined) requires.push({ type: 'key-is-free', key: requestKey });
   const event: TaskCreated = {
     type: 'TaskCreated',
     taskId,

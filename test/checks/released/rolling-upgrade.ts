@@ -10,6 +10,7 @@ import { checkStates } from '../../faults/state-check.ts';
 import { call } from '../../harness/call.ts';
 import { type ChaosCluster, isReady, type Machine } from '../../harness/chaos-cluster.ts';
 import { until } from '../../harness/wait.ts';
+import { startClientLoad } from './client-load.ts';
 import { assertRefusesToStart, HEALTH_CHECK } from './downgrade.ts';
 import { startJobLoad } from './job-load.ts';
 
@@ -56,6 +57,8 @@ export const upgradeUnderLoad = ({
     const clients = await startWorkload({ ...clientOptions, sink, random, cronTasks: 12, transientTasks: 2 });
     cleanup.defer(() => clients.stop());
     const jobs = entryVersion >= FEATURE_LEVELS.polling ? startJobLoad(cleanup, cluster, directory) : null;
+    const stopClientLoad = entryVersion >= FEATURE_LEVELS.jobs ? await startClientLoad(cluster, released) : null;
+    cleanup.defer(async () => void (await stopClientLoad?.()));
 
     const leader = (await cluster.leader()) ?? assert.fail('there is no leader');
     const [first, second] = cluster.voters.filter((machine) => machine !== leader);
@@ -81,7 +84,7 @@ export const upgradeUnderLoad = ({
     }
     await limitTasks();
     await clients.stop();
-    const violations = [...((await jobs?.finish()) ?? [])];
+    const violations = [...((await stopClientLoad?.()) ?? []), ...((await jobs?.finish()) ?? [])];
     for (const entry of ledger.tasks) await client.read(entry);
     const checkResult = await check();
     if (entryVersion >= JOINER_VERSION_MIN) for (const joiner of cluster.joiners) await assertCannotJoin(joiner);

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import type { Task } from '../../../src/client/types.ts';
+import { startStalledNode } from '../../harness/stalled-node.ts';
 import type { Receipt } from './app.ts';
 import type { Fault } from './interceptor.ts';
 import type { Scenario } from './job-scenarios.ts';
@@ -82,6 +83,24 @@ export const HANDLER_SCENARIOS: Readonly<Record<string, Scenario>> = {
 /** The scenarios for the job API of all languages, by title. */
 export const APP_SCENARIOS: Readonly<Record<string, Scenario>> = {
   ...HANDLER_SCENARIOS,
+
+  'a call that a stalled node executes late does not undo the next one': async (t, testbed, command) => {
+    using stalled = await startStalledNode();
+    const queue = testbed.createQueue(t, command);
+    const nodeUrl = (await testbed.waitForLeader()).node.url;
+    const [first, second] = [1, 2].map(() => queue.startApp({ url: `${stalled.url},${nodeUrl}` }));
+    async function expectStateAfterWaking(id: string, state: Task['state']): Promise<void> {
+      assert.notDeepEqual(await stalled.wake(nodeUrl), []);
+      const { id: found, state: actual } = await testbed.request<Task>('GET', `/v1/tasks/key:${queue.name}:echo:k`);
+      assert.deepEqual([found, actual], [id, state]);
+    }
+    assert.equal(await first.cancel('echo', 'k'), false);
+    const { id } = await first.enqueue('echo', 1, { key: 'k', at: FUTURE });
+    await expectStateAfterWaking(id, 'scheduled');
+    await second.enqueue('echo', 1, { key: 'k', at: FUTURE });
+    assert.equal(await second.cancel('echo', 'k'), true);
+    await expectStateAfterWaking(id, 'cancelled');
+  },
 
   'three identical calls run three times, with or without a key': async (t, testbed, command) => {
     const app = await testbed.createQueue(t, command).startApp().work();

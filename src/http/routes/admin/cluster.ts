@@ -43,6 +43,7 @@ export function createAdminRoute(operation: AdminOperation): ApiRoute {
     path: `/v1/cluster/${name}`,
     summary,
     role: operation.role ?? (isRead ? 'viewer' : 'operator'),
+    ...(operation.scope === 'node' ? { ignoresRequestId: true as const } : {}),
     ...(operation.exposesAllTasks === true ? { coversAllTasks: true as const } : {}),
     ...(isRead
       ? hasInput

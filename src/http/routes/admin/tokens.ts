@@ -123,6 +123,7 @@ const createToken: ApiRoute = {
   id: 'createToken',
   method: 'POST',
   path: '/v1/tokens',
+  ignoresRequestId: true,
   summary: 'Create an API token; its value is returned only once, in this response',
   role: 'admin',
   body: createBody,
@@ -211,7 +212,9 @@ const revokeToken: ApiRoute = {
     if (!new RegExp(NAME_PATTERN).test(name)) return missing;
     const outcome = await node.operate({ type: 'revoke-token', name }, requestContext, null);
     if (outcome.outcome !== 'done') return operationOutcomeToApiError(outcome);
-    return outcome.changed ? { status: 200, body: JSON.stringify({ name, revoked: true }) } : missing;
+    return outcome.changed
+      ? { status: 200, body: JSON.stringify({ name, revoked: true }), needsRecord: true }
+      : missing;
   },
 };
 

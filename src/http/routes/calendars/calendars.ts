@@ -173,7 +173,7 @@ const setCalendar: ApiRoute = {
       ...(changed ? effects : {}),
     };
     const headers = isDryRun ? {} : { etag: computeCalendarEtag(qualifiedName, stored) };
-    return { status: 200, body: JSON.stringify(body), headers };
+    return { status: 200, body: JSON.stringify(body), headers, needsRecord: changed };
   },
 };
 
@@ -370,7 +370,7 @@ const removeCalendar: ApiRoute = {
         null,
       );
       if (outcome.outcome !== 'done') return operationOutcomeToApiError(outcome);
-      return { status: 200, body: JSON.stringify({ name: localName, removed: true }) };
+      return { status: 200, body: JSON.stringify({ name: localName, removed: true }), needsRecord: true };
     });
   },
 };

@@ -3,13 +3,21 @@ import { closedObject, nullable } from '../../../admin/schema-builders.ts';
 import { invariant } from '../../../base/invariant.ts';
 import { ok, type Result, refused } from '../../../base/result.ts';
 import type { SubmitOutcome } from '../../../rpc/outcomes.ts';
+import { bindToRequest } from '../../../service/client-request.ts';
 import type { CreateTask, EnqueueJob } from '../../../tasks/decide/command.ts';
 import type { Task } from '../../../tasks/task.ts';
 import { extractRawJsonItems } from '../../../text/json-span.ts';
 import { BULK_WRITE_BATCH_SIZE } from '../../limits.ts';
 import { type JobRequest, parseJobRequest, toJobError } from '../../requests/job-request.ts';
+import { needsAnotherCopy } from '../../requests/request-id.ts';
 import { parseTraceHeaders, TRACEPARENT_HEADER, TRACESTATE_HEADER } from '../../requests/shared-parameters.ts';
-import { type ApiError, apiError, submitOutcomeToApiError, toProblemJson } from '../../responses/api-error.ts';
+import {
+  type ApiError,
+  apiError,
+  outcomeUnknownError,
+  submitOutcomeToApiError,
+  toProblemJson,
+} from '../../responses/api-error.ts';
 import { ERROR_CATALOGUE } from '../../responses/error-catalogue.ts';
 import { serializeJson } from '../../responses/raw-json.ts';
 import { problemSchema } from '../../responses/schemas.ts';
@@ -54,13 +62,18 @@ export const enqueueJobsRoute: ApiRoute = {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
     const inherited = { ...parseTraceHeaders(headers), ...(namespace === undefined ? {} : { namespace }) };
     const texts = extractRawJsonItems(json.text, ['jobs']);
-    const jobs = (json.value as Static<typeof jobsBody>).jobs.map((value, at) =>
-      parseJobRequest({ value, text: texts[at] ?? '' }, (task) => parseWriteCommand(task, context, inherited)),
-    );
+    const jobs = (json.value as Static<typeof jobsBody>).jobs.map((value, at) => {
+      const job = parseJobRequest({ value, text: texts[at] ?? '' }, (task) =>
+        parseWriteCommand(task, context, inherited),
+      );
+      return job.ok ? ok({ ...job.value, command: bindToRequest(job.value.command, context.requestContext, at) }) : job;
+    });
     const results = await Promise.all(submitJobs(jobs, context));
     // Clients can then retry a single job like any other request.
     const only = results.length === 1 ? results[0] : undefined;
     if (only?.ok === false && ERROR_CATALOGUE[only.error.code].status >= 500) return only.error;
+    if (results.some((one) => !one.ok && needsAnotherCopy(one.error, context.requestContext)))
+      return outcomeUnknownError(null);
     const items = results.map((result) => (result.ok ? result.value : { error: toProblemJson(result.error) }));
     return { status: 200, body: serializeJson({ items }) };
   },

@@ -94,6 +94,7 @@ export const pollReceiverRoute: ApiRoute = {
   id: 'pollReceiver',
   method: 'POST',
   path: `${RECEIVERS_PATH}{name}/poll`,
+  ignoresRequestId: true,
   summary: 'Take jobs for the URL `xcron://NAME/…`, renew their leases, and report their results',
   role: 'receiver',
   params: { name: Type.String({ pattern: RECEIVER_NAME_PATTERN, description: 'The name of the worker.' }) },

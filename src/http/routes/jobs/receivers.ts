@@ -12,6 +12,7 @@ export const connectReceiverRoute: ApiRoute = {
   id: 'connectReceiver',
   method: 'POST',
   path: `${RECEIVERS_PATH}{name}`,
+  ignoresRequestId: true,
   summary: 'Receive the callbacks for `xcron://NAME/…` over an upgraded connection, instead of polling',
   role: 'receiver',
   params: { name: Type.String({ pattern: RECEIVER_NAME_PATTERN, description: 'The name of the worker.' }) },

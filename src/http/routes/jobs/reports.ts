@@ -48,6 +48,7 @@ export const reportRunRoute: ApiRoute = {
   id: 'reportExecution',
   method: 'POST',
   path: '/v1/executions/{execution_id}/report',
+  ignoresRequestId: true,
   summary: 'Report the progress or the result of a run that the target has accepted',
   isPublic: true,
   usesReportToken: true,

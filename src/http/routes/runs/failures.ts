@@ -282,6 +282,7 @@ function createBulkHandler(type: RunCommandType): ApiRoute['handle'] {
       const respond = (at: DeadLetter | null): PageResponse => ({
         page: { matched, done, ...listRefusals(outcomes, 'run_not_failed') },
         nextCursor: at && encodeDeadLetterCursor(at),
+        needsRecord: done > 0,
       });
       // If some runs were already changed, report the progress. The next request gets the error if it persists.
       if (!listed.ok)

@@ -184,7 +184,8 @@ const skipRun: ApiRoute = {
         dueAtMs: dueAtMs ?? 0,
       } as const;
       const outcome = await node.submit(command, requestContext);
-      if (outcome.outcome === 'committed') return skipResponse(await toClientView(outcome.task, node), command.dueAtMs);
+      if (outcome.outcome === 'committed')
+        return { ...skipResponse(await toClientView(outcome.task, node), command.dueAtMs), needsRecord: true };
       // Either the run has just started and another one is next, or a concurrent duplicate of this request has skipped
       // it.
       const isNoLongerNext = outcome.outcome === 'refused' && outcome.refusal.code === 'run_not_next';
@@ -377,6 +378,7 @@ async function scanDueTimes(
 
 const backfillResponse = ({ spans, count, ranAlready, unknown, nextFromMs }: BackfillScan, done: number) => ({
   status: 200,
+  needsRecord: done > 0,
   body: JSON.stringify({
     matched: count,
     done,

@@ -236,7 +236,11 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
       if (listed.ok && !isEnd && scanned < limit && failure === undefined) continue;
       const next = isEnd || after === null ? null : encodeTaskCursor(after);
       const failed = failures.map(({ taskId, error }) => ({ task_id: taskId, error: toProblemJson(error) }));
-      return { page: { matched, done, failed, ...listRefusals(outcomes, bulkAction.alreadyDone) }, nextCursor: next };
+      return {
+        page: { matched, done, failed, ...listRefusals(outcomes, bulkAction.alreadyDone) },
+        nextCursor: next,
+        needsRecord: done > 0,
+      };
     }
   },
 });

@@ -4,6 +4,7 @@ import { closedObject, nullable } from '../../../admin/schema-builders.ts';
 import { invariant } from '../../../base/invariant.ts';
 import { ok, type Result, refused } from '../../../base/result.ts';
 import type { BulkItemOutcome, PutTaskResult, WriteCommand } from '../../../rpc/outcomes.ts';
+import { bindToRequest } from '../../../service/client-request.ts';
 import type { AssumedSettings } from '../../../service/dry-run.ts';
 import type { TaskDraft } from '../../../tasks/decide/command.ts';
 import type { Task, TaskId } from '../../../tasks/task.ts';
@@ -11,6 +12,7 @@ import { extractRawJsonItems } from '../../../text/json-span.ts';
 import { BULK_BATCHES_IN_FLIGHT_MAX, BULK_TASKS_MAX, BULK_WRITE_BATCH_SIZE, PAGE_CHARS_MAX } from '../../limits.ts';
 import { type InitialStateJson, initialStateSchema, parseInitialState } from '../../requests/initial-state.ts';
 import { findOversizedContainer, type JsonBody } from '../../requests/json-body.ts';
+import { needsAnotherCopy } from '../../requests/request-id.ts';
 import { lazyValidatorCompiler, toFieldErrors } from '../../requests/schema-validation.ts';
 import {
   buildIdempotencyKeyFormat,
@@ -26,6 +28,7 @@ import {
   type ApiError,
   apiError,
   fieldError,
+  outcomeUnknownError,
   refusalToApiError,
   submitOutcomeToApiError,
   toProblemJson,
@@ -202,8 +205,10 @@ const writeTasks: ApiRoute = {
         const at = from + offset;
         const write = parseWriteCommand({ value, text: texts[at] ?? '' }, context, inherited);
         const idempotency = idempotencyOf(at);
-        if (!write.ok || write.value.type !== 'CreateTask' || !idempotency.ok) return write;
-        return ok({ ...write.value, idempotency: idempotency.value });
+        if (!write.ok) return write;
+        const hasKey = write.value.type === 'CreateTask' && idempotency.ok;
+        const command = hasKey ? { ...write.value, idempotency: idempotency.value } : write.value;
+        return ok(bindToRequest(command, context.requestContext, at));
       });
       for (const group of splitAtRepeatedKeys(writes, inFlightKeys)) {
         if (group.repeatsKey) await Promise.all(batches);
@@ -262,7 +267,7 @@ async function submitWrites(
   writes: readonly Result<WriteCommand, ApiError>[],
   context: ApiContext,
   budget: SizeBudget,
-): Promise<RawJson[]> {
+): Promise<RawJson[] | ApiError> {
   const { node, requestContext } = context;
   const commands = validCommands(writes);
   const before = await Promise.all(
@@ -271,6 +276,8 @@ async function submitWrites(
     ),
   );
   const outcomes = await node.submitMany(commands, requestContext);
+  const errors = outcomes.flatMap((one) => (one.outcome === 'committed' ? [] : submitOutcomeToApiError(one)));
+  if (errors.some((error) => needsAnotherCopy(error, requestContext))) return outcomeUnknownError(null);
   const dropped = await findDroppedRuns(before, outcomes, context);
   const tasks = await serializeTasks(outcomes, node, budget);
   return mergeResults(writes, outcomes, (outcome, { draft }) => {

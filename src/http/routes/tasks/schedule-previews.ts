@@ -83,6 +83,7 @@ const previewNewTask: ApiRoute = {
   method: 'POST',
   role: 'viewer',
   path: '/v1/schedule/preview',
+  ignoresRequestId: true,
   summary: 'Show when a new task would fire; takes the same body as a create request',
   query: closedObject({ from: FROM_PARAMETER, count: COUNT_PARAMETER }),
   body: previewBodySchema,

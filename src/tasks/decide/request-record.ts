@@ -1,0 +1,51 @@
+import type { IdempotencyRecord } from '../entities.ts';
+import type { CommandDone } from '../evolve/event.ts';
+import type { LogDecision, Precondition } from '../log/entry.ts';
+import type { TaskId } from '../task.ts';
+import { type CommandId, formatCommandResultKey } from './command.ts';
+
+/**
+ * I15: all copies of a request with an id take effect once, and none does after a retry has been answered.
+ *
+ * Each write stores its result under a command id that all copies share. A copy that changes nothing leaves no such
+ * result, so a retry also stores its response under the request id, and every write requires that id to be unused.
+ */
+
+/** Stands in for the task in the record of a response or of a cluster operation. */
+export const NO_TASK = '0' as TaskId;
+
+export type RequestRecord =
+  | { readonly kind: 'task'; readonly taskId: TaskId }
+  /** `response` is null if it was too large to store. */
+  | { readonly kind: 'response'; readonly response: string | null };
+
+export const toRequestRecord = ({ taskId, fingerprint }: IdempotencyRecord): RequestRecord =>
+  taskId === NO_TASK ? { kind: 'response', response: fingerprint || null } : { kind: 'task', taskId };
+
+export const requireUnusedId = (commandId: CommandId): Precondition => ({
+  type: 'key-is-free',
+  key: formatCommandResultKey(commandId),
+});
+
+/**
+ * Adds the command's result to the decision, so that both are applied atomically. The duplicate check is the first
+ * precondition. Otherwise a retry would fail on a later one, such as the key that its own task has taken. For the same
+ * reason, the check of the request comes after that of an idempotency key.
+ */
+export function withCommandResult(
+  decision: LogDecision,
+  commandId: CommandId | null,
+  result: Omit<CommandDone, 'type' | 'commandId'>,
+  requestId?: CommandId,
+): LogDecision {
+  const isPartOfRequest = requestId !== undefined && requestId !== commandId;
+  const guarded = isPartOfRequest
+    ? { ...decision, requires: [...decision.requires, requireUnusedId(requestId)] }
+    : decision;
+  if (commandId === null) return guarded;
+  return {
+    ...guarded,
+    requires: [requireUnusedId(commandId), ...guarded.requires],
+    events: [...guarded.events, { type: 'CommandDone', commandId, ...result }],
+  };
+}
