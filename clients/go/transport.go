@@ -65,6 +65,8 @@ func (c *Client) send(ctx context.Context, req request, result any) (http.Header
 	ctx, cancel := context.WithTimeout(ctx, orDefault(c.Timeout, callTimeout))
 	defer cancel()
 	backoff := 200 * time.Millisecond
+	// The error of the last copy that may have been executed.
+	var unknown *Error
 	for attempts := 1; ; attempts++ {
 		first := c.first.Load()
 		node := nodes[int(first)%len(nodes)]
@@ -83,12 +85,16 @@ func (c *Client) send(ctx context.Context, req request, result any) (http.Header
 		if !wasRejected && hasRequestID {
 			header = header.Clone()
 			header.Set("Xcron-Request-Retry", "true")
+			unknown = apiErr
 		}
 		// Another goroutine may have failed over already.
 		c.first.CompareAndSwap(first, first+1)
 		if attempts%len(nodes) == 0 {
 			sleep(ctx, backoff)
 			backoff = nextBackoff(backoff)
+		}
+		if ctx.Err() != nil && unknown != nil {
+			return nil, unknown
 		}
 		if ctx.Err() != nil {
 			return nil, apiErr
@@ -137,6 +143,10 @@ func sendOnce(
 		return nil, &Error{Code: "not_reached", Detail: err.Error(), cause: err}
 	}
 	httpReq.Header = header
+	// With an Idempotency-Key, net/http would repeat the request itself (Request.isReplayable), and not mark it as a retry.
+	if req.needsIdempotencyKey {
+		httpReq.GetBody = nil
+	}
 	resp, err := client.Do(httpReq)
 	var text []byte
 	if err == nil {

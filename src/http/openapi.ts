@@ -4,9 +4,9 @@ import { TASK_NAME_PATTERN } from '../tasks/task-name.ts';
 import { getRequiredRole } from './auth/authorize.ts';
 import { buildNamedSchemas } from './named-schemas.ts';
 import { NAMESPACE_PATTERN } from './namespaces.ts';
-import { REQUEST_ID_HEADERS, takesRequestId } from './requests/request-id.ts';
 import { ERROR_CATALOGUE, type ErrorCode } from './responses/error-catalogue.ts';
 import type { ApiRoute } from './route.ts';
+import { REQUEST_ID_HEADERS, takesRequestId } from './routes/request-id.ts';
 import { ORIGINAL_API_PREFIX } from './routes/tasks/original-api.ts';
 
 /**

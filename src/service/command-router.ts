@@ -13,10 +13,15 @@ import type {
   WriteCommand,
 } from '../rpc/outcomes.ts';
 import type { Projection } from '../store/state/projection.ts';
-import { type Command, type CommandId, formatCommandResultKey, type PutTask } from '../tasks/decide/command.ts';
+import {
+  type Command,
+  type CommandId,
+  formatCommandResultKey,
+  NO_TASK,
+  type PutTask,
+} from '../tasks/decide/command.ts';
 import { type DecisionContext, reconstructTaskAtVersion } from '../tasks/decide/decide.ts';
 import { applyFeatureGates } from '../tasks/decide/feature-gates.ts';
-import { NO_TASK } from '../tasks/decide/request-record.ts';
 import { parseResultTaskVersion } from '../tasks/evolve/evolve.ts';
 import { decodeEntry } from '../tasks/log/entry-codec.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';

@@ -182,6 +182,7 @@ class Client:
             sent["xcron-request-id"] = _request_id()
         deadline = time.monotonic() + min(self._timeout, within)
         attempts = 0
+        unknown: XcronError | None = None
         while True:
             at = self._first
             limit = max(0.001, min(self._try_timeout, deadline - time.monotonic()))
@@ -194,10 +195,14 @@ class Client:
                 is_unknown = error.status in (None, 502, 503, 504)
                 backoff = min(0.2 * 2 ** (attempts // len(self._nodes)), 2)
                 if not (was_rejected or (is_unknown and repeatable)) or time.monotonic() + backoff >= deadline:
+                    # That the last copy was not executed says nothing about an earlier one.
+                    if was_rejected and unknown is not None:
+                        raise unknown from error
                     raise
                 # This copy may still be executed, so the node must record the next response even if nothing changes.
                 if not was_rejected and "xcron-request-id" in sent:
                     sent["xcron-request-retry"] = "true"
+                    unknown = error
             # Another thread may have failed over already.
             if self._first == at:
                 self._first = (at + 1) % len(self._nodes)

@@ -59,7 +59,7 @@ export interface ApiRequest {
 
 export interface ApiClient extends ClientOptions {
   /** A caller that may repeat a write passes the same `copies` each time. */
-  send(request: ApiRequest, copies?: RequestCopies): Promise<ApiResponse>;
+  send(request: ApiRequest, copies?: RequestCopies<ApiResponse>): Promise<ApiResponse>;
   /** Opens a streaming GET response. Reading the body throws if the connection breaks. */
   open(path: string, signal: AbortSignal, kind?: StreamKind): Promise<OpenStreamResult>;
 }
@@ -157,13 +157,13 @@ export function createApiClient({ server: given, token, namespace }: ClientOptio
     },
     token,
     namespace,
-    async send(request, copies = new RequestCopies()) {
+    async send(request, copies = createRequestCopies()) {
       const isIdempotent = isIdempotentRequest(request);
       let failure: ApiFailure | null = null;
       return nodes.request<ApiResponse>(async (server, signal) => {
         const sendCopy = (headers: ApiRequest['headers']) =>
           sendTo(server, { ...request, headers: { ...request.headers, ...headers } }, signal);
-        const result = await (request.method === 'GET' ? sendCopy({}) : copies.send(sendCopy, classifyCopy));
+        const result = await (request.method === 'GET' ? sendCopy({}) : copies.send(sendCopy));
         if (result.ok || !canFailOver(result, isIdempotent)) {
           current = server;
           return { result, isRetryable: false };
@@ -211,9 +211,11 @@ const isIdempotentRequest = ({ method, headers = {} }: ApiRequest): boolean =>
 const canFailOver = ({ exit }: ApiFailure, isIdempotent: boolean): boolean =>
   exit === EXIT_CODES.unavailable || (exit === EXIT_CODES.unknown && isIdempotent);
 
+export const createRequestCopies = (): RequestCopies<ApiResponse> => new RequestCopies(classifyCopy);
+
 function classifyCopy(response: ApiResponse): CopyOutcome {
-  if (response.ok || (response.exit !== EXIT_CODES.unavailable && response.exit !== EXIT_CODES.unknown))
-    return 'answered';
+  if (response.ok) return 'succeeded';
+  if (response.exit !== EXIT_CODES.unavailable && response.exit !== EXIT_CODES.unknown) return 'refused';
   // A proxy can respond with 502 or 503 after it has forwarded the request.
   return response.exit === EXIT_CODES.unavailable && response.retryAfterMs !== null ? 'not-executed' : 'unknown';
 }
@@ -426,14 +428,17 @@ export async function sendWithRetries(
   client: ApiClient,
   request: ApiRequest,
   isIdempotent = true,
+  copies = createRequestCopies(),
 ): Promise<{ readonly response: ApiResponse; readonly mayHaveExecuted: boolean }> {
-  const copies = new RequestCopies();
-  let mayHaveExecuted = false;
+  let unknown: ApiFailure | undefined;
   for (let attempt = 1; ; attempt += 1) {
     const response = await client.send(request, copies);
-    if (response.ok || response.retryAfterMs === null || attempt === ATTEMPTS_MAX) return { response, mayHaveExecuted };
+    if (response.ok || response.retryAfterMs === null || attempt === ATTEMPTS_MAX) {
+      const isUnavailable = !response.ok && response.exit === EXIT_CODES.unavailable;
+      return { response: isUnavailable ? (unknown ?? response) : response, mayHaveExecuted: unknown !== undefined };
+    }
     if (response.exit === EXIT_CODES.unknown && !isIdempotent) return { response, mayHaveExecuted: true };
-    mayHaveExecuted ||= response.exit === EXIT_CODES.unknown;
+    if (response.exit === EXIT_CODES.unknown) unknown = response;
     await delay(Math.min(RETRY_AFTER_MS_MAX, Math.max(response.retryAfterMs, INITIAL_BACKOFF_MS * 2 ** (attempt - 1))));
   }
 }

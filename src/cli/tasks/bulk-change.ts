@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import { type ApiClient, sendWithRetries } from '../client/api-client.ts';
+import { type ApiClient, createRequestCopies, sendWithRetries } from '../client/api-client.ts';
 import { openClient, printFailure, printUsageError, type ServerOptions } from '../client/server-options.ts';
 import { getJsonField, getStringField, readPage } from '../client/task-responses.ts';
 import { showProgress, type Terminal } from '../terminal.ts';
@@ -92,6 +92,7 @@ export async function runBulkAction(
       },
       () => {},
     );
+  let copies = createRequestCopies();
   try {
     do {
       const body = JSON.stringify({ filter, cursor, dry_run: dryRun });
@@ -99,6 +100,7 @@ export async function runBulkAction(
         client,
         { method: 'POST', path, body, expectedField: 'matched' },
         action !== 'run',
+        copies,
       );
       if (
         !response.ok &&
@@ -111,6 +113,7 @@ export async function runBulkAction(
         continue;
       }
       unavailableMs = 0;
+      copies = createRequestCopies();
       if (!response.ok) {
         const exit = printFailure(terminal, response);
         // If the first request failed, possibly because of the options, there is nothing to resume.

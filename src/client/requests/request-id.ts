@@ -8,7 +8,7 @@ export function createRequestId(): string {
 }
 
 /** What the response to one copy of a request shows. */
-export type CopyOutcome = 'answered' | 'unknown' | 'not-executed';
+export type CopyOutcome = 'succeeded' | 'refused' | 'unknown' | 'not-executed';
 
 /** Sends one copy of a request, with the given additional headers. */
 type CopySender<Result> = (headers: Readonly<Record<string, string>>) => Promise<Result>;
@@ -17,26 +17,42 @@ type CopySender<Result> = (headers: Readonly<Record<string, string>>) => Promise
  * The copies of one write. They share an id, so that they take effect once. A node records a response that changed
  * nothing only if the copy is marked as a retry, and that record stops the copies that are still on their way.
  */
-export class RequestCopies {
+export class RequestCopies<Result> {
   readonly #id = createRequestId();
+  readonly #classify: (result: Result) => CopyOutcome;
   #possibleExecutions = 0;
+  #lastUnknown: Result | undefined;
+
+  constructor(classify: (result: Result) => CopyOutcome) {
+    this.#classify = classify;
+  }
 
   /** The copies that have or may have been executed, including those in flight. */
   get possibleExecutions(): number {
     return this.#possibleExecutions;
   }
 
-  async send<Result>(sendCopy: CopySender<Result>, classify: (result: Result) => CopyOutcome): Promise<Result> {
+  /** Returns the result to report for the whole request. That its last copy was not executed says nothing about the others. */
+  conclude(last: Result): Result {
+    return this.#classify(last) === 'not-executed' ? (this.#lastUnknown ?? last) : last;
+  }
+
+  async send(sendCopy: CopySender<Result>): Promise<Result> {
     const isRetry = this.#possibleExecutions > 0;
     this.#possibleExecutions += 1;
     const result = await sendCopy({
       'xcron-request-id': this.#id,
       ...(isRetry ? { 'xcron-request-retry': 'true' } : {}),
     });
-    const outcome = classify(result);
+    const outcome = this.#classify(result);
     if (outcome === 'not-executed') this.#possibleExecutions -= 1;
-    // The first copy has won against a hedged one, which only the record of a retry can stop.
-    const leavesCopy = outcome === 'answered' && !isRetry && this.#possibleExecutions > 1;
-    return leavesCopy ? this.send(sendCopy, classify) : result;
+    if (outcome === 'unknown') this.#lastUnknown = result;
+    if (!isAnswer(outcome) || isRetry || this.#possibleExecutions === 1) return result;
+    // The first copy has won against a hedged one, which only the record of a retry can stop. A node without request ids
+    // executes that retry again, so its response is the less accurate one.
+    const retried = await this.send(sendCopy);
+    return outcome === 'succeeded' && isAnswer(this.#classify(retried)) ? result : retried;
   }
 }
+
+const isAnswer = (outcome: CopyOutcome): boolean => outcome === 'succeeded' || outcome === 'refused';

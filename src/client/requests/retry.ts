@@ -1,6 +1,6 @@
 import { type Problem, XcronError } from '../errors.ts';
 import type { CallOptions } from '../types.ts';
-import type { AttemptResult, NodeAttempt, NodePool } from './node-pool.ts';
+import type { NodeAttempt, NodePool } from './node-pool.ts';
 import { type CopyOutcome, RequestCopies } from './request-id.ts';
 
 /**
@@ -56,12 +56,14 @@ export function createRequestSender({
       signal?.throwIfAborted();
       closing?.throwIfAborted();
     };
-    const copies = request.isIdempotent && request.method !== 'GET' ? new RequestCopies() : null;
-    const attempt: NodeAttempt<JsonResponse | XcronError> = (node, attemptSignal) =>
-      copies?.send(
-        (headers) => attemptOnNode({ ...request, headers: { ...request.headers, ...headers } }, node, attemptSignal),
-        classifyCopy,
-      ) ?? attemptOnNode(request, node, attemptSignal);
+    const copies = request.isIdempotent && request.method !== 'GET' ? new RequestCopies(classifyCopy) : null;
+    const attempt: NodeAttempt<JsonResponse | XcronError> = async (node, attemptSignal) => {
+      const sendCopy = (headers?: ClientRequest['headers']) =>
+        fetchJson({ ...request, headers: { ...request.headers, ...headers } }, node, attemptSignal);
+      if (closing?.aborted) return { result: new XcronError('this client is closed', {}), isRetryable: false };
+      const result = await (copies?.send(sendCopy) ?? sendCopy());
+      return { result, isRetryable: result instanceof XcronError && isRetryable(result, request.isIdempotent) };
+    };
     try {
       for (let backoffMs = BACKOFF_INITIAL_MS; ; backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX)) {
         throwIfAborted();
@@ -73,7 +75,8 @@ export function createRequestSender({
           const remaining = { signal, timeoutMs: Math.max(1, deadline - performance.now()) };
           return await call({ method: 'GET', path: taskPath, isIdempotent: true }, remaining);
         }
-        if (!isRetryable(result, request.isIdempotent) || performance.now() + backoffMs >= deadline) throw result;
+        if (!isRetryable(result, request.isIdempotent) || performance.now() + backoffMs >= deadline)
+          throw copies?.conclude(result) ?? result;
         await sleep(backoffMs, [controller.signal, closing]);
       }
     } finally {
@@ -81,16 +84,6 @@ export function createRequestSender({
       signal?.removeEventListener('abort', onAbort);
     }
   };
-
-  async function attemptOnNode(
-    request: ClientRequest,
-    node: string,
-    signal: AbortSignal,
-  ): Promise<AttemptResult<JsonResponse | XcronError>> {
-    if (closing?.aborted) return { result: new XcronError('this client is closed', {}), isRetryable: false };
-    const result = await fetchJson(request, node, signal);
-    return { result, isRetryable: result instanceof XcronError && isRetryable(result, request.isIdempotent) };
-  }
 
   async function fetchJson(
     { method, path, text: body, headers }: ClientRequest,
@@ -149,9 +142,10 @@ const isNotExecuted = ({ status, code, cause }: XcronError): boolean =>
   status === 429 ||
   (status === null && systemErrorCodeOf(cause) === 'ECONNREFUSED');
 
-function classifyCopy({ result, isRetryable }: AttemptResult<JsonResponse | XcronError>): CopyOutcome {
-  if (result instanceof XcronError && isNotExecuted(result)) return 'not-executed';
-  return isRetryable ? 'unknown' : 'answered';
+function classifyCopy(result: JsonResponse | XcronError): CopyOutcome {
+  if (!(result instanceof XcronError)) return 'succeeded';
+  if (isNotExecuted(result)) return 'not-executed';
+  return isRetryable(result, true) ? 'unknown' : 'refused';
 }
 
 /** Whether a failed request can be retried. After a network or gateway error, only an idempotent request can. */

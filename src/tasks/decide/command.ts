@@ -245,3 +245,6 @@ const COMMAND_KEY_PREFIX = 'command\n';
 
 export const formatCommandResultKey = (commandId: CommandId): string => `${COMMAND_KEY_PREFIX}${commandId}`;
 export const isCommandResultKey = (key: string): boolean => key.startsWith(COMMAND_KEY_PREFIX);
+
+/** Stands in for the task in the record of a response or of a cluster operation. */
+export const NO_TASK = '0' as TaskId;

@@ -2,7 +2,7 @@ import type { IdempotencyRecord } from '../entities.ts';
 import type { CommandDone } from '../evolve/event.ts';
 import type { LogDecision, Precondition } from '../log/entry.ts';
 import type { TaskId } from '../task.ts';
-import { type CommandId, formatCommandResultKey } from './command.ts';
+import { type CommandId, formatCommandResultKey, NO_TASK } from './command.ts';
 
 /**
  * I15: all copies of a request with an id take effect once, and none does after a retry has been answered.
@@ -10,9 +10,6 @@ import { type CommandId, formatCommandResultKey } from './command.ts';
  * Each write stores its result under a command id that all copies share. A copy that changes nothing leaves no such
  * result, so a retry also stores its response under the request id, and every write requires that id to be unused.
  */
-
-/** Stands in for the task in the record of a response or of a cluster operation. */
-export const NO_TASK = '0' as TaskId;
 
 export type RequestRecord =
   | { readonly kind: 'task'; readonly taskId: TaskId }

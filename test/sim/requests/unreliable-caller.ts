@@ -39,7 +39,7 @@ export class UnreliableCaller {
 
   /** Sends a copy every few seconds until one is answered. */
   async write(call: Call): Promise<TestResponse> {
-    const copies = new RequestCopies();
+    const copies = new RequestCopies(classify);
     const { promise: answered, resolve } = Promise.withResolvers<TestResponse>();
     let isAnswered = false;
     const sendCopy = async (ids: Readonly<Record<string, string>>): Promise<TestResponse | null> => {
@@ -53,8 +53,8 @@ export class UnreliableCaller {
     };
     this.counts.calls += 1;
     while (!isAnswered) {
-      const attempt = copies.send(sendCopy, classify).then((response) => {
-        if (response === null || classify(response) !== 'answered') return sleep(this.#clock, BACKOFF_MS);
+      const attempt = copies.send(sendCopy).then((response) => {
+        if (response === null || response.status >= 500) return sleep(this.#clock, BACKOFF_MS);
         isAnswered = true;
         return resolve(response);
       });
@@ -67,7 +67,7 @@ export class UnreliableCaller {
   async read(path: string): Promise<TestResponse> {
     for (;;) {
       const response = await Promise.race([this.#send({ method: 'GET', path }), sleep(this.#clock, HEDGE_DELAY_MS)]);
-      if (response != null && classify(response) === 'answered') return response;
+      if (response != null && response.status < 500) return response;
       await sleep(this.#clock, BACKOFF_MS);
     }
   }
@@ -103,5 +103,6 @@ export class UnreliableCaller {
 
 function classify(response: TestResponse | null): CopyOutcome {
   if (response === null || response.status === 504) return 'unknown';
-  return response.status === 503 ? 'not-executed' : 'answered';
+  if (response.status === 503) return 'not-executed';
+  return response.status < 300 ? 'succeeded' : 'refused';
 }

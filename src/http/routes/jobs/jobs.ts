@@ -9,7 +9,6 @@ import type { Task } from '../../../tasks/task.ts';
 import { extractRawJsonItems } from '../../../text/json-span.ts';
 import { BULK_WRITE_BATCH_SIZE } from '../../limits.ts';
 import { type JobRequest, parseJobRequest, toJobError } from '../../requests/job-request.ts';
-import { needsAnotherCopy } from '../../requests/request-id.ts';
 import { parseTraceHeaders, TRACEPARENT_HEADER, TRACESTATE_HEADER } from '../../requests/shared-parameters.ts';
 import {
   type ApiError,
@@ -23,6 +22,7 @@ import { serializeJson } from '../../responses/raw-json.ts';
 import { problemSchema } from '../../responses/schemas.ts';
 import { toTimestamp } from '../../responses/task-json.ts';
 import type { ApiContext, ApiRoute } from '../../route.ts';
+import { needsAnotherCopy } from '../request-id.ts';
 import { parseWriteCommand } from '../tasks/bulk-writes.ts';
 
 const jobsBody = closedObject({

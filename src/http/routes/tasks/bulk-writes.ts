@@ -12,7 +12,6 @@ import { extractRawJsonItems } from '../../../text/json-span.ts';
 import { BULK_BATCHES_IN_FLIGHT_MAX, BULK_TASKS_MAX, BULK_WRITE_BATCH_SIZE, PAGE_CHARS_MAX } from '../../limits.ts';
 import { type InitialStateJson, initialStateSchema, parseInitialState } from '../../requests/initial-state.ts';
 import { findOversizedContainer, type JsonBody } from '../../requests/json-body.ts';
-import { needsAnotherCopy } from '../../requests/request-id.ts';
 import { lazyValidatorCompiler, toFieldErrors } from '../../requests/schema-validation.ts';
 import {
   buildIdempotencyKeyFormat,
@@ -38,6 +37,7 @@ import { optionalRawJson, RawJson, serializeJson } from '../../responses/raw-jso
 import { problemSchema, taskSchema, writeEffectFields } from '../../responses/schemas.ts';
 import { serializeTask, toApiFieldName, toTimestamp } from '../../responses/task-json.ts';
 import type { ApiContext, ApiRoute } from '../../route.ts';
+import { needsAnotherCopy } from '../request-id.ts';
 import { assumeSchema, parseAssumedSettings } from './assumed-settings.ts';
 import { getLastRun } from './tasks.ts';
 import { findDraftWarnings, findRunsDroppedByEdit, readTaskBeforePut, type WriteEffects } from './write-effects.ts';

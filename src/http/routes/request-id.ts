@@ -1,14 +1,15 @@
 import { hash } from 'node:crypto';
 import type { RequestContext } from '../../service/client-request.ts';
 import type { CommandId } from '../../tasks/decide/command.ts';
+import type { RequestRecord } from '../../tasks/decide/request-record.ts';
 import { COMMAND_RESULT_RETENTION_MS } from '../../tasks/limits.ts';
 import { RECORDED_RESPONSE_CHARS_MAX, REQUEST_ID_CHARS_MAX } from '../limits.ts';
+import { findTaskByName } from '../requests/task-lookup.ts';
 import { type ApiError, apiError, outcomeUnknownError } from '../responses/api-error.ts';
 import { ERROR_CATALOGUE } from '../responses/error-catalogue.ts';
 import { taskSchema } from '../responses/schemas.ts';
 import type { ApiContext, ApiRequest, ApiRoute, HandlerResult, HeaderParameter } from '../route.ts';
-import { buildTaskResponse } from '../routes/tasks/tasks.ts';
-import { findTaskByName } from './task-lookup.ts';
+import { buildTaskResponse } from './tasks/tasks.ts';
 
 /** The HTTP side of I15 (tasks/decide/request-record.ts): which responses are recorded, and their replay. */
 
@@ -52,7 +53,9 @@ async function handleCopy(route: ApiRoute, request: ApiRequest, context: ApiCont
   const isSingleWrite = route.success.schema === taskSchema;
   const requestContext = { ...context.requestContext, request: { id, isRetry, isSingleWrite } };
 
-  const result = await route.handle(request, { ...context, requestContext });
+  const known = await node.read('requestRecord', id, { consistency: 'stale' });
+  const result =
+    (known.ok ? parseResponse(known.value) : null) ?? (await route.handle(request, { ...context, requestContext }));
   const error = 'failed' in result ? result : null;
   if ('stream' in result || (error !== null && ERROR_CATALOGUE[error.code].status >= 500)) return result;
 
@@ -66,23 +69,28 @@ async function handleCopy(route: ApiRoute, request: ApiRequest, context: ApiCont
     );
     if (outcome !== 'done') return isRetry ? outcomeUnknownError(null) : result;
   }
-  const isRecorded = mustRecord || error?.code === 'request_answered';
-  const read = await node.read('requestRecord', id, { consistency: isRecorded ? 'linearizable' : 'stale' });
+  const isAnswered = error?.code === 'request_answered' || (known.ok && known.value !== undefined);
+  if (!mustRecord && !isAnswered) return result;
+  const read = await node.read('requestRecord', id);
   if (!read.ok) return isRetry ? outcomeUnknownError(null) : result;
   const record = read.value;
-  if (record?.kind === 'response' && record.response !== null) return JSON.parse(record.response) as HandlerResult;
-  if (record?.kind !== 'task' || error === null) return result;
+  if (record?.kind !== 'task' || error === null) return parseResponse(record) ?? result;
   // Another copy has made the change, which is why this one failed a check such as If-Match.
   const task = await findTaskByName(record.taskId, node, 'stale');
   return 'failed' in task ? outcomeUnknownError(record.taskId) : buildTaskResponse(node, task, route.success.status);
 }
 
+const parseResponse = (record: RequestRecord | undefined): HandlerResult | null =>
+  record?.kind === 'response' && record.response !== null ? (JSON.parse(record.response) as HandlerResult) : null;
+
 /**
  * Whether the error of one item must fail a bulk request, so that its client sends another copy. The item may yet take
- * effect, or an earlier copy may have written it.
+ * effect, an earlier copy may have written it, or a later copy has its outcome.
  */
 export const needsAnotherCopy = ({ code }: ApiError, { request }: RequestContext): boolean =>
-  request !== undefined && (code === 'outcome_unknown' || (request.isRetry && ERROR_CATALOGUE[code].status === 503));
+  request !== undefined &&
+  (code === 'outcome_unknown' ||
+    (request.isRetry ? ERROR_CATALOGUE[code].status === 503 : code === 'request_answered'));
 
 const headerError = (detail: string): ApiError => apiError('validation_failed', detail);
 
