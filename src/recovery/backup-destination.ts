@@ -2,6 +2,7 @@ import { createHash, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { Readable } from 'node:stream';
 import { ok, type Result, refused } from '../base/result.ts';
+import { lineageOf } from '../store/cluster-lineage.ts';
 
 /** A backup that is open for reading. Its file is already unlinked, so `close` or the end of the process frees it. */
 export interface OpenBackup {
@@ -28,33 +29,37 @@ export interface BackupDestination {
 }
 
 /**
- * A scheduled backup. Its name contains the time, the cluster id and a checksum, so that any node can compute the next
- * due time and verify the file without other state.
+ * A scheduled backup. Its name contains the time, the lineage, the cluster id and a checksum, so that a listing is
+ * enough to compute the next due time, select a backup and verify the file.
  */
 export interface StoredBackup {
   readonly name: string;
   readonly madeAtMs: number;
+  /** Absent in backups of earlier releases, whose restores began a new lineage. */
+  readonly lineage: string | undefined;
   readonly clusterId: string;
   /** The start of the file's SHA-256, in hex. */
   readonly checksum: string;
 }
 
 export const BACKUP_NAME_PREFIX = 'xcron-';
-const BACKUP_NAME = /^xcron-(\d{4}-\d\d-\d\dT\d\d)(\d\d)(\d\d\.\d{3}Z)-([\w-]+)-([0-9a-f]{16})\.backup$/;
+const BACKUP_NAME = /^xcron-(\d{4}-\d\d-\d\dT\d\d)(\d\d)(\d\d\.\d{3}Z)-(?:(\w+)-)?(\w+)-([0-9a-f]{16})\.backup$/;
 
 export function nameBackup(clusterId: string, madeAtMs: number, sha256: string): StoredBackup {
   const checksum = sha256.slice(0, 16);
   const time = new Date(madeAtMs).toISOString().replaceAll(':', '');
-  return { name: `${BACKUP_NAME_PREFIX}${time}-${clusterId}-${checksum}.backup`, madeAtMs, clusterId, checksum };
+  const lineage = lineageOf(clusterId);
+  const name = `${BACKUP_NAME_PREFIX}${time}-${lineage}-${clusterId}-${checksum}.backup`;
+  return { name, madeAtMs, lineage, clusterId, checksum };
 }
 
 /** Returns the scheduled backups among file names, newest first. */
 export function parseBackupNames(names: readonly string[]): readonly StoredBackup[] {
   return names
     .flatMap((name) => {
-      const [, hour, minute, second, clusterId = '', checksum = ''] = BACKUP_NAME.exec(name) ?? [];
+      const [, hour, minute, second, lineage, clusterId = '', checksum = ''] = BACKUP_NAME.exec(name) ?? [];
       const madeAtMs = Date.parse(`${hour}:${minute}:${second}`);
-      return clusterId === '' || Number.isNaN(madeAtMs) ? [] : [{ name, madeAtMs, clusterId, checksum }];
+      return clusterId === '' || Number.isNaN(madeAtMs) ? [] : [{ name, madeAtMs, lineage, clusterId, checksum }];
     })
     .sort((a, b) => b.madeAtMs - a.madeAtMs);
 }

@@ -22,8 +22,8 @@ import {
 export interface BackupSource {
   /** Returns null unless the node is the leader and ready. */
   leadership(): { readonly clusterId: string; readonly term: number } | null;
-  /** Whether the cluster has tasks and schedules them. */
-  isInUse(): boolean;
+  /** Whether the cluster has tasks other than notifications, and schedules them. */
+  isInUse(): Promise<boolean>;
   open(): Promise<Result<OpenBackup, string>>;
 }
 
@@ -147,8 +147,8 @@ export class BackupScheduler {
     if (newest !== undefined && (newest.name === this.#verified?.name || (await this.#verifyExisting(newest)))) {
       if (clock.nowMs() < newest.madeAtMs + intervalMs) return newest;
     }
-    // A restore selects the newest backup, which must not come from an empty replacement node or from a test restore.
-    if (own.length === 0 && all[0] !== undefined && !source.isInUse()) {
+    // A backup of an empty replacement node or of a test restore would supersede the others, or make a restore ask.
+    if (own.length === 0 && all[0] !== undefined && !(await source.isInUse())) {
       throw new Error(
         `this cluster has no tasks or is paused, and ${destination.locate(all[0].name)} is a backup of another cluster. ` +
           'If this node replaces that cluster, restore the backup with "xcron store restore"',

@@ -7,6 +7,7 @@ import type { BackupDestination } from '../recovery/backup-destination.ts';
 import { createBackupDirectory } from '../recovery/backup-directory.ts';
 import { parseBackupLocation } from '../recovery/backup-location.ts';
 import { BackupScheduler } from '../recovery/backup-scheduler.ts';
+import { NOTIFICATION_TAG } from '../tasks/notifications/notification.ts';
 import type { SettingValues } from './config/settings.ts';
 
 /** Creates the scheduler for `--backup-to`. Returns null if that setting is absent. */
@@ -24,8 +25,11 @@ export function createScheduledBackups(
         const { role, clusterId, term } = node.status();
         return role === 'leader' && node.health().ready ? { clusterId, term } : null;
       },
-      isInUse: () =>
-        !node.status().schedulingPaused && Object.values(node.metrics().counts.tasks).some((count) => count > 0),
+      async isInUse() {
+        const read = await node.read('tasks', { filter: { without: NOTIFICATION_TAG }, after: null, limit: 1 });
+        if (!read.ok) throw new Error(`the tasks could not be read (${read.reason})`);
+        return read.value.length > 0 && !node.status().schedulingPaused;
+      },
       open: () => node.stageBackup(),
     },
     destination,

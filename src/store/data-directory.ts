@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { ClusterId, Configuration, Incarnation, InstanceId, NodeId } from '../raft/types.ts';
 import { isNonNegativeInteger, parseChecksummedJson, toChecksummedJson } from './checksummed-json.ts';
+import { inheritLineage } from './cluster-lineage.ts';
 import { makeDirectoryDurably, writeFileDurably } from './durable-file.ts';
 import { assertDirectoryAccess, lockDirectory } from './exclusive-lock.ts';
 import { StorageRefused } from './log/log-store.ts';
@@ -136,7 +137,7 @@ export function openDataDirectory(path: string, nodeId: NodeId): DataDirectory {
  */
 export const toSingleNodeIdentity = (identity: NodeIdentity): NodeIdentity => ({
   ...identity,
-  clusterId: generateRandomId() as ClusterId,
+  clusterId: inheritLineage(identity.clusterId, generateRandomId()),
   aloneFrom: (identity.incarnation + 1) as Incarnation,
 });
 

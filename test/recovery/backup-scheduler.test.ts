@@ -42,7 +42,7 @@ function createNode(t: TestContext, bucket: MockBucket, environment?: Readonly<R
   const scheduler = new BackupScheduler({
     source: {
       leadership: () => (state.isLeader ? { clusterId: 'own', term: state.term } : null),
-      isInUse: () => state.isInUse,
+      isInUse: async () => state.isInUse,
       async open() {
         state.beforeOpen();
         return ok(createMemoryBackup(STATE));
@@ -77,6 +77,15 @@ test('rotation keeps the newest backups of this cluster, and every other file', 
   for (const hour of [0, 0.5, 1, 2, 2.5]) await runAt(hour);
   assert.deepEqual(keysOf(bucket), [...others, keyOf(1), keyOf(2)].sort());
   assert.equal(scheduler.lastSuccessMs, START_MS + 2 * HOUR_MS);
+});
+
+test('the backups of an earlier release count for the schedule and the rotation', async (t) => {
+  const bucket = await startMockBucket(t);
+  const earlier = [-1.5, -0.5].map((hour) => keyOf(hour).replace('-own-own-', '-own-'));
+  for (const key of earlier) bucket.objects.set(key, STATE);
+  const { runAt } = createNode(t, bucket);
+  for (const hour of [0, 0.5]) await runAt(hour);
+  assert.deepEqual(keysOf(bucket), [earlier[1], keyOf(0.5)]);
 });
 
 test('a follower takes no backups, and continues the schedule after a failover', async (t) => {

@@ -4,11 +4,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ok, type Result, refused } from '../../base/result.ts';
 import { createBackupBucket } from '../../recovery/backup-bucket.ts';
-import { type BackupDestination, parseBackupNames } from '../../recovery/backup-destination.ts';
+import { type BackupDestination, parseBackupNames, type StoredBackup } from '../../recovery/backup-destination.ts';
 import { createBackupDirectory } from '../../recovery/backup-directory.ts';
 import { parseBackupLocation } from '../../recovery/backup-location.ts';
 import { createTempDir } from '../../recovery/offline-commands.ts';
 import { SETTINGS, toCliFlag } from '../../server/config/settings.ts';
+import { lineageOf } from '../../store/cluster-lineage.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { Terminal } from '../terminal.ts';
@@ -80,21 +81,33 @@ export async function withRestoreSource(
   }
 }
 
+const firstOfEach = (backups: readonly StoredBackup[], keyOf: (backup: StoredBackup) => string) =>
+  [...Map.groupBy(backups, keyOf).values()].flatMap((group) => group.slice(0, 1));
+
 /**
  * Returns the name of the newest backup, and prints the alternatives in case it is corrupt or the wrong one. It refuses
- * a backup that is much smaller than another cluster's. Several cluster ids alone are normal: each restore creates one.
+ * to choose between lineages. Where a lineage is unknown, it refuses a backup much smaller than another cluster's.
  */
 async function selectNewest(
   destination: BackupDestination,
   terminal: Terminal,
 ): Promise<Result<string | null, string>> {
-  const [newest, ...older] = parseBackupNames(await destination.list(NEVER_ABORTED));
+  const all = parseBackupNames(await destination.list(NEVER_ABORTED));
+  const [newest, ...older] = all;
   if (newest === undefined) return ok(null);
   const format = (label: string, name: string): string =>
     `${label}: ${escapeControlCharacters(destination.locate(name))}`;
-  const alternatives = [...Map.groupBy(older, (one) => one.clusterId).values()].flatMap((all) => all.slice(0, 1));
+  if (new Set(all.flatMap(({ lineage }) => lineage ?? [])).size > 1) {
+    for (const { clusterId, name } of firstOfEach(all, (one) => lineageOf(one.clusterId))) {
+      const bytes = await destination.size(name, NEVER_ABORTED);
+      terminal.err(format(`The newest of lineage ${lineageOf(clusterId)} (${bytes} bytes)`, name));
+    }
+    return refused('these backups come from unrelated clusters. Pass the full URL or path of the backup to restore');
+  }
+  const alternatives = firstOfEach(older, (one) => one.clusterId);
   const newestBytes = await destination.size(newest.name, NEVER_ABORTED);
   for (const other of alternatives.filter(({ clusterId }) => clusterId !== newest.clusterId)) {
+    if (other.lineage !== undefined && other.lineage === newest.lineage) continue;
     const otherBytes = await destination.size(other.name, NEVER_ABORTED);
     if (newestBytes >= otherBytes / 2) continue;
     terminal.err(format(`The newest backup (${newestBytes} bytes)`, newest.name));

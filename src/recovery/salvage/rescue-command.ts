@@ -91,7 +91,7 @@ async function rescueInto(
     const { term, configuration } = result;
     const record = addBackupRecord(
       join(workDir, BACKUP_FILE),
-      { ...origin, madeAtMs: nowMs },
+      { ...origin, clusterId: (isFile(from) ? opened[0]?.clusterId : undefined) ?? origin.clusterId, madeAtMs: nowMs },
       { index, term, configuration },
     );
     return { ...result, ...safeguards, record, tasks };

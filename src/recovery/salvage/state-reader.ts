@@ -1,6 +1,6 @@
 import Database from 'better-sqlite3';
 import { createPeriodicYield } from '../../base/clock.ts';
-import type { LogIndex } from '../../raft/types.ts';
+import type { ClusterId, LogIndex } from '../../raft/types.ts';
 import { decodeCalendar } from '../../schedule/calendar-content.ts';
 import { isNonNegativeInteger, parseChecksummedJson } from '../../store/checksummed-json.ts';
 import { type LastIncluded, parseLastIncluded } from '../../store/log/log-store.ts';
@@ -43,6 +43,8 @@ export interface SalvagedState {
   readonly taskCount: number | null;
   /** The state's metadata, or null if it is lost. */
   readonly meta: StateMeta | null;
+  /** The cluster that a backup names. Undefined for a state file, or if the record is lost. */
+  readonly clusterId: ClusterId | undefined;
   readonly lastIncluded: LastIncluded | null;
   /** Yields the intact tasks in batches, ordered by id. */
   tasks(): Generator<readonly SalvagedTask[]>;
@@ -123,6 +125,7 @@ export async function openSalvagedState(file: string, tempFile: string): Promise
       hasSettings,
       taskCount: parseTaskCount(metaValues.get('counts')),
       meta: meta && { ...EMPTY_META, ...meta },
+      clusterId: record?.clusterId as ClusterId | undefined,
       async findLosses() {
         const lostKeys = isSumOf(sum) ? [] : await findLostKeys(pages, database);
         const corruption: Corruption = {
