@@ -1,6 +1,7 @@
 /** Configures the AWS SDK. Import this file on demand, so that a node without a bucket never loads the SDK. */
 import { Readable } from 'node:stream';
 import { S3, type S3ServiceException } from '@aws-sdk/client-s3';
+import { getProfileName, parseKnownFiles } from '@smithy/core/config';
 import { createTrustedTlsContext } from '../delivery/http/ca-certificates.ts';
 import { BACKUP_IDLE_TIMEOUT_MS, S3_ATTEMPTS_MAX, S3_XML_BYTES_MAX } from './limits.ts';
 
@@ -10,7 +11,7 @@ export interface S3Options {
   readonly region: string | null;
   /** Whether the bucket is named in the path or in the host. By default, only Amazon S3 gets it in the host. */
   readonly addressing?: 'path' | 'virtual' | null;
-  /** Provides the access key, the region and the CAs. The SDK finds other credentials through `process.env`. */
+  /** Provides the access key, the region and the CAs. The SDK finds profiles and roles through `process.env`. */
   readonly environment: Readonly<Record<string, string | undefined>>;
 }
 
@@ -19,13 +20,13 @@ export type S3Caller = <T>(method: string, send: (s3: S3) => Promise<T>) => Prom
 
 export async function createS3Caller({ endpoint, region, addressing, environment }: S3Options): Promise<S3Caller> {
   const origin = endpoint === null ? null : new URL(endpoint).origin;
-  const amazonRegion = origin === null ? environment.AWS_REGION || environment.AWS_DEFAULT_REGION : undefined;
+  const signingRegion = region || (origin === null && (await findAmazonRegion(environment))) || 'us-east-1';
   const s3 = new S3({
     ...(origin === null
       ? { followRegionRedirects: true }
       : { endpoint: origin, useFipsEndpoint: false, useDualstackEndpoint: false }),
     ...(environment.AWS_ACCESS_KEY_ID ? { credentials: readAccessKey(environment) } : {}),
-    region: region || amazonRegion || 'us-east-1',
+    region: signingRegion,
     forcePathStyle: addressing ? addressing === 'path' : origin !== null,
     // An AWS_ENDPOINT_URL that was set for another program must not redirect the backups.
     ignoreConfiguredEndpointUrls: true,
@@ -54,8 +55,13 @@ export async function createS3Caller({ endpoint, region, addressing, environment
           "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or check the node's IAM role",
       );
     });
-    return send(s3).catch((error) => Promise.reject(new Error(describeFailure(origin ?? 'Amazon S3', method, error))));
+    return send(s3).catch((error) => Promise.reject(new Error(describeFailure(origin, signingRegion, method, error))));
   };
+}
+
+/** The SDK's own lookup ends by asking the EC2 metadata service, even with an access key, and then throws. */
+async function findAmazonRegion({ AWS_REGION, AWS_DEFAULT_REGION }: S3Options['environment']) {
+  return AWS_REGION || AWS_DEFAULT_REGION || (await parseKnownFiles({}))[getProfileName({})]?.region;
 }
 
 /** The SDK ignores the root element, so it would parse a web page as the listing of an empty bucket. */
@@ -90,13 +96,16 @@ function readAccessKey(environment: S3Options['environment']) {
 
 type S3Failure = NodeJS.ErrnoException & Partial<S3ServiceException> & { readonly Code?: string };
 
-function describeFailure(server: string, method: string, error: S3Failure): string {
+function describeFailure(origin: string | null, region: string, method: string, error: S3Failure): string {
+  const server = origin ?? 'Amazon S3';
   const status = error.$metadata?.httpStatusCode;
   const [message = ''] = error.message.split('\n');
   if (status === undefined || error.code !== undefined || error instanceof RangeError)
     return `${method} to ${server} failed: ${message || error.code}`;
   const summary = `${server} responded to ${method} with ${status}${formatCode(error.Code)}`;
   if (status < 300) return `${summary}, but not with an S3 response: check the endpoint`;
+  if (/^(?:AuthorizationHeaderMalformed|InvalidRegion|PermanentRedirect|IllegalLocation)/.test(error.Code ?? ''))
+    return `${summary}: if the bucket's region is not ${region}, set it with --backup-s3-region`;
   // This code has dozens of causes. Messages of other codes can quote the access key and the session token.
   return error.Code === 'InvalidRequest' ? `${summary}: ${message.slice(0, 200)}` : summary;
 }

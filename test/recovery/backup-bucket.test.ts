@@ -94,6 +94,31 @@ test('settings take precedence, and AWS_REGION applies only to Amazon S3', async
   }
 });
 
+test('the region of the AWS profile is the last default for Amazon S3', async (t) => {
+  const file = join(createTemporaryDirectory(t), 'config');
+  writeFileSync(file, '[default]\nregion = eu-north-1\n[profile tokyo]\nregion = ap-northeast-1\n');
+  const original = process.env;
+  t.after(() => {
+    process.env = original;
+  });
+  for (const [variables, endpoint, expected] of [
+    [{}, null, 'eu-north-1'],
+    [{ AWS_PROFILE: 'tokyo' }, null, 'ap-northeast-1'],
+    [{ AWS_PROFILE: 'absent' }, null, 'us-east-1'],
+    [{ AWS_DEFAULT_REGION: 'eu-west-1' }, null, 'eu-west-1'],
+    [{}, 'https://s3.example', 'us-east-1'],
+  ] as const) {
+    process.env = {
+      ...CREDENTIALS,
+      AWS_CONFIG_FILE: file,
+      AWS_SHARED_CREDENTIALS_FILE: `${file}.absent`,
+      ...variables,
+    };
+    const call = await createS3Caller({ endpoint, region: null, environment: process.env });
+    assert.equal(await call('GET', (s3) => s3.config.region()), expected);
+  }
+});
+
 test('a listing without any fields is an empty bucket', async (t) => {
   const server = await startMockBucket(t);
   server.intercept = () => [200, '<ListBucketResult></ListBucketResult>'];
@@ -107,6 +132,7 @@ test('an unexpected response is explained', async (t) => {
     [200, '<html><body>Log in</body></html>', /check the endpoint$/],
     [200, 'Log in', /check the endpoint$/],
     [200, ' '.repeat(S3_XML_BYTES_MAX + 1), /is longer than \d+ bytes$/],
+    [400, '<Error><Code>AuthorizationHeaderMalformed</Code></Error>', /not us-east-1, set it with --backup-s3-region$/],
     [403, 'test-session-token', /responded to GET with 403$/],
     [400, '<Error><Code>InvalidRequest</Code><Message>Use TLS</Message></Error>', /\(InvalidRequest\): Use TLS$/],
   ] as const) {
@@ -135,6 +161,10 @@ test('the test of a destination names the step that fails, and deletes its file'
   }
 });
 
+const nameCurrentBackup = (clusterId: string, atMs: number): string => nameBackup(clusterId, atMs, '0'.repeat(16)).name;
+const nameEarlierBackup = (clusterId: string, atMs: number): string =>
+  nameCurrentBackup(clusterId, atMs).replace(/Z-\w+-/, 'Z-');
+
 for (const [title, olderBytes, isRefused] of [
   ['less than half the size of another cluster', [['lost', 201]], true],
   [
@@ -156,7 +186,7 @@ for (const [title, olderBytes, isRefused] of [
     const server = await startMockBucket(t);
     const directory = createTemporaryDirectory(t);
     for (const [age, [clusterId, bytes]] of [['own', 100] as const, ...olderBytes].entries()) {
-      const { name } = nameBackup(clusterId, 1_000 - age, '0'.repeat(16));
+      const name = nameEarlierBackup(clusterId, 1_000 - age);
       server.objects.set(`p/${name}`, Buffer.alloc(bytes));
       writeFileSync(join(directory, name), Buffer.alloc(bytes));
     }
@@ -166,5 +196,30 @@ for (const [title, olderBytes, isRefused] of [
       assert.equal(/Restoring the newest backup: \S+-own-/.test(out), !isRefused, out + err);
       assert.equal(/\(100 bytes\): \S+-own-.*\(201 bytes\): \S+-lost-.*nothing was changed/s.test(err), isRefused, err);
     }
+  });
+}
+
+const ROOT = 'a'.repeat(24);
+const CHILD = 'b'.repeat(12) + 'a'.repeat(12);
+const STRANGER = 'c'.repeat(24);
+const ANCIENT = 'd'.repeat(24);
+
+for (const [title, older, expected] of [
+  ['a much larger ancestor', { [nameCurrentBackup(ROOT, 2)]: 900 }, /Restoring the newest backup: \S+-b{12}a{12}-/],
+  ['a similar backup of an earlier release', { [nameEarlierBackup(ANCIENT, 2)]: 200 }, /Restoring the newest/],
+  ['a much larger backup of an earlier release', { [nameEarlierBackup(ANCIENT, 2)]: 201 }, /less than half the size/],
+  [
+    'an unrelated cluster, however old and small',
+    { [nameCurrentBackup(ROOT, 3)]: 1, [nameCurrentBackup(STRANGER, 2)]: 1, [nameEarlierBackup(ANCIENT, 1)]: 1 },
+    /^.*lineage a{12} \(100 bytes\).*\n.*lineage c{12} .*\n.*lineage d{12} .*\n.*nothing was changed: .* unrelated/,
+  ],
+] as const) {
+  test(`a restore from a prefix that also has ${title}`, async (t) => {
+    const server = await startMockBucket(t);
+    for (const [name, bytes] of Object.entries({ [nameCurrentBackup(CHILD, 9)]: 100, ...older }))
+      server.objects.set(`p/${name}`, Buffer.alloc(bytes));
+    const flags = ['--data-dir', join(createTemporaryDirectory(t), 'data'), '--backup-s3-endpoint', server.url];
+    const { out, err } = await runCliInProcess(['store', 'restore', 's3://backups/p', ...flags], CREDENTIALS);
+    assert.match(out + err, expected);
   });
 }

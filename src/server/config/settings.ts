@@ -352,7 +352,7 @@ export const SETTINGS = {
   backupS3Endpoint: optional(s3Endpoint, 'URL of the S3-compatible server for backups; by default Amazon S3'),
   backupS3Region: optional(
     s3Region,
-    'region of the bucket for backups; by default AWS_REGION for Amazon S3, otherwise us-east-1',
+    'region of the bucket for backups; by default AWS_REGION or that of the AWS profile for Amazon S3, otherwise us-east-1',
   ),
   backupS3Addressing: optional(
     oneOf(['path', 'virtual']),
