@@ -33,7 +33,8 @@ export async function applyInstallation(
   for (const [namespace, own] of Map.groupBy(tasks, (task) => task.namespace ?? root.namespace)) {
     const calendars = settings.assume.calendars.filter((one) => (one.namespace ?? namespace) === namespace);
     const assume = { ...settings.assume, calendars };
-    const plan = await planTasks(createApiClient({ ...root, namespace }), own, sets, { ...options, assume }, terminal);
+    const assumed = { ...options, assume, raisedQuota: settings.raisedQuotas.get(namespace ?? '') };
+    const plan = await planTasks(createApiClient({ ...root, namespace }), own, sets, assumed, terminal);
     if (!plan.ok) return printFailure(terminal, plan);
     plans.push(plan);
   }

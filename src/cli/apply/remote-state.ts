@@ -158,6 +158,8 @@ interface BulkSendResult {
   readonly changes: readonly TaskApplyResult[];
   /** One line per validation error, with its location in the file. */
   readonly refusals: readonly string[];
+  /** The tasks that the quota refused. Each has one line in `refusals`. */
+  readonly overQuota: readonly TaskFileEntry[];
   /** The tasks that the node rejected only because their instant or their end has passed. */
   readonly past: readonly TaskFileEntry[];
 }
@@ -185,6 +187,7 @@ export async function sendTaskBatches(
 ): Promise<BulkSendResult | ApiFailure> {
   const changes: TaskApplyResult[] = [];
   const refusals: string[] = [];
+  const overQuota: TaskFileEntry[] = [];
   const past: TaskFileEntry[] = [];
   const assumed = assume === undefined ? '' : `"assume":${JSON.stringify(assume)},`;
   const label = dryRun ? 'tasks compared' : 'tasks applied';
@@ -203,6 +206,7 @@ export async function sendTaskBatches(
         const item = items[at];
         const result = getStringField(item, 'result');
         const error = getJsonField(item, 'error');
+        if (getStringField(error, 'code') === 'quota_exceeded') overQuota.push(task);
         if (result === 'refused' && isPastError(task, error)) past.push(task);
         else if (result === 'refused') refusals.push(...formatTaskErrors(task, error));
         else
@@ -220,7 +224,7 @@ export async function sendTaskBatches(
   } finally {
     stopProgress();
   }
-  return { ok: true, changes, refusals, past };
+  return { ok: true, changes, refusals, overQuota, past };
 }
 
 const isPastError = (task: TaskFileEntry, error: unknown): boolean =>

@@ -35,6 +35,8 @@ export interface SettingsPlan {
   readonly ok: true;
   readonly changes: SettingChange[];
   readonly assume: Assumptions;
+  /** The task quotas that are written before the tasks, by namespace. */
+  readonly raisedQuotas: Map<string, number>;
   readonly problems: string[];
 }
 
@@ -42,7 +44,8 @@ export async function planSettings(
   client: ApiClient,
   sections: readonly FileSection[],
 ): Promise<SettingsPlan | ApiFailure> {
-  const plan: SettingsPlan = { ok: true, changes: [], assume: { calendars: [], limits: [] }, problems: [] };
+  const assume = { calendars: [], limits: [] };
+  const plan: SettingsPlan = { ok: true, changes: [], assume, raisedQuotas: new Map(), problems: [] };
   // A token of one namespace can apply its calendars, but cannot read the installation.
   const current = sections.some(({ name }) => name !== 'calendars')
     ? await client.send({ method: 'GET', path: '/v1/installation', expectedField: 'limits' })
@@ -62,7 +65,7 @@ export async function planSettings(
         planned =
           name === 'calendars'
             ? await planCalendar(client, entry, plan.assume)
-            : planOperation(name as OperationSectionName, entry, current?.json, plan.assume);
+            : planOperation(name as OperationSectionName, entry, current?.json, plan);
       if (typeof planned === 'string') plan.problems.push(`${location}: ${escapeControlCharacters(planned)}`);
       else if ('ok' in planned) return planned;
       else {
@@ -80,7 +83,7 @@ function planOperation(
   name: OperationSectionName,
   entry: JsonObject,
   installation: unknown,
-  assume: Assumptions,
+  { assume, raisedQuotas }: SettingsPlan,
 ): SettingChange | string {
   const section = OPERATION_SECTIONS[name];
   const { label, operation, idField, valueFields } = section;
@@ -99,6 +102,9 @@ function planOperation(
     }))
     .filter(({ before, after }) => before !== after);
   if (name === 'limits') assume.limits.push(id);
+  const quota = Number(wanted.tasks ?? Infinity);
+  const followsTasks = name === 'quotas' && quota < Number(getJsonField(stored, 'tasks') ?? Infinity);
+  if (name === 'quotas' && !followsTasks) raisedQuotas.set(id, quota);
   const difference = stored === undefined ? 'created' : 'changed';
   return {
     section: name,
@@ -107,8 +113,7 @@ function planOperation(
     fields,
     namespace: null,
     request: { method: 'POST', path: `/v1/cluster/${operation}`, body: JSON.stringify(wanted) },
-    followsTasks:
-      name === 'quotas' && Number(wanted.tasks ?? Infinity) < Number(getJsonField(stored, 'tasks') ?? Infinity),
+    followsTasks,
   };
 }
 

@@ -7,6 +7,7 @@ import { buildTaskPath } from '../client/task-requests.ts';
 import type { Terminal } from '../terminal.ts';
 import { diffTaskFields } from './diff.ts';
 import { type AppliedChange, type ApplyOutcome, printApplyErrors } from './outcome.ts';
+import { checkTaskQuota } from './quota-check.ts';
 import {
   detectRenamedTasks,
   fetchRemoteState,
@@ -43,7 +44,7 @@ export async function planTasks(
   client: ApiClient,
   tasks: readonly TaskFileEntry[],
   sets: ReadonlySet<string>,
-  options: PlanOptions & { readonly assume?: Assumptions },
+  options: PlanOptions & { readonly assume?: Assumptions; readonly raisedQuota?: number | undefined },
   terminal: Terminal,
 ): Promise<TaskPlan | ApiFailure> {
   const { dryRun: isDryRun = false, prune: isPruning = false, keepForeign: keepsForeign = false, assume } = options;
@@ -79,6 +80,8 @@ export async function planTasks(
   const changes = differing.filter(({ result }) => result !== 'kept');
   const unlistedTasks = remote.unlisted.filter((task) => !renamed.some(({ from }) => from === task));
   const toCancel = isPruning ? unlistedTasks : [];
+  const quota = await checkTaskQuota(client, changes, toCancel.length, options.raisedQuota);
+  if (!quota.ok) return quota;
   const withNewKey = renamed.map(({ from, to }) => ({ ...to, result: 'changed', changed: [`key (was ${from.key})`] }));
   const outcome: ApplyOutcome = {
     server: client.server,
@@ -96,7 +99,7 @@ export async function planTasks(
     droppedRuns: [],
     past: dryRunResult.past,
   };
-  return { ok: true, client, keys, refusals: dryRunResult.refusals, renamed, changes, outcome };
+  return { ok: true, client, keys, refusals: [...dryRunResult.refusals, ...quota.refusals], renamed, changes, outcome };
 }
 
 /** Writes the changes, except in a dry run. After a failure, prints it and returns the exit code. */
@@ -117,20 +120,29 @@ export async function executeTaskPlan(
     { dryRun: false, terminal },
   );
   if (!applyResult.ok) return refused(printFailure(terminal, applyResult));
+  // Old tasks are cancelled last, so that a failure leaves them running, unless the new tasks need their quota.
+  const { refusals, overQuota } = applyResult;
   // Another client may have changed the tasks on the node since the dry run.
-  if (applyResult.refusals.length > 0) {
+  if (refusals.length > Math.min(overQuota.length, expected.cancelled.length)) {
     const outcome = `${applyResult.changes.length} of ${changes.length} changes were made, and no task was cancelled; run it again`;
-    return refused(printApplyErrors(applyResult.refusals, options, terminal, outcome));
+    return refused(printApplyErrors(refusals, options, terminal, outcome));
   }
   for (const { id } of expected.cancelled) {
     const response = await client.send({ method: 'DELETE', path: buildTaskPath(id) });
     if (!response.ok) return refused(printFailure(terminal, response, `task ${escapeControlCharacters(id)}`));
   }
+  const retried = await sendTaskBatches(client, overQuota, { dryRun: false, terminal });
+  if (!retried.ok) return refused(printFailure(terminal, retried));
+  if (retried.refusals.length > 0) {
+    const outcome = 'the old tasks were cancelled, and all other changes were made; run it again';
+    return refused(printApplyErrors(retried.refusals, options, terminal, outcome));
+  }
+  const past = [...applyResult.past, ...retried.past];
   return ok({
     ...expected,
     // An instant may have passed since the dry run.
-    changes: expected.changes.filter(({ task }) => !applyResult.past.includes(task)),
-    past: [...expected.past, ...applyResult.past],
-    droppedRuns: applyResult.changes.flatMap(({ droppedRuns }) => droppedRuns ?? []),
+    changes: expected.changes.filter(({ task }) => !past.includes(task)),
+    past: [...expected.past, ...past],
+    droppedRuns: [...applyResult.changes, ...retried.changes].flatMap(({ droppedRuns }) => droppedRuns ?? []),
   });
 }
