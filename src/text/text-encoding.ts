@@ -12,16 +12,21 @@ export function decodeText(bytes: Uint8Array, fallback?: string): string {
     // The decoder removes the byte-order mark.
     return new TextDecoder(encoding, { fatal: true }).decode(bytes);
   } catch {
-    return new TextDecoder(encoding === 'utf-8' ? fallback : encoding)
-      .decode(bytes)
-      .replaceAll('\uFFFD', UNDECODABLE_MARKER);
+    const decoder = new TextDecoder(encoding === 'utf-8' ? fallback : encoding);
+    // Without `stream`, some Node versions decode Windows-1252 as Latin-1 (nodejs/node#60888).
+    const text = decoder.decode(bytes, { stream: true }) + decoder.decode();
+    // Node's EUC-KR lacks the syllables that code page 949 adds, and turns their first byte into a control character.
+    return text.replace(decoder.encoding === 'euc-kr' ? /[\x80-\x9F\uFFFD]/g : /\uFFFD/g, UNDECODABLE_MARKER);
   }
 }
+
+/** The names that Windows and Python use for East Asian code pages. They are not labels of the Encoding Standard. */
+const CODE_PAGES = new Map(Object.entries({ cp932: 'shift_jis', cp936: 'gbk', cp949: 'euc-kr', cp950: 'big5' }));
 
 /** Returns the standard name of an encoding, or undefined if it is unknown. */
 export function findEncoding(label: string): string | undefined {
   try {
-    return new TextDecoder(label).encoding;
+    return new TextDecoder(CODE_PAGES.get(label.toLowerCase()) ?? label).encoding;
   } catch {
     return undefined;
   }
