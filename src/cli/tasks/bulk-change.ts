@@ -74,7 +74,7 @@ export async function runBulkAction(
   if (client === null) return EXIT_CODES.usage;
   const { path, done: pastTense, noun } = BULK_ACTIONS[action];
   const filter = toApiFilter(options);
-  let [matched, done, failed, refused] = [0, 0, 0, 0];
+  let [matched, done, failed, refused, skipped] = [0, 0, 0, 0, 0];
   let cursor: string | null = options.cursor ?? null;
   let unavailableMs = 0;
   const formatSummary = (): string => {
@@ -124,12 +124,14 @@ export async function runBulkAction(
       done += getCountField(response.json, 'done');
       failed += printFailedItems(getJsonField(response.json, 'failed'), failed, terminal);
       refused += printFailedItems(getJsonField(response.json, 'refused'), refused, terminal);
+      skipped += printFailedItems(getJsonField(response.json, 'skipped'), skipped, terminal);
       cursor = readPage(response.json).nextCursor;
     } while (cursor !== null);
   } finally {
     stopProgress();
   }
   if (matched > 0 || options.isQuiet !== true) terminal.out(formatSummary());
+  if (skipped > 0) terminal.err(`xcron: ${formatCount(skipped)} skipped`);
   if (refused > 0) terminal.err(`xcron: ${formatCount(refused)} could not be ${pastTense}`);
   if (failed === 0) return refused === 0 ? EXIT_CODES.done : EXIT_CODES.refused;
   terminal.err(`xcron: ${formatCount(failed)} ${noun} may not have been ${pastTense}`);

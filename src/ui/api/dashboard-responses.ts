@@ -41,6 +41,12 @@ export interface RetryResponse {
     readonly task_id: string;
     readonly error: ItemError;
   }[];
+  /** One item for each other run that was left unchanged, with the reason. Absent if there are none. */
+  readonly skipped?: readonly {
+    /** The id of the task. */
+    readonly task_id: string;
+    readonly error: ItemError;
+  }[];
   /** Send it with the same filter to continue; null after the last run. */
   readonly next_cursor: string | null;
 }

@@ -33,6 +33,14 @@ describe('bulk task actions', () => {
     assert.match(interrupted.err, /1 task run manually before the error\. To continue, add --cursor c1/);
   });
 
+  test('a bulk retry prints why it skipped a run, and still succeeds', async (t) => {
+    const skipped = [{ task_id: '7', error: { detail: 'the task is cancelled' } }];
+    const node = await startFakeNode(t, () => ok(JSON.stringify({ matched: 1, done: 0, skipped, next_cursor: null })));
+    const { code, err } = await runCliInProcess(['task', 'retry', '--all', '--server', node.url]);
+    assert.match(err, /task 7: the task is cancelled\n.*1 skipped/);
+    assert.equal(code, 0);
+  });
+
   test('a bulk action waits for a node that restarts between pages', async (t) => {
     let requestCount = 0;
     const node = await startFakeNode(t, () => {

@@ -17,7 +17,13 @@ import { IF_MATCH_HEADER, parsePreconditions } from '../../requests/precondition
 import { NON_EMPTY_FILTER, parseConsistency } from '../../requests/shared-parameters.ts';
 import { findTaskId } from '../../requests/task-lookup.ts';
 import { emptyBodySchema } from '../../requests/task-schema.ts';
-import { apiError, fieldError, submitOutcomeToApiError, unavailableError } from '../../responses/api-error.ts';
+import {
+  apiError,
+  fieldError,
+  submitOutcomeToApiError,
+  toProblemJson,
+  unavailableError,
+} from '../../responses/api-error.ts';
 import { toJobSummary } from '../../responses/job-summary.ts';
 import { deadLetterSchema, failureGroupSchema, pageSchema, taskSchema } from '../../responses/schemas.ts';
 import { toExecutionJson, toTaskReference, toTimestamp } from '../../responses/task-json.ts';
@@ -29,6 +35,7 @@ import {
   refusedSchema,
   submitAll,
   type TaskOutcome,
+  taskProblemSchema,
 } from '../tasks/bulk-refusals.ts';
 import { buildTaskResponse } from '../tasks/tasks.ts';
 import { failureCausesRoute } from './failure-causes.ts';
@@ -236,6 +243,11 @@ const bulkResponse = closedObject({
   matched: countSchema('Number of runs that match.'),
   done: countSchema('Number of runs that were retried or discarded.'),
   refused: refusedSchema,
+  skipped: Type.Optional(
+    Type.Array(taskProblemSchema, {
+      description: 'One item for each other run that was left unchanged, with the reason. Absent if there are none.',
+    }),
+  ),
   next_cursor: nullable('string', 'Send it with the same filter to continue; null after the last run.'),
 });
 
@@ -259,6 +271,16 @@ const discardDeadLetters: ApiRoute = {
   handle: createBulkHandler('DiscardRun'),
 };
 
+/** Lists the refusals that `listRefusals` omits, such as that of a cancelled task or of a run that was replaced. */
+function listSkipped(outcomes: readonly TaskOutcome[]): { readonly skipped?: readonly object[] } {
+  const skipped = outcomes.flatMap(({ taskId, outcome }) =>
+    outcome.outcome === 'refused' && listRefusals([{ taskId, outcome }], 'run_not_failed').refused === undefined
+      ? { task_id: taskId, error: toProblemJson(submitOutcomeToApiError(outcome)) }
+      : [],
+  );
+  return skipped.length === 0 ? {} : { skipped };
+}
+
 function createBulkHandler(type: RunCommandType): ApiRoute['handle'] {
   return async ({ json, signal }, context) => {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
@@ -280,7 +302,7 @@ function createBulkHandler(type: RunCommandType): ApiRoute['handle'] {
       const batchSize = Math.min(BULK_ACTION_BATCH_SIZE, limit - scanned);
       const listed = await context.node.read('deadLetters', { after: below, limit: batchSize }, { signal });
       const respond = (at: DeadLetter | null): PageResponse => ({
-        page: { matched, done, ...listRefusals(outcomes, 'run_not_failed') },
+        page: { matched, done, ...listRefusals(outcomes, 'run_not_failed'), ...listSkipped(outcomes) },
         nextCursor: at && encodeDeadLetterCursor(at),
         needsRecord: done > 0,
       });

@@ -56,3 +56,13 @@ test('a bulk retry reports its progress and a cursor when the node becomes unava
   assert.equal(first.done, BULK_ACTION_BATCH_SIZE);
   assert.notEqual(first.next_cursor, null);
 });
+
+test('a bulk retry gives the reason for each dead letter that it skips', async () => {
+  const server = createTestServer();
+  const id = await createFailedTask(server, 'a', 'http://127.0.0.1:9000/x');
+  await server.inject('DELETE', `/v1/tasks/${id}`);
+  const response = await server.inject('POST', '/v1/dead-letters/retry', { json: { filter: { all: true } } });
+  const { matched, done, refused, skipped } = JSON.parse(response.text);
+  assert.deepEqual([matched, done, refused, skipped.length], [1, 0, undefined, 1]);
+  assert.deepEqual([skipped[0].task_id, skipped[0].error.code], [id, 'task_finished']);
+});
