@@ -211,7 +211,7 @@ for (const [title, older, expected] of [
   [
     'an unrelated cluster, however old and small',
     { [nameCurrentBackup(ROOT, 3)]: 1, [nameCurrentBackup(STRANGER, 2)]: 1, [nameEarlierBackup(ANCIENT, 1)]: 1 },
-    /^.*lineage a{12} \(100 bytes\).*\n.*lineage c{12} .*\n.*lineage d{12} .*\n.*nothing was changed: .* unrelated/,
+    /^.*lineage a{12} \(100 bytes\).*\n.*lineage c{12} .*\n.*cluster d{24} .*\n.*nothing was changed: .* unrelated/,
   ],
 ] as const) {
   test(`a restore from a prefix that also has ${title}`, async (t) => {

@@ -9,7 +9,6 @@ import { createBackupDirectory } from '../../recovery/backup-directory.ts';
 import { parseBackupLocation } from '../../recovery/backup-location.ts';
 import { createTempDir } from '../../recovery/offline-commands.ts';
 import { SETTINGS, toCliFlag } from '../../server/config/settings.ts';
-import { lineageOf } from '../../store/cluster-lineage.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { Terminal } from '../terminal.ts';
@@ -98,9 +97,9 @@ async function selectNewest(
   const format = (label: string, name: string): string =>
     `${label}: ${escapeControlCharacters(destination.locate(name))}`;
   if (new Set(all.flatMap(({ lineage }) => lineage ?? [])).size > 1) {
-    for (const { clusterId, name } of firstOfEach(all, (one) => lineageOf(one.clusterId))) {
-      const bytes = await destination.size(name, NEVER_ABORTED);
-      terminal.err(format(`The newest of lineage ${lineageOf(clusterId)} (${bytes} bytes)`, name));
+    for (const { lineage, clusterId, name } of firstOfEach(all, (one) => one.lineage ?? one.clusterId)) {
+      const origin = lineage === undefined ? `cluster ${clusterId}` : `lineage ${lineage}`;
+      terminal.err(format(`The newest of ${origin} (${await destination.size(name, NEVER_ABORTED)} bytes)`, name));
     }
     return refused('these backups come from unrelated clusters. Pass the full URL or path of the backup to restore');
   }
