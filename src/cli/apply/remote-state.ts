@@ -1,5 +1,5 @@
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
-import { type ApiClient, type ApiFailure, createApiClient } from '../client/api-client.ts';
+import { type ApiClient, type ApiFailure, createApiClient, sendWithRetries } from '../client/api-client.ts';
 import { formatSetTag, getTaskSetNames } from '../client/sets.ts';
 import { ACTIVE_TASK_STATES, forEachTask, forEachTaskByKey } from '../client/task-requests.ts';
 import { getJsonField, getStringField, readPage } from '../client/task-responses.ts';
@@ -199,7 +199,8 @@ export async function sendTaskBatches(
   try {
     for (const batch of splitIntoBatches(tasks)) {
       const body = `{"dry_run":${dryRun},${assumed}"tasks":[${batch.map(({ json }) => json).join(',')}]}`;
-      const response = await client.send({ method: 'POST', path: '/v1/tasks/bulk', body, expectedField: 'items' });
+      const request = { method: 'POST', path: '/v1/tasks/bulk', body, expectedField: 'items' } as const;
+      const { response } = await sendWithRetries(client, request);
       if (!response.ok) return response;
       const { items } = readPage(response.json);
       for (const [at, task] of batch.entries()) {

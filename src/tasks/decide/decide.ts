@@ -183,8 +183,10 @@ export function decideChange(
     return refused(createRefusal('task_finished', `the task is ${task.state}, so it can no longer be changed`));
   }
   if (command.type === 'RetryRun' && !mayBeRetried(command, task, open, context)) {
-    const isKept = open.some(({ run }) => run === command.run);
-    const why = isKept ? 'is neither permanently failed nor waiting' : 'does not exist, or is no longer retained';
+    const state = open.find(({ run }) => run === command.run)?.state;
+    const problem =
+      state === 'failed' ? 'was replaced by a run at another time' : 'is neither permanently failed nor waiting';
+    const why = state === undefined ? 'does not exist, or is no longer retained' : problem;
     return refused(createRefusal('run_not_failed', `run ${command.run} of the task ${why}`));
   }
   const { taskId, version } = task;
