@@ -14,6 +14,7 @@ import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.t
 import { looksLikeInstant, parseInstant, parseIsoUtcFast } from './instant.ts';
 import { addZoneOffset, normalizeInstant, toRfc3339 } from './instant-formats.ts';
 import { parseInterval } from './interval.ts';
+import { keepIntervalPhase } from './interval-phase.ts';
 import { SCHEDULE_CHARS_MAX } from './limits.ts';
 import { getZonedCron, nextFireMs } from './next-fire.ts';
 import { normalizeScheduleText } from './normalize-text.ts';
@@ -38,7 +39,7 @@ import {
  */
 export function parseSchedule(format: string, context: ScheduleParseContext): ScheduleParseResult<Schedule> {
   const parsed = parseAndDiagnose(format, context);
-  if (parsed.ok) return applyRestrictions(parsed.value, context);
+  if (parsed.ok) return applyRestrictions(keepIntervalPhase(parsed.value, context), context);
   if (parsed.error.fixes === undefined) return parsed;
   return refused(addSuggestions(parsed.error, normalizeScheduleText(format), context, FIXES_MAX));
 }
@@ -278,9 +279,11 @@ function stripZonePrefix(words: readonly ScheduleToken[], timezone: string): Sch
   return refuseSchedule('timezone_unknown', first.start + prefix.length, describeUnknownZone(name));
 }
 
-function parseEvery({ format, words, context }: ParseInput): ScheduleParseResult<IntervalSchedule> {
+function parseEvery({ format, words, context, dst }: ParseInput): ScheduleParseResult<IntervalSchedule> {
   const everyMs = parseInterval(words, format.length);
-  return everyMs.ok ? ok({ kind: 'every', format, everyMs: everyMs.value, anchorMs: context.nowMs }) : everyMs;
+  if (!everyMs.ok) return everyMs;
+  const { nowMs: anchorMs, timezone } = context;
+  return ok({ kind: 'every', format, everyMs: everyMs.value, anchorMs, settings: { timezone, dst } });
 }
 
 /** An interval of whole days keeps its local time of day across DST changes. */

@@ -39,6 +39,8 @@ export interface IntervalSchedule {
    */
   readonly timezone?: string;
   readonly within?: ScheduleRestrictions;
+  /** The task's settings, which a later schedule inherits. They move no fire of this one. Since entry version 12. */
+  readonly settings?: Pick<CronSchedule, 'timezone' | 'dst'>;
 }
 
 /** A range of local calendar days, counted from 1970-01-01. Both ends are included. */
@@ -167,6 +169,8 @@ export interface ScheduleParseContext {
   readonly relativeToMs?: number;
   /** The calendars that `within` may reference. */
   readonly calendars?: Calendars;
+  /** The schedule that this one replaces. */
+  readonly previous?: Schedule | undefined;
 }
 
 /** The restrictions as the client sent them, before time zone and seed are added. */

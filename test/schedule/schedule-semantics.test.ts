@@ -165,6 +165,7 @@ describe('accepted schedule syntax', () => {
       assert.deepEqual(mustParseSchedule(`@every ${text}`), {
         kind: 'every',
         format: `@every ${text}`,
+        settings: { timezone: 'UTC', dst: 'once' },
         everyMs,
         anchorMs: Date.parse('2027-01-01T00:00:00Z'),
       });

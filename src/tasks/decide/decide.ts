@@ -1,6 +1,6 @@
 import { unreachable } from '../../base/invariant.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
-import type { OccurrenceSpan, Schedule, ScheduleRestrictionsInput } from '../../schedule/types.ts';
+import type { DstPolicy, OccurrenceSpan, Schedule, ScheduleRestrictionsInput } from '../../schedule/types.ts';
 import { checkScope } from '../access/access-scope.ts';
 import { isReceiverUrl } from '../callbacks/receiver.ts';
 import { downgradeTraceContext } from '../callbacks/trace-context.ts';
@@ -242,7 +242,9 @@ export function decideChange(
   if (instantSkipped !== undefined && task.definition.expect !== undefined)
     events.push({ type: 'SuccessExpected', taskId, watch: null });
   if (instantSkipped === undefined && command.type === 'UpdateTask' && event.type === 'TaskUpdated')
-    events.push(...deadlineEventsAfterUpdate(command, event, task, dropped, context));
+    events.push(
+      ...deadlineEventsAfterUpdate(changesSchedule(command) || runs.length > 0, event, task, dropped, context),
+    );
   if (event.type === 'TaskResumed' && event.unsent !== undefined)
     events.push(...expectSkippedCarried(task, context.nowMs, context));
   const skipped = event.type === 'TaskUpdated' ? spanSkippedByUpdate(event, task, context) : null;
@@ -481,7 +483,9 @@ export function decideUpdate(
   const invalidDeadline = validateSuccessDeadline(requested, definition.schedule);
   if (invalidDeadline !== null && !changesSchedule(command)) return invalidDeadline;
   const { maxRuns } = command.changes;
-  const isZoneRequested = command.changes.timezone !== undefined;
+  const isZoneRequested =
+    command.changes.timezone !== undefined ||
+    (command.changes.dst !== undefined && getScheduleTimeZone(definition.schedule) !== null);
   const wanted = changesSchedule(command)
     ? parseUpdatedSchedule(draft, task, context, isZoneRequested)
     : ok(definition.schedule);
@@ -517,10 +521,10 @@ export function decideUpdate(
       event: { type: 'TaskUpdated', taskId, definition: buildDefinition(draft, wanted.value), nextAtMs },
     });
   }
-  const parsed = parseDraftSchedule(draft, getSeed(definition.schedule, taskId), {
-    ...context,
-    relativeToMs: context.nowMs,
-  });
+  const asOfNow = { ...context, relativeToMs: context.nowMs, previous: definition.schedule };
+  const parsed = changesSchedule(command)
+    ? parseDraftSchedule(draft, getSeed(definition.schedule, taskId), asOfNow)
+    : wanted;
   if (!parsed.ok) return parsed;
   const schedule = carryOverScheduleState(definition.schedule, parsed.value, isZoneRequested);
   const planned = planUpdatedSchedule(task, schedule, withdrawn, context, draft.ifPast);
@@ -553,7 +557,10 @@ export const parseUpdatedSchedule = (
   // The anchor of an imported interval is older than the task.
   const startMs = Math.min(createdAtMs, getImplicitAnchorMs(definition.schedule) ?? createdAtMs);
   const asCreated = { ...context, nowMs: Math.min(context.nowMs, startMs), relativeToMs: context.nowMs };
-  const parsed = parseDraftSchedule(draft, getSeed(definition.schedule, taskId), asCreated);
+  const parsed = parseDraftSchedule(draft, getSeed(definition.schedule, taskId), {
+    ...asCreated,
+    previous: definition.schedule,
+  });
   return parsed.ok ? ok(carryOverScheduleState(definition.schedule, parsed.value, isZoneRequested)) : parsed;
 };
 
@@ -566,34 +573,36 @@ function checkLimitExists({ limit }: Pick<TaskDraft, 'limit'>, { limits = {} }: 
 
 interface ScheduleParseContext extends Pick<DecisionContext, 'nowMs' | 'planner' | 'level'> {
   readonly relativeToMs?: number;
+  readonly previous?: Schedule;
 }
 
 export function parseDraftSchedule(
   draft: TaskDraft,
   seed: string,
-  { nowMs, planner, level, relativeToMs }: ScheduleParseContext,
+  { nowMs, planner, level, relativeToMs, previous }: ScheduleParseContext,
 ): Result<Schedule, Refusal> {
   const { schedule, timezone, dst } = draft;
   const from = relativeToMs === undefined ? {} : { relativeToMs };
-  const requested = { timezone, dst, nowMs, seed, ...from };
+  const isCurrent = level >= FEATURE_LEVELS.intervalSettings;
+  const requested = { timezone, dst, nowMs, seed, previous: isCurrent ? previous : undefined, ...from };
   const within = extractDraftRestrictions(draft);
   const parsed = planner.parse(
     schedule,
     within === undefined ? requested : { ...requested, within: qualifyCalendarNames(within, draft) },
   );
-  if (parsed.ok) return level < FEATURE_LEVELS.calendars ? ok(downgradeSchedule(parsed.value)) : parsed;
+  if (parsed.ok) return isCurrent ? parsed : ok(downgradeSchedule(parsed.value, level));
   const { part, message } = parsed.error;
   return refused(createRefusal(part === 'timezone' ? 'timezone_refused' : 'schedule_refused', message, `/${part}`));
 }
 
-/**
- * Older members would store an interval without its time zone, and an instant without the originally requested text.
- */
-function downgradeSchedule(schedule: Schedule): Schedule {
-  if (schedule.kind === 'once') return { kind: schedule.kind, format: schedule.format, atMs: schedule.atMs };
+/** Omits what older members would not store: an interval's settings and time zone, and an instant's requested text. */
+function downgradeSchedule(schedule: Schedule, level: number): Schedule {
+  const hasCalendars = level >= FEATURE_LEVELS.calendars;
+  if (schedule.kind === 'once' && !hasCalendars) return { kind: 'once', format: schedule.format, atMs: schedule.atMs };
   if (schedule.kind !== 'every') return schedule;
-  const { timezone: _, ...rest } = schedule;
-  return rest;
+  const { settings: _settings, ...zoned } = schedule;
+  const { timezone: _timezone, ...zoneless } = zoned;
+  return hasCalendars ? zoned : zoneless;
 }
 
 /** Prefixes calendar names with the task's namespace (src/schedule/calendars.ts). */
@@ -621,13 +630,16 @@ export function buildDefinition(draft: TaskDraft, schedule: Schedule): TaskDefin
   return storeDraftFields(normalized, { ...identity, ...required });
 }
 
-/**
- * Returns the schedule's time zone, or null if it has none. An interval has one if it has excluded days or counts whole
- * days.
- */
+/** Returns null for an instant, and for an interval from an older version that neither counts nor excludes days. */
 export function getScheduleTimeZone(schedule: Schedule): string | null {
-  if (schedule.kind === 'cron') return schedule.timezone;
-  return schedule.kind === 'every' ? (schedule.timezone ?? schedule.within?.except?.timezone ?? null) : null;
+  if (schedule.kind !== 'every') return schedule.kind === 'cron' ? schedule.timezone : null;
+  return schedule.timezone ?? schedule.within?.except?.timezone ?? schedule.settings?.timezone ?? null;
+}
+
+/** Returns null for an instant, and for an interval from an older version. */
+export function getScheduleDstPolicy(schedule: Schedule): DstPolicy | null {
+  if (schedule.kind !== 'every') return schedule.kind === 'cron' ? schedule.dst : null;
+  return schedule.settings?.dst ?? null;
 }
 
 /**
@@ -638,10 +650,7 @@ export const formatSchedule = (schedule: Schedule): string =>
   schedule.kind === 'once' && schedule.format.includes('(') ? new Date(schedule.atMs).toISOString() : schedule.format;
 
 export function definitionToDraft({ schedule, ...rest }: TaskDefinition): TaskDraft {
-  const zone = {
-    timezone: getScheduleTimeZone(schedule) ?? 'UTC',
-    dst: schedule.kind === 'cron' ? schedule.dst : 'once',
-  } as const;
+  const zone = { timezone: getScheduleTimeZone(schedule) ?? 'UTC', dst: getScheduleDstPolicy(schedule) ?? 'once' };
   return { ...rest, schedule: formatSchedule(schedule), ...zone, ...extractScheduleRestrictions(schedule) };
 }
 

@@ -21,15 +21,26 @@ export function carryOverScheduleState(before: Schedule, requested: Schedule, is
   if (before.kind === 'cron' && requested.kind === 'cron' && before.seed !== undefined)
     return { ...requested, seed: before.seed };
   if (before.kind !== 'every' || requested.kind !== 'every' || before.everyMs !== requested.everyMs) return requested;
-  // An interval with an explicit start time is anchored at that time.
-  if (before.within?.startsAtMs !== requested.within?.startsAtMs) return requested;
-  const { timezone: _, ...zoneless } = requested;
+  const interval = isZoneRequested ? requested : omitUnknownSettings(before, requested);
+  // The parser has anchored an interval whose start time is set, moved or removed.
+  if (before.within?.startsAtMs !== requested.within?.startsAtMs) return interval;
+  const { timezone: _, ...zoneless } = interval;
   const staysZoneless =
     before.timezone === undefined &&
     before.format === requested.format &&
     !isZoneRequested &&
     requested.within?.otherwise === undefined;
-  return { ...(staysZoneless ? zoneless : requested), anchorMs: before.anchorMs };
+  return { ...(staysZoneless ? zoneless : interval), anchorMs: before.anchorMs };
+}
+
+/**
+ * Older versions stored no settings with an interval. Adding them would make an unchanged definition differ, or would
+ * store a guess. They are added with a new expression, or when `except` may no longer hold the time zone.
+ */
+function omitUnknownSettings(before: IntervalSchedule, requested: IntervalSchedule): IntervalSchedule {
+  const { settings: _, ...bare } = requested;
+  const keepsZone = before.within?.except?.timezone === requested.within?.except?.timezone;
+  return before.settings === undefined && before.format === requested.format && keepsZone ? bare : requested;
 }
 
 /** Whether both schedules have the same due times, regardless of how they are written. */
