@@ -1,12 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
+import { encodeCalendar, parseCalendarDays } from '../../src/schedule/calendar-content.ts';
 import { createRandom } from '../../src/sim/random.ts';
-import type { ChangeCommand } from '../../src/tasks/decide/command.ts';
+import type { ChangeCommand, TaskChanges } from '../../src/tasks/decide/command.ts';
 import { isVisibleToClients } from '../../src/tasks/runs/preclaim.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { by, committedTaskIdOf, leaderOf, submitCreateTask } from '../harness/cluster-actions.ts';
 import { LOOK_AHEAD_MS, startMemoryCluster } from '../harness/memory-cluster.ts';
 import { createManualClock } from '../sim/year/manual-clock.ts';
+import { draft } from '../tasks/scenario.ts';
 
 /** Changes to a task whose next run is preclaimed. */
 
@@ -16,11 +18,12 @@ const MESSAGE_DELAY_MS = 20;
 type Change = (taskId: TaskId) => ChangeCommand;
 const cancel: Change = (taskId) => ({ type: 'CancelTask', taskId, version: null });
 const skip: Change = (taskId) => ({ type: 'SkipRun', taskId, version: null, dueAtMs: DUE_MS });
-const moveTo =
-  (schedule: string): Change =>
-  (taskId) => ({ type: 'UpdateTask', taskId, version: null, changes: { schedule } });
+const update =
+  (changes: TaskChanges): Change =>
+  (taskId) => ({ type: 'UpdateTask', taskId, version: null, changes });
+const moveTo = (schedule: string): Change => update({ schedule });
 
-async function start(t: TestContext, schedule: string) {
+async function startCluster(t: TestContext) {
   const clock = createManualClock(DUE_MS - 8_000);
   const cluster = startMemoryCluster(['n1', 'n2', 'n3'], clock, LOOK_AHEAD_MS, undefined, undefined, {
     random: createRandom(1, 'node').next,
@@ -32,6 +35,11 @@ async function start(t: TestContext, schedule: string) {
   });
   const advanceTo = (atMs: number) => clock.advance(atMs - clock.nowMs());
   await advanceTo(DUE_MS - 4_000);
+  return { clock, cluster, advanceTo };
+}
+
+async function start(t: TestContext, schedule: string) {
+  const { clock, cluster, advanceTo } = await startCluster(t);
   const created = submitCreateTask(leaderOf(cluster), schedule);
   await advanceTo(DUE_MS - 1_400);
   const taskId = committedTaskIdOf(await created);
@@ -69,10 +77,35 @@ describe('a change that is decided before the due time and committed after it', 
       assert.deepEqual(await changeAt(atMs, change), { sent: [], listed: [] });
     });
 
+  test('counts the run toward a new max_runs', async (t) => {
+    const { changeAt } = await start(t, '0,3 0 10 * * *');
+    assert.deepEqual(await changeAt(atMs, update({ maxRuns: 1 })), { sent: [1], listed: ['succeeded'] });
+  });
+
   test('sends a due time of both schedules once', async (t) => {
     const { changeAt } = await start(t, '0 * * * *');
     assert.deepEqual(await changeAt(atMs, moveTo('0,30 * * * *')), { sent: [1], listed: ['succeeded'] });
   });
+});
+
+test('a calendar upload just before the due time stops the run, although its task is replanned too late', async (t) => {
+  const { cluster, advanceTo } = await startCluster(t);
+  const { node } = leaderOf(cluster);
+  const upload = (day: string) => {
+    const days = encodeCalendar({ daysOff: parseCalendarDays(day), workdays: [], events: [] });
+    return node.operate({ type: 'set-calendar', name: 'office', days }, by, null);
+  };
+  void upload('2027-12-24');
+  await advanceTo(DUE_MS - 3_500);
+  const fields = draft({ schedule: '0 10 * * *', except: ['office'] });
+  const created = node.submit({ type: 'CreateTask', draft: fields, idempotency: null }, by);
+  // The upload takes two round trips, and replanning the task takes a third.
+  await advanceTo(DUE_MS - 5 * MESSAGE_DELAY_MS);
+  const uploaded = upload('2027-01-01');
+  await advanceTo(DUE_MS + 6_000);
+  assert.equal((await uploaded).outcome, 'done');
+  const task = await leaderOf(cluster).state.readTask(committedTaskIdOf(await created));
+  assert.deepEqual([cluster.sent, task?.nextAtMs], [[], DUE_MS + 86_400_000]);
 });
 
 describe('a preclaim that a former leader has not returned', () => {

@@ -36,7 +36,7 @@ import {
 } from '../occurrences/plan-due-time.ts';
 import { carryOverScheduleState, isSameSchedule, isSameSeries } from '../occurrences/same-schedule.ts';
 import { listOverdueOccurrences, splitOverdue } from '../occurrences/schedule-change.ts';
-import { becameDueWhilePaused, isFutureRun } from '../runs/preclaim.ts';
+import { becameDueWhilePaused, isFutureRun, mayBePreclaimed } from '../runs/preclaim.ts';
 import type { DueSpan, Task, TaskDefinition, TaskId, TaskState } from '../task.ts';
 import {
   type ChangeCommand,
@@ -156,7 +156,7 @@ export const needsOpenRuns = (command: ChangeCommand): boolean =>
   command.type === 'ResumeTask' ||
   command.type === 'SkipRun' ||
   command.type === 'RetryWaiting' ||
-  (command.type === 'UpdateTask' && changesSchedule(command));
+  command.type === 'UpdateTask';
 
 /**
  * Decides a command on an existing task. `task` is the applied state, or undefined if the task does not exist. `open`
@@ -276,7 +276,7 @@ function separateMissed(event: TaskEvent, task: Task, context: DecisionContext):
 
 /** After an update, a run that is due stays expected, unless the client changes the deadline or moves an instant. */
 function deadlineEventsAfterUpdate(
-  command: UpdateTask,
+  isReplanned: boolean,
   { definition, nextAtMs, plan }: TaskUpdated,
   task: Task,
   dropped: readonly DueTimesSkipped[],
@@ -285,11 +285,11 @@ function deadlineEventsAfterUpdate(
   if ((definition.expect ?? task.definition.expect) === undefined) return [];
   const isSameDeadline = JSON.stringify(definition.expect) === JSON.stringify(task.definition.expect);
   // A finished task can resume firing, for example when `max_runs` is raised.
-  if (isSameDeadline && !changesSchedule(command) && nextAtMs === task.nextAtMs) return [];
+  if (isSameDeadline && !isReplanned && nextAtMs === task.nextAtMs) return [];
   const { nowMs, planner } = context;
   const finishedAtMs = nextAtMs === null ? task.finishedAtMs : null;
-  // An edit of the schedule withdraws the preclaimed runs.
-  const lastScheduledAtMs = Math.min(task.lastScheduledAtMs ?? 0, changesSchedule(command) ? nowMs : Infinity);
+  // The preclaimed runs have been withdrawn.
+  const lastScheduledAtMs = Math.min(task.lastScheduledAtMs ?? 0, isReplanned ? nowMs : Infinity);
   const changed = { ...task, definition, finishedAtMs, nextAtMs, lastScheduledAtMs };
   const updated = plan === undefined ? changed : applyOccurrencePlan(changed, plan);
   const isMovedInstant =
@@ -398,7 +398,12 @@ export const SCHEDULE_FIELDS = ['schedule', 'timezone', 'dst', ...RESTRICTION_FI
 const changesSchedule = ({ changes }: UpdateTask): boolean =>
   SCHEDULE_FIELDS.some((field) => changes[field] !== undefined);
 
-/** Returns the preclaimed executions whose due time the task no longer has after this command (preclaim.ts). */
+/** Whether the update sets a policy that a claim can only apply at the due time, such as `maxRuns`. */
+const endsPreclaims = ({ changes }: UpdateTask, { definition }: Task): boolean =>
+  mayBePreclaimed(definition) &&
+  !mayBePreclaimed(buildDefinition({ ...definitionToDraft(definition), ...changes }, definition.schedule));
+
+/** Returns the preclaimed executions that the task may no longer run after this command (preclaim.ts). */
 function runsWithdrawnBy(
   command: ChangeCommand,
   task: Task,
@@ -407,8 +412,9 @@ function runsWithdrawnBy(
 ): readonly Execution[] {
   if (command.type === 'ResumeTask')
     return open.filter((execution) => becameDueWhilePaused(task, execution, context.nowMs));
-  if (command.type !== 'UpdateTask' || !changesSchedule(command)) return [];
-  return open.filter((execution) => isFutureRun(execution, effectiveNowMs(context)));
+  if (command.type !== 'UpdateTask') return [];
+  const future = open.filter((execution) => isFutureRun(execution, effectiveNowMs(context)));
+  return future.length > 0 && (changesSchedule(command) || endsPreclaims(command, task)) ? future : [];
 }
 
 function decideEvent(
@@ -497,8 +503,8 @@ export function decideUpdate(
     hasReachedMaxRuns(task) &&
     requested.maxRuns === definition.maxRuns &&
     isSameSeries(definition.schedule, wanted.value);
-  const keepsTimes =
-    !changesSchedule(command) || staysExhausted || (isSame && (isFinished || definition.schedule.kind === 'once'));
+  const needsPlan = changesSchedule(command) || withdrawn.length > 0;
+  const keepsTimes = !needsPlan || staysExhausted || (isSame && (isFinished || definition.schedule.kind === 'once'));
   const isLimited = maxRuns != null || changesSchedule(command);
   if (
     hasReachedMaxRuns({ ...task, definition: requested }) &&

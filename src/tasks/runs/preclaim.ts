@@ -10,14 +10,16 @@ import type { Task, TaskDefinition } from '../task.ts';
 
 /**
  * Whether a task's runs may be claimed before their due time. This requires at-least-once delivery, overlapping runs,
- * no `maxRuns`, no shared limit, and completion by the HTTP response.
+ * no `maxRuns`, no shared limit, and completion by the HTTP response. It also requires a schedule without calendars: an
+ * upload is committed before its tasks are replanned, so only a claim at the due time is certain to follow it.
  */
-export const mayBePreclaimed = ({ delivery, overlap, maxRuns, limit, completion }: TaskDefinition): boolean =>
+export const mayBePreclaimed = ({ delivery, overlap, maxRuns, limit, completion, schedule }: TaskDefinition): boolean =>
   delivery === 'at_least_once' &&
   overlap === 'allow' &&
   maxRuns === undefined &&
   limit === undefined &&
-  completion === undefined;
+  completion === undefined &&
+  (schedule.kind === 'once' || schedule.within?.except?.calendars === undefined);
 
 /** Whether a node is holding the run until its due time, or held it and has not yet reported the result. */
 export const isPreclaimed = (execution: Execution): boolean =>
