@@ -51,7 +51,7 @@ export function findViolations(
   timeline: ClusterTimeline,
   exemptions: ExemptionCounter,
 ): readonly string[] {
-  const { draft, pauses } = owner;
+  const { draft, pauses, limited } = owner;
   const violations: string[] = [];
   const dues = dueTimes(owner, timeline);
   const sent = new Set(callbacks.map(({ dueAtMs }) => dueAtMs));
@@ -80,13 +80,17 @@ export function findViolations(
   }
   if (draft.maxRuns != null && sent.size > draft.maxRuns)
     violations.push(`it is called for ${sent.size} due times, and max_runs is ${draft.maxRuns}`);
+  const counted = [...sent].filter((dueAtMs) => dueAtMs > (limited?.by.respondedAtMs ?? Infinity));
+  if (limited !== null && counted.length > limited.maxRuns)
+    violations.push(`it is called for ${counted.length} due times after max_runs was set to ${limited.maxRuns}`);
+  const limitedAfterMs = findLimitedAfterMs(owner, callbacks);
   for (const [dueAtMs, isSure] of dues) {
     const expectation = expectationFor(dueAtMs, owner, [...dues.keys()], timeline);
     if (expectation === 'never' && sent.has(dueAtMs))
       violations.push(`${formatTime(dueAtMs)} is called, and must not be`);
     if (expectation === 'missed' && sent.has(dueAtMs))
       violations.push(`${formatTime(dueAtMs)} was missed, and is called anyway`);
-    const isDone = draft.maxRuns != null && sent.size >= draft.maxRuns;
+    const isDone = (draft.maxRuns != null && sent.size >= draft.maxRuns) || dueAtMs > limitedAfterMs;
     if (!isSure || isDone || sent.has(dueAtMs)) continue;
     if (expectation === 'must') violations.push(`${formatTime(dueAtMs)} is not called`);
     const isListed = records.some(
@@ -98,6 +102,13 @@ export function findViolations(
       violations.push(`${formatTime(dueAtMs)} was missed, and is listed nowhere`);
   }
   return violations;
+}
+
+/** The earliest due time at which an added `max_runs` may have ended the task. Overdue runs count toward it too. */
+function findLimitedAfterMs({ limited }: TaskOwner, callbacks: readonly ReceivedCallback[]): number {
+  if (limited === null) return Infinity;
+  const later = new Set(callbacks.filter(({ atMs }) => atMs >= limited.by.requestedAtMs).map(({ dueAtMs }) => dueAtMs));
+  return [...later].sort((one, other) => one - other)[limited.maxRuns - 1] ?? Infinity;
 }
 
 const formatTime = (ms: number): string => new Date(ms).toISOString().slice(11, 23);
@@ -172,11 +183,12 @@ function expectationFor(
     if (isBetween(dueAtMs, from.requestedAtMs - SEND_DELAY_MS, to?.respondedAtMs ?? endedMs)) return 'may';
   }
   const { misfire, overlap, delivery, limit } = draft;
+  const maxRuns = draft.maxRuns ?? owner.limited?.maxRuns;
   // Other tasks may take all slots of the limit, and then the misfire policy decides.
   const isUnconstrained =
     limit == null &&
-    (draft.maxRuns == null || draft.giveUpAfterMs == null) &&
-    (overlap === 'allow' || (owner.responseTimeMs < 500 && draft.maxRuns == null));
+    (maxRuns === undefined || draft.giveUpAfterMs == null) &&
+    (overlap === 'allow' || (owner.responseTimeMs < 500 && maxRuns === undefined));
   // A run that would start too late expires instead.
   const isGuaranteed = isUnconstrained && draft.giveUpAfterMs == null;
   for (const gap of gaps) {

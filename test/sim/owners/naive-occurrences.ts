@@ -56,6 +56,10 @@ export const isInterval = ({ schedule }: Definition): boolean => schedule.starts
 export const isExactInterval = (definition: Definition): boolean =>
   isInterval(definition) && !/[dw]$/.test(definition.schedule);
 
+/** Whether runs are claimed before their due time. An item of `except` is a date or the name of a calendar. */
+export const allowsPreclaims = ({ overlap, max_runs, except }: Definition): boolean =>
+  overlap === 'allow' && max_runs === null && (except ?? []).every((item) => /^\d/.test(item));
+
 /** Returns the first instant at which the zone's clock shows the local time, or a later one. */
 export function toInstantMs(timezone: string, localMs: number): number {
   const period = listOffsetPeriods(timezone).find(({ endMs, offsetMs }) => endMs + offsetMs > localMs);
@@ -155,11 +159,21 @@ function createIntervalSeries(definition: Definition, anchorMs: number): Series 
   };
 }
 
+/** Steps back from a removed `starts_at` to the last time on its interval that has passed, and that the clock has shown. */
+export function findAnchorBeforeMs(definition: Definition, startsAtMs: number, nowMs: number): number {
+  const timezone = isExactInterval(definition) ? 'UTC' : definition.timezone;
+  for (let localMs = toLocalMs(timezone, startsAtMs); ; ) {
+    localMs -= parseDurationMs(definition.schedule.slice('@every '.length));
+    const atMs = toInstantMs(timezone, localMs);
+    if (atMs <= nowMs && toLocalMs(timezone, atMs) === localMs) return atMs;
+  }
+}
+
 /** What determines a task's times besides its definition. */
 export interface Phase {
   /** The fraction of the jitter, which is fixed per task. */
   readonly jitterFraction: number;
-  /** When the task was created, or its interval last changed. */
+  /** When the task was created or its interval last changed, or a time before its removed `starts_at`. */
   readonly anchorMs: number;
 }
 

@@ -1,11 +1,13 @@
 import type { ExemptionCounter } from '../exemptions.ts';
 import { AlertModel, formatTime } from './alert-model.ts';
 import {
+  allowsPreclaims,
   type Calendars,
   computeDeadlineMs,
   createDayOffCheck,
   DAY_MS,
   type Definition,
+  findAnchorBeforeMs,
   isInterval,
   listOccurrences,
   type Occurrence,
@@ -55,9 +57,9 @@ export interface TrackedOccurrence extends Occurrence {
   isMoved?: boolean;
   /** It was restored although a later run had been sent or skipped. */
   isOvertaken?: boolean;
-  /** The node crashed in its look-ahead. */
+  /** It was preclaimed when the nodes crashed, so they cannot know whether it was sent. */
   isPreclaimed?: boolean;
-  /** It was preclaimed before the task had `max_runs`, so it does not count. */
+  /** It may have been sent before the task had `max_runs`, so it does not count. */
   isUncounted?: boolean;
   /** The next run followed so closely that `overlap: replace` may have cancelled it, even before its request. */
   mayBeReplaced?: boolean;
@@ -110,7 +112,6 @@ export class OccurrenceModel {
   #calendars: Calendars;
   /** The start of the pause, or the last edit of the schedule in it. */
   #pausedSinceMs = 0;
-  #heldDueMs: number | null = null;
   /** The occurrences of the current definition, by nominal time. */
   #defined = new Map<number, Occurrence>();
 
@@ -141,11 +142,10 @@ export class OccurrenceModel {
     return this.countedRuns >= (this.definition.max_runs ?? Infinity);
   }
 
-  /** Applies an edit or a calendar upload. An upload does not affect a run that is preclaimed for `heldDueMs`. */
-  change(definition: Definition, calendars: Calendars, nowMs: number, heldDueMs = this.#heldDueMs): void {
+  /** Applies an edit or a calendar upload. */
+  change(definition: Definition, calendars: Calendars, nowMs: number): void {
     const before = this.definition;
     const keepsTimes = hasSameDays(before, definition) && before.jitter === definition.jitter;
-    this.#heldDueMs = keepsTimes ? heldDueMs : null;
     const isJitterOnly = before.jitter !== definition.jitter && hasSameDays(before, definition);
     // The manual does not say which of the queued runs survives a change of the schedule or the policy.
     if (definition === before || !keepsTimes || definition.overlap !== 'queue') this.disturbQueue();
@@ -160,11 +160,9 @@ export class OccurrenceModel {
       for (const one of backlog) this.#expect({ ...one, isOptional: true }, one.dueMs);
     }
     this.#calendars = calendars;
-    if (before.schedule !== definition.schedule || before.starts_at !== definition.starts_at)
-      this.#phase = { ...this.#phase, anchorMs: nowMs };
-    const keepsInterval = isInterval(definition) && before.schedule === definition.schedule;
-    if (keepsInterval && before.starts_at !== null && definition.starts_at === null)
-      this.#exemptions.record('removedStartResetsInterval');
+    if (before.schedule !== definition.schedule) this.#phase = { ...this.#phase, anchorMs: nowMs };
+    else if (isInterval(definition) && before.starts_at !== null && definition.starts_at === null)
+      this.#phase = { ...this.#phase, anchorMs: findAnchorBeforeMs(definition, Date.parse(before.starts_at), nowMs) };
     const { endMs, marginMs } = this.#horizon;
     const all = listOccurrences(definition, calendars, this.#phase, nowMs - marginMs, endMs + marginMs);
     const definedBefore = this.#defined;
@@ -180,7 +178,7 @@ export class OccurrenceModel {
       one.isOptional ||= !this.#defined.has(one.nominalMs);
     const carried: TrackedOccurrence[] = [];
     let shiftMs: number | undefined;
-    for (const old of this.list('pending').filter(({ dueMs }) => dueMs !== this.#heldDueMs)) {
+    for (const old of this.list('pending')) {
       const next = this.#defined.get(old.nominalMs);
       if (next === undefined) {
         if (old.nominalMs <= nowMs) old.state = 'excluded';
@@ -223,12 +221,12 @@ export class OccurrenceModel {
       if (isOvertaken) this.alerts.makeOptional(({ nominalMs }) => nominalMs === next.nominalMs);
       else if (isRestored) this.alerts.remove(({ nominalMs }) => nominalMs === next.nominalMs);
     }
-    const regular = this.list('pending').find((one) => !carried.includes(one) && one.dueMs !== this.#heldDueMs);
+    const regular = this.list('pending').find((one) => !carried.includes(one));
     const limitMs = Math.min(regular?.dueMs ?? Infinity, Date.parse(definition.ends_at ?? '9999') + 1);
     // Runs that would be overtaken are due at once, or when the days off end. They precede a regular run at that time.
     if (carried.some(({ dueMs }, at) => dueMs >= Math.min(limitMs, carried[at + 1]?.dueMs ?? Infinity))) {
-      const dueMs = Math.min(this.#findWorkdayStartMs(nowMs), (regular?.dueMs ?? Infinity) - 1);
-      for (const one of carried) Object.assign(one, { dueMs });
+      const dueMs = Math.min(this.#findWorkdayStartMs(nowMs), (regular?.dueMs ?? Infinity) - carried.length);
+      for (const [at, one] of carried.entries()) Object.assign(one, { dueMs: dueMs + at });
     }
     // A manual skip also covers its due time, whichever occurrence a change puts there.
     for (const one of this.list('pending'))
@@ -347,8 +345,10 @@ export class OccurrenceModel {
   /** Marks the occurrences that became due while the node was down. */
   recordOutage(fromMs: number, untilMs: number): void {
     this.disturbQueue();
-    for (const due of this.#takeDue(untilMs))
-      Object.assign(due, { state: this.isPaused ? 'paused' : 'overdue', isPreclaimed: due.dueMs - fromMs < 1_000 });
+    for (const due of this.#takeDue(untilMs)) {
+      const isPreclaimed = allowsPreclaims(this.definition) && due.dueMs - fromMs < 1_000;
+      Object.assign(due, { state: this.isPaused ? 'paused' : 'overdue', isPreclaimed });
+    }
   }
 
   #takeDue(nowMs: number): readonly TrackedOccurrence[] {
@@ -444,8 +444,6 @@ export class OccurrenceModel {
     const planned = isBackfill ? this.#defined.get(nominalMs) : known;
     if (planned === undefined) return void fail('no such occurrence');
     if (!isBackfill && known?.isOvertaken) this.#exemptions.record('overtakenRunIsRestored');
-    if (!isBackfill && known?.isUncounted && this.definition.max_runs !== null)
-      this.#exemptions.record('preclaimIgnoresNewPolicy');
     if (known?.isRevised) this.#expect({ ...known, isOptional: true }, dueMs);
     if (!isBackfill) {
       if (this.isPaused || this.hasReachedMaxRuns) fail('the task is paused or has reached max_runs');

@@ -22,6 +22,8 @@ export interface TaskOwner {
   readonly pauses: { readonly from: RequestSpan; to: RequestSpan | null }[];
   /** Due times that the owner has skipped. */
   readonly skipped: { readonly dueAtMs: number; readonly by: RequestSpan }[];
+  /** The `max_runs` that the owner has added to a task without one. */
+  limited: { readonly maxRuns: number; readonly by: RequestSpan } | null;
   /** The number of requests without a conclusive response. While there are any, the task's state is unknown. */
   pendingRequests: number;
 }

@@ -1,5 +1,4 @@
 import type { Random } from '../../../src/sim/random.ts';
-import type { ExemptionCounter } from '../exemptions.ts';
 import type { Pace } from './edit-shapes.ts';
 import { DAY_MS, type Definition, formatDay, isExactInterval, isInterval } from './naive-occurrences.ts';
 
@@ -88,16 +87,10 @@ function createGenerators(random: Random, pace: Pace, current: Definition | null
 }
 
 /** Resets the fields that do not apply. A workday shift needs a schedule that counts days, and `workdays` needs a shift. */
-export function normalize(definition: Definition, exemptions: ExemptionCounter): Definition {
-  const isExact = isExactInterval(definition);
-  const losesZone = isExact && definition.except === null && definition.timezone !== 'UTC';
-  return {
-    ...definition,
-    ...(isInterval(definition) ? { dst: 'once' } : {}),
-    ...(exemptions.excuse('intervalForgetsTimeZone', losesZone) ? { timezone: 'UTC' } : {}),
-    ...(isExact || definition.otherwise === 'skip' ? { otherwise: 'skip', workdays: null } : {}),
-  };
-}
+export const normalize = (definition: Definition): Definition =>
+  isExactInterval(definition) || definition.otherwise === 'skip'
+    ? { ...definition, otherwise: 'skip', workdays: null }
+    : definition;
 
 /** Frequent tasks take the overlap policies in turn, so that even a short simulation has all of them. */
 export function createRandomDefinition(random: Random, pace: Pace, nowMs: number, taskNumber: number): Definition {
@@ -106,10 +99,18 @@ export function createRandomDefinition(random: Random, pace: Pace, nowMs: number
   return { ...Object.fromEntries(entries), ...overlap };
 }
 
-/** Changes one field, or sometimes several. */
-export function editRandomly(random: Random, pace: Pace, current: Definition, nowMs: number): Definition {
+/** Changes one field, or sometimes several. It prefers those that concern a preclaimed run or an interval. */
+export function editRandomly(
+  random: Random,
+  pace: Pace,
+  current: Definition,
+  nowMs: number,
+  isPreclaimed: boolean,
+): Definition {
   const generators = createGenerators(random, pace, current, nowMs);
   const fields = [...Object.keys(generators), 'schedule', 'jitter', 'except', 'except'] as (keyof Definition)[];
+  if (isPreclaimed) fields.push(...Array.from({ length: 6 }, () => ['max_runs', 'overlap'] as const).flat());
+  if (isInterval(current)) fields.push('schedule', 'starts_at', 'starts_at');
   const changed = Array.from({ length: random.pick([1, 1, 1, 2, 3]) }, () => random.pick(fields));
   return { ...current, ...Object.fromEntries(changed.map((field) => [field, generators[field]()])) };
 }

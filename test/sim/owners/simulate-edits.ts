@@ -8,7 +8,15 @@ import { formatTime } from './alert-model.ts';
 import { checkReport, type ReportDay } from './check-report.ts';
 import { type Shape, selectShape } from './edit-shapes.ts';
 import { EditedCluster, LOOK_AHEAD_MS } from './edited-cluster.ts';
-import { type Calendars, DAY_MS, type Definition, isInterval, MINUTE_MS, toLocalDay } from './naive-occurrences.ts';
+import {
+  allowsPreclaims,
+  type Calendars,
+  DAY_MS,
+  type Definition,
+  isInterval,
+  MINUTE_MS,
+  toLocalDay,
+} from './naive-occurrences.ts';
 import { OccurrenceModel } from './occurrence-model.ts';
 import {
   CALENDAR_NAMES,
@@ -82,8 +90,6 @@ interface Moment {
   readonly atMs: number;
   readonly owner: Owner;
 }
-
-const allowsPreclaims = ({ overlap, max_runs }: Definition): boolean => overlap === 'allow' && max_runs === null;
 
 export const simulateEdits = (seed: number): Promise<EditsReport> => new EditSimulation(seed).run();
 
@@ -337,7 +343,7 @@ class EditSimulation {
       this.#createdTasks += 1;
       const key = `task-${this.#createdTasks}`;
       const drawn = createRandomDefinition(this.#random, pace, this.#clock.nowMs(), this.#createdTasks);
-      const definition = normalize(drawn, this.#exemptions);
+      const definition = normalize(drawn);
       if (pace.isFrequent && definition.otherwise !== 'skip') this.#exemptions.record('fewRunsAreCarried');
       if (isInterval(definition)) await this.#advanceToWholeSecond();
       const task = await this.#put(key, definition);
@@ -396,17 +402,16 @@ class EditSimulation {
     const { key, taskId, model } = owner;
     const before = model.definition;
     const { pace } = this.#shape;
+    const isPreclaimed = allowsPreclaims(before) && this.#isInLookAhead(owner);
     const after = this.#random.chance(0.2)
       ? owner.previous
-      : normalize(editRandomly(this.#random, pace, before, this.#clock.nowMs()), this.#exemptions);
+      : normalize(editRandomly(this.#random, pace, before, this.#clock.nowMs(), isPreclaimed));
     const changes = Object.fromEntries(
       Object.entries(after).filter(
         ([field, value]) => JSON.stringify(value) !== JSON.stringify(before[field as keyof Definition]),
       ),
     );
     if (Object.keys(changes).length === 0) return;
-    const mayBePreclaimed = allowsPreclaims(before) && this.#isInLookAhead(owner);
-    if (this.#exemptions.excuse('preclaimIgnoresNewPolicy', mayBePreclaimed && !allowsPreclaims(after))) return;
     const mayRestart = SERIES_FIELDS.some((field) => field in changes);
     if (mayRestart && isInterval(after)) await this.#advanceToWholeSecond();
     const nowMs = this.#clock.nowMs();
@@ -433,9 +438,6 @@ class EditSimulation {
 
   /** Changes the days around the task's next or last run, or undoes the previous upload. */
   async #uploadNear({ model }: Owner): Promise<void> {
-    // A paused task does not show whether its next run is preclaimed.
-    const isHidden = this.#owners.some((owner) => owner.model.isPaused && this.#isInLookAhead(owner));
-    if (this.#exemptions.excuse('preclaimIgnoresUpload', isHidden)) return;
     const random = this.#random;
     const { except, timezone } = model.definition;
     const name = CALENDAR_NAMES.find((one) => except?.includes(one)) ?? random.pick(CALENDAR_NAMES);
@@ -453,15 +455,7 @@ class EditSimulation {
     this.#calendars = new Map([...this.#calendars, [name, days]]);
     for (const owner of this.#owners.filter(({ model }) => model.definition.except?.includes(name))) {
       this.#log(owner, `upload ${name} ${days.map((day) => day.replace(/\d{4}-/, '')).join(' ')}`);
-      const dueMs = owner.model.list('pending')[0]?.dueMs ?? Infinity;
-      const task =
-        dueMs - nowMs > LOOK_AHEAD_MS
-          ? null
-          : await this.#cluster.request<TaskJson>('GET', `/v1/tasks/${owner.taskId}`);
-      const isHeld = Date.parse(task?.next_at ?? '') === dueMs;
-      const heldDueMs = isHeld ? dueMs : null;
-      if (isHeld && allowsPreclaims(owner.model.definition)) this.#exemptions.record('preclaimIgnoresUpload');
-      owner.model.change(owner.model.definition, this.#calendars, nowMs, heldDueMs);
+      owner.model.change(owner.model.definition, this.#calendars, nowMs);
     }
   }
 

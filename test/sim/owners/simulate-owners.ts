@@ -88,6 +88,7 @@ export async function simulateOwners(seed: number): Promise<OwnersReport> {
       plans,
       pauses: [],
       skipped: [],
+      limited: null,
       pendingRequests: 0,
     });
   }
@@ -232,7 +233,7 @@ async function act(fixture: Fixture, owner: TaskOwner): Promise<void> {
     if ((await submit({ type: 'ResumeTask', ...target })) === null) pause.to = null;
     return;
   }
-  const kind = random.pick(['pause', 'pause', 'pause', 'change', 'name', 'skip'] as const);
+  const kind = random.pick(['pause', 'pause', 'pause', 'change', 'name', 'skip', 'limit'] as const);
   if (kind === 'pause') {
     const newPause = { from: actionSpan, to: null };
     pauses.push(newPause);
@@ -248,6 +249,10 @@ async function act(fixture: Fixture, owner: TaskOwner): Promise<void> {
       changes: { schedule: isOnce ? later : randomSchedule(random) },
     });
     if (task !== null) plans.push({ schedule: task.definition.schedule, since: actionSpan });
+  } else if (kind === 'limit' && (owner.draft.maxRuns ?? owner.limited) === null) {
+    const maxRuns = 1 + random.below(12);
+    if ((await submit({ type: 'UpdateTask', ...target, changes: { maxRuns } })) !== null)
+      owner.limited = { maxRuns, by: actionSpan };
   } else if (kind === 'skip') {
     const dueAtMs = schedulePlanner.nextFireMs(plans.at(-1)?.schedule ?? ({} as never), clock.nowMs());
     if (dueAtMs !== null && (await submit({ type: 'SkipRun', ...target, dueAtMs })) !== null)
@@ -271,7 +276,7 @@ const movedPlanner: SchedulePlanner = {
 };
 
 function describeScenario(
-  { draft, plans, pauses, skipped, responseTimeMs }: TaskOwner,
+  { draft, plans, pauses, skipped, limited, responseTimeMs }: TaskOwner,
   { gaps, losses }: ClusterTimeline,
 ): string {
   const time = (ms: number): string => (Number.isFinite(ms) ? new Date(ms).toISOString().slice(11, 23) : 'never');
@@ -285,6 +290,7 @@ function describeScenario(
     plans: plans.map(({ schedule, since }) => `${schedule.format} since ${when(since)}`),
     pauses: pauses.map(({ from, to }) => `${when(from)} to ${when(to)}`),
     skipped: skipped.map(({ dueAtMs, by }) => `${time(dueAtMs)} at ${when(by)}`),
+    limited: limited && `${limited.maxRuns} at ${when(limited.by)}`,
     gaps: gaps.map(({ from, to, isOutage }) => `${isOutage ? 'off' : 'paused'} ${when(from)} to ${when(to)}`),
     losses: losses.map(time),
   });
