@@ -1,6 +1,13 @@
 import type { Random } from '../../../src/sim/random.ts';
 import type { Pace } from './edit-shapes.ts';
-import { DAY_MS, type Definition, formatDay, isExactInterval, isInterval } from './naive-occurrences.ts';
+import {
+  allowsPreclaims,
+  DAY_MS,
+  type Definition,
+  formatDay,
+  isExactInterval,
+  isInterval,
+} from './naive-occurrences.ts';
 
 /** Random task definitions and edits. The expressions share times, so that many edits keep some occurrences. */
 
@@ -107,6 +114,11 @@ export function editRandomly(
   nowMs: number,
   isPreclaimed: boolean,
 ): Definition {
+  // Few random definitions allow preclaims.
+  if (!allowsPreclaims(current) && random.chance(0.1)) {
+    const days = current.except?.filter((item) => !CALENDAR_NAMES.includes(item)) ?? [];
+    return { ...current, overlap: 'allow', max_runs: null, except: days.length === 0 ? null : days };
+  }
   const generators = createGenerators(random, pace, current, nowMs);
   const fields = [...Object.keys(generators), 'schedule', 'jitter', 'except', 'except'] as (keyof Definition)[];
   if (isPreclaimed) fields.push(...Array.from({ length: 6 }, () => ['max_runs', 'overlap'] as const).flat());
