@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { schedulePlanner as planner } from '../../src/scheduler/schedule-planner.ts';
+import { encodeTaskDefinition } from '../../src/store/state/rows.ts';
 import type { TaskChanges } from '../../src/tasks/decide/command.ts';
 import { definitionToDraft } from '../../src/tasks/decide/decide.ts';
 import { planPut } from '../../src/tasks/decide/put.ts';
@@ -35,6 +36,11 @@ describe('the time zone and dst of an interval', () => {
       assert.deepEqual(readSettings(given), BERLIN);
       assert.equal(given.task.nextAtMs, START_MS + 8 * HOUR_MS);
     });
+
+  test('are stored in the task’s row', () => {
+    const { task } = new Scenario().create({ schedule: '@every 5m', ...BERLIN });
+    assert.deepEqual(JSON.parse(encodeTaskDefinition(task)).definition.schedule.settings, BERLIN);
+  });
 
   test('are compared by an upsert, and a change moves no run', () => {
     const fields = { key: 'k', schedule: '@every 5h' };
