@@ -8,6 +8,7 @@ import {
   DAY_MS,
   type Definition,
   findAnchorBeforeMs,
+  isExactInterval,
   isInterval,
   listOccurrences,
   type Occurrence,
@@ -495,7 +496,13 @@ export class OccurrenceModel {
   }
 }
 
+/** The fields that determine the planned times. No interval uses `dst`, and an exact one uses its zone only for days off. */
+function listDayFields(definition: Definition): readonly unknown[] {
+  const { schedule, timezone, dst, except, otherwise, workdays, starts_at, ends_at } = definition;
+  const usesZone = !isExactInterval(definition) || except !== null;
+  const zone = [usesZone ? timezone : null, isInterval(definition) ? null : dst];
+  return [schedule, ...zone, except, otherwise, workdays, starts_at, ends_at];
+}
+
 const hasSameDays = (one: Definition, other: Definition): boolean =>
-  (['schedule', 'timezone', 'dst', 'except', 'otherwise', 'workdays', 'starts_at', 'ends_at'] as const).every(
-    (field) => JSON.stringify(one[field]) === JSON.stringify(other[field]),
-  );
+  JSON.stringify(listDayFields(one)) === JSON.stringify(listDayFields(other));
