@@ -66,16 +66,6 @@ export const EXEMPTIONS = {
     symptom: 'After a change, an occurrence is not sent or backfilled, and another one had its due time',
     harnesses: ['edits'],
   },
-  /** No edit adds either in the look-ahead, and a run that was preclaimed before an outage does not count. */
-  preclaimIgnoresNewPolicy: {
-    symptom: 'A run ignores a `max_runs` or `overlap` that was set just before its due time',
-    harnesses: ['edits'],
-  },
-  /** The model asks the node whether the run was preclaimed, and no upload happens if a pause hides that. */
-  preclaimIgnoresUpload: {
-    symptom: 'A run is sent although a calendar upload just before its due time excluded or moved it',
-    harnesses: ['edits'],
-  },
   /** No outage or pause begins in the two seconds after a preclaimed run starts to hang. */
   sentRunEndsAsLost: {
     symptom: 'A run that its target received is reported as `node_lost`, and is not redelivered',
@@ -84,12 +74,6 @@ export const EXEMPTIONS = {
   /** After a leader change, a queued run may be listed as missed instead of sent. */
   queuedRunCountsAsMissed: {
     symptom: 'After a failover, a run that waited for the previous one is skipped, or reported as `no_sender`',
-    harnesses: ['edits'],
-  },
-  /** An interval that does not store its time zone is given UTC. */
-  intervalForgetsTimeZone: { symptom: 'After a `PATCH`, a task that was an interval uses UTC', harnesses: ['edits'] },
-  removedStartResetsInterval: {
-    symptom: 'An interval starts over when its `starts_at` is removed',
     harnesses: ['edits'],
   },
   /** A run that became due while nothing was scheduled may be unlisted, if its task was paused or changed then. */

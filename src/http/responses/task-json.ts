@@ -1,7 +1,7 @@
 import { callbackAtLastAttempt } from '../../tasks/callbacks/callback-history.ts';
 import { overrideCallbackBody } from '../../tasks/callbacks/callback-text.ts';
 import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
-import { formatSchedule, getScheduleTimeZone } from '../../tasks/decide/decide.ts';
+import { formatSchedule, getScheduleDstPolicy, getScheduleTimeZone } from '../../tasks/decide/decide.ts';
 import { type Attempt, countAttempts, type Execution, type JobProgress, nominalMsOf } from '../../tasks/execution.ts';
 import type { DraftFields } from '../../tasks/fields/field-types.ts';
 import { extractScheduleRestrictions } from '../../tasks/fields/stored-fields.ts';
@@ -36,7 +36,7 @@ export function serializeTask(
   return (
     `{"id":"${task.taskId}","namespace":${JSON.stringify(definition.namespace ?? null)},"key":${JSON.stringify(definition.key ?? null)},"name":${JSON.stringify(definition.name)},"tags":${JSON.stringify(definition.tags)}` +
     `,"schedule":${JSON.stringify(formatSchedule(schedule))},"timezone":${JSON.stringify(getScheduleTimeZone(schedule))}` +
-    `,"dst":${JSON.stringify(schedule.kind === 'cron' ? schedule.dst : null)},"callback":${serializeJson(toCallbackJson(definition.callback))}` +
+    `,"dst":${JSON.stringify(getScheduleDstPolicy(schedule))},"callback":${serializeJson(toCallbackJson(definition.callback))}` +
     `,"retry":{"attempts":${retry.attempts},"backoff":"${serializeDuration(retry.backoffMs)}","backoff_max":"${serializeDuration(retry.backoffMaxMs)}"}` +
     `${tableFieldsJson(definition)}` +
     `,"state":"${task.state}"${liveFields},"version":${task.version}` +

@@ -36,7 +36,7 @@ const timezoneOf = (schedule: Schedule): string | undefined =>
 export function validateSuccessDeadline({ expect }: Pick<TaskDefinition, 'expect'>, schedule: Schedule) {
   if (expect === undefined || 'withinMs' in expect || timezoneOf(schedule) !== undefined) return null;
   const message =
-    'is a time of day, but an instant or an interval has no time zone: use "within", which counts from the due time';
+    'is a time of day, but an instant or an exact interval does not follow local time: use "within", which counts from the due time';
   return refused<Refusal>(createRefusal('schedule_refused', `expect: succeeded_by ${message}`, '/expect/succeeded_by'));
 }
 

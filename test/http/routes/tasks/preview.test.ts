@@ -191,7 +191,7 @@ test('previewing a schedule change returns the same fire times as previewing the
   const changes = [
     { schedule: '@every 90m', max_runs: 4, jitter: '10m' },
     { schedule: 'H H * * *', max_runs: 9, timezone: 'Asia/Tokyo' },
-    { schedule: '@every 2h', max_runs: 9, ends_at: instantIn(3 * DAY_MS) },
+    { schedule: '@every 2h', max_runs: 9, timezone: 'Asia/Tokyo', ends_at: instantIn(3 * DAY_MS) },
   ];
   for (const change of changes) {
     const shown = await previewChange(change);

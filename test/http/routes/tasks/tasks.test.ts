@@ -89,7 +89,7 @@ test('a created task keeps every given field, and responses return its body byte
   assert.ok(conforms.tasks.Check(page.json), page.text);
   assert.ok(page.text.includes(`"body":${body}}`));
   assert.equal(jsonBodyOf(await create(server)).timezone, 'Asia/Tokyo');
-  assert.equal(jsonBodyOf(await create(server, { schedule: '@every 90s' })).timezone, null);
+  assert.equal(jsonBodyOf(await create(server, { schedule: '@every 90s' })).timezone, 'Asia/Tokyo');
 });
 
 test('a repeated Idempotency-Key replays the create, and is rejected with a different body', async () => {
@@ -216,11 +216,18 @@ test('PATCH merges: omitted fields stay, null removes a field, and a new body is
   assert.equal(jsonBodyOf(moved).next_at, '2027-01-01T15:00:00.000Z');
 });
 
-test('changing an interval to a cron expression applies the default time zone', async () => {
+test('a new cron expression inherits the time zone and dst of an interval, and otherwise gets the defaults', async () => {
   const server = createTestServer({ defaults: { timezone: 'Asia/Tokyo' } });
-  const id = idOf(await create(server, { schedule: '@every 1h' }));
-  const response = await server.inject('PATCH', `/v1/tasks/${id}`, { json: { schedule: '0 9 * * *' } });
-  assert.equal(jsonBodyOf(response).timezone, 'Asia/Tokyo');
+  for (const [fields, expected] of [
+    [{ schedule: '@every 1h', timezone: 'Europe/Berlin', dst: 'skip' }, ['Europe/Berlin', 'skip']],
+    [{ schedule: '@every 1h', timezone: 'UTC' }, ['UTC', 'once']],
+    [{ schedule: '@every 1h' }, ['Asia/Tokyo', 'once']],
+    [{ schedule: 'in 5 minutes' }, ['Asia/Tokyo', 'once']],
+  ] as const) {
+    const id = idOf(await create(server, fields));
+    const response = await server.inject('PATCH', `/v1/tasks/${id}`, { json: { schedule: '0 9 * * *' } });
+    assert.deepEqual([jsonBodyOf(response).timezone, jsonBodyOf(response).dst], expected);
+  }
 });
 
 test('an update that sends back a task’s current timezone value is accepted, even if that value is null', async () => {
