@@ -11,6 +11,7 @@ export function takeTurn(node: Subsystems, time: Input): void {
   const { clock, replica, scheduler, dispatcher } = node;
   // The clock is read once per turn. This time stamps the entry and determines which runs are due.
   const nowMs = clock.read();
+  node.polls.stalls.observe();
 
   // 1. Input: messages from other nodes, and completed disk work.
   const inputs = [time, ...replica.takeInputs()];

@@ -3,6 +3,7 @@ import type { ConnectedWorkers } from '../../rpc/messages.ts';
 import type { LeasedRequest, WorkerPoll } from '../../rpc/poll-messages.ts';
 import { splitReceiverName } from '../../tasks/callbacks/receiver.ts';
 import type { AttemptRef } from '../../tasks/evolve/event.ts';
+import { stallGraceUntilMs } from '../../tasks/runs/lease.ts';
 import type { Callback, TaskId } from '../../tasks/task.ts';
 import { HeartbeatTracker } from '../heartbeat-tracker.ts';
 import type { CallbackOutcome, WithheldReason } from '../http/callback.ts';
@@ -22,6 +23,7 @@ import {
   RESULT_BATCH_WINDOW_MS,
   WAITING_POLLS_MAX,
 } from '../limits.ts';
+import { StallDetector } from '../stall-detector.ts';
 import { acceptsJob, type WorkerGroup, WorkerGroups } from './worker-groups.ts';
 
 /**
@@ -97,6 +99,7 @@ interface WorkerQueue {
 export class PollQueue {
   listener: PollQueueListener | null = null;
   readonly heartbeats: HeartbeatTracker;
+  readonly stalls: StallDetector;
   readonly #clock: Clock;
   readonly #queues = new Map<string, WorkerQueue>();
   readonly #byKey = new Map<string, Job>();
@@ -108,6 +111,7 @@ export class PollQueue {
   constructor(clock: Clock) {
     this.#clock = clock;
     this.heartbeats = new HeartbeatTracker(clock);
+    this.stalls = new StallDetector(clock);
   }
 
   /** The number of claims that are queued or in their first lease. */
@@ -367,11 +371,22 @@ export class PollQueue {
 
   #timeLease(job: Job, startedAtMs: number): void {
     const { timeoutMs, deadlineMs = Infinity } = job.request;
-    const leftMs = startedAtMs + deadlineMs - this.#clock.nowMs();
+    const nowMs = this.#clock.monotonicMs();
+    const deadlineAtMs = nowMs + startedAtMs + deadlineMs - this.#clock.nowMs();
+    this.#expireAt(job, Math.min(nowMs + timeoutMs, deadlineAtMs), deadlineAtMs);
+  }
+
+  /** Both times are monotonic. */
+  #expireAt(job: Job, expiresAtMs: number, deadlineAtMs: number): void {
+    const leaseMs = job.request.timeoutMs;
     job.timer.cancel();
-    job.timer = this.#clock.setTimer(Math.max(0, Math.min(timeoutMs, leftMs)), () =>
-      this.#settle(job, { kind: 'lease-expired', isOverdue: leftMs <= timeoutMs }),
-    );
+    job.timer = this.#clock.setTimer(Math.max(0, expiresAtMs - this.#clock.monotonicMs()), () => {
+      const nowMs = this.#clock.monotonicMs();
+      const stallEndedAtMs = nowMs - this.stalls.msSinceStall(leaseMs);
+      const untilMs = stallGraceUntilMs({ leaseMs, expiresAtMs, deadlineAtMs }, stallEndedAtMs);
+      if (untilMs > Math.max(nowMs, expiresAtMs)) this.#expireAt(job, untilMs, deadlineAtMs);
+      else this.#settle(job, { kind: 'lease-expired', isOverdue: expiresAtMs >= deadlineAtMs });
+    });
   }
 
   /** Restarts the first lease of a job, until a renewal is in the log. */

@@ -78,10 +78,17 @@ function decideRun(task: Task, execution: Execution | undefined, context: Backlo
   if (execution === undefined) return task.nextAtMs === null ? PASSES : decideDueTime(task, task.nextAtMs, context);
   const staleMs = supersededAtMs(task, execution, context.planner);
   if (context.nowMs >= staleMs) return endSupersededRun(task, execution, context);
-  const { untilMs, failsAtDeadline } = waitDeadlineOf(task, waitStartedAtMs(execution), context);
+  // However old a run is, it lacks a worker only once it is due and they have left (I16).
+  const lacksWorkerSinceMs = context.hasNoWorker ? absentSinceMs(execution.nextAttemptAtMs ?? 0, context) : 0;
+  const sinceMs = Math.max(waitStartedAtMs(execution), lacksWorkerSinceMs);
+  const { untilMs, failsAtDeadline } = waitDeadlineOf(task, sinceMs, context);
   if (context.nowMs < untilMs) return { kind: 'waits', untilMs: Math.min(untilMs, staleMs) };
   return failsAtDeadline ? failWaitingRun(task, execution, context) : PASSES;
 }
+
+/** Only the leader knows since when a type is undeclared, and an election must not restart the day. */
+const absentSinceMs = (dueAtMs: number, { undeclaredJob, awaySinceMs }: BacklogContext): number =>
+  undeclaredJob === undefined ? Math.max(dueAtMs, awaySinceMs) : dueAtMs;
 
 /**
  * Ends a retry if the task's next run is due and the target keeps failing, which means that the run's retries are paced
@@ -155,9 +162,7 @@ const uncountOneRun = (task: Task): Task =>
  * policy applies to all of them.
  */
 function decideDueTime(task: Task, dueAtMs: number, context: BacklogContext): BacklogVerdict {
-  // Only the leader knows since when a type is undeclared, and an election must not restart the day.
-  const sinceMs = context.undeclaredJob === undefined ? Math.max(dueAtMs, context.awaySinceMs) : dueAtMs;
-  const { untilMs, failsAtDeadline } = waitDeadlineOf(task, sinceMs, context);
+  const { untilMs, failsAtDeadline } = waitDeadlineOf(task, absentSinceMs(dueAtMs, context), context);
   const failsAtMs = failsAtDeadline && task.definition.misfire !== 'all' ? nextFailureMs(task, dueAtMs, context) : null;
   if (context.nowMs < (failsAtMs ?? untilMs)) return { kind: 'waits', untilMs: failsAtMs ?? untilMs };
   if (!failsAtDeadline) return PASSES;

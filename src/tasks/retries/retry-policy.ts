@@ -1,3 +1,4 @@
+import { isReceiverUrl } from '../callbacks/receiver.ts';
 import type { AttemptFailed, AttemptMeasurement, ExecutionFailed } from '../evolve/event.ts';
 import { type Attempt, countAttempts, type Execution } from '../execution.ts';
 import {
@@ -115,7 +116,9 @@ function planRetry(
   const { retry } = task.definition;
   const streak = streakOf(execution, kind, nowMs);
   const downSinceMs = Math.min(streak.sinceMs, (kind === 'unreachable' ? target.unreachableSinceMs : null) ?? nowMs);
-  const endMs = outageWaitDeadlineMs(retry, Math.max(waitStartedAtMs(execution), resumedAtMs), downSinceMs);
+  // A job can be days old when its worker goes away (I16).
+  const leftAtMs = isReceiverUrl(task.definition.callback.url) ? downSinceMs : 0;
+  const endMs = outageWaitDeadlineMs(retry, Math.max(waitStartedAtMs(execution), resumedAtMs, leftAtMs), downSinceMs);
   const remainingMs = Math.min(endMs, finalAttemptAtMs(task, execution)) - nowMs;
   if (isDefaultPolicy(retry) && startMs >= endMs) return null;
   if (kind === 'unreachable') {

@@ -1,5 +1,6 @@
 import type { AttemptRef, JobAwaited } from '../evolve/event.ts';
 import { type Attempt, type Execution, hasOpenAttempt } from '../execution.ts';
+import { JOB_REPORT_GRACE_MS } from '../limits.ts';
 import type { LogDecision } from '../log/entry.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import type { OutcomeContext } from '../retries/retry-policy.ts';
@@ -79,6 +80,38 @@ export function decideLateRenewal(
   const ageMs = heartbeatAgeMsOf({ taskId, run, attempt });
   if (ageMs === undefined || findLeasedAttempt(execution, attempt) === undefined) return null;
   const event = createRenewal(task, execution, nowMs - ageMs);
+  return event.silentAtMs > nowMs ? { requires: [requireOpenJob(execution)], events: [event], by: 'job' } : null;
+}
+
+/**
+ * Returns the earliest end of a lease after a stall of the leader, which gives the same grace as a restart (I16). Only
+ * a deadline that passed during the stall is extended, and only once, because a result may be waiting to be read.
+ */
+export function stallGraceUntilMs(
+  { leaseMs, expiresAtMs, deadlineAtMs }: Readonly<Record<'leaseMs' | 'expiresAtMs' | 'deadlineAtMs', number>>,
+  stallEndedAtMs: number,
+): number {
+  const untilMs = stallEndedAtMs + Math.min(leaseMs, JOB_REPORT_GRACE_MS);
+  if (deadlineAtMs > stallEndedAtMs) return Math.min(untilMs, deadlineAtMs);
+  return expiresAtMs <= deadlineAtMs ? untilMs : expiresAtMs;
+}
+
+/** Extends a lease that has run out in the log, if the leader has stalled recently. */
+export function decideStallGrace(
+  task: Task,
+  execution: Execution,
+  msSinceStall: (leaseMs: number) => number,
+  nowMs: number,
+): LogDecision | null {
+  const attempt = execution.attempts.at(-1);
+  if (attempt?.isPolled !== true || attempt.status !== null) return null;
+  const leaseMs = getLeaseMs(attempt);
+  const deadlineAtMs = attemptDeadlineAtMs(task, attempt, attempt.claimedAtMs);
+  const lease = { leaseMs, expiresAtMs: execution.nextAttemptAtMs ?? nowMs, deadlineAtMs };
+  const event = {
+    ...createJobAwaited(task, execution, nowMs, {}),
+    silentAtMs: stallGraceUntilMs(lease, nowMs - msSinceStall(leaseMs)),
+  };
   return event.silentAtMs > nowMs ? { requires: [requireOpenJob(execution)], events: [event], by: 'job' } : null;
 }
 
