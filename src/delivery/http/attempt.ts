@@ -204,8 +204,8 @@ export class Attempt implements Dispatcher.DispatchHandler {
       return;
     }
     if (this.#options.connection.isReceiver) this.#workerFailure = parseFailureHeaders(headers, this.#exposedSecrets);
-    // The leader bounds a snooze, which can be longer than a retry delay.
-    const retryMsMax = this.#workerFailure?.isDeferred && Number.MAX_SAFE_INTEGER;
+    // The leader bounds the delay of a worker, which can be longer than that of an HTTP target.
+    const retryMsMax = this.#options.connection.isReceiver ? Number.MAX_SAFE_INTEGER : undefined;
     this.#retryMs = parseRetryAfterMs(headers['retry-after'], this.#options.clock.nowMs(), retryMsMax);
     this.#redirectUrl = resolveRedirectUrl(headers.location, this.#options.request.url);
   }

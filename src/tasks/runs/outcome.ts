@@ -63,6 +63,8 @@ type RequestOutcome =
 const RETRYABLE_STATUSES: ReadonlySet<number> = new Set([408, 425, 429]);
 const isRetryable = (status: number): boolean => RETRYABLE_STATUSES.has(status) || status >= 500;
 const GONE = 410;
+/** A worker's delay comes from the application's own code, whereas any proxy can send a `Retry-After`. */
+const WORKER_RETRY_AFTER_MAX_MS = 366 * 86_400_000;
 
 export function decideOutcome(
   task: Task,
@@ -145,8 +147,8 @@ function toOutcomeEvent(
       const thrown = (context.level ?? 0) < FEATURE_LEVELS.jobs ? {} : outcome.thrown;
       const failure = { ...measured, ...targetFailure, ...thrown };
       if (delivery === 'at_most_once' || !isRetryable(status)) return { type: 'ExecutionFailed', ...failure };
-      const waitMinMs = Math.min(retryAfterMs ?? 0, RETRY_AFTER_MAX_MS);
-      return decideRetry(task, execution, failure, context, waitMinMs);
+      const waitMaxMs = isReceiverUrl(callback.url) ? WORKER_RETRY_AFTER_MAX_MS : RETRY_AFTER_MAX_MS;
+      return decideRetry(task, execution, failure, context, Math.min(retryAfterMs ?? 0, waitMaxMs));
     }
     case 'error': {
       const { error, detail, sent, startedAtMs, endedAtMs } = outcome;
