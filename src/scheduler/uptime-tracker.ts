@@ -6,7 +6,7 @@ import { RECONNECT_GRACE_MS, RECONNECT_GRACES_IN_A_ROW_MAX } from './limits.ts';
 
 /**
  * Tracks since when the cluster has been scheduling without downtime, across leaders (I16). The leader's period travels
- * with its Raft messages and returns with the votes, so its successor knows it without a log write, even if that node
+ * with its heartbeats and returns with the votes, so its successor knows it without a log write, even if that node
  * has only just started. All times are cluster time.
  */
 export class UptimeTracker {

@@ -83,9 +83,11 @@ for (const names of [['n1'], ['n1', 'n2', 'n3']])
     test(`after ${cause} of ${names.length} node(s), the next leader applies the misfire policy`, async (t) => {
       const { clock, createBacklog, operate, loseLeader, listMissed } = await start(t, names);
       await createBacklog();
-      if (cause === 'a pause') await operate({ type: 'pause-scheduling' });
-      if (cause === 'a pause') await operate({ type: 'resume-scheduling' });
-      else if (cause === 'a clock step') clock.stepWallClock(30_000);
+      if (cause === 'a pause') {
+        await operate({ type: 'pause-scheduling' });
+        await clock.advance(1_000);
+        await operate({ type: 'resume-scheduling' });
+      } else if (cause === 'a clock step') clock.stepWallClock(30_000);
       else await clock.jump(11_000);
       await loseLeader();
       await clock.advance(20_000);
