@@ -33,7 +33,7 @@ func Snooze(delay time.Duration) error {
 }
 
 func retryAfterMs(delay time.Duration) int64 {
-	return shortest(longest(delay, time.Millisecond), retryAfterMax).Milliseconds()
+	return longest(delay, time.Millisecond).Milliseconds()
 }
 
 // resultError is a handler error that determines the status of the attempt.

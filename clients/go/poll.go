@@ -16,7 +16,6 @@ const (
 	stackMax       = 4096
 	causesMax      = 8
 	textMax        = 1000
-	retryAfterMax  = 24 * time.Hour
 )
 
 // pollReport is an item that the worker resends until a poll that contains it succeeds.

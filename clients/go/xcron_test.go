@@ -405,7 +405,7 @@ func TestErrorsReachTheHookAndSetTheStatus(t *testing.T) {
 		OnError: func(err error, _ *Run) { reported <- err },
 		Handler: func(run Run) error {
 			if run.Path == "/later" {
-				return RetryAfter(2*time.Hour, errors.New(strings.Repeat("€", 2000)))
+				return RetryAfter(72*time.Hour, errors.New(strings.Repeat("€", 2000)))
 			}
 			if run.Attempt == 1 {
 				panic("no shop")
@@ -423,7 +423,7 @@ func TestErrorsReachTheHookAndSetTheStatus(t *testing.T) {
 	log.SetOutput(os.Stderr)
 	equal(t, strings.Contains(logged.String(), "xcron_test.go"), true)
 	equal(t, errors.Is(<-reported, invalid), true)
-	waitForDelay(t, enqueue("xcron://errors/later", NewTask{}), 2*time.Hour)
+	waitForDelay(t, enqueue("xcron://errors/later", NewTask{}), 72*time.Hour)
 }
 
 func TestStopTimeoutCancelsHandlersAndAbandonsThoseThatHang(t *testing.T) {

@@ -386,7 +386,7 @@ class Workers(unittest.TestCase):
 
     def test_retry_after_delays_the_next_attempt(self) -> None:
         def work(run: xcron.Run) -> None:
-            raise xcron.RetryAfterError(timedelta(hours=2), "\U0001f600" * 2000)
+            raise xcron.RetryAfterError(timedelta(days=3), "\U0001f600" * 2000)
 
         def on_error(error: BaseException, run: xcron.Run | None) -> None:
             raise ValueError("a broken hook")
@@ -396,7 +396,7 @@ class Workers(unittest.TestCase):
             until(lambda: [status for status, _ in attempts_of(task)] == [503])
         run = next(nodes.executions(task["id"]))
         assert run["next_attempt_at"] is not None
-        self.assertGreaterEqual(run["next_attempt_at"] - run["created_at"], timedelta(hours=2))
+        self.assertGreaterEqual(run["next_attempt_at"] - run["created_at"], timedelta(days=3))
 
     def test_stop_timeout_cancels_handlers_and_abandons_those_that_hang(self) -> None:
         runs: list[xcron.Run] = []

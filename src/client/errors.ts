@@ -56,7 +56,7 @@ export class RetryAfterError extends Error {
   override readonly name: string = 'RetryAfterError';
   readonly delayMs: number;
 
-  /** `delay` is a number of milliseconds, or a duration such as `10m`. Nodes cap a retry delay at one day. */
+  /** `delay` is a number of milliseconds, or a duration such as `10m`. Nodes cap it at a year, or a day over HTTP. */
   constructor(delay: number | string, message?: string, options?: ErrorOptions) {
     const delayMs = parseDurationMs(delay, 'the retry delay');
     super(message ?? `retry after ${delayMs} ms`, options);

@@ -44,6 +44,15 @@ export interface PeerBatch {
   /** The sender's wall clock and its cluster time, in Unix milliseconds. */
   readonly clockMs: number;
   readonly clusterMs: number;
+  /** Versions before entry version 12 neither send nor read it. */
+  readonly scheduling?: SchedulingPeriod;
+}
+
+/** A period of cluster time without downtime, which lasted until the leader of this term. */
+export interface SchedulingPeriod {
+  readonly term: number;
+  readonly sinceMs: number;
+  readonly throughMs: number;
 }
 
 export interface TransportListener {

@@ -39,6 +39,7 @@ export const batchOf = (raft: readonly Message[], notes: readonly unknown[] = []
   notes,
   clockMs: 1_700_000_000_123,
   clusterMs: 1_700_000_000_456,
+  scheduling: { term: 3, sinceMs: 1_600_000_000_000, throughMs: 1_700_000_000_400 },
 });
 
 const configuration: Configuration = {

@@ -5,7 +5,7 @@
  */
 
 /** The modes of `npm run sim`, the randomized tests in test/scheduler, and `npm run faults`. */
-export type Harness = 'raft' | 'nodes' | 'polling' | 'edits' | 'owners' | 'scheduler' | 'faults';
+export type Harness = 'raft' | 'nodes' | 'polling' | 'backlogs' | 'edits' | 'owners' | 'scheduler' | 'faults';
 
 interface Exemption {
   /** The first cell of its row in docs/known-issues.md or docs/delivery-guarantees.md. */
@@ -69,11 +69,6 @@ export const EXEMPTIONS = {
   /** No outage or pause begins in the two seconds after a preclaimed run starts to hang. */
   sentRunEndsAsLost: {
     symptom: 'A run that its target received is reported as `node_lost`, and is not redelivered',
-    harnesses: ['edits'],
-  },
-  /** After a leader change, a queued run may be listed as missed instead of sent. */
-  queuedRunCountsAsMissed: {
-    symptom: 'After a failover, a run that waited for the previous one is skipped, or reported as `no_sender`',
     harnesses: ['edits'],
   },
   /** A run that became due while nothing was scheduled may be unlisted, if its task was paused or changed then. */

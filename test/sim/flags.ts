@@ -17,6 +17,8 @@ export interface SimFlags {
   readonly mixedTimeouts: boolean;
   /** Simulate production nodes with polling workers. */
   readonly polling: boolean;
+  /** Simulate production nodes that stall and change leaders under backlogs. */
+  readonly backlogs: boolean;
   /** Simulate clients that manage tasks, and compare the callbacks with a model of all policies. */
   readonly owners: boolean;
   /** Simulate weeks of schedule edits and calendar uploads, and account for every occurrence. */
@@ -34,6 +36,7 @@ export const USAGE = `npm run sim -- [flags]
   --nodes          run whole production nodes: tasks, claims and callbacks; without it, the consensus core alone
   --mixed-timeouts like --nodes, but each process starts with its own election timeout
   --polling        run production nodes with polling workers that crash, hang and lose responses
+  --backlogs       stall production nodes and change their leader under backlogs of every policy
   --owners         many owners on a cluster, who pause, change and skip; judged by a model of all policies
   --edits          weeks of schedule edits, calendar uploads and outages; checks every occurrence and alert
   --requests       HTTP clients whose requests are repeated and delayed; each must take effect once
@@ -73,13 +76,14 @@ export function parseSimFlags(args: readonly string[]): SimFlags | string {
     nodes: given.has('--nodes'),
     mixedTimeouts: given.has('--mixed-timeouts'),
     polling: given.has('--polling'),
+    backlogs: given.has('--backlogs'),
     owners: given.has('--owners'),
     edits: given.has('--edits'),
     requests: given.has('--requests'),
   };
 }
 
-const SWITCHES = ['--mutants', '--nodes', '--mixed-timeouts', '--polling', '--owners', '--edits', '--requests'];
+const SWITCHES = ['--mutants', '--nodes', '--mixed-timeouts', '--polling', '--backlogs', '--owners', '--edits', '--requests'];
 const FLAGS = ['--seeds', '--seed', '--steps', '--faults', '--trace', '--minutes', ...SWITCHES];
 
 function isValidValue(name: string, value: string): boolean {

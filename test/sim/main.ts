@@ -33,9 +33,11 @@ const TITLES: Record<Scenario, string> = {
   nodes: 'production nodes with tasks',
   'mixed-timeouts': 'production nodes with different election timeouts',
   polling: 'production nodes with polling workers',
+  backlogs: 'production nodes with backlogs',
 };
 
-function selectScenario({ nodes, polling, mixedTimeouts }: SimFlags): Scenario {
+function selectScenario({ nodes, polling, backlogs, mixedTimeouts }: SimFlags): Scenario {
+  if (backlogs) return 'backlogs';
   if (polling) return 'polling';
   if (mixedTimeouts) return 'mixed-timeouts';
   return nodes ? 'nodes' : 'raft';

@@ -1,4 +1,5 @@
 import { parentPort } from 'node:worker_threads';
+import { simulateBacklogs } from './nodes/simulate-backlogs.ts';
 import { simulateNodes } from './nodes/simulate-nodes.ts';
 import { simulatePolling } from './nodes/simulate-polling.ts';
 import { type SimulationOptions, type SimulationReport, simulate } from './simulate.ts';
@@ -9,6 +10,7 @@ const SCENARIOS = {
   raft: simulate,
   nodes: simulateNodes,
   polling: simulatePolling,
+  backlogs: simulateBacklogs,
   'mixed-timeouts': (options: SimulationOptions) => simulateNodes(options, { mixedTimeouts: true }),
 };
 export type Scenario = keyof typeof SCENARIOS;

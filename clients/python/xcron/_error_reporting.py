@@ -18,7 +18,7 @@ _log = logging.getLogger("xcron")
 _TEXT_MAX = 1000
 _CAUSES_MAX = 8
 _STACK_BYTES_MAX = 4096
-_RETRY_AFTER_MAX_SECONDS = 86_400
+_RETRY_AFTER_MAX_SECONDS = 2**32
 
 
 def _log_error(error: BaseException, run: Run | None) -> None:
@@ -33,7 +33,7 @@ def _log_error(error: BaseException, run: Run | None) -> None:
 def _error_result(error: BaseException) -> dict[str, Any]:
     result: dict[str, Any] = {"status": 422 if isinstance(error, NonRetryableError) else 500}
     if isinstance(error, RetryAfterError):
-        delay = min(error.delay, 2**32 if isinstance(error, SnoozeError) else _RETRY_AFTER_MAX_SECONDS)
+        delay = min(error.delay, _RETRY_AFTER_MAX_SECONDS)
         result = {"status": 503, "retry_after_ms": max(1, math.ceil(delay * 1000))}
     if isinstance(error, (SnoozeError, PayloadRejectedError)):
         result["deferred"] = True

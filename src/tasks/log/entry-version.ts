@@ -12,7 +12,7 @@
  *   namespaces, receivers, calendars, and secrets in URLs
  * - 10: everything since release 428038b2, such as health checks, nominal times and the ledger
  * - 11: one sender per target, claims that name a poll, and the distinction between returned and lost claims
- * - 12: request ids, and the other features of that level below
+ * - 12: request ids, and the time zone and `dst` policy of an interval
  *
  * Task fields declare their own version (fields/task-fields.ts). The leader only writes entries that every member can
  * read, which is the feature level of the current configuration.
@@ -107,14 +107,6 @@ export const FEATURE_LEVELS = {
   compactIdempotency: 11,
   /** The writes of a request carry the client's request id, and its response can be recorded. */
   requestIds: 12,
-  /** A new leader inherits the time since which runs have been scheduled without a gap. */
-  schedulingSince: 12,
   /** An interval stores its time zone and its `dst` policy. */
   intervalSettings: 12,
-  /** A calendar upload withdraws the preclaims that it excludes or moves. */
-  calendarRecalls: 12,
-  /** A handler can delay its retry by more than a day. */
-  longRetryAfter: 12,
-  /** A cluster records the cluster that it descends from. */
-  lineage: 12,
 } as const;

@@ -37,11 +37,6 @@ export class EditedCluster {
     return [...this.#cluster.failures.map(String), ...this.#errors];
   }
 
-  /** The term of the leader, or null during an election. */
-  get term(): number | null {
-    return this.#cluster.leader()?.node.status().term ?? null;
-  }
-
   /** Waits for a leader, and returns its id. */
   async waitForLeader(): Promise<string> {
     for (;;) {

@@ -109,7 +109,6 @@ class EditSimulation {
   #calendars: Calendars = new Map();
   #previousCalendars: Calendars = new Map();
   #checkedAtMs = 0;
-  #term: number | null = null;
   #backfill: Moment | null = null;
 
   constructor(seed: number) {
@@ -234,12 +233,8 @@ class EditSimulation {
   async #check(delayMaxMs = DELAY_MAX_MS): Promise<number> {
     const nowMs = this.#clock.nowMs();
     const sent = this.#cluster.takeCallbacks();
-    const hasNewLeader = this.#cluster.term !== this.#term;
-    this.#term = this.#cluster.term;
     for (const owner of this.#owners) {
       const { model, taskId } = owner;
-      if (this.#exemptions.excuse('queuedRunCountsAsMissed', hasNewLeader && model.list('queued').length > 0))
-        model.disturbQueue();
       const runs = sent.filter(({ request }) => request.taskId === taskId).map((one) => this.#toRun(owner, one));
       const alerts = sent.flatMap(({ atMs, request }) => {
         const body = request.url === ALERT_URL ? JSON.parse(request.body ?? '') : null;
