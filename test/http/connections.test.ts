@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { test } from 'node:test';
 import { type ConnectionLimits, PAGE_CHARS_MAX } from '../../src/http/limits.ts';
+import { waitFor } from '../harness/wait.ts';
 import { assertProblem, createTestServer, type TestResponse, type TestServer } from './test-server.ts';
 
 /** Behaviour that needs a real socket: keep-alive, malformed HTTP, closing. */
@@ -293,47 +295,82 @@ test('at the connection limit, a new connection evicts an idle one, or gets a 50
     { openMax: 2 },
   ));
 
+const LIST = 'GET /v1/tasks?limit=1000 HTTP/1.1\r\nhost: localhost\r\n\r\n';
+
+async function createFullPage({ inject }: TestServer): Promise<void> {
+  const callback = { url: 'https://example.com/', body: 'x'.repeat(120_000) };
+  for (let task = 0; task < 40; task += 1)
+    await inject('POST', '/v1/tasks', { json: { schedule: '@daily', callback } });
+}
+
+/** Requests pages without reading them, until the kernel buffers no more. Resolves to both ends of the connection. */
+async function openStalled(port: number): Promise<{ readonly client: Client; readonly serverSide: Socket }> {
+  const accepted: Socket[] = [];
+  const onAccepted = ({ socket }): void => void accepted.push(socket);
+  subscribe('net.server.socket', onAccepted);
+  const client = await open(port);
+  client.socket.pause();
+  const serverSide = await waitFor(
+    () => accepted.find(({ remotePort }) => remotePort === client.socket.localPort) ?? false,
+    () => 'the connection is not accepted',
+  ).finally(() => unsubscribe('net.server.socket', onAccepted));
+  while (serverSide.writableLength === 0 && !serverSide.destroyed) {
+    const { bytesWritten } = serverSide;
+    client.send(LIST);
+    await waitFor(
+      () => serverSide.bytesWritten > bytesWritten || serverSide.destroyed,
+      () => 'the page is not sent',
+    );
+  }
+  return { client, serverSide };
+}
+
 test('a client that stops reading causes backpressure on large reads until it is disconnected', () =>
   withListeningServer(
-    async ({ port, inject, node }) => {
-      const callback = { url: 'https://example.com/', body: 'x'.repeat(120_000) };
-      for (let task = 0; task < 40; task += 1)
-        await inject('POST', '/v1/tasks', { json: { schedule: '@daily', callback } });
-      const list = 'GET /v1/tasks?limit=1000 HTTP/1.1\r\nhost: localhost\r\n\r\n';
-      const listOneTask = async (): Promise<TestResponse> => {
-        // Injected requests do not yield to the event loop. Without this yield, the real connections would starve.
-        await new Promise((resolve) => setImmediate(resolve));
-        return inject('GET', '/v1/tasks?limit=1');
-      };
-      const { submit } = node;
-      let release = (): void => {};
-      node.submit = async (...args) => {
-        await new Promise<void>((resolve) => {
-          release = resolve;
-        });
-        return submit(...args);
-      };
-
-      const [reading, stalled] = [await open(port), await open(port)];
-      // The second request on this connection takes longer than the stall timeout.
-      reading.send(list + post(BODY));
-      while (reading.socket.bytesRead < PAGE_CHARS_MAX) await once(reading.socket, 'data');
-      while ((await listOneTask()).status !== 200);
-
-      stalled.socket.pause();
-      stalled.send(list);
-      // Backpressure starts long before the stalled connection is closed, even on a slow machine.
-      while ((await listOneTask()).status === 200);
+    async (server) => {
+      const listOneTask = (): Promise<TestResponse> => server.inject('GET', '/v1/tasks?limit=1');
+      await createFullPage(server);
+      const { client } = await openStalled(server.port);
       assertProblem(await listOneTask(), 'overloaded');
-      assert.equal((await inject('GET', '/livez')).status, 200);
-      while ((await listOneTask()).status !== 200);
-      stalled.socket.resume();
-      assert.ok((await stalled.waitForClose()).length < PAGE_CHARS_MAX);
+      assert.equal((await server.inject('GET', '/livez')).status, 200);
+      client.socket.destroy();
+      await waitFor(
+        async () => (await listOneTask()).status === 200,
+        () => 'the backpressure does not end',
+      );
+    },
+    { stallTimeoutMs: 3_600_000, bufferedBytesMax: 1_000_000 },
+  ));
+
+test('a client that stops reading is disconnected, unlike one that waits for its next response', () =>
+  withListeningServer(
+    async (server) => {
+      const { port, node } = server;
+      await createFullPage(server);
+      const { submit } = node;
+      const { promise: released, resolve: release } = Promise.withResolvers<void>();
+      node.submit = (...args) => released.then(() => submit(...args));
+
+      const reading = await open(port);
+      // The second request on this connection takes longer than the stall timeout.
+      reading.send(LIST + post(BODY));
+      while (reading.socket.bytesRead < PAGE_CHARS_MAX) await once(reading.socket, 'data');
+
+      const { client, serverSide } = await openStalled(port);
+      await waitFor(
+        () => {
+          // The kernel may enlarge its buffers, and take the rest of the page.
+          if (serverSide.writableLength === 0 && !serverSide.destroyed) client.send(LIST);
+          return serverSide.destroyed;
+        },
+        () => 'the stalled connection stays open',
+      );
+      client.socket.destroy();
 
       release();
       await reading.waitFor(/"code":0,"data":\{"task_id":"\d+"\}\}$/);
     },
-    { stallTimeoutMs: 2_500, bufferedBytesMax: 1_000_000 },
+    { stallTimeoutMs: 2_500, keepAliveMs: 3_600_000 },
   ));
 
 test('concurrent clients that half-close after a GET still get their responses', () =>

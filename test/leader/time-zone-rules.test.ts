@@ -4,9 +4,8 @@ import type { Schedule } from '../../src/schedule/types.ts';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import type { SchedulePlanner } from '../../src/tasks/occurrences/due-times.ts';
 import { replanAfterTzdataChange } from '../../src/tasks/occurrences/replan.ts';
-import { by, committedTaskIdOf, leaderOf, waitUntilClusterReady } from '../harness/cluster-actions.ts';
-import { startMemoryCluster } from '../harness/memory-cluster.ts';
-import { until } from '../harness/wait.ts';
+import { by, committedTaskIdOf, leaderOf } from '../harness/cluster-actions.ts';
+import { withSteppedCluster } from '../harness/stepped-cluster.ts';
 import { draft, Scenario } from '../tasks/scenario.ts';
 
 const HOUR_MS = 3_600_000;
@@ -36,11 +35,9 @@ function dailyAt(ms: number): string {
   return `${second} ${minute} ${hour} * * *`;
 }
 
-test('a leader with newer time zone rules uses the new local time, starting with the very next run', async () => {
-  const cluster = startMemoryCluster(['n1', 'n2', 'n3']);
-  try {
-    await waitUntilClusterReady(cluster);
-    const soonMs = Date.now() + 3_000;
+test('a leader with newer time zone rules uses the new local time, starting with the very next run', () =>
+  withSteppedCluster(async (cluster, time) => {
+    const soonMs = time.nowMs() + 3_000;
     const taskIds = await Promise.all(
       [dailyAt(soonMs + HOUR_MS), '* * * * * *'].map(async (schedule) => {
         const command = {
@@ -55,23 +52,24 @@ test('a leader with newer time zone rules uses the new local time, starting with
     cluster.usePlanner(createShiftedPlanner(-HOUR_MS));
     for (const { nodeId, kill } of cluster.nodes().filter((one) => one !== leader)) {
       kill();
-      cluster.restart(nodeId);
-      await waitUntilClusterReady(cluster);
+      const { node } = cluster.restart(nodeId);
+      await time.until(
+        () => node.health().ready,
+        () => `${nodeId} is not ready`,
+      );
     }
+    // A run whose result is not committed when its sender dies is rightly sent again, so the leader dies between runs.
+    await time.sleep((1_800 - (time.nowMs() % 1_000)) % 1_000);
     leader.kill();
     const sentFor = (taskId?: string): readonly number[] =>
       cluster.sent.filter(({ request }) => request.taskId === taskId).map(({ request }) => request.scheduledAtMs);
-    await until(
+    await time.until(
       () => sentFor(taskIds[0]).length > 0,
       () => 'it is not called',
     );
     assert.deepEqual(sentFor(taskIds[0]), [Math.floor(soonMs / 1_000) * 1_000]);
     assert.equal(new Set(sentFor(taskIds[1])).size, sentFor(taskIds[1]).length, 'and nothing is called twice');
-    assert.deepEqual(cluster.failures, []);
-  } finally {
-    await cluster.stop();
-  }
-});
+  }));
 
 test('a run that fired under the old time zone rules is not repeated on the same day under the new ones', () => {
   const day = 24 * HOUR_MS;

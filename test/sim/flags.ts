@@ -83,7 +83,16 @@ export function parseSimFlags(args: readonly string[]): SimFlags | string {
   };
 }
 
-const SWITCHES = ['--mutants', '--nodes', '--mixed-timeouts', '--polling', '--backlogs', '--owners', '--edits', '--requests'];
+const SWITCHES = [
+  '--mutants',
+  '--nodes',
+  '--mixed-timeouts',
+  '--polling',
+  '--backlogs',
+  '--owners',
+  '--edits',
+  '--requests',
+];
 const FLAGS = ['--seeds', '--seed', '--steps', '--faults', '--trace', '--minutes', ...SWITCHES];
 
 function isValidValue(name: string, value: string): boolean {
