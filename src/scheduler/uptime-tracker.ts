@@ -1,5 +1,3 @@
-import type { NodeIdentity } from '../store/data-directory.ts';
-import type { StateMeta } from '../tasks/entities.ts';
 import { MISFIRE_AFTER_MS } from '../tasks/limits.ts';
 import type { SchedulingPeriod } from '../transport/transport.ts';
 import { RECONNECT_GRACE_MS, RECONNECT_GRACES_IN_A_ROW_MAX } from './limits.ts';
@@ -16,7 +14,7 @@ export class UptimeTracker {
   graceSinceMs = 0;
   #period: SchedulingPeriod | null = null;
   #isScheduling = false;
-  /** How many periods in a row have ended before their grace. */
+  /** How many periods have begun since the last one that outlasted its grace. */
   #shortPeriods = 0;
 
   /** The newest period that this node knows. */
@@ -50,9 +48,8 @@ export class UptimeTracker {
   }
 
   #begin(term: number, sinceMs: number, nowMs: number): void {
-    const isShort = this.#period !== null && this.#period.throughMs - this.#period.sinceMs < RECONNECT_GRACE_MS;
-    this.#shortPeriods = isShort ? this.#shortPeriods + Number(sinceMs === nowMs) : 0;
-    if (this.#shortPeriods < RECONNECT_GRACES_IN_A_ROW_MAX) this.graceSinceMs = sinceMs;
+    this.#shortPeriods += Number(sinceMs === nowMs);
+    if (this.#shortPeriods <= RECONNECT_GRACES_IN_A_ROW_MAX) this.graceSinceMs = sinceMs;
     this.presentSinceMs = nowMs;
     this.#period = { term, sinceMs, throughMs: nowMs };
   }
@@ -61,24 +58,11 @@ export class UptimeTracker {
   extend(nowMs: number, isPaused: boolean): void {
     const { term = 0, sinceMs = nowMs } = this.#period ?? {};
     this.#period = { term, sinceMs: isPaused ? nowMs : sinceMs, throughMs: nowMs };
+    if (nowMs - sinceMs >= RECONNECT_GRACE_MS) this.#shortPeriods = 0;
     this.graceSinceMs = Math.min(this.graceSinceMs, nowMs);
   }
 
   stop(): void {
     this.#isScheduling = false;
   }
-}
-
-/**
- * Returns the period of a sole voter's previous process, which no peer can report: from its start, or the last pause or
- * clock step, to its last entry. `meta` must be the state before this process has written anything.
- */
-export function findPeriodBeforeRestart(meta: StateMeta, identity: NodeIdentity): SchedulingPeriod | null {
-  const { nodes, operations, leaps, setBack, logTimeMs } = meta;
-  const previous = nodes[identity.nodeId];
-  const isRestored = (previous?.incarnation ?? 0) < (identity.aloneFrom ?? 0);
-  if (previous?.instance !== identity.instance || isRestored) return null;
-  const resumed = operations?.findLast(({ operation }) => operation.type === 'resume-scheduling');
-  const sinceMs = Math.max(previous.startedAtMs, resumed?.atMs ?? 0, leaps?.at(-1)?.toMs ?? 0, setBack?.toMs ?? 0);
-  return { term: 0, sinceMs, throughMs: logTimeMs };
 }

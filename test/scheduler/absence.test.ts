@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { UptimeTracker } from '../../src/scheduler/uptime-tracker.ts';
 import { startPolledCluster } from '../service/polled-cluster.ts';
 
 /** I16: a run is blamed on an absent scheduler or worker only for time in which it really was absent. */
@@ -71,11 +72,24 @@ test('a node that becomes the leader right after its restart drops no run of a b
   assert.equal(await countSent(), BACKLOG);
 });
 
-test('a quick restart of a single node drops no run of a backlog', async (t) => {
-  const { createBacklog, loseLeader, countSent } = await start(t, ['n1']);
+test('a single node that restarts right after a freeze applies the misfire policy', async (t) => {
+  const { clock, createBacklog, loseLeader, listMissed } = await start(t, ['n1']);
   await createBacklog();
+  await clock.jump(35_000);
   await loseLeader();
-  assert.equal(await countSent(), BACKLOG);
+  await clock.advance(20_000);
+  assert.ok((await listMissed()).includes('no_sender'));
+});
+
+test('workers get time to reconnect after each of many pauses', () => {
+  const uptime = new UptimeTracker();
+  uptime.start(1, 0);
+  for (let nowMs = DAY_MS; nowMs < 10 * DAY_MS; nowMs += DAY_MS) {
+    uptime.extend(nowMs - 1_000, false);
+    uptime.extend(nowMs - 500, true);
+    uptime.restart(nowMs);
+    assert.equal(uptime.graceSinceMs, nowMs);
+  }
 });
 
 for (const names of [['n1'], ['n1', 'n2', 'n3']])
@@ -100,7 +114,7 @@ test('workers that have not reached the new leader yet cost a recurring task no 
   const job = await take();
   for (let count = 0; count < 15; count += 1) await poll({ running: [job.lease], waitMs: 1_000 });
   await loseLeader();
-  await clock.advance(500);
+  await clock.advance(2_500);
   await poll({ results: [toResult(job)], waitMs: 10 });
   await take();
   assert.deepEqual(await listMissed(), []);

@@ -32,6 +32,6 @@ export async function checkTaskQuota(
   });
   if (failure !== null) return failure;
   if (added === 0 || kept + added <= quota) return FITS;
-  const refusal = `the namespace ${namespace} would have ${kept + added} unfinished tasks, but its task quota is ${quota}: cancel tasks, or have an operator raise the quota`;
+  const refusal = `the namespace ${namespace} would have ${kept + added} unfinished tasks, but its task quota is ${quota}: cancel tasks, for example with --prune, or have an operator raise the quota`;
   return { ok: true, refusals: [refusal] };
 }

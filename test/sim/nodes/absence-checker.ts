@@ -37,10 +37,9 @@ export class AbsenceChecker {
     this.#world.queue.after(untilMs - this.#world.nowMs, () => (this.#downUntilMs = untilMs));
   }
 
-  /** A single node knows only when its previous process started, and nothing of its stalls. */
-  expectSingleRestart(previousStartMs: number): void {
-    this.#excusedUntilMs = Math.max(this.#excusedUntilMs, previousStartMs);
-    this.#downUntilMs = 0;
+  /** No peer can tell a single node that it was scheduling, so its restart is downtime. */
+  expectSingleRestart(untilMs: number): void {
+    this.#excusedUntilMs = Math.max(this.#excusedUntilMs, untilMs);
   }
 
   /** Every node that can lead is frozen until this time. */

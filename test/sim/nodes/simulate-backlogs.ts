@@ -76,14 +76,11 @@ class BacklogWorkload {
   readonly #world: NodeWorld;
   readonly #checker: AbsenceChecker;
   readonly #random: Random;
-  /** When the last restart of a leader ended. */
-  #restartedAtMs: number;
 
   constructor(world: NodeWorld, checker: AbsenceChecker, random: Random) {
     this.#world = world;
     this.#checker = checker;
     this.#random = random;
-    this.#restartedAtMs = world.nowMs;
     world.queue.after(3_000, () => this.#operate({ type: 'set-limit', name: 'slow', limit: LIMIT }));
     world.queue.after(4_000, () => this.#createBacklogs());
     world.queue.after(FIRST_DISRUPTION_MS, () => this.#disrupt());
@@ -145,8 +142,7 @@ class BacklogWorkload {
     }
     if (kind === 'restart' || kind === 'crash') {
       const forMs = random.between(100, 3_000);
-      if (isSingle) this.#checker.expectSingleRestart(this.#restartedAtMs);
-      this.#restartedAtMs = world.nowMs + forMs;
+      if (isSingle) this.#checker.expectSingleRestart(world.nowMs + forMs);
       if (kind === 'restart') world.stopGracefully(leader, forMs);
       else {
         world.stop(leader);
