@@ -31,7 +31,7 @@ import { TaskInventoryCache } from '../service/reads/task-inventory.ts';
 import { TargetQueries } from '../service/target-queries.ts';
 import { TaskQuotaGuard } from '../service/task-quota.ts';
 import { WorkerQueries } from '../service/worker-queries.ts';
-import type { CommandId, CreateTask, PutTask } from '../tasks/decide/command.ts';
+import { type CommandId, type CreateTask, formatCommandResultKey, type PutTask } from '../tasks/decide/command.ts';
 import type { DecisionContext } from '../tasks/decide/decide.ts';
 import { planPut } from '../tasks/decide/put.ts';
 import type { AttemptRef } from '../tasks/evolve/event.ts';
@@ -205,7 +205,11 @@ export class RequestServices {
     const read = await this.reader.read('task', command.draft);
     if (!read.ok || read.value === undefined) return null;
     const verdict = planPut(command, read.value, this.#contextOf(by));
-    return verdict.ok && verdict.value.kind === 'unchanged' ? unchangedOutcome(read.value) : null;
+    if (!verdict.ok || verdict.value.kind !== 'unchanged') return null;
+    // Another copy of the request may have made the change, and only the leader replays its outcome.
+    const commandId = command.request?.commandId;
+    const record = commandId && (await this.#options.projection.readKey(formatCommandResultKey(commandId)));
+    return record === undefined ? unchangedOutcome(read.value) : null;
   }
 
   /** Dry-runs the commands. One read barrier suffices, because later local reads are at least as recent. */

@@ -135,10 +135,8 @@ export class CommandRouter {
    * Fast path for a put that changes nothing, which needs only a read. This is the usual case, because applications put
    * their tasks at every start. Resolves to null if the leader must decide the command.
    */
-  findUnchangedOutcome(command: Command, { by, request }: RequestContext): Promise<SubmitOutcome | null> {
-    // A retry may find the task unchanged because of its first copy, whose outcome only the leader replays.
-    const mayBeUnchanged = command.type === 'PutTask' && request?.isRetry !== true;
-    return mayBeUnchanged ? this.#options.findUnchangedOutcome(command, by) : Promise.resolve(null);
+  findUnchangedOutcome(command: Command, { by }: RequestContext): Promise<SubmitOutcome | null> {
+    return command.type === 'PutTask' ? this.#options.findUnchangedOutcome(command, by) : Promise.resolve(null);
   }
 
   #decide(command: Command, { by, requestId }: RequestContext): Promise<SubmitOutcome> {

@@ -59,7 +59,8 @@ describe('a request with an id', () => {
 
   test('gets its original outcome after other clients have reverted it', async () => {
     const created = copiesOf('PUT', '/v1/tasks/key:reverted', TASK);
-    const { id } = (await created.first()).json;
+    const { id } = (await created.retry()).json;
+    assert.equal((await created.first()).headers['xcron-result'], 'created');
     const renamed = copiesOf('PATCH', '/v1/tasks/key:reverted', { name: 'new' }, { 'if-match': '"1"' });
     await renamed.first();
     assert.equal((await renamed.retry()).json.name, 'new');
