@@ -50,7 +50,7 @@ export function listRouteErrorCodes(route: ApiRoute): readonly ErrorCode[] {
       ...(route.isPublic === true ? [] : AUTH_ERRORS),
       ...(route.body === undefined ? [] : BODY_ERRORS),
       ...(route.query === undefined ? [] : (['validation_failed'] as const)),
-      ...(takesRequestId(route) ? (['validation_failed', 'request_answered', 'outcome_unknown'] as const) : []),
+      ...(takesRequestId(route) ? (['validation_failed', 'request_completed', 'outcome_unknown'] as const) : []),
       ...(usesNode ? NODE_ERRORS : []),
     ]),
   ];

@@ -65,7 +65,7 @@ export type OperationRefusalCode =
   | 'feature_level_too_low'
   | 'token_exists'
   | 'version_mismatch'
-  | 'request_answered'
+  | 'request_completed'
   /** Raft cannot execute the operation now. The message gives the reason. */
   | 'operation_refused';
 

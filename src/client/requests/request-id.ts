@@ -47,12 +47,12 @@ export class RequestCopies<Result> {
     const outcome = this.#classify(result);
     if (outcome === 'not-executed') this.#possibleExecutions -= 1;
     if (outcome === 'unknown') this.#lastUnknown = result;
-    if (!isAnswer(outcome) || isRetry || this.#possibleExecutions === 1) return result;
+    if (!isFinal(outcome) || isRetry || this.#possibleExecutions === 1) return result;
     // The first copy has won against a hedged one, which only the record of a retry can stop. A node without request ids
     // executes that retry again, so its response is the less accurate one.
     const retried = await this.send(sendCopy);
-    return outcome === 'succeeded' && isAnswer(this.#classify(retried)) ? result : retried;
+    return outcome === 'succeeded' && isFinal(this.#classify(retried)) ? result : retried;
   }
 }
 
-const isAnswer = (outcome: CopyOutcome): boolean => outcome === 'succeeded' || outcome === 'refused';
+const isFinal = (outcome: CopyOutcome): boolean => outcome === 'succeeded' || outcome === 'refused';

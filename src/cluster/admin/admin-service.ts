@@ -9,7 +9,7 @@ import type { OperationOutcome, UnavailableReason } from '../../rpc/outcomes.ts'
 import { stripCalendarEvents } from '../../schedule/calendar-content.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../../scheduler/limits.ts';
 import type { RequestContext } from '../../service/client-request.ts';
-import { REQUEST_ANSWERED_MESSAGE, unavailableOutcome } from '../../service/command-handler.ts';
+import { REQUEST_COMPLETED_MESSAGE, unavailableOutcome } from '../../service/command-handler.ts';
 import { FEATURE_LEVEL_POLL_INTERVAL_MS, FEATURE_LEVEL_TIMEOUT_MS } from '../../service/limits.ts';
 import {
   type AdminOperationOutcome,
@@ -210,7 +210,7 @@ export class AdminService {
         return this.#execute(operation, by, requestId, audited.index);
       case 'not-applied':
         if (isDeepStrictEqual(audited.failed, requires[1]))
-          return { outcome: 'refused', code: 'request_answered', message: REQUEST_ANSWERED_MESSAGE };
+          return { outcome: 'refused', code: 'request_completed', message: REQUEST_COMPLETED_MESSAGE };
         // The request id is already in the state, so this is a retry. The outcome depends on the recorded result of the
         // first request.
         return isRaftOperation(operation) ? OPERATION_UNKNOWN : this.#confirm(operation, OPERATION_DONE);

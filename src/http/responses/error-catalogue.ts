@@ -176,11 +176,11 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     meaning: 'The key is empty or too long, or contains characters other than visible ASCII.',
     remedy: 'Send a random key of up to 255 visible ASCII characters, such as a UUID.',
   },
-  request_answered: {
+  request_completed: {
     number: 1039,
     status: 409,
-    title: 'Another copy of the request has been answered',
-    meaning: 'A copy with the same `Xcron-Request-Id` was answered first, with a response that was too large to store.',
+    title: 'Another copy of the request has completed',
+    meaning: 'A copy with the same `Xcron-Request-Id` completed first, with a response that was too large to store.',
     remedy: 'Use that response, or read the task. This copy had no effect.',
   },
   idempotency_key_reused: {

@@ -23,7 +23,7 @@ export const REQUEST_ID_HEADERS: readonly HeaderParameter[] = [
   },
   {
     name: 'Xcron-Request-Retry',
-    description: '`true` on every copy after the first. Once it is answered, no other copy takes effect.',
+    description: '`true` on every copy after the first. Once it has completed, no other copy takes effect.',
     form: { pattern: '^(true|false)$' },
   },
 ];
@@ -69,8 +69,8 @@ async function handleCopy(route: ApiRoute, request: ApiRequest, context: ApiCont
     );
     if (outcome !== 'done') return isRetry ? outcomeUnknownError(null) : result;
   }
-  const isAnswered = error?.code === 'request_answered' || (known.ok && known.value !== undefined);
-  if (!mustRecord && !isAnswered) return result;
+  const isCompleted = error?.code === 'request_completed' || (known.ok && known.value !== undefined);
+  if (!mustRecord && !isCompleted) return result;
   const read = await node.read('requestRecord', id);
   if (!read.ok) return isRetry ? outcomeUnknownError(null) : result;
   const record = read.value;
@@ -90,7 +90,7 @@ const parseResponse = (record: RequestRecord | undefined): HandlerResult | null 
 export const needsAnotherCopy = ({ code }: ApiError, { request }: RequestContext): boolean =>
   request !== undefined &&
   (code === 'outcome_unknown' ||
-    (request.isRetry ? ERROR_CATALOGUE[code].status === 503 : code === 'request_answered'));
+    (request.isRetry ? ERROR_CATALOGUE[code].status === 503 : code === 'request_completed'));
 
 const headerError = (detail: string): ApiError => apiError('validation_failed', detail);
 

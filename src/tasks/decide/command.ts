@@ -213,8 +213,8 @@ export type RefusalCode =
   /** A member runs a version that cannot read the new log entry. */
   | 'feature_level_too_low'
   | 'idempotency_key_reused'
-  /** Another copy of the request has been answered. */
-  | 'request_answered';
+  /** Another copy of the request has completed. */
+  | 'request_completed';
 
 export interface Refusal {
   readonly code: RefusalCode;

@@ -5,7 +5,7 @@ import type { TaskId } from '../task.ts';
 import { type CommandId, formatCommandResultKey, NO_TASK } from './command.ts';
 
 /**
- * I15: all copies of a request with an id take effect once, and none does after a retry has been answered.
+ * I15: all copies of a request with an id take effect once, and none does after a retry has completed.
  *
  * Each write stores its result under a command id that all copies share. A copy that changes nothing leaves no such
  * result, so a retry also stores its response under the request id, and every write requires that id to be unused.

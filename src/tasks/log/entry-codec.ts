@@ -91,7 +91,7 @@ function expandDecision(decision: LogDecision | CompactDecision | null, version:
 /**
  * The compact form of a simple task creation. It holds only the non-default fields, and its only preconditions are
  * that the id is new and that its idempotency key (since entry version 11) and its key (since 10) are unused,
- * and that its request (since 12) is unanswered (decision 0020).
+ * and that its request (since 12) has not completed (decision 0020).
  */
 interface CompactCreation {
   readonly created: {

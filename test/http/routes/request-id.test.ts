@@ -93,7 +93,7 @@ describe('a request with an id', () => {
     const unchanged = copiesOf('PUT', '/v1/tasks/key:large', large);
     assert.equal((await unchanged.retry()).headers['xcron-result'], 'unchanged');
     await send('DELETE', '/v1/tasks/key:large');
-    assert.equal((await unchanged.first()).json.code, 'request_answered');
+    assert.equal((await unchanged.first()).json.code, 'request_completed');
     assert.equal(await stateOf('large'), 'cancelled');
   });
 

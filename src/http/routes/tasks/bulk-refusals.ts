@@ -46,7 +46,7 @@ export function listRefusals(
   outcomes: readonly TaskOutcome[],
   alreadyDone?: RefusalCode,
 ): { readonly refused?: readonly object[] } {
-  const harmless = ['task_not_found', 'task_finished', 'request_answered', alreadyDone];
+  const harmless = ['task_not_found', 'task_finished', 'request_completed', alreadyDone];
   const refused = outcomes.flatMap(({ taskId, outcome }) =>
     outcome.outcome === 'refused' && !harmless.includes(outcome.refusal.code)
       ? { task_id: taskId, error: toProblemJson(submitOutcomeToApiError(outcome)) }
