@@ -3,6 +3,7 @@ import { createRandom, type Random } from '../../../src/sim/random.ts';
 import type { ChangeCommand } from '../../../src/tasks/decide/command.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
 import type { SchedulePlanner } from '../../../src/tasks/occurrences/due-times.ts';
+import type { TaskRecord } from '../../../src/tasks/task.ts';
 import { LOOK_AHEAD_MS, type MemoryCluster, startMemoryCluster } from '../../harness/memory-cluster.ts';
 import { ExemptionCounter, type ExemptionCounts } from '../exemptions.ts';
 import { createManualClock, type ManualClock } from '../year/manual-clock.ts';
@@ -22,6 +23,7 @@ const DURATION_MS = 120_000;
 const QUIET_MS = 25_000;
 const ACTIONS_PER_OWNER_MAX = 4;
 const MOVED_MS = 30_000;
+const HISTORY_READ_INTERVAL_MS = 20_000;
 
 export interface OwnersReport {
   readonly violations: readonly string[];
@@ -92,6 +94,7 @@ export async function simulateOwners(seed: number): Promise<OwnersReport> {
       pendingRequests: 0,
     });
   }
+  const skips = collectSkips(fixture, owners);
   const { gaps, losses, moved } = await runScenario(fixture, owners);
   await clock.advance(QUIET_MS);
   const timeline: ClusterTimeline = { gaps, losses, moved, endedMs: clock.nowMs() };
@@ -102,12 +105,27 @@ export async function simulateOwners(seed: number): Promise<OwnersReport> {
       request.taskId === owner.taskId ? [{ atMs, dueAtMs: request.scheduledAtMs }] : [],
     );
     const task = await cluster.leader()?.state.readTask(owner.taskId);
-    for (const violation of findViolations(owner, callbacks, task?.records ?? [], timeline, exemptions))
+    const records = [...(skips.get(owner) ?? []), ...(task?.records ?? [])];
+    for (const violation of findViolations(owner, callbacks, records, timeline, exemptions))
       violations.push(`${violation}: ${describeScenario(owner, timeline)}`);
   }
   const calls = cluster.sent.length;
   await stop(fixture);
   return { violations, calls, exemptions: exemptions.counts };
+}
+
+/** Reads the records of skipped runs regularly, because the history of a task keeps only its newest records. */
+function collectSkips({ clock, cluster }: Fixture, owners: readonly TaskOwner[]): ReadonlyMap<TaskOwner, TaskRecord[]> {
+  const skips = new Map(owners.map((owner): [TaskOwner, TaskRecord[]] => [owner, []]));
+  async function collect(): Promise<void> {
+    clock.setTimer(HISTORY_READ_INTERVAL_MS, () => void collect());
+    for (const [{ taskId }, records] of skips) {
+      const task = await cluster.leader()?.state.readTask(taskId);
+      records.push(...(task?.records.filter(({ throughMs }) => throughMs !== undefined) ?? []));
+    }
+  }
+  void collect();
+  return skips;
 }
 
 const startSpan = ({ nowMs }: Pick<ManualClock, 'nowMs'>): RequestSpan => ({
