@@ -108,10 +108,11 @@ export class PollQueue {
   readonly #changed = new Set<WorkerQueue>();
   #waitingPolls = 0;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, hasTestClock = false) {
     this.#clock = clock;
     this.heartbeats = new HeartbeatTracker(clock);
-    this.stalls = new StallDetector(clock);
+    // A test clock skips time, which is no stall, so the detector does not see it move.
+    this.stalls = new StallDetector(hasTestClock ? { monotonicMs: () => 0 } : clock);
   }
 
   /** The number of claims that are queued or in their first lease. */
