@@ -32,24 +32,31 @@ export const takesRequestId = ({ method, ignoresRequestId }: ApiRoute): boolean 
   method !== 'GET' && ignoresRequestId !== true;
 
 export function acceptRequestId(route: ApiRoute): ApiRoute {
-  const handle: ApiRoute['handle'] = (request, context) =>
-    request.headers['xcron-request-id'] === undefined || isDryRun(request)
+  const handle: ApiRoute['handle'] = (request, context) => {
+    const { 'xcron-request-id': id, 'xcron-request-retry': retry = 'false' } = request.headers;
+    if (retry !== 'true' && retry !== 'false') return headerError('Xcron-Request-Retry must be true or false');
+    if (id === undefined) return route.handle(request, context);
+    if (typeof id !== 'string' || !ID_PATTERN.test(id) || id.length > REQUEST_ID_CHARS_MAX)
+      return headerError(`Xcron-Request-Id must have 1 to ${REQUEST_ID_CHARS_MAX} letters, digits and any of . : - _`);
+    return isDryRun(request)
       ? route.handle(request, context)
-      : handleCopy(route, request, context);
+      : handleCopy(id, retry === 'true', route, request, context);
+  };
   return takesRequestId(route) ? { ...route, handle } : route;
 }
 
 const isDryRun = ({ query, json }: ApiRequest): boolean =>
   query.dry_run === 'true' || (json?.value as { readonly dry_run?: unknown } | null | undefined)?.dry_run === true;
 
-async function handleCopy(route: ApiRoute, request: ApiRequest, context: ApiContext): Promise<HandlerResult> {
+async function handleCopy(
+  givenId: string,
+  isRetry: boolean,
+  route: ApiRoute,
+  request: ApiRequest,
+  context: ApiContext,
+): Promise<HandlerResult> {
   const { node } = context;
-  const { 'xcron-request-id': given, 'xcron-request-retry': retry = 'false' } = request.headers;
-  if (typeof given !== 'string' || !ID_PATTERN.test(given) || given.length > REQUEST_ID_CHARS_MAX)
-    return headerError(`Xcron-Request-Id must have 1 to ${REQUEST_ID_CHARS_MAX} letters, digits and any of . : - _`);
-  if (retry !== 'true' && retry !== 'false') return headerError('Xcron-Request-Retry must be true or false');
-  const id = deriveId(given, route, request, context);
-  const isRetry = retry === 'true';
+  const id = deriveId(givenId, route, request, context);
   const isSingleWrite = route.success.schema === taskSchema;
   const requestContext = { ...context.requestContext, request: { id, isRetry, isSingleWrite } };
 

@@ -89,17 +89,20 @@ export const APP_SCENARIOS: Readonly<Record<string, Scenario>> = {
     const queue = testbed.createQueue(t, command);
     const nodeUrl = (await testbed.waitForLeader()).node.url;
     const [first, second] = [1, 2].map(() => queue.startApp({ url: `${stalled.url},${nodeUrl}` }));
-    async function expectStateAfterWaking(id: string, state: Task['state']): Promise<void> {
+    async function expectStateAfterWaking(id: string, state: Task['state'], nextAt: string | null): Promise<void> {
       assert.notDeepEqual(await stalled.wake(nodeUrl), []);
-      const { id: found, state: actual } = await testbed.request<Task>('GET', `/v1/tasks/key:${queue.name}:echo:k`);
-      assert.deepEqual([found, actual], [id, state]);
+      const task = await testbed.request<Task>('GET', `/v1/tasks/key:${queue.name}:echo:k`);
+      assert.deepEqual([task.id, task.state, task.next_at], [id, state, nextAt]);
     }
-    assert.equal(await first.cancel('echo', 'k'), false);
-    const { id } = await first.enqueue('echo', 1, { key: 'k', at: FUTURE });
-    await expectStateAfterWaking(id, 'scheduled');
-    await second.enqueue('echo', 1, { key: 'k', at: FUTURE });
+    // The first call of each application goes to the stalled node, and changes nothing.
+    const { id } = await queue.startApp().enqueue('echo', 1, { key: 'k', at: FUTURE });
+    await first.enqueue('echo', 1, { key: 'k', at: FUTURE });
+    const at = '2099-06-01T00:00:00.000Z';
+    await first.enqueue('echo', 1, { key: 'k', at });
+    await expectStateAfterWaking(id, 'scheduled', at);
+    await second.enqueue('echo', 1, { key: 'k', at });
     assert.equal(await second.cancel('echo', 'k'), true);
-    await expectStateAfterWaking(id, 'cancelled');
+    await expectStateAfterWaking(id, 'cancelled', null);
   },
 
   'three identical calls run three times, with or without a key': async (t, testbed, command) => {
