@@ -157,7 +157,8 @@ export class DueTimeChecker {
           () => `task ${event.taskId} advances to ${event.nextAtMs} after a skip, and ${expectedMs} follows`,
         );
         Object.assign(task, { nextAtMs: event.nextAtMs, skippedThroughMs: null });
-        if (by === 'schedule') task.skippedByPolicy.add(event.fromMs);
+        // A client's change can drop due times too. Unlike its own skip, they are due again after a clock correction.
+        if (by === 'schedule' || event.reason === 'changed') task.skippedByPolicy.add(event.fromMs);
         else this.#skipped.add(firstId);
         return;
       }
