@@ -179,10 +179,6 @@ const writeTasks: ApiRoute = {
   async handle({ json, headers, params: { namespace } }, context) {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
     const { tasks, dry_run: isDryRun = false, idempotency_keys: keys, assume } = json.value as Static<typeof bulkBody>;
-    const assumed =
-      assume === undefined ? ok(undefined) : parseAssumedSettings(assume, isDryRun, context.clock.nowMs());
-    if (!assumed.ok)
-      return { status: 200, body: serializeJson({ items: tasks.map(() => refusedJson(assumed.error)) }) };
     if (keys !== undefined && keys.length !== tasks.length)
       return fieldError('validation_failed', '/idempotency_keys', 'must have one key for each task');
     const inherited = { ...parseTraceHeaders(headers), ...(namespace === undefined ? {} : { namespace }) };
@@ -198,6 +194,10 @@ const writeTasks: ApiRoute = {
     // The last derived key is the longest. Validate it before anything is written.
     const longest = idempotencyOf(tasks.length - 1);
     if (!longest.ok) return longest.error;
+    const assumed =
+      assume === undefined ? ok(undefined) : parseAssumedSettings(assume, isDryRun, context.clock.nowMs());
+    if (!assumed.ok)
+      return { status: 200, body: serializeJson({ items: tasks.map(() => refusedJson(assumed.error)) }) };
     const batches: Promise<readonly RawJson[] | ApiError>[] = [];
     const inFlightKeys = new Set<string>();
     for (let from = 0; from < tasks.length; from += BULK_WRITE_BATCH_SIZE) {
