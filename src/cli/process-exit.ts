@@ -12,7 +12,10 @@ const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
  * Resolves on the first stop signal. Later signals call `onRepeatedSignal`, except for duplicates of the same key
  * press.
  */
-export function waitForStopSignal(onRepeatedSignal?: () => void): Promise<NodeJS.Signals> {
+export function waitForStopSignal(
+  onRepeatedSignal?: () => void,
+  signals: readonly NodeJS.Signals[] = SIGNALS,
+): Promise<NodeJS.Signals> {
   return new Promise((resolve) => {
     let firstAtMs: number | null = null;
     const onSignal = (signal: NodeJS.Signals): void => {
@@ -22,7 +25,7 @@ export function waitForStopSignal(onRepeatedSignal?: () => void): Promise<NodeJS
         resolve(signal);
       } else if (nowMs - firstAtMs >= SIGNAL_DEBOUNCE_MS) onRepeatedSignal?.();
     };
-    for (const signal of SIGNALS) process.on(signal, onSignal);
+    for (const signal of signals) process.on(signal, onSignal);
   });
 }
 

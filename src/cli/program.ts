@@ -9,6 +9,7 @@ import { addDebugCommands } from './cluster/debug-commands.ts';
 import { addEventsCommand } from './cluster/events.ts';
 import { addStatusCommand } from './cluster/status.ts';
 import { addTargetCommands } from './cluster/target-commands.ts';
+import { addCronCommand } from './cron/cron-command.ts';
 import { addNotificationCommands } from './notifications.ts';
 import { addReportCommand } from './report/report-command.ts';
 import { addDoctorCommand, addServeCommand } from './serve/node-commands.ts';
@@ -49,7 +50,9 @@ function translateConfFlag(args: readonly string[]): readonly string[] {
 /** Builds the commander program with all commands and their help texts. The documentation is also generated from it. */
 export function buildProgram(run: ActionRunner, terminal: Pick<Terminal, 'out' | 'err'>): Command {
   const program = new TypoAwareCommand('xcron')
-    .description('A self-hosted, durable scheduler for cron jobs and delayed jobs, delivered as HTTP callbacks.')
+    .description(
+      'A self-hosted, durable scheduler for cron jobs and delayed jobs: HTTP callbacks, workers and crontabs.',
+    )
     .version(readPackageManifest().version, '-V, --version', 'print the version')
     .helpOption('-h, --help', 'print this help')
     .helpCommand('help [command]', 'print the help for a command')
@@ -62,6 +65,7 @@ export function buildProgram(run: ActionRunner, terminal: Pick<Terminal, 'out' |
     })
     .showHelpAfterError('Run the same command with --help to see its options.');
   addServeCommand(program, run);
+  addCronCommand(program, run);
   addStatusCommand(program, run);
   addTaskCommands(program, run);
   addApplyCommands(program, run);

@@ -77,11 +77,11 @@ describe('the task page and the run page of a job', () => {
 
   test('show the error with its cause, and retry and discard the run', async (t) => {
     const { page } = await openJob(t, 'throws');
-    await assertOnBothPages(page, ['threw TypeError', 'Caused by: RangeError: row 7']);
+    await assertOnBothPages(page, ['failed with TypeError', 'Caused by: RangeError: row 7']);
     await page.goBack();
     await page.getByRole('heading', { name: 'Task details' }).waitFor();
     await press(page, 'Retry');
-    await page.getByText('Attempt 2 threw').waitFor();
+    await page.getByText('Attempt 2 failed with').waitFor();
     await page.getByRole('link', { name: 'Open run 1' }).click();
     await page.getByRole('heading', { name: 'Timeline' }).waitFor();
     await press(page, 'Discard');

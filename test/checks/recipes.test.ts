@@ -27,7 +27,6 @@ import { assertAcceptsOnlySigned, SECRET } from './signed-callbacks.ts';
  */
 
 const DAY_MS = 86_400_000;
-const CRONTAB = ['CRON_TZ=UTC', '0 3 * * * cat > proof%hello', '0 4 * * * exit 3'];
 
 const post = (url: string, json: unknown, method = 'POST'): Promise<Response> =>
   fetch(url, { method, headers: { 'content-type': 'application/json' }, body: JSON.stringify(json) });
@@ -46,9 +45,8 @@ describe('the recipes in the docs', () => {
     tarball = join(ROOT, made.stdout.trim().split('\n').at(-1) ?? '');
     node = await startNodeProcess(join(data, 'node'), { environment: { XCRON_SECRET_CRON: SECRET } });
     xcron = connect({ url: node.url });
-    const stubs = { crontab: `printf '%s\\n' ${CRONTAB.map((line) => `'${line}'`).join(' ')}` };
     // The text of these recipes mentions Fastify and BullMQ.
-    reader = await createDocsReader({ nodeUrl: node.url, tarball: `${tarball} fastify bullmq ioredis`, stubs });
+    reader = await createDocsReader({ nodeUrl: node.url, tarball: `${tarball} fastify bullmq ioredis`, stubs: {} });
     await reader.run('npm install express');
   });
   after(async () => {
@@ -206,21 +204,6 @@ describe('the recipes in the docs', () => {
     await assertAcceptsOnlySigned(t, `${url}/`, output);
   });
 
-  test('the crontab recipe imports a crontab and runs its commands', async (t) => {
-    const { url, output } = await reader.start(t, 'run-commands.mjs', { CRON_SECRET: SECRET });
-    assert.match(await reader.run('crontab -l'), /2 created/);
-    const imported = (await Array.fromAsync(xcron.list())).filter(({ key }) => key?.startsWith('crontab-'));
-    const keyOf = (command: string): string =>
-      imported.find(({ name }) => name?.startsWith(command))?.key ?? assert.fail(`${command} was not imported`);
-    for (const { id } of imported) await xcron.run(id);
-    await waitForRunState(keyOf('cat'), 'succeeded', output);
-    assert.equal(readFileSync(join(reader.folder, 'proof'), 'utf8'), 'hello\n');
-    await waitForRunState(keyOf('exit'), 'failed', output);
-    assert.equal((await newestRun(keyOf('exit')))?.attempts.length, 1);
-    assert.equal((await post(`${url}/run`, { command: 'touch unsigned' })).status, 401);
-    assert.ok(!existsSync(join(reader.folder, 'unsigned')));
-  });
-
   test('the node-cron recipe replaces a node-cron job with a callback', async (t) => {
     const { output } = reader.startWithoutPort(t, 'jobs.mjs');
     await until(async () => (await xcron.get({ key: 'cron:clean-up' })) !== null, output);
@@ -302,9 +285,9 @@ describe('the recipes in the docs', () => {
     await once(dkron, 'listening');
     reader.save('from-dkron.mjs', { 8080: (dkron.address() as AddressInfo).port });
     const output = await reader.run('node from-dkron.mjs');
-    assert.match(output, /3 created/);
+    assert.match(output, /2 created/);
     assert.match(output, /dkron-call loses these settings: expectCode\n/);
-    for (const name of ['by-hand', 'off', 'expired', 'past', 'too-late', 'kafka'])
+    for (const name of ['by-hand', 'off', 'expired', 'past', 'too-late', 'kafka', 'shell'])
       assert.match(output, new RegExp(`dkron-${name} is skipped`));
     const call = await taskOf('dkron-call');
     assert.deepEqual(
@@ -315,9 +298,8 @@ describe('the recipes in the docs', () => {
       [call.timeout, call.callback.headers, call.callback.body],
       ['20s', { 'X-Team': 'a: b' }, { a: 1 }],
     );
-    const shell = await taskOf('dkron-shell');
-    assert.deepEqual([shell.signature, shell.callback.body], ['cron', { command: 'date' }]);
-    assert.equal(Date.parse(shell.ends_at ?? ''), Date.UTC(2098, 0, 1));
+    assert.match(output, /dkron-shell is skipped: add "@every 1h30m date" to a crontab/);
+    assert.equal(Date.parse(call.ends_at ?? ''), Date.UTC(2098, 0, 1));
     assert.equal((await taskOf('dkron-once')).schedule, '2099-01-01T00:00:00Z');
   });
 
@@ -348,6 +330,7 @@ const DKRON_JOBS = [
   {
     ...DKRON_JOB,
     ...{ name: 'dkron-call', schedule: '0 30 4 * * *', timezone: 'Asia/Tokyo', retries: 2, concurrency: 'forbid' },
+    expires_at: '2098-01-01T00:00:00Z',
     executor: 'http',
     executor_config: {
       ...{ method: 'POST', url: 'http://127.0.0.1:9/', timeout: '20', expectCode: '200' },
@@ -359,7 +342,6 @@ const DKRON_JOBS = [
     ...DKRON_JOB,
     name: 'dkron-shell',
     schedule: '@every 1h30m',
-    expires_at: '2098-01-01T00:00:00Z',
     executor: 'shell',
     executor_config: { command: 'date' },
   },

@@ -18,5 +18,7 @@ async function runStandalone(): Promise<void> {
   const terminal = openProcessTerminal();
   const configuration = loadConfigurationOrReport({ httpPort: '0', dataDir }, {}, terminal);
   if (configuration !== null)
-    process.exitCode = await runNode(configuration.values, null, terminal, prewarm(), POLL_INTERVAL_MS);
+    process.exitCode = await runNode(configuration.values, null, terminal, prewarm(), {
+      diskPollIntervalMs: POLL_INTERVAL_MS,
+    });
 }

@@ -106,6 +106,7 @@ export const SUBMODULE_RULES: Readonly<Record<string, Readonly<Record<string, re
     apply: ['client'],
     client: [],
     cluster: ['client'],
+    cron: ['client', 'import', 'serve'],
     import: ['client'],
     // Plain JavaScript, because it runs before anything is installed, on any version of Node.
     launch: [],

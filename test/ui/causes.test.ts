@@ -15,7 +15,7 @@ const CAUSE: FailureCause = {
 test('describeFailureCause names the target and the status or error', () => {
   assert.equal(describeFailureCause(CAUSE), 'api.example returned 500');
   const thrown = { ...CAUSE, target: 'xcron://shop', job: 'charge', error_type: 'TypeError' };
-  assert.equal(describeFailureCause(thrown), 'shop:charge threw TypeError');
+  assert.equal(describeFailureCause(thrown), 'shop:charge failed with TypeError');
   assert.equal(
     describeFailureCause({ ...CAUSE, reason: 'connect_refused' }),
     'api.example: the connection was refused',

@@ -85,7 +85,7 @@ describe('the Runs page and the task page in a browser', () => {
     await page.getByRole('link', { name: 'Failures' }).click();
     for (const [name, runs] of [
       ['Discard: mail bob', '1 run'],
-      [/^Discard: .* threw/, '2 runs'],
+      [/^Discard: .* failed with/, '2 runs'],
     ] as const) {
       const opener = page.getByRole('button', { name });
       await opener.click();

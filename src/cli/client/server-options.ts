@@ -23,20 +23,17 @@ export interface OutputOptions extends ServerOptions {
 }
 
 /** Adds the options shared by all commands that connect to a node. */
-export function addServerOptions(command: Command): Command {
+export function addServerOptions(command: Command, fallback = `default ${DEFAULT_SERVER_URL}`): Command {
   return command
     .addOption(
-      new Option(
-        '--server <URL>',
-        `URL of the node, or a comma-separated list of URLs (XCRON_SERVER; default ${DEFAULT_SERVER_URL})`,
-      ),
+      new Option('--server <URL>', `URL of the node, or a comma-separated list of URLs (XCRON_SERVER; ${fallback})`),
     )
     .addOption(new Option('--api-token-file <FILE>', 'file that holds the API token (or XCRON_API_TOKEN)'));
 }
 
 /** Adds the server options and `--namespace` to a command that operates on tasks. */
-export const addTaskServerOptions = (command: Command): Command =>
-  addServerOptions(command).addOption(
+export const addTaskServerOptions = (command: Command, fallback?: string): Command =>
+  addServerOptions(command, fallback).addOption(
     new Option('--namespace <NAME>', 'the namespace of the tasks').default(null, 'XCRON_NAMESPACE'),
   );
 

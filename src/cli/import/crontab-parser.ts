@@ -117,7 +117,7 @@ export function parseCrontabFile(text: string, { path = '', users }: CrontabPars
   return { ...file, userWarning };
 }
 
-function collectHints(lines: readonly string[], path: string): UserColumnHints {
+export function collectHints(lines: readonly string[], path: string): UserColumnHints {
   const comments: string[] = [];
   const commands: UserColumnHints['commands'][number][] = [];
   for (const [index, raw] of lines.entries()) {
@@ -148,7 +148,7 @@ function detectCronImplementation({ path, comments, commands }: UserColumnHints)
  * Splits a command from its standard input according to crontab(5): `\%` is a literal percent sign, the first unescaped
  * `%` ends the command, and each further one is a line break in the standard input.
  */
-function parseCronCommand(written: string): Pick<CrontabTask, 'command' | 'stdin' | 'isSingle'> {
+export function parseCronCommand(written: string): Pick<CrontabTask, 'command' | 'stdin' | 'isSingle'> {
   // BSD crons allow flags before the command. Only `-s` matters here; the other flags control mail and syslog.
   const [flags = ''] = /^(?:-[nqs]+\s+)+/.exec(written) ?? [];
   const single = flags.includes('s') ? ({ isSingle: true } as const) : {};
@@ -168,7 +168,7 @@ function parseCronCommand(written: string): Pick<CrontabTask, 'command' | 'stdin
  * Whether an unescaped `%` cuts the command inside quotes, a `date` format or a URL. In cron this is a common mistake.
  * BusyBox and supercronic run such a line unchanged, because they treat `%` literally.
  */
-function isTruncatedByPercent({ command, stdin }: ReturnType<typeof parseCronCommand>): boolean {
+export function isTruncatedByPercent({ command, stdin }: ReturnType<typeof parseCronCommand>): boolean {
   if (stdin === undefined) return false;
   const unquotedText = command.replace(/\\.|"(?:[^"\\]|\\.)*"|'[^']*'/g, '');
   return (
@@ -177,7 +177,8 @@ function isTruncatedByPercent({ command, stdin }: ReturnType<typeof parseCronCom
     (/\bhttps?:\/\/\S+$/i.test(command) && /^[0-9a-f]{2}/i.test(stdin))
   );
 }
-const UNESCAPED_PERCENT_MESSAGE = 'cron ends a command at the first %: write \\% where the command has a percent sign';
+export const UNESCAPED_PERCENT_MESSAGE =
+  'cron ends a command at the first %: write \\% where the command has a percent sign';
 
 interface Zone {
   readonly name: string | null;
@@ -203,12 +204,22 @@ type ParsedLine =
 
 const VARIABLE_ASSIGNMENT = /^([A-Za-z_][A-Za-z0-9_]*|"[^"]*"|'[^']*')\s*=\s*(.*)$/;
 
-function parseLine(content: string, zone: Zone, line: number, hasUsers: boolean): ParsedLine {
-  if (content.length > CRONTAB_LINE_CHARS_MAX) {
-    return rejectLine(`the line has ${content.length} characters; at most ${CRONTAB_LINE_CHARS_MAX} are allowed`);
-  }
+export function parseAssignment(content: string): { readonly name: string; readonly value: string } | null {
+  const [, name, value = ''] = VARIABLE_ASSIGNMENT.exec(content) ?? [];
+  return name === undefined ? null : { name: unquote(name), value: unquote(value) };
+}
+
+/** Returns why a line cannot be read, whatever it says. */
+export function findLineProblem(content: string): string | null {
+  if (content.length > CRONTAB_LINE_CHARS_MAX)
+    return `the line has ${content.length} characters; at most ${CRONTAB_LINE_CHARS_MAX} are allowed`;
   // A command with undecodable characters would differ from the one that the user wrote.
-  if (content.includes(UNDECODABLE_MARKER)) return rejectLine('the line is not UTF-8: save the file as UTF-8');
+  return content.includes(UNDECODABLE_MARKER) ? 'the line is not UTF-8: save the file as UTF-8' : null;
+}
+
+function parseLine(content: string, zone: Zone, line: number, hasUsers: boolean): ParsedLine {
+  const problem = findLineProblem(content);
+  if (problem !== null) return rejectLine(problem);
   const [, name, value = ''] = VARIABLE_ASSIGNMENT.exec(content) ?? [];
   if (name !== undefined && unquote(name) === 'CRON_TZ') return { kind: 'zone', zone: readZone(unquote(value), line) };
   if (name === 'RANDOM_DELAY' && /^[0-9]{1,4}$/.test(unquote(value)))
@@ -258,7 +269,7 @@ function stripUserColumn(schedule: string, command: string): ParsedLine {
 const rejectLine = (reason: string): ParsedLine => ({ kind: 'refused', reason });
 const unquote = (text: string): string => text.trim().replace(/^(["'])(.*)\1$/, '$2');
 
-function readZone(value: string, line: number): Zone {
+export function readZone(value: string, line: number): Zone {
   // As in cron, an empty value resets the time zone.
   if (value === '') return { name: null, problem: null };
   const zone = findZone(value);
@@ -281,10 +292,10 @@ function readMacro(content: string): ParsedLine {
 
 function readFields(content: string): ParsedLine {
   const [sixth = '', seventh = ''] = splitLeadingWords(content, SCHEDULE_FIELD_COUNT)[1].split(/\s+/, 2);
-  const extraFields = isUnambiguousField(sixth) ? (YEAR.test(seventh) ? 2 : 1) : 0;
+  const extraFields = isUnambiguousField(sixth) ? (CRONTAB_YEAR.test(seventh) ? 2 : 1) : 0;
   const [fields, command] = splitLeadingWords(content, SCHEDULE_FIELD_COUNT + extraFields);
   const schedule = extraFields === 2 ? fields.replace(/ \*$/, '') : fields;
-  if (extraFields === 1 && command !== '' && YEAR.test(sixth)) return resolveSixFields(schedule, command);
+  if (extraFields === 1 && command !== '' && CRONTAB_YEAR.test(sixth)) return resolveSixFields(schedule, command);
   const found = schedule.split(' ').length;
   if (found < SCHEDULE_FIELD_COUNT) {
     return rejectLine(
@@ -296,7 +307,7 @@ function readFields(content: string): ParsedLine {
 }
 
 /** Matches the year, which is the last of seven fields. */
-const YEAR = /^(?:\*(?:\/\d+)?|(?:19|20)\d\d(?:[-,/][\d,/-]*)?)$/;
+export const CRONTAB_YEAR = /^(?:\*(?:\/\d+)?|(?:19|20)\d\d(?:[-,/][\d,/-]*)?)$/;
 
 /**
  * Resolves an ambiguous six-field schedule: supercronic reads the last field as the year, whereas other implementations
@@ -322,7 +333,7 @@ const taskLine = (schedule: string, command: string, written = command, hasYear 
 });
 
 /** Returns the first `count` words, joined by single spaces, and the rest of the line unchanged. */
-function splitLeadingWords(content: string, count: number): readonly [string, string] {
+export function splitLeadingWords(content: string, count: number): readonly [string, string] {
   const words = new RegExp(`^(?:\\S+\\s+){0,${count - 1}}\\S+`).exec(content)?.[0] ?? content;
   return [words.split(/\s+/).join(' '), content.slice(words.length).trim()];
 }
@@ -357,7 +368,7 @@ const FIELD =
   /^(?:[0-9*?~#,/-]|H(?:\([0-9-]+\))?|L|W|SUN|MON|TUE|WED|THU|FRI|SAT|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)+$/i;
 
 /** Whether a word is a schedule field and not a command that resembles one, such as `w` or `mon`. */
-const isUnambiguousField = (word: string): boolean =>
+export const isUnambiguousField = (word: string): boolean =>
   FIELD.test(word) && (/[0-9*?]/.test(word) || /^(?:SUN|MON|TUE|WED|THU|FRI|SAT)/.test(word));
 
 function beginsWithFields(line: string): boolean {

@@ -35,7 +35,9 @@ export async function launch({ root, entry, args, dev }) {
   if (!clone && !existsSync(file)) return failWithUsageError(NOT_BUILT_MESSAGE);
   if (clone) {
     const shouldBuild =
-      args[0] === 'serve' && isNpmScript() && [BUNDLE, PAGES].some((artifact) => needsBuild(root, artifact));
+      ['serve', 'cron'].includes(args[0]) &&
+      isNpmScript() &&
+      [BUNDLE, PAGES].some((artifact) => needsBuild(root, artifact));
     // The build tool is a development dependency.
     const code = await ensureInstalled(root, { dev: dev || shouldBuild, pinned: !newEnough });
     if (code !== 0) {

@@ -57,7 +57,7 @@ const SERVE_FLAGS = ['--min-semi-space-size=4', '--max-semi-space-size=16', '--h
 
 /** Returns the Node runtime flags that a command needs. */
 export function nodeFlags([command]) {
-  return command === 'serve' ? SERVE_FLAGS : [];
+  return command === 'serve' || command === 'cron' ? SERVE_FLAGS : [];
 }
 
 /** Returns a one-line error message for an unsupported Node version, with the remedy for this machine. */

@@ -33,10 +33,12 @@ Flags override the environment, which overrides xcron.toml, which overrides defa
 http_port in xcron.toml (in this directory, or --config FILE). Lists are separated by commas. The API token has no flag, because
 command-line arguments are visible to all users of the machine: set XCRON_API_TOKEN, or give --api-token-file.`;
 
-function addSettingOptions(command: Command): Command {
+/** Adds the settings that the command does not have as options yet. */
+export function addSettingOptions(command: Command, { isHidden = false } = {}): Command {
   command.addOption(new Option('--config <FILE>', 'configuration file (default: ./xcron.toml, if there is one)'));
   for (const name of SETTING_NAMES) {
-    command.addOption(settingOption(name));
+    if (command.options.some(({ long }) => long === toCliFlag(name))) continue;
+    command.addOption(isHidden ? settingOption(name).hideHelp() : settingOption(name));
     for (const former of listAcceptedNames(name).slice(1))
       command.addOption(new Option(`${toCliFlag(former)} <${getSetting(name).placeholder}>`).hideHelp());
   }

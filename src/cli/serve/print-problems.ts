@@ -5,13 +5,16 @@ import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { Terminal } from '../terminal.ts';
 
+export type Configuration = Extract<LoadConfigurationResult, { ok: true }>;
+
 /** Loads the configuration and prints its warnings. If it is invalid, prints all errors and returns null. */
 export function loadConfigurationOrReport(
   flags: NodeFlags,
   environment: CommandContext['environment'],
   terminal: Terminal,
-): Extract<LoadConfigurationResult, { ok: true }> | null {
-  const loaded = loadConfiguration({ flags, environment, readText: readSmallTextFile });
+  defaults: NodeFlags = {},
+): Configuration | null {
+  const loaded = loadConfiguration({ flags, environment, defaults, readText: readSmallTextFile });
   for (const warning of loaded.warnings) terminal.err(`xcron: warning: ${warning}`);
   if (loaded.ok) return loaded;
   for (const problem of loaded.problems) terminal.err(`xcron: ${problem}`);

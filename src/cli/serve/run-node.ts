@@ -35,6 +35,18 @@ import { printStorageDiagnosis } from './print-problems.ts';
 const STARTUP_STOP_GRACE_MS = 3_000;
 
 /**
+ * Runs beside the node from when it listens at `url`, and handles the stop signals from then on. The node stops when
+ * the companion has finished.
+ */
+export type NodeCompanion = (url: string) => Promise<void>;
+
+interface RunNodeOptions {
+  readonly companion?: NodeCompanion | undefined;
+  /** How often a node with a full disk polls for free space. */
+  readonly diskPollIntervalMs?: number;
+}
+
+/**
  * Runs a node until a stop signal arrives. During graceful shutdown, the node first finishes its in-flight callbacks,
  * which /readyz reports, and then closes the port.
  */
@@ -49,8 +61,7 @@ async function runWithRestarts(
   peering: PeeringSettings | null,
   terminal: Terminal,
   prewarmed: PrewarmedResources,
-  /** How often a node with a full disk polls for free space. */
-  diskPollIntervalMs?: number,
+  { companion, diskPollIntervalMs }: RunNodeOptions = {},
 ): Promise<ExitCode> {
   const log = createProcessLogger(values.logLevel, values.nodeId, terminal);
   let recordExit: (reason: string) => void = () => {};
@@ -72,8 +83,15 @@ async function runWithRestarts(
     exitImmediately(EXIT_CODES.done);
   };
   // Handle signals from here on, so that a stop during startup also shuts down gracefully.
-  const stopSignal = waitForStopSignal(() => exitNow('received a second stop signal'));
-  let isStarting = true;
+  let isAccompanied = false;
+  const { promise: stopSignal, resolve: requestStop } = Promise.withResolvers<NodeJS.Signals>();
+  void waitForStopSignal(() => isAccompanied || exitNow('received a second stop signal')).then((signal) => {
+    if (!isAccompanied) requestStop(signal);
+  });
+  let [isStarting, isStopRequested] = [true, false];
+  void stopSignal.then(() => {
+    isStopRequested = true;
+  });
   void stopSignal
     .then(() => pause(STARTUP_STOP_GRACE_MS, undefined, { ref: false }))
     .then(() => isStarting && exitNow('received a stop signal during a slow startup'));
@@ -121,7 +139,18 @@ async function runWithRestarts(
     const { node, bound, stop } = opened.value;
     recordExit = (reason) => node.tracer.recordExit(reason);
     port = bound.port;
-    if (startCount === 1) for (const line of formatStartupBanner(bound, values, manifest)) terminal.out(line);
+    if (startCount === 1) {
+      const url = `${formatLocalClientUrl(bound, getCertificateFiles(values) !== null)}${values.httpBasePath}`;
+      for (const line of formatStartupBanner(bound, url, values, manifest)) terminal.out(line);
+      if (companion === undefined) for (const line of formatFirstTaskHint(url, values, manifest)) terminal.out(line);
+      else if (!isStopRequested) {
+        isAccompanied = true;
+        void companion(url).then(() => {
+          isAccompanied = false;
+          requestStop('SIGTERM');
+        });
+      }
+    }
     // By default Node writes the compile cache on exit. A killed process never does, so the next start would have to
     // recompile everything.
     flushCompileCache();
@@ -170,26 +199,29 @@ function exitOnUncaughtError(crash: (error: Error) => never): void {
 
 const LISTEN_URL = 'http://127.0.0.1:9000/';
 
-/**
- * Returns the startup banner for a new user: the node's address, its data directory, and a command that creates a first
- * task.
- */
+/** Returns the node's address, its data directory and the address of its dashboard. */
 function formatStartupBanner(
   address: { readonly host: string; readonly port: number },
+  url: string,
   values: SettingValues,
   manifest: PackageManifest,
 ): readonly string[] {
   const isSecure = getCertificateFiles(values) !== null;
-  const url = `${formatLocalClientUrl(address, isSecure)}${values.httpBasePath}`;
+  return [
+    `xcron ${manifest.version}: node ${values.nodeId} listens on ${formatHttpUrl(address.host, address.port, isSecure)}${values.httpBasePath}`,
+    `data in ${resolve(values.dataDir)}`,
+    `dashboard at ${url}/`,
+  ];
+}
+
+/** Returns a command that creates a new user's first task. */
+function formatFirstTaskHint(url: string, values: SettingValues, manifest: PackageManifest): readonly string[] {
   const command = manifest.isClone ? 'npx --no -- xcron' : 'xcron';
   // If other machines can reach the node, its SSRF guard blocks callbacks to loopback addresses.
   const mayCallLoopback = isLoopbackHost(values.httpHost);
   const callback = mayCallLoopback ? LISTEN_URL : 'https://example.com/';
   const token = values.apiToken === null ? '' : ` -H "authorization: Bearer $XCRON_API_TOKEN"`;
   return [
-    `xcron ${manifest.version}: node ${values.nodeId} listens on ${formatHttpUrl(address.host, address.port, isSecure)}${values.httpBasePath}`,
-    `data in ${resolve(values.dataDir)}`,
-    `dashboard at ${url}/`,
     `Create a first task, due in ten seconds${mayCallLoopback ? ` (run "${command} listen" in a second terminal to see it arrive)` : ''}:`,
     `  curl ${url}/v1/tasks -H 'content-type: application/json'${token} -d '{"schedule":"'$(($(date +%s)+10))'",` +
       `"callback":{"url":"${callback}","body":{"hello":"world"}}}'`,

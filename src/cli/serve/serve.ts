@@ -5,7 +5,8 @@ import { formatConfiguration, loadPeeringSettings, type NodeFlags } from '../../
 import { checkNewNode } from '../../server/config/new-node-checks.ts';
 import { readSmallTextFile } from '../../server/config/read-text-file.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import { loadConfigurationOrReport } from './print-problems.ts';
+import { type Configuration, loadConfigurationOrReport } from './print-problems.ts';
+import type { NodeCompanion } from './run-node.ts';
 
 /**
  * The minimum size of the libuv thread pool. libuv has four threads by default and uses at most half of them for DNS
@@ -20,6 +21,12 @@ export async function serve(flags: NodeFlags, printConfig: boolean, context: Com
   if (configuration === null) return EXIT_CODES.usage;
   if (printConfig)
     for (const line of formatConfiguration(configuration, context.terminal.width)) context.terminal.out(line);
+  if (!checkNode(configuration, context)) return EXIT_CODES.usage;
+  return printConfig ? EXIT_CODES.done : startCheckedNode(configuration, context);
+}
+
+/** Returns whether the node may start, and otherwise prints why not. */
+export function checkNode(configuration: Configuration, context: CommandContext): boolean {
   const problems = checkNewNode(configuration, {
     environment: context.environment,
     workingDirectory: process.cwd(),
@@ -28,8 +35,14 @@ export async function serve(flags: NodeFlags, printConfig: boolean, context: Com
     holdsNode: hasNodeData,
   });
   for (const problem of problems) context.terminal.err(`xcron: ${problem}`);
-  if (problems.length > 0) return EXIT_CODES.usage;
-  if (printConfig) return EXIT_CODES.done;
+  return problems.length === 0;
+}
+
+export async function startCheckedNode(
+  configuration: Configuration,
+  context: CommandContext,
+  companion?: NodeCompanion,
+): Promise<ExitCode> {
   const peering = loadPeeringSettings(configuration, readSmallTextFile);
   if (!peering.ok) {
     for (const problem of peering.error) context.terminal.err(`xcron: ${problem}`);
@@ -39,5 +52,5 @@ export async function serve(flags: NodeFlags, printConfig: boolean, context: Com
   process.env.UV_THREADPOOL_SIZE = String(Math.max(POOL_THREADS_MIN, Number(process.env.UV_THREADPOOL_SIZE) || 0));
   const prewarmed = prewarm();
   const { runNode } = await import('./run-node.ts');
-  return runNode(configuration.values, peering.value, context.terminal, prewarmed);
+  return runNode(configuration.values, peering.value, context.terminal, prewarmed, { companion });
 }

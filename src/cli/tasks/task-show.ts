@@ -2,6 +2,7 @@ import { EXECUTION_PAGE_ITEMS_MAX, PAGE_ITEMS_MAX } from '../../http/limits.ts';
 import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
 import { formatFieldValue } from '../../tasks/fields/field-codecs.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
+import { formatCommandResult } from '../../tasks/jobs/command-result.ts';
 import { isPathOfOrigin, parseTargetKeys, targetCoversUrl } from '../../tasks/retries/outage.ts';
 import { formatTable } from '../../text/table.ts';
 import { escapeControlCharacters, truncateText } from '../../text/untrusted-text.ts';
@@ -266,12 +267,18 @@ export async function showHistory(
   const missed = task.ok ? await fetchMissedReasons(readTask(task.json).id, executions, client) : [];
   for (const line of missed) terminal.err(escapeControlCharacters(line));
   if (page.nextCursor !== null) terminal.err('there are older runs; for more, give --limit N');
+  const [newest] = page.items;
+  const output = formatCommandResult(getJsonField(newest, 'result'));
+  if (output !== null) terminal.err(indentLines(`Run ${getStringField(newest, 'run')}, ${output}`));
   const reason = describeLatestFailure(page.items);
   if (reason !== null) terminal.err(reason);
   if (executions.some(({ attempts }) => attempts.some(({ response }) => TIMEOUT_ERRORS.has(response))))
     terminal.err(TIMEOUT_HINT);
   return EXIT_CODES.done;
 }
+
+const indentLines = (text: string): string =>
+  text.replaceAll('\t', '  ').split('\n').map(escapeControlCharacters).join('\n  ');
 
 /**
  * Returns the stack of the latest failed attempt, or the reason that it got no response. Both are too long for a table
@@ -283,7 +290,7 @@ function describeLatestFailure(executions: readonly unknown[]): string | null {
     const last: unknown = Array.isArray(attempts) ? attempts.at(-1) : undefined;
     const run = `Run ${getStringField(execution, 'run')}`;
     const stack = getStringField(last, 'error_stack');
-    if (stack !== '') return `${run}, ${stack}`.split('\n').map(escapeControlCharacters).join('\n  ');
+    if (stack !== '') return indentLines(`${run}, ${stack}`);
     const reason = getStringField(last, 'status') === '' ? getStringField(last, 'excerpt') : '';
     const error = getStringField(last, 'deferred') || getStringField(last, 'error');
     if (reason !== '') return escapeControlCharacters(`${run}, ${error}: ${reason}`);

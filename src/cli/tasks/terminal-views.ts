@@ -1,7 +1,9 @@
 import type { MissedRuns } from '../../client/responses.ts';
 import { EXECUTION_PAGE_ITEMS_MAX } from '../../http/limits.ts';
 import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { formatCommandResult } from '../../tasks/jobs/command-result.ts';
 import { getJobType } from '../../tasks/jobs/job-type.ts';
+import { formatErrorMessage } from '../../tasks/runs/attempt-errors.ts';
 import { extractRawJson, extractRawJsonItems } from '../../text/json-span.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
@@ -67,7 +69,7 @@ export async function fetchMissedReasons(
 function formatJobError(attempt: unknown): string {
   if (getStringField(attempt, 'result') === 'succeeded') return '';
   const type = getStringField(attempt, 'error_type') || getStringField(attempt, 'error');
-  return [type, getStringField(attempt, 'excerpt')].filter((part) => part !== '').join(': ');
+  return formatErrorMessage(type, getStringField(attempt, 'excerpt'));
 }
 
 /** Returns the payload of a job, and the result or the error of its latest run. `taskText` is the task's JSON. */
@@ -78,12 +80,13 @@ export async function fetchJobRows(task: TaskView, taskText: string, client: Api
   const runs = await client.send({ method: 'GET', path: `${buildTaskPath(task.id)}/executions?limit=1` });
   if (!runs.ok) return [...payload, ...toRows('result', `could not be read: ${runs.message}`)];
   const [runText = '{}'] = extractRawJsonItems(runs.text, ['items']);
-  const attempt = getArrayField(readPage(runs.json).items[0], 'attempts').findLast(
+  const [run] = readPage(runs.json).items;
+  const attempt = getArrayField(run, 'attempts').findLast(
     (one) => getStringField(one, 'result') !== 'open' && getStringField(one, 'deferred') !== 'snoozed',
   );
   return [
     ...payload,
-    ...toRows('result', extractRawJson(runText, ['result'])),
+    ...toRows('result', formatCommandResult(getJsonField(run, 'result')) ?? extractRawJson(runText, ['result'])),
     ...toRows('error', getStringField(attempt, 'error_stack') || formatJobError(attempt)),
   ];
 }

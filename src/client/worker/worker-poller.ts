@@ -14,6 +14,8 @@ export interface PollerOptions {
   readonly token: string | undefined;
   readonly concurrency: number;
   readonly jobs?: readonly string[] | undefined;
+  /** Returns the `sdk` of the next poll. */
+  readonly sdk?: (() => string) | undefined;
   readonly execute: Executor;
   readonly onError: ErrorHook;
   /** Called when a node accepts a poll for the first time, or after a failure. */
@@ -265,7 +267,7 @@ export class Poller {
     const fields = JSON.stringify({
       id,
       worker: this.#workerId,
-      identity: kind === 'flush' ? undefined : this.#identity,
+      identity: kind === 'flush' ? undefined : { ...this.#identity, sdk: this.#options.sdk?.() ?? 'xcron-typescript' },
       concurrency: this.#options.concurrency,
       jobs: this.#options.jobs,
       take,
@@ -424,8 +426,8 @@ function shortestLeaseMs(leases: Iterable<{ readonly leaseMs: number }>): number
 const omitIfEmpty = (items: readonly string[]): readonly string[] | undefined =>
   items.length === 0 ? undefined : items;
 
-function identifyProcess(): object {
+function identifyProcess(): object | null | undefined {
   // Deno would prompt for the permission to read the host name.
   const os = 'Deno' in globalThis ? null : findBuiltin('node:os');
-  return { ...(os && { host: os.hostname(), pid: globalThis.process.pid }), sdk: 'xcron-typescript' };
+  return os && { host: os.hostname(), pid: globalThis.process.pid };
 }

@@ -10,7 +10,7 @@ import {
   toReceivedRun,
 } from './worker-job.ts';
 import { isStorableOutput } from './worker-outbox.ts';
-import { Poller } from './worker-poller.ts';
+import { Poller, type PollerOptions } from './worker-poller.ts';
 import type { ErrorHook, ReceivedRun, ReceiveOptions, Receiving } from './worker-types.ts';
 
 const DEFAULT_URL = 'http://127.0.0.1:8000';
@@ -21,13 +21,15 @@ const FLUSH_TIMEOUT_MS = 5_000;
 const CONCURRENCY_MAX = 1_000_000;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
+type WorkerOptions = ReceiveOptions & Pick<PollerOptions, 'sdk'>;
+
 /** Starts a worker whose handler returns a result. A thrown error is reported to the hook and mapped to a status. */
-export const startWorker = (options: ReceiveOptions, handle: (run: ReceivedRun) => Promise<JobResult>): Receiving =>
+export const startWorker = (options: WorkerOptions, handle: (run: ReceivedRun) => Promise<JobResult>): Receiving =>
   runWorker(options, (onError) =>
     catchHandlerErrors((job, cancellation) => handle(toReceivedRun(job, cancellation)), onError),
   );
 
-export function runWorker(options: ReceiveOptions, createExecutor: (onError: ErrorHook) => Executor): Receiving {
+export function runWorker(options: WorkerOptions, createExecutor: (onError: ErrorHook) => Executor): Receiving {
   const worker = new Worker(options, createExecutor);
   return {
     ready: worker.ready,
@@ -55,7 +57,7 @@ class Worker {
   #fallback: AbortController | null = null;
   #fallbackSlots = 0;
 
-  constructor(options: ReceiveOptions, createExecutor: (onError: ErrorHook) => Executor) {
+  constructor(options: WorkerOptions, createExecutor: (onError: ErrorHook) => Executor) {
     const { name, token, namespace, url = DEFAULT_URL } = options;
     const concurrency = Math.floor(options.concurrency ?? options.atOnce ?? 1);
     if (!Number.isSafeInteger(concurrency) || concurrency < 0 || concurrency > CONCURRENCY_MAX)
@@ -74,6 +76,7 @@ class Worker {
       ...this.#endpoint,
       concurrency,
       jobs: options.jobs,
+      sdk: options.sdk,
       execute: this.#execute,
       onError: this.#onError,
       onConnected: () => {

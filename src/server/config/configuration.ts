@@ -39,6 +39,8 @@ type ReadText = (path: string) => string | null;
 interface ConfigurationInput {
   readonly flags: NodeFlags;
   readonly environment: Environment;
+  /** Replace the usual defaults, by setting name. */
+  readonly defaults?: NodeFlags;
   readonly readText: ReadText;
   /** If false, no configuration file is read, not even one in the working directory. */
   readonly readsFile?: boolean;
@@ -90,6 +92,7 @@ export function loadConfiguration(input: ConfigurationInput): LoadConfigurationR
     (name) => fromFlags(name, flags),
     (name) => fromEnvironment(name, environment),
     (name) => file.rawValues.get(name),
+    (name) => (input.defaults?.[name] === undefined ? undefined : { text: `${input.defaults[name]}`, from: 'default' }),
   ];
   const values: Partial<Record<SettingName, unknown>> = {};
   const from: Partial<Record<SettingName, string>> = {};

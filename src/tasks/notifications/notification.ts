@@ -12,6 +12,7 @@ import type { NotificationConfig } from '../fields/notification-field.ts';
 import { TASK_FIELDS } from '../fields/task-fields.ts';
 import { DEFAULT_RETRY_POLICY } from '../limits.ts';
 import type { LogDecision, Precondition } from '../log/entry.ts';
+import { formatErrorMessage } from '../runs/attempt-errors.ts';
 import type { EndedRun } from '../runs/unsent-runs.ts';
 import type { Callback, Task, TaskDefinition, TaskId } from '../task.ts';
 import { buildDiscordMessage, buildSlackMessage } from './chat-message.ts';
@@ -274,7 +275,9 @@ function textOf(
     return `${task} has not succeeded ${formatSuccessDeadline(definition.expect)}${state === 'paused' ? ': it is paused' : ''}`;
   const ended = end.type === 'ExecutionFailed' ? 'has failed' : 'may have failed';
   const attempts = attemptsOf(run, end);
-  return `${task} ${ended}${attempts > 1 ? ` after ${attempts} attempts` : ''}: ${reasonOf(end)}`;
+  const thrown =
+    end.type === 'ExecutionFailed' && end.errorType && formatErrorMessage(end.errorType, end.excerpt ?? '');
+  return `${task} ${ended}${attempts > 1 ? ` after ${attempts} attempts` : ''}: ${thrown || reasonOf(end)}`;
 }
 
 function formatSuccessDeadline(expected: TaskDefinition['expect']): string {

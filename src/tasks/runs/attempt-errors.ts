@@ -24,3 +24,7 @@ const ERROR_LABELS: Readonly<Record<string, string>> = {
 
 export const describeAttemptError = (error: string): string =>
   Object.hasOwn(ERROR_LABELS, error) ? (ERROR_LABELS[error] ?? error) : error;
+
+/** Joins the type and the message of an error. The message of a failed command already begins with its type. */
+export const formatErrorMessage = (type: string, message: string): string =>
+  message.startsWith(type) ? message : [type, message].filter((part) => part !== '').join(': ');

@@ -14,7 +14,7 @@ export const formatCauseId = ({ target, reason, job, error_type }: CauseKey): st
 /** Describes a failure cause, such as `api.example returned 500`. */
 export function describeFailureCause({ target, reason, job, error_type }: CauseKey): string {
   const subject = job === undefined ? formatTargetName({ target }) : `${formatTarget(target)}:${job}`;
-  if (error_type !== undefined) return `${subject} threw ${error_type}`;
+  if (error_type !== undefined) return `${subject} failed with ${error_type}`;
   const isStatus = /^\d+$/.test(reason);
   if (isStatus && job !== undefined) return `${subject} failed`;
   return `${subject}${isStatus ? ' returned ' : ': '}${describeFailureReason(reason)}`;

@@ -76,7 +76,7 @@ function AttemptItem({ attempt, previous, isJob }: AttemptItemProps) {
   // A stack often includes the message. The result of a job has its own panel.
   const isError = attempt.result !== 'succeeded' && attempt.deferred !== 'snoozed';
   const { excerpt, error_stack: stack = '' } = attempt;
-  const parts = stack.includes(excerpt ?? '') ? [stack] : [excerpt, stack];
+  const parts = stack.includes(excerpt?.split('\n', 1)[0] ?? '') && stack !== '' ? [stack] : [excerpt, stack];
   const text = isJob && !isError ? '' : parts.filter(Boolean).join('\n\n');
   const took = attemptDurationMs(attempt);
   const remedy = getRetryAdvice(attempt);

@@ -1,8 +1,10 @@
 import { LogIn, LogOut } from 'lucide-preact';
 import { parseReceiverName } from '../../tasks/callbacks/receiver.ts';
+import { formatCommandResult } from '../../tasks/jobs/command-result.ts';
 import { getJobType } from '../../tasks/jobs/job-type.ts';
 import { DEFAULT_JOB_PRIORITY } from '../../tasks/limits.ts';
 import { formatWaitDuration } from '../../tasks/runs/waits.ts';
+import { tryParseJson } from '../../text/try-parse-json.ts';
 import type { ApiClient } from '../api/client.ts';
 import { extractJsonMemberText, prettyPrintJson } from '../api/json-text.ts';
 import type { Attempt, Execution, Task, WorkerListResponse } from '../api/responses.ts';
@@ -19,10 +21,11 @@ export const getJobPayload = (task: Task, bodyText: string | null): string | nul
 
 /** Takes JSON text instead of a value, because parsing would round large numbers. */
 export function JsonPanel({ title, text }: { readonly title: 'Payload' | 'Result'; readonly text: string | null }) {
-  const copy = text === null ? undefined : <CopyButton text={text} subject={`the ${title.toLowerCase()}`} />;
+  const output = title === 'Result' && text !== null ? formatCommandResult(tryParseJson(text)) : null;
+  const copy = text === null ? undefined : <CopyButton text={output ?? text} subject={`the ${title.toLowerCase()}`} />;
   return (
     <Panel title={title} icon={title === 'Payload' ? LogIn : LogOut} actions={copy} isPadded>
-      {text === null ? <p class="quiet">None</p> : <pre class="code">{prettyPrintJson(text)}</pre>}
+      {text === null ? <p class="quiet">None</p> : <pre class="code">{output ?? prettyPrintJson(text)}</pre>}
     </Panel>
   );
 }

@@ -73,7 +73,7 @@ export function describeAttempt(attempt: Attempt, isJob = false): string {
   const { result, error, withheld_reason, deferred, error_type } = attempt;
   const status = isJob ? null : attempt.status;
   if (deferred !== undefined) return describeDeferral(deferred);
-  if (error_type !== undefined) return `threw ${error_type}`;
+  if (error_type !== undefined) return `failed with ${error_type}`;
   switch (result) {
     case 'open':
       return 'is running';

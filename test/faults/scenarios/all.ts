@@ -1,4 +1,5 @@
 import { idleCpuScenario } from './at-rest.ts';
+import { crontabScenario } from './crontab.ts';
 import { corruptByteScenario } from './damaged-places.ts';
 import { corruptTaskScenario } from './damaged-task.ts';
 import { deployScenario } from './deploy.ts';
@@ -27,6 +28,7 @@ export const SCENARIOS: readonly Scenario[] = [
   jobBacklogScenario,
   deployScenario,
   jobQueueScenario,
+  crontabScenario,
   limitsScenario,
   lateChangeScenario,
   lostQuorumScenario,

@@ -1,0 +1,163 @@
+import { ok, type Result, refused } from '../../base/result.ts';
+import { translateDayFields } from '../../schedule/dialect-differences.ts';
+import { JITTER_MAX_MS } from '../../schedule/limits.ts';
+import { normalizeScheduleText } from '../../schedule/normalize-text.ts';
+import {
+  CRONTAB_YEAR,
+  findLineProblem,
+  isTruncatedByPercent,
+  isUnambiguousField,
+  parseAssignment,
+  parseCronCommand,
+  readZone,
+  splitLeadingWords,
+  UNESCAPED_PERCENT_MESSAGE,
+} from '../import/crontab-parser.ts';
+import type { LineDiagnostic } from '../import/import-entry.ts';
+import type { CronOptions } from './cron-command.ts';
+import { type LineSettings, parseLineSettings, SETTINGS_COMMENT } from './line-settings.ts';
+
+/**
+ * Parses a crontab for execution. Unlike the importer, it guesses nothing. It follows crontab(5) of Debian and cronie,
+ * or `crontab/crontab.go` of supercronic.
+ */
+
+type Syntax = Pick<CronOptions, 'dialect' | 'users'>;
+
+/** What the variables of a crontab set for a line. */
+interface LineScope {
+  readonly variables: Readonly<Record<string, string>>;
+  readonly timezone: string | null;
+  readonly delayMs: number;
+}
+
+export interface CrontabEntry extends LineScope {
+  readonly line: number;
+  /** In xcron's syntax. Null for `@reboot`. */
+  readonly schedule: string | null;
+  readonly user: string | null;
+  readonly command: string;
+  readonly input: string;
+  readonly settings: LineSettings;
+}
+
+export interface ParsedCrontab {
+  readonly entries: readonly CrontabEntry[];
+  readonly errors: readonly LineDiagnostic[];
+  readonly warnings: readonly LineDiagnostic[];
+}
+
+/** The most job types that a poll can declare. */
+const CRONTAB_ENTRIES_MAX = 1_000;
+const VARIABLES_MAX = 1_000;
+const NO_MAIL = 'xcron sends no mail. Output is logged and stored, and --on-failure-url reports failures';
+const VARIABLE_WARNINGS = new Map([
+  ...['MAILTO', 'MAILFROM'].map((name) => [name, `${name} has no effect: ${NO_MAIL}`] as const),
+  ['TZ', 'TZ applies only to commands. Use CRON_TZ for the schedules'],
+]);
+
+export function parseCrontab(text: string, syntax: Syntax): ParsedCrontab {
+  const entries: CrontabEntry[] = [];
+  const errors: LineDiagnostic[] = [];
+  const warnings: LineDiagnostic[] = [];
+  let scope: LineScope = { variables: {}, timezone: null, delayMs: 0 };
+  let variableCount = 0;
+  let comment: { readonly line: number; readonly settings: LineSettings } | null = null;
+  for (const [index, raw] of [...text.split('\n'), ''].entries()) {
+    const line = index + 1;
+    const content = raw.trim();
+    const fail = (reason: string): void => void errors.push({ line, reason });
+    const [, settingsText] = SETTINGS_COMMENT.exec(content) ?? [];
+    if (settingsText !== undefined) {
+      const settings = parseLineSettings(settingsText, comment?.settings ?? {});
+      if (settings.ok) comment = { line, settings: settings.value };
+      else fail(settings.error);
+      continue;
+    }
+    const isBlank = content === '' || content.startsWith('#');
+    const problem = isBlank ? null : content.includes('\0') ? 'the line has a null byte' : findLineProblem(content);
+    const assignment = problem === null ? parseAssignment(content) : null;
+    // Otherwise the settings of a line that was commented out would apply to the next one.
+    if (comment !== null && (isBlank || assignment !== null))
+      warnings.push({ line: comment.line, reason: 'these settings are ignored: no command follows on the next line' });
+    const above = comment?.settings;
+    comment = null;
+    if (problem !== null) fail(problem);
+    else if (assignment !== null) {
+      const next = assign(scope, assignment, line);
+      if (next.ok) scope = next.value;
+      else fail(next.error);
+      variableCount += 1;
+      const reason = assignment.value === '' ? undefined : VARIABLE_WARNINGS.get(assignment.name);
+      if (reason !== undefined) warnings.push({ line, reason });
+    } else if (!isBlank) {
+      const read = readEntry(content, syntax, (reason) => warnings.push({ line, reason }));
+      if (read.ok) entries.push({ ...scope, ...read.value, line, settings: { ...read.value.settings, ...above } });
+      else fail(read.error);
+    }
+    if (entries.length > CRONTAB_ENTRIES_MAX || variableCount > VARIABLES_MAX) {
+      fail(`a crontab can have ${CRONTAB_ENTRIES_MAX} commands and ${VARIABLES_MAX} variables: split it into apps`);
+      break;
+    }
+  }
+  // supercronic applies the last value of each variable to all lines.
+  const scoped = syntax.dialect === 'supercronic' ? entries.map((entry) => ({ ...entry, ...scope })) : entries;
+  return { entries: scoped, errors, warnings };
+}
+
+function assign(
+  scope: LineScope,
+  { name, value }: { readonly name: string; readonly value: string },
+  line: number,
+): Result<LineScope, string> {
+  const next = { ...scope, variables: { ...scope.variables, [name]: value } };
+  if (name === 'CRON_TZ') {
+    const zone = readZone(value, line);
+    return zone.problem === null ? ok({ ...next, timezone: zone.name }) : refused(zone.problem);
+  }
+  if (name !== 'RANDOM_DELAY') return ok(next);
+  const delayMs = Number(value) * 60_000;
+  if (/^\d*$/.test(value) && delayMs <= JITTER_MAX_MS) return ok({ ...next, delayMs });
+  return refused(`RANDOM_DELAY must be a number of minutes, at most ${JITTER_MAX_MS / 60_000}`);
+}
+
+function readEntry(
+  content: string,
+  { dialect, users }: Syntax,
+  warn: (reason: string) => void,
+): Result<Omit<CrontabEntry, keyof LineScope | 'line'>, string> {
+  // In cronie, a leading dash turns off logging.
+  const entry = content.replace(/^-(?=[^\s-])/, '');
+  const [sixth = '', seventh = ''] = splitLeadingWords(entry, 5)[1].split(/\s+/, 2);
+  const isMacro = entry.startsWith('@');
+  const hasSixth = !isMacro && isUnambiguousField(sixth);
+  if (hasSixth && dialect === 'cron')
+    return refused('a line has five time fields. For seconds or a year, use --dialect supercronic');
+  const fieldCount = hasSixth ? (CRONTAB_YEAR.test(seventh) ? 7 : 6) : 5;
+  if (fieldCount === 6 && !CRONTAB_YEAR.test(sixth))
+    return refused('the last of six fields is the year. For seconds, write seven fields, with * as the last');
+  const [fields, rest] = splitLeadingWords(entry, isMacro ? (/^@every\s/i.test(entry) ? 2 : 1) : fieldCount);
+  const [user, written] = users === true ? splitLeadingWords(rest, 1) : [null, rest];
+  if (written === '')
+    return refused(`a line needs five time fields or a macro, ${users === true ? 'a user, ' : ''}and then a command`);
+  const normalized = normalizeScheduleText(fields).trim();
+  const schedule = /^@reboot$/i.test(fields) ? null : normalized;
+  // supercronic treats a percent sign literally, and never overlaps the runs of a line.
+  if (dialect === 'supercronic') {
+    const translated = schedule && translateSupercronic(schedule);
+    return ok({ schedule: translated, user, command: written, input: '', settings: { overlap: 'skip' } });
+  }
+  const invocation = parseCronCommand(written);
+  if (isTruncatedByPercent(invocation)) warn(UNESCAPED_PERCENT_MESSAGE);
+  const { command, stdin: input = '', isSingle } = invocation;
+  return ok({ schedule, user, command, input, settings: isSingle ? { overlap: 'skip' } : {} });
+}
+
+/** supercronic's sixth field is the year, and xcron's is the weekday after a field for seconds. */
+function translateSupercronic(schedule: string): string {
+  const fields = schedule.split(' ');
+  if (fields.length < 6) return translateDayFields('supercronic', schedule);
+  const year = fields.pop();
+  const translated = translateDayFields('supercronic', [...(fields.length === 5 ? ['0'] : []), ...fields].join(' '));
+  return year === '*' ? translated : `${translated} ${year}`;
+}

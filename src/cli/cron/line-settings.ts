@@ -1,0 +1,63 @@
+import { ok, type Result, refused } from '../../base/result.ts';
+import { MISFIRE_POLICIES, OVERLAP_POLICIES } from '../../tasks/fields/choices.ts';
+import { JOB_TYPE_PATTERN } from '../../tasks/jobs/job-type.ts';
+import { JOB_DEADLINE_MAX_MS, JOB_DEADLINE_MIN_MS, RETRY_ATTEMPTS_MAX } from '../../tasks/limits.ts';
+import { formatNameSuggestion } from '../../text/did-you-mean.ts';
+import { parseDuration, serializeDuration } from '../../text/duration.ts';
+import { truncateText } from '../../text/untrusted-text.ts';
+
+/** The comment above a crontab line that configures it, such as `# xcron: name=backup deadline=2h`. */
+export const SETTINGS_COMMENT = /^#+\s*xcron\s*:(.*)$/i;
+
+const oneOf = <Choice extends string>(choices: readonly Choice[]) => ({
+  allowed: choices.join(', '),
+  read: (text: string): Choice | null => choices.find((choice) => choice === text) ?? null,
+});
+const within = (value: number | null, min: number, max: number): number | null =>
+  value !== null && value >= min && value <= max ? value : null;
+
+const SETTINGS = {
+  name: {
+    allowed: 'up to 64 letters, digits, dots, hyphens and underscores',
+    read: (text: string) => (new RegExp(JOB_TYPE_PATTERN).test(text) ? text : null),
+  },
+  deadline: {
+    allowed: `a duration from ${serializeDuration(JOB_DEADLINE_MIN_MS)} to ${serializeDuration(JOB_DEADLINE_MAX_MS)}`,
+    read: (text: string) => within(parseDuration(text), JOB_DEADLINE_MIN_MS, JOB_DEADLINE_MAX_MS),
+  },
+  attempts: {
+    allowed: `1 to ${RETRY_ATTEMPTS_MAX}`,
+    read: (text: string) => within(/^\d+$/.test(text) ? Number(text) : null, 1, RETRY_ATTEMPTS_MAX),
+  },
+  overlap: oneOf(OVERLAP_POLICIES),
+  misfire: oneOf(MISFIRE_POLICIES),
+  output: oneOf(['on', 'off']),
+};
+type SettingName = keyof typeof SETTINGS;
+const NAMES = Object.keys(SETTINGS) as readonly SettingName[];
+
+/** `deadline` is in milliseconds. */
+export type LineSettings = {
+  readonly [Name in SettingName]?: NonNullable<ReturnType<(typeof SETTINGS)[Name]['read']>>;
+};
+
+const SHOWN_CHARS_MAX = 70;
+
+/** Adds the settings of a comment to those of the comments directly above it. */
+export function parseLineSettings(text: string, earlier: LineSettings): Result<LineSettings, string> {
+  let settings = earlier;
+  for (const word of text.match(/[^\s,]+/g) ?? []) {
+    const [, given = word, value = ''] = /^(\w+)=(.*)$/.exec(word) ?? [];
+    const name = NAMES.find((known) => known === given);
+    const shown = `"${truncateText(word, SHOWN_CHARS_MAX)}"`;
+    if (name === undefined || given === word) {
+      const suggestion = name === undefined ? formatNameSuggestion(given, NAMES) : '';
+      return refused(`${shown} is not a setting${suggestion}; allowed: NAME=VALUE for ${NAMES.join(', ')}`);
+    }
+    if (name in settings) return refused(`${name} is set twice`);
+    const read = SETTINGS[name].read(value.replace(/^(["'])(.*)\1$/, '$2'));
+    if (read === null) return refused(`${shown} is invalid; allowed: ${SETTINGS[name].allowed}`);
+    settings = { ...settings, [name]: read };
+  }
+  return ok(settings);
+}
