@@ -6,7 +6,9 @@ import type { Terminal } from './terminal.ts';
  * whereas a user needs longer to press it again.
  */
 const SIGNAL_DEBOUNCE_MS = 1_000;
-const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+/** The stop signals of a command for which SIGHUP means a reload. */
+export const TERMINATION_SIGNALS = ['SIGINT', 'SIGTERM'] as const;
+const SIGNALS = [...TERMINATION_SIGNALS, 'SIGHUP'] as const;
 
 /**
  * Resolves on the first stop signal. Later signals call `onRepeatedSignal`, except for duplicates of the same key

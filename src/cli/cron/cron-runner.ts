@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import { type ConnectOptions, connect, type Receiving, XcronError } from '../../client/client.ts';
+import { type ConnectOptions, connect, XcronError } from '../../client/client.ts';
 import { startWorker } from '../../client/worker/worker.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
@@ -69,6 +69,8 @@ export class CronRunner {
     const agreement = new Agreement(crontab.fingerprint);
     const generation = { crontab, agreement, retired: new AbortController(), isApplied: false };
     this.#current = generation;
+    // After a reload, the lines that are already registered must not wait for the sync.
+    if (this.#hasStarted) this.#work(generation);
     this.#syncing = this.#syncing.then(() => this.#run(generation));
   }
 
@@ -86,16 +88,13 @@ export class CronRunner {
     if (isFirst && !isAuthorized) return this.stop(EXIT_CODES.refused);
     if (signal.aborted) return;
     this.#hasStarted = true;
-    const worker = this.#startWorker(generation);
-    signal.addEventListener('abort', () => {
-      this.#draining = Promise.all([this.#draining, worker.stop()]);
-    });
+    if (isFirst) this.#work(generation);
     for (const line of isFirst ? generation.crontab.lines : [])
       if (line.schedule === null) void this.#options.executor.execute(line);
     while (await pause(OBSERVATION_INTERVAL_MS, true, { signal }).catch(() => false)) await this.#sync(generation);
   }
 
-  #startWorker({ crontab, retired }: Generation): Receiving {
+  #work({ crontab, retired }: Generation): void {
     const { app, executor, terminal } = this.#options;
     const lines = new Map(crontab.lines.flatMap((line) => (line.schedule === null ? [] : [[line.name, line]])));
     const options = {
@@ -107,9 +106,12 @@ export class CronRunner {
       onError: (message: string) => terminal.err(escapeControlCharacters(message)),
     };
     // The path selects a line of the local file. Nothing else that the node sends is read.
-    return startWorker(options, async ({ path, signal }) => {
+    const worker = startWorker(options, async ({ path, signal }) => {
       const line = lines.get(path.slice(1));
       return line ? executor.execute(line, signal) : { status: 422, text: 'the crontab has no line with this name' };
+    });
+    retired.signal.addEventListener('abort', () => {
+      this.#draining = Promise.all([this.#draining, worker.stop()]);
     });
   }
 
@@ -135,7 +137,8 @@ export class CronRunner {
         mayPrune,
         mayChange: mayPrune && !generation.isApplied,
       });
-      generation.isApplied = mayPrune;
+      // A rejected write is repeated, because its cause may pass.
+      generation.isApplied = mayPrune && warnings.size === 0;
       return true;
     } catch (error) {
       if (closing.aborted) return true;

@@ -8,7 +8,7 @@ import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, createApiClient } from '../client/api-client.ts';
 import { openClient, printUsageError } from '../client/server-options.ts';
-import { scheduleForcedExit, waitForStopSignal } from '../process-exit.ts';
+import { scheduleForcedExit, TERMINATION_SIGNALS, waitForStopSignal } from '../process-exit.ts';
 import { loadConfigurationOrReport } from '../serve/print-problems.ts';
 import { checkNode, startCheckedNode } from '../serve/serve.ts';
 import type { Terminal } from '../terminal.ts';
@@ -32,34 +32,37 @@ export async function runCron(path: string, options: CronOptions, given: Command
   const context = { ...given, environment: { ...given.environment } };
   const { terminal, environment } = context;
   if (process.platform === 'win32') return printUsageError(terminal, 'xcron cron needs a POSIX system');
-  const crontab = loadCrontab(path, options, terminal);
-  if (crontab === null) return EXIT_CODES.usage;
+  const loaded = loadCrontab(path, options, terminal);
+  if (loaded === null) return EXIT_CODES.usage;
+  let crontab = loaded;
   if (options.dryRun === true) return printPreview(crontab, terminal);
   const hasServer = (options.server ?? (environment.XCRON_SERVER || undefined)) !== undefined;
   const { app = hasServer ? undefined : EMBEDDED_APP } = options;
   if (app === undefined) return printUsageError(terminal, 'with a server, --app is required: one app is one crontab');
   if (!new RegExp(APP_PATTERN).test(app) || app.length > APP_CHARS_MAX)
     return printUsageError(terminal, `--app must be up to ${APP_CHARS_MAX} lowercase letters, digits and hyphens`);
+  let runner: CronRunner | null = null;
+  let isStopping = false;
+  const use = (next: Crontab): void => {
+    crontab = next;
+    if (runner !== null) terminal.out(`xcron: running ${escapeControlCharacters(path)} as ${app}, in ${next.timezone}`);
+    runner?.use(next);
+  };
+  // A pipe would be empty the second time.
+  const isPipe = statSync(path, { throwIfNoEntry: false })?.isFIFO() === true;
+  process.on('SIGHUP', () => {
+    const next = isStopping || isPipe ? null : loadCrontab(path, options, terminal);
+    if (next === null) terminal.err('xcron: the crontab was not reloaded, and the previous one stays in use');
+    else use(next);
+  });
   const run: RunWithNode = (api, isAlone) => {
     const executor = new LineExecutor(options, context);
-    const runner = new CronRunner({ api, url: api.server, app, executor, terminal, isAlone });
-    const use = (next: Crontab): void => {
-      terminal.out(`xcron: running ${escapeControlCharacters(path)} as the app ${app}, in ${next.timezone}`);
-      runner.use(next);
-    };
-    let isStopping = false;
-    process.on('SIGHUP', () => {
-      if (isStopping) return;
-      // A pipe would be empty the second time.
-      const next = statSync(path, { throwIfNoEntry: false })?.isFIFO() ? null : loadCrontab(path, options, terminal);
-      if (next === null) terminal.err('xcron: the crontab was not reloaded, and the previous one stays in use');
-      else use(next);
-    });
-    void waitForStopSignal(() => executor.terminateAll(), ['SIGINT', 'SIGTERM']).then(() => {
+    runner = new CronRunner({ api, url: api.server, app, executor, terminal, isAlone });
+    void waitForStopSignal(() => executor.terminateAll(), TERMINATION_SIGNALS).then(() => {
       isStopping = true;
       if (executor.runningCount > 0)
         terminal.err(`xcron: waiting for running commands (${executor.runningCount}); a second signal ends them`);
-      return runner.stop(EXIT_CODES.done);
+      return runner?.stop(EXIT_CODES.done);
     });
     use(crontab);
     return runner.stopped;

@@ -51,6 +51,7 @@ export interface ParsedCrontab {
 const CRONTAB_ENTRIES_MAX = 1_000;
 const VARIABLES_MAX = 1_000;
 const NO_MAIL = 'xcron sends no mail. Output is logged and stored, and --on-failure-url reports failures';
+const IGNORED_FLAGS_MESSAGE = `-n, -q and a leading dash have no effect: ${NO_MAIL}. To store no output, set output=off`;
 const VARIABLE_WARNINGS = new Map([
   ...['MAILTO', 'MAILFROM'].map((name) => [name, `${name} has no effect: ${NO_MAIL}`] as const),
   ['TZ', 'TZ applies only to commands. Use CRON_TZ for the schedules'],
@@ -148,6 +149,7 @@ function readEntry(
     return ok({ schedule: translated, user, command: written, input: '', settings: { overlap: 'skip' } });
   }
   const invocation = parseCronCommand(written);
+  if (entry !== content || /^(?:-s+\s+)*-s*[nq][nqs]*\s/.test(written)) warn(IGNORED_FLAGS_MESSAGE);
   if (isTruncatedByPercent(invocation)) warn(UNESCAPED_PERCENT_MESSAGE);
   const { command, stdin: input = '', isSingle } = invocation;
   return ok({ schedule, user, command, input, settings: isSingle ? { overlap: 'skip' } : {} });

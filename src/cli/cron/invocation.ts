@@ -1,4 +1,4 @@
-import { statSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import type { CommandContext } from '../action.ts';
 import type { CronOptions } from './cron-command.ts';
@@ -51,7 +51,8 @@ export function buildInvocation(
   if (dialect === 'supercronic') return { file, args, env: { ...inherited, ...variables }, cwd: '.', input };
   const { username, homedir } = findOwnUser();
   const env = { PATH: CRON_PATH, HOME: homedir, ...inherited, ...variables, SHELL: file };
-  const hasHome = statSync(env.HOME, { throwIfNoEntry: false })?.isDirectory() === true;
+  // The dot resolves only in a directory that this user can enter.
+  const hasHome = existsSync(`${env.HOME}/.`);
   return { file, args, env: { ...env, LOGNAME: username ?? inherited.LOGNAME }, cwd: hasHome ? env.HOME : '/', input };
 }
 

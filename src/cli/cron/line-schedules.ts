@@ -54,9 +54,10 @@ export async function syncSchedules(
     const existing = stored.get(key);
     stored.delete(key);
     try {
-      if (existing === undefined) await add(context, key, task);
-      else if (existing.tags.includes(REMOVED_TAG)) await restore(context, key, task);
-      else if (mayChange && (await client.put(key, task)).result === 'changed') log(`changed ${key}`);
+      if (existing === undefined || existing.tags.includes(REMOVED_TAG)) {
+        await (existing === undefined ? add : restore)(context, key, task);
+        log(`line ${line.line} is registered as ${key}`);
+      } else if (mayChange && (await client.put(key, task)).result === 'changed') log(`changed ${key}`);
     } catch (error) {
       // One line that the node rejects, for example for its quota, must not block the others.
       if (!(error instanceof XcronError) || ![400, 409, 422].includes(error.status ?? 0)) throw error;
@@ -67,10 +68,9 @@ export async function syncSchedules(
 }
 
 /** Unlike an upsert, this never replaces what a runner with another file has just created. */
-async function add({ client, app, log }: ScheduleContext, key: string, task: NewTask): Promise<void> {
+async function add({ client, app }: ScheduleContext, key: string, task: NewTask): Promise<void> {
   try {
     await client.create({ ...task, key });
-    log(`added ${key}`);
   } catch (error) {
     const isTaken = error instanceof XcronError && error.code === 'key_taken';
     if (!isTaken || (await client.get({ key }))?.tags.includes(toOwnerTag(app)) !== true) throw error;
@@ -78,22 +78,23 @@ async function add({ client, app, log }: ScheduleContext, key: string, task: New
 }
 
 /** The mark is removed last, so that an interrupted attempt is repeated. A concurrent `prune` may pause it again. */
-async function restore({ client, log }: ScheduleContext, key: string, task: NewTask): Promise<void> {
+async function restore({ client }: ScheduleContext, key: string, task: NewTask): Promise<void> {
   await client.resume({ key });
   if ((await client.put(key, task)).task.state === 'paused') await client.resume({ key });
-  log(`added ${key}`);
 }
 
-/** A cancellation would end running commands. Meanwhile the task is paused, or its runs would fail without a worker. */
+/**
+ * A cancellation would end running commands, so it waits for them. The pause prevents further ones, and keeps due runs
+ * from failing for lack of a worker.
+ */
 async function prune({ client, log }: ScheduleContext, { id, key, state, tags }: Task): Promise<void> {
-  const running = await client.allExecutions({ task_id: id, state: ['attempting', 'running'] }).next();
-  if (running.done === true) {
-    await client.cancel(id);
-    log(`removed ${key}`);
-  } else if (state !== 'paused') {
+  if (state !== 'paused') {
     await client.update(id, { tags: [...new Set([...tags, REMOVED_TAG])] });
     // Another runner may have restored the line in between.
-    if (!(await client.pause(id)).tags.includes(REMOVED_TAG)) await client.resume(id);
-    log(`${key} is removed when its command has finished`);
+    if (!(await client.pause(id)).tags.includes(REMOVED_TAG)) return void (await client.resume(id));
   }
+  const running = await client.allExecutions({ task_id: id, state: ['attempting', 'running'] }).next();
+  if (running.done !== true || (await client.get(id))?.state !== 'paused') return;
+  await client.cancel(id);
+  log(`removed ${key}`);
 }

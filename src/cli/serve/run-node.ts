@@ -22,7 +22,7 @@ import { prettyPrintLogLine } from '../../server/node-log.ts';
 import { diagnoseStorageError, waitForDiskSpace } from '../../server/storage-failure.ts';
 import { type PackageManifest, readPackageManifest } from '../../server/version.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
-import { exitImmediately, scheduleForcedExit, waitForStopSignal } from '../process-exit.ts';
+import { exitImmediately, scheduleForcedExit, TERMINATION_SIGNALS, waitForStopSignal } from '../process-exit.ts';
 import type { Terminal } from '../terminal.ts';
 import { printStorageDiagnosis } from './print-problems.ts';
 
@@ -85,7 +85,8 @@ async function runWithRestarts(
   // Handle signals from here on, so that a stop during startup also shuts down gracefully.
   let isAccompanied = false;
   const { promise: stopSignal, resolve: requestStop } = Promise.withResolvers<NodeJS.Signals>();
-  void waitForStopSignal(() => isAccompanied || exitNow('received a second stop signal')).then((signal) => {
+  const onRepeatedSignal = () => isAccompanied || exitNow('received a second stop signal');
+  void waitForStopSignal(onRepeatedSignal, companion && TERMINATION_SIGNALS).then((signal) => {
     if (!isAccompanied) requestStop(signal);
   });
   let [isStarting, isStopRequested] = [true, false];

@@ -54,7 +54,7 @@ function SignIn({ session, refusal }: { readonly session: Session; readonly refu
         </p>
         <FormField
           label="API token"
-          hint="The token is stored only in the open tabs of this browser, until you close them."
+          hint="xcron cron writes it to api-token in its data directory. It is stored only in the open tabs of this browser, until you close them."
         >
           {(control) => (
             <input

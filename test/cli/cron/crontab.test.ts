@@ -46,6 +46,11 @@ test('supercronic has years and seconds, a literal percent sign, global variable
   assert.equal(parse(lines).errors.length, 2);
 });
 
+test('the flags of other crons get a warning, except the one against overlap', () => {
+  const { entries, warnings } = parse(['@daily -n a', '-0 3 * * * a', '@daily -s a']);
+  assert.deepEqual([warnings.map(({ line }) => line), entries[2]?.settings], [[1, 2], { overlap: 'skip' }]);
+});
+
 test('settings apply only to the command directly below them', () => {
   const { entries, warnings } = parse([
     '# xcron: name=a',
