@@ -18,6 +18,12 @@ export const crontabScenario: Scenario = {
   run: (context) => withCluster(context, STABLE_LEADER, (fixture) => runCrontab(fixture, context.log)),
 };
 
+async function collect<Item>(items: AsyncIterable<Item>): Promise<readonly Item[]> {
+  const all: Item[] = [];
+  for await (const item of items) all.push(item);
+  return all;
+}
+
 /** Each start writes a unique word to the line's file, and to the output that its run stores. */
 const toLine = (name: string, seconds: string, after = ''): string =>
   `# xcron: name=${name} overlap=allow\n${seconds} * * * * * * echo $PPID-$$ | tee -a ${name}.starts${after}\n`;
@@ -48,7 +54,7 @@ async function runCrontab(fixture: DeliveryFixture, log: (line: string) => void)
     }
   };
   const readState = async (): Promise<string> => {
-    const tasks = await Array.fromAsync(client.list({ state: 'scheduled' }));
+    const tasks = await collect(client.list({ state: 'scheduled' }));
     return `${tasks.map(({ key, schedule }) => `${key} ${schedule.split(' ')[0]}`).sort()}`;
   };
   const broken: string[] = [];
@@ -88,8 +94,8 @@ async function runCrontab(fixture: DeliveryFixture, log: (line: string) => void)
 /** Every start must belong to a run of its own: a succeeded one, or one that was lost with its runner. */
 async function checkLine(client: Xcron, name: string, file: string, broken: string[]): Promise<string> {
   const starts = existsSync(file) ? readFileSync(file, 'utf8').trim().split('\n') : [];
-  const tasks = await Array.fromAsync(client.list({ key: `web:${name}` }));
-  const reports = (await Array.fromAsync(client.taskReports())).filter(({ task }) => task.key === `web:${name}`);
+  const tasks = await collect(client.list({ key: `web:${name}` }));
+  const reports = (await collect(client.taskReports())).filter(({ task }) => task.key === `web:${name}`);
   const outcomes = new Map<string, number>();
   for (const { total } of reports)
     for (const [outcome, count] of Object.entries(total.outcomes))
@@ -101,7 +107,7 @@ async function checkLine(client: Xcron, name: string, file: string, broken: stri
   if (succeeded === 0 || starts.length < succeeded || starts.length > succeeded + (outcomes.get('unknown') ?? 0))
     broken.push(`${name} started ${starts.length} times, but ${succeeded} runs succeeded and ${failed} failed`);
   if (accounted !== due) broken.push(`${name} was due ${due} times, but the report has ${accounted} outcomes`);
-  const runs = (await Promise.all(tasks.map(({ id }) => Array.fromAsync(client.executions(id))))).flat();
+  const runs = (await Promise.all(tasks.map(({ id }) => collect(client.executions(id))))).flat();
   const succeededRuns = runs.filter(({ state }) => state === 'succeeded');
   if (new Set(succeededRuns.map(({ scheduled_at }) => scheduled_at)).size !== succeededRuns.length)
     broken.push(`${name} succeeded twice for one due time`);
