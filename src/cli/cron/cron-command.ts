@@ -1,19 +1,8 @@
 import { type Command, Option } from 'commander';
-import type { NodeFlags } from '../../server/config/configuration.ts';
 import type { ActionRunner } from '../action.ts';
-import { addTaskServerOptions, type ServerOptions } from '../client/server-options.ts';
+import { addTaskServerOptions } from '../client/server-options.ts';
 import { addSettingOptions } from '../serve/node-commands.ts';
-
-export const CRONTAB_DIALECTS = ['cron', 'supercronic'] as const;
-
-export interface CronOptions extends ServerOptions, NodeFlags {
-  readonly app?: string;
-  readonly dialect: (typeof CRONTAB_DIALECTS)[number];
-  /** Whether a user name precedes each command. Undefined if neither `--users` nor `--no-users` was given. */
-  readonly users?: boolean;
-  readonly storeOutput: boolean;
-  readonly dryRun?: true;
-}
+import { CRONTAB_DIALECTS, type CronOptions } from './cron-options.ts';
 
 export function addCronCommand(program: Command, run: ActionRunner): void {
   const command = program

@@ -12,7 +12,7 @@ import { scheduleForcedExit, TERMINATION_SIGNALS, waitForStopSignal } from '../p
 import { loadConfigurationOrReport } from '../serve/print-problems.ts';
 import { checkNode, startCheckedNode } from '../serve/serve.ts';
 import type { Terminal } from '../terminal.ts';
-import type { CronOptions } from './cron-command.ts';
+import type { CronOptions } from './cron-options.ts';
 import { CronRunner } from './cron-runner.ts';
 import { LineExecutor } from './line-executor.ts';
 import { toOwnerTag } from './line-schedules.ts';

@@ -14,7 +14,7 @@ import {
   UNESCAPED_PERCENT_MESSAGE,
 } from '../import/crontab-parser.ts';
 import type { LineDiagnostic } from '../import/import-entry.ts';
-import type { CronOptions } from './cron-command.ts';
+import type { CronOptions } from './cron-options.ts';
 import { type LineSettings, parseLineSettings, SETTINGS_COMMENT } from './line-settings.ts';
 
 /**

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import type { CommandContext } from '../action.ts';
-import type { CronOptions } from './cron-command.ts';
+import type { CronOptions } from './cron-options.ts';
 import type { CronLine } from './load-crontab.ts';
 
 /** How to start a command. It depends only on the local file and on the runner's environment, never on a node. */

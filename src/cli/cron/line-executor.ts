@@ -10,7 +10,7 @@ import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import type { CommandContext } from '../action.ts';
 import { CommandOutput, keepEnd } from './command-output.ts';
 import { openCommandStreams } from './command-streams.ts';
-import type { CronOptions } from './cron-command.ts';
+import type { CronOptions } from './cron-options.ts';
 import { buildInvocation } from './invocation.ts';
 import type { CronLine } from './load-crontab.ts';
 import { ProcessGroups } from './process-groups.ts';

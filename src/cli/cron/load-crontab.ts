@@ -9,7 +9,7 @@ import type { LineDiagnostic } from '../import/import-entry.ts';
 import { getSystemTimeZone } from '../import/system-time-zone.ts';
 import type { Terminal } from '../terminal.ts';
 import { type Account, createAccountLookup } from './accounts.ts';
-import type { CronOptions } from './cron-command.ts';
+import type { CronOptions } from './cron-options.ts';
 import { type CrontabEntry, parseCrontab } from './crontab.ts';
 import { nameLines } from './line-names.ts';
 
