@@ -92,5 +92,12 @@ test('statecharts at 1440 × 900', async (t) => {
     await page.locator('.statechart').evaluate((element) => element.scrollIntoView({ block: 'center' }));
     await assertLegibleAndUncropped(page, 'execution');
   });
+
+  await t.test('the path of a run is highlighted along the arrows that leave boxes', async () => {
+    assert.equal(await page.locator('.statechart-group').count(), 3);
+    assert.equal(await page.locator('.statechart-arrow[data-taken="true"]').count(), 3);
+    const events = await page.locator('.statechart-label-taken').allTextContents();
+    assert.deepEqual(events.toSorted(), ['CLAIM', 'REQUEST', 'SUCCEED']);
+  });
   assert.deepEqual(pageErrors, []);
 });

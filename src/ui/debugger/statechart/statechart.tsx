@@ -1,12 +1,6 @@
 import { charts as generatedCharts } from 'virtual:statecharts';
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import {
-  type ArrowLayout,
-  type ChartLayout,
-  getStateBounds,
-  type LabelLayout,
-  type MachineLayouts,
-} from './chart-layout.ts';
+import { type ChartLayout, findArrows, getStateBounds, type LabelLayout, type MachineLayouts } from './chart-layout.ts';
 import './statechart.css';
 import type { Transition } from './transition.ts';
 
@@ -79,7 +73,7 @@ function Diagram(props: StatechartProps & { readonly chart: ChartLayout }) {
   const last = path.at(-1);
   const arrows = chart.arrows.map((arrow) => ({
     arrow,
-    along: path.filter((one) => followsArrow(chart, arrow, one)),
+    along: path.filter((one) => findArrows(chart, one).includes(arrow)),
   }));
   const visited = new Set(path.flatMap(({ from, to }) => [from, to]));
   return (
@@ -106,6 +100,11 @@ function Diagram(props: StatechartProps & { readonly chart: ChartLayout }) {
           <ArrowHead id={markerId} size={8} class="statechart-head" />
           <ArrowHead id={`${markerId}-taken`} size={5} class="statechart-head-taken" />
         </defs>
+        {chart.groups.map(({ states, ...box }) => (
+          <rect key={states.join()} class="statechart-group" rx={12} {...box}>
+            <title>{`An arrow from this box applies to ${states.join(', ')}.`}</title>
+          </rect>
+        ))}
         <circle cx={chart.start.x} cy={chart.start.y} r={5} class="statechart-head" />
         {arrows.map(({ arrow, along }) => {
           const isLast = last !== undefined && along.includes(last);
@@ -160,12 +159,6 @@ function Diagram(props: StatechartProps & { readonly chart: ChartLayout }) {
 /** Returns the description of a state in its machine's definition. */
 export const describeState = (machine: string, state: string): string =>
   charts.find(({ name }) => name === machine)?.compact.states.find(({ id }) => id === state)?.description ?? '';
-
-/** A transition follows the arrow from "any state" only if its source has no arrow of its own. */
-const followsArrow = ({ arrows }: ChartLayout, arrow: ArrowLayout, { from, to }: Transition): boolean =>
-  from !== to &&
-  arrow.to === to &&
-  (arrow.from === from || (arrow.from === '' && !arrows.some((own) => own.from === from && own.to === to)));
 
 function scrollToState(viewport: HTMLElement, chart: ChartLayout, state: string | null): void {
   const { x, y, width, height } = getStateBounds(chart, state);

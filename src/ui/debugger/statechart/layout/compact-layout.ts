@@ -1,11 +1,14 @@
 import type { Chart, ChartTransition } from '../../../../../machines/chart.ts';
-import { type ArrowLayout, type ChartLayout, COMPACT_SIZE_MAX, type StateLayout } from '../chart-layout.ts';
+import type { ArrowLayout, ChartLayout, GroupLayout, StateLayout } from '../chart-layout.ts';
+import { COMPACT_SIZE_MAX } from '../chart-layout.ts';
+import { groupEdges, includesAll } from './groups.ts';
 import { ANY, ANY_SIZE, boxOf, LINE_HEIGHT, linesOf, placeLines, toDrawnState, widthOf } from './layout.ts';
 import { POSITIONS } from './positions.ts';
 import { centerAt, type Point, routeArrows } from './routing.ts';
 
 const START_ARROW_LENGTH = 28;
 const MARGIN = 8;
+const GROUP_PADDING = 14;
 
 /**
  * Lays out the default diagram of a machine: its states and events, within `COMPACT_SIZE_MAX`. ELK's layered layout
@@ -28,15 +31,19 @@ export function drawCompactChart(chart: Chart): ChartLayout {
     if (state === undefined) throw new Error(`${chart.name} has no state "${id}"`);
     return state;
   };
-  const connections = chart.arrows.map(({ from, to, moves }) => {
+  const edges = groupEdges(chart.arrows.map((edge) => ({ ...edge, from: [edge.from ?? ANY] })));
+  const members = [...new Set(edges.map(({ from }) => from))].filter((ids) => ids.length > 1);
+  const groups = members.toSorted((a, b) => b.length - a.length).map((ids) => drawGroup(ids.map(getState), members));
+  const connections = edges.map(({ from, to, moves }) => {
     const lines = omitDetails(moves).flatMap(linesOf);
     const labelSize = { width: widthOf(lines), height: lines.length * LINE_HEIGHT };
-    return { source: getState(from ?? ANY), target: getState(to), lines, labelSize };
+    const source = groups.find((group) => group.states.length === from.length && includesAll(from, group.states));
+    return { from, source: source ?? getState(from[0] ?? ANY), target: getState(to), lines, labelSize };
   });
-  const routes = routeArrows(connections, states, COMPACT_SIZE_MAX);
+  const routes = routeArrows(connections, { states, groups }, COMPACT_SIZE_MAX);
   const arrows = [...routes].map(
-    ([{ source, target, lines }, { curve, label }]): ArrowLayout => ({
-      from: source.id,
+    ([{ from, target, lines }, { curve, label }]): ArrowLayout => ({
+      from,
       to: target.id,
       path: `M${formatPoint(curve[0])}Q${formatPoint(curve[1])} ${formatPoint(curve[2])}`,
       lines: placeLines(lines, label),
@@ -45,7 +52,7 @@ export function drawCompactChart(chart: Chart): ChartLayout {
   );
   const entry = { x: getState(chart.initial).x, y: positionOf(chart.initial).y };
   const start = { ...entry, x: entry.x - START_ARROW_LENGTH };
-  const extremes = [...states, ...routes.values().map(({ label }) => label)]
+  const extremes = [...states, ...groups, ...routes.values().map(({ label }) => label)]
     .map(({ x, y, width, height }): Point => ({ x: x + width, y: y + height }))
     .concat(...routes.values().map(({ samples }) => samples));
   return {
@@ -53,12 +60,24 @@ export function drawCompactChart(chart: Chart): ChartLayout {
     width: Math.min(COMPACT_SIZE_MAX.width, Math.ceil(Math.max(...extremes.map(({ x }) => x))) + MARGIN),
     height: Math.min(COMPACT_SIZE_MAX.height, Math.ceil(Math.max(...extremes.map(({ y }) => y))) + MARGIN),
     states,
+    groups,
     arrows: [
-      { from: null, to: chart.initial, path: `M${formatPoint(start)}L${formatPoint(entry)}`, lines: [] },
+      { from: [], to: chart.initial, path: `M${formatPoint(start)}L${formatPoint(entry)}`, lines: [] },
       ...arrows,
     ],
     start,
   };
+}
+
+/** Returns the box around some states, with room for the groups that are nested in it. */
+function drawGroup(boxes: readonly StateLayout[], groups: readonly (readonly string[])[]): GroupLayout {
+  const states = boxes.map(({ id }) => id);
+  const padding = GROUP_PADDING * groups.filter((group) => includesAll(states, group)).length;
+  const x = Math.min(...boxes.map((box) => box.x)) - padding;
+  const y = Math.min(...boxes.map((box) => box.y)) - padding;
+  const width = Math.max(...boxes.map((box) => box.x + box.width)) + padding - x;
+  const height = Math.max(...boxes.map((box) => box.y + box.height)) + padding - y;
+  return { states, x, y, width, height };
 }
 
 /** Removes guards and actions, and merges the transitions that differed only in those. */

@@ -80,10 +80,10 @@ export async function drawChart(chart: Chart): Promise<ChartLayout> {
   const lines = new Map(arrows.map((arrow) => [arrow.id, arrow]));
   const drawn = (placed.edges ?? []).map((edge): ArrowLayout => {
     const arrow = lines.get(edge.id);
-    if (arrow === undefined) return { from: null, to: chart.initial, path: pathOf(edge), lines: [] };
+    if (arrow === undefined) return { from: [], to: chart.initial, path: pathOf(edge), lines: [] };
     const label = edge.labels?.[0];
     return {
-      from: arrow.from,
+      from: [arrow.from],
       to: arrow.to,
       path: pathOf(edge),
       lines: placeLines(arrow.lines, { x: roundToTenth(label?.x), y: roundToTenth(label?.y) }),
@@ -94,6 +94,7 @@ export async function drawChart(chart: Chart): Promise<ChartLayout> {
     width: Math.ceil(placed.width ?? 0),
     height: Math.ceil(placed.height ?? 0),
     states,
+    groups: [],
     arrows: drawn,
     start: { x: roundToTenth(start.x) + 5, y: roundToTenth(start.y) + 5 },
   };

@@ -9,6 +9,8 @@ export interface Point {
 
 type Size = Pick<LayoutBox, 'width' | 'height'>;
 
+type Boxes = Readonly<Record<'states' | 'groups', readonly LayoutBox[]>>;
+
 interface Connection {
   readonly source: LayoutBox;
   readonly target: LayoutBox;
@@ -30,13 +32,14 @@ const BENDS = [0, 20, 40, 60, 85, 110, 140, 180, 230].flatMap((bend) => (bend ==
 const LABEL_FRACTIONS = [0.5, 0.42, 0.58, 0.34, 0.66, 0.26, 0.74, 0.18, 0.82];
 const COSTS = { overlap: 10_000, arrowUnderLabel: 300, closeEnds: 100, bendPixel: 0.4, labelOffCenter: 60 };
 const CLEARANCE = 7;
+const CORNER_SIZE = 14;
 const SAMPLE_SPACING = 8;
 const PASSES = 5;
 
 /** Gives each arrow in turn its cheapest route, given the routes of the others. The result is deterministic. */
 export function routeArrows<C extends Connection>(
   connections: readonly C[],
-  boxes: readonly LayoutBox[],
+  boxes: Boxes,
   area: Size,
 ): ReadonlyMap<C, Route> {
   const candidates = new Map(connections.map((one) => [one, listCandidates(one, boxes, area)]));
@@ -58,19 +61,16 @@ export function routeArrows<C extends Connection>(
   return routes;
 }
 
-function listCandidates({ source, target, labelSize }: Connection, boxes: readonly LayoutBox[], area: Size): Route[] {
-  const [from, to] = [centerOf(source), centerOf(target)];
-  const length = distance(from, to);
-  const middle = interpolate(from, to, 0.5);
-  const obstacles = boxes.filter((box) => box !== source && box !== target);
+function listCandidates(connection: Connection, { states, groups }: Boxes, area: Size): Route[] {
+  const { source, target, labelSize } = connection;
+  const length = distance(centerOf(source), centerOf(target));
+  const obstacles = [...states, ...groups].filter((box) => !contains(box, source) && !contains(box, target));
+  const drawCurve = groups.includes(source) ? drawFromGroup : drawFromState;
   const isOutside = ({ x, y, width = 0, height = 0 }: Point & Partial<Size>): boolean =>
     x < 1 || y < 1 || x + width >= area.width || y + height >= area.height;
   return BENDS.flatMap((bend) => {
-    const control = {
-      x: middle.x + ((to.y - from.y) / length) * bend,
-      y: middle.y - ((to.x - from.x) / length) * bend,
-    };
-    const curve = [findBorderPoint(source, control), control, findBorderPoint(target, control)] as const;
+    const curve = drawCurve(connection, bend);
+    const control = curve[1];
     const pointAt = (t: number): Point =>
       interpolate(interpolate(curve[0], control, t), interpolate(control, curve[2], t), t);
     const count = Math.ceil(length / SAMPLE_SPACING);
@@ -78,7 +78,8 @@ function listCandidates({ source, target, labelSize }: Connection, boxes: readon
     const isBlocked = samples.some(isOutside) || obstacles.some((box) => crosses(samples, box, CLEARANCE));
     return LABEL_FRACTIONS.map((fraction) => {
       const label = centerAt(pointAt(fraction), labelSize);
-      const isCovered = isOutside(label) || boxes.some((box) => overlaps(box, label));
+      const isOnBorder = groups.some((box) => overlaps(box, label) && !contains(box, label));
+      const isCovered = isOutside(label) || isOnBorder || states.some((box) => overlaps(box, label));
       const cost =
         (Number(isBlocked) + Number(isCovered)) * COSTS.overlap +
         Math.abs(bend) * COSTS.bendPixel +
@@ -86,6 +87,26 @@ function listCandidates({ source, target, labelSize }: Connection, boxes: readon
       return { curve, label, samples, cost };
     });
   });
+}
+
+function drawFromState({ source, target }: Connection, bend: number): Route['curve'] {
+  const [from, to] = [centerOf(source), centerOf(target)];
+  const length = distance(from, to);
+  const middle = interpolate(from, to, 0.5);
+  const control = { x: middle.x + ((to.y - from.y) / length) * bend, y: middle.y - ((to.x - from.x) / length) * bend };
+  return [findBorderPoint(source, control), control, findBorderPoint(target, control)];
+}
+
+/** An arrow from a group is straight. It starts on the side that faces its target, moved along it by `shift`. */
+function drawFromGroup({ source: { x, y, width, height }, target }: Connection, shift: number): Route['curve'] {
+  const to = centerOf(target);
+  const nearest = { x: clamp(to.x, x, x + width), y: clamp(to.y, y, y + height) };
+  const start =
+    Math.abs(to.x - nearest.x) > Math.abs(to.y - nearest.y)
+      ? { x: nearest.x, y: clamp(to.y + shift, y + CORNER_SIZE, y + height - CORNER_SIZE) }
+      : { x: clamp(to.x + shift, x + CORNER_SIZE, x + width - CORNER_SIZE), y: nearest.y };
+  const end = findBorderPoint(target, start);
+  return [start, interpolate(start, end, 0.5), end];
 }
 
 function computeConflictCost(a: Route, b: Route): number {
@@ -123,6 +144,11 @@ const crosses = (points: readonly Point[], box: LayoutBox, margin: number): bool
     ({ x, y }) =>
       x > box.x - margin && x < box.x + box.width + margin && y > box.y - margin && y < box.y + box.height + margin,
   );
+
+const clamp = (value: number, min: number, max: number): number => Math.min(Math.max(value, min), max);
+
+const contains = (a: LayoutBox, b: LayoutBox): boolean =>
+  a.x <= b.x && a.y <= b.y && a.x + a.width >= b.x + b.width && a.y + a.height >= b.y + b.height;
 
 const overlaps = (a: LayoutBox, b: LayoutBox): boolean =>
   a.x < b.x + b.width + CLEARANCE &&
