@@ -18,6 +18,10 @@ type Notification struct {
 		ScheduledAt time.Time `json:"scheduled_at"`
 		Attempts    int       `json:"attempts"`
 	} `json:"execution"`
+	Error struct {
+		Type    string `json:"type"`
+		Message string `json:"message"`
+	} `json:"error"` // It is zero unless the handler has returned an error.
 	Reason   string  `json:"reason"`
 	Response Attempt `json:"response"` // It has only the status and the excerpt, and is zero without a response.
 	Text     string  `json:"text"`     // Only in a notification that is not about a run.

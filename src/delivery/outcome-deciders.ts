@@ -3,11 +3,13 @@ import { featureLevelOf } from '../raft/membership.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import { parseReceiverName } from '../tasks/callbacks/receiver.ts';
 import { jobsResumedAtMs } from '../tasks/cluster/settings.ts';
-import type { Execution } from '../tasks/execution.ts';
+import type { AttemptRef, TaskEvent } from '../tasks/evolve/event.ts';
+import type { AttemptWorker, Execution } from '../tasks/execution.ts';
 import type { NotificationFormat } from '../tasks/fields/choices.ts';
 import { resolveJobTypeUrl } from '../tasks/jobs/job-type.ts';
 import type { LogDecision } from '../tasks/log/entry.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
+import type { FailureGroups } from '../tasks/notifications/failure-groups.ts';
 import { addNotifications } from '../tasks/notifications/notification.ts';
 import type { TargetHealthView } from '../tasks/retries/retry-policy.ts';
 import { decideJobOutcome, type JobOutcome } from '../tasks/runs/job.ts';
@@ -25,6 +27,10 @@ interface DeciderOptions extends Pick<NodeContext, 'core' | 'meta'> {
   readonly secrets?: SecretStore | undefined;
   readonly onFailureUrl?: string | null;
   readonly notificationFormat?: NotificationFormat;
+  readonly failureGroups?: FailureGroups;
+  readonly httpUrl?: (() => string | null) | null;
+  /** Returns the worker that this leader has last seen with an attempt. */
+  readonly workerOf?: (attempt: AttemptRef) => AttemptWorker | undefined;
   readonly health: { viewOf(definition: Task['definition']): TargetHealthView };
 }
 
@@ -67,7 +73,15 @@ export function createTaskIdGenerator({
 }
 
 export function createNotificationAppender(
-  { core, clock, onFailureUrl = null, notificationFormat = 'json', secrets }: DeciderOptions,
+  {
+    core,
+    clock,
+    onFailureUrl = null,
+    notificationFormat = 'json',
+    secrets,
+    failureGroups: groups,
+    httpUrl,
+  }: DeciderOptions,
   taskIdAt: (nowMs: number) => TaskId,
 ): NotificationAppender {
   const isSharedSecret = (name: string): boolean => secrets?.read(name).ok === true;
@@ -76,7 +90,8 @@ export function createNotificationAppender(
     if (featureLevelOf(core.configuration) < FEATURE_LEVELS.runs) return decision;
     const nowMs = clock.nowMs();
     const common = { url: onFailureUrl, format: notificationFormat };
-    return addNotifications(decision, task, run, { nowMs, common, isSharedSecret, nextTaskId: () => taskIdAt(nowMs) });
+    const context = { nowMs, common, isSharedSecret, nextTaskId: () => taskIdAt(nowMs), groups, httpUrl };
+    return addNotifications(decision, task, run, context);
   };
 }
 
@@ -84,7 +99,7 @@ export function createOutcomeDecider(
   options: DeciderOptions,
   appendNotifications: NotificationAppender,
 ): OutcomeDecider {
-  const { core, clock, random, health, meta, isEmbedded } = options;
+  const { core, clock, random, health, meta, isEmbedded, workerOf } = options;
   return (task, execution, outcome) => {
     const nowMs = clock.nowMs();
     const jitter = random();
@@ -103,6 +118,14 @@ export function createOutcomeDecider(
         : isLeaseReport(outcome)
           ? decideLeaseReport(task, execution, outcome, context)
           : decideOutcome(task, execution, outcome, context);
-    return decisions.map((decision) => appendNotifications(decision, task, execution));
+    return decisions.map((decision) => {
+      const failure = level < FEATURE_LEVELS.attemptWorkers ? undefined : decision.events.find(isAttemptFailure);
+      const worker = failure && ((outcome.kind === 'result' && outcome.worker) || workerOf?.(failure));
+      const events = worker && decision.events.map((event) => (event === failure ? { ...failure, worker } : event));
+      return appendNotifications(events ? { ...decision, events } : decision, task, execution);
+    });
   };
 }
+
+const isAttemptFailure = (event: TaskEvent) =>
+  event.type === 'AttemptFailed' || event.type === 'ExecutionFailed' || event.type === 'ExecutionDoubted';

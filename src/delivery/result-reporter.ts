@@ -169,8 +169,7 @@ export interface ResultHandlerOptions
 const isClaimReturn = ({ kind }: AttemptReport['outcome']): boolean => kind === 'withheld' || kind === 'released';
 
 const isNotificationConflict = (outcome: ProposeOutcome): boolean =>
-  outcome.kind === 'not-applied' &&
-  (outcome.failed.type === 'failure-untold' || outcome.failed.type === 'failure-told');
+  outcome.kind === 'not-applied' && ['failure-untold', 'failure-told', 'task-due'].includes(outcome.failed.type);
 
 /** Routes the result of an attempt to the leader, and on the leader decides and proposes its consequences (I3). */
 export class ResultHandler {
@@ -232,8 +231,8 @@ export class ResultHandler {
       const outcomes: ProposeOutcome[] = [];
       const settle = (outcome: ProposeOutcome): void => {
         if (outcomes.push(outcome) < decisions.length) return;
-        // Another execution of the task ended concurrently and changed its notification state first. Decide again after
-        // the whole entry is applied.
+        // Another execution of the task ended concurrently and changed its notification state first, or the summary of
+        // its failures was claimed. Decide again after the whole entry is applied.
         // A result or a returned claim is also decided again if a lease renewal or a cancellation came first.
         const { kind } = report.outcome;
         const isOvertaken = (kind === 'result' || isClaimReturn(report.outcome)) && outcomes[0]?.kind === 'not-applied';

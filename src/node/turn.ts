@@ -54,12 +54,23 @@ export function takeTurn(node: Subsystems, time: Input): void {
 
 /** Passes an applied entry to every subsystem that tracks the log. */
 function publishEntry(
-  { scheduler, successMonitor, dispatcher, pollServer, retention, observability, peers, replica }: Subsystems,
+  {
+    scheduler,
+    successMonitor,
+    dispatcher,
+    pollServer,
+    failureGroups,
+    retention,
+    observability,
+    peers,
+    replica,
+  }: Subsystems,
   entry: AppliedEntry,
 ): void {
   const { content, results, index } = entry;
   // Observers come first: they must see whether a run waited for its target before that run ends the outage.
   observability.applied(index, content, results);
+  failureGroups.onApplied(content, results);
   scheduler.onApplied(content, results);
   successMonitor.onApplied(content, results);
   dispatcher.onApplied(content, results);

@@ -36,6 +36,12 @@ export interface HandlerError {
   readonly errorStack?: string;
 }
 
+/** A worker process, as its polls have identified it. */
+export interface AttemptWorker {
+  readonly host: string | null;
+  readonly pid: number | null;
+}
+
 /** One HTTP request for an execution. It may not have been sent yet. */
 export interface Attempt extends HandlerError {
   readonly number: number;
@@ -71,6 +77,8 @@ export interface Attempt extends HandlerError {
   readonly withheldCause?: WithheldCause;
   /** Set if a worker deferred this `withheld` attempt (deferral.ts). Since entry version 11. */
   readonly deferred?: DeferralReason;
+  /** Only recorded for a failure, so that a successful job takes no more space. Since entry version 12. */
+  readonly worker?: AttemptWorker;
 }
 
 /** The remainder of a backfill after this run (backfill.ts). */

@@ -66,6 +66,7 @@ test('an execution with every optional field survives an encode/decode round tri
     isPolled: true,
     leaseMs: 5,
     waits: [['backoff', 9]],
+    worker: { host: 'web-1', pid: 4711 },
   } as const;
   const attempts = [
     ...execution.attempts,

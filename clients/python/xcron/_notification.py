@@ -24,10 +24,16 @@ class _Response(TypedDict):
     excerpt: Optional[str]
 
 
+class _Error(TypedDict):
+    type: str
+    message: str
+
+
 class _Details(TypedDict, total=False):
     task: _Task
     execution: _Execution
     reason: Optional[str]
+    error: Optional[_Error]
     response: Optional[_Response]
     text: str
 

@@ -23,6 +23,7 @@ import type { Terminal } from '../terminal.ts';
 import { findTasksByName } from './find-by-name.ts';
 import { describeQueued, describeRunDelays } from './run-delays.ts';
 import {
+  describeFailedWorkers,
   type FieldRow,
   fetchJobRows,
   fetchMissedReasons,
@@ -262,6 +263,8 @@ export async function showHistory(
   if (page.items.length === 0) terminal.err('no runs yet');
   else for (const line of lines) terminal.out(line);
   for (const line of page.items.flatMap(describeRunDelays)) terminal.err(line);
+  if (!isPiped)
+    for (const line of page.items.flatMap(describeFailedWorkers)) terminal.err(escapeControlCharacters(line));
   const queued = task.ok ? describeQueued(task.json) : '';
   if (queued !== '') terminal.err(`The next run is queued ${escapeControlCharacters(queued)}`);
   const missed = task.ok ? await fetchMissedReasons(readTask(task.json).id, executions, client) : [];

@@ -1,9 +1,9 @@
-import type { MissedRuns } from '../../client/responses.ts';
+import type { Execution, MissedRuns } from '../../client/responses.ts';
 import { EXECUTION_PAGE_ITEMS_MAX } from '../../http/limits.ts';
 import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
 import { formatCommandResult } from '../../tasks/jobs/command-result.ts';
 import { getJobType } from '../../tasks/jobs/job-type.ts';
-import { formatErrorMessage } from '../../tasks/runs/attempt-errors.ts';
+import { describeWorker, formatErrorMessage } from '../../tasks/runs/attempt-errors.ts';
 import { extractRawJson, extractRawJsonItems } from '../../text/json-span.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
@@ -45,6 +45,15 @@ export function readTerminalExecution(json: unknown, isJob: boolean): ExecutionV
     return isJob && view.result !== 'open' ? { ...view, response: formatJobError(attempt) } : view;
   });
   return { ...execution, state: formatRunState(execution.state), attempts };
+}
+
+/** Returns a line for each worker that has failed attempts of a run. A narrow table has no room for host names. */
+export function describeFailedWorkers(json: unknown): readonly string[] {
+  const attempts = getArrayField(json, 'attempts') as Execution['attempts'];
+  return [...Map.groupBy(attempts, ({ worker }) => worker && describeWorker(worker))].flatMap(([worker, failed]) => {
+    const numbers = `attempt${failed.length > 1 ? 's' : ''} ${failed.map(({ number }) => number).join(', ')}`;
+    return worker === undefined ? [] : [`Run ${getStringField(json, 'run')}, ${numbers} ran on ${worker}`];
+  });
 }
 
 /** Returns a line for each missed run whose reason the node still knows. The run itself does not store it. */

@@ -193,7 +193,8 @@ export class PollServer {
   }
 
   /** Resolves to whether all results and releases are committed (D3). Those of attempts that have ended are ignored. */
-  async #commitReports({ results, released, running }: WorkerPoll, lost: readonly string[]): Promise<boolean> {
+  async #commitReports(poll: WorkerPoll, lost: readonly string[]): Promise<boolean> {
+    const { results, released, running } = poll;
     const { polls, resultHandler, onResult } = this.#options;
     // A deposed leader knows neither the attempts that its successor has handed out, nor those that it has cancelled.
     const hasOnlyOwnResults =
@@ -206,7 +207,8 @@ export class PollServer {
       finished.push(subject);
       if (polls.findLeased(lease) !== undefined) polls.listener?.onResultReceived(subject);
       onResult(result);
-      commits.push(resultHandler.decide({ ...subject, outcome: { kind: 'result', ...result } }));
+      const worker = result.status < 300 ? undefined : this.workers.identify(poll);
+      commits.push(resultHandler.decide({ ...subject, outcome: { kind: 'result', ...result, worker } }));
     }
     const unstarted = released.flatMap((lease) => this.#subjectOf(lease) ?? []);
     polls.release(released);

@@ -1,7 +1,8 @@
 import type { Clock } from '../../base/clock.ts';
-import type { WorkerPoll } from '../../rpc/poll-messages.ts';
+import type { WorkerIdentity, WorkerPoll } from '../../rpc/poll-messages.ts';
 import type { HeldLease, WorkerProcess } from '../../rpc/worker-status.ts';
 import type { AttemptRef } from '../../tasks/evolve/event.ts';
+import type { AttemptWorker } from '../../tasks/execution.ts';
 import { WORKER_SILENT_AFTER_MS } from '../../tasks/limits.ts';
 import { formatAttemptKey } from '../in-flight-attempts.ts';
 import { BUSY_WORKER_PRESENCE_MS, IDLE_WORKER_PRESENCE_MS } from '../limits.ts';
@@ -25,7 +26,10 @@ interface Registration {
 const isRecent = ({ openPolls, presentUntilMs }: Registration, nowMs: number): boolean =>
   openPolls > 0 || nowMs < presentUntilMs + DISCONNECTED_LISTED_MS;
 
-/** The worker processes that have polled this leader, and their leases. Only reads depend on it. */
+const toAttemptWorker = ({ host, pid }: WorkerIdentity = {}): AttemptWorker | undefined =>
+  (host ?? pid) === undefined ? undefined : { host: host?.toWellFormed() ?? null, pid: pid ?? null };
+
+/** The worker processes that have polled this leader, and their leases. Scheduling does not depend on it. */
 export class WorkerRegistry {
   readonly #clock: Clock;
   readonly #processes = new Map<string, Registration>();
@@ -71,6 +75,15 @@ export class WorkerRegistry {
           this.#clock.monotonicMs() + (running > 0 ? BUSY_WORKER_PRESENCE_MS : IDLE_WORKER_PRESENCE_MS);
       },
     };
+  }
+
+  /** A poll need not repeat the identity of its process. */
+  identify({ receiver, worker, identity }: WorkerPoll): AttemptWorker | undefined {
+    return toAttemptWorker(identity ?? this.#processes.get(`${receiver} ${worker}`)?.process.identity);
+  }
+
+  workerOf(attempt: AttemptRef): AttemptWorker | undefined {
+    return toAttemptWorker(this.#holdersByAttempt.get(formatAttemptKey(attempt))?.process.identity);
   }
 
   /** Gives the workers time to list their leases again, as after an election. */

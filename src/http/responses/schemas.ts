@@ -284,6 +284,12 @@ const attemptSchema = closedObject({
   error_stack: Type.Optional(
     Type.String({ description: 'The stack and the causes of that error. A run keeps only its newest stack.' }),
   ),
+  worker: Type.Optional(
+    closedObject({
+      host: nullable('string', 'The host of the worker that had this attempt. Only recorded for failed attempts.'),
+      pid: nullable('integer', 'The process id of that worker.'),
+    }),
+  ),
 });
 
 export const executionSchema = closedObject({

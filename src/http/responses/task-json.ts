@@ -223,6 +223,7 @@ function attemptJson(record: Attempt) {
     deferred: record.deferred,
     error_type: record.errorType,
     error_stack: record.errorStack,
+    worker: record.worker,
   };
 }
 

@@ -5,7 +5,14 @@ import type { AdminOperationOutcome, ClusterOperation } from '../cluster/operati
 import type { ProblemList } from '../cluster/problems.ts';
 import type { SettingEvent } from '../cluster/settings.ts';
 import type { CommandId, Idempotency, JobReceipt } from '../decide/command.ts';
-import type { BackfillPlan, DeferralReason, ExecutionId, HandlerError, JobProgress } from '../execution.ts';
+import type {
+  AttemptWorker,
+  BackfillPlan,
+  DeferralReason,
+  ExecutionId,
+  HandlerError,
+  JobProgress,
+} from '../execution.ts';
 import type { NamespacedKey } from '../namespaced-key.ts';
 import type { TargetChanges } from '../retries/outage.ts';
 import type { StoredWait, WithheldCause } from '../runs/waits.ts';
@@ -266,6 +273,10 @@ export interface AttemptMeasurement extends AttemptResult {
   readonly error: string | null;
   readonly excerpt: string | null;
 }
+export interface WorkerField {
+  /** The worker that had the failed attempt. Since entry version 12. */
+  readonly worker?: AttemptWorker;
+}
 interface NotifiedFlag {
   /** A notification was created together with this event. Since entry version 8. */
   readonly isTold?: true;
@@ -279,7 +290,7 @@ export interface ExecutionSucceeded extends AttemptMeasurement {
   /** The run's result, as JSON text. Since entry version 10. */
   readonly output?: string;
 }
-export interface AttemptFailed extends AttemptMeasurement, HandlerError, TargetFailureFlag {
+export interface AttemptFailed extends AttemptMeasurement, HandlerError, TargetFailureFlag, WorkerField {
   readonly type: 'AttemptFailed';
   readonly nextAttemptAtMs: number;
   /** The run is waiting for its target, so this failure does not use up an attempt. Since entry version 9. */
@@ -290,13 +301,14 @@ export interface ExecutionFailed
   extends Omit<AttemptMeasurement, 'startedAtMs'>,
     HandlerError,
     NotifiedFlag,
-    TargetFailureFlag {
+    TargetFailureFlag,
+    WorkerField {
   readonly type: 'ExecutionFailed';
   /** Null if the last attempt was never sent, because the target was down for too long. */
   readonly startedAtMs: number | null;
 }
 /** For at-most-once delivery: it is unknown whether the target received the request. */
-export interface ExecutionDoubted extends AttemptResult, NotifiedFlag, TargetFailureFlag {
+export interface ExecutionDoubted extends AttemptResult, NotifiedFlag, TargetFailureFlag, WorkerField {
   readonly type: 'ExecutionDoubted';
   readonly error: string;
 }

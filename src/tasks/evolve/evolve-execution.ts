@@ -16,6 +16,7 @@ import type {
   ExecutionFailed,
   ExecutionRequested,
   JobAwaited,
+  WorkerField,
 } from './event.ts';
 
 /**
@@ -83,6 +84,12 @@ export function recordWaits(
   const waited = waits === undefined ? attempt : { ...attempt, waits: sumWaits(attempt.waits?.concat(waits) ?? waits) };
   const recorded: Attempt = cause === undefined ? waited : { ...waited, withheldCause: cause };
   return { ...execution, attempts: execution.attempts.with(-1, recorded) };
+}
+
+export function recordWorker(execution: Execution, { worker }: WorkerField, version: number): Execution {
+  const attempt = worker && execution.attempts.at(-1);
+  if (worker === undefined || attempt === undefined || version < FEATURE_LEVELS.attemptWorkers) return execution;
+  return { ...execution, attempts: execution.attempts.with(-1, { ...attempt, worker }) };
 }
 
 /** Turns a preclaimed run into what it would be if it had been claimed at its due time. */

@@ -41,6 +41,7 @@ import type {
   TaskEvent,
   TaskReplanned,
   TaskUpdated,
+  WorkerField,
 } from './event.ts';
 import {
   appendClusterRecord,
@@ -60,6 +61,7 @@ import {
   markJobRunning,
   markPreclaimDue,
   recordWaits,
+  recordWorker,
   requestExecution,
   requeueExecution,
   resetForRetry,
@@ -746,5 +748,5 @@ function pruneRuns(task: Task, throughRun: number): Task {
 }
 
 /** Returns the run of an attempt's result, with the waits that the sender has reported. */
-const requireReportedRun = (state: EntityStore, event: AttemptResult, version: number): Execution =>
-  recordWaits(requireRun(state, event.taskId, event.run), event, version);
+const requireReportedRun = (state: EntityStore, event: AttemptResult & WorkerField, version: number): Execution =>
+  recordWorker(recordWaits(requireRun(state, event.taskId, event.run), event, version), event, version);

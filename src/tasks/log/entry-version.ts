@@ -121,4 +121,6 @@ export const FEATURE_LEVELS = {
   jobRetention: 12,
   /** The state file stores large runs in parts. An older member could not read a snapshot of it. */
   splitRuns: 12,
+  /** A failed attempt records the host and the pid of its worker. */
+  attemptWorkers: 12,
 } as const;

@@ -1,3 +1,4 @@
+import { resolveCallbackUrl } from '../callbacks/receiver.ts';
 import type { AccessScope } from '../decide/command.ts';
 import type {
   ExecutionDoubted,
@@ -6,16 +7,20 @@ import type {
   SuccessMissed,
   TaskCreated,
   TaskEvent,
+  TaskUpdated,
 } from '../evolve/event.ts';
 import type { NotificationFormat } from '../fields/choices.ts';
 import type { NotificationConfig } from '../fields/notification-field.ts';
 import { TASK_FIELDS } from '../fields/task-fields.ts';
+import { getJobType, isOneTimeJob } from '../jobs/job-type.ts';
 import { DEFAULT_RETRY_POLICY } from '../limits.ts';
 import type { LogDecision, Precondition } from '../log/entry.ts';
+import { parseTargetKeys } from '../retries/outage.ts';
 import { formatErrorMessage } from '../runs/attempt-errors.ts';
 import type { EndedRun } from '../runs/unsent-runs.ts';
 import type { Callback, Task, TaskDefinition, TaskId } from '../task.ts';
 import { buildDiscordMessage, buildSlackMessage } from './chat-message.ts';
+import type { FailureGroups, FailureSummary } from './failure-groups.ts';
 
 /**
  * Notifications about executions that have ended. A notification is an ordinary task that is due immediately, and is
@@ -29,6 +34,10 @@ interface NotificationContext {
   /** Whether tasks without a namespace can use this secret. By default, all secrets are shared. */
   readonly isSharedSecret?: (name: string) => boolean;
   readonly nextTaskId: () => TaskId;
+  /** If absent, each failed job gets its own chat message. */
+  readonly groups?: FailureGroups | undefined;
+  /** Returns the URL that this node advertises, if any. */
+  readonly httpUrl?: (() => string | null) | null | undefined;
 }
 
 type RunEndEvent = ExecutionSucceeded | ExecutionFailed | ExecutionDoubted | SuccessMissed;
@@ -65,22 +74,40 @@ export function addNotifications(
   const isFailure = end.type !== 'ExecutionSucceeded';
   const { calls, requires } = isFailure ? planFailureNotification(task, context) : planSuccessNotifications(task);
   if (calls.length + requires.length === 0) return decision;
-  const notifications = calls.map((call): TaskCreated => {
-    const definition = buildRunNotification(task, execution, end, call, context);
-    return { type: 'TaskCreated', taskId: context.nextTaskId(), definition, nextAtMs: context.nowMs };
+  const notifications = calls.map((call): TaskCreated | TaskUpdated => {
+    const summary = groupFailure(task, end, call, context);
+    const definition = buildRunNotification(task, execution, end, call, context, summary);
+    const { taskId = context.nextTaskId(), dueAtMs: nextAtMs = context.nowMs, isNew = true } = summary ?? {};
+    return { type: isNew ? 'TaskCreated' : 'TaskUpdated', taskId, definition, nextAtMs };
   });
   return {
     ...decision,
-    requires: [
-      ...decision.requires,
-      ...notifications.map(({ taskId }): Precondition => ({ type: 'task-is-new', taskId })),
-      ...requires,
-    ],
+    requires: [...decision.requires, ...notifications.map(requireUnsent), ...requires],
     events: [
       ...decision.events.map((event): TaskEvent => (event === end && isFailure ? { ...end, isTold: true } : event)),
       ...notifications,
     ],
   };
+}
+
+const requireUnsent = ({ type, taskId, nextAtMs }: TaskCreated | TaskUpdated): Precondition =>
+  type === 'TaskCreated' ? { type: 'task-is-new', taskId } : { type: 'task-due', taskId, dueAtMs: nextAtMs ?? 0 };
+
+const isJobFailure = (task: Task, end: RunEndEvent): end is ExecutionFailed | ExecutionDoubted =>
+  (end.type === 'ExecutionFailed' || end.type === 'ExecutionDoubted') && isOneTimeJob(task);
+
+/** Groups chat messages about one-time jobs. Returns null if the run gets a notification of its own. */
+function groupFailure(
+  task: Task,
+  end: RunEndEvent,
+  { url, format = 'json', headers, isDefault }: NotificationRequest,
+  { groups, nowMs, nextTaskId }: NotificationContext,
+): FailureSummary | null {
+  if (groups === undefined || format === 'json' || !isJobFailure(task, end)) return null;
+  const { namespace, name, signature } = task.definition;
+  const error = end.type === 'ExecutionFailed' ? end.errorType || (end.error ?? end.status) : null;
+  const key = JSON.stringify([namespace, url, format, headers, signature, isDefault, name, error]);
+  return groups.add(key, task.taskId, nowMs, nextTaskId);
 }
 
 const isRunEndEvent = (event: TaskEvent): event is RunEndEvent => event.type in STATE_BY_EVENT;
@@ -151,7 +178,8 @@ function buildRunNotification(
   execution: EndedRun,
   end: RunEndEvent,
   call: NotificationRequest,
-  { nowMs: atMs, isSharedSecret = () => true }: NotificationContext,
+  { nowMs, httpUrl, isSharedSecret = () => true }: NotificationContext,
+  summary: FailureSummary | null,
 ): TaskDefinition {
   const { definition } = task;
   const { recipient, labels } =
@@ -159,13 +187,36 @@ function buildRunNotification(
       ? addressToOperator(call, definition, isSharedSecret)
       : { recipient: toRecipient(call, definition), labels: labelsOf(definition) };
   const what = call.isRecovery === true ? 'recovery' : end.type === 'ExecutionSucceeded' ? 'success' : 'failure';
-  return buildNotificationTask(recipient, {
+  const nodeUrl = isJobFailure(task, end) ? httpUrl?.() : null;
+  const content = {
     name: `${what} of ${nameOf(task)}`,
     ...labels,
     body: bodyOf(task, execution, end, call),
     text: textOf(task, execution, end, call),
-    atMs,
+    link: nodeUrl ? formatRunsUrl(nodeUrl, task, end) : undefined,
+    atMs: nowMs,
+  };
+  if (summary === null) return buildNotificationTask(recipient, content);
+  const { count, sinceMs, dueAtMs } = summary;
+  const since = `${new Date(sinceMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+  const ended = end.type === 'ExecutionFailed' ? 'have failed' : 'may have failed';
+  const text = `${count} jobs of type ${formatTaskLabel(task)} ${ended} since ${since}. The latest: ${describeFailure(end)}`;
+  // The jobs can have different tags, and a token for one of them must not read the error of another.
+  return buildNotificationTask(recipient, {
+    ...content,
+    name: `failures of ${nameOf(task)}`,
+    tags: [],
+    text,
+    atMs: dueAtMs,
   });
+}
+
+/** Links to the runs of a job type in the dashboard (ui/route.ts). A run with an unknown outcome is no dead letter. */
+function formatRunsUrl(httpUrl: string, { definition }: Task, { type }: RunEndEvent): string {
+  const url = resolveCallbackUrl(definition);
+  const target = URL.canParse(url) ? parseTargetKeys(url).origin : '';
+  const filter = `target=${encodeURIComponent(target)}&job=${getJobType(definition)}`;
+  return `${httpUrl.replace(/\/$/, '')}/#/${type === 'ExecutionFailed' ? 'failed' : 'runs'}?${filter}`;
 }
 
 /**
@@ -210,18 +261,24 @@ interface NotificationContent extends NotificationLabels {
   readonly body: object;
   /** A human-readable version of the body. */
   readonly text: string;
+  readonly link?: string | undefined;
   readonly atMs: number;
 }
 
 /** The leader stores the body in the notification's task, so applying the log does not depend on these formats. */
-export function serializeNotificationBody(format: NotificationFormat | undefined, body: object, text: string): string {
-  if (format === 'chat') return JSON.stringify(buildSlackMessage(text));
-  return JSON.stringify(format === 'discord' ? buildDiscordMessage(text) : body);
+export function serializeNotificationBody(
+  format: NotificationFormat | undefined,
+  body: object,
+  text: string,
+  link?: string,
+): string {
+  if (format === 'chat') return JSON.stringify(buildSlackMessage(text, link));
+  return JSON.stringify(format === 'discord' ? buildDiscordMessage(text, link) : body);
 }
 
 export function buildNotificationTask(
   receiver: NotificationRecipient,
-  { namespace, name, tags, body, text, atMs }: NotificationContent,
+  { namespace, name, tags, body, text, link, atMs }: NotificationContent,
 ): TaskDefinition {
   const { url, headers = {}, format, signature } = receiver;
   return {
@@ -229,7 +286,7 @@ export function buildNotificationTask(
     name,
     tags: [NOTIFICATION_TAG, ...tags],
     schedule: { kind: 'once', format: new Date(atMs).toISOString(), atMs },
-    callback: { url, method: 'POST', headers, body: serializeNotificationBody(format, body, text) },
+    callback: { url, method: 'POST', headers, body: serializeNotificationBody(format, body, text, link) },
     retry: DEFAULT_RETRY_POLICY,
     misfire: 'latest',
     overlap: 'allow',
@@ -258,26 +315,31 @@ function bodyOf(
     task: { id: taskId, namespace, key, name, tags },
     execution: { id: executionId, run, state, scheduled_at: scheduled, attempts: attemptsOf(execution, end) },
     reason: reasonOf(end),
+    error: thrownErrorOf(end),
     response: !('status' in end) || end.status === null ? null : { status: end.status, excerpt: end.excerpt },
   };
 }
 
-function textOf(
-  { taskId, definition, state }: Task,
-  run: EndedRun,
-  end: RunEndEvent,
-  { isRecovery }: NotificationRequest,
-): string {
-  const namespace = definition.namespace === undefined ? '' : ` in namespace ${definition.namespace}`;
-  const task = `Task ${definition.name ?? definition.key ?? taskId}${namespace}`;
+const thrownErrorOf = (end: RunEndEvent) =>
+  end.type === 'ExecutionFailed' && end.errorType ? { type: end.errorType, message: end.excerpt ?? '' } : null;
+
+function describeFailure(end: RunEndEvent): string | null {
+  const thrown = thrownErrorOf(end);
+  return thrown === null ? reasonOf(end) : formatErrorMessage(thrown.type, thrown.message);
+}
+
+const formatTaskLabel = ({ taskId, definition: { name, key, namespace } }: Task): string =>
+  `${name ?? key ?? taskId}${namespace === undefined ? '' : ` in namespace ${namespace}`}`;
+
+function textOf(subject: Task, run: EndedRun, end: RunEndEvent, { isRecovery }: NotificationRequest): string {
+  const { definition, state } = subject;
+  const task = `Task ${formatTaskLabel(subject)}`;
   if (end.type === 'ExecutionSucceeded') return `${task} ${isRecovery === true ? 'has recovered' : 'has succeeded'}`;
   if (end.type === 'SuccessMissed')
     return `${task} has not succeeded ${formatSuccessDeadline(definition.expect)}${state === 'paused' ? ': it is paused' : ''}`;
   const ended = end.type === 'ExecutionFailed' ? 'has failed' : 'may have failed';
   const attempts = attemptsOf(run, end);
-  const thrown =
-    end.type === 'ExecutionFailed' && end.errorType && formatErrorMessage(end.errorType, end.excerpt ?? '');
-  return `${task} ${ended}${attempts > 1 ? ` after ${attempts} attempts` : ''}: ${thrown || reasonOf(end)}`;
+  return `${task} ${ended}${attempts > 1 ? ` after ${attempts} attempts` : ''}: ${describeFailure(end)}`;
 }
 
 function formatSuccessDeadline(expected: TaskDefinition['expect']): string {

@@ -1,3 +1,5 @@
+import type { AttemptWorker } from '../execution.ts';
+
 /** The description of each attempt error code. A newer node may send codes that are not listed here. */
 const ERROR_LABELS: Readonly<Record<string, string>> = {
   blocked_address: 'callbacks to this address are not allowed',
@@ -24,6 +26,9 @@ const ERROR_LABELS: Readonly<Record<string, string>> = {
 
 export const describeAttemptError = (error: string): string =>
   Object.hasOwn(ERROR_LABELS, error) ? (ERROR_LABELS[error] ?? error) : error;
+
+export const describeWorker = ({ host, pid }: AttemptWorker): string =>
+  `${host || 'an unknown host'}${pid === null ? '' : ` (pid ${pid})`}`;
 
 /** Joins the type and the message of an error. The message of a failed command already begins with its type. */
 export const formatErrorMessage = (type: string, message: string): string =>

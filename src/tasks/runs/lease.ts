@@ -1,5 +1,5 @@
 import type { AttemptRef, JobAwaited } from '../evolve/event.ts';
-import { type Attempt, type Execution, hasOpenAttempt } from '../execution.ts';
+import { type Attempt, type AttemptWorker, type Execution, hasOpenAttempt } from '../execution.ts';
 import { JOB_REPORT_GRACE_MS } from '../limits.ts';
 import type { LogDecision } from '../log/entry.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
@@ -15,7 +15,7 @@ import { decideOutcome, type WorkerFailure } from './outcome.ts';
 export type LeaseReport =
   /** `startedAtMs` is when the job was handed out, if the leader knows that. */
   | { readonly kind: 'heartbeat'; readonly startedAtMs?: number }
-  | ({ readonly kind: 'result' } & WorkerResult)
+  | ({ readonly kind: 'result'; readonly worker?: AttemptWorker | undefined } & WorkerResult)
   /** The worker will not start the job, or has lost the poll that the claim names. */
   | { readonly kind: 'released' };
 

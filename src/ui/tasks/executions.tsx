@@ -1,3 +1,4 @@
+import { describeWorker } from '../../tasks/runs/attempt-errors.ts';
 import type { Attempt, Execution } from '../api/responses.ts';
 import { Badge, StateBadge } from '../components/badge.tsx';
 import { ResponseExcerpt } from '../components/copy-button.tsx';
@@ -87,7 +88,14 @@ function AttemptItem({ attempt, previous, isJob }: AttemptItemProps) {
         <span class="number">Attempt {attempt.number}</span> {describeAttempt(attempt, isJob)}
         <span class="quiet small">
           {' '}
-          · from {attempt.node_id}
+          ·{' '}
+          {attempt.worker === undefined ? (
+            `from ${attempt.node_id}`
+          ) : (
+            <>
+              on <bdi>{describeWorker(attempt.worker)}</bdi>
+            </>
+          )}
           {took === null ? '' : ` · took ${formatElapsed(took)}`}
           {attempt.started_at === null ? '' : ` · ${describeSendTime(attempt.started_at, previous)}`}
         </span>

@@ -1,0 +1,157 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { TaskDraft } from '../../src/tasks/decide/command.ts';
+import type { LogDecision } from '../../src/tasks/log/entry.ts';
+import { buildDiscordMessage } from '../../src/tasks/notifications/chat-message.ts';
+import {
+  FAILURE_GROUPS_MAX,
+  FAILURE_SUMMARY_DELAY_MS,
+  FailureGroups,
+} from '../../src/tasks/notifications/failure-groups.ts';
+import { addNotifications, NOTIFICATION_TAG } from '../../src/tasks/notifications/notification.ts';
+import { decideOutcome } from '../../src/tasks/runs/outcome.ts';
+import { isLaterTaskId, nextTaskId, type TaskId } from '../../src/tasks/task.ts';
+import { responseOutcome, Scenario } from './scenario.ts';
+
+const CHAT = { url: 'https://chat.example/hook', format: 'chat' } as const;
+const FIRST = 'Task shop:mail has failed: TypeError: broken';
+const summaryOf = (count: number): string =>
+  `${count} jobs of type shop:mail have failed since 2027-01-01 00:00 UTC. The latest: TypeError: broken`;
+const jobOf = (job: string): Partial<TaskDraft> => ({
+  name: `shop:${job}`,
+  callback: { url: `xcron://shop/${job}`, method: 'POST', headers: {}, body: '{}' },
+});
+
+class GroupScenario extends Scenario {
+  readonly groups = new FailureGroups();
+  httpUrl: string | null = null;
+  #lastId = '0' as TaskId;
+
+  start(fields: Partial<TaskDraft> = {}): TaskId {
+    this.create({ ...jobOf('mail'), schedule: new Date(this.nowMs + 1).toISOString(), onFailure: CHAT, ...fields });
+    assert.ok(this.after(fields.schedule === undefined ? 1 : 60_000).claim());
+    return this.taskId;
+  }
+
+  decideFailure(taskId: TaskId, errorType = 'TypeError'): LogDecision {
+    this.taskId = taskId;
+    const { nowMs, groups, version: level } = this;
+    const outcome = { ...responseOutcome(400), excerpt: 'broken', thrown: { errorType } };
+    const [decision = assert.fail()] = decideOutcome(this.task, this.run(1), outcome, { nowMs, random: 0, level });
+    const nextId = (): TaskId => {
+      const { lastTaskId } = this.state.meta();
+      this.#lastId = nextTaskId(isLaterTaskId(lastTaskId, this.#lastId) ? lastTaskId : this.#lastId, nowMs, 0);
+      return this.#lastId;
+    };
+    const context = { nowMs, common: { url: null }, nextTaskId: nextId, groups, httpUrl: () => this.httpUrl };
+    return addNotifications(decision, this.task, this.run(1), context);
+  }
+
+  commit(...pairs: LogDecision[]): boolean[] {
+    const results = this.apply(...pairs);
+    this.groups.onApplied({ v: this.version, atMs: this.nowMs, pairs }, results);
+    return results.map(({ applied }) => applied);
+  }
+
+  fail(fields: Partial<TaskDraft> = {}, errorType?: string): this {
+    assert.deepEqual(this.commit(this.decideFailure(this.start(fields), errorType)), [true]);
+    return this;
+  }
+
+  get notifications() {
+    return [...this.state.tasks.values()].filter(({ definition }) => definition.tags.includes(NOTIFICATION_TAG));
+  }
+
+  get bodies() {
+    return this.notifications.map(({ definition }) => JSON.parse(definition.callback.body ?? ''));
+  }
+
+  get texts(): string[] {
+    return this.bodies.map(({ text }) => text);
+  }
+}
+
+test('100 failures in one entry create one message and one delayed summary, even if results are repeated', () => {
+  const given = new GroupScenario();
+  const ids = Array.from({ length: 100 }, () => given.start({ tags: ['customer'] }));
+  given.commit(...ids.flatMap((id, at) => (at < 2 ? [id] : [id, id])).map((id) => given.decideFailure(id)));
+  assert.deepEqual(given.texts, [FIRST, summaryOf(100)]);
+  assert.deepEqual(
+    given.notifications.map(({ nextAtMs, definition }) => [nextAtMs, definition.tags]),
+    [
+      [given.nowMs, [NOTIFICATION_TAG, 'customer']],
+      [given.nowMs + FAILURE_SUMMARY_DELAY_MS, [NOTIFICATION_TAG]],
+    ],
+  );
+});
+
+test('namespaces, recipients, job types and error types have separate groups', () => {
+  const given = new GroupScenario().fail().fail({}, 'RangeError').fail(jobOf('invoice')).fail({ namespace: 'other' });
+  given.fail({ onFailure: { ...CHAT, url: `${CHAT.url}/2` } }).fail({ onFailure: { ...CHAT, headers: { to: 'b' } } });
+  assert.equal(given.texts.filter((text) => text.startsWith('Task ')).length, 6);
+});
+
+test('JSON notifications contain the error, and neither they nor recurring jobs are grouped', () => {
+  const json = { onFailure: { url: CHAT.url } };
+  const errors = new GroupScenario()
+    .fail(json)
+    .fail(json)
+    .fail(json)
+    .bodies.map(({ error }) => error);
+  assert.deepEqual(errors, Array(3).fill({ type: 'TypeError', message: 'broken' }));
+  const recurring = { schedule: '* * * * *' };
+  assert.deepEqual(new GroupScenario().fail(recurring).fail(recurring).texts, [FIRST, FIRST]);
+});
+
+test('continuing failures send only summaries, and a quiet period ends the group', () => {
+  const given = new GroupScenario().fail().fail().after(FAILURE_SUMMARY_DELAY_MS).fail().fail();
+  given.after(2 * FAILURE_SUMMARY_DELAY_MS).fail();
+  assert.deepEqual(given.texts, [FIRST, summaryOf(2), summaryOf(4), FIRST]);
+});
+
+test('a failure is decided again if its summary was claimed or cancelled first', () => {
+  for (const remove of [
+    (given: Scenario) => assert.ok(given.claim(FAILURE_SUMMARY_DELAY_MS)),
+    (given: Scenario) => assert.equal(given.when({ type: 'CancelTask' }), null),
+  ]) {
+    const given = new GroupScenario().fail().fail();
+    const id = given.start();
+    const decision = given.decideFailure(id);
+    given.taskId = given.notifications[1]?.taskId ?? assert.fail();
+    remove(given);
+    assert.deepEqual([given.commit(decision), given.commit(given.decideFailure(id))], [[false], [true]]);
+    assert.deepEqual(given.texts, [FIRST, summaryOf(2), summaryOf(3)]);
+  }
+});
+
+test('a rejected failure is not counted, and does not use up the first message', () => {
+  const given = new GroupScenario();
+  const decision = given.decideFailure(given.start());
+  given.when({ type: 'CancelTask' });
+  assert.deepEqual(given.commit(decision), [false]);
+  assert.deepEqual(given.fail().fail().texts, [FIRST, summaryOf(2)]);
+});
+
+test('a new leader repeats the first message, and the pending summary remains', () => {
+  const given = new GroupScenario().fail().fail().fail();
+  given.groups.clear();
+  assert.deepEqual(given.fail().texts, [FIRST, summaryOf(3), FIRST]);
+});
+
+test('the number of groups is limited', () => {
+  const groups = new FailureGroups();
+  const add = (key: number) => groups.add(String(key), '1' as TaskId, 0, () => '2' as TaskId);
+  for (let key = 0; key <= FAILURE_GROUPS_MAX; key += 1) add(key);
+  assert.deepEqual([add(1)?.isNew, add(0)], [true, null]);
+});
+
+test('messages link to the failed runs, and a long error does not displace the link', () => {
+  const given = new GroupScenario();
+  given.httpUrl = 'https://xcron.example/a_b';
+  const link = 'https://xcron.example/a_b/#/failed?target=xcron%3A%2F%2Fshop&job=mail';
+  const suffix = `\n<${link.replace('&', '&amp;')}|Show the runs>`;
+  assert.deepEqual(given.fail().fail().texts, [FIRST + suffix, summaryOf(2) + suffix]);
+  assert.equal(given.fail({ onFailure: { ...CHAT, format: 'discord' } }).bodies[2].content, `${FIRST}\n<${link}>`);
+  const { content } = buildDiscordMessage('*'.repeat(3_000), link);
+  assert.ok(content.length <= 2_000 && content.endsWith(`…\n<${link}>`));
+});
