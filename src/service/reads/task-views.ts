@@ -17,6 +17,10 @@ export interface TaskView {
   readonly queued?: QueuedStatus | null;
 }
 
+/** Whether an unfinished job has no attempt in progress: it has not started, or it waits for a retry. */
+export const isQueued = ({ task, runs: [newest] }: TaskView): boolean =>
+  task.openRuns.every((run) => run === newest?.run && newest.state === 'waiting');
+
 type StoredTaskView = Pick<TaskView, 'task' | 'runs'>;
 
 /**

@@ -14,8 +14,16 @@ export interface TaskFilter extends NameFilter {
   /** Excludes tasks with this tag. */
   readonly without?: string;
   readonly excludesOneTimeJobs?: boolean;
+  readonly requiresOneTimeJob?: boolean;
+  readonly excludesFinished?: boolean;
+  readonly group?: string | undefined;
+  /** The range of creation times. `createdToMs` is exclusive. */
+  readonly createdFromMs?: number | undefined;
+  readonly createdToMs?: number | undefined;
   readonly key?: TaskKeyRef;
   readonly namespace?: string;
+  /** Without `namespace`, matches only the tasks that have none, instead of the tasks of all namespaces. */
+  readonly excludesOtherNamespaces?: boolean;
   /**
    * Matches tasks that reference this calendar, including tasks whose namespace overrides it with a calendar of the
    * same name.
@@ -50,13 +58,18 @@ export const getTaskComparator = ({ newestFirst }: TaskFilter): typeof compareTa
  * equivalent for the file.
  */
 export function createTaskPredicate(filter: TaskFilter): (task: Task) => boolean {
-  const { state, tag, key, calendar, namespace, within, without } = filter;
+  const { state, tag, key, calendar, namespace, within, without, group } = filter;
+  const { createdFromMs = Number.NEGATIVE_INFINITY, createdToMs = Number.POSITIVE_INFINITY } = filter;
   const search = filter.search === undefined ? undefined : caseFoldAscii(filter.search);
   return (task) => {
     if (state !== undefined && task.state !== state) return false;
     if (key !== undefined && (task.definition.key !== key.key || task.definition.namespace !== key.namespace))
       return false;
-    if (namespace !== undefined && task.definition.namespace !== namespace) return false;
+    if ((namespace !== undefined || filter.excludesOtherNamespaces === true) && task.definition.namespace !== namespace)
+      return false;
+    if (filter.excludesFinished === true && task.state !== 'scheduled' && task.state !== 'paused') return false;
+    if (task.createdAtMs < createdFromMs || task.createdAtMs >= createdToMs) return false;
+    if (group !== undefined && task.definition.group !== group) return false;
     if (tag !== undefined && !task.definition.tags.includes(tag)) return false;
     if (
       calendar !== undefined &&
@@ -66,6 +79,7 @@ export function createTaskPredicate(filter: TaskFilter): (task: Task) => boolean
     if (within !== undefined && !task.definition.tags.some((one) => within.includes(one))) return false;
     if (without !== undefined && task.definition.tags.includes(without)) return false;
     if (filter.excludesOneTimeJobs === true && isOneTimeJob(task)) return false;
+    if (filter.requiresOneTimeJob === true && !isOneTimeJob(task)) return false;
     if (filter.limit !== undefined && task.definition.limit !== filter.limit) return false;
     if (filter.target !== undefined && !matchesTarget(filter.target, task.definition)) return false;
     const { callback, ...named } = task.definition;

@@ -1,7 +1,8 @@
 import { type Static, Type } from 'typebox';
-import { closedObject, countSchema, nullable, optionalText } from '../../../admin/schema-builders.ts';
+import { closedObject, countSchema, nullable } from '../../../admin/schema-builders.ts';
 import type { SchedulerNode } from '../../../node/api.ts';
 import type { ReadOutcome } from '../../../rpc/outcomes.ts';
+import { isQueued } from '../../../service/reads/task-views.ts';
 import type { ProjectionPage } from '../../../store/state/positions.ts';
 import type { TaskFilter } from '../../../store/state/task-filter.ts';
 import type {
@@ -14,13 +15,7 @@ import type {
 } from '../../../tasks/decide/command.ts';
 import { HEALTH_STATES, type HealthState } from '../../../tasks/health/health-states.ts';
 import { isLaterTaskId, parseTaskId, type Task, type TaskId, type TaskState } from '../../../tasks/task.ts';
-import {
-  BULK_ACTION_BATCH_SIZE,
-  BULK_TASKS_MAX,
-  CURSOR_CHARS_MAX,
-  TAG_CHARS_MAX,
-  TASK_NAME_CHARS_MAX,
-} from '../../limits.ts';
+import { BULK_ACTION_BATCH_SIZE, BULK_TASKS_MAX, CURSOR_CHARS_MAX } from '../../limits.ts';
 import { decodeTaskCursor, encodeTaskCursor } from '../../requests/pagination.ts';
 import {
   buildIdempotencyKeyFormat,
@@ -28,6 +23,7 @@ import {
   NON_EMPTY_FILTER,
   parseIdempotencyKey,
 } from '../../requests/shared-parameters.ts';
+import { parseTaskFilter, QUEUED_DESCRIPTION, TASK_FILTER_PARAMETERS } from '../../requests/task-filter-parameters.ts';
 import { enumSchema } from '../../requests/task-schema.ts';
 import { type ApiError, apiError, fieldError, toProblemJson, unavailableError } from '../../responses/api-error.ts';
 import type { ApiRoute } from '../../route.ts';
@@ -46,17 +42,24 @@ import {
  * for the next request.
  */
 
+const CRITERIA = {
+  ...TASK_FILTER_PARAMETERS,
+  state: Type.Optional(enumSchema<TaskState>(['scheduled', 'paused', 'completed'], 'Tasks in this state.')),
+  health: Type.Optional(enumSchema<HealthState>(HEALTH_STATES, 'Tasks in this health state.')),
+  one_time_jobs: Type.Optional(Type.Literal(false, { description: 'Tasks other than one-time jobs.' })),
+  queued: Type.Optional(Type.Literal(true, { description: QUEUED_DESCRIPTION })),
+  schedules: Type.Optional(
+    Type.Boolean({
+      description:
+        'Whether the schedules of the selected jobs match too. Requires `app` or `job`. The default is false for a cancellation and with `queued`.',
+    }),
+  ),
+};
+
 const bulkActionBody = closedObject({
   filter: Type.Object(
     {
-      tag: optionalText(TAG_CHARS_MAX, 'Tasks with this tag.'),
-      name: optionalText(
-        TASK_NAME_CHARS_MAX,
-        'Tasks whose name contains this text, ignoring case. For a task without a name, the key is matched instead.',
-      ),
-      state: Type.Optional(enumSchema<TaskState>(['scheduled', 'paused', 'completed'], 'Tasks in this state.')),
-      health: Type.Optional(enumSchema<HealthState>(HEALTH_STATES, 'Tasks in this health state.')),
-      one_time_jobs: Type.Optional(Type.Literal(false, { description: 'Tasks other than one-time jobs.' })),
+      ...CRITERIA,
       ids: Type.Optional(
         Type.Array(Type.String({ pattern: '^[1-9][0-9]{0,18}$' }), {
           minItems: 1,
@@ -73,14 +76,11 @@ const bulkActionBody = closedObject({
         ...NON_EMPTY_FILTER.dependentSchemas,
         ids: {
           properties: {
-            tag: false,
-            name: false,
-            state: false,
-            health: false,
-            one_time_jobs: false,
+            ...Object.fromEntries(Object.keys(CRITERIA).map((name) => [name, false])),
             all: { const: false },
           },
         },
+        schedules: { anyOf: [{ required: ['app'] }, { required: ['job'] }] },
       },
     },
   ),
@@ -151,7 +151,11 @@ const BULK_ACTIONS: Readonly<Record<string, BulkAction>> = {
     states: ['paused'],
     summary: 'Resume all paused tasks that match a filter',
   },
-  cancel: { type: 'CancelTask', states: ['scheduled', 'paused'], summary: 'Cancel all tasks that match a filter' },
+  cancel: {
+    type: 'CancelTask',
+    states: ['scheduled', 'paused'],
+    summary: 'Cancel all tasks that match a filter; `app` and `job` select the one-time jobs of one namespace',
+  },
   run: { type: 'RunTask', states: ['scheduled'], summary: 'Run all tasks that match a filter once, immediately' },
   retry: {
     type: 'RetryWaiting',
@@ -193,24 +197,26 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
       cursor = null,
       dry_run: isDryRun = false,
     } = json.value as Static<typeof bulkActionBody>;
-    const { all = false, ids, one_time_jobs: oneTimeJobs, ...fields } = filter;
-    const criteria = { ...fields, ...(oneTimeJobs === false ? { excludesOneTimeJobs: true } : {}) };
+    const { all = false, ids, ...criteria } = filter;
     const hasCriteria = Object.keys(criteria).length > 0;
     if (ids !== undefined && (hasCriteria || all))
       return fieldError('validation_failed', '/filter/ids', 'cannot be combined with another filter');
     if (!hasCriteria && ids === undefined && !all)
       return fieldError('validation_failed', '/filter', 'must select tasks, or be {"all": true}');
+    if (filter.schedules !== undefined && (filter.app ?? filter.job) === undefined)
+      return fieldError('validation_failed', '/filter/schedules', 'requires app or job');
+    const parsed = parseTaskFilter(criteria, '/filter');
+    if (!parsed.ok) return parsed.error;
+    const taskFilter = narrowToAction(parsed.value, bulkAction, filter.schedules);
     let after = cursor === null ? null : decodeTaskCursor(cursor);
     if (cursor !== null && after === null)
       return apiError('cursor_refused', 'the cursor does not belong to this action');
-    // If the action applies to a single state, filter by that state so that other tasks are not read.
-    const [onlyState, otherState] = bulkAction.states;
-    const stateFilter = onlyState === undefined || otherState !== undefined ? {} : { state: onlyState };
     let [scanned, matched] = [0, 0];
     const outcomes: TaskOutcome[] = [];
     for (;;) {
       const batchSize = Math.min(BULK_ACTION_BATCH_SIZE, limit - scanned);
-      const listed = await readBatch(context.node, { ...stateFilter, ...criteria }, ids, after, batchSize, signal);
+      const batch = await readBatch(context.node, taskFilter, filter, after, batchSize, signal);
+      const listed = batch.ok && filter.queued === true ? await omitStarted(context.node, batch.value) : batch;
       // If no task has been processed yet, the client can retry the entire request. Otherwise the response reports the
       // progress, and the next request resumes from the cursor.
       if (!listed.ok && scanned === 0) return unavailableError(listed.reason, listed.retryAfterMs);
@@ -230,7 +236,7 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
       const hasUnknownOutcome = outcomes.some(({ outcome }) => outcome.outcome === 'unknown');
       if (failure !== undefined && done === 0 && !hasUnknownOutcome) return failure.error;
       // A short batch that is not the last one has reached the scan limit of the health filter.
-      scanned = tasks.length < batchSize ? limit : scanned + tasks.length;
+      scanned = batch.ok && batch.value.rows.length >= batchSize ? scanned + batchSize : limit;
       if (listed.ok) after = listed.value.through;
       const isEnd = listed.ok && after === null;
       if (listed.ok && !isEnd && scanned < limit && failure === undefined) continue;
@@ -267,14 +273,38 @@ function createCommandBuilder(
   };
 }
 
+function narrowToAction(filter: TaskFilter, { type, states }: BulkAction, schedules: boolean | undefined): TaskFilter {
+  const [onlyState, otherState] = states;
+  const cancelsJobs = type === 'CancelTask' && (filter.app ?? filter.job) !== undefined;
+  return {
+    // If the action applies to a single state, filter by that state so that other tasks are not read.
+    ...(onlyState === undefined || otherState !== undefined ? {} : { state: onlyState }),
+    ...filter,
+    // A cancellation is permanent, and a job type of the same name in another namespace belongs to someone else.
+    ...(cancelsJobs ? { requiresOneTimeJob: true, excludesFinished: true, excludesOtherNamespaces: true } : {}),
+    ...(schedules === undefined ? {} : { requiresOneTimeJob: !schedules }),
+  };
+}
+
+type Batch = ProjectionPage<Task, TaskId>;
+
+async function omitStarted(node: SchedulerNode, { rows, through }: Batch): Promise<ReadOutcome<Batch>> {
+  const tasks = rows.filter(({ openRuns }) => openRuns.length > 0);
+  // The tasks were just read on this node, so a stale read of their runs is current enough.
+  const views = await node.read('taskViews', { tasks, runs: 1 }, { consistency: 'stale' });
+  if (!views.ok) return views;
+  const started = new Set(views.value.filter((view) => !isQueued(view)).map(({ task }) => task.taskId));
+  return { ok: true, value: { rows: rows.filter(({ taskId }) => !started.has(taskId)), through } };
+}
+
 async function readBatch(
   node: SchedulerNode,
-  { health, ...criteria }: TaskFilter & { readonly health?: HealthState },
-  ids: readonly string[] | undefined,
+  criteria: TaskFilter,
+  { health, ids }: { readonly health?: HealthState; readonly ids?: readonly string[] },
   after: TaskId | null,
   count: number,
   signal: AbortSignal | undefined,
-): Promise<ReadOutcome<ProjectionPage<Task, TaskId>>> {
+): Promise<ReadOutcome<Batch>> {
   if (health !== undefined)
     return node.read('tasksByHealth', { state: health, filter: criteria, after, limit: count }, { signal });
   const read = await (ids === undefined

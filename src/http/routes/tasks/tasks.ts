@@ -1,10 +1,9 @@
 import { Type } from 'typebox';
-import { optionalText } from '../../../admin/schema-builders.ts';
 import { scopeCallbackRules } from '../../../delivery/validate-callback.ts';
 import type { ReadOutcome } from '../../../rpc/outcomes.ts';
 import { describeSchedule } from '../../../schedule/describe.ts';
 import type { Consistency, Reader } from '../../../service/reads/dispatcher.ts';
-import type { TaskView } from '../../../service/reads/task-views.ts';
+import { isQueued, type TaskView } from '../../../service/reads/task-views.ts';
 import type { DuePosition, ProjectionPage } from '../../../store/state/positions.ts';
 import type { FailingTask } from '../../../store/state/queries/failures.ts';
 import type { TaskFilter } from '../../../store/state/task-filter.ts';
@@ -23,11 +22,6 @@ import {
   PAGE_CHARS_MAX,
   PAGE_READ_BATCH_SIZE,
   RECENT_RUNS_MAX,
-  RESOURCE_NAME_CHARS_MAX,
-  SEARCH_CHARS_MAX,
-  TAG_CHARS_MAX,
-  TARGET_NAME_CHARS_MAX,
-  TASK_NAME_CHARS_MAX,
 } from '../../limits.ts';
 import {
   buildCountParameterSchema,
@@ -57,6 +51,7 @@ import {
   TRACESTATE_HEADER,
 } from '../../requests/shared-parameters.ts';
 import { draftTask, draftTaskChanges } from '../../requests/task-draft.ts';
+import { parseTaskFilter, QUEUED_DESCRIPTION, TASK_FILTER_PARAMETERS } from '../../requests/task-filter-parameters.ts';
 import { findTask, findTaskByName, findTaskId, parseTaskPathParameter } from '../../requests/task-lookup.ts';
 import { emptyBodySchema, enumSchema, taskCreateBodySchema, taskUpdateBodySchema } from '../../requests/task-schema.ts';
 import { waitQuerySchema, waitUntilFinished } from '../../requests/wait-parameter.ts';
@@ -317,24 +312,8 @@ const listTasks: ApiRoute = {
   summary: 'List tasks',
   query: buildPageQuerySchema(TASK_PAGE_LIMITS, {
     state: Type.Optional(enumSchema<TaskState>(['scheduled', 'paused', 'completed', 'cancelled'])),
-    tag: optionalText(TAG_CHARS_MAX, 'Tasks with this tag.'),
-    key: optionalText(TASK_KEY_CHARS_MAX, 'Tasks that have this key, or had it when they finished.'),
-    name: optionalText(
-      TASK_NAME_CHARS_MAX,
-      'Tasks whose name contains this text, ignoring case. For a task without a name, the key is matched instead.',
-    ),
-    app: optionalText(64, 'Jobs of this worker name.'),
-    job: optionalText(TASK_NAME_CHARS_MAX, 'Jobs of this type, or `-` for tasks that have none.'),
-    search: optionalText(
-      SEARCH_CHARS_MAX,
-      'Tasks whose name, key or callback URL contains this text. The match is case-insensitive for ASCII letters only. It is slower than `name`: a few seconds with a million tasks.',
-    ),
-    target: optionalText(
-      TARGET_NAME_CHARS_MAX,
-      'Tasks that call this target: an origin, a route such as `https://api.example/users/*`, or a URL prefix. A worker in a namespace is `xcron://NAME.NAMESPACE`. It is as slow as `search`.',
-    ),
-    limit_name: optionalText(RESOURCE_NAME_CHARS_MAX, 'Tasks that use this limit. It is as slow as `search`.'),
-    calendar: optionalText(RESOURCE_NAME_CHARS_MAX, 'Tasks that have a calendar of this name in `except`.'),
+    ...TASK_FILTER_PARAMETERS,
+    queued: Type.Optional(enumSchema(['true'], QUEUED_DESCRIPTION)),
     order: Type.Optional(
       enumSchema(
         TASK_ORDERS,
@@ -371,19 +350,11 @@ const listTasks: ApiRoute = {
   errors: ['cursor_refused'],
   async handle({ query, signal }, context) {
     const health = query.health as HealthState | undefined;
+    const parsed = parseTaskFilter(query);
+    if (!parsed.ok) return parsed.error;
     const filter = {
+      ...parsed.value,
       ...(query.notifications === 'false' ? { without: NOTIFICATION_TAG } : {}),
-      ...(query.state === undefined ? {} : { state: query.state as TaskState }),
-      ...(query.tag === undefined ? {} : { tag: query.tag }),
-      ...(query.key === undefined ? {} : { key: { key: query.key } }),
-      ...(query.name === undefined ? {} : { name: query.name }),
-      ...(query.search === undefined ? {} : { search: query.search }),
-      ...(query.target === undefined ? {} : { target: query.target }),
-      ...(query.limit_name === undefined ? {} : { limit: query.limit_name }),
-      ...(query.calendar === undefined ? {} : { calendar: query.calendar }),
-      app: query.app,
-      job: query.job,
-      excludesOneTimeJobs: query.one_time_jobs === 'false',
       newestFirst: query.order === 'newest',
     };
     const display = {
@@ -391,6 +362,7 @@ const listTasks: ApiRoute = {
       consistency: parseConsistency(query),
       signal,
       health,
+      requiresQueued: query.queued !== undefined,
       showsHealth: (query.runs ?? health) !== undefined,
     };
     if (query.failing !== undefined) {
@@ -418,7 +390,7 @@ async function listPage(
   { node, responseBudget }: ApiContext,
   filter: TaskFilter,
   { limit, after: from }: { readonly limit: number; readonly after: TaskId | null },
-  { runs, showsHealth, consistency, signal }: Pick<ListOptions, 'runs' | 'showsHealth' | 'consistency' | 'signal'>,
+  { runs, showsHealth, requiresQueued, consistency, signal }: Omit<ListOptions, 'limit' | 'filter'>,
 ): Promise<PageResponse | ApiError> {
   const items: RawJson[] = [];
   let chars = 0;
@@ -437,6 +409,10 @@ async function listPage(
       );
       if (!views.ok) return unavailableError(views.reason, views.retryAfterMs);
       for (const one of views.value) {
+        if (requiresQueued && !isQueued(one)) {
+          after = one.task.taskId;
+          continue;
+        }
         if (items.length === limit || chars >= PAGE_CHARS_MAX) {
           return { page: { items }, nextCursor: after === null ? null : encodeTaskCursor(after) };
         }
@@ -468,6 +444,7 @@ interface ListOptions {
   /** The number of recent runs to include with each task. */
   readonly runs: number;
   readonly health: HealthState | undefined;
+  readonly requiresQueued: boolean;
 }
 
 interface ListRow<Position> {
@@ -498,7 +475,7 @@ async function listFailing(
   };
   const [listed, totals] = await Promise.all([
     listInBatches(context, options, after, read, encodeFailingTaskCursor),
-    after === null && options.health === undefined
+    after === null && options.health === undefined && !options.requiresQueued
       ? context.node.read(
           'failingTasks',
           { filter: options.filter, after: null, limit: FAILING_TASKS_SCAN_MAX },
@@ -549,7 +526,7 @@ function listByNextRun(context: ApiContext, options: ListOptions, after: DuePosi
 
 async function listInBatches<Position>(
   { node, responseBudget }: ApiContext,
-  { limit, runs, health, showsHealth }: ListOptions,
+  { limit, runs, health, showsHealth, requiresQueued }: ListOptions,
   after: Position | null,
   read: BatchReader<Position>,
   cursorOf: (position: Position) => string,
@@ -568,7 +545,7 @@ async function listInBatches<Position>(
       const views = await node.read('taskViews', { tasks, runs: Math.max(1, runs) }, { consistency: 'stale' });
       if (!views.ok) return unavailableError(views.reason, views.retryAfterMs);
       for (const [at, one] of views.value.entries()) {
-        if (health !== undefined && one.health.state !== health) continue;
+        if ((health !== undefined && one.health.state !== health) || (requiresQueued && !isQueued(one))) continue;
         const text = listedTaskJson(one, { runs, showsHealth }, rows[at]?.failingSinceMs);
         chars += text.length;
         responseBudget.add(text.length);

@@ -140,7 +140,9 @@ export function createTaskSearch(
     const exclusion = planJobExclusion(filter);
     const scan = buildScan(filter, exclusion);
     const readsDefinitions =
-      (filter.search ?? filter.target ?? filter.limit) !== undefined ||
+      (filter.search ?? filter.target ?? filter.limit ?? filter.group) !== undefined ||
+      (filter.createdFromMs ?? filter.createdToMs) !== undefined ||
+      filter.requiresOneTimeJob === true ||
       exclusion === 'definitions' ||
       ((filter.app ?? filter.job) !== undefined && getRequiredName(filter) === undefined);
     const start = filter.newestFirst === true ? TASK_ID_UPPER_BOUND : 0n;
@@ -160,6 +162,9 @@ export function createTaskSearch(
       job: filter.job ?? null,
       target: filter.target ?? null,
       limitName: filter.limit ?? null,
+      group: filter.group ?? null,
+      createdFromMs: filter.createdFromMs ?? Number.MIN_SAFE_INTEGER,
+      createdToMs: filter.createdToMs ?? Number.MAX_SAFE_INTEGER,
       after: BigInt(after ?? start),
       rows: readsDefinitions ? Math.min(rowsMax, SEARCH_DEFINITIONS_MAX) : rowsMax,
     };
@@ -242,6 +247,16 @@ function buildScan(filter: TaskFilter, exclusion: JobExclusion): IndexScan {
     conditions.push(
       'EXISTS (SELECT 1 FROM tasks INDEXED BY tasks_by_state WHERE tasks.state = @state AND tasks.id = walk.id)',
     );
+  if (filter.excludesFinished === true)
+    conditions.push(
+      `EXISTS (SELECT 1 FROM tasks INDEXED BY tasks_by_state
+       WHERE tasks.state IN ('scheduled', 'paused') AND tasks.id = walk.id)`,
+    );
+  if ((filter.createdFromMs ?? filter.createdToMs) !== undefined)
+    conditions.push(
+      `EXISTS (SELECT 1 FROM tasks WHERE tasks.id = walk.id AND iif(json_valid(status),
+       status ->> '$.createdAtMs' >= @createdFromMs AND status ->> '$.createdAtMs' < @createdToMs, 0))`,
+    );
   if (within !== undefined)
     conditions.push(
       'EXISTS (SELECT 1 FROM json_each(@within) AS one JOIN tags ON tags.tag = one.value AND tags.task_id = walk.id)',
@@ -261,6 +276,10 @@ function buildScan(filter: TaskFilter, exclusion: JobExclusion): IndexScan {
   const definitionMatches = (condition: string): string =>
     `EXISTS (SELECT 1 FROM definitions WHERE definitions.id = walk.id AND iif(json_valid(definition), ${condition}, 0))`;
   if (exclusion === 'definitions') conditions.push(definitionMatches(`NOT ${IS_ONE_TIME_JOB_SQL}`));
+  if (filter.requiresOneTimeJob === true) conditions.push(definitionMatches(IS_ONE_TIME_JOB_SQL));
+  if (filter.excludesOtherNamespaces === true && filter.namespace === undefined)
+    conditions.push(definitionMatches(`definition ->> '$.definition.namespace' IS NULL`));
+  if (filter.group !== undefined) conditions.push(definitionMatches(`definition ->> '$.definition.group' = @group`));
   if (filter.app !== undefined) conditions.push(definitionMatches(`${APP_SQL} = @app AND ${JOB_TYPE_SQL} IS NOT NULL`));
   if (filter.job !== undefined)
     conditions.push(definitionMatches(`coalesce(${JOB_TYPE_SQL}, '${NO_JOB_TYPE}') = @job`));

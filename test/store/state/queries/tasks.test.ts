@@ -145,3 +145,45 @@ test('listTasks caches the listed tasks only if the forChange option is set', as
   };
   assert.deepEqual([await countMissing({ tag: 'mail' }), await countMissing({ tag: 'mail', forChange: true })], [3, 0]);
 });
+
+test('the file and the overlay agree on the filters for groups, creation times and one-time jobs', async (t) => {
+  const directory = temporaryDirectory();
+  t.after(() => removeDirectory(directory));
+  const given = new Scenario();
+  const startMs = given.nowMs;
+  for (let at = 0; at < 30; at += 1) {
+    given.create({
+      name: at % 7 === 0 ? 'plain' : 'shop:mail',
+      callback: { ...draft().callback, url: 'xcron://shop/mail' },
+      ...(at % 2 === 0 ? { schedule: '2090-01-01T00:00:00Z' } : {}),
+      ...(at % 3 === 0 ? { group: 'a' } : {}),
+      ...(at % 5 === 0 ? { namespace: 'eu' } : {}),
+    });
+    if (at % 4 === 0) given.when({ type: at % 8 === 0 ? 'CancelTask' : 'PauseTask', version: null });
+    given.after(1_000);
+  }
+  const expected: readonly (readonly [TaskFilter, number])[] = [
+    [{ group: 'a' }, 10],
+    [{ createdFromMs: startMs + 3_000 }, 27],
+    [{ createdFromMs: startMs + 3_000, createdToMs: startMs + 5_000 }, 2],
+    [{ requiresOneTimeJob: true }, 12],
+    [{ excludesFinished: true }, 26],
+    [{ excludesOtherNamespaces: true }, 24],
+    [{ excludesOtherNamespaces: true, namespace: 'eu' }, 6],
+  ];
+  const projection = await openManualFlushProjection(directory);
+  for (const [at, content] of given.entries.entries()) await applyToProjection(projection, at + 1, content);
+  const listAll = (from: Projection) => Promise.all(expected.map(([filter]) => from.listTasks(filter, null, 100)));
+  const inMemory = (await listAll(projection)).map((tasks) => tasks.map(({ taskId }) => taskId));
+  await projection.close();
+  assert.deepEqual(
+    inMemory.map(({ length }) => length),
+    expected.map(([, count]) => count),
+  );
+  const inFile = await openManualFlushProjection(directory);
+  t.after(() => inFile.close());
+  assert.deepEqual(
+    (await listAll(inFile)).map((tasks) => tasks.map(({ taskId }) => taskId)),
+    inMemory,
+  );
+});
