@@ -24,7 +24,7 @@ export const EXIT_CODES = {
   unavailable: 3,
   /** The outcome is unknown: the request may or may not have been executed. */
   unknown: 4,
-  /** `xcron report` found runs that failed or were missed, or `xcron status` found incidents. */
+  /** `xcron report` found runs that failed or were missed, `xcron status` found incidents, or an awaited job failed. */
   checkFailed: 5,
   /** EX_SOFTWARE of sysexits(3). */
   invariantBroken: 70,

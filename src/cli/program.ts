@@ -10,6 +10,7 @@ import { addEventsCommand } from './cluster/events.ts';
 import { addStatusCommand } from './cluster/status.ts';
 import { addTargetCommands } from './cluster/target-commands.ts';
 import { addCronCommand } from './cron/cron-command.ts';
+import { addJobCommands } from './jobs/job-commands.ts';
 import { addNotificationCommands } from './notifications.ts';
 import { addReportCommand } from './report/report-command.ts';
 import { addDoctorCommand, addServeCommand } from './serve/node-commands.ts';
@@ -68,6 +69,7 @@ export function buildProgram(run: ActionRunner, terminal: Pick<Terminal, 'out' |
   addCronCommand(program, run);
   addStatusCommand(program, run);
   addTaskCommands(program, run);
+  addJobCommands(program, run);
   addApplyCommands(program, run);
   addReportCommand(program, run);
   addClusterCommands(program, run);

@@ -56,7 +56,7 @@ test('queued jobs include those that wait for a retry, but no running jobs, fini
   t.after(released.resolve);
   const { client, list } = await start(t);
   let isRunning = false;
-  async function run(kind) {
+  async function run({ data: kind }) {
     if (kind === 'fails') throw new Error('no connection');
     if (kind !== 'runs') return;
     isRunning = true;

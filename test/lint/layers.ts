@@ -108,6 +108,7 @@ export const SUBMODULE_RULES: Readonly<Record<string, Readonly<Record<string, re
     cluster: ['client'],
     cron: ['client', 'import', 'serve'],
     import: ['client'],
+    jobs: ['client', 'cluster', 'tasks'],
     // Plain JavaScript, because it runs before anything is installed, on any version of Node.
     launch: [],
     report: ['client'],

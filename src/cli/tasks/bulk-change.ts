@@ -5,14 +5,15 @@ import { type ApiClient, createRequestCopies, sendWithRetries } from '../client/
 import { openClient, printFailure, printUsageError, type ServerOptions } from '../client/server-options.ts';
 import { getJsonField, getStringField, readPage } from '../client/task-responses.ts';
 import { showProgress, type Terminal } from '../terminal.ts';
+import { type JobFilterOptions, toJobFilter } from './filter-options.ts';
 
-export interface TaskFilterOptions extends ServerOptions {
+export interface TaskFilterOptions extends ServerOptions, JobFilterOptions {
   readonly tag?: string;
   readonly name?: string;
   readonly state?: string;
   readonly health?: string;
   readonly target?: string;
-  readonly job?: string;
+  readonly schedules?: true;
   readonly errorType?: string;
   readonly all?: true;
   readonly dryRun?: true;
@@ -25,7 +26,7 @@ export interface TaskFilterOptions extends ServerOptions {
   readonly isQuiet?: boolean;
 }
 
-export type BulkAction = 'pause' | 'resume' | 'run' | 'cancel' | 'retry' | 'discard' | 'hurry';
+export type BulkAction = 'pause' | 'resume' | 'run' | 'cancel' | 'cancelJobs' | 'retry' | 'discard' | 'hurry';
 
 const BULK_ACTIONS: Readonly<
   Record<BulkAction, { readonly path: string; readonly done: string; readonly noun: string }>
@@ -34,6 +35,7 @@ const BULK_ACTIONS: Readonly<
   resume: { path: '/v1/tasks/bulk/resume', done: 'resumed', noun: 'tasks' },
   run: { path: '/v1/tasks/bulk/run', done: 'run manually', noun: 'tasks' },
   cancel: { path: '/v1/tasks/bulk/cancel', done: 'cancelled', noun: 'tasks' },
+  cancelJobs: { path: '/v1/tasks/bulk/cancel', done: 'cancelled', noun: 'jobs' },
   retry: { path: '/v1/dead-letters/retry', done: 'retried', noun: 'runs' },
   discard: { path: '/v1/dead-letters/discard', done: 'discarded', noun: 'runs' },
   hurry: { path: '/v1/tasks/bulk/retry', done: 'retried now', noun: 'tasks with waiting runs' },
@@ -44,14 +46,9 @@ const PRINTED_FAILURES_MAX = 20;
 const UNAVAILABLE_WAIT_MS_MAX = 60_000;
 const UNAVAILABLE_RETRY_MS = 500;
 
-function toApiFilter({ tag, name, state, health, target, job, errorType, all, taskId }: TaskFilterOptions): object {
-  return { tag, name, state, health, target, ...toJobFilter(job), error_type: errorType, all, task_id: taskId };
-}
-
-/** The API takes the two parts of `APP:NAME` separately. */
-function toJobFilter(job: string | undefined): object {
-  const colon = job?.indexOf(':') ?? -1;
-  return job === undefined || colon < 0 ? { job } : { app: job.slice(0, colon), job: job.slice(colon + 1) };
+function toApiFilter(options: TaskFilterOptions): object {
+  const { tag, name, state, health, target, queued, schedules, errorType: error_type, all, taskId: task_id } = options;
+  return { tag, name, state, health, target, ...toJobFilter(options), queued, schedules, error_type, all, task_id };
 }
 
 export const hasTaskFilter = (options: TaskFilterOptions): boolean =>

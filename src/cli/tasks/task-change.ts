@@ -1,10 +1,17 @@
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient, ApiRequest } from '../client/api-client.ts';
-import { type OutputOptions, openClient, printFailure, printUsageError } from '../client/server-options.ts';
-import { buildTaskPath } from '../client/task-requests.ts';
-import { getStringField, readTask } from '../client/task-responses.ts';
+import {
+  formatNamespaceFlag,
+  type OutputOptions,
+  openClient,
+  printFailure,
+  printUsageError,
+} from '../client/server-options.ts';
+import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
+import { getStringField, readPage, readTask } from '../client/task-responses.ts';
 import { getCountField, hasTaskFilter, runBulkAction, type TaskFilterOptions } from './bulk-change.ts';
+import { toJobFilter } from './filter-options.ts';
 import { readBodyOption } from './task-request.ts';
 
 type TaskAction = 'pause' | 'resume' | 'run' | 'cancel';
@@ -39,6 +46,7 @@ export async function applyTaskAction(
 ): Promise<ExitCode> {
   const { terminal } = context;
   if (ids.length === 0 && options.body !== undefined) return printUsageError(terminal, '--body needs the ids of tasks');
+  if (ids.length === 0 && action === 'cancel') await warnIfJobType(options, context);
   if (ids.length === 0) return runBulkAction(action, options, context);
   if (hasTaskFilter(options) || options.dryRun === true)
     return printUsageError(terminal, 'give either task ids or a filter such as --tag, not both');
@@ -124,6 +132,19 @@ async function retryWaiting(
   const isWaiting = response.ok && getCountField(response.json, isDryRun === true ? 'matched' : 'done') > 0;
   if (isWaiting) terminal.out(`waiting runs ${isDryRun === true ? 'would be' : 'are'} retried now`);
   return isWaiting;
+}
+
+/** Warns if `--name` is a job type, because it matches more than the jobs of that type. */
+async function warnIfJobType({ name = '', ...options }: TaskFilterOptions, context: CommandContext): Promise<void> {
+  if (!/^[a-z0-9-]+:[\w.-]+$/.test(name)) return;
+  // The bulk action opens its own client, and reports any problem with the options.
+  const client = openClient(options, { ...context, terminal: { ...context.terminal, err() {} } });
+  const path = `/v1/tasks${toQueryString({ ...toJobFilter({ job: name }), limit: '1' })}`;
+  const response = await client?.send({ method: 'GET', path });
+  if (client === null || !response?.ok || readPage(response.json).items.length === 0) return;
+  context.terminal.err(
+    `xcron: --name also matches schedules and longer names. To cancel only the jobs of this type, use "xcron job cancel ${name}${formatNamespaceFlag(client)}".`,
+  );
 }
 
 /** Warns if all scheduling is paused, because that also holds back manual runs. */

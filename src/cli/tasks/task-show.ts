@@ -20,6 +20,7 @@ import {
   type TaskView,
 } from '../client/task-responses.ts';
 import type { Terminal } from '../terminal.ts';
+import { type JobFilterOptions, toJobFilter } from './filter-options.ts';
 import { findTasksByName } from './find-by-name.ts';
 import { describeQueued, describeRunDelays } from './run-delays.ts';
 import {
@@ -30,7 +31,7 @@ import {
   readTerminalTask,
 } from './terminal-views.ts';
 
-export interface ListOptions extends OutputOptions {
+export interface ListOptions extends OutputOptions, JobFilterOptions {
   readonly state?: string;
   readonly health?: string;
   readonly tag?: string;
@@ -64,6 +65,8 @@ export async function listTasks(options: ListOptions, context: CommandContext): 
       tag: options.tag,
       key: options.key,
       name: options.name,
+      ...toJobFilter(options),
+      queued: options.queued?.toString(),
       limit: String(options.all === true ? PAGE_ITEMS_MAX : options.limit - shown),
       cursor: cursor ?? undefined,
     });

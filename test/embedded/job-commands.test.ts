@@ -1,0 +1,63 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { defineJob, NonRetryableError } from '../../src/client/client.ts';
+import { startNode } from '../../src/embedded/embedded.ts';
+import { runCliInProcess } from '../cli/cli-harness.ts';
+
+async function start(t) {
+  const node = await startNode();
+  t.after(node.stop);
+  const xcron = (line: string) => runCliInProcess([...line.split(' '), '--server', node.url]);
+  return { client: node.client, xcron };
+}
+
+test('job cancel cancels only the jobs of its type, and task cancel --name points to it', async (t) => {
+  const { client, xcron } = await start(t);
+  await client.enqueue({ app: 'shop', job: 'mail', key: 'customer-1', cron: '0 0 1 1 *' });
+  for (const job of ['mail', 'mail --group a', 'mail --delay 1h', 'mail --namespace eu', 'mail-digest'])
+    assert.match((await xcron(`job enqueue shop:${job}`)).out, /^job \d+ enqueued$/);
+  const byName = await xcron('task cancel --name shop:mail --dry-run');
+  assert.equal(byName.out, '6 tasks would be cancelled');
+  assert.match(byName.err, /use "xcron job cancel shop:mail"/);
+  assert.doesNotMatch((await xcron('task cancel --name shop:mai --dry-run')).err, /job cancel/);
+  assert.equal(JSON.parse((await xcron('task list --job shop:mail --group a --queued --json')).out).items.length, 1);
+  assert.equal((await xcron('task pause --app shop --created-to 1h')).out, '0 tasks paused');
+  assert.equal((await xcron('job cancel shop:mail --group a --dry-run')).out, '1 job would be cancelled');
+  assert.equal((await xcron('job cancel shop:mail --created-from 1h')).out, '3 jobs cancelled');
+  assert.equal((await xcron('job cancel shop:mail --schedules')).out, '1 task cancelled');
+  assert.match((await xcron('job cancel shop')).err, /such as shop:mail/);
+  assert.match((await xcron('job cancel shop:mail --created-from yesterday')).err, /must be a duration/);
+});
+
+test('job pause and resume address a type or an app in one namespace, and job list shows it', async (t) => {
+  const { xcron } = await start(t);
+  await xcron('job enqueue shop:mail');
+  await xcron('job pause shop:mail --namespace eu');
+  const { out } = await xcron('job list');
+  assert.match(out, /^shop:mail +active /m);
+  assert.match(out, /^eu\/shop:mail +paused /m);
+  assert.match((await xcron('job retry shop:mail')).err, /several namespaces/);
+  await xcron('job pause shop');
+  assert.match((await xcron('job list shop')).out, /^shop:mail +paused /m);
+  await xcron('job resume shop');
+  assert.match((await xcron('job list shop')).out, /^shop:mail +active /m);
+});
+
+test('job enqueue --wait prints the result or the error, and job retry retries the dead letter', async (t) => {
+  const { client, xcron } = await start(t);
+  function run({ data: { to } }) {
+    if (to === undefined) throw new NonRetryableError('no recipient');
+    return { sent: to };
+  }
+  await client.app('shop', { mail: defineJob('mail', { run }) }).work({ onError() {} });
+  const sent = await xcron('job enqueue shop:mail --data {"to":"ada"} --wait');
+  assert.deepEqual([sent.code, sent.out], [0, '{"sent":"ada"}']);
+  const failed = await xcron('job enqueue shop:mail --data {} --wait');
+  assert.deepEqual([failed.code, failed.out], [5, '']);
+  assert.match(failed.err, /the job failed: .*no recipient/);
+  assert.equal((await xcron('job retry shop:mail')).out, '1 run retried');
+  assert.match((await xcron('job enqueue shop:mail --data {"to"}')).err, /--data is not JSON/);
+  const refused = await xcron('job enqueue Shop:mail');
+  assert.equal(refused.code, 1);
+  assert.match(refused.err, /lowercase/);
+});
