@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { defineJob, NonRetryableError } from '../../src/client/client.ts';
 import { startNode } from '../../src/embedded/embedded.ts';
 import { runCliInProcess } from '../cli/cli-harness.ts';
+import { until } from '../harness/wait.ts';
 
 async function start(t) {
   const node = await startNode();
@@ -33,6 +34,10 @@ test('job pause and resume address a type or an app in one namespace, and job li
   const { xcron } = await start(t);
   await xcron('job enqueue shop:mail');
   await xcron('job pause shop:mail --namespace eu');
+  await until(
+    async () => !JSON.parse((await xcron('job list --json')).out).partial,
+    () => 'the node is still counting',
+  );
   const { out } = await xcron('job list');
   assert.match(out, /^shop:mail +active /m);
   assert.match(out, /^eu\/shop:mail +paused /m);

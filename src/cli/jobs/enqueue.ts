@@ -52,7 +52,7 @@ async function printResult(
   const [path, body] = ['/v1/jobs/results?wait=20s', JSON.stringify({ jobs: [job] })];
   for (;;) {
     const { response } = await sendWithRetries(client, { method: 'POST', path, body, expectedField: 'items' });
-    // The job exists, so the exit code must not tell a script that nothing was executed.
+    // The job exists, so the exit code must not imply that nothing was executed.
     if (!response.ok) return printFailure(terminal, { ...response, exit: EXIT_CODES.unknown }, 'no result yet');
     const [item] = readPage(response.json).items;
     if (item === undefined) {
