@@ -69,8 +69,14 @@ test('queued jobs include those that wait for a retry, but no running jobs, fini
   const delayed = await client.enqueue({ ...MAIL, delay: '1h' });
   await client.enqueue({ ...MAIL, key: 'customer-1', cron: '@daily' });
   const lastRunOf = async (id) => (await client.get(id)).last_run;
-  await until(async () => isRunning && (await lastRunOf(ids[1]))?.state === 'succeeded', () => 'no job has succeeded');
-  await until(async () => (await lastRunOf(ids[2]))?.state === 'waiting', () => 'no job has failed');
+  await until(
+    async () => isRunning && (await lastRunOf(ids[1]))?.state === 'succeeded',
+    () => 'no job has succeeded',
+  );
+  await until(
+    async () => (await lastRunOf(ids[2]))?.state === 'waiting',
+    () => 'no job has failed',
+  );
   assert.deepEqual(await list({ queued: true }), [ids[2], delayed.id]);
   assert.deepEqual(await list({ queued: true, order: 'next' }), [delayed.id]);
   assert.equal((await client.cancelAll({ ...MAIL, queued: true })).done, 2);
