@@ -21,7 +21,7 @@ type recordedJob struct {
 }
 
 // Record makes Enqueue keep the app's jobs in memory until stop is called, for tests without a node. Options are recorded, but
-// have no effect, and Cancel finds no job. A job runs once, in RunRecorded or in its Result.
+// have no effect, and neither has Pause. Cancel, CancelQueued and Counts find no job. A job runs once, in RunRecorded or in its Result.
 func (a *App) Record() (stop func()) {
 	a.setRecorded([]*recordedJob{})
 	return func() { a.setRecorded(nil) }

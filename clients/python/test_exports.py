@@ -10,8 +10,8 @@ import xcron
 TYPE_ALIASES = ["Duration", "ExecutionState", "Instant"]
 CLASSES_AND_FUNCTIONS = """
     App Attempt Callback CallbackRefused Client EnqueuedJob Execution Expected Failure FieldError GiveUp HeaderItems
-    History Job JobFailedError JobItem LastRun NewTask NonRetryableError Notice Notification PayloadRejectedError
-    Receiver Retry RetryAfterError Run SnoozeError Task TaskInShort XcronError current_run verify
+    History Job JobCounts JobFailedError JobItem LastRun NewTask NonRetryableError Notice Notification
+    PayloadRejectedError Receiver Retry RetryAfterError Run SnoozeError Task TaskInShort XcronError current_run verify
 """.split()
 
 

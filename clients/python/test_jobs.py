@@ -368,5 +368,41 @@ class Schedules(AppTestCase):
         until(lambda: app.client.get("key:full:echo"))
 
 
+class JobTypes(AppTestCase):
+    def test_a_type_is_operated_only_in_its_namespace(self) -> None:
+        staging = xcron.App(self.app.name, xcron.Client(URL, token=TOKEN, namespace="staging"))
+        job, twin, other = self.app.job(echo), staging.job(echo), self.app.job(name="echo-all")(echo)
+        for one in (twin, other):
+            one.schedule(0, delay="1h")
+        self.assertEqual(set(job.counts().values()) - {True}, {0})
+        job.enqueue_many([1, 2, xcron.JobItem(3, delay="1h"), xcron.JobItem(4, key="leap", cron="0 0 29 2 *")])
+        self.assertEqual([job.cancel_queued(), job.cancel_queued()], [3, 0])
+        until(lambda: job.counts()["cancelled"] == 3)
+        self.assertEqual([one.counts()["scheduled"] for one in (job, twin, other)], [1, 1, 1])
+        self.assertEqual(asyncio.run(twin.acancel_queued()), 1)
+        until(lambda: asyncio.run(twin.acounts())["cancelled"] == 1)
+
+        def list_paused() -> list[object]:
+            types = nodes.call("GET", f"/v1/job-types?app={self.app.name}")["items"]
+            return [(one["namespace"], one["job"]) for one in types if one["paused"]]
+
+        job.pause()
+        self.assertEqual(list_paused(), [(None, "echo")])
+        asyncio.run(twin.apause())
+        job.resume()
+        self.assertEqual(list_paused(), [("staging", "echo")])
+        asyncio.run(twin.aresume())
+        self.assertEqual(list_paused(), [])
+
+    def test_cancel_queued_follows_the_cursor_and_raises_a_failure(self) -> None:
+        job = self.app.job(echo)
+        first, last = {"done": 2, "failed": [], "next_cursor": "a"}, {"done": 1, "failed": [], "next_cursor": None}
+        failed = {**last, "failed": [{"error": {"code": "outcome_unknown", "detail": "no leader"}}]}
+        with patch.object(nodes, "call", side_effect=[first, last, first, failed]) as call:
+            self.assertEqual(job.cancel_queued(), 3)
+            self.assertEqual(call.call_args.args[2]["cursor"], "a")
+            self.assertRaisesRegex(xcron.XcronError, "may not be cancelled: no leader", job.cancel_queued)
+
+
 if __name__ == "__main__":
     unittest.main()

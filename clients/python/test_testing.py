@@ -117,5 +117,23 @@ class FakeQueueTest(unittest.TestCase):
         subprocess.run([sys.executable, "-B", "-c", code], check=True)
 
 
+class JobTypes(unittest.TestCase):
+    def test_counts_pauses_and_empties_a_type(self) -> None:
+        with FakeQueue(inline=True) as queue:
+            ship.pause()
+            ship.enqueue(Order(1))
+            ship.schedule(Order(2), delay=60)
+            ship.schedule(Order(3), key="weekly", cron="@weekly")
+            flaky.schedule(delay=60)
+            self.assertEqual((ship.counts()["queued"], ship.counts()["scheduled"]), (1, 2))
+            self.assertEqual(asyncio.run(ship.acancel_queued()), 2)
+            ship.enqueue(Order(4))
+            ship.resume()
+            self.assertEqual(
+                [job.state for job in queue.jobs], ["cancelled", "cancelled", "pending", "pending", "succeeded"]
+            )
+            self.assertEqual((ship.counts()["completed"], ship.counts()["cancelled"]), (1, 2))
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -9,6 +9,9 @@ const UNITS: readonly (readonly [names: string, ms: number])[] = [
 ];
 const TERM = new RegExp(`(\\d+(?:\\.\\d+)?) ?(?:${UNITS.map(([names]) => `(${names})`).join('|')})(?![a-z]) ?`, 'gy');
 
+/** The maximum delay of setTimeout. A longer delay would fire immediately. */
+export const TIMER_MS_MAX = 2 ** 31 - 1;
+
 /** Converts milliseconds or a duration such as `1m30s` to whole milliseconds. A negative number counts as zero. */
 export function parseDurationMs(duration: number | string, subject: string): number {
   if (typeof duration === 'number' && !Number.isNaN(duration)) return Math.max(0, Math.ceil(duration));

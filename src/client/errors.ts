@@ -41,6 +41,10 @@ export class XcronError extends Error {
   }
 }
 
+/** For an input that was not sent. It has the status that a node would return, because applications forward it. */
+export const toValidationError = (message: string, errors: readonly FieldError[]): XcronError =>
+  new XcronError(message, { code: 'validation_failed', status: 400, errors });
+
 /** Throw this from a handler to fail the run permanently, regardless of its remaining attempts. */
 export class NonRetryableError extends Error {
   static {

@@ -1,6 +1,6 @@
 import { type Duplex, duplexPair } from 'node:stream';
 import { setImmediate, setTimeout } from 'node:timers/promises';
-import { parseDurationMs } from '../client/duration.ts';
+import { parseDurationMs, TIMER_MS_MAX } from '../client/duration.ts';
 import { createApp, type WorkerStarter } from '../client/jobs/job-app.ts';
 import { createJobExecutor } from '../client/jobs/job-handler.ts';
 import { createCallbackServer, type Handler } from '../client/worker/receive.ts';
@@ -11,7 +11,6 @@ import type { EmbeddedNode, NodeOptions } from './types.ts';
 
 /** The concurrency of an in-process worker, which equals the default for an HTTP target. */
 const RECEIVER_SLOTS = 64;
-const TIMER_MS_MAX = 2 ** 31 - 1;
 
 type Registry = Pick<ReceiverRegistry, 'join' | 'hasCapacityFor' | 'slotsOf'>;
 
@@ -22,14 +21,14 @@ const REGISTRIES = new WeakMap<object, Registry>();
  * Connects in-process handlers to the embedded node as if they were remote workers, over in-memory streams instead of a
  * port.
  */
-export async function connectInProcessReceivers(
+export function connectInProcessReceivers(
   registry: Registry,
   handlers: Readonly<Record<string, Handler>>,
   namespace: string | undefined,
-): Promise<void> {
+): void {
   REGISTRIES.set(handlers, registry);
   for (const [name, handler] of Object.entries(handlers)) {
-    const { serve } = await createCallbackServer(handler);
+    const { serve } = createCallbackServer(handler);
     for (let slot = 0; slot < RECEIVER_SLOTS; slot += 1) {
       const [nodeSide, handlerSide] = duplexPair();
       void serve(handlerSide);

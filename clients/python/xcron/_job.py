@@ -18,6 +18,7 @@ from ._encoding import _encode_json
 from ._enqueued_job import EnqueuedJob
 from ._error_reporting import _log
 from ._errors import NonRetryableError, PayloadRejectedError, XcronError
+from ._job_type import _JobType
 from ._options import _RUN_FIELDS, _format_options, _parse_settings
 from ._payload import _parse_payload
 from ._round_trip import _to_stored_payload
@@ -83,7 +84,7 @@ def _check_items(items: Iterable[_Data]) -> Iterable[_Data]:
     return items
 
 
-class Job(Generic[_Data, _Return]):
+class Job(_JobType, Generic[_Data, _Return]):
     """A function that `App.job` has decorated. Calling it runs the function in this process."""
 
     def __init__(self, app: App, handler: Callable[..., _Return], name: str, settings: Mapping[str, Any]) -> None:

@@ -179,6 +179,17 @@ class Failure(TypedDict):
     execution: Execution
 
 
+class JobCounts(TypedDict):
+    scheduled: int
+    queued: int
+    running: int
+    paused: int  # Jobs that are paused individually.
+    completed: int
+    cancelled: int
+    failed: int  # Dead letters.
+    partial: bool  # The counts may be too low, because the node is still counting or has hit a limit.
+
+
 class FieldError(TypedDict):
     path: str
     message: str

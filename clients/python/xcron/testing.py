@@ -5,24 +5,27 @@ from __future__ import annotations
 import json
 import re
 import threading
+from collections import Counter
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from itertools import count
-from typing import Any, Literal
+from typing import Any, Literal, cast
 from unittest.mock import patch
 from urllib.parse import unquote
 
-from . import Client, EnqueuedJob, Job, Run, XcronError
+from . import Client, EnqueuedJob, Job, JobCounts, Run, XcronError
 from ._batch import _Entry
 from ._encoding import _parse_time
 from ._error_reporting import _error_result
+from ._job_type import _NO_JOBS
 from ._payload import _parse_payload
 from ._run import _current_run
 
 __all__ = ["FakeQueue", "RecordedJob"]
 
 _TASK_PATH = re.compile(r"/tasks/([^/?]+)(\?wait=.*|/executions/1|/executions\?|)$")
+_COUNTED_AS = {"succeeded": ["completed"], "failed": ["completed", "failed"]}
 _ids = count(1)
 
 
@@ -90,12 +93,17 @@ class FakeQueue:
         self.jobs: list[RecordedJob] = []  # In the order of their calls.
         self._is_inline = inline
         self._is_running = False
+        self._paused: set[tuple[str | None, str, str]] = set()
         self._lock = threading.Lock()
         self._patches = ExitStack()
 
     def __enter__(self) -> FakeQueue:
         self._patches.enter_context(patch.object(Job, "_send", lambda job, entries: self._add_all(job, entries)))
         self._patches.enter_context(patch.object(Client, "_send", self._respond))
+        self._patches.enter_context(patch.object(Job, "counts", lambda job: self._count(job)))
+        self._patches.enter_context(patch.object(Job, "pause", lambda job: self._paused.add(job._type)))
+        self._patches.enter_context(patch.object(Job, "resume", lambda job: self._resume(job)))
+        self._patches.enter_context(patch.object(Job, "cancel_queued", lambda job: self._cancel_queued(job)))
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -113,7 +121,7 @@ class FakeQueue:
 
     def _claim(self, job: RecordedJob) -> bool:
         with self._lock:
-            if is_claimed := job.state == "pending" and job._is_due():
+            if is_claimed := job.state == "pending" and job._is_due() and job._job._type not in self._paused:
                 job.state = "running"
             return is_claimed
 
@@ -122,9 +130,32 @@ class FakeQueue:
             with self._lock:
                 stored, is_duplicate = self._add(job, json.loads(entry.content))
             entry.outcome = EnqueuedJob(stored.id, None, 1, job._app.client, is_duplicate)
+        self._run_if_inline()
+
+    def _run_if_inline(self) -> None:
         # The jobs that a handler enqueues run after it has returned. Those of other threads do not wait for it.
         if self._is_inline and not (self._is_running and _current_run.get(None) is not None):
             self.run()
+
+    def _count(self, job: Job[Any, Any]) -> JobCounts:
+        counts: Counter[str] = Counter()
+        for one in self.jobs:
+            if one._job._type == job._type:
+                states = {"pending": ["queued" if one._is_due() else "scheduled"], **_COUNTED_AS}
+                counts.update(states.get(one.state, [one.state]))
+        return cast(JobCounts, {**_NO_JOBS, **counts, "partial": False})
+
+    def _resume(self, job: Job[Any, Any]) -> None:
+        self._paused.discard(job._type)
+        self._run_if_inline()
+
+    def _cancel_queued(self, job: Job[Any, Any]) -> int:
+        with self._lock:
+            own = [one for one in self.jobs if one._job._type == job._type]
+            queued = [one for one in own if one.state == "pending" and "cron" not in one.request]
+            for one in queued:
+                one.state = "cancelled"
+            return len(queued)
 
     def _add(self, job: Job[Any, Any], request: dict[str, Any]) -> tuple[RecordedJob, bool]:
         added = RecordedJob(str(next(_ids)), job.name, request, job)
@@ -158,6 +189,6 @@ class FakeQueue:
             with suppress(Exception):  # `result` raises JobFailedError.
                 job.run()
         elif match[2].startswith("?wait") and job.state == "pending":
-            raise TimeoutError(f"the job {job.name} is not due: call `run` on its entry in FakeQueue.jobs")
+            raise TimeoutError(f"the job {job.name} is not due or is paused: call `run` on its entry in FakeQueue.jobs")
         resource = job._resource()
         return {"items": [resource], "next_cursor": None} if match[2] == "/executions?" else resource, {}

@@ -19,6 +19,7 @@ import { type EnqueuedJob, toEnqueuedJob } from './job-result.ts';
 import { type AppOptions, createJobRunner, type JobRunner } from './job-runner.ts';
 import { type AppSchedules, type SyncOptions, type SyncResult, syncAndWork, syncSchedules } from './job-sync.ts';
 import type { JobReceipt, TaskClient } from './job-task-client.ts';
+import type { JobTypeClient } from './job-type-client.ts';
 import { createKeyQueue, type KeyQueue } from './key-queue.ts';
 import { copyJson, preparePayload } from './stored-payload.ts';
 
@@ -28,7 +29,7 @@ export type EnqueueItem<Input = unknown> = (undefined extends Input
   : { readonly data: Input }) &
   (ScheduleOptions | Timing<EnqueueOptions>) & { readonly [Option in keyof CallOptions]?: never };
 
-export interface JobClient<Input = unknown, Result = unknown> {
+export interface JobClient<Input = unknown, Result = unknown> extends JobTypeClient {
   /** Runs the job as soon as possible. If a run with the same key has already started, another run follows it. */
   enqueue(data: Input, options?: EnqueueOptions): Promise<EnqueuedJob<Result>>;
   /** Runs the job later. A call with a `key` and `at` or `cron` is safe to repeat. */
@@ -195,6 +196,7 @@ function createJobClient(context: AppContext, job: JobDefinition, inOrder: KeyQu
   });
 
   return {
+    ...client.jobType(app, job.name),
     enqueue: (data, options) => submit('enqueue', data, options),
     schedule: (data, options) => submit('schedule', data, options),
     async enqueueMany(items, options = {}) {

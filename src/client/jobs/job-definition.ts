@@ -23,21 +23,22 @@ export interface JobRun<Data = void> extends Omit<ReceivedRun, 'json' | 'text' |
   readonly data: Data;
 }
 
+const SETTINGS = [
+  'retry',
+  'timeout',
+  'deadline',
+  'delivery',
+  'give_up_after',
+  'limit',
+  'priority',
+  'retention',
+  'tags',
+  'on_failure',
+  'on_success',
+] as const;
+
 /** The task settings that apply to every run of a job. */
-export type JobSettings = Pick<
-  NewTask,
-  | 'retry'
-  | 'timeout'
-  | 'deadline'
-  | 'delivery'
-  | 'give_up_after'
-  | 'limit'
-  | 'priority'
-  | 'retention'
-  | 'tags'
-  | 'on_failure'
-  | 'on_success'
->;
+export type JobSettings = Pick<NewTask, (typeof SETTINGS)[number]>;
 
 /** The task settings that apply only to the recurring schedule of a job. */
 export type JobScheduleSettings = Omit<
@@ -75,7 +76,9 @@ export function checkPriority(priority: number | null | undefined, subject: stri
   throw new TypeError(`${subject} must be a number from 1 (most urgent) to 5, but is ${found}`);
 }
 
-const JOB_NAME = /^[a-z0-9][\w.-]{0,63}$/i;
+/** The name of a job or a namespace. */
+export const NAME = /^[a-z0-9][\w.-]{0,63}$/i;
+export const NAME_HINT = 'write up to 64 letters, digits, dots, hyphens and underscores';
 
 /** Defines a job whose payload is validated by a schema, both when it is enqueued and before it runs. */
 export function defineJob<Input, Data, Result>(
@@ -91,26 +94,12 @@ export function defineJob(
   name: string,
   options: { readonly input?: StandardSchema | undefined } & JobOptions<unknown, unknown, unknown>,
 ): JobDefinition {
-  if (typeof name !== 'string' || !JOB_NAME.test(name))
-    throw new TypeError(
-      `${JSON.stringify(name)} is not a job name: write up to 64 letters, digits, dots, hyphens and underscores`,
-    );
-  const {
-    input,
-    run,
-    retry,
-    timeout,
-    deadline,
-    delivery,
-    give_up_after,
-    limit,
-    priority,
-    retention,
-    tags,
-    on_failure,
-    on_success,
-    ...rest
-  } = options;
+  if (typeof name !== 'string' || !NAME.test(name))
+    throw new TypeError(`${JSON.stringify(name)} is not a job name: ${NAME_HINT}`);
+  const { input, run, ...rest } = options;
+  // JSON omits the undefined settings.
+  const settings: JobSettings = Object.fromEntries(SETTINGS.map((setting) => [setting, options[setting]]));
+  for (const setting of SETTINGS) delete rest[setting];
   if (typeof run !== 'function') throw new TypeError(`the job ${name} needs a run function`);
   if (input !== undefined && typeof input?.['~standard']?.validate !== 'function')
     throw new TypeError(`the input of the job ${name} is not a Standard Schema`);
@@ -118,20 +107,6 @@ export function defineJob(
   if (unused === 'group') throw new TypeError(`the job ${name} cannot define a group: pass it to enqueue()`);
   if (unused !== undefined)
     throw new TypeError(`the option ${unused} of the job ${name} is unknown or needs a schedule`);
-  checkPriority(priority, `the priority of the job ${name}`);
-  const settings = {
-    retry,
-    timeout,
-    deadline,
-    delivery,
-    give_up_after,
-    limit,
-    priority,
-    retention,
-    tags,
-    on_failure,
-    on_success,
-  };
-  // JSON omits the undefined settings.
-  return { name, input, run, settings: settings as JobSettings, recurrence: rest.schedule === undefined ? null : rest };
+  checkPriority(settings.priority, `the priority of the job ${name}`);
+  return { name, input, run, settings, recurrence: rest.schedule === undefined ? null : rest };
 }

@@ -1,4 +1,4 @@
-import { type FieldError, XcronError } from '../errors.ts';
+import { type FieldError, toValidationError } from '../errors.ts';
 import type { JobDefinition } from './job-definition.ts';
 
 /** The callback body of a job. It includes the job name, because a signature covers the body but not the URL. */
@@ -33,5 +33,5 @@ export async function parsePayload({ name, input }: JobDefinition, data: unknown
 export async function validatePayload(job: JobDefinition, data: unknown): Promise<unknown> {
   const payload = await parsePayload(job, data);
   if (payload.isValid) return payload.data;
-  throw new XcronError(payload.message, { code: 'validation_failed', status: 400, errors: payload.errors });
+  throw toValidationError(payload.message, payload.errors);
 }

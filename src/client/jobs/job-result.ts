@@ -1,3 +1,4 @@
+import { TIMER_MS_MAX } from '../duration.ts';
 import { shareErrorClass, XcronError } from '../errors.ts';
 import { isRetryable, sleep } from '../requests/retry.ts';
 import type { CallOptions, Execution, Task } from '../types.ts';
@@ -47,8 +48,6 @@ export class JobFailedError extends Error {
 
 /** Shorter than the hedge delay of the node pool, which would otherwise treat the node as unresponsive. */
 const LONG_POLL_WAIT = '2s';
-/** The maximum delay of a timer. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 
 export function toEnqueuedJob(client: TaskClient, name: string, receipt: JobReceipt): EnqueuedJob {
   const { id, run, next_at, duplicate = false } = receipt;

@@ -1,4 +1,4 @@
-import { XcronError } from '../errors.ts';
+import { toValidationError, type XcronError } from '../errors.ts';
 import type { JobDefinition } from './job-definition.ts';
 import { parsePayload, validatePayload } from './job-payload.ts';
 
@@ -27,8 +27,8 @@ interface Loss {
 function toLossError(job: JobDefinition, loss: Loss): XcronError {
   const path = loss.fields.map((field) => `/${field}`).join('');
   const message = `JSON cannot represent this ${loss.type}: convert it to an array, a plain object or a string`;
-  const problem = { code: 'validation_failed', status: 400, errors: [{ path, message }] };
-  return new XcronError(`the payload of the job ${job.name} is invalid: ${path && `${path}: `}${message}`, problem);
+  const detail = `the payload of the job ${job.name} is invalid: ${path && `${path}: `}${message}`;
+  return toValidationError(detail, [{ path, message }]);
 }
 
 export const copyJson = (value: unknown, replacer?: (field: string, value: unknown) => unknown): unknown =>

@@ -1,3 +1,5 @@
+export const DEFAULT_URL = 'http://127.0.0.1:8000';
+
 /**
  * Failover between nodes, with hedged requests. A frozen node accepts connections but never responds, so after a delay
  * the request is also sent to the next node. The first final response wins, and a node that is merely slow can still

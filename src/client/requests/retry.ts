@@ -1,3 +1,5 @@
+import { tryParseJson } from '../../text/try-parse-json.ts';
+import { TIMER_MS_MAX } from '../duration.ts';
 import { type Problem, XcronError } from '../errors.ts';
 import type { CallOptions } from '../types.ts';
 import type { NodeAttempt, NodePool } from './node-pool.ts';
@@ -35,8 +37,6 @@ interface RequestSenderOptions {
   readonly closing: AbortSignal | undefined;
 }
 
-/** The maximum delay of setTimeout. A longer delay would fire immediately. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 const BACKOFF_INITIAL_MS = 200;
 const BACKOFF_MS_MAX = 2_000;
 
@@ -184,12 +184,4 @@ export async function sleep(ms: number, signals: readonly (AbortSignal | undefin
     }
     for (const signal of signals) signal?.addEventListener('abort', done);
   });
-}
-
-function tryParseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

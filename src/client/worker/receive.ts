@@ -3,7 +3,7 @@ import { createExecutor } from './receive-handlers.ts';
 import { runWorker } from './worker.ts';
 import { deferRunningRuns } from './worker-job.ts';
 import type { ErrorHook, Handler, ReceiveOptions, Receiving } from './worker-types.ts';
-import type { CallbackServer } from './worker-upgrade.ts';
+import { type CallbackServer, serveCallbacks } from './worker-upgrade.ts';
 
 export type {
   ErrorHook,
@@ -27,10 +27,9 @@ export function receive(options: ReceiveOptions, handler: Handler | RequestListe
 }
 
 /** Creates a server that passes the callbacks on any stream to `handler`. An embedded node uses in-memory streams. */
-export async function createCallbackServer(
+export function createCallbackServer(
   handler: Handler,
   onError: ErrorHook = (text) => console.error(text),
-): Promise<CallbackServer> {
-  const { serveCallbacks } = await import('./worker-upgrade.ts');
+): CallbackServer {
   return serveCallbacks(deferRunningRuns(createExecutor(handler, onError)));
 }

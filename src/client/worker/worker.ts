@@ -1,5 +1,5 @@
-import { parseDurationMs } from '../duration.ts';
-import { parseNodeUrls } from '../requests/node-pool.ts';
+import { parseDurationMs, TIMER_MS_MAX } from '../duration.ts';
+import { DEFAULT_URL, parseNodeUrls } from '../requests/node-pool.ts';
 import {
   type Cancellation,
   catchHandlerErrors,
@@ -12,14 +12,13 @@ import {
 import { isStorableOutput } from './worker-outbox.ts';
 import { Poller, type PollerOptions } from './worker-poller.ts';
 import type { ErrorHook, ReceivedRun, ReceiveOptions, Receiving } from './worker-types.ts';
+import { connectSlots } from './worker-upgrade.ts';
 
-const DEFAULT_URL = 'http://127.0.0.1:8000';
 /** How long a shutdown waits for handlers whose signals have aborted. */
 const ABORT_GRACE_MS = 1_000;
 /** How long a shutdown tries to deliver the last results. */
 const FLUSH_TIMEOUT_MS = 5_000;
 const CONCURRENCY_MAX = 1_000_000;
-const TIMER_MS_MAX = 2 ** 31 - 1;
 
 type WorkerOptions = ReceiveOptions & Pick<PollerOptions, 'sdk'>;
 
@@ -83,7 +82,7 @@ class Worker {
         this.#stopFallback();
         this.#markReady();
       },
-      onUnsupported: () => void this.#startFallback(),
+      onUnsupported: () => this.#startFallback(),
       onProgress: () => this.#notifyWaiters(),
     });
   }
@@ -126,7 +125,7 @@ class Worker {
     return fail(422, 'the result is not JSON of at most 16 KiB');
   };
 
-  async #startFallback(): Promise<void> {
+  #startFallback(): void {
     const slots = this.#poller.reserveFreeSlots();
     if (slots === 0) return;
     this.#fallback ??= new AbortController();
@@ -138,7 +137,6 @@ class Worker {
       this.#notifyWaiters();
     };
     try {
-      const { connectSlots } = await import('./worker-upgrade.ts');
       connectSlots({
         ...this.#endpoint,
         slots,

@@ -92,7 +92,7 @@ test('a connection probe of a worker URL succeeds only while that worker is conn
   const sender = createTestSender(t, { receivers });
   assert.equal(await probe(sender, 'xcron://shop/close'), false);
   const [nodeEnd, workerEnd] = duplexPair();
-  void (await createCallbackServer(() => {})).serve(workerEnd);
+  void createCallbackServer(() => {}).serve(workerEnd);
   receivers.join('shop', nodeEnd);
   assert.equal(await probe(sender, 'xcron://shop/close'), true);
 });

@@ -31,7 +31,7 @@ test('on shutdown, idle workers are disconnected immediately and busy ones after
   const join = createJoiner(receivers);
   const started = Promise.withResolvers<void>();
   const mayEnd = Promise.withResolvers<void>();
-  const { serve } = await createCallbackServer(() => {
+  const { serve } = createCallbackServer(() => {
     started.resolve();
     return mayEnd.promise;
   });
@@ -51,7 +51,7 @@ test('a callback that races with a worker’s shutdown goes to the next worker, 
   const receivers = new ReceiverRegistry(systemClock);
   const sender = createTestSender(t, { receivers });
   const started: string[] = [];
-  const { serve } = await createCallbackServer(({ path }) => void started.push(path));
+  const { serve } = createCallbackServer(({ path }) => void started.push(path));
   const join = createJoiner(receivers);
   const send = (path: string) =>
     sendAndWait(sender, createCallbackRequest(`xcron://shop/${path}`, { atMostOnce: true }));

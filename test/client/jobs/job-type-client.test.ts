@@ -1,0 +1,73 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { connect, defineJob } from '../../../src/client/client.ts';
+import { movableClock, startNode } from '../../../src/embedded/embedded.ts';
+import { startFakeNode } from '../../cli/cli-harness.ts';
+import { until } from '../../harness/wait.ts';
+
+const mail = defineJob<number>('mail', { run() {} });
+const digest = defineJob<number>('mail-digest', { run() {} });
+const NO_JOBS = { scheduled: 0, queued: 0, running: 0, paused: 0, completed: 0, cancelled: 0, failed: 0 };
+
+test('a job type is counted and emptied only in its namespace, and keeps its schedules', async (t) => {
+  const node = await startNode({ log() {} });
+  t.after(node.stop);
+  const shop = node.client.app('shop', { mail, digest });
+  const staging = connect({ url: node.url, namespace: 'staging' }).app('shop', { mail });
+  for (const job of [shop.digest, staging.mail]) await job.schedule(0, { delay: '1h' });
+  await until(
+    async () => !(await shop.mail.counts()).partial,
+    () => 'the node is still counting',
+  );
+  assert.deepEqual(await shop.mail.counts(), { ...NO_JOBS, partial: false });
+  await shop.mail.enqueueMany([{ data: 1 }, { data: 2, delay: '1h' }, { data: 3, key: 'leap', cron: '0 0 29 2 *' }]);
+
+  assert.deepEqual([await shop.mail.cancelQueued(), await shop.mail.cancelQueued()], [2, 0]);
+  await until(
+    async () => (await shop.mail.counts()).cancelled === 2,
+    () => 'the cancellations are not counted',
+  );
+  for (const job of [shop.mail, shop.digest, staging.mail]) assert.equal((await job.counts()).scheduled, 1);
+  assert.equal(await staging.mail.cancelQueued(), 1);
+  assert.equal(await node.client.jobType('shop', 'mail-digest').cancelQueued(), 1);
+});
+
+test('a paused job type waits until it is resumed, in a namespace and with a movable clock', async (t) => {
+  const clock = movableClock('2027-03-01T00:00:00Z');
+  const node = await startNode({ clock, namespace: 'staging', log() {} });
+  t.after(node.stop);
+  const ran: number[] = [];
+  const shop = node.client.app('shop', { mail: defineJob<number>('mail', { run: ({ data }) => void ran.push(data) }) });
+  await shop.work();
+  await shop.mail.pause();
+  await shop.mail.enqueue(1);
+  await clock.advance('1m');
+  assert.equal(await shop.mail.cancelQueued(), 1);
+  await shop.mail.enqueue(2);
+  await clock.advance('1m');
+  assert.deepEqual(ran, []);
+  await shop.mail.resume();
+  await clock.advance('1m');
+  assert.deepEqual(ran, [2]);
+  assert.equal((await shop.mail.counts()).cancelled, 1);
+});
+
+test('cancelQueued follows the cursor, and rejects if a job may remain', async (t) => {
+  const failure = { task_id: '7', error: { code: 'outcome_unknown', status: 504, detail: 'no leader' } };
+  const failures = [[], [], [failure], []];
+  const node = await startFakeNode(t, ({ body }) => ({
+    status: 200,
+    body: JSON.stringify({ done: 2, failed: failures.shift(), next_cursor: JSON.parse(body).cursor ? null : 'a' }),
+  }));
+  const type = connect({ url: node.url }).jobType('shop', 'mail');
+  assert.equal(await type.cancelQueued(), 4);
+  await assert.rejects(type.cancelQueued(), { code: 'outcome_unknown', message: /may not be cancelled: no leader/ });
+});
+
+test('a mistaken call does not select more jobs than intended', async (t) => {
+  const node = await startFakeNode(t, () => ({ status: 200, body: '{"next_cursor":null}' }));
+  const xcron = connect({ url: node.url });
+  assert.throws(() => xcron.jobType('shop'), /needs the names of an app and a job/);
+  await assert.rejects(xcron.jobType('shop', 'mail').cancelQueued({ group: 'customer-7' }), /has no option group/);
+  assert.deepEqual(node.requests, []);
+});
