@@ -50,7 +50,7 @@ class _JobType:
             if page["failed"]:
                 problem = page["failed"][0]["error"]
                 raise XcronError(f"some jobs may not be cancelled: {problem['detail']}", problem)
-            cancelled += page["done"]
+            cancelled += int(page["done"])
             if (cursor := page["next_cursor"]) is None:
                 return cancelled
 
