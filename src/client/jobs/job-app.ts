@@ -86,7 +86,7 @@ const APP_NAME = /^[a-z0-9](?:[a-z0-9-]{0,58}[a-z0-9])?$/;
 const RESERVED_PROPERTIES = ['work', 'sync', 'handler', 'then'];
 
 interface AppContext extends AppOptions {
-  readonly client: TaskClient;
+  readonly client: TaskClient & { jobType(app: string, job: string): JobTypeClient };
   readonly name: string;
   readonly namespace: string | undefined;
 }

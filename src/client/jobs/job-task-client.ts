@@ -1,6 +1,5 @@
 import type { CallOptions, Execution, GetOptions, NewTask, Task, TaskFilter } from '../types.ts';
 import type { JobSettings } from './job-definition.ts';
-import type { JobTypeClient } from './job-type-client.ts';
 
 /** One item of `POST /v1/jobs`. */
 export interface NewJob {
@@ -47,7 +46,6 @@ export const JOB_WAITER = Symbol.for('xcron.jobWaiter');
 export interface TaskClient {
   readonly [JOB_WAITER]?: JobWaiter;
   enqueue(job: NewJob, options?: CallOptions): Promise<JobReceipt>;
-  jobType(app: string, job: string): JobTypeClient;
   put(
     key: string,
     task: Omit<NewTask, 'key'>,
