@@ -1,5 +1,6 @@
 import { CalendarUsageTracker } from '../observability/calendar-usage.ts';
 import { AppliedEventFeed } from '../observability/events/event-feed.ts';
+import { JobStatistics } from '../observability/jobs/job-statistics.ts';
 import { PathLatencyCollector } from '../observability/path-latency.ts';
 import { PeerTraces } from '../observability/peer-traces.ts';
 import { StatisticsCollector } from '../observability/statistics.ts';
@@ -25,6 +26,7 @@ export class Observability {
   readonly feed: AppliedEventFeed;
   readonly statistics: StatisticsCollector;
   readonly pathLatency: PathLatencyCollector;
+  readonly jobs: JobStatistics;
   readonly calendarUsage: CalendarUsageTracker;
   readonly traces: PeerTraces;
   readonly taskWatchers = new TaskWatchers();
@@ -41,6 +43,7 @@ export class Observability {
     });
     this.statistics = new StatisticsCollector(projection.entities, health);
     this.pathLatency = new PathLatencyCollector(projection.entities);
+    this.jobs = new JobStatistics(projection.entities);
     const calendars = () => projection.entities.meta().calendars ?? {};
     this.calendarUsage = new CalendarUsageTracker({ projection, clock, calendars });
     const urlOf: TaskUrlLookup = (taskId) => {
@@ -52,9 +55,10 @@ export class Observability {
     this.traces = new PeerTraces({ core, clock, tracer, send, urlOf, incarnation: identity.incarnation });
   }
 
-  applied(index: LogIndex, content: EntryContent, results: readonly ApplyResult[]): void {
+  applied(index: LogIndex, content: EntryContent, results: readonly ApplyResult[], isOwnEntry: boolean): void {
     this.statistics.applied(content, results);
     this.pathLatency.applied(content, results);
+    this.jobs.applied(content, results, isOwnEntry);
     this.feed.applied(index, content);
     this.taskWatchers.applied(content);
   }

@@ -136,7 +136,7 @@ export class RequestServices {
       waitForSenders: (index) => changeBarrier.waitForSenders(index, null),
     });
     this.targets = new TargetQueries({ ...options, leaderForwarder });
-    this.#workers = new WorkerQueries({ ...options, leaderForwarder });
+    this.#workers = new WorkerQueries({ ...options, leaderForwarder, backlogs: options.observability.jobs.backlogs });
     this.queueStatus = new QueueQueries(options);
     this.reader = createReadDispatcher({ ...options, sources: this.#createReadSources() });
     this.jobReports = new JobReportHandler({
@@ -161,11 +161,11 @@ export class RequestServices {
 
   #createReadSources(): ReadSources {
     const { core, leadership, projection, clock, planner, scheduler, observability, actorReader } = this.#options;
-    const { statistics, pathLatency, calendarUsage, traces } = observability;
+    const { statistics, pathLatency, jobs, calendarUsage, traces } = observability;
     const state = { projection, clock, planner, queues: this.queueStatus };
     return {
       ...state,
-      ...{ scheduler, statistics, pathLatency, calendarUsage, traces },
+      ...{ scheduler, statistics, pathLatency, jobs, calendarUsage, traces },
       taskHealth: new TaskHealthReader({
         ...state,
         hasLeader: () => this.#hasLeader(),

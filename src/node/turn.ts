@@ -58,12 +58,14 @@ function publishEntry(
   entry: AppliedEntry,
 ): void {
   const { content, results, index } = entry;
+  const isOwnEntry = index >= (replica.core.leading?.termStartIndex ?? Number.POSITIVE_INFINITY);
   // Observers come first: they must see whether a run waited for its target before that run ends the outage.
-  observability.applied(index, content, results);
+  observability.applied(index, content, results, isOwnEntry);
   scheduler.onApplied(content, results);
   successMonitor.onApplied(content, results);
   dispatcher.onApplied(content, results);
   pollServer.onApplied(content, results);
+  if (isOwnEntry) observability.jobs.backlogs.sample(scheduler, content.atMs);
   retention.deadLetters.applied(content);
   if (replica.core.leading !== null && isUrgentEntry(content)) peers.flushCommitNotifications();
 }

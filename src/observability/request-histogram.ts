@@ -3,6 +3,7 @@ export interface RequestSummary {
   readonly failures: number;
   /** The latencies are null if no request had one. */
   readonly p50Ms: number | null;
+  readonly p95Ms: number | null;
   readonly p99Ms: number | null;
   readonly maxMs: number | null;
 }
@@ -52,6 +53,7 @@ export class RequestHistogram {
       requests,
       failures,
       p50Ms: percentile(0.5),
+      p95Ms: percentile(0.95),
       p99Ms: percentile(0.99),
       maxMs: measured === 0 ? null : maxMs,
     };

@@ -30,6 +30,8 @@ export interface JobTypeLoad {
   queued: number;
   oldestDueAtMs: number | null;
   workers: number;
+  /** Null if the backlog is not shrinking. Absent if there is none, or if the leader runs an older version. */
+  drainMs?: number | null;
 }
 
 /** Only the requested list is filled. */

@@ -1,4 +1,5 @@
 import { ok } from '../base/result.ts';
+import type { BacklogTrends } from '../observability/jobs/backlog-trends.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import type { LeaderForwarder } from '../rpc/leader-rpc.ts';
@@ -14,9 +15,10 @@ import { createByteBudget } from './target-queries.ts';
 
 export const LEASES_LISTED_MAX = 20;
 
-interface WorkerQueriesOptions extends Pick<NodeContext, 'core' | 'projection' | 'nextRpcId'> {
+interface WorkerQueriesOptions extends Pick<NodeContext, 'core' | 'projection' | 'clock' | 'nextRpcId'> {
   readonly leaderForwarder: LeaderForwarder;
   readonly scheduler: Pick<Scheduler, 'queueStats'>;
+  readonly backlogs: BacklogTrends;
   readonly listWorkers: () => Promise<readonly WorkerProcess[]>;
 }
 
@@ -98,6 +100,9 @@ export class WorkerQueries {
     }
     for (const { receiver, jobs, isConnected } of workers)
       if (isConnected) for (const job of new Set(jobs ?? [null])) loadOf(receiver, job).workers += 1;
+    const { backlogs, clock } = this.#options;
+    for (const load of loads.values())
+      if (load.queued > 0) load.drainMs = backlogs.estimateDrainMs(load.url, load.queued, clock.nowMs());
     return [...loads.values()];
   }
 }

@@ -1,6 +1,7 @@
 import { parse } from 'yaml';
 import { createMetricsRegistry } from '../../../src/http/routes/monitoring/metrics.ts';
 import type { SchedulerNode } from '../../../src/node/api.ts';
+import { JobMetrics } from '../../../src/observability/jobs/job-metrics.ts';
 import { inlineCode, markdownTable } from './markdown.ts';
 
 const HISTOGRAM = { buckets: [], sum: 0, count: 0 };
@@ -11,7 +12,7 @@ const STUB_NODE = {
   health: () => ({}),
   status: () => ({}),
   read: async () => ({ ok: true, value: { healthy: 0 } }),
-  view: () => [{ name: '' }],
+  view: (name: string) => (name === 'jobMetrics' ? new JobMetrics().read(new Map(), 0) : [{ name: '' }]),
   metrics: () => ({
     attempts: COUNTS,
     targets: [{ results: COUNTS }],

@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { CalendarUsageTracker } from '../../observability/calendar-usage.ts';
+import type { JobStatistics } from '../../observability/jobs/job-statistics.ts';
 import type { MemberActorReader } from '../../observability/member-actors.ts';
 import type { PathLatencyCollector } from '../../observability/path-latency.ts';
 import type { PeerTraces } from '../../observability/peer-traces.ts';
@@ -43,6 +44,7 @@ export interface ReadSources extends Pick<NodeContext, 'projection' | 'planner' 
   readonly scheduler: Pick<Scheduler, 'queueStats' | 'connectedWorkers'>;
   readonly statistics: StatisticsCollector;
   readonly pathLatency: PathLatencyCollector;
+  readonly jobs: JobStatistics;
   readonly calendarUsage: Pick<CalendarUsageTracker, 'listUsed'>;
   readonly traces: Pick<PeerTraces, 'read'>;
   readonly actors: Pick<MemberActorReader, 'read'>;

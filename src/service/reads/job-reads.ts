@@ -5,7 +5,7 @@ import type { WorkerScope, WorkerStatus } from '../../rpc/worker-status.ts';
 import type { RunRef } from '../../store/state/positions.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import type { DeadLetter } from '../../store/state/queries/failures.ts';
-import { formatReceiverUrl, parseReceiverName } from '../../tasks/callbacks/receiver.ts';
+import { formatReceiverUrl, parseReceiverName, splitReceiverName } from '../../tasks/callbacks/receiver.ts';
 import { isJobPaused } from '../../tasks/cluster/settings.ts';
 import { getJobType, resolveJobTypeUrl } from '../../tasks/jobs/job-type.ts';
 import { isReceiverInScope } from '../worker-queries.ts';
@@ -58,10 +58,12 @@ async function listJobTypes(scope: WorkerScope, status: WorkerStatus, context: R
     const job = url.slice(formatReceiverUrl(receiver).length + 1);
     if (job === '' || !isReceiverInScope(receiver, scope)) return [];
     const { scheduled: active = 0, paused = 0, completed = 0, cancelled = 0, withEndpoint = 0 } = stored.get(url) ?? {};
-    const { queued = 0, oldestDueAtMs = null, workers = 0 } = loads.get(url) ?? {};
+    const { queued = 0, oldestDueAtMs = null, workers = 0, drainMs } = loads.get(url) ?? {};
     const running = open.byUrl.get(url) ?? 0;
     const scheduled = Math.max(0, active - queued - running);
     return {
+      url,
+      drainMs: queued === 0 ? 0 : drainMs,
       receiver,
       job,
       counts: { scheduled, queued, running, paused, completed, cancelled, failed: failed.byUrl.get(url) ?? 0 },
@@ -73,7 +75,11 @@ async function listJobTypes(scope: WorkerScope, status: WorkerStatus, context: R
     };
   });
   return {
-    types: types.slice(0, JOB_TYPES_LISTED_MAX),
+    types: types.slice(0, JOB_TYPES_LISTED_MAX).map(({ url, drainMs, ...type }) => {
+      const recent = context.jobs.activity.read(url, splitReceiverName(type.receiver).namespace, clock.nowMs());
+      if (recent === null || drainMs === undefined) return { ...type, activity: null };
+      return { ...type, activity: { ...recent, drainMs: type.isPaused && drainMs !== 0 ? null : drainMs } };
+    }),
     isTruncated: types.length > JOB_TYPES_LISTED_MAX || [status, ...namespaces].some((part) => part.isTruncated),
     isPartial: counter.through !== 'all' || Math.max(open.scanned, failed.scanned) >= RUNS_COUNTED_MAX,
   };

@@ -1,3 +1,4 @@
+import { sumJobQueues } from '../../observability/jobs/backlog-trends.ts';
 import { selectQueueMetrics } from '../../observability/queue-metrics.ts';
 import { StatisticsCollector, type StatisticsWindow } from '../../observability/statistics.ts';
 import { selectWorkerMetrics, sumWorkerBacklogs } from '../../observability/worker-backlog.ts';
@@ -128,6 +129,14 @@ export const VIEWS = {
       if (!isLeader()) return [];
       return selectWorkerMetrics(sumWorkerBacklogs(scheduler.queueStats(), scheduler.connectedWorkers), clock.nowMs());
     },
+    scope: 'all-tasks',
+    beforeStart: () => [],
+  }),
+
+  /** The counters of a limited number of job types, and on the leader their queue depths. */
+  jobMetrics: defineView({
+    query: (_: undefined, { jobs, scheduler, clock, isLeader }: ReadSources) =>
+      jobs.metrics.read(isLeader() ? sumJobQueues(scheduler.queueStats()) : null, clock.nowMs()),
     scope: 'all-tasks',
     beforeStart: () => [],
   }),

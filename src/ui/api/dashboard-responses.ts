@@ -499,6 +499,25 @@ export interface JobTypeResponse {
   readonly paused: boolean;
   /** Its worker name is paused, so it cannot be resumed separately. */
   readonly app_paused: boolean;
+  /** Recent results. Null if there are too many job types, or the leader runs an older version. */
+  readonly activity?: {
+    /** The period that the figures cover. */
+    readonly window_ms: number;
+    /** The period of each number in `finished`. */
+    readonly step_ms: number;
+    /** Runs that ended per step, oldest first. The last is partial. */
+    readonly finished: readonly number[];
+    /** Runs that ended per minute, over the last five steps. */
+    readonly rate_per_minute: number;
+    /** The 95th percentile of the duration of attempts, up to 9 % too high. */
+    readonly p95_ms: number | null;
+    /** The same for the period before. */
+    readonly previous_p95_ms: number | null;
+    /** The share of attempts that failed, from 0 to 1. Null if none ended. */
+    readonly failure_share: number | null;
+    /** The estimated time until no run is queued. Null if the backlog is not shrinking. */
+    readonly drain_ms: number | null;
+  } | null;
 }
 
 export interface JobTypeListResponse {

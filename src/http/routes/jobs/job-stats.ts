@@ -1,5 +1,6 @@
 import { Type } from 'typebox';
 import { closedObject, countSchema, nullable, optionalText, timestampSchema } from '../../../admin/schema-builders.ts';
+import { ACTIVITY_STEP_MS, ACTIVITY_WINDOW_MS } from '../../../observability/jobs/job-activity.ts';
 import { LEASES_LISTED_MAX } from '../../../service/worker-queries.ts';
 import { splitReceiverName } from '../../../tasks/callbacks/receiver.ts';
 import { apiError, unavailableError } from '../../responses/api-error.ts';
@@ -19,6 +20,17 @@ const truncated = Type.Boolean({ description: 'The list is incomplete. Select a 
 const TAGS_REFUSED = apiError('forbidden', 'this request covers a whole namespace, but your token is scoped to tags');
 const UNSUPPORTED = apiError('feature_level_too_low', 'a member still runs an older version: finish the upgrade first');
 
+const activitySchema = closedObject({
+  window_ms: countSchema('The period that the figures cover.'),
+  step_ms: countSchema('The period of each number in `finished`.'),
+  finished: Type.Array(Type.Integer(), { description: 'Runs that ended per step, oldest first. The last is partial.' }),
+  rate_per_minute: Type.Number({ description: 'Runs that ended per minute, over the last five steps.' }),
+  p95_ms: nullable('number', 'The 95th percentile of the duration of attempts, up to 9 % too high.'),
+  previous_p95_ms: nullable('number', 'The same for the period before.'),
+  failure_share: nullable('number', 'The share of attempts that failed, from 0 to 1. Null if none ended.'),
+  drain_ms: nullable('number', 'The estimated time until no run is queued. Null if the backlog is not shrinking.'),
+});
+
 const jobTypeSchema = closedObject({
   ...APP_FIELDS,
   job: Type.String({ description: 'The name of the job.' }),
@@ -36,6 +48,13 @@ const jobTypeSchema = closedObject({
   has_endpoint: Type.Boolean({ description: 'Some of its stored jobs go to an endpoint instead of a worker.' }),
   paused: Type.Boolean({ description: 'The job type or its worker name is paused.' }),
   app_paused: Type.Boolean({ description: 'Its worker name is paused, so it cannot be resumed separately.' }),
+  activity: Type.Optional(
+    Type.Unsafe({
+      ...activitySchema,
+      type: ['object', 'null'],
+      description: 'Recent results. Null if there are too many job types, or the leader runs an older version.',
+    }),
+  ),
 });
 
 const listJobTypes: ApiRoute = {
@@ -58,13 +77,23 @@ const listJobTypes: ApiRoute = {
     const listed = read.ok ? read.value : read;
     if (!listed?.ok) return listed === null ? UNSUPPORTED : unavailableError(listed.reason, listed.retryAfterMs);
     const { types, isTruncated, isPartial } = listed.value;
-    const items = types.map(({ receiver, oldestDueAtMs, hasEndpoint, isPaused, isAppPaused, ...type }) => ({
+    const items = types.map(({ receiver, oldestDueAtMs, hasEndpoint, isPaused, isAppPaused, activity, ...type }) => ({
       ...splitReceiverName(receiver),
       ...type,
       oldest_queued_at: toTimestamp(oldestDueAtMs),
       has_endpoint: hasEndpoint,
       paused: isPaused,
       app_paused: isAppPaused,
+      activity: activity && {
+        window_ms: ACTIVITY_WINDOW_MS,
+        step_ms: ACTIVITY_STEP_MS,
+        finished: activity.finished,
+        rate_per_minute: activity.ratePerMinute,
+        p95_ms: activity.p95Ms,
+        previous_p95_ms: activity.previousP95Ms,
+        failure_share: activity.failureShare,
+        drain_ms: activity.drainMs,
+      },
     }));
     return { status: 200, body: JSON.stringify({ items, truncated: isTruncated, partial: isPartial }) };
   },

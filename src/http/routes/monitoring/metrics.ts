@@ -305,7 +305,31 @@ export function createMetricsRegistry(
         labels: { worker: worker.name, task_namespace: worker.namespace },
       })),
     );
+  registerJobMetrics(registry, node);
   return registry;
+}
+
+function registerJobMetrics(registry: Registry, node: SchedulerNode): void {
+  const readJobs = cachePerScrape(() => node.view('jobMetrics'));
+  type ReadSamples = (type: ReturnType<typeof readJobs>[number], name: string) => readonly Sample[];
+  const register = (name: string, kind: MetricType, help: string, read: ReadSamples) =>
+    registerMetric(registry, name, kind, help, () =>
+      readJobs().flatMap((type) =>
+        read(type, name).map((sample) => ({ ...sample, labels: { ...type.labels, ...sample.labels } })),
+      ),
+    );
+  register('xcron_job_attempts_total', 'counter', 'Ended attempts by job type and outcome.', (type) =>
+    labelled('outcome', type.outcomes),
+  );
+  register('xcron_job_duration_seconds', 'histogram', 'Duration of attempts by job type.', (type, name) =>
+    histogramSamples(name, type.durationSeconds.read()),
+  );
+  register('xcron_job_wait_seconds', 'histogram', 'Time from the due time to the first attempt.', (type, name) =>
+    histogramSamples(name, type.waitSeconds.read()),
+  );
+  register('xcron_job_queue_depth', 'gauge', 'Due runs by job type. Only the leader exports it.', ({ depth }) =>
+    depth === null ? [] : singleSample(depth),
+  );
 }
 
 const WORKER_GAUGES: readonly (readonly [name: string, help: string, read: (worker: WorkerMetrics) => number])[] = [
