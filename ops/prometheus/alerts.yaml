@@ -62,7 +62,8 @@ groups:
           description: "Read the node's log for the cause of each exit."
 
       - alert: XcronFiresLate
-        # The histogram omits runs that were delayed on purpose, such as by a quota, a limit or a pause.
+        # The histogram omits runs that were delayed on purpose, such as by a quota, a limit or a pause,
+        # and runs that waited for a busy worker, which XcronQueueBehind covers.
         expr: histogram_quantile(0.99, sum by (job, le) (rate(xcron_lateness_seconds_bucket{job="xcron"}[5m]))) > 1
         for: 5m
         labels: { severity: page }

@@ -1,3 +1,4 @@
+import { isReceiverUrl } from '../tasks/callbacks/receiver.ts';
 import type { Execution } from '../tasks/execution.ts';
 import type { StoredWait, WaitReason } from '../tasks/runs/waits.ts';
 import type { Task } from '../tasks/task.ts';
@@ -11,7 +12,8 @@ const LATE_REASONS: ReadonlySet<WaitReason> = new Set([
   'no_sender',
 ]);
 
-const isIntended = ([reason]: StoredWait): boolean => !LATE_REASONS.has(reason);
+/** A job queue exists so that work can wait for a worker. XcronQueueBehind reports workers that are too slow. */
+const SLOT_REASONS: ReadonlySet<WaitReason> = new Set(['target_concurrency', 'task_concurrency']);
 
 /**
  * Returns how late a first attempt is, or null if it was delayed on purpose. Subtracting such a wait would not do:
@@ -23,6 +25,8 @@ export function measureLatenessMs(
   senderWaits: readonly StoredWait[] | undefined,
   nowMs: number,
 ): number | null {
+  const isIntended = ([reason]: StoredWait): boolean =>
+    !LATE_REASONS.has(reason) || (SLOT_REASONS.has(reason) && isReceiverUrl(task.definition.callback.url));
   if (trigger === 'backfill' || attempts.at(-1)?.waits?.some(isIntended) || senderWaits?.some(isIntended)) return null;
   // A new task or schedule may name an instant in the past.
   const definedAtMs = task.records.findLast(({ changed }) => changed?.includes('schedule'))?.atMs ?? task.createdAtMs;

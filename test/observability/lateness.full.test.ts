@@ -6,8 +6,8 @@ import { startPolledCluster } from '../service/polled-cluster.ts';
 const JOBS = 5;
 const TASKS = '/v1/namespaces/shop/tasks';
 
-async function start(t: TestContext) {
-  const polled = await startPolledCluster(t);
+async function start(t: TestContext, names?: string[]) {
+  const polled = await startPolledCluster(t, names);
   const { request, poll, clock, cluster, toResult } = polled;
   async function post(path: string, json: object = {}) {
     const response = await request('POST', path, { json });
@@ -101,12 +101,20 @@ for (const [name, delay] of Object.entries(INTENDED_DELAYS))
     assert.equal(await given.countLate(), 0);
   });
 
-test('a wait for a busy worker is lateness, even under a limit that is not reached', async (t) => {
-  const { post, connect, enqueue, countLate } = await start(t);
-  await post('/v1/cluster/set-limit', { name: 'db', concurrency: 100 });
+test('a wait for a busy worker is not lateness', async (t) => {
+  const { connect, enqueue, countLate } = await start(t);
   await connect(1);
-  await enqueue({ limit: 'db' });
-  assert.equal(await countLate(1), JOBS - 1);
+  await enqueue();
+  await enqueue({ name: 'mail:send' });
+  assert.equal((await countLate(1)) + (await countLate(1)), 0);
+});
+
+test('jobs that a stalled cluster starts late are lateness', async (t) => {
+  const { connect, enqueue, clock, countLate } = await start(t, ['n1']);
+  await enqueue({ name: 'mail:send', schedule: 'in 1 second' });
+  await connect();
+  await clock.jump(2_500);
+  assert.equal(await countLate(), JOBS);
 });
 
 test('the metrics show the members and the paused queues, as the alerts expect', async (t) => {

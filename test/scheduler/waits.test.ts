@@ -182,6 +182,20 @@ test('only the time that is known to have had no leader counts as no_leader', ()
   assert.deepEqual(tracker.collect(task, undefined, START_MS + 1_000, START_MS + 6_000), [['no_leader', 2_000]]);
 });
 
+test('a wait for a slot is lateness at an HTTP target, but not at a worker', () => {
+  const measure = (url: string, reason: string) =>
+    measureLatenessMs(
+      { definition: { callback: { url } }, records: [], createdAtMs: 0 } as unknown as Task,
+      { scheduledAtMs: 0, attempts: [{ waits: [[reason, 2_000]] }] } as unknown as Execution,
+      [],
+      2_000,
+    );
+  const reasons = ['target_concurrency', 'task_concurrency', 'node_concurrency', 'no_leader', 'no_sender'];
+  const listLate = (url: string) => reasons.filter((reason) => measure(url, reason) === 2_000);
+  assert.deepEqual(listLate('https://api.example/'), reasons);
+  assert.deepEqual(listLate('xcron://mail/send'), ['node_concurrency', 'no_leader', 'no_sender']);
+});
+
 test('a wait for a quota is not lateness, although a failover leaves most of it unrecorded', () => {
   const world = createWorld();
   world.setQuota('mail', { inFlight: 1 });
