@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { BacklogTrends } from '../../src/observability/jobs/backlog-trends.ts';
 import { JobActivity } from '../../src/observability/jobs/job-activity.ts';
 import { JobMetrics } from '../../src/observability/jobs/job-metrics.ts';
+import type { ClusterNode } from '../harness/memory-cluster.ts';
 import { createTestServer } from '../http/test-server.ts';
 import { startPolledCluster } from '../service/polled-cluster.ts';
 import { createQueueStats } from '../support/queue-stats-fixture.ts';
@@ -25,14 +26,18 @@ test('the metrics of all nodes count each job once, and the activity survives a 
     await clock.advance(200);
   }
   const readActivity = async () => (await request('GET', '/v1/namespaces/shop/job-types')).json.items[0].activity;
-  const scrapeAll = async () => {
-    const servers = cluster.nodes().map(({ node }) => createTestServer({ node, clock }));
-    return (await Promise.all(servers.map(async ({ inject }) => (await inject('GET', '/metrics')).text))).join('');
-  };
+  async function scrape(member: ClusterNode | undefined): Promise<string> {
+    let text: string | undefined;
+    const response = createTestServer({ node: member?.node, clock }).inject('GET', '/metrics');
+    void response.then((scraped) => (text = scraped.text));
+    while (text === undefined) await clock.advance(5);
+    return text;
+  }
   assert.equal((await readActivity()).drain_ms, null);
   for (const status of [204, 204, 204, 204]) await work(status);
 
-  const text = await scrapeAll();
+  let text = '';
+  for (const member of cluster.nodes()) text += await scrape(member);
   assert.equal(sumSamples(text, /^xcron_job_attempts_total.*"mail",job_type="send",task_namespace="shop"/), 4);
   assert.equal(sumSamples(text, /^xcron_job_duration_seconds_bucket.*le="1"/), 0);
   assert.equal(sumSamples(text, /^xcron_job_duration_seconds_bucket.*le="2.5"/), 4);
@@ -48,7 +53,7 @@ test('the metrics of all nodes count each job once, and the activity survives a 
   await work(500);
   const { finished, failure_share } = await readActivity();
   assert.deepEqual([finished.at(-1), failure_share], [4, 0.2]);
-  const { text: own } = await createTestServer({ node: cluster.leader()?.node, clock }).inject('GET', '/metrics');
+  const own = await scrape(cluster.leader());
   assert.equal(sumSamples(own, /^xcron_job_attempts_total/), 1);
   assert.equal(sumSamples(own, /^xcron_job_attempts_total.*"retried"/), 1);
 });
