@@ -2,6 +2,9 @@ import type { QueueStats } from '../../rpc/target-status.ts';
 import { formatReceiverUrl, parseReceiverName } from '../../tasks/callbacks/receiver.ts';
 
 const SAMPLE_INTERVAL_MS = 3_000;
+/** A sample visits every due run, so a large backlog is sampled less often: a million runs every 50 s. */
+const SAMPLE_INTERVAL_MS_PER_RUN = 0.05;
+const SAMPLE_INTERVAL_MS_MAX = 60_000;
 const SAMPLES_MAX = 40;
 const SAMPLE_AGE_MS_MAX = 300_000;
 
@@ -23,11 +26,15 @@ export function sumJobQueues(queues: readonly QueueStats[]): ReadonlyMap<string,
  */
 export class BacklogTrends {
   #samples: readonly { readonly atMs: number; readonly depths: ReadonlyMap<string, number> }[] = [];
+  #intervalMs = SAMPLE_INTERVAL_MS;
 
   /** Needs no timer, because a backlog shrinks only while entries are applied. */
   sample(scheduler: { queueStats(): readonly QueueStats[] }, atMs: number): void {
-    if (Math.abs(atMs - (this.#samples.at(-1)?.atMs ?? 0)) < SAMPLE_INTERVAL_MS) return;
-    this.#samples = [...this.#samples.slice(1 - SAMPLES_MAX), { atMs, depths: sumJobQueues(scheduler.queueStats()) }];
+    if (Math.abs(atMs - (this.#samples.at(-1)?.atMs ?? 0)) < this.#intervalMs) return;
+    const queues = scheduler.queueStats();
+    const neededMs = queues.reduce((sum, { depth }) => sum + depth, 0) * SAMPLE_INTERVAL_MS_PER_RUN;
+    this.#intervalMs = Math.min(SAMPLE_INTERVAL_MS_MAX, Math.max(SAMPLE_INTERVAL_MS, neededMs));
+    this.#samples = [...this.#samples.slice(1 - SAMPLES_MAX), { atMs, depths: sumJobQueues(queues) }];
   }
 
   /** Extrapolates the decline since the most recent peak. Returns null if the backlog is not shrinking. */
