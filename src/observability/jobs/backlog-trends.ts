@@ -21,7 +21,7 @@ export function sumJobQueues(queues: readonly QueueStats[]): ReadonlyMap<string,
 }
 
 /**
- * Recent queue depths on the leader. The rate of results cannot tell when a backlog ends, because delayed jobs,
+ * Recent queue depths on the leader. The rate of results does not show when a backlog ends, because delayed jobs,
  * schedules and retries become due without an event.
  */
 export class BacklogTrends {

@@ -7,7 +7,7 @@ export const ACTIVITY_WINDOW_MS = WINDOW_STEPS * ACTIVITY_STEP_MS;
 const RATE_STEPS = 5;
 const LIMITS = { typesMax: 2_000, typesPerNamespaceMax: 1_000, idleMsMax: 2 * ACTIVITY_WINDOW_MS };
 
-export type JobOutcome = 'succeeded' | 'retried' | 'failed' | 'unknown';
+type JobOutcome = 'succeeded' | 'retried' | 'failed' | 'unknown';
 
 interface Step {
   readonly index: number;
