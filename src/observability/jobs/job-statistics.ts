@@ -17,7 +17,7 @@ type ResultEvent = Extract<TaskEvent, { type: keyof typeof OUTCOMES }>;
 const isResult = (event: TaskEvent): event is ResultEvent => event.type in OUTCOMES;
 
 /**
- * Counts the results of jobs in memory as the log is applied. Every node counts the activity, which therefore survives a
+ * Counts the results of jobs in memory as the log is applied. Every node counts the activity, so that it survives a
  * failover. Only the leader that wrote an entry counts it in the metrics, so that they can be summed over nodes.
  */
 export class JobStatistics {
