@@ -327,6 +327,12 @@ export interface Attempt {
   readonly error_type?: string;
   /** The stack and the causes of that error. A run keeps only its newest stack. */
   readonly error_stack?: string;
+  readonly worker?: {
+    /** The host of the worker that had this attempt. Only recorded for failed attempts. */
+    readonly host: string | null;
+    /** The process id of that worker. */
+    readonly pid: number | null;
+  };
 }
 
 export interface Execution {
