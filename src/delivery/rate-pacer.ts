@@ -163,6 +163,7 @@ export function createRatePacer({ sender, clock, rateOf, rateOwners, returnToken
     get busiest() {
       return sender.busiest;
     },
+    rateLimitOf: (key) => [...queues].find(([, { waiting }]) => waiting.has(key))?.[0] ?? null,
     withhold(key) {
       if (!withholdQueued(key)) sender.withhold(key);
     },

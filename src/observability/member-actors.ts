@@ -12,6 +12,8 @@ interface MemberActorReaderOptions extends Pick<NodeContext, 'core' | 'clock'> {
   readonly registry: ActorRegistry;
   /** Returns the state of an attempt that this node is sending, or null. */
   readonly attemptStateOf: (key: string) => string | null;
+  /** Returns the name of the rate limit that delays an attempt on this node, or null. */
+  readonly rateLimitOf: (key: string) => string | null;
   readonly send: (to: MemberId, message: SizedRpcMessage) => void;
   readonly sendNow: (to: MemberId, message: SizedRpcMessage) => void;
 }
@@ -76,10 +78,12 @@ export class MemberActorReader {
   }
 
   #readLocal(attemptKey: string | null): readonly ActorSnapshot[] {
-    const { core, registry, attemptStateOf } = this.#options;
+    const { core, registry, attemptStateOf, rateLimitOf } = this.#options;
     if (attemptKey !== null) {
-      const state = attemptStateOf(attemptKey);
-      return state === null ? [] : [{ machine: 'attempt', state, isActive: true, context: {}, transitions: [] }];
+      const limit = rateLimitOf(attemptKey);
+      const state = limit === null ? attemptStateOf(attemptKey) : 'waiting';
+      const context = limit === null ? {} : { rate_limit: limit };
+      return state === null ? [] : [{ machine: 'attempt', state, isActive: true, context, transitions: [] }];
     }
     const { value: state, context } = core.role;
     // The transitions of the role machine are in the trace history.

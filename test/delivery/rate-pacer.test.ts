@@ -92,6 +92,17 @@ test('the rate pacer spaces out a burst of callbacks, even after a backward cloc
   assert.ok(busiest <= 10 && busiest >= 8, `${busiest} in one second`);
 });
 
+test('the rate pacer names the limit of a callback only while it delays that callback', () => {
+  const clock = createSteppedClock(START_MS);
+  const { sender, send } = createPacer(clock);
+  const limitsOf = () => ['first', 'second'].map((key) => sender.rateLimitOf?.(key));
+  send('first');
+  send('second');
+  assert.deepEqual(limitsOf(), [null, 'mail']);
+  clock.pass(1_000);
+  assert.deepEqual(limitsOf(), [null, null]);
+});
+
 test('the rate pacer enforces the rate limit when many queued callbacks get concurrency slots at the same time', () => {
   const clock = createSteppedClock(START_MS);
   const { pending, written, send } = createPacer(clock, { isBlocked: true });

@@ -117,6 +117,15 @@ test('a blocked task links to its run and to the limit, target or worker', () =>
   assert.equal(unlisted.why?.text, 'The task is blocked because limit mail is exhausted.');
 });
 
+test('a run says so if its sender reports that a rate limit holds it', () => {
+  const [run, task] = [recordRun([200])[0] as Execution, { ...TASK, limit: 'crm' }];
+  const actor = { machine: 'attempt', state: 'waiting', active: true, context: { rate_limit: 'crm' }, transitions: [] };
+  const sender = { node_id: 'n2', status: 'ok', actors: [actor] } as const;
+  for (const { why } of [buildExecutionView(run, task, sender), buildTaskView(task, [], [run], sender)])
+    assert.equal(why?.text, 'Run 1 has not been sent: rate limit crm holds it on its sender, n2.');
+  assert.match(buildExecutionView(run, task, { ...sender, actors: [] }).why?.text ?? '', /^Run 1 waits for a result:/);
+});
+
 test('a target or a worker says what it waits for', () => {
   const viewOf = (fields: object) =>
     buildTargetView(

@@ -90,6 +90,52 @@ test('the Jobs and Workers pages on a follower', async (t) => {
     await button('Pause report').waitFor();
   });
 
+  await t.test('Jobs shows the activity of a type', async () => {
+    const cell = (job: string, column: string) => rows('Jobs', job).locator(`[data-column="${column}"]`);
+    await cell('mail', 'Rate').locator('svg').waitFor();
+    await cell('mail', 'p95')
+      .getByText(/\d m?s/)
+      .waitFor();
+    await cell('mail', 'Failed')
+      .getByText(/% of runs/)
+      .waitFor();
+    await cell('report', 'Queued').getByText('not draining').waitFor();
+  });
+
+  await t.test('the debugger lists failed and running jobs before newer ones', async () => {
+    await page.goto(`${url}/debug`);
+    for (const name of ['Tasks', 'Runs']) {
+      const links = page.getByRole('region', { name, exact: true }).getByRole('link');
+      await links
+        .first()
+        .filter({ hasText: /mail.* failed$/ })
+        .waitFor();
+      await links.filter({ hasText: /mail.* running$/ }).waitFor();
+    }
+  });
+
+  await t.test('Cancel queued counts first, and leaves other namespaces and types alone', async () => {
+    await connect({ url })
+      .app('shop', { report: define('report') })
+      .report.enqueue();
+    await page.goto(`${url}/#/jobs`);
+    const cancel = (hasText: string) =>
+      rows('Jobs', hasText).getByRole('button', { name: 'Cancel queued report' }).click();
+    await cancel('eu/shop');
+    await page.getByText('300 jobs are waiting.').waitFor();
+    await assertAccessible(page, 'cancel queued');
+    await button('Cancel 300 jobs').click();
+    await page.getByText('300 jobs cancelled.').waitFor();
+    await page.getByRole('dialog').getByRole('button', { name: 'Close' }).click();
+    await rows('Jobs', /report.*eu\/shop/)
+      .locator('[data-column="Queued"]')
+      .getByText('0', { exact: true })
+      .waitFor();
+    await waitForCount('resize', 'Queued', 1);
+    await button('Cancel queued report').click();
+    await page.getByText('1 job is waiting.').waitFor();
+  });
+
   await t.test('Workers shows a process with its job, and that its heartbeats have stopped', async () => {
     await page.goto(`${url}/#/workers`);
     const row = rows('Processes', `${hostname()} pid ${worker.pid}`);

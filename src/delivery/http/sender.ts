@@ -60,6 +60,8 @@ export interface Sender {
   cancel(key: string): void;
   /** Returns the state of an attempt that has a slot, or null for any other key. */
   stateOf?(key: string): AttemptState | null;
+  /** Returns the name of the rate limit that delays an attempt on this node, or null. */
+  rateLimitOf?(key: string): string | null;
   /**
    * Shuts down gracefully: accepts no new attempts, and resolves when all accepted ones have an outcome. Attempts that
    * are unfinished after `graceMs` are cancelled.

@@ -28,10 +28,13 @@ export interface StateBadgeProps {
   readonly attempts?: number;
 }
 
+export const formatState = ({ state, attempts }: StateBadgeProps): string =>
+  state === 'waiting' && attempts === 0 ? state : (LABEL_BY_STATE[state] ?? state);
+
 /** Shows the state of a task or run. The colour only repeats what the label says. */
 export function StateBadge({ state, attempts }: StateBadgeProps) {
-  if (state === 'waiting' && attempts === 0) return <Badge tone="idle">waiting</Badge>;
-  return <Badge tone={TONE_BY_STATE[state]}>{LABEL_BY_STATE[state] ?? state}</Badge>;
+  const tone = state === 'waiting' && attempts === 0 ? 'idle' : TONE_BY_STATE[state];
+  return <Badge tone={tone}>{formatState({ state, attempts })}</Badge>;
 }
 
 export function Badge({ tone, children }: { readonly tone: Tone; readonly children: string }) {

@@ -7,14 +7,18 @@ import { SchedulingPausedAlert, useSchedulingPaused } from '../cluster/schedulin
 import { ProblemAlert } from '../components/alert.tsx';
 import { Badge } from '../components/badge.tsx';
 import { Button } from '../components/button.tsx';
+import { openDialog } from '../components/dialog.tsx';
 import { Fetched } from '../components/fetched.tsx';
 import { useNamespacedPath } from '../components/namespace.tsx';
 import { PageHeader } from '../components/page-header.tsx';
 import { useHasRole, useUser } from '../components/permission.tsx';
 import { EmptyState } from '../components/placeholders.tsx';
+import { formatDuration } from '../components/relative-time.ts';
 import { type Column, Table } from '../components/table.tsx';
 import type { PageContext } from '../page.ts';
 import { failuresUrl, runsUrl, targetUrl } from '../route.ts';
+import { CancelQueuedDialog } from './cancel-queued.tsx';
+import { DURATION_COLUMN, describeDrain, describeFailureShare, RATE_COLUMN, withNote } from './job-activity.tsx';
 import { getAppTarget } from './resource-labels.ts';
 import { ageColumn, countColumn, REFRESH_INTERVAL_MS } from './resource-parts.tsx';
 
@@ -31,6 +35,12 @@ const toFilter = (type: JobTypeResponse) =>
     : { target: getAppTarget(type), job: type.job };
 
 const FAILED_COLUMN = countColumn<JobTypeResponse>('Failed', ({ counts }) => counts.failed, 'bad');
+const renderFailed = (type: JobTypeResponse) =>
+  type.counts.failed === 0 ? (
+    FAILED_COLUMN.cell(type)
+  ) : (
+    <a href={failuresUrl(toFilter(type))}>{FAILED_COLUMN.cell(type)}</a>
+  );
 const COLUMNS: readonly Column<JobTypeResponse>[] = [
   {
     title: 'Job',
@@ -48,22 +58,19 @@ const COLUMNS: readonly Column<JobTypeResponse>[] = [
       </span>
     ),
   },
+  RATE_COLUMN,
+  DURATION_COLUMN,
   // A process can run several job types, so this column has no total.
   { ...countColumn('Workers', ({ workers }: JobTypeResponse) => workers), total: () => null },
   countColumn('Scheduled', ({ counts }) => counts.scheduled),
   countColumn('Paused', ({ counts }) => counts.paused),
-  countColumn('Queued', ({ counts }) => counts.queued, 'warn'),
+  withNote(
+    countColumn('Queued', ({ counts }) => counts.queued, 'warn'),
+    describeDrain,
+  ),
   ageColumn('Oldest', ({ oldest_queued_at }) => oldest_queued_at),
   countColumn('Running', ({ counts }) => counts.running),
-  {
-    ...FAILED_COLUMN,
-    cell: (type) =>
-      type.counts.failed === 0 ? (
-        FAILED_COLUMN.cell(type)
-      ) : (
-        <a href={failuresUrl(toFilter(type))}>{FAILED_COLUMN.cell(type)}</a>
-      ),
-  },
+  withNote({ ...FAILED_COLUMN, cell: renderFailed }, describeFailureShare),
   countColumn('Finished', ({ counts }) => counts.completed + counts.cancelled),
 ];
 
@@ -88,14 +95,28 @@ export function JobList({ page }: { readonly page: PageContext }) {
     isNumeric: true,
     cell(type) {
       const verb = type.app_paused ? 'Resume app' : type.paused ? 'Resume' : 'Pause';
+      const openCancel = (): void =>
+        openDialog((close) => (
+          <CancelQueuedDialog client={page.client} type={type} onDone={state.reload} onClose={close} />
+        ));
       return (
-        <Button label={`${verb} ${type.app_paused ? type.app : type.job}`} onClick={() => void togglePause(type)}>
-          {verb}
-        </Button>
+        <div class="job-actions">
+          {type.counts.queued + type.counts.scheduled + type.counts.paused === 0 ? null : (
+            <Button label={`Cancel queued ${type.job}`} onClick={openCancel}>
+              Cancel queued
+            </Button>
+          )}
+          {isOperator && user?.namespace === null ? (
+            <Button label={`${verb} ${type.app_paused ? type.app : type.job}`} onClick={() => void togglePause(type)}>
+              {verb}
+            </Button>
+          ) : null}
+        </div>
       );
     },
   };
-  const columns = isOperator && user?.namespace === null ? [...COLUMNS, actionColumn] : COLUMNS;
+  const columns = useHasRole('editor') ? [...COLUMNS, actionColumn] : COLUMNS;
+  const windowMs = state.value?.items.find(({ activity }) => activity != null)?.activity?.window_ms;
   return (
     <>
       <PageHeader
@@ -120,6 +141,9 @@ export function JobList({ page }: { readonly page: PageContext }) {
             <p class="quiet small">
               Jobs of a paused type stay queued. Failed runs count until they are retried or discarded. Finished
               includes failed and cancelled jobs.
+              {windowMs === undefined
+                ? ''
+                : ` The chart, p95 duration and share of failures cover the last ${formatDuration(windowMs)}.`}
             </p>
           </>
         )}

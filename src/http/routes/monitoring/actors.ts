@@ -23,7 +23,11 @@ const actorSchema = Type.Object({
   machine: Type.String({ description: 'The name of the state machine.' }),
   state: Type.String({ description: 'The current state.' }),
   active: Type.Boolean({ description: 'False once the actor has reached a final state.' }),
-  context: Type.Unsafe<unknown>({ type: 'object', description: 'The context of the actor.' }),
+  context: Type.Unsafe<unknown>({
+    type: 'object',
+    description:
+      'The context of the actor. For an `attempt`, `rate_limit` names the limit that delays it on its sender.',
+  }),
   transitions: Type.Array(transitionSchema, {
     description: 'The newest transitions, oldest first. Empty for `raft-role` and `attempt`, which are in the trace.',
   }),

@@ -4,13 +4,22 @@ import type { RequestProblem } from '../../api/problem.ts';
 import type { Execution, NamedTask, PaginatedResponse, Task, TaskWithRuns } from '../../api/responses.ts';
 import { type FetchState, useFetch } from '../../api/use-fetch.ts';
 import { useDebounced } from '../../components/debounced-filter.ts';
-import { escapeBidiOverrides, formatTaskLabel } from '../../components/names.ts';
+import { escapeBidiOverrides } from '../../components/names.ts';
 import { useNamespacedPath } from '../../components/namespace.tsx';
 import { type LiveEvent, useReloadOnEvent } from '../../live/live-events.ts';
 import type { PageContext } from '../../page.ts';
 import { TASK_ID_PATTERN } from '../../route.ts';
 import { parseRunId } from '../../search/results.ts';
 import { type ActorRef, formatActorLink } from './actor-link.ts';
+import {
+  type ActorRow,
+  LIST_REFRESH_MS,
+  mergeRows,
+  ROWS_MAX,
+  toRunRow,
+  toTaskRow,
+  useUrgentRows,
+} from './actor-rows.ts';
 import { formatStatus } from './actor-view.ts';
 import { buildNodeViews } from './node-views.ts';
 import type { MemberActorsResponse } from './responses.ts';
@@ -18,20 +27,10 @@ import { findTargetState, type TargetStates } from './target-view.ts';
 import { findTargetName } from './task-views.ts';
 
 const DEBOUNCE_MS = 200;
-const ROWS_MAX = 6;
 /** The API's limit for the `name` filter. */
 const SEARCH_CHARS_MAX = 200;
 /** A search may scan many tasks, so it is repeated less often than the list of the newest tasks. */
-const LIST_REFRESH_MS = 5_000;
 const SEARCH_REFRESH_MS = 30_000;
-
-interface ActorRow {
-  readonly id: string;
-  readonly label: string;
-  readonly state: string;
-  /** A run number. It stays visible when the label is truncated. */
-  readonly suffix?: string;
-}
 
 interface ActorListProps {
   readonly page: PageContext;
@@ -40,7 +39,7 @@ interface ActorListProps {
   readonly targets: FetchState<TargetStates>;
 }
 
-/** The searchable list of actors. The node searches the tasks, so the page never loads more than a few of them. */
+/** The searchable list of actors, problems first. The node searches the tasks, so the page never loads more than a few of them. */
 export function ActorList({ page, selected, members, targets }: ActorListProps) {
   const [typed, setTyped] = useState('');
   const text = useDebounced(typed.trim(), DEBOUNCE_MS);
@@ -63,7 +62,9 @@ export function ActorList({ page, selected, members, targets }: ActorListProps) 
       ? []
       : [{ id, label: id.replace(/^https?:\/\//, ''), state: findTargetState(id, targetList) ?? 'no data' }],
   );
-  const tasks = found.tasks.map((task) => ({ id: task.id, label: formatTaskLabel(task), state: task.state }));
+  const urgent = useUrgentRows(page.client, text === '');
+  const tasks = text === '' ? mergeRows(urgent.tasks, found.tasks.map(toTaskRow)) : found.tasks.map(toTaskRow);
+  const runs = text === '' ? mergeRows(urgent.runs, found.runs) : found.runs.slice(0, ROWS_MAX);
   const common = { selected, isSearch: text !== '' };
   return (
     <nav class="card actor-list" aria-label="Actors">
@@ -79,26 +80,26 @@ export function ActorList({ page, selected, members, targets }: ActorListProps) 
         onInput={(event) => setTyped(event.currentTarget.value)}
       />
       <div class="actor-groups">
-        <ActorGroup
-          {...common}
-          kind="node"
-          title="Nodes"
-          icon={Server}
-          rows={nodes}
-          rowsMax={nodes.length}
-          request={members}
-        />
+        <ActorGroup {...common} kind="node" title="Nodes" icon={Server} rows={nodes} request={members} />
         <ActorGroup
           {...common}
           kind="task"
           title="Tasks"
           icon={CalendarClock}
-          rows={tasks}
-          hasMore={found.hasMore}
+          rows={text === '' ? tasks : tasks.slice(0, ROWS_MAX)}
+          hasMore={found.hasMore || found.tasks.length > ROWS_MAX}
           request={found}
         />
-        <ActorGroup {...common} kind="run" title="Runs" icon={Play} rows={found.runs} request={found} />
-        <ActorGroup {...common} kind="target" title="Targets" icon={Globe} rows={targetRows} request={targets} />
+        <ActorGroup {...common} kind="run" title="Runs" icon={Play} rows={runs} request={found} />
+        <ActorGroup
+          {...common}
+          kind="target"
+          title="Targets"
+          icon={Globe}
+          rows={targetRows.slice(0, ROWS_MAX)}
+          hasMore={targetRows.length > ROWS_MAX}
+          request={targets}
+        />
       </div>
     </nav>
   );
@@ -140,14 +141,7 @@ function useTaskSearch({ client, events }: PageContext, text: string) {
     ...(text === '' ? [] : listed)
       .flatMap((task) => task.recent_runs.map((run) => ({ task, run })))
       .sort((one, other) => other.run.scheduled_at.localeCompare(one.run.scheduled_at)),
-  ].map(
-    ({ task, run: { run, state } }): ActorRow => ({
-      id: `${task.id}/${run}`,
-      label: formatTaskLabel(task),
-      suffix: `#${run}`,
-      state,
-    }),
-  );
+  ].map(({ task, run }) => toRunRow(task, run));
   const reload = (): void => {
     for (const request of [byName, byKeyOrUrl, byId, byRunId, newestRuns]) request.reload();
   };
@@ -165,7 +159,6 @@ interface ActorGroupProps {
   readonly title: string;
   readonly icon: LucideIcon;
   readonly rows: readonly ActorRow[];
-  readonly rowsMax?: number;
   readonly hasMore?: boolean;
   readonly request: { readonly current: boolean; readonly problem: RequestProblem | null };
   readonly selected: ActorRef | null;
@@ -173,8 +166,8 @@ interface ActorGroupProps {
 }
 
 function ActorGroup(props: ActorGroupProps) {
-  const { kind, title, icon: Icon, rows, rowsMax = ROWS_MAX, selected } = props;
-  const note = describeGroup(props, rows.length > rowsMax);
+  const { kind, title, icon: Icon, rows, selected } = props;
+  const note = describeGroup(props);
   return (
     <section aria-label={title}>
       <h2>
@@ -182,7 +175,7 @@ function ActorGroup(props: ActorGroupProps) {
         {title}
       </h2>
       <ul>
-        {rows.slice(0, rowsMax).map(({ id, label, suffix, state }) => (
+        {rows.map(({ id, label, suffix, state }) => (
           <li key={id}>
             <a
               href={formatActorLink({ kind, id })}
@@ -202,13 +195,10 @@ function ActorGroup(props: ActorGroupProps) {
   );
 }
 
-function describeGroup(
-  { kind, rows, request, hasMore = false, isSearch }: ActorGroupProps,
-  isCut: boolean,
-): string | null {
+function describeGroup({ rows, request, hasMore = false, isSearch }: ActorGroupProps): string | null {
   if (request.problem !== null)
     return request.problem.code === 'forbidden' ? 'Your token cannot read these.' : `${request.problem.title}.`;
   if (!request.current) return 'Loading …';
-  if (hasMore || (isCut && kind !== 'run')) return isSearch ? 'Refine the search to see more.' : 'Search to see more.';
+  if (hasMore) return isSearch ? 'Refine the search to see more.' : 'Search to see more.';
   return rows.length > 0 ? null : isSearch ? 'No match.' : 'None.';
 }

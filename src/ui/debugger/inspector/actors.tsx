@@ -12,6 +12,7 @@ import { runUrl, targetUrl } from '../../route.ts';
 import type { ActorLink, ActorRef } from './actor-link.ts';
 import { ActorPanel } from './actor-panel.tsx';
 import type { ActorEvent } from './actor-view.ts';
+import { findOpenRun } from './explanations.ts';
 import { buildNodeHistory, buildNodeViews } from './node-views.ts';
 import type { MemberActors, MemberActorsResponse } from './responses.ts';
 import {
@@ -118,6 +119,15 @@ function useNodeHistory({ client }: PageContext, nodeId: string, member: MemberA
   return { history, isLoaded, note: problem == null ? note : `The events cannot be loaded. ${problem.detail}` };
 }
 
+/** Polls the member that has the run's open attempt. Returns null if there is none, or until it has reported. */
+function useSender({ client }: PageContext, run: Execution | null | undefined): MemberActors | null {
+  const attempt = run?.attempts.at(-1);
+  const path = run != null && attempt?.result === 'open' ? `v1/debug/actors/${run.task_id}/${run.run}` : null;
+  const { value, problem, current } = useFetch<MemberActorsResponse>(client, path, {}, ATTEMPT_INTERVAL_MS);
+  if (path === null || !current || problem !== null) return null;
+  return value?.items.find(({ node_id }) => node_id === attempt?.node_id) ?? null;
+}
+
 export function TaskActor({ page, actor, link }: ActorProps) {
   const path = `v1/tasks/${actor.id}`;
   const task = useFetch<Task>(page.client, path, {}, FALLBACK_INTERVAL_MS);
@@ -129,9 +139,10 @@ export function TaskActor({ page, actor, link }: ActorProps) {
     FALLBACK_INTERVAL_MS,
   );
   useReloadOnTaskEvent(page, actor.id, [task, records, runs]);
+  const sender = useSender(page, task.value?.limit == null ? null : findOpenRun(runs.value?.items ?? []));
   if (task.problem?.status === 404) return <ActorPlaceholder missing="This task does not exist, or has been removed" />;
   if (task.value === null || [records, runs].some(isLoading)) return <ActorPlaceholder problem={task.problem} />;
-  const view = buildTaskView(task.value, records.value?.items ?? [], runs.value?.items ?? []);
+  const view = buildTaskView(task.value, records.value?.items ?? [], runs.value?.items ?? [], sender);
   return (
     <ActorPanel
       actor={actor}
@@ -152,16 +163,13 @@ export function RunActor({ page, actor, link }: ActorProps<Extract<ActorRef, { k
   useReloadOnTaskEvent(page, actor.taskId, [run]);
   const attempts = run.value?.attempts ?? [];
   const attempt = link.attempt === null ? attempts.at(-1) : attempts.find(({ number }) => number === link.attempt);
-  const senderPath = attempt?.result === 'open' ? `v1/debug/actors/${actor.id}` : null;
-  const sender = useFetch<MemberActorsResponse>(page.client, senderPath, {}, ATTEMPT_INTERVAL_MS);
+  const sender = useSender(page, run.value);
   if (run.problem?.status === 404)
     return <ActorPlaceholder missing="This run does not exist, or is no longer retained" />;
   if (run.value === null || task.value === null) return <ActorPlaceholder problem={run.problem ?? task.problem} />;
-  const report =
-    sender.problem === null ? sender.value?.items.find(({ node_id }) => node_id === attempt?.node_id) : undefined;
   const views = [
-    buildExecutionView(run.value, task.value),
-    buildAttemptView(attempt, report ?? null, findAttemptTarget(task.value, run.value, attempt)),
+    buildExecutionView(run.value, task.value, sender),
+    buildAttemptView(attempt, sender, findAttemptTarget(task.value, run.value, attempt)),
   ];
   const title = (
     <>

@@ -8,6 +8,7 @@ import { describeRecordActor } from '../../tasks/history-labels.ts';
 import type { RunTransition } from '../statechart/run-path.ts';
 import { formatActorLink } from './actor-link.ts';
 import type { Explanation } from './actor-view.ts';
+import type { MemberActors } from './responses.ts';
 
 /** Explains why a task, a run or an attempt is in its state. A cause that is not stored is not named. */
 
@@ -52,12 +53,27 @@ function explainQueued(subject: string, queued: NonNullable<Task['queued']>, due
   );
 }
 
+/** Returns the run that explains the state of its task. */
+export const findOpenRun = (runs: readonly Execution[]): Execution | undefined =>
+  runs.findLast(({ queued }) => queued != null) ?? runs.findLast(({ ended_at }) => ended_at === null);
+
+/** Returns null unless the sender of the open attempt reports that a rate limit delays it. */
+export function explainRateLimit(subject: string, sender: MemberActors | null): Explanation | null {
+  const limit = sender?.actors[0]?.context.rate_limit;
+  if (sender === null || typeof limit !== 'string') return null;
+  return explain(`${subject} has not been sent: rate limit ${limit} holds it on its sender, ${sender.node_id}.`, [
+    ...linkTo('limit', limit),
+    ...linkTo('node', sender.node_id),
+  ]);
+}
+
 /** `runs` are the newest runs, newest first. */
 export function explainTask(
   task: Task,
   records: readonly TaskRecord[],
   runs: readonly Execution[],
   target: string | null,
+  sender: MemberActors | null,
 ): Explanation {
   const newest = runs.slice(0, 1).flatMap(linkToRun);
   if (task.state === 'completed') {
@@ -70,13 +86,13 @@ export function explainTask(
     const next = task.state === 'paused' ? ', and waits to be resumed' : '';
     return explain(`The task was ${task.state}${record ? describeCommand(record) : ''}${next}.`);
   }
-  const open = runs.findLast(({ queued }) => queued != null) ?? runs.findLast(({ ended_at }) => ended_at === null);
+  const open = findOpenRun(runs);
   if (task.queued != null) {
     const { text, links } = explainQueued('The next run', task.queued, task.next_at);
     return explain(text, [...(open ? linkToRun(open) : []), ...links]);
   }
   if (open !== undefined) {
-    const { text, links } = explainRun(open, task, target);
+    const { text, links } = explainRun(open, task, target, sender);
     return explain(text, [...linkToRun(open), ...links]);
   }
   const next = task.next_at == null ? 'its unfinished runs' : `its next due time, ${formatTime(task.next_at)}`;
@@ -95,8 +111,15 @@ function describeCommand(record: TaskRecord): string {
   return actor === null ? at : `${at} by ${actor}`;
 }
 
-export function explainRun(run: Execution, { limit }: Task, target: string | null): Explanation {
+export function explainRun(
+  run: Execution,
+  { limit }: Task,
+  target: string | null,
+  sender: MemberActors | null,
+): Explanation {
   const subject = `Run ${run.run}`;
+  const held = explainRateLimit(subject, sender);
+  if (held !== null) return held;
   const last = run.attempts.at(-1);
   if (run.queued != null) {
     const { text, links } = explainQueued(
@@ -111,12 +134,7 @@ export function explainRun(run: Execution, { limit }: Task, target: string | nul
   const links = last === undefined ? [] : explainAttempt(last, target).links;
   switch (run.state) {
     case 'attempting':
-      if (limit == null) return explain(`${subject} waits for a result${outcome}.`, links);
-      // The API does not report whether the sender still delays a claimed attempt to keep to the rate.
-      return explain(`${subject} waits for its turn under limit ${limit}, or for a result${outcome}.`, [
-        ...linkTo('limit', limit),
-        ...links,
-      ]);
+      return explain(`${subject} waits for a result${outcome}.`, [...linkTo('limit', limit ?? null), ...links]);
     case 'running': {
       const deadline = run.deadline_at === null ? '' : ` until ${formatTime(run.deadline_at)}`;
       return explain(`${subject} was accepted, and waits${deadline} for the next report.`, linkTo('target', target));

@@ -9,6 +9,7 @@ import {
   describeAttemptResult,
   explain,
   explainAttempt,
+  explainRateLimit,
   explainRun,
   explainTask,
   explainTransition,
@@ -40,11 +41,16 @@ function targetEntry(task: Task): readonly ContextEntry[] {
   return id === null ? [] : [['target', id, formatActorLink({ kind: 'target', id })]];
 }
 
-export function buildTaskView(task: Task, records: readonly TaskRecord[], runs: readonly Execution[]): ActorView {
+export function buildTaskView(
+  task: Task,
+  records: readonly TaskRecord[],
+  runs: readonly Execution[],
+  sender: MemberActors | null = null,
+): ActorView {
   return {
     machine: 'task',
     status: inState(task.state),
-    why: explainTask(task, records, runs, findTargetName(task)),
+    why: explainTask(task, records, runs, findTargetName(task), sender),
     events: deriveTaskEvents(task, records, runs),
     ...(task.run_count > runs.length ? { eventsNote: 'FIRE is listed only for the newest runs.' } : {}),
     context: [
@@ -130,7 +136,7 @@ function toTaskEvent(record: TaskRecord, state: string | null): ActorEvent {
   }
 }
 
-export function buildExecutionView(run: Execution, task: Task): ActorView {
+export function buildExecutionView(run: Execution, task: Task, sender: MemberActors | null = null): ActorView {
   const { current, path, isPartial } = deriveRunPath(run, task.completion);
   const actor = { kind: 'run', id: `${run.task_id}/${run.run}` } as const;
   const target = findTargetName(task);
@@ -162,7 +168,12 @@ export function buildExecutionView(run: Execution, task: Task): ActorView {
   return {
     machine: 'execution',
     status: inState(current),
-    why: explainRun(run, task, run.state === 'waiting' ? target : findAttemptTarget(task, run, run.attempts.at(-1))),
+    why: explainRun(
+      run,
+      task,
+      run.state === 'waiting' ? target : findAttemptTarget(task, run, run.attempts.at(-1)),
+      sender,
+    ),
     events,
     ...(isPartial ? { eventsNote: 'The oldest attempts are no longer retained.' } : {}),
     context: [...(contexts.at(-1) ?? []), ...identity, ...targetEntry(task)],
@@ -211,7 +222,8 @@ export function buildAttemptView(
   const stored = deriveAttemptPath(attempt);
   const status = stored === null ? getLiveAttemptStatus(attempt, sender) : inState(stored.current);
   const { text, links } = explainAttempt(attempt, target);
-  const why = explain(attempt.result === 'open' && status.kind !== 'state' ? status.explanation : text, links);
+  const held = attempt.result === 'open' ? explainRateLimit(`Attempt ${attempt.number}`, sender) : null;
+  const why = held ?? explain(attempt.result === 'open' && status.kind !== 'state' ? status.explanation : text, links);
   const path = stored?.path ?? (status.kind === 'state' ? LIVE_ATTEMPT_PATHS[status.state] : undefined) ?? [];
   const events = path.map((step): ActorEvent => {
     if (step.to !== stored?.current) return { ...step, at: null, context: openContext };

@@ -1,0 +1,107 @@
+import { useEffect, useState } from 'preact/hooks';
+import type { ApiClient } from '../../api/client.ts';
+import type {
+  Execution,
+  HealthReport,
+  ListedExecution,
+  NamedTask,
+  PaginatedResponse,
+  RecentRun,
+  Task,
+} from '../../api/responses.ts';
+import { useFetch } from '../../api/use-fetch.ts';
+import { formatState } from '../../components/badge.tsx';
+import { formatTaskLabel } from '../../components/names.ts';
+import { useNamespacedPath, useSelectedNamespace } from '../../components/namespace.tsx';
+
+/** Selects, labels and orders the tasks and runs of the actor list. */
+
+export const ROWS_MAX = 6;
+export const LIST_REFRESH_MS = 5_000;
+const RUNNING_ROWS_MAX = 3;
+/** The states that are listed first, worst first. */
+const URGENT_STATES = ['overdue', 'failing', 'failed', 'unknown', 'blocked', 'waiting to retry', 'queued', 'running'];
+
+export interface ActorRow {
+  readonly id: string;
+  readonly label: string;
+  readonly state: string;
+  /** A run number. It stays visible when the label is truncated. */
+  readonly suffix?: string;
+}
+
+/** The state of the task machine says nothing about the runs: a job is `scheduled` until it is `completed`. */
+function formatTaskState({ state, health = 'healthy', last_run: run, queued }: Task): string {
+  if (health === 'failing' && state === 'completed' && run?.state === 'failed') return 'failed';
+  if (health !== 'healthy') return health;
+  if (state !== 'scheduled') return state;
+  if (run?.state === 'attempting' || run?.state === 'running') return 'running';
+  return queued == null ? state : 'queued';
+}
+
+export const toTaskRow = (task: Task): ActorRow => ({
+  id: task.id,
+  label: formatTaskLabel(task),
+  state: formatTaskState(task),
+});
+
+export function toRunRow(task: NamedTask, run: Execution | RecentRun): ActorRow {
+  const attempts = typeof run.attempts === 'number' ? run.attempts : run.attempts.length;
+  const state = 'queued' in run && run.queued != null ? 'queued' : formatState({ state: run.state, attempts });
+  return { id: `${task.id}/${run.run}`, label: formatTaskLabel(task), suffix: `#${run.run}`, state };
+}
+
+/** Lists all urgent rows, and fills the list with the others, which are reloaded more often and so take precedence. */
+export function mergeRows(urgent: readonly ActorRow[], others: readonly ActorRow[]): readonly ActorRow[] {
+  const rankOf = ({ state }: ActorRow): number => [...URGENT_STATES, state].indexOf(state);
+  const sort = (rows: readonly ActorRow[]) => rows.toSorted((one, other) => rankOf(one) - rankOf(other));
+  const rows = new Map([...urgent, ...sort(others)].map((row) => [row.id, row]));
+  return sort([...rows.values()].slice(0, Math.max(ROWS_MAX, new Set(urgent.map(({ id }) => id)).size)));
+}
+
+/** Reads the tasks and runs that are behind the open incidents, or are running. */
+export function useUrgentRows(client: ApiClient, isEnabled: boolean) {
+  const namespace = useSelectedNamespace();
+  const { value: health } = useFetch<HealthReport>(
+    client,
+    isEnabled ? 'v1/health' : null,
+    { namespace },
+    LIST_REFRESH_MS,
+  );
+  const runsPath = useNamespacedPath('v1/executions');
+  const query = { state: 'attempting,running', limit: RUNNING_ROWS_MAX, notifications: 'false' };
+  const open = useFetch<PaginatedResponse<ListedExecution>>(
+    client,
+    isEnabled ? runsPath : null,
+    query,
+    LIST_REFRESH_MS,
+  );
+  const [affected, setAffected] = useState<readonly Task[]>([]);
+  useEffect(() => {
+    const controller = new AbortController();
+    // Every incident gets one row before any gets a second, so that a large one does not hide the others.
+    const ranked = (health?.incidents ?? []).flatMap(({ tasks }) => tasks.map(({ id }, rank) => ({ id, rank })));
+    const ids = [...new Set(ranked.sort((one, other) => one.rank - other.rank).map(({ id }) => id))];
+    const reads = ids.slice(0, ROWS_MAX).map((id) => client.get<Task>(`v1/tasks/${id}`, {}, controller.signal));
+    void Promise.all(reads).then((results) => {
+      if (!controller.signal.aborted) setAffected(results.flatMap((result) => (result.ok ? [result.value] : [])));
+    });
+    return () => controller.abort();
+  }, [client, health]);
+  if (!isEnabled) return { tasks: [], runs: [] };
+  const running = open.value?.items ?? [];
+  const lastRuns = affected.flatMap((task) =>
+    task.last_run === null || task.last_run.state === 'succeeded'
+      ? []
+      : [toRunRow(task, { ...task.last_run, run: task.run_count })],
+  );
+  const runningTasks = running.map((run) => ({
+    id: run.task.id,
+    label: formatTaskLabel(run.task),
+    state: toRunRow(run.task, run).state,
+  }));
+  return {
+    tasks: [...runningTasks, ...affected.map(toTaskRow)],
+    runs: [...lastRuns, ...running.map((run) => toRunRow(run.task, run))],
+  };
+}
