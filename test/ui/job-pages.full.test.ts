@@ -97,7 +97,7 @@ test('the Jobs and Workers pages on a follower', async (t) => {
       .getByText(/\d m?s/)
       .waitFor();
     await cell('mail', 'Failed')
-      .getByText(/% of runs/)
+      .getByText(/% of attempts/)
       .waitFor();
     await cell('report', 'Queued').getByText('not draining').waitFor();
   });

@@ -12,8 +12,9 @@ const SLOWER_MIN_MS = 50;
 
 const percent = new Intl.NumberFormat('en', { style: 'percent', maximumSignificantDigits: 2 });
 
-/** The chart starts at zero, so that a steady rate does not look erratic. */
-function Sparkline({ values }: { readonly values: readonly number[] }) {
+/** The chart starts at zero, and omits the unfinished step, so that a steady rate looks steady. */
+function Sparkline({ steps }: { readonly steps: readonly number[] }) {
+  const values = steps.slice(0, -1);
   const peak = Math.max(1, ...values);
   const points = values.map((value, step) => `${step},${1 - value / peak}`).join(' ');
   return (
@@ -37,7 +38,7 @@ export const RATE_COLUMN: Column<JobTypeResponse> = {
       <Missing />
     ) : (
       <span class="job-figure">
-        {formatCount(activity.rate_per_minute)}/min <Sparkline values={activity.finished} />
+        {formatCount(activity.rate_per_minute)}/min <Sparkline steps={activity.finished} />
       </span>
     ),
 };
@@ -67,7 +68,7 @@ export function describeDrain({ activity, counts }: JobTypeResponse): string | n
 }
 
 export const describeFailureShare = ({ activity }: JobTypeResponse): string | null =>
-  activity?.failure_share ? `${percent.format(activity.failure_share)} of runs` : null;
+  activity?.failure_share ? `${percent.format(activity.failure_share)} of attempts` : null;
 
 /** Adds a line of small text to the cells of a column. */
 export const withNote = <Row,>(column: Column<Row>, noteOf: (row: Row) => string | null): Column<Row> => ({
