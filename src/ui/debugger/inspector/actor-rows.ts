@@ -51,6 +51,12 @@ export function toRunRow(task: NamedTask, run: Execution | RecentRun): ActorRow 
   return { id: `${task.id}/${run.run}`, label: formatTaskLabel(task), suffix: `#${run.run}`, state };
 }
 
+function toLastRunRow(task: Task): readonly ActorRow[] {
+  if (task.last_run === null || task.last_run.state === 'succeeded') return [];
+  const row = toRunRow(task, { ...task.last_run, run: task.run_count });
+  return [task.health === 'blocked' && task.last_run.state === 'waiting' ? { ...row, state: 'queued' } : row];
+}
+
 /** Lists all urgent rows, and fills the list with the others, which are reloaded more often and so take precedence. */
 export function mergeRows(urgent: readonly ActorRow[], others: readonly ActorRow[]): readonly ActorRow[] {
   const rankOf = ({ state }: ActorRow): number => [...URGENT_STATES, state].indexOf(state);
@@ -79,8 +85,10 @@ export function useUrgentRows(client: ApiClient, isEnabled: boolean) {
   const [affected, setAffected] = useState<readonly Task[]>([]);
   useEffect(() => {
     const controller = new AbortController();
-    // Every incident gets one row before any gets a second, so that a large one does not hide the others.
-    const ranked = (health?.incidents ?? []).flatMap(({ tasks }) => tasks.map(({ id }, rank) => ({ id, rank })));
+    // Every incident gets one row before any gets a second, and jobs of one type share a row, so that none is hidden.
+    const ranked = (health?.incidents ?? []).flatMap(({ tasks }) =>
+      [...new Map(tasks.map((task) => [formatTaskLabel(task), task.id])).values()].map((id, rank) => ({ id, rank })),
+    );
     const ids = [...new Set(ranked.sort((one, other) => one.rank - other.rank).map(({ id }) => id))];
     const reads = ids.slice(0, ROWS_MAX).map((id) => client.get<Task>(`v1/tasks/${id}`, {}, controller.signal));
     void Promise.all(reads).then((results) => {
@@ -90,11 +98,6 @@ export function useUrgentRows(client: ApiClient, isEnabled: boolean) {
   }, [client, health]);
   if (!isEnabled) return { tasks: [], runs: [] };
   const running = open.value?.items ?? [];
-  const lastRuns = affected.flatMap((task) =>
-    task.last_run === null || task.last_run.state === 'succeeded'
-      ? []
-      : [toRunRow(task, { ...task.last_run, run: task.run_count })],
-  );
   const runningTasks = running.map((run) => ({
     id: run.task.id,
     label: formatTaskLabel(run.task),
@@ -102,6 +105,6 @@ export function useUrgentRows(client: ApiClient, isEnabled: boolean) {
   }));
   return {
     tasks: [...runningTasks, ...affected.map(toTaskRow)],
-    runs: [...lastRuns, ...running.map((run) => toRunRow(run.task, run))],
+    runs: [...affected.flatMap(toLastRunRow), ...running.map((run) => toRunRow(run.task, run))],
   };
 }
