@@ -25,7 +25,7 @@ const LABEL_BY_STATE: Partial<Record<TaskState | ExecutionState, string>> = {
 export interface StateBadgeProps {
   readonly state: TaskState | ExecutionState;
   /** The number of attempts of the run. A waiting run with no attempts is not labelled as a retry. */
-  readonly attempts?: number;
+  readonly attempts?: number | undefined;
 }
 
 export const formatState = ({ state, attempts }: StateBadgeProps): string =>
