@@ -11,6 +11,7 @@ const SLOWER_RATIO = 1.5;
 const SLOWER_MIN_MS = 50;
 
 const percent = new Intl.NumberFormat('en', { style: 'percent', maximumSignificantDigits: 2 });
+const keepTogether = (text: string): string => text.replaceAll(' ', '\u00a0');
 
 /** The chart starts at zero, and omits the unfinished step, so that a steady rate looks steady. */
 function Sparkline({ steps }: { readonly steps: readonly number[] }) {
@@ -54,7 +55,9 @@ export const DURATION_COLUMN: Column<JobTypeResponse> = {
     return (
       <span class="job-figure">
         {formatMilliseconds(ms)}{' '}
-        {isSlower ? <span class="small tone-warn">slower, was {formatMilliseconds(beforeMs)}</span> : null}
+        {isSlower ? (
+          <span class="small tone-warn">slower, was {keepTogether(formatMilliseconds(beforeMs))}</span>
+        ) : null}
       </span>
     );
   },
@@ -64,7 +67,7 @@ export function describeDrain({ activity, counts }: JobTypeResponse): string | n
   if (activity == null || counts.queued === 0 || activity.drain_ms === 0) return null;
   return activity.drain_ms === null
     ? 'not draining'
-    : `drains in ${formatDuration(Math.max(1_000, activity.drain_ms))}`;
+    : `drains in ${keepTogether(formatDuration(Math.max(1_000, activity.drain_ms)))}`;
 }
 
 export const describeFailureShare = ({ activity }: JobTypeResponse): string | null =>
