@@ -25,13 +25,16 @@ const LABEL_BY_STATE: Partial<Record<TaskState | ExecutionState, string>> = {
 export interface StateBadgeProps {
   readonly state: TaskState | ExecutionState;
   /** The number of attempts of the run. A waiting run with no attempts is not labelled as a retry. */
-  readonly attempts?: number;
+  readonly attempts?: number | undefined;
 }
+
+export const formatState = ({ state, attempts }: StateBadgeProps): string =>
+  state === 'waiting' && attempts === 0 ? state : (LABEL_BY_STATE[state] ?? state);
 
 /** Shows the state of a task or run. The colour only repeats what the label says. */
 export function StateBadge({ state, attempts }: StateBadgeProps) {
-  if (state === 'waiting' && attempts === 0) return <Badge tone="idle">waiting</Badge>;
-  return <Badge tone={TONE_BY_STATE[state]}>{LABEL_BY_STATE[state] ?? state}</Badge>;
+  const tone = state === 'waiting' && attempts === 0 ? 'idle' : TONE_BY_STATE[state];
+  return <Badge tone={tone}>{formatState({ state, attempts })}</Badge>;
 }
 
 export function Badge({ tone, children }: { readonly tone: Tone; readonly children: string }) {
