@@ -41,7 +41,7 @@ test('job pause and resume address a type or an app in one namespace, and job li
   const { out } = await xcron('job list');
   assert.match(out, /^shop:mail +active /m);
   assert.match(out, /^eu\/shop:mail +paused /m);
-  assert.match((await xcron('job retry shop:mail')).err, /several namespaces/);
+  assert.match((await xcron('job retry shop:mail')).err, /give --namespace/);
   await xcron('job pause shop');
   assert.match((await xcron('job list shop')).out, /^shop:mail +paused /m);
   await xcron('job resume shop');

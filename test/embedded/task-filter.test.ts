@@ -22,13 +22,18 @@ test('cancelling a job type leaves its schedules, similar names and other namesp
   await client.enqueue({ ...MAIL, delay: '1h', url: 'http://127.0.0.1:9/jobs' });
   await client.enqueue({ ...MAIL, key: 'customer-1', cron: '@daily' });
   const digest = await client.enqueue({ ...MAIL, job: 'mail-digest' });
-  await eu.enqueue(MAIL);
+  await eu.enqueue({ ...MAIL, group: 'acme' });
+  for (const [filter, matched] of [
+    [{ group: 'acme' }, 0],
+    [{ queued: true }, 3],
+  ])
+    assert.equal((await client.cancelAll(filter, { dryRun: true })).matched, matched);
   assert.equal((await client.cancelAll(MAIL)).done, 2);
   assert.equal((await client.pauseAll({ ...MAIL, schedules: false }, { dryRun: true })).matched, 1);
   assert.equal((await client.cancelAll({ ...MAIL, schedules: true })).done, 1);
   assert.equal((await eu.cancelAll(MAIL)).done, 1);
   assert.deepEqual(await list({ state: 'scheduled' }), [digest.id]);
-  await assert.rejects(client.cancelAll({ schedules: true }), /requires app or job/);
+  await assert.rejects(client.cancelAll({ schedules: true }), /requires app, job or group/);
 });
 
 test('lists and bulk actions select the same tasks by group and creation time', async (t) => {

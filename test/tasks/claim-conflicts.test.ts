@@ -80,3 +80,29 @@ test('an update that races with a claim does not make the claimed due time due a
   assert.equal(given.apply(update)[0]?.applied, false);
   assert.equal(given.task.nextAtMs, START_MS + 2_000);
 });
+
+for (const isRetry of [false, true]) {
+  test(`the cancellation of a queued job does not end ${isRetry ? 'a retry' : 'a run'} that is claimed first (I5)`, () => {
+    const given = new Scenario().create({ schedule: '* * * * * *' }).at(START_MS + 1_000);
+    if (isRetry) {
+      given.claim();
+      given.outcome(1, { kind: 'lost' });
+    }
+    const nowMs = isRetry ? (given.run(1).nextAttemptAtMs ?? 0) : START_MS + 1_000;
+    const command = { type: 'CancelTask', taskId: given.task.taskId, version: null, ifQueued: true } as const;
+    const context = { nowMs, planner: schedulePlanner, by: 'test', level: ENTRY_VERSION };
+    const decide = () =>
+      decideChange(
+        command,
+        given.task,
+        given.task.openRuns.map((run) => given.run(run)),
+        context,
+      );
+    const early = decide();
+    assert.ok(early.ok);
+    if (isRetry) given.at(nowMs).claimAttempt(1);
+    else given.claim();
+    assert.equal(given.apply(early.value)[0]?.applied, false);
+    assert.equal(decide().error?.code, 'task_busy');
+  });
+}

@@ -1,9 +1,9 @@
-import { type Command, InvalidArgumentError } from 'commander';
+import type { Command } from 'commander';
 import type { ActionRunner } from '../action.ts';
 import { addTaskServerOptions, type OutputOptions } from '../client/server-options.ts';
 import { runAdminOperation } from '../cluster/cluster-commands.ts';
 import type { TaskFilterOptions } from '../tasks/bulk-change.ts';
-import { addJobFilterOptions, toJobFilter } from '../tasks/filter-options.ts';
+import { addJobFilterOptions, requireJobType, toJobFilter } from '../tasks/filter-options.ts';
 import type { EnqueueOptions } from './enqueue.ts';
 
 export function addJobCommands(program: Command, run: ActionRunner): void {
@@ -63,9 +63,4 @@ export function addJobCommands(program: Command, run: ActionRunner): void {
     .action((job: string, options: TaskFilterOptions) =>
       run(async (context) => (await import('./job-types.ts')).retryJobType({ ...options, job }, context)),
     );
-}
-
-function requireJobType(text: string): string {
-  if (/^[^:]+:[^:]+$/.test(text)) return text;
-  throw new InvalidArgumentError('Give the app and the job, such as shop:mail. "xcron job list" shows the types.');
 }

@@ -54,8 +54,9 @@ export async function retryJobType(options: TaskFilterOptions, context: CommandC
   // A token that is scoped to tags cannot list the types, and retries only its own jobs.
   if (!response.ok && response.code !== 'forbidden') return printFailure(context.terminal, response);
   const types = response.ok ? readPage(response.json).items : [];
-  if (types.filter((type) => getStringField(type, 'job') === job).length < 2)
-    return runBulkAction('retry', options, context);
-  const problem = 'several namespaces have this job type: give --namespace, or use "xcron task retry --job" for all';
+  const isForeign = (type: unknown) => getStringField(type, 'job') === job && getStringField(type, 'namespace') !== '';
+  const mayBeForeign = types.some(isForeign) || (response.ok && getJsonField(response.json, 'truncated') === true);
+  if (client.namespace !== null || !mayBeForeign) return runBulkAction('retry', options, context);
+  const problem = 'a namespace may have this job type: give --namespace, or use "xcron task retry --job" for all';
   return printUsageError(context.terminal, problem);
 }

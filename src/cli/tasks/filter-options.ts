@@ -14,7 +14,12 @@ export interface JobFilterOptions {
 export const addJobTypeOptions = (command: Command): Command =>
   command
     .addOption(new Option('--app <APP>', 'only the jobs of this app').conflicts('job'))
-    .option('--job <APP:JOB>', 'only the jobs of exactly this type');
+    .option('--job <APP:JOB>', 'only the jobs of exactly this type', requireJobType);
+
+export function requireJobType(text: string): string {
+  if (/^[^:]+:[^:]+$/.test(text)) return text;
+  throw new InvalidArgumentError('Give the app and the job, such as shop:mail. "xcron job list" shows the types.');
+}
 
 export const addJobFilterOptions = (command: Command): Command =>
   command

@@ -142,6 +142,8 @@ export interface ResumeTask extends TaskCommandBase {
 }
 export interface CancelTask extends TaskCommandBase {
   readonly type: 'CancelTask';
+  /** Refuses the cancellation with `task_busy` if an attempt is in progress. An older leader ignores it. */
+  readonly ifQueued?: true;
 }
 export interface RunTask extends TaskCommandBase {
   readonly type: 'RunTask';

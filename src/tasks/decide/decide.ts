@@ -213,6 +213,11 @@ export function decideChange(
     });
   }
   const withdrawn = runsWithdrawnBy(command, task, open, context);
+  if (command.type === 'CancelTask' && command.ifQueued === true) {
+    if (open.some((run) => run.state !== 'waiting' && !isFutureRun(run, context.nowMs)))
+      return refused(createRefusal('task_busy', 'the job has started'));
+    requires.push(...requireNoNewClaim(task, open));
+  }
   const decided =
     command.type === 'UpdateTask'
       ? decideUpdate(command, task, withdrawn, context)
@@ -391,6 +396,22 @@ function requireOpenExecution(open: readonly Execution[], withdrawn: readonly Ex
   if (first === undefined || attempt === undefined || remaining.some(({ state }) => state === 'waiting')) return [];
   const type = first.state === 'running' ? 'job-open' : 'attempt-open';
   return [{ type, taskId: first.taskId, run: first.run, attempt }];
+}
+
+/** A claim can precede a decision in the log, with a new run or a retry. The runs of a paused task are not claimed. */
+function requireNoNewClaim({ taskId, state, runCount }: Task, open: readonly Execution[]): readonly Precondition[] {
+  const waiting = state === 'paused' ? [] : open.filter((execution) => execution.state === 'waiting');
+  return [
+    { type: 'run-is-next', taskId, run: runCount + 1 },
+    ...waiting.map(
+      ({ run, attempts }): Precondition => ({
+        type: 'attempt-due',
+        taskId,
+        run,
+        attempt: (attempts.at(-1)?.number ?? 0) + 1,
+      }),
+    ),
+  ];
 }
 
 /** All fields that affect the due times of a task. */

@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { type ApiClient, BULK_BATCH_SIZE, sendWithRetries } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
-import type { BulkResponse, JobTypeResponse } from '../api/responses.ts';
+import type { BulkResponse, JobTypeResponse, Task } from '../api/responses.ts';
 import { ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
 import { Dialog } from '../components/dialog.tsx';
@@ -19,12 +19,11 @@ const formatJobs = (count: number): string => pluralize(count, 'job', 'jobs');
 
 /** Counts the jobs of a type that have not started, and cancels them after confirmation. */
 export function CancelQueuedDialog({ client, type: { namespace, app, job }, onDone, onClose }: CancelQueuedProps) {
-  // Jobs that are enqueued while the dialog is open have not been counted, so they are excluded.
-  const [filter] = useState(() => ({ app, job, queued: true, created_to: new Date().toISOString() }));
+  const [filter, setFilter] = useState<object>({});
   const [closed] = useState(() => new AbortController());
   const [progress, setProgress] = useState({ isDryRun: true, isBusy: true, count: 0, failed: 0 });
   const [problem, setProblem] = useState<RequestProblem | null>(null);
-  async function send(isDryRun: boolean): Promise<void> {
+  async function send(isDryRun: boolean, filter: object): Promise<void> {
     const path = scopePath(namespace ?? '', 'v1/tasks/bulk/cancel');
     let [count, failed] = [0, 0];
     let cursor: string | null = null;
@@ -47,8 +46,18 @@ export function CancelQueuedDialog({ client, type: { namespace, app, job }, onDo
     setProgress({ isDryRun, isBusy: false, count, failed });
     if (!isDryRun) onDone();
   }
+  /** Later jobs are not counted, so they are not cancelled. The bound comes from the node, whose clock may differ. */
+  async function countQueued(): Promise<void> {
+    const query = { app, job, order: 'newest', limit: 1 };
+    const newest = await client.get<{ readonly items: readonly Task[] }>(scopePath(namespace ?? '', 'v1/tasks'), query);
+    if (!newest.ok) return setProblem(newest.problem);
+    const createdTo = new Date((Date.parse(newest.value.items[0]?.created_at ?? '') || 0) + 1).toISOString();
+    const counted = { app, job, queued: true, created_to: createdTo };
+    setFilter(counted);
+    await send(true, counted);
+  }
   useEffect(() => {
-    void send(true);
+    void countQueued();
     return () => closed.abort();
   }, []);
   const { isDryRun, isBusy, count, failed } = progress;
@@ -67,7 +76,7 @@ export function CancelQueuedDialog({ client, type: { namespace, app, job }, onDo
       <div class="buttons">
         <Button onClick={onClose}>{isBusy && !isDryRun ? 'Stop' : 'Close'}</Button>
         {canConfirm ? (
-          <Button kind="danger" onClick={() => void send(false)}>
+          <Button kind="danger" onClick={() => void send(false, filter)}>
             Cancel {formatJobs(count)}
           </Button>
         ) : null}

@@ -14,6 +14,7 @@ import type {
   RunTask,
 } from '../../../tasks/decide/command.ts';
 import { HEALTH_STATES, type HealthState } from '../../../tasks/health/health-states.ts';
+import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification.ts';
 import { isLaterTaskId, parseTaskId, type Task, type TaskId, type TaskState } from '../../../tasks/task.ts';
 import { BULK_ACTION_BATCH_SIZE, BULK_TASKS_MAX, CURSOR_CHARS_MAX } from '../../limits.ts';
 import { decodeTaskCursor, encodeTaskCursor } from '../../requests/pagination.ts';
@@ -51,7 +52,7 @@ const CRITERIA = {
   schedules: Type.Optional(
     Type.Boolean({
       description:
-        'Whether the schedules of the selected jobs match too. Requires `app` or `job`. The default is false for a cancellation and with `queued`.',
+        'Whether the schedules of the selected jobs match too. Requires `app`, `job` or `group`. The default is false for a cancellation and with `queued`.',
     }),
   ),
 };
@@ -80,7 +81,7 @@ const bulkActionBody = closedObject({
             all: { const: false },
           },
         },
-        schedules: { anyOf: [{ required: ['app'] }, { required: ['job'] }] },
+        schedules: { anyOf: [{ required: ['app'] }, { required: ['job'] }, { required: ['group'] }] },
       },
     },
   ),
@@ -153,8 +154,10 @@ const BULK_ACTIONS: Readonly<Record<string, BulkAction>> = {
   },
   cancel: {
     type: 'CancelTask',
+    alreadyDone: 'task_busy',
     states: ['scheduled', 'paused'],
-    summary: 'Cancel all tasks that match a filter; `app` and `job` select the one-time jobs of one namespace',
+    summary:
+      'Cancel all tasks that match a filter; `app`, `job`, `group` and `queued` select the one-time jobs of one namespace',
   },
   run: { type: 'RunTask', states: ['scheduled'], summary: 'Run all tasks that match a filter once, immediately' },
   retry: {
@@ -203,14 +206,16 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
       return fieldError('validation_failed', '/filter/ids', 'cannot be combined with another filter');
     if (!hasCriteria && ids === undefined && !all)
       return fieldError('validation_failed', '/filter', 'must select tasks, or be {"all": true}');
-    if (filter.schedules !== undefined && (filter.app ?? filter.job) === undefined)
-      return fieldError('validation_failed', '/filter/schedules', 'requires app or job');
+    if (filter.schedules !== undefined && (filter.app ?? filter.job ?? filter.group) === undefined)
+      return fieldError('validation_failed', '/filter/schedules', 'requires app, job or group');
     const parsed = parseTaskFilter(criteria, '/filter');
     if (!parsed.ok) return parsed.error;
     const taskFilter = narrowToAction(parsed.value, bulkAction, filter.schedules);
     let after = cursor === null ? null : decodeTaskCursor(cursor);
     if (cursor !== null && after === null)
       return apiError('cursor_refused', 'the cursor does not belong to this action');
+    // A job can start between the read and its cancellation.
+    const guard = bulkAction.type === 'CancelTask' && filter.queued === true ? ({ ifQueued: true } as const) : {};
     let [scanned, matched] = [0, 0];
     const outcomes: TaskOutcome[] = [];
     for (;;) {
@@ -228,7 +233,7 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
           bulkAction.appliesTo?.(task, nowMs) !== false,
       );
       matched += matching.length;
-      const commands = isDryRun ? [] : matching.map(({ taskId }) => commandFor(taskId));
+      const commands = isDryRun ? [] : matching.map(({ taskId }) => ({ ...commandFor(taskId), ...guard }));
       outcomes.push(...(await submitAll(commands, context)));
       const done = countCommitted(outcomes);
       const failures = listFailures(outcomes);
@@ -275,11 +280,15 @@ function createCommandBuilder(
 
 function narrowToAction(filter: TaskFilter, { type, states }: BulkAction, schedules: boolean | undefined): TaskFilter {
   const [onlyState, otherState] = states;
-  const cancelsJobs = type === 'CancelTask' && (filter.app ?? filter.job) !== undefined;
+  const selectsJobs = (filter.app ?? filter.job ?? filter.group ?? filter.requiresOneTimeJob) !== undefined;
+  const cancelsJobs = type === 'CancelTask' && selectsJobs;
+  const isTimeRange = (filter.createdFromMs ?? filter.createdToMs) !== undefined && filter.tag === undefined;
   return {
     // If the action applies to a single state, filter by that state so that other tasks are not read.
     ...(onlyState === undefined || otherState !== undefined ? {} : { state: onlyState }),
     ...filter,
+    // A pending alert has a creation time too, but is not what the caller means.
+    ...(isTimeRange && { without: NOTIFICATION_TAG }),
     // A cancellation is permanent, and a job type of the same name in another namespace belongs to someone else.
     ...(cancelsJobs ? { requiresOneTimeJob: true, excludesFinished: true, excludesOtherNamespaces: true } : {}),
     ...(schedules === undefined ? {} : { requiresOneTimeJob: !schedules }),
