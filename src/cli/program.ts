@@ -126,4 +126,12 @@ const FIRST_STEPS_HELP = `First steps:
   xcron serve     start a node on http://127.0.0.1:8000 with its data in ./data
   xcron listen    in a second terminal: print every callback that arrives at http://127.0.0.1:9000
   xcron task create --schedule '@every 10s' --url http://127.0.0.1:9000/ --name hello
-  xcron task list`;
+  xcron task list
+
+Jobs and workers:
+  xcron job enqueue shop:welcome --data '{"name":"Ada"}'
+  xcron job list
+  A job waits for a worker, which you write with the TypeScript, Python or Go SDK.
+
+Crontabs:
+  xcron cron ./crontab    instead of "xcron serve": start a node and run the file's commands`;
