@@ -27,6 +27,7 @@ import { assertAcceptsOnlySigned, SECRET } from './signed-callbacks.ts';
  */
 
 const DAY_MS = 86_400_000;
+const CRONTAB = ['CRON_TZ=UTC', '0 3 * * * cat > proof%hello', '0 4 * * * exit 3'];
 
 const post = (url: string, json: unknown, method = 'POST'): Promise<Response> =>
   fetch(url, { method, headers: { 'content-type': 'application/json' }, body: JSON.stringify(json) });
@@ -45,8 +46,9 @@ describe('the recipes in the docs', () => {
     tarball = join(ROOT, made.stdout.trim().split('\n').at(-1) ?? '');
     node = await startNodeProcess(join(data, 'node'), { environment: { XCRON_SECRET_CRON: SECRET } });
     xcron = connect({ url: node.url });
+    const stubs = { crontab: `printf '%s\\n' ${CRONTAB.map((line) => `'${line}'`).join(' ')}` };
     // The text of these recipes mentions Fastify and BullMQ.
-    reader = await createDocsReader({ nodeUrl: node.url, tarball: `${tarball} fastify bullmq ioredis`, stubs: {} });
+    reader = await createDocsReader({ nodeUrl: node.url, tarball: `${tarball} fastify bullmq ioredis`, stubs });
     await reader.run('npm install express');
   });
   after(async () => {
@@ -202,6 +204,15 @@ describe('the recipes in the docs', () => {
     reader.save('signed.py');
     const { url, output } = await reader.follow(t, 'python3 -m venv', { BILLING_SECRET: SECRET });
     await assertAcceptsOnlySigned(t, `${url}/`, output);
+  });
+
+  test('the crontab recipe imports each line as a callback', async () => {
+    assert.match(await reader.run('crontab -l'), /2 created/);
+    const imported = (await Array.fromAsync(xcron.list())).filter(({ key }) => key?.startsWith('crontab-'));
+    assert.deepEqual(imported.map(({ callback }) => JSON.stringify(callback.body)).sort(), [
+      '{"command":"cat > proof","stdin":"hello\\n"}',
+      '{"command":"exit 3"}',
+    ]);
   });
 
   test('the node-cron recipe replaces a node-cron job with a callback', async (t) => {
