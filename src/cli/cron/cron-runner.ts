@@ -133,12 +133,12 @@ export class CronRunner {
     };
     try {
       const mayPrune = isAlone || (await this.#checkAgreement(generation, context));
-      await syncSchedules(context, generation.crontab.lines, {
+      const isAccepted = await syncSchedules(context, generation.crontab.lines, {
         mayPrune,
         mayChange: mayPrune && !generation.isApplied,
       });
-      // A rejected write is repeated, because its cause may pass.
-      generation.isApplied = mayPrune && warnings.size === 0;
+      // A rejected change is repeated, because its cause may pass.
+      generation.isApplied = mayPrune && isAccepted;
       return true;
     } catch (error) {
       if (closing.aborted) return true;

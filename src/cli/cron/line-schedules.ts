@@ -37,14 +37,18 @@ function toTask(app: string, { name, schedule, timezone, delayMs, settings }: Cr
   };
 }
 
-/** Each step is idempotent, so several runners can take the same ones. Adding a missing line is always allowed. */
+/**
+ * Each step is idempotent, so several runners can take the same ones. Adding a missing line is always allowed, and is
+ * repeated until it succeeds. Resolves to false if the node has rejected the change of a registered line.
+ */
 export async function syncSchedules(
   context: ScheduleContext,
   lines: readonly CronLine[],
   { mayChange, mayPrune }: { readonly mayChange: boolean; readonly mayPrune: boolean },
-): Promise<void> {
+): Promise<boolean> {
   const { client, app, namespace, log, warn } = context;
   const stored = new Map<string, Task>();
+  let isAccepted = true;
   // A client without a namespace lists the tasks of all namespaces.
   for await (const task of client.list({ tag: toOwnerTag(app) }))
     if (task.namespace === namespace && task.finished_at === null && task.key?.startsWith(`${app}:`))
@@ -62,9 +66,11 @@ export async function syncSchedules(
       // One line that the node rejects, for example for its quota, must not block the others.
       if (!(error instanceof XcronError) || ![400, 409, 422].includes(error.status ?? 0)) throw error;
       warn(`line ${line.line} is not registered as ${key}: ${error.message}`);
+      if (existing !== undefined) isAccepted = false;
     }
   }
   if (mayPrune) for (const task of stored.values()) await prune(context, task);
+  return isAccepted;
 }
 
 /** Unlike an upsert, this never replaces what a runner with another file has just created. */
