@@ -19,9 +19,11 @@ export async function benchCounts(): Promise<void> {
 const ROWS: Readonly<Record<keyof ClusterCosts, string>> = {
   creations: 'creation',
   sharedCreations: 'one of 64 at once',
+  createTaskRequests: 'createTask request',
   jobs: 'job, 64 in a request',
   keyedJobs: 'job with a key',
   startedJobs: 'one job, until its worker has it',
+  finishedJobs: 'one job, until its result',
   runs: 'run',
   recurringRuns: 'recurring run',
   jitteredRuns: 'recurring run with jitter',
@@ -35,6 +37,7 @@ const COLUMNS: Readonly<Record<keyof OperationCost, string>> = {
   fsyncs: 'flushes to disk',
   logBytes: 'bytes of the log',
   statements: 'statements of the state',
+  calls: 'function calls',
 };
 
 const formatCount = (count: number): string =>

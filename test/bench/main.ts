@@ -2,7 +2,6 @@ import { benchAging } from './aging.ts';
 import { benchBacklog } from './backlog.ts';
 import { benchBlocking } from './blocking.ts';
 import { benchCore } from './core.ts';
-import { benchCounts } from './counts.ts';
 import { benchCreate } from './create.ts';
 import { benchJobCpu } from './job-cpu.ts';
 import { benchLateness } from './lateness.ts';
@@ -31,7 +30,8 @@ const optionsIndex = args.findIndex((arg) => WITH_OPTIONS.includes(arg)) + 1;
 const options = optionsIndex > 0 ? args.splice(optionsIndex) : [];
 const optionsOf = (name: string): readonly string[] => (args.at(-1) === name ? options : []);
 const benches: Readonly<Record<string, () => void | Promise<void>>> = {
-  counts: benchCounts,
+  // Its import starts to count function calls, which would slow down the other benchmarks.
+  counts: async () => (await import('./counts.ts')).benchCounts(),
   core: benchCore,
   schedule: benchSchedule,
   blocking: benchBlocking,

@@ -5,36 +5,41 @@ import { type ClusterCosts, DEPLOYMENTS, measureClusterCosts, type OperationCost
 /**
  * The maximum cost of one creation and one run. These are counts rather than times, so they are the same on every
  * machine. If a change makes something cheaper, lower its limit; `npm run bench -- counts` prints the current counts.
+ * The limits on function calls leave about 3 %. A commit may raise a limit if its message gives the reason.
  */
 type CostLimits = Readonly<Record<keyof ClusterCosts, OperationCost>>;
 
 const SINGLE_NODE_LIMITS: CostLimits = {
-  creations: costLimit(0, 0, 1.02, 1.02, 1, 292, 0.22),
-  sharedCreations: costLimit(0, 0, 0.02, 0.02, 0.02, 255, 0.16),
-  jobs: costLimit(0, 0, 0.02, 0.02, 0.02, 442, 2.16),
-  keyedJobs: costLimit(0, 0, 0.04, 0.04, 0.02, 490, 3.16),
+  creations: costLimit(0, 0, 1.02, 1.02, 1, 292, 0.22, 730),
+  sharedCreations: costLimit(0, 0, 0.02, 0.02, 0.02, 255, 0.16, 186),
+  createTaskRequests: costLimit(0, 0, 1.02, 1.02, 1, 255, 0.22, 861),
+  jobs: costLimit(0, 0, 0.02, 0.02, 0.02, 442, 2.16, 329),
+  keyedJobs: costLimit(0, 0, 0.04, 0.04, 0.02, 490, 3.16, 424),
   // One fsync: the entry that creates a job also claims it.
-  startedJobs: costLimit(0, 0, 1.02, 1.02, 1, 720, 5.16),
-  runs: costLimit(0, 0, 0.2, 0.2, 0.15, 300, 3.2),
-  recurringRuns: costLimit(0, 0, 0.04, 0.04, 0.02, 302, 3.2),
-  jitteredRuns: costLimit(0, 0, 0.5, 0.5, 0.07, 315, 3.6),
+  startedJobs: costLimit(0, 0, 1.02, 1.02, 1, 720, 5.16, 1_866),
+  finishedJobs: costLimit(0, 0, 2.04, 2.04, 2, 892, 6.16, 5_011),
+  runs: costLimit(0, 0, 0.2, 0.2, 0.15, 300, 3.2, 1_023),
+  recurringRuns: costLimit(0, 0, 0.04, 0.04, 0.02, 302, 3.2, 1_039),
+  jitteredRuns: costLimit(0, 0, 0.5, 0.5, 0.07, 315, 3.6, 1_480),
 };
 const NO_LOOK_AHEAD_LIMITS: CostLimits = {
-  creations: costLimit(4.1, 1_500, 2.1, 4.1, 3, 292, 0.22),
-  sharedCreations: costLimit(0.07, 620, 0.04, 0.07, 0.05, 255, 0.16),
-  jobs: costLimit(0.07, 1_050, 0.04, 0.07, 0.05, 442, 2.16),
-  keyedJobs: costLimit(0.13, 2_360, 0.07, 0.13, 0.05, 1_005, 4.16),
-  startedJobs: costLimit(6.1, 2_900, 2.1, 4.1, 3, 720, 5.16),
+  creations: costLimit(4.1, 1_500, 2.1, 4.1, 3, 292, 0.22, 2_155),
+  sharedCreations: costLimit(0.07, 620, 0.04, 0.07, 0.05, 255, 0.16, 296),
+  createTaskRequests: costLimit(4.1, 1_400, 2.1, 4.1, 3, 255, 0.22, 2_326),
+  jobs: costLimit(0.07, 1_050, 0.04, 0.07, 0.05, 442, 2.16, 445),
+  keyedJobs: costLimit(0.13, 2_360, 0.07, 0.13, 0.05, 1_005, 4.16, 577),
+  startedJobs: costLimit(6.1, 2_900, 2.1, 4.1, 3, 720, 5.16, 3_993),
+  finishedJobs: costLimit(10.2, 4_100, 4.1, 8.2, 6, 892, 6.16, 8_844),
   // Runs are 2 ms apart and disks are instant, so each claim has its own commit.
-  runs: costLimit(6.3, 2_050, 2.1, 6.3, 3.1, 335, 3.2),
-  recurringRuns: costLimit(0.15, 730, 0.05, 0.14, 0.04, 302, 3.2),
-  jitteredRuns: costLimit(2.1, 1_250, 0.7, 1.9, 0.22, 315, 3.3),
+  runs: costLimit(6.3, 2_050, 2.1, 6.3, 3.1, 335, 3.2, 3_929),
+  recurringRuns: costLimit(0.15, 730, 0.05, 0.14, 0.04, 302, 3.2, 1_416),
+  jitteredRuns: costLimit(2.1, 1_250, 0.7, 1.9, 0.22, 315, 3.3, 2_330),
 };
 const THREE_NODE_LIMITS: CostLimits = {
   ...NO_LOOK_AHEAD_LIMITS,
-  runs: costLimit(0.9, 900, 0.36, 0.9, 0.4, 300, 3.2),
-  recurringRuns: costLimit(0.18, 740, 0.06, 0.17, 0.04, 302, 3.2),
-  jitteredRuns: costLimit(2.1, 1_250, 0.75, 2, 0.22, 315, 4.5),
+  runs: costLimit(0.9, 900, 0.36, 0.9, 0.4, 300, 3.2, 1_547),
+  recurringRuns: costLimit(0.18, 740, 0.06, 0.17, 0.04, 302, 3.2, 1_397),
+  jitteredRuns: costLimit(2.1, 1_250, 0.75, 2, 0.22, 315, 4.5, 2_350),
 };
 
 function costLimit(
@@ -45,8 +50,9 @@ function costLimit(
   fsyncs: number,
   logBytes: number,
   statements: number,
+  calls: number,
 ): OperationCost {
-  return { messages, messageBytes, leaderTurns, turns, fsyncs, logBytes, statements };
+  return { messages, messageBytes, leaderTurns, turns, fsyncs, logBytes, statements, calls };
 }
 
 for (const [name, limits] of [

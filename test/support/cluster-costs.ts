@@ -1,6 +1,7 @@
 import { createRequestId } from '../../src/client/requests/request-id.ts';
-import type { ApiContext } from '../../src/http/route.ts';
+import type { ApiContext, ApiRoute } from '../../src/http/route.ts';
 import { enqueueJobsRoute } from '../../src/http/routes/jobs/jobs.ts';
+import { originalApiRoutes } from '../../src/http/routes/tasks/original-api.ts';
 import type { NodeMetrics } from '../../src/observability/metrics.ts';
 import { DEFAULT_LOOK_AHEAD_MS } from '../../src/scheduler/limits.ts';
 import { createRandom } from '../../src/sim/random.ts';
@@ -9,6 +10,7 @@ import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import { by, committedTaskIdOf, leaderOf } from '../harness/cluster-actions.ts';
 import { LOOK_AHEAD_MS, type MemoryCluster, startMemoryCluster } from '../harness/memory-cluster.ts';
 import { draft } from '../tasks/scenario.ts';
+import { countCalls } from './count-calls.ts';
 import { countStatements } from './count-statements.ts';
 import { createSteppedClock } from './stepped-clock.ts';
 
@@ -27,6 +29,8 @@ export interface OperationCost {
   /** Log bytes and SQL statements are counted on one node. */
   readonly logBytes: number;
   readonly statements: number;
+  /** Calls of the product's functions on all nodes, as a measure of CPU time. */
+  readonly calls: number;
 }
 
 export interface ClusterCosts {
@@ -34,11 +38,15 @@ export interface ClusterCosts {
   readonly creations: OperationCost;
   /** Creations by 64 concurrent clients. */
   readonly sharedCreations: OperationCost;
+  /** `createTask` requests by one client, from their parsed JSON to their response. */
+  readonly createTaskRequests: OperationCost;
   /** Jobs with request ids, in the requests into which the SDK batches 64 concurrent calls. */
   readonly jobs: OperationCost;
   readonly keyedJobs: OperationCost;
   /** One job at a time, from its request until a waiting worker gets it. */
   readonly startedJobs: OperationCost;
+  /** One job at a time, from its request until its result is committed. */
+  readonly finishedJobs: OperationCost;
   /** Runs of one-time tasks. */
   readonly runs: OperationCost;
   /** The second run of tasks that repeat every minute. */
@@ -58,6 +66,8 @@ const CLIENT_ROUND_TRIP_MS = 0.5;
 const START_MS = Date.UTC(2027, 0, 1);
 const YEARLY = { schedule: '0 0 1 1 *' };
 const JOB = { app: 'shop', job: 'welcome', data: { name: 'Ada' }, delay: '1h' };
+const CREATE_TASK_ROUTE = originalApiRoutes.find(({ id }) => id === 'originalCreateTask') as ApiRoute;
+const CREATE_TASK_BODY = { type: 2, format: String(START_MS / 1_000 + 86_400), callback: { url: 'http://target/' } };
 const MINUTE_MS = 60_000;
 const JITTER_MS = 30_000;
 /** The time after the last due time in which the last results are committed. */
@@ -80,12 +90,16 @@ export async function measureClusterCosts(deployment: Deployment): Promise<Clust
   const [jitteredRuns] = await measureWorkload(deployment, (driver) => runEveryMinute(driver, JITTER_MS));
   const [jobs, keyedJobs] = await measureWorkload(deployment, enqueueJobs);
   const [startedJobs] = await measureWorkload(deployment, startJobs);
+  const [finishedJobs] = await measureWorkload(deployment, finishJobs);
+  const [createTaskRequests] = await measureWorkload(deployment, requestCreations);
   return {
     creations,
     sharedCreations,
+    createTaskRequests,
     jobs,
     keyedJobs,
     startedJobs,
+    finishedJobs,
     runs,
     recurringRuns,
     jitteredRuns,
@@ -96,9 +110,11 @@ export async function measureClusterCosts(deployment: Deployment): Promise<Clust
 interface Driver {
   nowMs(): number;
   create(clients: number, fields: (nth: number) => Partial<TaskDraft>): Promise<void>;
+  createTask(): Promise<void>;
   enqueue(fields: (nth: number) => object): Promise<void>;
-  /** Enqueues a job while a worker waits, and resolves when the worker has it. */
-  startJob(): Promise<void>;
+  /** Enqueues a job while a worker waits, and resolves to its lease when the worker has it. */
+  startJob(): Promise<string>;
+  finishJob(lease: string): Promise<void>;
   idleUntil(atMs: number): Promise<void>;
   /** Adds the cost of `work` to the results. */
   measure(work: () => Promise<void>): Promise<void>;
@@ -119,12 +135,21 @@ async function enqueueJobs({ enqueue, measure }: Driver): Promise<void> {
   await measure(() => enqueue((nth) => ({ key: `key-${nth}` })));
 }
 
+async function repeat(operation: () => Promise<unknown>): Promise<void> {
+  for (let count = 0; count < OPERATIONS; count += 1) await operation();
+}
+
+const requestCreations = ({ createTask, measure }: Driver): Promise<void> => measure(() => repeat(createTask));
+
 async function startJobs({ startJob, measure }: Driver): Promise<void> {
   // The first job makes the cluster choose its report key.
   await startJob();
-  await measure(async () => {
-    for (let count = 0; count < OPERATIONS; count += 1) await startJob();
-  });
+  await measure(() => repeat(startJob));
+}
+
+async function finishJobs({ startJob, finishJob, measure }: Driver): Promise<void> {
+  await finishJob(await startJob());
+  await measure(() => repeat(async () => finishJob(await startJob())));
 }
 
 async function runEveryMinute({ nowMs, create, idleUntil, measureRuns }: Driver, jitterMs: number): Promise<void> {
@@ -176,41 +201,48 @@ async function measureWorkload(
     await advanceWhile(Promise.all(Array.from({ length: clients }, client)));
   }
 
-  async function enqueue(fields: (nth: number) => object, count = OPERATIONS): Promise<void> {
+  async function post(route: ApiRoute, body: object): Promise<void> {
     const { node } = leaderOf(cluster);
     const context = { node, requestContext: by, defaults: { timezone: 'UTC' }, rules: { validateUrl: () => null } };
+    const text = JSON.stringify(body);
+    const request = { params: {}, query: {}, headers: {}, json: { value: JSON.parse(text), text } };
+    const response = await advanceWhile(Promise.resolve(route.handle(request, context as unknown as ApiContext)));
+    if (!('body' in response) || String(response.body).includes('"error"'))
+      throw new Error(`${route.path} failed: ${JSON.stringify(response)}`);
+  }
+
+  async function enqueue(fields: (nth: number) => object, count = OPERATIONS): Promise<void> {
     for (let from = 0; from < count; from += CLIENTS) {
       const jobs = Array.from({ length: Math.min(CLIENTS, count - from) }, (_, at) => ({
         ...JOB,
         request_id: createRequestId(),
         ...fields(from + at),
       }));
-      const text = JSON.stringify({ jobs });
-      const request = { params: {}, query: {}, headers: {}, json: { value: JSON.parse(text), text } };
-      const response = await advanceWhile(
-        Promise.resolve(enqueueJobsRoute.handle(request, context as unknown as ApiContext)),
-      );
-      if (!('body' in response) || String(response.body).includes('"error"'))
-        throw new Error(`not enqueued: ${JSON.stringify(response)}`);
+      await post(enqueueJobsRoute, { jobs });
     }
   }
 
-  async function startJob(): Promise<void> {
+  function poll(fields: object) {
+    const worker = { receiver: JOB.app, id: createRequestId(), worker: 'w', concurrency: 1, take: 0, waitMs: 0 };
     const lists = { running: [], results: [], released: [], lost: [] };
-    const poll = {
-      receiver: JOB.app,
-      id: createRequestId(),
-      worker: 'w',
-      concurrency: 1,
-      take: 1,
-      waitMs: 5_000,
-      ...lists,
-    };
-    const polled = leaderOf(cluster).node.poll(poll, { isAllowed: () => true, onGone: () => {} });
+    return leaderOf(cluster).node.poll({ ...worker, ...lists, ...fields }, { isAllowed: () => true, onGone: () => {} });
+  }
+
+  async function startJob(): Promise<string> {
+    const polled = poll({ take: 1, waitMs: 5_000 });
     await enqueue(() => ({ delay: undefined }), 1);
     const outcome = await advanceWhile(polled);
-    if (outcome.outcome !== 'polled' || outcome.jobs.length !== 1)
-      throw new Error(`no job: ${JSON.stringify(outcome)}`);
+    const job = outcome.outcome === 'polled' ? outcome.jobs[0] : undefined;
+    if (job === undefined) throw new Error(`no job: ${JSON.stringify(outcome)}`);
+    return job.lease;
+  }
+
+  async function finishJob(lease: string): Promise<void> {
+    const results = [{ lease, status: 200, excerpt: null, retryAfterMs: null, tookMs: 1 }];
+    const entries = leaderOf(cluster).entries().length;
+    const outcome = await advanceWhile(poll({ results }));
+    if (outcome.outcome !== 'polled' || leaderOf(cluster).entries().length === entries)
+      throw new Error(`the result was not committed: ${JSON.stringify(outcome)}`);
   }
 
   const measured: { readonly from: Totals; readonly to: Totals }[] = [];
@@ -231,7 +263,9 @@ async function measureWorkload(
   try {
     await passUntil(() => cluster.leader() !== undefined && cluster.nodes().every(({ node }) => node.health().ready));
     await idleUntil(clock.nowMs() + 1_000);
-    await workload({ nowMs: clock.nowMs, create, enqueue, startJob, idleUntil, measure, measureRuns });
+    const createTask = (): Promise<void> => post(CREATE_TASK_ROUTE, CREATE_TASK_BODY);
+    const operations = { create, createTask, enqueue, startJob, finishJob };
+    await workload({ ...operations, nowMs: clock.nowMs, idleUntil, measure, measureRuns });
     const statements = await countStatements(
       leaderOf(cluster).entries(),
       measured.flatMap(({ from, to }) => [from.entries, to.entries]),
@@ -253,6 +287,7 @@ function totalsOf(cluster: MemoryCluster): Totals {
   return {
     messages: sum(({ transport }) => transport.sentMessages),
     messageBytes: sum(({ transport }) => transport.sentBytes),
+    calls: countCalls(),
     leaderTurns: leaderOf(cluster).node.metrics().turns,
     turns: sum(({ turns }) => turns),
     fsyncs: sum(({ fsyncs }) => fsyncs),
@@ -264,6 +299,7 @@ function totalsOf(cluster: MemoryCluster): Totals {
 const costOf = (from: Totals, to: Totals, statements: ReadonlyMap<number, number>): OperationCost => ({
   messages: (to.messages - from.messages) / OPERATIONS,
   messageBytes: (to.messageBytes - from.messageBytes) / OPERATIONS,
+  calls: (to.calls - from.calls) / OPERATIONS,
   leaderTurns: (to.leaderTurns - from.leaderTurns) / OPERATIONS,
   turns: (to.turns - from.turns) / OPERATIONS,
   fsyncs: (to.fsyncs - from.fsyncs) / OPERATIONS,
