@@ -10,6 +10,7 @@ import { captureChildOutput } from '../harness/node-process.ts';
 import { openSink } from '../harness/sink.ts';
 import { until } from '../harness/wait.ts';
 import { ROOT } from '../support/project-files.ts';
+import { ensurePackage } from './built-package.ts';
 import { cleanEnvironment } from './clean-environment.ts';
 
 /** Tests the published package: the real npm installs it into an empty directory, where it must work. */
@@ -67,7 +68,7 @@ describe('the npm package', () => {
   let tarball: string;
 
   before(() => {
-    tarball = join(ROOT, run(process.execPath, ['ops/tools/package/main.ts'], ROOT).split('\n').at(-1) ?? '');
+    tarball = ensurePackage();
     run('npm', [...INSTALL, tarball], folder);
   });
   after(() => removeOwn(folder));

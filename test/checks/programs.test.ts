@@ -9,6 +9,7 @@ import { extractCodeBlocks } from '../e2e/docs-commands.ts';
 import { COMPILE_CACHE_DIR, captureChildOutput } from '../harness/node-process.ts';
 import { until } from '../harness/wait.ts';
 import { ROOT } from '../support/project-files.ts';
+import { ensurePackage } from './built-package.ts';
 
 /**
  * Runs the programs in the TypeScript guides unchanged against the package as npm installs it, and type-checks the other
@@ -24,10 +25,8 @@ describe('the TypeScript examples in the docs', () => {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-programs-'));
   const xcron = join(folder, 'node_modules', 'xcron');
   before(() => {
-    const packed = spawnSync(process.execPath, ['ops/tools/package/main.ts'], { cwd: ROOT, encoding: 'utf8' });
-    assert.equal(packed.status, 0, packed.stderr);
     mkdirSync(xcron, { recursive: true });
-    const tarball = join(ROOT, packed.stdout.trim());
+    const tarball = ensurePackage();
     assert.equal(spawnSync('tar', ['-xzf', tarball, '-C', xcron, '--strip-components=1']).status, 0);
     // Provide the dependencies that npm would install with the package.
     symlinkSync(join(ROOT, 'node_modules'), join(xcron, 'node_modules'));

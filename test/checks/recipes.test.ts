@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -16,7 +16,7 @@ import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 import { captureChildOutput, type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
 import { reservePort } from '../harness/ports.ts';
 import { until } from '../harness/wait.ts';
-import { ROOT } from '../support/project-files.ts';
+import { ensurePackage } from './built-package.ts';
 import { hasVenv } from './python.ts';
 import { BLOCK_FIRST_LINES, createDocsReader, type DocsReader, PROGRAM_NAMES } from './recipes/reader.ts';
 import { assertAcceptsOnlySigned, SECRET } from './signed-callbacks.ts';
@@ -41,9 +41,7 @@ describe('the recipes in the docs', () => {
 
   before(async () => {
     data = mkdtempSync(join(tmpdir(), 'xcron-recipes-data-'));
-    const made = spawnSync(process.execPath, ['ops/tools/package/main.ts'], { cwd: ROOT, encoding: 'utf8' });
-    assert.equal(made.status, 0, made.stderr);
-    tarball = join(ROOT, made.stdout.trim().split('\n').at(-1) ?? '');
+    tarball = ensurePackage();
     node = await startNodeProcess(join(data, 'node'), { environment: { XCRON_SECRET_CRON: SECRET } });
     xcron = connect({ url: node.url });
     const stubs = { crontab: `printf '%s\\n' ${CRONTAB.map((line) => `'${line}'`).join(' ')}` };

@@ -9,6 +9,7 @@ import { type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
 import { reservePort } from '../harness/ports.ts';
 import { until } from '../harness/wait.ts';
 import { ROOT } from '../support/project-files.ts';
+import { BUILD_COMMAND, ensurePackage } from './built-package.ts';
 import { createFakeMachine, type FakeMachine } from './runbook/machine.ts';
 import { parseRunbookSections, type RunbookSection } from './runbook/sections.ts';
 
@@ -41,6 +42,7 @@ function stopForegroundNode(commands: string): string {
 function runSection(title: string): string {
   return section(title)
     .blocks.map((block) => {
+      if (block.commands.trim() === BUILD_COMMAND) return ensurePackage();
       const { code, output } = machine.run({ ...block, commands: stopForegroundNode(block.commands) });
       assert.equal(code, block.exit, output);
       return output;

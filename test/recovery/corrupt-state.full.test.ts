@@ -100,10 +100,10 @@ describe('startup with one corrupt byte in the state', () => {
   for (const name of ['whole', 'compacted'] as const)
     randomizedTest(`every task is sent despite a corrupt byte in state.db, with the log ${name}`, async () => {
       const { length } = readFileSync(groupPaths(directories[name]).state);
-      // `npm run verify` corrupts each of these offsets. With a complete log, all corruption is repaired in the same
-      // way, so fewer offsets are enough.
-      const stride = isThorough ? 1 : name === 'compacted' ? 4 : 8;
-      for (const offset of offsetsFor(length).filter((_, nth) => nth % stride === 0)) {
+      // The `properties` check corrupts the offsets that the full tier skips. With a complete log, all corruption is
+      // repaired in the same way, so fewer offsets are enough.
+      const stride = name === 'compacted' ? 4 : 8;
+      for (const offset of offsetsFor(length).filter((_, nth) => (nth % stride === 0) !== isThorough)) {
         const directory = join(root, 'spoiled');
         cpSync(directories[name], directory, { recursive: true });
         const { state } = groupPaths(directory);

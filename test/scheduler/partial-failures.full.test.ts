@@ -1,13 +1,12 @@
 import assert from 'node:assert/strict';
 import { ExemptionCounter, formatExemptions } from '../sim/exemptions.ts';
-import { randomizedTest } from '../support/randomized.ts';
-import { firstSeeds, seedsFromEnvironment } from '../support/seeds.ts';
-import { isThorough } from '../support/thorough.ts';
+import { randomizedTest, seedsOfSuite } from '../support/randomized.ts';
+import { seedsFromEnvironment } from '../support/seeds.ts';
 import { findViolations } from './partial-failure-invariants.ts';
 import { drawScenario } from './partial-failure-scenarios.ts';
 
 /** `FAILURES=500` sets the number of seeds; `FAILURES=37-37` repeats one. */
-const SEEDS = seedsFromEnvironment('FAILURES', isThorough ? firstSeeds(60) : firstSeeds(9).slice(3));
+const SEEDS = seedsFromEnvironment('FAILURES', seedsOfSuite(9, 60));
 
 for (const seed of SEEDS)
   randomizedTest(

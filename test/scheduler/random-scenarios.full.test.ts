@@ -1,13 +1,12 @@
 import assert from 'node:assert/strict';
 import { formatExemptions } from '../sim/exemptions.ts';
-import { randomizedTest } from '../support/randomized.ts';
-import { firstSeeds, seedsFromEnvironment } from '../support/seeds.ts';
-import { isThorough } from '../support/thorough.ts';
+import { randomizedTest, seedsOfSuite } from '../support/randomized.ts';
+import { seedsFromEnvironment } from '../support/seeds.ts';
 import { runRandomScenario } from './random-scenarios.ts';
 import { findViolations } from './scenario-checker.ts';
 
 /** `LIVES=500` sets the number of seeds; `LIVES=37-37` repeats one. */
-const SEEDS = seedsFromEnvironment('LIVES', firstSeeds(isThorough ? 200 : 12));
+const SEEDS = seedsFromEnvironment('LIVES', seedsOfSuite(12, 200));
 
 randomizedTest(
   'the scheduler keeps its documented guarantees under random outages, task changes and failovers',

@@ -67,7 +67,8 @@ for (const row of RECOVERY_ROWS)
   randomizedTest(`waiting runs are delivered promptly after an outage, and none is lost: ${row.name}`, () => {
     const isProbed = row.response === 'refused' || row.hasHealthCheck === true;
     for (const [column, runs] of RUN_COUNTS.entries()) {
-      if (runs > 20 && row.durationMs > HOUR_MS && !isThorough) continue;
+      const isSlow = runs > 20 && row.durationMs > HOUR_MS;
+      if (isSlow !== isThorough) continue;
       const { medianMs, goalMs, lost } = measureCell(row, column, runs > 20 ? 1 : 3);
       assert.equal(lost, 0, `${lost} runs are lost where ${runs} wait`);
       assert.ok(

@@ -5,8 +5,8 @@ import { simulate } from './simulate.ts';
 const STEPS = 20_000;
 
 /**
- * Regression seeds: each one catches a bug that a random run once found (test/sim/mutants/). `npm run verify` runs the
- * first fifty seeds.
+ * Regression seeds: each one catches a bug that a random run once found (test/sim/mutants/). The check `simulator`
+ * runs the first fifty seeds.
  */
 const PINNED: Readonly<Record<number, string>> = {
   16: 'a leadership transfer is rejected right after a quorum check',

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import fc from 'fast-check';
-import { SEED_OFFSET } from './seeds.ts';
+import { firstSeeds, SEED_OFFSET } from './seeds.ts';
 import { isThorough } from './thorough.ts';
 
 let runningTests = 0;
@@ -32,3 +32,7 @@ export const randomizedTest: DeclareTest = (title, run) =>
 
 /** Declares a test that is too slow for `npm test`. Only the `properties` check runs it. */
 export const thoroughTest: DeclareTest = isThorough ? randomizedTest : () => undefined;
+
+/** Divides the first `total` seeds: the file's tier runs `inTier` of them, and the `properties` check the others. */
+export const seedsOfSuite = (inTier: number, total: number): readonly number[] =>
+  isThorough ? firstSeeds(total).slice(inTier) : firstSeeds(inTier);

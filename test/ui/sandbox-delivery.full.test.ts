@@ -5,13 +5,11 @@ import { decodeEntry } from '../../src/tasks/log/entry-codec.ts';
 import type { NoteRecord, TracedEntry, TraceRecord } from '../../src/trace/format.ts';
 import { Sandbox } from '../../src/ui/sandbox/sandbox.ts';
 import { encodeScenarioLink, type SandboxActionKind } from '../../src/ui/sandbox/scenario.ts';
-import { randomizedTest } from '../support/randomized.ts';
-import { firstSeeds } from '../support/seeds.ts';
-import { isThorough } from '../support/thorough.ts';
+import { randomizedTest, seedsOfSuite } from '../support/randomized.ts';
 
 /** Checks the delivery guarantee of the sandbox against its Raft trace, over random sequences of user actions. */
 
-const SEEDS = firstSeeds(isThorough ? 300 : 60);
+const SEEDS = seedsOfSuite(60, 300);
 const MOVES = 120;
 const STEPS_MAX = 2_000;
 const FAULTS: readonly SandboxActionKind[] = ['stop', 'stop', 'cut', 'cut', 'slow'];

@@ -8,9 +8,7 @@ import { PRESET_SCENARIOS } from '../../src/ui/sandbox/preset-scenarios.ts';
 import type { Sandbox } from '../../src/ui/sandbox/sandbox.ts';
 import { encodeScenarioLink, parseScenarioLink, type SandboxActionKind } from '../../src/ui/sandbox/scenario.ts';
 import { ScenarioPlayer } from '../../src/ui/sandbox/scenario-player.ts';
-import { randomizedTest } from '../support/randomized.ts';
-import { firstSeeds } from '../support/seeds.ts';
-import { isThorough } from '../support/thorough.ts';
+import { randomizedTest, seedsOfSuite } from '../support/randomized.ts';
 
 /** Tests the sandbox without a browser: scenarios, links and narration. */
 
@@ -25,7 +23,7 @@ const ACTION_KINDS: readonly SandboxActionKind[] = [
   'task',
   'schedule',
 ];
-const SEEDS = firstSeeds(isThorough ? 200 : 12);
+const SEEDS = seedsOfSuite(12, 200);
 const MOVES = 70;
 
 function playRandomScenario(seed: number): ScenarioPlayer {

@@ -1,33 +1,51 @@
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { constants, getPriority, setPriority } from 'node:os';
 import type { Check } from './checks.ts';
 
 export interface CheckResult {
   readonly hasPassed: boolean;
   readonly output: string;
+  /** The user and system time of the check, and of the processes that it waited for. */
+  readonly cpuMs: number;
 }
 
+/** Node does not report the CPU time of a child process, so a shell runs the command, and writes it to descriptor 3. */
+const TIMED_SCRIPT = `"$@" 3>&- &
+trap 'kill $!' TERM
+wait $!
+status=$?
+times >&3
+exit $status`;
+/** The format of `times` (POSIX, "Special Built-In Utilities"). */
+const TIME = /(\d+)m(\d+(?:[.,]\d+)?)s/g;
+/** Lets a process, and those that it starts, use mainly the CPU time that others leave. */
+const LOW_PRIORITY = ['nice', '-n', '10'];
+
 /** Runs the command of a check and captures its output. The signal terminates it. */
-export function runCheckProcess(check: Check, seed: number, signal: AbortSignal): Promise<CheckResult> {
-  const [program, ...args] = check.command;
+export function runCheckProcess({ command, lane }: Check, seed: number, signal: AbortSignal): Promise<CheckResult> {
+  const failure = (message: string): CheckResult => ({ hasPassed: false, output: `${message}\n`, cpuMs: 0 });
   // Node's test runner ignores a missing file if another one exists.
-  const missing = args.find((argument) => argument.endsWith('.ts') && !existsSync(argument));
-  if (missing !== undefined) return Promise.resolve({ hasPassed: false, output: `${missing} does not exist\n` });
+  const missing = command.find((argument) => argument.endsWith('.ts') && !existsSync(argument));
+  if (missing !== undefined) return Promise.resolve(failure(`${missing} does not exist`));
   return new Promise((resolve) => {
     const env = { ...process.env, TEST_SEED: String(seed) };
-    const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], env, signal });
-    if (check.lane === 'computes' && child.pid !== undefined) lowerPriority(child.pid);
+    const args = ['-c', TIMED_SCRIPT, 'sh', ...(lane === 'computes' ? LOW_PRIORITY : []), ...command];
+    const child = spawn('sh', args, { stdio: ['ignore', 'pipe', 'pipe', 'pipe'], env, signal });
     const chunks: Buffer[] = [];
-    child.stdout.on('data', (chunk: Buffer) => chunks.push(chunk));
-    child.stderr.on('data', (chunk: Buffer) => chunks.push(chunk));
-    child.once('error', (error) => resolve({ hasPassed: false, output: `${error.message}\n` }));
-    child.once('close', (code) => resolve({ hasPassed: code === 0, output: Buffer.concat(chunks).toString('utf8') }));
+    let times = '';
+    for (const stream of [child.stdout, child.stderr]) stream?.on('data', (chunk: Buffer) => chunks.push(chunk));
+    child.stdio[3]?.on('data', (chunk: Buffer) => {
+      times += chunk;
+    });
+    child.once('error', (error) => resolve(failure(error.message)));
+    child.once('close', (code) =>
+      resolve({ hasPassed: code === 0, output: Buffer.concat(chunks).toString('utf8'), cpuMs: sumTimesMs(times) }),
+    );
   });
 }
 
-/** Lets a process, and those that it starts, use mainly the CPU time that others leave. */
-function lowerPriority(pid: number): void {
-  // Only root may raise a priority that is already lower.
-  setPriority(pid, Math.max(getPriority(pid), constants.priority.PRIORITY_BELOW_NORMAL));
-}
+export const sumTimesMs = (text: string): number =>
+  [...text.matchAll(TIME)].reduce(
+    (sum, [, minutes, seconds = '']) => sum + Number(minutes) * 60_000 + Number(seconds.replace(',', '.')) * 1000,
+    0,
+  );

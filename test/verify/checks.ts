@@ -13,8 +13,13 @@ import { TOOL_FOLDERS } from '../runner/tiers.ts';
  */
 export type Lane = 'static' | 'alone' | 'waits' | 'computes';
 
+/** `.ci/run` runs the set `ci`, and `npm run release` the set `release`. */
+export const CHECK_SETS = ['ci', 'release'] as const;
+export type CheckSet = (typeof CHECK_SETS)[number];
+
 export interface Check {
   readonly name: string;
+  readonly set: CheckSet;
   readonly lane: Lane;
   /** The program and its arguments. */
   readonly command: readonly [string, ...string[]];
@@ -22,6 +27,8 @@ export interface Check {
   readonly lock?: string;
   /** Programs beyond those of the full tier. They are installed in advance, because apt allows only one installation. */
   readonly needs?: readonly SystemTool[];
+  /** The check installs the package, which is built once in advance. */
+  readonly usesPackage?: true;
 }
 
 export interface CheckOptions {
@@ -41,11 +48,15 @@ const tests = (...files: readonly string[]): Check['command'] => [
 const lintTests = (...names: readonly string[]) => tests(...names.map((name) => `test/lint/${name}.test.ts`));
 const checkTests = (...names: readonly string[]) => tests(...names.map((name) => `test/checks/${name}.test.ts`));
 
-const PACKAGE_DIRECTORY = 'dist/package';
 const CONDA_CACHE = 'node_modules/.cache/conda-tools';
 /** This seed covers many kinds of fault in half a minute. */
 const FAULTS_SEED = 35;
 const QUIET_FAULTS = ['lost-wal', 'damaged-task', 'wrong-clock'];
+/** Further seeds, upgrades from older releases, and slow checks of deployments. Every other check is in CI. */
+const RELEASE_CHECKS = [
+  ...['properties', 'simulated-nodes', 'simulator', 'older-releases'],
+  ...['runbook', 'recipes', 'containers', 'helm', 'image', 'backups'],
+];
 
 /** Within a lane, checks start in this order. The longest come first, so that the lanes end together. */
 export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check[] {
@@ -56,7 +67,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
   ];
   const faults = (...flags: readonly string[]): Check['command'] => [node, 'test/faults/main.ts', ...flags];
   const sim = (...flags: readonly string[]): Check['command'] => [node, 'test/sim/main.ts', ...flags];
-  return [
+  const checks: readonly Omit<Check, 'set'>[] = [
     { name: 'format-and-lint', lane: 'static', command: [bin('biome'), 'ci', '--error-on-warnings', '.'] },
     { name: 'unused-exports', lane: 'static', command: [bin('knip'), '--no-progress', '--no-config-hints'] },
     { name: 'types', lane: 'static', command: [bin('tsc'), '-p', '.'] },
@@ -67,6 +78,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     { name: 'tests', lane: 'alone', command: testRunner('tests') },
     { name: 'full-tests', lane: 'alone', command: testRunner('full-tests', '--full-only') },
 
+    { name: 'older-releases', lane: 'waits', command: checkTests('older-releases') },
     { name: 'released', lane: 'waits', command: checkTests('released') },
     { name: 'workers', lane: 'waits', command: checkTests('workers'), needs: [GO, NGINX, OPENSSL] },
     { name: 'pages', lane: 'waits', command: checkTests('pages', 'cluster-page', 'overview-page', 'job-run-pages') },
@@ -83,14 +95,14 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
         'statecharts',
       ),
     },
-    { name: 'recipes', lane: 'waits', command: checkTests('recipes'), lock: PACKAGE_DIRECTORY },
+    { name: 'recipes', lane: 'waits', command: checkTests('recipes'), usesPackage: true },
     { name: 'manual', lane: 'waits', command: checkTests('manual') },
-    { name: 'runbook', lane: 'waits', command: checkTests('runbook'), lock: PACKAGE_DIRECTORY },
+    { name: 'runbook', lane: 'waits', command: checkTests('runbook'), usesPackage: true },
     {
       name: 'package',
       lane: 'waits',
       command: checkTests('package', 'client-package', 'programs'),
-      lock: PACKAGE_DIRECTORY,
+      usesPackage: true,
     },
     { name: 'kills', lane: 'waits', command: checkTests('kills') },
     {
@@ -122,13 +134,15 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     { name: 'backups', lane: 'waits', command: checkTests('backups'), lock: CONDA_CACHE },
     { name: 'launcher', lane: 'waits', command: lintTests('launcher', 'bundle', 'system-tools') },
     { name: 'tools', lane: 'waits', command: tests(...globSync(`test/{${TOOL_FOLDERS}}/**/*.test.ts`).sort()) },
-    { name: 'counts', lane: 'waits', command: checkTests('counts') },
     { name: 'kubernetes', lane: 'waits', command: checkTests('kubernetes') },
     { name: 'monitoring', lane: 'waits', command: checkTests('monitoring') },
 
+    { name: 'counts', lane: 'computes', command: checkTests('counts') },
+    { name: 'pinned-seeds', lane: 'computes', command: checkTests('pinned-node-seeds') },
+    { name: 'simulated-year', lane: 'computes', command: checkTests('year') },
     { name: 'properties', lane: 'computes', command: testRunner('properties', '--thorough') },
     { name: 'simulated-nodes', lane: 'computes', command: sim('--nodes', '--seeds', '10') },
     { name: 'simulator', lane: 'computes', command: sim('--seeds', '50') },
-    { name: 'simulated-year', lane: 'computes', command: checkTests('year') },
   ];
+  return checks.map((check) => ({ ...check, set: RELEASE_CHECKS.includes(check.name) ? 'release' : 'ci' }));
 }

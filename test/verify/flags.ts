@@ -1,11 +1,13 @@
 import { parseArgs } from 'node:util';
 import { ok, type Result, refused } from '../../src/base/result.ts';
 import { chooseSeed, RERUN_OPTIONS, type RunRecord } from '../runner/rerun.ts';
+import { CHECK_SETS, type Check } from './checks.ts';
 
-export const USAGE = 'usage: npm run verify -- [--only NAME]… [--except NAME]… [--failed] [--fresh-seeds | --seed N]';
+export const USAGE =
+  'usage: npm run verify -- [--set ci|release] [--only NAME]… [--except NAME]… [--failed] [--fresh-seeds | --seed N]';
 
 const NAMES = { type: 'string', multiple: true } as const;
-const OPTIONS = { ...RERUN_OPTIONS, only: NAMES, except: NAMES } as const;
+const OPTIONS = { ...RERUN_OPTIONS, set: { type: 'string' }, only: NAMES, except: NAMES } as const;
 
 export interface VerifyFlags {
   readonly selected: readonly string[];
@@ -13,14 +15,17 @@ export interface VerifyFlags {
   readonly isRerun: boolean;
 }
 
-/** Selects from the `names` of all checks. `last` is the record of earlier runs. */
+/** Selects from all `checks`. `last` is the record of earlier runs. */
 export function parseVerifyFlags(
   args: readonly string[],
-  names: readonly string[],
+  checks: readonly Pick<Check, 'name' | 'set'>[],
   last: RunRecord | null,
 ): Result<VerifyFlags, string> {
   const flags = parseOptions(args);
   if (typeof flags === 'string') return refused(flags);
+  if (flags.set !== undefined && !CHECK_SETS.some((set) => set === flags.set))
+    return refused(`no set is called "${flags.set}"; there are ${CHECK_SETS.join(', ')}`);
+  const names = checks.map(({ name }) => name);
   const split = (lists: readonly string[]) => lists.flatMap((list) => list.split(','));
   const [only, except] = [split(flags.only ?? names), split(flags.except ?? [])];
   const unknown = [...only, ...except].find((name) => !names.includes(name));
@@ -29,8 +34,10 @@ export function parseVerifyFlags(
   if (isRerun && last === null) return refused('--failed needs an earlier run in this clone');
   const seed = chooseSeed(flags, last);
   if (!seed.ok) return seed;
-  const chosen = names.filter((name) => only.includes(name) && !except.includes(name));
-  if (chosen.length === 0) return refused('--only and --except leave no check');
+  const chosen = checks
+    .filter(({ name, set }) => set === (flags.set ?? set) && only.includes(name) && !except.includes(name))
+    .map(({ name }) => name);
+  if (chosen.length === 0) return refused('--set, --only and --except leave no check');
   return ok({
     selected: chosen.filter((name) => !isRerun || last?.unpassed.includes(name)),
     seed: seed.value,

@@ -1,18 +1,20 @@
 /**
  * `npm run verify`: runs the checks that must pass before a change is pushed, several at a time, and prints one line
- * per check. The output of a failed check follows its line.
+ * per check. The output of a failed check follows its line, and the times of all checks come last.
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { ensureSystemTools, localMachine, SYSTEM_TOOLS } from '../../ops/tools/system-tools.ts';
 import { ensureBuilt } from '../../src/cli/launch/build.mjs';
+import { ensurePackage } from '../checks/built-package.ts';
 import { formatSeed, readRunRecord, writeRunRecord } from '../runner/rerun.ts';
 import { ROOT } from '../support/project-files.ts';
 import { runCheckProcess } from './check-process.ts';
 import { type Check, listChecks } from './checks.ts';
 import { parseVerifyFlags, USAGE, type VerifyFlags } from './flags.ts';
 import { runChecks } from './schedule.ts';
+import { type CheckTime, formatTimes } from './times.ts';
 
 const EXIT_FAILED = 1;
 const EXIT_USAGE = 2;
@@ -24,8 +26,7 @@ const SKIPPED_TEST = /^\s*﹣ (.*) \([\d.]+ms\) # (.*)$/gm;
 const SKIPPED_PART = /^ {2}skipped: (.*?): (.*)$/gm;
 
 const last = readRunRecord(RECORD);
-const names = listChecks({ seed: 0, failedBefore: [] }).map(({ name }) => name);
-const flags = parseVerifyFlags(process.argv.slice(2), names, last);
+const flags = parseVerifyFlags(process.argv.slice(2), listChecks({ seed: 0, failedBefore: [] }), last);
 if (!flags.ok) {
   localMachine.print(`${flags.error}\n${USAGE}`);
   process.exitCode = EXIT_USAGE;
@@ -48,13 +49,15 @@ async function verify({ selected, seed, isRerun }: VerifyFlags): Promise<boolean
   const stop = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => stop.abort());
   const failedNow: string[] = [];
+  const times: CheckTime[] = [];
 
   async function run(check: Check): Promise<boolean> {
     if (stop.signal.aborted) return false;
-    const { name } = check;
+    const { name, set } = check;
     const checkStartedAtMs = performance.now();
-    const { hasPassed, output } = await runCheckProcess(check, seed, stop.signal);
+    const { hasPassed, output, cpuMs } = await runCheckProcess(check, seed, stop.signal);
     if (stop.signal.aborted) return false;
+    times.push({ name, set, wallMs: performance.now() - checkStartedAtMs, cpuMs });
     writeFileSync(join(OUTPUT_DIR, `${name}.log`), output);
     console.log(
       `${hasPassed ? 'ok    ' : 'FAILED'}  ${name.padEnd(16)} ${formatElapsed(checkStartedAtMs).padStart(8)}`,
@@ -76,6 +79,7 @@ async function verify({ selected, seed, isRerun }: VerifyFlags): Promise<boolean
   save();
   if (seed !== 0) console.log(formatSeed(seed));
   await runChecks(checks, run, () => prepare(checks));
+  if (times.length > 0) console.log(`\n${formatTimes(times)}\n`);
   const notRun = selected.filter((name) => unpassed.has(name) && !failedNow.includes(name));
   if (failedNow.length + notRun.length === 0) {
     console.log(`${checks.length} of ${checks.length} checks passed (${formatElapsed(startedAtMs)})`);
@@ -96,7 +100,9 @@ async function prepare(checks: readonly Check[]): Promise<boolean> {
   // A check that lacks one of these programs says so itself.
   const needed = new Set(checks.flatMap(({ needs = [] }) => needs));
   await ensureSystemTools([...needed], localMachine, 'some of the checks need');
-  return ensureBuilt(ROOT, localMachine.print);
+  if (!(await ensureBuilt(ROOT, localMachine.print))) return false;
+  if (checks.some(({ usesPackage }) => usesPackage)) ensurePackage();
+  return true;
 }
 
 function formatElapsed(sinceMs: number): string {

@@ -1,9 +1,9 @@
 /**
  * npm run release -- VERSION [--image NAME] [--publish]
  *
- * Builds the packages, the image (given a Docker engine and an image name), their checksums and the release notes in
- * dist/release. Without --publish, this is a dry run that leaves the project's files unchanged. With it, the version is
- * committed and tagged, and everything is published.
+ * Runs the checks that CI leaves out. Then builds the packages, the image (given a Docker engine and an image name),
+ * their checksums and the release notes in dist/release. Without --publish, this is a dry run that leaves the project's
+ * files unchanged. With it, the version is committed and tagged, and everything is published.
  */
 import { spawnSync } from 'node:child_process';
 import { hash } from 'node:crypto';
@@ -44,6 +44,8 @@ function main(): number {
   if (capture(['git', 'status', '--porcelain']) !== '') return fail('commit your changes first');
   const tag = `v${version}`;
   if (capture(['git', 'tag', '--list', tag]) !== '') return fail(`there is a tag ${tag} already`);
+  if (!run([process.execPath, 'test/verify/main.ts', '--set', 'release']))
+    return fail('a release needs all checks of the set "release" to pass');
 
   const { files, notes } = release.value;
   const before = [...files.keys()].map((path) => [path, readFileSync(join(ROOT, path), 'utf8')] as const);

@@ -12,6 +12,7 @@ export const RELEASED_VERSIONS = [
   { commit: '428038b2', entryVersion: 9 },
   { commit: '887c302e', entryVersion: 10 },
   { commit: '33c9af71', entryVersion: 11 },
+  { commit: 'b186a1a8', entryVersion: 12 },
 ] as const;
 
 /** Returns the reason why the released versions cannot be checked out from this clone, or undefined if they can. */

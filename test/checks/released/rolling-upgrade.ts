@@ -32,7 +32,8 @@ const READY_TIMEOUT_MS = 180_000;
 /**
  * Runs a rolling upgrade of three nodes as the runbook describes, while clients create, read, pause and cancel tasks of
  * all kinds. When only the leader remains on the old version, leadership is transferred to another member, which is
- * rolled back and upgraded again. At the end, no node can be rolled back. Resolves to the violated guarantees.
+ * rolled back and upgraded again. After a change of format, no node can be rolled back at the end. Resolves to the
+ * violated guarantees.
  */
 export const upgradeUnderLoad = ({
   directory,
@@ -87,9 +88,11 @@ export const upgradeUnderLoad = ({
     const violations = [...((await stopClientLoad?.()) ?? []), ...((await jobs?.finish()) ?? [])];
     for (const entry of ledger.tasks) await client.read(entry);
     const checkResult = await check();
-    if (entryVersion >= JOINER_VERSION_MIN) for (const joiner of cluster.joiners) await assertCannotJoin(joiner);
+    const hasNewFormat = entryVersion < ENTRY_VERSION;
+    if (hasNewFormat && entryVersion >= JOINER_VERSION_MIN)
+      for (const joiner of cluster.joiners) await assertCannotJoin(joiner);
     violations.push(...(await checkStateHashes(cluster)));
-    for (const { node } of cluster.voters) await assertRefusesToStart(node, released);
+    if (hasNewFormat) for (const { node } of cluster.voters) await assertRefusesToStart(node, released);
     return [...violationsOf(checkResult), ...violations];
   });
 

@@ -8,9 +8,8 @@ import { verifyBackup } from '../../../src/store/repair/backup-file.ts';
 import { groupPaths, identityPaths } from '../../../src/store/store-layout.ts';
 import { corruptFile, FILE_CORRUPTIONS } from '../../faults/disk-corruption.ts';
 import { removeDirectory, temporaryDirectory } from '../../store/log-directory.ts';
-import { randomizedTest } from '../../support/randomized.ts';
-import { firstSeeds, seedsFromEnvironment } from '../../support/seeds.ts';
-import { isThorough } from '../../support/thorough.ts';
+import { randomizedTest, seedsOfSuite } from '../../support/randomized.ts';
+import { seedsFromEnvironment } from '../../support/seeds.ts';
 import { checkSalvage, type SalvageVerdict } from './salvage-checker.ts';
 import {
   buildExpectedState,
@@ -25,7 +24,7 @@ import {
  * Fuzz test: corrupts the files of a data directory or a backup at random offsets, and compares the salvaged data with
  * the original. `RESCUES=500` sets the number of cases, and `RESCUES=37-37` repeats a single one.
  */
-const SEEDS = seedsFromEnvironment('RESCUES', firstSeeds(isThorough ? 100 : 8));
+const SEEDS = seedsFromEnvironment('RESCUES', seedsOfSuite(8, 100));
 
 const filesOf = (path: string): readonly (readonly [name: string, path: string])[] => {
   const { state, snapshot, log, wal, guard } = groupPaths(path);

@@ -1,14 +1,12 @@
 import assert from 'node:assert/strict';
-import { randomizedTest } from '../../support/randomized.ts';
-import { firstSeeds } from '../../support/seeds.ts';
-import { isThorough } from '../../support/thorough.ts';
+import { randomizedTest, seedsOfSuite } from '../../support/randomized.ts';
 import { simulateEdits } from './simulate-edits.ts';
 
-const SEEDS = isThorough ? 20 : 2;
+const SEEDS = seedsOfSuite(2, 20);
 
 randomizedTest('random schedule edits and calendar uploads lose, double and wrongly alert no occurrence', async (t) => {
   const totals: Record<string, number> = {};
-  for (const seed of firstSeeds(SEEDS)) {
+  for (const seed of SEEDS) {
     const { violations, counts, days } = await simulateEdits(seed);
     assert.deepEqual(violations, [], `npm run sim -- --edits --seed ${seed}`);
     const { occurrences, edits, alerts } = counts;
@@ -17,5 +15,5 @@ randomizedTest('random schedule edits and calendar uploads lose, double and wron
     for (const [name, count] of Object.entries(counts)) totals[name] = (totals[name] ?? 0) + count;
   }
   t.diagnostic(JSON.stringify(totals));
-  for (const [name, total] of Object.entries(totals)) assert.ok(total >= SEEDS / 2, `${total} ${name}`);
+  for (const [name, total] of Object.entries(totals)) assert.ok(total >= SEEDS.length / 2, `${total} ${name}`);
 });

@@ -1,11 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { randomizedTest } from '../../support/randomized.ts';
-import { firstSeeds } from '../../support/seeds.ts';
-import { isThorough } from '../../support/thorough.ts';
+import { randomizedTest, seedsOfSuite } from '../../support/randomized.ts';
 import { simulateOwners } from './simulate-owners.ts';
 
-const SEEDS = firstSeeds(isThorough ? 40 : 3);
+const SEEDS = seedsOfSuite(3, 40);
 
 test('an edit in the look-ahead keeps the new due times before the withdrawn run', async () => {
   assert.deepEqual((await simulateOwners(17)).violations, []);

@@ -1,12 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { randomizedTest } from '../../support/randomized.ts';
-import { firstSeeds } from '../../support/seeds.ts';
-import { isThorough } from '../../support/thorough.ts';
+import { randomizedTest, seedsOfSuite } from '../../support/randomized.ts';
 import { simulateRequests } from './simulate-requests.ts';
 
 randomizedTest('all copies of a request take effect once, and get its original outcome', async () => {
-  for (const seed of firstSeeds(isThorough ? 5 : 1)) {
+  for (const seed of seedsOfSuite(1, 5)) {
     const { violations, counts } = await simulateRequests(seed);
     assert.deepEqual(violations, [], `npm run sim -- --requests --seed ${seed}`);
     assert.ok(counts.lateCopies > 20, JSON.stringify(counts));

@@ -1,0 +1,26 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { simulateNodes } from '../sim/nodes/simulate-nodes.ts';
+
+/**
+ * Regression seeds that once found a bug. They stay as long as their run still reaches that code path. The check
+ * `simulated-nodes` runs the first ten seeds.
+ */
+const PINNED: readonly (readonly [seed: number, steps: number, found: string])[] = [
+  [54, 15_000, 'graceful shutdown closes the log and exits even if the state’s disk is full'],
+  [784598380, 15_000, 'a removed node does not become ready through a probe that it sent earlier'],
+  [1336778051, 30_000, 'a second backward clock step omits no due time after retention has deleted runs'],
+  [952556182, 30_000, 'a preclaim that was lost after its due time is not due again after a clock correction'],
+];
+
+for (const [seed, steps, found] of PINNED)
+  test(`node simulation, seed ${seed}: ${found}`, async () => {
+    const { failure } = await simulateNodes({ seed, steps });
+    assert.equal(failure, null, `npm run sim -- --nodes --seed ${seed} --steps ${steps}: ${failure?.message}`);
+  });
+
+for (const seed of [4, 12])
+  test(`node simulation, seed ${seed}: members with different election timeouts keep every guarantee`, async () => {
+    const { failure } = await simulateNodes({ seed, steps: 30_000 }, { mixedTimeouts: true });
+    assert.equal(failure, null, `npm run sim -- --mixed-timeouts --seed ${seed}: ${failure?.message}`);
+  });
