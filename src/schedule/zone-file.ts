@@ -93,7 +93,7 @@ const TIME = '([+-]?\\d+(?::\\d+){0,2})';
 const RULE = new RegExp(`^${NAME}${TIME}(?:${NAME}${TIME}?,([^,/]+)(?:/${TIME})?,([^,/]+)(?:/${TIME})?)?$`);
 
 /** Parses a POSIX TZ string, which specifies the local times of each year's clock changes. */
-function parsePosixRule(text: string): UtcOffsetLookup | null {
+export function parsePosixRule(text: string): UtcOffsetLookup | null {
   const [whole, standard = '', daylight, begins, beginsAt = '2', ends, endsAt = '2'] = RULE.exec(text) ?? [];
   if (whole === undefined) return null;
   // POSIX offsets are positive west of Greenwich.
