@@ -13,11 +13,12 @@
  * - 10: everything since release 428038b2, such as health checks, nominal times and the ledger
  * - 11: one sender per target, claims that name a poll, and the distinction between returned and lost claims
  * - 12: request ids, and the time zone and `dst` policy of an interval
+ * - 13: a task's description and start deadline, and editor tokens that receive runs
  *
  * Task fields declare their own version (fields/task-fields.ts). The leader only writes entries that every member can
  * read, which is the feature level of the current configuration.
  */
-export const ENTRY_VERSION = 12;
+export const ENTRY_VERSION = 13;
 /** The entry version that every released xcron can read. Older versions are no longer written. */
 export const FIRST_RELEASED_ENTRY_VERSION = 7;
 
@@ -123,4 +124,6 @@ export const FEATURE_LEVELS = {
   splitRuns: 12,
   /** A failed attempt records the host and the pid of its worker. */
   attemptWorkers: 12,
+  /** An editor's token can also receive runs. An older member would refuse its polls. */
+  receivingEditors: 13,
 } as const;
