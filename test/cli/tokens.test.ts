@@ -37,7 +37,7 @@ test('xcron token creates, lists and revokes a token, and the node enforces its 
   assert.match((await admin('create', 'x', '--role', 'viewer', '--expires', 'soon')).err, /expires_at/);
 });
 
-test('xcron token create requires valid --receive worker names for the receiver role, and rejects --receive for other roles', async (t) => {
+test('xcron token create requires valid --receive worker names for the receiver role, allows them for editors, and rejects them for viewers', async (t) => {
   const { http } = createTestServer({ token: 'the-token-of-the-node' });
   const { port } = await http.listen('127.0.0.1', 0);
   t.after(() => http.close());
@@ -50,6 +50,10 @@ test('xcron token create requires valid --receive worker names for the receiver 
   assert.match((await create('--role', 'receiver')).err, /receive/);
   assert.match((await create('--role', 'viewer', '--receive', 'billing')).err, /receive/);
   assert.match((await create('--role', 'receiver', '--receive', 'Billing')).err, /receivers/);
+  const editor = ['create', 'web-cron', '--role', 'editor', '--tag', 'cron:web', '--receive', 'web'];
+  const { out: token } = await run('the-token-of-the-node', ...editor);
+  assert.match((await run(token, 'whoami')).out, /\ntoken:web-cron +editor +all +cron:web +web +never$/);
+  assert.match((await run('the-token-of-the-node', 'list')).out, /\nweb-cron +editor +all +cron:web +web +never /);
 });
 
 test('xcron token create warns that the token restricts nothing if the node has no authentication', async (t) => {

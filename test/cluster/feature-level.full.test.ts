@@ -89,6 +89,32 @@ test('set-target rejects a concurrency limit with feature_level_too_low while an
     assert.equal(outcome.outcome === 'refused' && outcome.code, 'feature_level_too_low', JSON.stringify(outcome));
   }));
 
+const RECEIVING_EDITOR = { type: 'create-token', name: 'web', hash: 'h', role: 'editor', receivers: ['web'] } as const;
+
+test('at feature level 12, an editor token cannot have receivers, while the released kinds of tokens work', () =>
+  withClusterOfLevel(FEATURE_LEVELS.receivingEditors - 1, async (cluster) => {
+    const [leader, follower] = [leaderOf(cluster), followerOf(cluster)];
+    for (const grant of [
+      { name: 'receiver', role: 'receiver', receivers: ['web'] },
+      { name: 'editor', role: 'editor', tags: ['cron:web'], namespace: 'shop' },
+    ] as const) {
+      const outcome = await follower.node.operate({ type: 'create-token', hash: grant.name, ...grant }, by, null);
+      assert.equal(outcome.outcome, 'done');
+    }
+    // An older leader would accept the operation, so the follower must refuse it without asking.
+    cluster.network.cut(follower.self, leader.self);
+    for (const { node } of [follower, leader]) {
+      const outcome = await node.operate(RECEIVING_EDITOR, by, null);
+      assert.equal(outcome.outcome === 'refused' && outcome.code, 'feature_level_too_low', JSON.stringify(outcome));
+    }
+    cluster.network.heal();
+  }));
+
+test('at feature level 13, an editor token can have receivers', () =>
+  withClusterOfLevel(FEATURE_LEVELS.receivingEditors, async (cluster) => {
+    assert.equal((await followerOf(cluster).node.operate(RECEIVING_EDITOR, by, null)).outcome, 'done');
+  }));
+
 const SET_HEALTH_CHECK = {
   type: 'set-target',
   target: 'http://a',

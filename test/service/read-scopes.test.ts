@@ -88,7 +88,7 @@ const SHARED = ['taskViews', 'requestRecord', 'barrier', 'queueStatus', 'actors'
 const WITHOUT_OWN_DATA = ['namespaces', 'history'];
 /** Tags do not restrict the settings of a namespace. */
 const UNTAGGED = ['quota', 'calendars'];
-const REFUSING_TAGS = ['targetStats', 'limitStats', 'jobTypes', 'workers'];
+const REFUSING_TAGS = ['targetStats', 'limitStats', 'jobTypes'];
 
 const provideDeps = createHandlerDepsProvider({ node, rules: {} }, {});
 const withToken = (grant) => provideDeps({ role: 'viewer', tags: null, namespace: null, ...grant }).context.node;

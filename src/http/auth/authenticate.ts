@@ -201,7 +201,7 @@ export interface Caller {
   /** The namespace that the token is scoped to, or null if it has none. */
   readonly namespace: string | null;
   readonly cursorKey: string | null;
-  /** The receiver names that the token may connect as, or null if it is not a receiver token. */
+  /** The receiver names that the token may connect as, or null if it names none. */
   readonly receivers: readonly string[] | null;
   readonly expiresAtMs: number | null;
   /** Whether the token may be revoked or expire. */

@@ -110,7 +110,7 @@ const AT_CAPACITY_ERROR = apiError(
   'this node has reached its limit of worker connections: connect to another node',
 );
 
-/** Callbacks carry secrets, so only admins and receiver tokens for this exact name may connect. */
+/** Callbacks carry secrets, so only admins and tokens for this exact name may connect. */
 export function authorizeReceiver(
   { role, namespace: tokenNamespace, receivers }: Caller,
   name: string,
@@ -120,8 +120,11 @@ export function authorizeReceiver(
   if (!RECEIVER_NAME_REGEX.test(name))
     return apiError('validation_failed', 'a worker name may contain only lowercase letters, digits and hyphens');
   if (role === 'admin') return null;
-  if (role !== 'receiver' || receivers?.includes(name) !== true)
-    return apiError('forbidden', `this request requires a token with the role receiver for the name ${name}`);
+  if (receivers?.includes(name) !== true)
+    return apiError(
+      'forbidden',
+      `your token cannot receive the runs of ${name}: create one with "--receive ${name}" and the role receiver, or editor if the worker also registers schedules`,
+    );
   if ((tokenNamespace ?? undefined) === pathNamespace) return null;
   const path = tokenNamespace === null ? RECEIVERS_PATH : `/v1/namespaces/${tokenNamespace}/receivers/`;
   return apiError('forbidden', `with your token, the worker ${name} must connect to ${path}${name}`);

@@ -1,17 +1,18 @@
 import { resolveWithin } from '../../base/clock.ts';
 import { ok } from '../../base/result.ts';
 import { addToCount } from '../../collections/count-map.ts';
-import type { WorkerScope, WorkerStatus } from '../../rpc/worker-status.ts';
+import type { WorkerProcess, WorkerScope, WorkerStatus } from '../../rpc/worker-status.ts';
 import type { RunRef } from '../../store/state/positions.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import type { DeadLetter } from '../../store/state/queries/failures.ts';
+import { isInScope } from '../../tasks/access/access-scope.ts';
 import { formatReceiverUrl, parseReceiverName, splitReceiverName } from '../../tasks/callbacks/receiver.ts';
 import { isJobPaused } from '../../tasks/cluster/settings.ts';
 import { getJobType, resolveJobTypeUrl } from '../../tasks/jobs/job-type.ts';
 import { isReceiverInScope } from '../worker-queries.ts';
-import { defineRead, type ReadContext, type ReadSources, type RunCounts } from './definition.ts';
+import { type CallerScope, defineRead, type ReadContext, type ReadSources, type RunCounts } from './definition.ts';
 import { ResultCache } from './result-cache.ts';
-import { narrowToNamespace } from './scope-rules.ts';
+import { namespaceField, narrowToNamespace } from './scope-rules.ts';
 
 const JOB_TYPES_LISTED_MAX = 1_000;
 const RUNS_COUNTED_MAX = 50_000;
@@ -32,9 +33,24 @@ export const JOB_READS = {
   }),
   workers: defineRead({
     query: (scope: WorkerScope, { workers }: ReadContext) => workers.query('processes', scope),
-    scope: narrowToNamespace,
+    async scope(params, scope, query, { projection }) {
+      const status = await query({ ...params, ...namespaceField(scope.namespace) });
+      if (scope.within === undefined || !status?.ok) return status;
+      // The route has checked the name. In another namespace, the same name belongs to another app.
+      const processes = status.value.processes
+        .filter(({ receiver }) => splitReceiverName(receiver).namespace === (scope.namespace ?? null))
+        .map((worker) => keepLeasesInScope(worker, scope, projection));
+      return ok({ ...status.value, processes: await Promise.all(processes) });
+    },
   }),
 };
+
+/** The leases that are not listed may be out of scope too, so they are not counted. */
+async function keepLeasesInScope(worker: WorkerProcess, scope: CallerScope, projection: Projection) {
+  const tasks = await Promise.all(worker.leases.map(({ attempt }) => projection.readTask(attempt.taskId)));
+  const leases = worker.leases.filter((_, at) => tasks[at] !== undefined && isInScope(tasks[at], scope));
+  return { ...worker, leases, running: leases.length };
+}
 
 async function listJobTypes(scope: WorkerScope, status: WorkerStatus, context: ReadContext) {
   const { projection, clock, signal, throttle } = context;

@@ -2,7 +2,7 @@
 
 /**
  * Roles in ascending order: each role includes the permissions of those before it. The exception is receiving
- * callbacks, which only the `receiver` role may do.
+ * callbacks, which only admins and tokens with `receivers` may do.
  */
 export const ROLES = ['receiver', 'viewer', 'editor', 'operator', 'admin'] as const;
 export type Role = (typeof ROLES)[number];
@@ -17,7 +17,7 @@ export interface TokenGrant {
   readonly namespace?: string;
   /** The key that encrypts the pagination cursors of a namespaced token. Only the nodes know it. */
   readonly cursorKey?: string;
-  /** The receiver names that the token may connect as. Only for the role `receiver`. Since entry version 9. */
+  /** The receiver names that the token may connect as. Since entry version 9, and for editors since 13. */
   readonly receivers?: readonly string[];
   readonly expiresAtMs?: number;
 }

@@ -78,7 +78,7 @@ describe('xcron listen --as', () => {
       (await runCliInProcess(['token', 'create', 'worker', '--role', 'receiver', ...args], environment)).out;
     const worker = await token('--receive', 'billing');
     const refusals = [
-      [await listen(['--as', 'mail'], { XCRON_API_TOKEN: worker }), 1, /role receiver for the name mail/],
+      [await listen(['--as', 'mail'], { XCRON_API_TOKEN: worker }), 1, /"--receive mail" and the role receiver/],
       [await listen(['--as', 'billing'], { XCRON_API_TOKEN: 'another' }), 1, /401 /],
       [await listen(['--as', 'Büro 1/2']), 1, /lowercase letters, digits and hyphens/],
       [await listen(['--as', 'billing', '--forward', 'localhost:3000']), 2, /a URL such as/],

@@ -14,8 +14,10 @@ import {
 
 export const TOKEN_OPERATIONS = {
   'create-token': {
-    level: ({ namespace, receivers }) =>
-      (namespace ?? receivers) === undefined ? FEATURE_LEVELS.runs : FEATURE_LEVELS.namespaces,
+    level({ role, namespace, receivers }) {
+      if (role === 'editor' && receivers !== undefined) return FEATURE_LEVELS.receivingEditors;
+      return (namespace ?? receivers) === undefined ? FEATURE_LEVELS.runs : FEATURE_LEVELS.namespaces;
+    },
     validate: validateCreateToken,
     audit: ({ name }, inflect) => `${inflect('create', 'created')} the token ${name}`,
   },

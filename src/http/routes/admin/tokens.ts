@@ -34,7 +34,7 @@ const grantFields = {
     items: { type: 'string' },
   }),
   namespace: nullable('string', 'The token is scoped to tasks in this namespace. Null if it has no namespace.'),
-  receivers: nullable('array', 'The worker names that the token may connect as. Null for other roles.', {
+  receivers: nullable('array', 'The worker names that the token may connect as. Null if it names none.', {
     items: { type: 'string' },
   }),
   expires_at: nullable('string', 'Null if the token does not expire.', { format: 'date-time' }),
@@ -77,7 +77,7 @@ const createBody = closedObject(
         minItems: 1,
         maxItems: TOKEN_RECEIVERS_MAX,
         description:
-          'The worker names that the token may connect as, as in `xcron://NAME/…`. The role `receiver` requires at least one, and other roles cannot have any.',
+          'The worker names that the token may connect as, as in `xcron://NAME/…`. The role `receiver` requires at least one, `editor` may have some, and other roles cannot have any.',
       }),
     ),
     expires_at: Type.Optional(
@@ -88,7 +88,7 @@ const createBody = closedObject(
     dependentSchemas: {
       tags: requireRoleSchema('viewer', 'editor'),
       namespace: requireRoleSchema('receiver', 'viewer', 'editor'),
-      receivers: requireRoleSchema('receiver'),
+      receivers: requireRoleSchema('receiver', 'editor'),
     },
     if: requireRoleSchema('receiver'),
     // biome-ignore lint/suspicious/noThenProperty: this is a word of JSON Schema.
@@ -145,12 +145,10 @@ const createToken: ApiRoute = {
     if (expiresAtMs === null) return fieldError('validation_failed', '/expires_at', INVALID_INSTANT_MESSAGE);
     if (expiresAtMs !== undefined && expiresAtMs <= clock.nowMs())
       return fieldError('validation_failed', '/expires_at', 'must be in the future');
-    if ((role === 'receiver') !== (receivers !== undefined))
-      return fieldError(
-        'validation_failed',
-        '/receivers',
-        'is only for the role receiver, which requires at least one name',
-      );
+    if (role === 'receiver' && receivers === undefined)
+      return fieldError('validation_failed', '/receivers', 'is required for the role receiver');
+    if (receivers !== undefined && role !== 'receiver' && role !== 'editor')
+      return fieldError('validation_failed', '/receivers', 'is only for receivers and editors');
     if (tags !== undefined && role === 'receiver')
       return fieldError('validation_failed', '/tags', 'is only for viewers and editors');
     if ((tags ?? namespace) !== undefined && (role === 'operator' || role === 'admin')) {

@@ -116,7 +116,7 @@ const workerSchema = closedObject({
   slots: countSchema('How many jobs it can run at a time.'),
   connected: Type.Boolean({ description: 'False if its polls have stopped.' }),
   last_heartbeat_at: timestampSchema('When it last polled for jobs or renewed a lease.'),
-  running: countSchema('The number of its running jobs.'),
+  running: countSchema('The number of its running jobs. For a token with tags, only those in `runs`.'),
   runs: Type.Array(leaseSchema, { description: `Up to ${LEASES_LISTED_MAX} of them, oldest heartbeat first.` }),
 });
 
@@ -128,11 +128,15 @@ const listWorkers: ApiRoute = {
   success: {
     status: 200,
     description:
-      'The connected processes, and then those that hold a lease or were connected in the last five minutes.',
+      'The connected processes, and then those that hold a lease or were connected in the last five minutes. A token with tags must set `app` to one of its `receivers`, and sees only the runs of its own tasks.',
     schema: closedObject({ items: Type.Array(workerSchema), truncated }),
   },
-  async handle({ query, signal }, { node, caller }) {
-    if (caller.tags !== null) return TAGS_REFUSED;
+  async handle({ params, query, signal }, { node, caller: { tags, receivers, namespace } }) {
+    if (tags !== null) {
+      if (receivers === null || (params.namespace ?? namespace) !== namespace) return TAGS_REFUSED;
+      if (!receivers.includes(query.app ?? ''))
+        return apiError('forbidden', `your token is scoped to tags, so "app" must be one of: ${receivers.join(', ')}`);
+    }
     const read = await node.read('workers', query, { signal });
     const listed = read.ok ? read.value : read;
     if (!listed?.ok) return listed === null ? UNSUPPORTED : unavailableError(listed.reason, listed.retryAfterMs);
