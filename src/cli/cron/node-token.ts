@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { lstatSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { lstatSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { ok, type Result, refused } from '../../base/result.ts';
 import { SETTINGS } from '../../server/config/settings.ts';
@@ -8,15 +8,23 @@ export const TOKEN_FILE_NAME = 'api-token';
 
 export const generateToken = (): string => randomBytes(32).toString('hex');
 
-/** Reads the token of an embedded node, and creates it first if it is missing. Whoever has it can run any line. */
+function isPrivateFile(path: string): boolean {
+  const file = lstatSync(path, { throwIfNoEntry: false });
+  return file?.isFile() === true && file.uid === process.geteuid?.() && (file.mode & 0o077) === 0;
+}
+
+/**
+ * Reads the token of an embedded node. Whoever has it can run any line, so it is replaced if others could have read or
+ * written it, as after Kubernetes has applied `fsGroup`.
+ */
 export function readOrCreateToken(path: string): Result<string, string> {
   try {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-    if (lstatSync(path, { throwIfNoEntry: false }) === undefined)
+    if (!isPrivateFile(path)) {
+      rmSync(path, { force: true });
       writeFileSync(path, `${generateToken()}\n`, { flag: 'wx', mode: 0o600, flush: true });
-    const file = lstatSync(path);
-    const isPrivate = file.isFile() && file.uid === process.geteuid?.() && (file.mode & 0o077) === 0;
-    if (!isPrivate) return refused(`${path} must be a file that only this user can access: delete it to get a new one`);
+    }
+    if (!isPrivateFile(path)) return refused(`${path} cannot be made private on this file system: set XCRON_API_TOKEN`);
     const token = SETTINGS.apiToken.read(readFileSync(path, 'utf8').trim());
     return token === null ? refused(`${path} contains no valid token: delete it to get a new one`) : ok(token);
   } catch (error) {
