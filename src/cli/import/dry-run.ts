@@ -27,14 +27,14 @@ const MINUTE_CHARS = 16;
  */
 export function dryRunImport(
   lines: readonly ImportLine[],
-  { missing }: ImportPlan,
+  { missing, found }: ImportPlan,
 ): ImportCreateResult & { readonly previews: readonly ImportLinePreview[] } {
   const refused: LineDiagnostic[] = [];
   const previews: ImportLinePreview[] = [];
   const nowMs = Date.now();
   for (const line of lines) {
     const { schedule } = line.job;
-    const zone = line.timezone ?? 'UTC';
+    const zone = line.timezone ?? (found.get(line)?.timezone || 'UTC');
     const parsed = parseSchedule(schedule, { timezone: zone, dst: line.dst, nowMs, seed: line.key });
     if (parsed.ok) {
       const needsTaskId = dependsOnTaskId(parsed.value);

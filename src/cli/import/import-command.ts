@@ -15,7 +15,7 @@ import { type ImportOutcome, printImportOutcome, toImportOutcomeJson } from './i
 import { type ImportPlan, planImport, toRemovedTasks } from './import-plan.ts';
 import { buildImportLines, type ImportLine, type ImportTaskSettings } from './import-requests.ts';
 import { type ImportSource, readImportSources } from './import-sources.ts';
-import { getSystemTimeZone } from './system-time-zone.ts';
+import { findSystemTimeZone } from './system-time-zone.ts';
 import { addTasksToSet, createImportedTasks, pruneRemovedTasks } from './write-tasks.ts';
 
 export interface ImportOptions extends OutputOptions, Omit<ImportTaskSettings, 'set' | 'url'> {
@@ -115,20 +115,31 @@ async function importSource(
 ): Promise<ImportOutcome> {
   const { url, set } = options;
   // Cron and systemd use the time zone of their machine. A Kubernetes cluster has its own, which is almost always UTC.
-  const timezone = options.timezone ?? (parsed.kind === 'cronjob' ? 'UTC' : getSystemTimeZone());
+  const { zone } = findSystemTimeZone();
+  const timezone = options.timezone ?? (parsed.kind === 'cronjob' ? 'UTC' : zone.ok ? zone.value : null);
   const isRepeat = options.repeat === true;
-  const lines = buildImportLines(parsed, { ...options, timezone }, isRepeat ? randomUUID() : '');
+  const lines = buildImportLines(
+    parsed,
+    { ...options, ...(timezone !== null && { timezone }) },
+    isRepeat ? randomUUID() : '',
+  );
 
   const planResult = isRepeat ? planWithoutExistingTasks(lines) : await planImport(client, lines, { url, set });
-  const plan = planResult.ok ? planResult : planWithoutExistingTasks(lines);
+  const fullPlan = planResult.ok ? planResult : planWithoutExistingTasks(lines);
+  // Existing tasks keep their time zone, so only new lines can need that of the machine.
+  const withoutZone = new Set(fullPlan.missing.filter(lacksTimeZone));
+  const hasZone = (line: ImportLine): boolean => !withoutZone.has(line);
+  const plan = { ...fullPlan, missing: fullPlan.missing.filter(hasZone) };
+  const reason = zone.ok ? '' : `${zone.error}, or add --timezone`;
+  const zoneErrors = [...withoutZone].map(({ line }) => ({ line, reason }));
   const lookupFailure = planResult.ok ? null : planResult;
   const result =
     options.dryRun === true
-      ? (await import('./dry-run.ts')).dryRunImport(lines, plan)
+      ? (await import('./dry-run.ts')).dryRunImport(lines.filter(hasZone), plan)
       : lookupFailure === null
         ? await createImportedTasks(client, plan.missing, terminal)
-        : { ...NOTHING_CREATED, notAttempted: lines.length, stopped: lookupFailure };
-  const refused: readonly RejectedEntry[] = [...parsed.refused, ...result.refused].sort(
+        : { ...NOTHING_CREATED, notAttempted: plan.missing.length, stopped: lookupFailure };
+  const refused: readonly RejectedEntry[] = [...parsed.refused, ...zoneErrors, ...result.refused].sort(
     (one, other) => one.line - other.line,
   );
   progress.isComplete &&= result.stopped === null && result.unknown.length === 0 && text.trim() !== '';
@@ -169,6 +180,10 @@ async function importSource(
     lookupFailure,
   };
 }
+
+/** An interval needs a time zone only if it is written in days or weeks. */
+const lacksTimeZone = ({ timezone, job }: ImportLine): boolean =>
+  timezone === undefined && !/^@every (?:[\d.]+(?:ms|[smh]))+$/i.test(job.schedule);
 
 const JOB_SHOWN_CHARS_MAX = 60;
 

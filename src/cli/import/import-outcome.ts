@@ -11,7 +11,7 @@ import { IMPORT_KIND_LABELS, type ImportFile, type LineDiagnostic } from './impo
 import type { ImportedTask, ImportPlan, RemovedTask } from './import-plan.ts';
 import type { ImportLine } from './import-requests.ts';
 import type { SettingReport } from './setting-table.ts';
-import { findConflictingSystemZone } from './system-time-zone.ts';
+import { findSystemTimeZone, isSameZone } from './system-time-zone.ts';
 import { describeBackoffDrift, describeTaskDrift, findTaskDrift } from './task-drift.ts';
 import type { ImportCreateResult } from './write-tasks.ts';
 
@@ -21,7 +21,8 @@ export interface ImportOutcome extends ImportCreateResult {
   readonly differences: readonly LineDiagnostic[];
   readonly plan: ImportPlan;
   readonly removedTasks: readonly RemovedTask[];
-  readonly timezone: string;
+  /** Null if the time zone of this machine is unknown. */
+  readonly timezone: string | null;
   /** The failure that prevented listing the node's existing tasks, or null. */
   readonly lookupFailure: ApiFailure | null;
   /** The preview of each line. Only set with `--dry-run`. */
@@ -104,7 +105,7 @@ export function printImportOutcome(outcome: ImportOutcome, options: ImportOutput
     terminal.out('Importing the same lines again does not create duplicate tasks (unless you pass --repeat).');
   }
   // Existing tasks keep their own time zone.
-  if (outcome.created > 0 && file.entries.some((entry) => entry.timezone === null)) {
+  if (timezone !== null && outcome.created > 0 && file.entries.some((entry) => entry.timezone === null)) {
     const usesMachineZone = options.timezone === undefined && file.kind !== 'cronjob';
     const defaultReason = usesMachineZone
       ? 'the time zone of this machine'
@@ -113,10 +114,11 @@ export function printImportOutcome(outcome: ImportOutcome, options: ImportOutput
     terminal.out(
       `${IMPORT_KIND_LABELS[file.kind].withoutZone} ${isDryRun ? 'were checked' : 'fire'} in ${timezone}${note}.`,
     );
-    const systemZone = usesMachineZone ? findConflictingSystemZone(timezone) : null;
-    if (systemZone !== null) {
+    // TZ may be set only in this shell. Then cron, which the system starts, does not see it.
+    const systemZone = usesMachineZone ? findSystemTimeZone({}).zone : null;
+    if (systemZone?.ok === true && !isSameZone(systemZone.value, timezone)) {
       terminal.err(
-        `The TZ variable is ${timezone}, but /etc/localtime is ${systemZone}: if ${file.kind === 'timer' ? 'systemd' : 'cron'} was not started with this TZ, repeat this import with --timezone ${systemZone}`,
+        `The TZ variable is ${timezone}, but /etc/localtime is ${systemZone.value}: if ${file.kind === 'timer' ? 'systemd' : 'cron'} was not started with this TZ, repeat this import with --timezone ${systemZone.value}`,
       );
     }
   }

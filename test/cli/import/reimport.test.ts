@@ -64,6 +64,29 @@ test('reimporting a crontab creates no duplicates, regardless of how the time zo
   assert.equal(api.node.tasks.size, 7);
 });
 
+test('an unknown time zone of the machine rejects only the new lines that need it', async (t) => {
+  const { api, run } = await setUpImport(t);
+  const { TZ } = process.env;
+  t.after(() => {
+    if (TZ === undefined) delete process.env.TZ;
+    else process.env.TZ = TZ;
+  });
+  process.env.TZ = 'Mars/Olympus';
+  const known = '0 1 * * * backup\n';
+  assert.deepEqual(summarize(await run(known, '--timezone', 'Asia/Tokyo')), [0, '1 created · 0 rejected', '']);
+  const again = '0 created · 1 already created by an earlier import · 0 rejected';
+  assert.deepEqual(summarize(await run(known)), [0, again, '']);
+  const edited = '0 2 * * * backup\n@every 2d sweep\n@every 90s poll\nCRON_TZ=UTC\n@daily report\n';
+  for (const flag of ['--dry-run', '--prune']) {
+    const { code, first, out, err } = await run(edited, flag);
+    assert.equal(code, 1);
+    assert.match(flag === '--prune' ? (first ?? '') : out, /2 (would be )?created · 2 rejected/);
+    assert.match(err, /^line 1: rejected: .*set TZ to .*\nline 2: rejected: /m);
+  }
+  assert.equal(api.node.tasks.size, 3);
+  assert.match((await run(known)).first ?? '', /^0 created · 1 already created/, 'the edited line is not pruned');
+});
+
 test('reimporting reports a task that a user cancelled, and does not recreate it', async (t) => {
   const { api, run } = await setUpImport(t);
   await run('@daily a\n@daily b\n', '--timezone', 'UTC');
