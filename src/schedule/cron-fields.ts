@@ -31,6 +31,9 @@ const LONG_DAYS = 'SUNDAY MONDAY TUESDAY WEDNESDAY THURSDAY FRIDAY SATURDAY'.spl
 const abbreviate = (name: string): string => name.slice(0, 3);
 /** The three-letter weekday names, starting with Sunday. */
 export const WEEKDAY_ABBREVIATIONS = LONG_DAYS.map(abbreviate);
+const LONG_NAME = new RegExp([...LONG_MONTHS, ...LONG_DAYS].join('|'), 'gi');
+/** Replaces the full names of months and weekdays, which supercronic accepts, with their first three letters. */
+export const shortenNames = (text: string): string => text.replace(LONG_NAME, abbreviate);
 
 function createNumericRule(
   name: CronFieldRule['name'],

@@ -1,12 +1,15 @@
 import { ok, type Result, refused } from '../../base/result.ts';
+import { parseCronDialect } from '../../schedule/cron-dialect.ts';
+import { normalizeCron, tokenize } from '../../schedule/cron-expression.ts';
+import { CRON_FIELD_RULES, shortenNames } from '../../schedule/cron-fields.ts';
 import { translateDayFields } from '../../schedule/dialect-differences.ts';
 import { JITTER_MAX_MS } from '../../schedule/limits.ts';
 import { normalizeScheduleText } from '../../schedule/normalize-text.ts';
 import {
   CRONTAB_YEAR,
+  countTimeFields,
   findLineProblem,
   isTruncatedByPercent,
-  isUnambiguousField,
   parseAssignment,
   parseCronCommand,
   readZone,
@@ -48,7 +51,7 @@ export interface ParsedCrontab {
 }
 
 /** The most job types that a poll can declare. */
-const CRONTAB_ENTRIES_MAX = 1_000;
+export const CRONTAB_ENTRIES_MAX = 1_000;
 const VARIABLES_MAX = 1_000;
 const NO_MAIL = 'xcron sends no mail. Output is logged and stored, and --on-failure-url reports failures';
 const IGNORED_FLAGS_MESSAGE = `-n, -q and a leading dash have no effect: ${NO_MAIL}. To store no output, set output=off`;
@@ -129,37 +132,54 @@ function readEntry(
 ): Result<Omit<CrontabEntry, keyof LineScope | 'line'>, string> {
   // In cronie, a leading dash turns off logging.
   const entry = content.replace(/^-(?=[^\s-])/, '');
-  const [sixth = '', seventh = ''] = splitLeadingWords(entry, 5)[1].split(/\s+/, 2);
   const isMacro = entry.startsWith('@');
-  const hasSixth = !isMacro && isUnambiguousField(sixth);
-  if (hasSixth && dialect === 'cron')
+  const fieldCount = isMacro ? (/^@every\s/i.test(entry) ? 2 : 1) : countTimeFields(entry);
+  if (fieldCount > 5 && dialect === 'cron')
     return refused('a line has five time fields. For seconds or a year, use --dialect supercronic');
-  const fieldCount = hasSixth ? (CRONTAB_YEAR.test(seventh) ? 7 : 6) : 5;
-  if (fieldCount === 6 && !CRONTAB_YEAR.test(sixth))
+  const [fields, rest] = splitLeadingWords(entry, fieldCount);
+  const words = normalizeScheduleText(fields).trim().split(' ');
+  const year = fieldCount > 5 ? (words.pop() ?? '') : '*';
+  if (!CRONTAB_YEAR.test(year))
     return refused('the last of six fields is the year. For seconds, write seven fields, with * as the last');
-  const [fields, rest] = splitLeadingWords(entry, isMacro ? (/^@every\s/i.test(entry) ? 2 : 1) : fieldCount);
   const [user, written] = users === true ? splitLeadingWords(rest, 1) : [null, rest];
   if (written === '')
     return refused(`a line needs five time fields or a macro, ${users === true ? 'a user, ' : ''}and then a command`);
-  const normalized = normalizeScheduleText(fields).trim();
+  const normalized = isMacro ? words.join(' ') : translateFields(fieldCount === 6 ? ['0', ...words] : words, warn);
   const schedule = /^@reboot$/i.test(fields) ? null : normalized;
   // supercronic treats a percent sign literally, and never overlaps the runs of a line.
   if (dialect === 'supercronic') {
-    const translated = schedule && translateSupercronic(schedule);
+    const translated = schedule && translateSupercronic(schedule) + translateYear(year);
     return ok({ schedule: translated, user, command: written, input: '', settings: { overlap: 'skip' } });
   }
   const invocation = parseCronCommand(written);
   if (entry !== content || /^(?:-s+\s+)*-s*[nq][nqs]*\s/.test(written)) warn(IGNORED_FLAGS_MESSAGE);
-  if (isTruncatedByPercent(invocation)) warn(UNESCAPED_PERCENT_MESSAGE);
+  if (isTruncatedByPercent(invocation)) warn(`${UNESCAPED_PERCENT_MESSAGE}, or use --dialect supercronic for BusyBox`);
   const { command, stdin: input = '', isSingle } = invocation;
   return ok({ schedule, user, command, input, settings: isSingle ? { overlap: 'skip' } : {} });
 }
 
-/** supercronic's sixth field is the year, and xcron's is the weekday after a field for seconds. */
+/** Rewrites only what xcron would reject, because the text is stored and is part of default names. */
+function translateFields(fields: readonly string[], warn: (reason: string) => void): string {
+  return fields.join(' ').replace(/\S+/g, (field, start: number, text: string) => {
+    const { min = 0, cycleMax = Infinity, plural } = CRON_FIELD_RULES.at(-tokenize(text.slice(start)).length) ?? {};
+    const stepMax = cycleMax - min + 1;
+    // A step beyond the field selects only the first value (`get_range` in cronie's entry.c), as the largest one does.
+    const limited = field.replace(/(?<=\/)\d+/g, (step) => (Number(step) > stepMax ? `${stepMax}` : step));
+    if (limited !== field) warn(`${field} runs as ${limited}, like in cron: ${plural} have no step above ${stepMax}`);
+    return shortenNames(limited);
+  });
+}
+
+/** To supercronic, `?` is a star. To xcron, it can also mark the weekdays or the fields of Quartz or EventBridge. */
 function translateSupercronic(schedule: string): string {
-  const fields = schedule.split(' ');
-  if (fields.length < 6) return translateDayFields('supercronic', schedule);
-  const year = fields.pop();
-  const translated = translateDayFields('supercronic', [...(fields.length === 5 ? ['0'] : []), ...fields].join(' '));
-  return year === '*' ? translated : `${translated} ${year}`;
+  const translated = translateDayFields('supercronic', schedule);
+  const [read, meant] = [parseCronDialect, normalizeCron].map((parse) => parse(tokenize(translated), 0, ''));
+  const isSame = read?.ok && meant?.ok && read.value.fields === meant.value.fields;
+  return isSame ? translated : translated.replaceAll('?', '*');
+}
+
+/** A schedule cannot have a year. Omits a field that covers all years until 2099, which is the last for supercronic. */
+function translateYear(field: string): string {
+  const [, first] = /^(\d+)(?:-2099(?:\/1)?|\/1)$/.exec(field) ?? [];
+  return /^[*?](?:\/1)?$/.test(field) || Number(first) <= new Date().getFullYear() ? '' : ` ${field}`;
 }

@@ -1,3 +1,5 @@
+import { normalizeCron, tokenize } from '../../schedule/cron-expression.ts';
+import { shortenNames } from '../../schedule/cron-fields.ts';
 import type { SchedulerDialect } from '../../schedule/dialect-differences.ts';
 import { formatRanges } from '../../schedule/format-values.ts';
 import { normalizeScheduleText } from '../../schedule/normalize-text.ts';
@@ -165,14 +167,15 @@ export function parseCronCommand(written: string): Pick<CrontabTask, 'command' |
 }
 
 /**
- * Whether an unescaped `%` cuts the command inside quotes, a `date` format or a URL. In cron this is a common mistake.
- * BusyBox and supercronic run such a line unchanged, because they treat `%` literally.
+ * Whether an unescaped `%` cuts the command inside quotes, a substitution, a `date` format or a URL. In cron this is a
+ * common mistake. BusyBox and supercronic run such a line unchanged, because they treat `%` literally.
  */
 export function isTruncatedByPercent({ command, stdin }: ReturnType<typeof parseCronCommand>): boolean {
   if (stdin === undefined) return false;
   const unquotedText = command.replace(/\\.|"(?:[^"\\]|\\.)*"|'[^']*'/g, '');
   return (
-    /["']/.test(unquotedText) ||
+    /["'`]|\$\{[^}]*$/.test(unquotedText.replace(/`[^`]*`/g, '')) ||
+    (unquotedText.includes('$(') && unquotedText.split('(').length > unquotedText.split(')').length) ||
     /\bdate\s[^|;&]*\+[^\s|;&)`]*$/.test(command) ||
     (/\bhttps?:\/\/\S+$/i.test(command) && /^[0-9a-f]{2}/i.test(stdin))
   );
@@ -202,7 +205,8 @@ type ParsedLine =
     }
   | { readonly kind: 'refused'; readonly reason: string };
 
-const VARIABLE_ASSIGNMENT = /^([A-Za-z_][A-Za-z0-9_]*|"[^"]*"|'[^']*')\s*=\s*(.*)$/;
+/** cron takes any word as a name (`load_env` in cronie's env.c). Comments and spreadsheet rows are excluded here. */
+const VARIABLE_ASSIGNMENT = /^([^\s=#,;"'\p{C}]+|"[^"]*"|'[^']*')\s*=\s*(.*)$/u;
 
 export function parseAssignment(content: string): { readonly name: string; readonly value: string } | null {
   const [, name, value = ''] = VARIABLE_ASSIGNMENT.exec(content) ?? [];
@@ -290,12 +294,23 @@ function readMacro(content: string): ParsedLine {
     : taskLine(schedule, command);
 }
 
+/**
+ * Like supercronic (`parseJobLine` in crontab/crontab.go), prefers seven fields if they are valid. A sixth word that
+ * cannot be a command counts even if it is invalid, so that the line is rejected.
+ */
+export function countTimeFields(entry: string): 5 | 6 | 7 {
+  const words = entry.split(/\s+/, 8);
+  const [sixth = '', seventh = '', command] = words.slice(SCHEDULE_FIELD_COUNT);
+  if (isUnambiguousField(sixth)) return CRONTAB_YEAR.test(seventh) ? 7 : 6;
+  if (command === undefined || !CRONTAB_YEAR.test(seventh)) return 5;
+  return normalizeCron(tokenize(shortenNames(words.slice(0, 6).join(' '))), 0, '').ok ? 7 : 5;
+}
+
 function readFields(content: string): ParsedLine {
-  const [sixth = '', seventh = ''] = splitLeadingWords(content, SCHEDULE_FIELD_COUNT)[1].split(/\s+/, 2);
-  const extraFields = isUnambiguousField(sixth) ? (CRONTAB_YEAR.test(seventh) ? 2 : 1) : 0;
-  const [fields, command] = splitLeadingWords(content, SCHEDULE_FIELD_COUNT + extraFields);
-  const schedule = extraFields === 2 ? fields.replace(/ \*$/, '') : fields;
-  if (extraFields === 1 && command !== '' && CRONTAB_YEAR.test(sixth)) return resolveSixFields(schedule, command);
+  const count = countTimeFields(content);
+  const [fields, command] = splitLeadingWords(content, count);
+  const schedule = count === 7 ? fields.replace(/ [*?]$/, '') : fields;
+  if (count === 6 && command !== '' && / \*(?:\/\d+)?$/.test(fields)) return resolveSixFields(schedule, command);
   const found = schedule.split(' ').length;
   if (found < SCHEDULE_FIELD_COUNT) {
     return rejectLine(
@@ -303,11 +318,11 @@ function readFields(content: string): ParsedLine {
     );
   }
   if (command === '') return rejectLine('there is no command after the fields, so the task would have no name');
-  return taskLine(schedule, command, command, extraFields === 2);
+  return taskLine(schedule, command, command, count === 7);
 }
 
 /** Matches the year, which is the last of seven fields. */
-export const CRONTAB_YEAR = /^(?:\*(?:\/\d+)?|(?:19|20)\d\d(?:[-,/][\d,/-]*)?)$/;
+export const CRONTAB_YEAR = /^(?:\?|\*(?:\/\d+)?|(?:19|20)\d\d(?:[-,/][\d,/-]*)?)$/;
 
 /**
  * Resolves an ambiguous six-field schedule: supercronic reads the last field as the year, whereas other implementations
@@ -317,7 +332,7 @@ function resolveSixFields(six: string, command: string): ParsedLine {
   const five = six.slice(0, six.lastIndexOf(' '));
   const isValid = (schedule: string) =>
     parseSchedule(schedule, { timezone: 'UTC', dst: 'once', nowMs: 0, seed: '' }).ok;
-  if (!/ \*\S*$/.test(six) || six.includes('?') || !isValid(five)) return taskLine(six, command);
+  if (six.includes('?') || !isValid(five)) return taskLine(six, command);
   if (!isValid(six)) return taskLine(five, command);
   return rejectLine(
     `six fields are ambiguous: write "${five}" if the last one is the year, and "${six} *" if the first one is the seconds`,
@@ -368,7 +383,7 @@ const FIELD =
   /^(?:[0-9*?~#,/-]|H(?:\([0-9-]+\))?|L|W|SUN|MON|TUE|WED|THU|FRI|SAT|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)+$/i;
 
 /** Whether a word is a schedule field and not a command that resembles one, such as `w` or `mon`. */
-export const isUnambiguousField = (word: string): boolean =>
+const isUnambiguousField = (word: string): boolean =>
   FIELD.test(word) && (/[0-9*?]/.test(word) || /^(?:SUN|MON|TUE|WED|THU|FRI|SAT)/.test(word));
 
 function beginsWithFields(line: string): boolean {

@@ -11,6 +11,8 @@ import {
 import { CommandOutput, keepEnd } from '../../../src/cli/cron/command-output.ts';
 import { parseCrontab } from '../../../src/cli/cron/crontab.ts';
 import { nameLines } from '../../../src/cli/cron/line-names.ts';
+import { parseSchedule } from '../../../src/schedule/parse.ts';
+import { previewFires } from '../../../src/schedule/preview.ts';
 import { createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
 
 const parse = (lines: readonly string[], syntax = {}) => parseCrontab(lines.join('\n'), { dialect: 'cron', ...syntax });
@@ -44,6 +46,75 @@ test('supercronic has years and seconds, a literal percent sign, global variable
     ],
   );
   assert.equal(parse(lines).errors.length, 2);
+});
+
+/** Returns the first two runs after Wednesday, 1 January 2025, at noon. */
+function listRuns(schedule: string | null | undefined): string {
+  const nowMs = Date.UTC(2025, 0, 1, 12);
+  const parsed = parseSchedule(schedule ?? '', { timezone: 'UTC', dst: 'once', nowMs, seed: '' });
+  if (!parsed.ok) return parsed.error.code;
+  const runs = previewFires(parsed.value, nowMs, 2);
+  return runs.map(({ local }) => local.slice(5, 16)).join(' ');
+}
+
+test('a line runs at the same times as in supercronic', () => {
+  for (const [fields, runs] of [
+    ['0 30 7 * * fri-sat *', '01-03T07:30 01-04T07:30'],
+    ['0 30 7 * * TUESDAY *', '01-07T07:30 01-14T07:30'],
+    ['0 30 7 * * fridayL ?', '01-31T07:30 02-28T07:30'],
+    ['30 7 * March sunday', '03-02T07:30 03-09T07:30'],
+    ['30 7 * * * 2020-2099', '01-02T07:30 01-03T07:30'],
+    ['30 7 * * * ?', '01-02T07:30 01-03T07:30'],
+    ['30 7 * * * 2020', 'schedule_never_fires'],
+    ['0 30 7 ? * 5-6 *', '01-03T07:30 01-04T07:30'],
+    ['0 30 ? * * * *', '01-01T12:30 01-01T13:30'],
+  ]) {
+    const { entries, errors, warnings } = parse([`${fields} report a`], { dialect: 'supercronic' });
+    assert.deepEqual([errors, warnings, entries[0]?.command], [[], [], 'report a'], fields);
+    assert.equal(listRuns(entries[0]?.schedule), runs, fields);
+  }
+});
+
+test('a command that resembles a field stays a command', () => {
+  for (const command of ['mon', 'sun *', 'du * x', 'w 2030 x', 'sat-report * x'])
+    for (const dialect of ['cron', 'supercronic'])
+      assert.equal(parse([`0 3 * * * ${command}`], { dialect }).entries[0]?.command, command);
+});
+
+test('schedules keep the text that xcron 0.3.0 stored', () => {
+  for (const [dialect, fields, stored] of [
+    ['cron', '*/60 */24 ? Jan mon-FRI', '*/60 */24 ? Jan mon-FRI'],
+    ['cron', '0 0 */28 \\* *', '0 0 */28  * *'],
+    ['cron', '@every  90m', '@every 90m'],
+    ['supercronic', '0 30 7 ? * MON-FRI *', '0 30 7 ? * MON-FRI'],
+    ['supercronic', '30 7 ? * 1-5', '30 7 ? * 1-5'],
+    ['supercronic', '30 7 */2 * 1 *', '0 30 7 1-31/2 * 1'],
+  ])
+    assert.equal(parse([`${fields} a`], { dialect }).entries[0]?.schedule, stored);
+});
+
+test('a step beyond its field selects the first value, with a warning', () => {
+  for (const [fields, runs] of [
+    ['*/75 * * * *', '01-01T13:00 01-01T14:00'],
+    ['0 */36 * * *', '01-02T00:00 01-03T00:00'],
+    ['5-50/100,7 3 * * *', '01-02T03:05 01-02T03:07'],
+    ['0 0 */45 * mon', '09-01T00:00 12-01T00:00'],
+  ]) {
+    const { entries, warnings } = parse([`${fields} a`]);
+    assert.equal(listRuns(entries[0]?.schedule), runs, fields);
+    assert.match(warnings.map(({ reason }) => reason).join('\n'), /^\S+ runs as \S+, like in cron: .*$/);
+  }
+});
+
+test('any word can name a variable, but a comment sets none', () => {
+  const { entries, errors } = parse(['log.level=2', 'my-key = x', '#OLD=1', '@daily A=1 a']);
+  assert.deepEqual([errors, entries[0]?.variables], [[], { 'log.level': '2', 'my-key': 'x' }]);
+});
+
+test('a percent sign inside a substitution gets a warning that names the dialect for BusyBox', () => {
+  const lines = ['@daily sleep $((RANDOM % 300)); renew'];
+  assert.match(parse(lines).warnings[0]?.reason ?? '', /first %.*--dialect supercronic for BusyBox/);
+  assert.deepEqual(parse(lines, { dialect: 'supercronic' }).warnings, []);
 });
 
 test('the flags of other crons get a warning, except the one against overlap', () => {

@@ -209,12 +209,27 @@ describe('parseCrontabFile', () => {
       'printf "%s" a',
       'curl http://127.0.0.1:9/a%20b',
       'date +\\%F-%H',
+      'sleep $((RANDOM % 300)); renew',
+      'sleep `expr $$ % 60`',
+      // biome-ignore lint/suspicious/noTemplateCurlyInString: a shell substitution
+      'rm ${LOG%.gz}',
     ];
     for (const command of truncatedCommands) {
       assert.match(parseErrors(`0 1 * * * ${command}`).join(), /^1: cron ends a command at the first %: write \\%/);
       const [task] = parseTasks(`0 1 * * * ${command.replaceAll(/\\?%/g, '\\%')}`);
       assert.equal(task?.command, command.replaceAll('\\%', '%'));
     }
+  });
+  test('a percent sign after a closed substitution starts the input', () => {
+    assert.equal(parseTasks('0 1 * * * mail -s $(hostname) `id -un`%hello')[0]?.stdin, 'hello\n');
+  });
+  test('seven fields are recognized by their validity, and any word can name a variable', () => {
+    const { tasks, settings } = parseCrontabFile('log.level=2\n0 15 6 * * sat,sun * report\n15 6 * * * du * x');
+    assert.deepEqual(settings, [{ line: 1, reason: 'log.level' }]);
+    assert.deepEqual(
+      tasks.map(({ schedule, command }) => `${schedule} | ${command}`),
+      ['0 15 6 * * sat,sun | report', '15 6 * * * | du * x'],
+    );
   });
   test('a system crontab line in a user crontab is rejected, and the other commands stay intact', () => {
     for (const other of ['/bin/backup.sh > /dev/null', 'cd /srv/shop && php artisan', '"/my scripts/a" b', 'A=1 b']) {
