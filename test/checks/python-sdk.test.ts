@@ -11,6 +11,7 @@ import { extractCodeBlocks } from '../e2e/docs-commands.ts';
 import { captureChildOutput, startNodeProcess } from '../harness/node-process.ts';
 import { until } from '../harness/wait.ts';
 import { ROOT } from '../support/project-files.ts';
+import { runDjangoGuide } from './django-guide.ts';
 import { findPythonForDjango, hasVenv } from './python.ts';
 
 /** Lints the Python SDK, installs it outside the checkout as its guide says, and runs the guide's application. */
@@ -89,6 +90,9 @@ test('the Django backend runs tasks', { skip }, async (t) => {
   run(`'${python}' -m venv django-venv; django-venv/bin/pip -q install --no-compile django==6.0.11`);
   for (const file of ['test_django.py', 'test_django_connections.py'])
     await runClientTestSuite(t, 'python', join(folder, 'django-venv', 'bin', 'python'), '-B', file);
+  await t.test('with the settings and the token of its guide', (t) =>
+    runDjangoGuide(t, join(folder, 'django-venv', 'bin', 'python')),
+  );
 });
 
 test('the sample application has at most 20 lines', () => {

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { Execution } from '../../src/client/types.ts';
+import { openGuideNode } from '../e2e/guide-tokens.ts';
 import { createTask, sendJson } from '../harness/client.ts';
 import { captureChildOutput, startNodeProcess } from '../harness/node-process.ts';
 import { until } from '../harness/wait.ts';
@@ -192,6 +193,16 @@ describe('the connected worker examples', () => {
       assert.deepEqual(received().sort(), paths.sort());
     });
   }
+
+  test('the Go worker receives a run with the token of workers.md', {
+    skip: !hasGo && 'go is not installed',
+  }, async (t) => {
+    const { url, admin, createNamedToken, waitForSuccess } = await openGuideNode(t);
+    const token = await createNamedToken('docs/workers.md', 'billing-worker');
+    const { output } = await launchProgram(t, GO_WORKER, { XCRON_URL: url, XCRON_API_TOKEN: token });
+    const { id } = await admin.create({ schedule: 'now', callback: { url: 'xcron://billing/invoices' } });
+    await waitForSuccess(id, output);
+  });
 
   test('the Python worker renews its lease, so that a long run is not sent again', async (t) => {
     const directory = mkdtempSync(join(tmpdir(), 'xcron-receiver-'));
