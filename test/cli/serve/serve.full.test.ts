@@ -250,7 +250,7 @@ function invariantModuleUrl(): string {
   const bundled = globSync(join(dirname(CLI_ENTRY), '*.js')).find((file) =>
     readFileSync(file, 'utf8').includes('InvariantBroken = class'),
   );
-  return pathToFileURL(bundled ?? join(dirname(CLI_ENTRY), '..', 'invariant.ts')).href;
+  return pathToFileURL(bundled ?? join(dirname(CLI_ENTRY), '..', 'base', 'invariant.ts')).href;
 }
 
 test('responses advertise --http-keep-alive-timeout', async (t) => {
