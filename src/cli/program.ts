@@ -26,6 +26,11 @@ export async function runCommandLine(args: readonly string[], context: CommandCo
   const program = buildProgram(async (action) => {
     code = await action(context);
   }, context.terminal);
+  // The output of these commands is a log, whose loss must not stop them. That of any other is its result.
+  program.hook('preAction', (_, command) => {
+    const isService = ['serve', 'cron'].includes(command.name());
+    if (isService && !command.opts().dryRun && !command.opts().printConfig) context.terminal.dropUnwritableOutput?.();
+  });
   try {
     await program.parseAsync([...translateConfFlag(args)], { from: 'user' });
     return code;

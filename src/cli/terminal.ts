@@ -1,3 +1,5 @@
+import { fstatSync, writeFileSync } from 'node:fs';
+
 /** The output streams of a command: results go to `out`, and diagnostics go to `err`. */
 export interface Terminal {
   out(line: string): void;
@@ -10,6 +12,8 @@ export interface Terminal {
   readonly redraw?: (line: string) => void;
   /** Aborted when the reader closes `out` (EPIPE). Commands that only print output then exit. */
   readonly stdoutClosed: AbortSignal;
+  /** Makes the standard streams drop what they cannot write, for a process that must outlive its log. */
+  readonly dropUnwritableOutput?: () => void;
 }
 
 /**
@@ -18,18 +22,18 @@ export interface Terminal {
  */
 export function openProcessTerminal(): Terminal {
   const stdoutClosed = new AbortController();
-  const onClosed = (closed: () => void) => (error: NodeJS.ErrnoException) => {
-    if (error.code !== 'EPIPE') throw error;
-    closed();
+  const streams = [process.stdout, process.stderr];
+  let isDropping = false;
+  for (const stream of streams) {
+    if (fstatSync(stream.fd).isFile()) stream._write = writeCompletely;
+    stream.on('error', (error: NodeJS.ErrnoException) => {
+      if (error.code !== 'EPIPE' && !isDropping) throw error;
+      if (stream === process.stdout) stdoutClosed.abort();
+    });
+  }
+  const print = (stream: NodeJS.WriteStream, line: string): void => {
+    if (!isDropping || stream.writableLength < LOG_BUFFER_BYTES_MAX) stream.write(`${line}\n`);
   };
-  process.stdout.on(
-    'error',
-    onClosed(() => stdoutClosed.abort()),
-  );
-  process.stderr.on(
-    'error',
-    onClosed(() => {}),
-  );
   const errIsTty = process.stderr.isTTY === true;
   let isDrawn = false;
   const redraw = (line: string): void => {
@@ -41,18 +45,40 @@ export function openProcessTerminal(): Terminal {
   return {
     out: (line) => {
       redraw('');
-      if (!stdoutClosed.signal.aborted) process.stdout.write(`${line}\n`);
+      if (!stdoutClosed.signal.aborted) print(process.stdout, line);
     },
     err: (line) => {
       redraw('');
-      process.stderr.write(`${line}\n`);
+      print(process.stderr, line);
     },
     ...(process.stdout.isTTY ? { width: process.stdout.columns || DEFAULT_WIDTH } : {}),
     errIsTty,
     ...(errIsTty ? { redraw } : {}),
     stdoutClosed: stdoutClosed.signal,
+    dropUnwritableOutput() {
+      isDropping = true;
+      for (const stream of streams) {
+        // An error listener is not enough: after a failed write, the stream can need a 'drain' that never comes.
+        const write = stream._write.bind(stream);
+        stream._write = (chunk, encoding, done) => write(chunk, encoding, () => done());
+        Object.assign(stream, { _writev: null });
+      }
+    },
   };
 }
+
+/** Node's own writer ignores a partial write, so output that fills the disk would be truncated without an error. */
+function writeCompletely(this: { fd: number }, chunk: Buffer, _: unknown, done: (error?: Error) => void): void {
+  try {
+    writeFileSync(this.fd, chunk);
+    done();
+  } catch (error) {
+    done(error as Error);
+  }
+}
+
+/** How much of a log waits in memory for a pipe whose reader has stalled (I10). */
+const LOG_BUFFER_BYTES_MAX = 16 * 1_024 * 1_024;
 
 /** For a terminal that reports no size. */
 const DEFAULT_WIDTH = 80;
