@@ -8,8 +8,9 @@ import { createTempDir } from '../recovery/offline-commands.ts';
 import { type ComposedNode, composeNode } from '../server/compose-node.ts';
 import { getCertificateFiles } from '../server/config/configuration-rules.ts';
 import { describeListenError, formatLocalClientUrl } from '../server/config/listen-address.ts';
+import { createDiskFullAlert } from '../server/disk-full-alert.ts';
 import { prettyPrintLogLine } from '../server/node-log.ts';
-import { diagnoseStorageError, waitForDiskSpace } from '../server/storage-failure.ts';
+import { diagnoseStorageError } from '../server/storage-failure.ts';
 import { readPackageManifest } from '../server/version.ts';
 import { connectInProcessReceivers } from './in-process-receiver.ts';
 import { getClockInternals } from './movable-clock.ts';
@@ -53,7 +54,9 @@ async function runInDirectory(
   /** The most recent start or restart. This promise never rejects. */
   let starting: Promise<unknown> = Promise.resolve();
   const closing = new AbortController();
+  const diskAlert = createDiskFullAlert(values, log);
   const stop = (): Promise<void> => {
+    diskAlert.close();
     closing.abort(new XcronError('this node was stopped, so its client is closed', { code: 'node_stopped' }));
     if (current !== null) clockInternals?.nodes.delete(current.node);
     stopping ??= starting.then(() => current?.stop());
@@ -82,13 +85,9 @@ async function runInDirectory(
       manifest: readPackageManifest(),
       environment: settings.secrets,
       onInvariantViolation,
-      restartHooks: {
-        onDiskFull: (mayRestart) =>
-          void waitForDiskSpace(dataDir, log, mayRestart, diskPollIntervalMs).then(
-            (shouldRestart) => shouldRestart && restart(),
-          ),
-        onFenced: restart,
-      },
+      diskAlert,
+      diskPollIntervalMs,
+      restart,
       ...(clockInternals === undefined ? {} : { clock: clockInternals.clock }),
     });
     if (!opened.ok) throw new Error(describeListenError(opened.error, values.httpHost, httpPort));

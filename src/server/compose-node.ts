@@ -6,6 +6,7 @@ import type { NatsService } from '../admin/nats-service.ts';
 import type { HostProcessControls } from '../admin/operation.ts';
 import { type Clock, systemClock } from '../base/clock.ts';
 import { ok, type Result, refused } from '../base/result.ts';
+import { createCallbackProxy } from '../delivery/http/callback-proxy.ts';
 import {
   type CallbackRules,
   createCallbackGuard,
@@ -26,11 +27,13 @@ import { extractUrlHost, getCertificateFiles, hasNatsLogin, isLoopbackHost } fro
 import { formatHttpUrl, isWildcardHost } from './config/listen-address.ts';
 import { computeDefaultMaxInFlight, readOpenFilesLimit } from './config/open-files.ts';
 import type { SettingValues } from './config/settings.ts';
+import type { createDiskFullAlert } from './disk-full-alert.ts';
 import { prepareLegacyMigration, startLegacyMigration } from './migrate-legacy.ts';
 import { enableCredentialReload } from './nats-reload.ts';
-import { createNatsEventLogger, createNodeEventLogger, type RestartHooks } from './node-events.ts';
+import { createNatsEventLogger, createNodeEventLogger } from './node-events.ts';
 import { createLogOnce } from './node-log.ts';
 import { createScheduledBackups } from './scheduled-backups.ts';
+import { waitForDiskSpace } from './storage-failure.ts';
 import type { PackageManifest } from './version.ts';
 
 /**
@@ -51,7 +54,10 @@ interface ComposeNodeOptions {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Called when an invariant is violated. The node cannot be trusted after that. */
   readonly onInvariantViolation: (error: Error) => void;
-  readonly restartHooks: RestartHooks;
+  /** Called when the node must restart inside the running process. */
+  readonly restart: (reason: string) => void;
+  readonly diskAlert: ReturnType<typeof createDiskFullAlert>;
+  readonly diskPollIntervalMs?: number | undefined;
   /** Overrides the clock that determines when tasks are due. */
   readonly clock?: Clock;
   readonly isEmbedded?: boolean;
@@ -98,8 +104,14 @@ async function openResources(
   options: ComposeNodeOptions,
   resources: OpenResources,
 ): Promise<Result<ComposedNode, NodeJS.ErrnoException>> {
-  const { values, certificate, log, manifest, prewarmed, environment, onInvariantViolation, restartHooks } = options;
-  const { clock = systemClock } = options;
+  const { values, certificate, log, manifest, prewarmed, environment, onInvariantViolation, restart } = options;
+  const { clock = systemClock, diskAlert, diskPollIntervalMs } = options;
+  const onFenced = () => restart('a duplicate process ran as this member');
+  const onDiskFull = async (mayRestart: () => boolean): Promise<void> => {
+    diskAlert.raise();
+    const hasSpace = await waitForDiskSpace(values.dataDir, log, mayRestart, diskPollIntervalMs);
+    if (hasSpace) restart('its full disk had space again');
+  };
   const peering = options.peering && (await enableCredentialReload(options.peering, systemClock, log));
   let node: SchedulerNode;
   let bound: BoundAddress | null = null;
@@ -131,20 +143,18 @@ async function openResources(
   if (signatureProblem !== null)
     log.warn({ signature: values.signature }, `callbacks cannot be signed, so all of them fail: ${signatureProblem}`);
   const receivers = new ReceiverRegistry(systemClock);
+  const { callbackProxy: url, callbackProxyLogin: login, callbackProxyExcept: except } = values;
+  const proxy = url === null ? null : createCallbackProxy({ url, login, except });
+  const outbound = { guard, secrets, proxy, userAgent: `xcron/${manifest.version}` };
+  diskAlert.current.outbound = outbound;
   prepareLegacyMigration(resolve(values.dataDir));
   const sampleDisk = createDiskSampler(resolve(values.dataDir));
   node = await startNode({
     dataDirectory: resolve(values.dataDir),
     nodeId: values.nodeId,
-    guard,
-    secrets,
+    ...outbound,
     receivers,
-    proxy:
-      values.callbackProxy === null
-        ? null
-        : { url: values.callbackProxy, login: values.callbackProxyLogin, except: values.callbackProxyExcept },
-    userAgent: `xcron/${manifest.version}`,
-    events: createNodeEventLogger(log, values.dataDir, onInvariantViolation, restartHooks),
+    events: createNodeEventLogger(log, values.dataDir, onInvariantViolation, { onDiskFull, onFenced }),
     featureLevel: values.featureLevel,
     // A manually advanced clock stops at each due time, so it needs no look-ahead.
     lookAheadMs: options.clock === undefined ? values.lookAhead : 0,
@@ -179,6 +189,7 @@ async function openResources(
     httpUrl: () => (bound === null ? null : advertisedUrl(bound, values)),
   });
   resources.addService(() => node.stop());
+  diskAlert.current.node = node;
   const host: HostProcessControls = {
     joinCommand: formatJoinCommand(values),
     logLevel: () => log.level,

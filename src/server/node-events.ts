@@ -35,7 +35,7 @@ export function createNatsEventLogger(
 }
 
 /** Callbacks for the conditions in which the node must restart inside the running process. */
-export interface RestartHooks {
+interface RestartHooks {
   /**
    * The disk is full, and the node has stopped writing. It can restart once there is free space, if `mayRestart` still
    * allows it then.

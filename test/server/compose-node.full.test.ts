@@ -6,6 +6,7 @@ import { composeNode, formatJoinCommand } from '../../src/server/compose-node.ts
 import { loadConfiguration, loadPeeringSettings } from '../../src/server/config/configuration.ts';
 import { probeListenAddress } from '../../src/server/config/listen-address.ts';
 import type { SettingName, SettingValues } from '../../src/server/config/settings.ts';
+import { createDiskFullAlert } from '../../src/server/disk-full-alert.ts';
 import { readPackageManifest } from '../../src/server/version.ts';
 import { createTemporaryDirectory, occupyPort } from '../cli/cli-harness.ts';
 import { reservePort } from '../harness/ports.ts';
@@ -30,10 +31,8 @@ function startTestNode(dataDir: string, httpPort: number, change = (same: Settin
     manifest: readPackageManifest(),
     environment: {},
     onInvariantViolation: (error) => assert.fail(error),
-    restartHooks: {
-      onDiskFull: () => assert.fail('the disk is full'),
-      onFenced: () => assert.fail('another process runs as this node'),
-    },
+    restart: assert.fail,
+    diskAlert: createDiskFullAlert(loaded.values, pino({ level: 'silent' })),
   });
 }
 

@@ -2,7 +2,7 @@ import { flushCompileCache } from 'node:module';
 import { resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
-import { destination, type Logger, pino } from 'pino';
+import { type Logger, pino } from 'pino';
 import type { LogLevel } from '../../admin/operation.ts';
 import { InvariantBroken } from '../../base/invariant.ts';
 import { readCertificate } from '../../http/connections/certificates.ts';
@@ -18,8 +18,9 @@ import {
   probeListenAddress,
 } from '../../server/config/listen-address.ts';
 import type { SettingValues } from '../../server/config/settings.ts';
+import { createDiskFullAlert } from '../../server/disk-full-alert.ts';
 import { prettyPrintLogLine } from '../../server/node-log.ts';
-import { diagnoseStorageError, waitForDiskSpace } from '../../server/storage-failure.ts';
+import { DISK_POLL_INTERVAL_MS, diagnoseStorageError, isDiskFullError } from '../../server/storage-failure.ts';
 import { type PackageManifest, readPackageManifest } from '../../server/version.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
 import { exitImmediately, scheduleForcedExit, TERMINATION_SIGNALS, waitForStopSignal } from '../process-exit.ts';
@@ -61,7 +62,7 @@ async function runWithRestarts(
   peering: PeeringSettings | null,
   terminal: Terminal,
   prewarmed: PrewarmedResources,
-  { companion, diskPollIntervalMs }: RunNodeOptions = {},
+  { companion, diskPollIntervalMs = DISK_POLL_INTERVAL_MS }: RunNodeOptions = {},
 ): Promise<ExitCode> {
   const log = createProcessLogger(values.logLevel, values.nodeId, terminal);
   let recordExit: (reason: string) => void = () => {};
@@ -105,14 +106,11 @@ async function runWithRestarts(
   const listenError = await probeListenAddress(values.httpHost, values.httpPort);
   if (listenError !== null) return printListenError(listenError);
   const manifest = readPackageManifest();
-  for (let [startCount, port] = [1, values.httpPort]; ; startCount += 1) {
+  const diskAlert = createDiskFullAlert(values, log);
+  void stopSignal.then(diskAlert.close);
+  for (let [startCount, port, hasRun] = [1, values.httpPort, false]; ; startCount += 1) {
     isStarting = true;
     const restartRequested = Promise.withResolvers<{ readonly restartReason: string }>();
-    const onDiskFull = (mayRestart: () => boolean): void =>
-      void waitForDiskSpace(values.dataDir, log, mayRestart, diskPollIntervalMs).then(
-        (shouldRestart) =>
-          shouldRestart && restartRequested.resolve({ restartReason: 'its full disk had space again' }),
-      );
     let opened: Awaited<ReturnType<typeof composeNode>>;
     try {
       opened = await composeNode({
@@ -124,12 +122,19 @@ async function runWithRestarts(
         prewarmed: startCount === 1 ? prewarmed : undefined,
         environment: process.env,
         onInvariantViolation: crash,
-        restartHooks: {
-          onDiskFull,
-          onFenced: () => restartRequested.resolve({ restartReason: 'a duplicate process ran as this member' }),
-        },
+        diskAlert,
+        diskPollIntervalMs,
+        restart: (restartReason) => restartRequested.resolve({ restartReason }),
       });
     } catch (error) {
+      // Without an alert URL, only the exit code can report that the first start has failed.
+      if (isDiskFullError(error) && (hasRun || diskAlert.isEnabled)) {
+        isStarting = false;
+        log.error({ error: String(error) }, 'the disk is full: the node starts once there is free space');
+        diskAlert.raise();
+        if (await Promise.race([stopSignal, pause(diskPollIntervalMs, false)])) return EXIT_CODES.storage;
+        continue;
+      }
       const storageError = diagnoseStorageError(error, values.dataDir);
       if (storageError !== null) return printStorageDiagnosis(terminal, storageError);
       if (error instanceof InvariantBroken) return exitOnInvariantViolation(log, error);
@@ -140,7 +145,8 @@ async function runWithRestarts(
     const { node, bound, stop } = opened.value;
     recordExit = (reason) => node.tracer.recordExit(reason);
     port = bound.port;
-    if (startCount === 1) {
+    if (!hasRun) {
+      hasRun = true;
       const url = `${formatLocalClientUrl(bound, getCertificateFiles(values) !== null)}${values.httpBasePath}`;
       for (const line of formatStartupBanner(bound, url, values, manifest)) terminal.out(line);
       if (companion === undefined) for (const line of formatFirstTaskHint(url, values, manifest)) terminal.out(line);
@@ -240,7 +246,7 @@ function createProcessLogger(level: LogLevel, nodeId: string, terminal: Terminal
     timestamp: () => `,"time":"${new Date().toISOString()}"`,
     formatters: { level: (label: string) => ({ level: label }) },
   };
-  if (terminal.errIsTty) return pino(options, { write: (line) => terminal.err(prettyPrintLogLine(line)) });
-  // Written synchronously, because the last line before an exit is the most important one.
-  return pino(options, destination({ fd: process.stderr.fd, sync: true }));
+  // pino's own destination would keep every unwritable line in memory, and block the node while a pipe is full.
+  const format = terminal.errIsTty ? prettyPrintLogLine : (line: string) => line.trimEnd();
+  return pino(options, { write: (line) => terminal.err(format(line)) });
 }

@@ -1,6 +1,6 @@
 import { existsSync, statSync } from 'node:fs';
 import { systemClock } from '../../base/clock.ts';
-import { createCallbackProxy, type ProxyOptions } from '../../delivery/http/callback-proxy.ts';
+import type { CallbackProxy } from '../../delivery/http/callback-proxy.ts';
 import { scaleSenderLimits } from '../../delivery/http/limits.ts';
 import { ReceiverRegistry } from '../../delivery/http/receivers.ts';
 import { createSender } from '../../delivery/http/sender.ts';
@@ -54,7 +54,7 @@ export interface StartNodeOptions extends OpenStoresOptions, NodeSettings {
   /** The receivers that connect to this node. */
   readonly receivers?: ReceiverRegistry;
   /** The proxy for callbacks. Null if they are sent directly. */
-  readonly proxy?: ProxyOptions | null;
+  readonly proxy?: CallbackProxy | null;
   /** How this node connects to its peers. Null for a standalone node. */
   readonly peering: PeeringOptions | null;
 }
@@ -168,7 +168,7 @@ function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, tra
     userAgent,
     secrets,
     ...(receivers === undefined ? {} : { receivers }),
-    proxy: proxy && createCallbackProxy(proxy),
+    proxy,
     sharedBy: () => node.sharing,
     targets: () => projection.entities.meta().targets,
     timestampMs: options.timestampMs,

@@ -5,7 +5,7 @@ import { formatLines } from './outage-notification.ts';
 
 /** Builds one notification for all cluster problems that have started or ended. */
 export function buildProblemNotification(
-  { started, resolved }: ProblemChanges,
+  { started, resolved, writesStopped }: ProblemChanges & { readonly writesStopped?: boolean },
   recipient: NotificationRecipient,
   clusterId: string,
   atMs: number,
@@ -20,6 +20,7 @@ export function buildProblemNotification(
     cluster_id: clusterId,
     started: started.map(toProblemJson),
     resolved: resolved.map(toProblemJson),
+    writes_stopped: writesStopped,
   };
   return buildNotificationTask(recipient, { name: 'cluster problems', tags: [], body, text, atMs });
 }

@@ -1,0 +1,70 @@
+import { randomUUID } from 'node:crypto';
+import type { Logger } from 'pino';
+import { type Clock, sleep, systemClock } from '../base/clock.ts';
+import type { CallbackOutcome } from '../delivery/http/callback.ts';
+import { createSender, type Sender, type SenderOptions } from '../delivery/http/sender.ts';
+import type { SchedulerNode } from '../node/api.ts';
+import { createProbeRequest } from '../scheduler/breaker/prober.ts';
+import { buildProblemNotification } from '../tasks/notifications/problem-notification.ts';
+import type { SettingValues } from './config/settings.ts';
+
+const REQUEST_TIMEOUT_MS = 30_000;
+const POLL_INTERVAL_MS = 5_000;
+/** The longest delay between two attempts, and how long the node must be ready before the problem counts as resolved. */
+const QUIET_MS = 60_000;
+
+/**
+ * Notifies that the node cannot write, and that it has resumed. Other notifications are tasks, which need the disk.
+ * The alert outlives the restarts of the node, so a disk that soon fills again causes no further notification.
+ */
+export function createDiskFullAlert(values: SettingValues, log: Logger, clock: Clock = systemClock) {
+  const { nodeId: subject, signature, notificationFormat: format } = values;
+  const url = values.onProblemUrl ?? values.onFailureUrl;
+  const closing = new AbortController();
+  /** Each start of the node sets these. `node` is absent until the data directory has been opened. */
+  const current: { outbound?: Omit<SenderOptions, 'clock'>; node?: Pick<SchedulerNode, 'health' | 'status'> } = {};
+  let sender: Sender | undefined;
+  let [isRaised, reporting] = [false, Promise.resolve()];
+
+  async function notify(url: string, change: 'started' | 'resolved', sinceMs: number): Promise<void> {
+    const text = `The disk of node ${subject} is full, so the node cannot write and starts no runs`;
+    const problem = { kind: 'disk_nearly_full', subject, text, sinceMs, isNotified: true, endedAtMs: null };
+    const changes = { started: [], resolved: [], [change]: [problem], writesStopped: change === 'started' };
+    const { callback } = buildProblemNotification(changes, { url, format }, current.node?.status().clusterId ?? '', 0);
+    const probe = createProbeRequest(url, randomUUID(), clock.nowMs(), REQUEST_TIMEOUT_MS);
+    const request = { ...probe, ...callback, taskId: '0', executionId: probe.key, ...(signature && { signature }) };
+    for (let attempt = 1; !closing.signal.aborted && current.outbound !== undefined; attempt += 1) {
+      const { promise, resolve } = Promise.withResolvers<CallbackOutcome>();
+      sender = createSender({ ...current.outbound, clock: systemClock });
+      sender.send({ ...request, attempt }, () => true, resolve);
+      const outcome = await promise.finally(() => sender?.close(0));
+      if (closing.signal.aborted || (outcome.kind === 'response' && outcome.status < 300)) return;
+      // Only a code is logged, because the URL and the response can contain secrets (I11).
+      const cause = 'status' in outcome ? outcome.status : 'error' in outcome ? outcome.error : outcome.kind;
+      log.warn({ cause, attempt }, 'the notification about the full disk was not delivered, and is retried');
+      await sleep(clock, Math.min(attempt * POLL_INTERVAL_MS, QUIET_MS), closing.signal);
+    }
+  }
+
+  async function report(url: string, sinceMs: number): Promise<void> {
+    await notify(url, 'started', sinceMs);
+    for (let readyMs = 0; readyMs <= QUIET_MS && !closing.signal.aborted; ) {
+      await sleep(clock, POLL_INTERVAL_MS, closing.signal);
+      readyMs = current.node?.health().ready === true ? readyMs + POLL_INTERVAL_MS : 0;
+    }
+    isRaised = false;
+    await notify(url, 'resolved', sinceMs);
+  }
+
+  function raise(sinceMs = clock.nowMs()): void {
+    if (url !== null && !isRaised) reporting = reporting.then(() => report(url, sinceMs));
+    isRaised = true;
+  }
+
+  function close(): void {
+    closing.abort();
+    void sender?.close(0);
+  }
+
+  return { current, isEnabled: url !== null, raise, close };
+}

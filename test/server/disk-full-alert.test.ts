@@ -1,0 +1,108 @@
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { type TestContext, test } from 'node:test';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { pino } from 'pino';
+import { systemClock } from '../../src/base/clock.ts';
+import type { ClusterStatus } from '../../src/cluster/status.ts';
+import { createCallbackGuard, createSecretStore } from '../../src/delivery/validate-callback.ts';
+import { loadConfiguration, type NodeFlags } from '../../src/server/config/configuration.ts';
+import { createDiskFullAlert } from '../../src/server/disk-full-alert.ts';
+import { verifyCallback } from '../../src/webhook/webhook.ts';
+import { startFakeNode } from '../cli/cli-harness.ts';
+import { until } from '../harness/wait.ts';
+import { createSteppedClock } from '../support/stepped-clock.ts';
+
+const SIGNING_KEY = randomBytes(32).toString('base64');
+const SECRET = 'secret-path';
+
+function setUp(t: TestContext, flags: NodeFlags, { allowLoopback = true } = {}) {
+  const loaded = loadConfiguration({ flags, environment: {}, readText: () => null });
+  assert.ok(loaded.ok);
+  const clock = createSteppedClock(Date.UTC(2027, 0, 1));
+  const logged: string[] = [];
+  const alert = createDiskFullAlert(loaded.values, pino({}, { write: (line) => logged.push(line) }), clock);
+  t.after(alert.close);
+  const environment = { XCRON_SECRET_HOOK: SECRET, XCRON_SECRET_SIGN: SIGNING_KEY };
+  const secrets = createSecretStore({ clock: systemClock, directory: null, environment, onWarning() {} });
+  const { guard } = createCallbackGuard({ allowLoopback, allow: [], deny: [], ownAddresses: () => [], secrets });
+  const node = { isReady: false };
+  alert.current.outbound = { guard, secrets, userAgent: 'xcron' };
+  alert.current.node = {
+    health: () => ({ state: node.isReady ? 'serving' : 'storageFailed', ready: node.isReady, reason: null }),
+    status: () => ({ clusterId: 'c1' }) as ClusterStatus,
+  };
+  const untilWaiting = () =>
+    until(
+      () => clock.timers > 0,
+      () => 'the alert set no timer',
+    );
+  const pass = async (seconds: number): Promise<void> => {
+    for (let passed = 0; passed < seconds; passed += 5) {
+      await untilWaiting();
+      clock.pass(5_000);
+      await nextTurn();
+    }
+  };
+  return { alert, node, clock, logged, pass, untilWaiting };
+}
+
+test('a disk that fills repeatedly is notified once, and is resolved after a minute of readiness', async (t) => {
+  const { url, requests } = await startFakeNode(t, () => ({ status: 204 }));
+  const { alert, node, pass, untilWaiting } = setUp(t, { onProblemUrl: `${url}/problem`, onFailureUrl: `${url}/no` });
+  for (let round = 0; round < 3; round += 1) {
+    node.isReady = false;
+    alert.raise();
+    await pass(30);
+    node.isReady = true;
+    await pass(55);
+  }
+  assert.equal(requests.length, 1);
+  await pass(10);
+  node.isReady = false;
+  alert.raise();
+  await untilWaiting();
+  const text = 'The disk of node n1 is full, so the node cannot write and starts no runs';
+  const problem = { kind: 'disk_nearly_full', subject: 'n1', text, since: '2027-01-01T00:00:00.000Z' };
+  const common = { type: 'problems.changed', cluster_id: 'c1', started: [], resolved: [] };
+  const [started, resolved, again] = requests.map(({ body }) => JSON.parse(body));
+  assert.deepEqual(started, { ...common, text: `xcron problem: ${text}`, started: [problem], writes_stopped: true });
+  assert.deepEqual(resolved, {
+    ...common,
+    text: `xcron problem resolved: ${text}`,
+    resolved: [problem],
+    writes_stopped: false,
+  });
+  assert.equal(again.writes_stopped, true);
+  assert.deepEqual(
+    requests.map((request) => `${request.method} ${request.url}`),
+    Array(3).fill('POST /problem'),
+  );
+  assert.equal(new Set(requests.map(({ headers }) => headers['webhook-id'])).size, 3);
+});
+
+test('the failure URL is the fallback, with its format, secrets and signature, and retries log no secret (I11)', async (t) => {
+  const { url, requests } = await startFakeNode(t, () => ({ status: requests.length < 3 ? 503 : 200, body: SECRET }));
+  const flags = { onFailureUrl: `${url}/\${secret:hook}`, notificationFormat: 'chat', signature: 'sign' };
+  const { alert, logged, pass } = setUp(t, flags);
+  alert.raise();
+  await pass(10);
+  assert.equal(requests.length, 2);
+  await pass(300);
+  assert.equal(requests.length, 3);
+  const callbacks = requests.map(({ headers, body }) => verifyCallback({ headers, body, secret: SIGNING_KEY }));
+  assert.equal(new Set(callbacks.map(({ id }) => id)).size, 1);
+  assert.equal(requests[2]?.url, `/${SECRET}`);
+  assert.deepEqual(Object.keys(JSON.parse(requests[2]?.body ?? '')), ['text']);
+  assert.equal(logged.length, 2);
+  assert.ok(!logged.join().includes(SECRET));
+});
+
+test('the notification about a full disk obeys the SSRF guard', async (t) => {
+  const { url, requests } = await startFakeNode(t, () => ({ status: 200 }));
+  const { alert, logged, untilWaiting } = setUp(t, { onProblemUrl: url }, { allowLoopback: false });
+  alert.raise();
+  await untilWaiting();
+  assert.match(logged.join(), /blocked_address/);
+  assert.equal(requests.length, 0);
+});
