@@ -88,6 +88,8 @@ export interface Task {
   readonly max_runs: number | null;
   /** How long after its due time a run expires. */
   readonly give_up_after: string | null;
+  /** How long after its due time a run may first start. */
+  readonly start_within: string | null;
   /** The concurrency or rate limit that the task shares with other tasks. */
   readonly limit: string | null;
   readonly except: readonly string[];
@@ -130,6 +132,8 @@ export interface Task {
   } | null;
   /** How long a one-time job is retained after it has succeeded or was cancelled. */
   readonly retention: string | null;
+  /** A text that notifications show beside the name of the task. */
+  readonly description: string | null;
   readonly state: TaskState;
   /**
    * The first of these states that applies to the task. A list includes `health`, `health_since`, `health_cause` and

@@ -116,11 +116,14 @@ export function runRandomScenario(seed: number): ScenarioResult {
   });
   for (const [name, limit] of Object.entries(LIMITS)) world.setLimit(name, limit);
   const drafts = new Map<TaskId, Partial<TaskDraft>>();
+  const deadlines = createRandom(seed, 'start-deadlines');
   const actions: string[] = [];
   const gaps: LeaderlessInterval[] = [];
   const logAction = (what: string) => actions.push(`${(world.passedMs / SECOND_MS).toFixed(3)} ${what}`);
   for (let count = 5 + random.below(40); count > 0; count -= 1) {
-    const draft = drawTask(random, paths, recoveredAtMs);
+    const drawn = drawTask(random, paths, recoveredAtMs);
+    const hasDeadline = drawn.endsAtMs !== undefined && deadlines.chance(0.2);
+    const draft = hasDeadline ? { ...drawn, startWithinMs: deadlines.pick([5, 30, 300]) * SECOND_MS } : drawn;
     drafts.set(world.create(draft), draft);
   }
   const tasks = [...drafts.keys()];

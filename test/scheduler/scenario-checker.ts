@@ -49,6 +49,7 @@ const RULES: readonly Rule[] = [
   checkRetryLimit,
   checkNoStaleSends,
   checkOneShotSkips,
+  checkStartDeadline,
 ];
 
 /** After all targets have recovered, every run finishes. */
@@ -231,6 +232,31 @@ function* checkOneShotSkips({ taskId, scenario: { world, gaps, actions, hasClock
       gaps.some(({ fromMs, toMs }) => fromMs <= dueMs && toMs >= dueMs + MISFIRE_AFTER_MS) ||
       gaps.some(({ isRestarted }) => isRestarted);
     if (misfire !== 'skip' || !isMissed) yield `its only run, of ${formatTime(event.fromMs)}, is skipped`;
+  }
+}
+
+/** I17: no first start is later than `start_within` allows, and no run that is earlier or has started fails as missed. */
+function* checkStartDeadline({ scenario: { drafts, hasClockStep }, taskId, sent, runs, events }: TaskHistory) {
+  const { startWithinMs, overlap } = drafts.get(taskId) ?? {};
+  if (startWithinMs == null || hasClockStep) return;
+  const revived = listRevivedRuns(events);
+  for (const { run, trigger, scheduledAtMs, attempts } of runs) {
+    if (trigger !== 'schedule' || revived.has(run)) continue;
+    const first = sent.find((request) => request.run === run);
+    const last = attempts.at(-1);
+    if (last?.excerpt?.includes('was missed')) {
+      if (first !== undefined || (last.endedAtMs ?? 0) < scheduledAtMs + startWithinMs)
+        yield `run ${run} is not missed`;
+    } else if (
+      first !== undefined &&
+      !attempts.some(({ number, result }) => number < first.attempt && result === 'lost')
+    ) {
+      const ends = runs
+        .map(({ endedAtMs }) => (overlap === 'queue' && endedAtMs) || 0)
+        .filter((ms) => ms <= first.wallMs);
+      const lateMs = first.wallMs - Math.max(scheduledAtMs, ...ends);
+      if (lateMs > startWithinMs) yield `run ${run} first starts ${lateMs} ms late`;
+    }
   }
 }
 

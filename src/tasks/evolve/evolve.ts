@@ -32,6 +32,7 @@ import {
   recordBacklogNotified,
 } from '../retries/recorded-outages.ts';
 import { isFutureRun } from '../runs/preclaim.ts';
+import { recordDequeue } from '../runs/start-deadline.ts';
 import { getCurrentRun, isLaterTaskId, type Task, type TaskId, type TaskRecord } from '../task.ts';
 import { assignTaskKey, encodeTaskKeyRowKey, savePurgedRunCount } from '../task-key.ts';
 import type {
@@ -507,7 +508,7 @@ function endRun(
   invariant(isEnded(execution), 'I7', `run ${execution.run} of task ${execution.taskId} has not ended`);
   state.putExecution(execution);
   const closed = closeRun(requireTask(state, execution.taskId), execution.run, atMs, version);
-  const task = clearKeyFailure(closed, execution);
+  const task = recordDequeue(clearKeyFailure(closed, execution), execution, atMs);
   const isRecorded = outcome !== null && version >= FEATURE_LEVELS.occurrences;
   state.putTask(isRecorded ? recordRunEnd(state, task, execution, outcome, atMs) : task);
 }

@@ -307,12 +307,12 @@ function bodyOf(
   { isRecovery }: NotificationRequest,
 ): object {
   const state = STATE_BY_EVENT[end.type];
-  const { namespace, key = null, name, tags } = definition;
+  const { namespace, key = null, name, tags, description } = definition;
   const { executionId, run, scheduledAtMs } = execution;
   const scheduled = new Date(scheduledAtMs).toISOString();
   return {
     type: `execution.${isRecovery === true ? 'recovered' : state}`,
-    task: { id: taskId, namespace, key, name, tags },
+    task: { id: taskId, namespace, key, name, tags, description },
     execution: { id: executionId, run, state, scheduled_at: scheduled, attempts: attemptsOf(execution, end) },
     reason: reasonOf(end),
     error: thrownErrorOf(end),
@@ -333,7 +333,7 @@ const formatTaskLabel = ({ taskId, definition: { name, key, namespace } }: Task)
 
 function textOf(subject: Task, run: EndedRun, end: RunEndEvent, { isRecovery }: NotificationRequest): string {
   const { definition, state } = subject;
-  const task = `Task ${formatTaskLabel(subject)}`;
+  const task = `Task ${formatTaskLabel(subject)}${definition.description ? ` (${definition.description})` : ''}`;
   if (end.type === 'ExecutionSucceeded') return `${task} ${isRecovery === true ? 'has recovered' : 'has succeeded'}`;
   if (end.type === 'SuccessMissed')
     return `${task} has not succeeded ${formatSuccessDeadline(definition.expect)}${state === 'paused' ? ': it is paused' : ''}`;
@@ -350,6 +350,8 @@ function formatSuccessDeadline(expected: TaskDefinition['expect']): string {
 function reasonOf(end: RunEndEvent): string | null {
   if (end.type === 'ExecutionSucceeded') return null;
   if (end.type === 'SuccessMissed') return 'not_in_time';
+  if (end.type === 'ExecutionDoubted' && end.worker?.host)
+    return `the result of the worker on ${end.worker.host} is unknown: ${end.error}`;
   if (end.type === 'ExecutionDoubted') return `it is unknown whether the target received the request: ${end.error}`;
   return end.status === null ? `${end.error}: ${end.excerpt}` : `the target responded with ${end.status}`;
 }

@@ -13,6 +13,7 @@ import {
 } from '../occurrences/due-times.ts';
 import type { ClaimContext } from '../runs/claim.ts';
 import { decideExpiry } from '../runs/expiry.ts';
+import { startDeadlineAtMs } from '../runs/start-deadline.ts';
 import { failUnsentRun, type RunEndDecision } from '../runs/unsent-runs.ts';
 import type { Task } from '../task.ts';
 import { classifyTargetFailure } from './outage.ts';
@@ -61,7 +62,7 @@ export function decideBacklogWait(
   return verdict.kind === 'waits' ? { ...verdict, untilMs: Math.min(verdict.untilMs, expiry.untilMs) } : verdict;
 }
 
-/** Lets a run wait until its `give_up_after`, which is the only limit of a paused job. */
+/** Lets a run wait until its `give_up_after` or `start_within`, which are the only limits of a paused job. */
 export function decideWaitUntilExpiry(
   task: Task,
   execution: Execution | undefined,
@@ -71,7 +72,7 @@ export function decideWaitUntilExpiry(
   if (expired !== null) return { kind: 'ends', ...expired };
   if (execution === undefined ? task.nextAtMs === null : execution.state !== 'waiting') return PASSES;
   const untilMs = execution === undefined ? nextDueExpiresAtMs(task, context) : runExpiresAtMs(task, execution);
-  return { kind: 'waits', untilMs };
+  return { kind: 'waits', untilMs: Math.min(untilMs, startDeadlineAtMs(task, execution)) };
 }
 
 function decideRun(task: Task, execution: Execution | undefined, context: BacklogContext): BacklogVerdict {

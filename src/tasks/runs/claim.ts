@@ -20,6 +20,7 @@ import {
 } from '../occurrences/due-times.ts';
 import type { SkipReason, Task } from '../task.ts';
 import { findUnsentReason, mayBePreclaimed } from './preclaim.ts';
+import { startDeadlineAtMs } from './start-deadline.ts';
 
 /**
  * Input to the leader's claim decision, which determines the node that sends the callback and the task's next due time.
@@ -112,6 +113,30 @@ function skipReasonOf(task: Task, dueAtMs: number, context: ClaimContext): SkipR
   if (awaySinceMs !== undefined) return 'target_down';
   if (dueAtMs < schedulingSinceMs - MISFIRE_AFTER_MS) return 'no_sender';
   return task.definition.overlap === 'allow' ? 'no_room' : 'overlap';
+}
+
+/** Returns why a due time could not start. No worker is connected at boot, but the cause is then the downtime. */
+export function findMissCause(task: Task, dueAtMs: number, { awaySinceMs, ...context }: ClaimContext) {
+  const reason = skipReasonOf(task, dueAtMs, context);
+  return reason === 'no_sender' || awaySinceMs === undefined
+    ? { reason }
+    : ({ reason: 'target_down', awaySinceMs } as const);
+}
+
+/**
+ * Applies `misfire: skip` to the downtime of the nodes while a task's workers are absent, as they are at every boot. A
+ * one-time task that became due during their absence keeps waiting for them.
+ */
+export function decideSkipDowntime(
+  task: Task,
+  execution: Execution | undefined,
+  { awaySinceMs = 0, ...context }: MisfireContext,
+): LogDecision | null {
+  const { misfire, schedule } = task.definition;
+  const dueAtMs = execution?.scheduledAtMs ?? task.nextAtMs;
+  if (misfire !== 'skip' || dueAtMs === null || !wasMissed(dueAtMs, context)) return null;
+  if (schedule.kind === 'once' && dueAtMs >= awaySinceMs) return null;
+  return execution === undefined ? decideSkipDueTimes(task, context) : decideSkipMissedRun(task, execution, context);
 }
 
 /** Whether the due time is a misfire: no node was running at that time, or all scheduling was paused. */
@@ -324,8 +349,10 @@ function firstDueTimeToSend(
   knownMs: number,
   { nowMs, planner, waitedSinceMs = nowMs }: ClaimContext,
 ): number {
+  const { misfire, misfireMax = MISFIRE_RUNS_DEFAULT, overlap, limit, startWithinMs = 0 } = task.definition;
+  // The last due time that is past its start deadline is claimed only to fail, on behalf of all of them.
+  if (nowMs >= startDeadlineAtMs(task)) return latestDueMs(task, knownMs, nowMs - startWithinMs, planner);
   const dueAtMs = firstUnexpiredDueMs(task, knownMs, nowMs, planner);
-  const { misfire, misfireMax = MISFIRE_RUNS_DEFAULT, overlap, limit } = task.definition;
   // Due times that waited for an earlier run are coalesced into the latest one.
   if (overlap === 'queue') return latestDueMs(task, dueAtMs, nowMs, planner);
   // A due time that is at most MISFIRE_AFTER_MS late is not a misfire, so all of those are sent in order. The same

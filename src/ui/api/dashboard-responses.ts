@@ -549,7 +549,7 @@ export interface WorkerProcessResponse {
   readonly connected: boolean;
   /** When it last polled for jobs or renewed a lease. */
   readonly last_heartbeat_at: string;
-  /** The number of its running jobs. */
+  /** The number of its running jobs. For a token with tags, only those in `runs`. */
   readonly running: number;
   /** Up to 20 of them, oldest heartbeat first. */
   readonly runs: readonly {

@@ -41,6 +41,8 @@ const VALUES: Readonly<Record<string, readonly unknown[]>> = {
   ends_at: [null, '2099-01-31T08:00:00.123Z'],
   max_runs: [null, 1, 1_000],
   give_up_after: [null, '2h'],
+  start_within: [null, '5m'],
+  description: [null, '/etc/cron.d/shop:12', 'no: #1'],
   limit: [null, 'no', '1.0'],
   except: [null, ['2027-12-24'], ['2027-12-24/2027-12-26', '2028-01-01']],
   otherwise: ['skip', 'next_workday'],

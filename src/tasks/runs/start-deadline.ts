@@ -1,0 +1,30 @@
+import type { Execution } from '../execution.ts';
+import type { Task } from '../task.ts';
+
+/**
+ * The start deadline (`start_within`). I17: the first start of a scheduled run is at most that late, apart from the time
+ * for which `overlap: queue` held it. Otherwise the run is missed, and a failure reports that (expiry.ts).
+ */
+
+/** Returns when the run is missed unless it has started. Without an execution, checks the task's next due time. */
+export function startDeadlineAtMs({ definition, nextAtMs, dequeuedAtMs = 0 }: Task, execution?: Execution): number {
+  const dueAtMs = execution === undefined ? nextAtMs : execution.scheduledAtMs;
+  if (definition.startWithinMs === undefined || dueAtMs === null || (execution && !awaitsFirstStart(execution)))
+    return Number.POSITIVE_INFINITY;
+  return Math.max(dueAtMs, dequeuedAtMs) + definition.startWithinMs;
+}
+
+/** An attempt that was lost with its node may have started, so the next one is a retry. */
+const awaitsFirstStart = ({ trigger, state, revivedAtMs, deferral, attempts }: Execution): boolean =>
+  trigger === 'schedule' &&
+  state !== 'running' &&
+  (revivedAtMs ?? deferral) === undefined &&
+  attempts.every(({ result }) => result === 'open' || result === 'withheld');
+
+/** Restarts the deadline of a due time that has waited for the run that has just ended. */
+export function recordDequeue(task: Task, ended: Execution, atMs: number): Task {
+  const { overlap, startWithinMs } = task.definition;
+  const hasWaited =
+    overlap === 'queue' && (task.nextAtMs ?? atMs) < atMs && ended.attempts.at(-1)?.error !== 'given_up';
+  return hasWaited && startWithinMs !== undefined ? { ...task, dequeuedAtMs: atMs } : task;
+}
