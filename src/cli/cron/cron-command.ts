@@ -8,17 +8,22 @@ export function addCronCommand(program: Command, run: ActionRunner): void {
   const command = program
     .command('cron')
     .description('run a crontab on one or several machines, each line once')
-    .argument('<FILE>', 'the crontab; SIGHUP reloads it')
+    .argument('<FILE...>', 'the crontab: files, or directories such as /etc/cron.d; changes are reloaded')
     .option('--app <NAME>', 'the name of the crontab, the same on each machine (default without a server: cron)')
     .addOption(new Option('--dialect <NAME>', 'the syntax of the file').choices(CRONTAB_DIALECTS).default('cron'))
     .option('--users', 'a user name precedes each command, as in /etc/crontab')
     .option('--no-users', 'no user name precedes the commands, even if the file looks like a system crontab')
     .option('--no-store-output', 'do not send the output of commands to the node')
+    .option(
+      '--passthrough-logs',
+      'write the output of commands unchanged to its own stream, and the log to standard error',
+    )
+    .option('--seamless-restart', 'keep starting lines while a stop waits for commands, and run @reboot once per boot')
     .option('--dry-run', 'check the file and print each line with its next runs, then exit');
   addTaskServerOptions(command, 'default: an embedded node');
   addSettingOptions(command, { isHidden: true })
     .addHelpText('after', '\nWithout a server, the command embeds a node, which takes the settings of "xcron serve".')
-    .action((file: string, options: CronOptions) =>
-      run(async (context) => (await import('./cron.ts')).runCron(file, options, context)),
+    .action((files: string[], options: CronOptions) =>
+      run(async (context) => (await import('./cron.ts')).runCron(files, options, context)),
     );
 }

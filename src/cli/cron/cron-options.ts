@@ -9,5 +9,7 @@ export interface CronOptions extends ServerOptions, NodeFlags {
   /** Whether a user name precedes each command. Undefined if neither `--users` nor `--no-users` was given. */
   readonly users?: boolean;
   readonly storeOutput: boolean;
+  readonly passthroughLogs?: true;
+  readonly seamlessRestart?: true;
   readonly dryRun?: true;
 }

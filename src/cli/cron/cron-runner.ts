@@ -1,15 +1,22 @@
+import { hostname } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import { type ConnectOptions, connect, XcronError } from '../../client/client.ts';
 import { startWorker } from '../../client/worker/worker.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
-import { toQueryString } from '../client/task-requests.ts';
-import { getJsonField, getStringField, readPage } from '../client/task-responses.ts';
 import { formatNameList, type Terminal } from '../terminal.ts';
 import { Agreement, OBSERVATION_INTERVAL_MS } from './agreement.ts';
+import { executeRun } from './execute-run.ts';
 import type { LineExecutor } from './line-executor.ts';
-import { type ScheduleContext, syncSchedules } from './line-schedules.ts';
+import {
+  listStoredLines,
+  type ScheduleContext,
+  type StoredLines,
+  syncSchedules,
+  toOwnerTag,
+} from './line-schedules.ts';
+import { listRunners, PRODUCT } from './list-runners.ts';
 import type { Crontab } from './load-crontab.ts';
 
 interface CronRunnerOptions {
@@ -21,12 +28,12 @@ interface CronRunnerOptions {
   readonly terminal: Terminal;
   /** The runner has its own single node, so it changes schedules without waiting for other runners. */
   readonly isAlone: boolean;
+  /** See `--seamless-restart`. */
+  readonly isSeamless: boolean;
 }
 
 /** So many that no line waits for another. */
 const SLOTS = 10_000;
-/** The `sdk` of a runner in the list of workers. The version is the fingerprint of its crontab, unless it is draining. */
-const PRODUCT = 'xcron-cron';
 const REQUEST_TIMEOUT_MS = 10_000;
 
 /** The worker for one version of the crontab. After a reload, it only finishes its running commands. */
@@ -38,16 +45,25 @@ interface Generation {
   isApplied: boolean;
 }
 
+/** Resolves to false as soon as the signal aborts. */
+const waitForNextCheck = (signal: AbortSignal): Promise<boolean> =>
+  pause(OBSERVATION_INTERVAL_MS, true, { signal }).catch(() => false);
+
 /** Keeps the schedules of a crontab registered, and executes its lines when the nodes say that they are due. */
 export class CronRunner {
   readonly #options: CronRunnerOptions;
   readonly #outcome = Promise.withResolvers<ExitCode>();
+  readonly #stopping = new AbortController();
+  /** Aborts when a stopping runner takes no more runs. */
+  readonly #closing = new AbortController();
   #current: Generation | null = null;
   /** Generations sync in turn, so that a late write of one cannot follow those of the next. */
   #syncing: Promise<unknown> = Promise.resolve();
   #draining: Promise<unknown> = Promise.resolve();
   #warnings = new Set<string>();
-  #hasStarted = false;
+  #hasSynced = false;
+  /** When the newest missed run in the log was recorded. */
+  #missedAt = '';
 
   constructor(options: CronRunnerOptions) {
     this.#options = options;
@@ -63,108 +79,175 @@ export class CronRunner {
     return { url, token: api.token ?? undefined, namespace: api.namespace ?? undefined };
   }
 
+  /**
+   * Waits for a node, and resolves to the stored lines. Resolves to null if the runner stops first, as it does if its
+   * token is refused. Otherwise `onTried` is called after the first try, whether or not a node has responded.
+   */
+  async connect(onTried: () => void): Promise<StoredLines | null> {
+    const { signal } = this.#stopping;
+    let stored = await this.#tryToConnect();
+    if (!signal.aborted) onTried();
+    while (stored === null && (await waitForNextCheck(signal))) stored = await this.#tryToConnect();
+    return signal.aborted ? null : stored;
+  }
+
   /** Starts to run a crontab, in place of the previous one. */
   use(crontab: Crontab): void {
+    if (this.#stopping.signal.aborted) return;
     this.#current?.retired.abort();
     const agreement = new Agreement(crontab.fingerprint);
     const generation = { crontab, agreement, retired: new AbortController(), isApplied: false };
     this.#current = generation;
-    // After a reload, the lines that are already registered must not wait for the sync.
-    if (this.#hasStarted) this.#work(generation);
-    this.#syncing = this.#syncing.then(() => this.#run(generation));
+    const { signal } = generation.retired;
+    this.#work(crontab, signal);
+    this.#syncing = this.#syncing.then(async () => {
+      do await this.#sync(generation);
+      while (await waitForNextCheck(signal));
+    });
   }
 
   async stop(code: ExitCode): Promise<void> {
+    if (this.#stopping.signal.aborted) return;
+    const { executor, isSeamless } = this.#options;
+    this.#stopping.abort();
     this.#current?.retired.abort();
+    if (isSeamless && this.#current !== null && executor.runningCount > 0) {
+      void executor.waitForRunning().then(() => this.#closing.abort());
+      await this.#workWhileAlone(this.#current.crontab);
+    }
     await this.#draining;
-    await this.#options.executor.waitUntilIdle();
+    await executor.waitForRunning();
     this.#outcome.resolve(code);
   }
 
-  async #run(generation: Generation): Promise<void> {
-    const isFirst = !this.#hasStarted;
-    const { signal } = generation.retired;
-    const isAuthorized = await this.#sync(generation);
-    if (isFirst && !isAuthorized) return this.stop(EXIT_CODES.refused);
-    if (signal.aborted) return;
-    this.#hasStarted = true;
-    if (isFirst) this.#work(generation);
-    for (const line of isFirst ? generation.crontab.lines : [])
-      if (line.schedule === null) void this.#options.executor.execute(line);
-    while (await pause(OBSERVATION_INTERVAL_MS, true, { signal }).catch(() => false)) await this.#sync(generation);
+  /** Ends the commands that a stopping runner waits for. */
+  terminate(): void {
+    this.#closing.abort();
+    this.#options.executor.terminateAll();
   }
 
-  #work({ crontab, retired }: Generation): void {
+  /** A stopping runner does not count for the others, so runners that stop together all go on. */
+  async #workWhileAlone(crontab: Crontab): Promise<void> {
+    const { api, app, isAlone } = this.#options;
+    let relieved: AbortController | null = null;
+    do {
+      const listed = isAlone ? null : await listRunners(api, app);
+      if (listed?.ok && listed.value.runners.some(({ host, pid }) => host !== hostname() || pid !== process.pid)) {
+        relieved?.abort();
+        relieved = null;
+      } else if (relieved === null) {
+        relieved = new AbortController();
+        this.#work(crontab, AbortSignal.any([relieved.signal, this.#closing.signal]));
+      }
+    } while (await waitForNextCheck(this.#closing.signal));
+  }
+
+  #work(crontab: Crontab, retired: AbortSignal): void {
+    if (retired.aborted) return;
     const { app, executor, terminal } = this.#options;
     const lines = new Map(crontab.lines.flatMap((line) => (line.schedule === null ? [] : [[line.name, line]])));
+    const client = connect({ ...this.#access, timeoutMs: REQUEST_TIMEOUT_MS });
     const options = {
       ...this.#access,
       name: app,
       concurrency: SLOTS,
       jobs: [...lines.keys()],
-      sdk: () => (retired.signal.aborted ? PRODUCT : `${PRODUCT}/${crontab.fingerprint}`),
+      sdk: () => (retired.aborted || this.#stopping.signal.aborted ? PRODUCT : `${PRODUCT}/${crontab.fingerprint}`),
       onError: (message: string) => terminal.err(escapeControlCharacters(message)),
     };
-    // The path selects a line of the local file. Nothing else that the node sends is read.
-    const worker = startWorker(options, async ({ path, signal }) => {
-      const line = lines.get(path.slice(1));
-      return line ? executor.execute(line, signal) : { status: 422, text: 'the crontab has no line with this name' };
+    // The path selects a line of the local file. Nothing that the node sends reaches the command.
+    const worker = startWorker(options, async (run) => {
+      const line = lines.get(run.path.slice(1));
+      if (line === undefined) return { status: 422, text: 'the crontab has no line with this name' };
+      return executeRun(line, run, executor, client);
     });
-    retired.signal.addEventListener('abort', () => {
+    retired.addEventListener('abort', () => {
       this.#draining = Promise.all([this.#draining, worker.stop()]);
     });
   }
 
-  /** Returns false if the node rejects the token. A warning is printed once while its cause lasts. */
-  async #sync(generation: Generation): Promise<boolean> {
-    const { api, app, terminal, isAlone } = this.#options;
+  /** A poll that takes nothing shows whether the token may receive runs, before any schedule is written. */
+  #tryToConnect(): Promise<StoredLines | null> {
+    const { api, app } = this.#options;
+    return this.#request('no line can start yet', this.#stopping.signal, async (context) => {
+      const poll = await api.send({
+        method: 'POST',
+        path: `/v1/receivers/${app}/poll`,
+        body: JSON.stringify({ id: crypto.randomUUID() }),
+      });
+      if (!poll.ok && poll.code === 'forbidden') throw new XcronError(poll.message, { status: 403 });
+      return listStoredLines(context);
+    });
+  }
+
+  async #sync(generation: Generation): Promise<void> {
+    await this.#request('the schedules could not be updated', generation.retired.signal, async (context) => {
+      const mayPrune = this.#options.isAlone || (await this.#checkAgreement(generation, context));
+      const mayChange = mayPrune && !generation.isApplied;
+      const isAccepted = await syncSchedules(context, generation.crontab, { mayPrune, mayChange });
+      // A rejected change is repeated, because its cause may pass.
+      generation.isApplied = mayPrune && isAccepted;
+      this.#hasSynced = true;
+      await this.#logMissedRuns(context);
+    });
+  }
+
+  /** Resolves to null if a request fails. A warning is printed once while its cause lasts. */
+  async #request<T>(
+    failure: string,
+    closing: AbortSignal,
+    send: (context: ScheduleContext) => Promise<T>,
+  ): Promise<T | null> {
+    const { api, app, terminal } = this.#options;
     const [previous, warnings] = [this.#warnings, new Set<string>()];
     this.#warnings = warnings;
-    const closing = generation.retired.signal;
     const context: ScheduleContext = {
       client: connect({ ...this.#access, closing, timeoutMs: REQUEST_TIMEOUT_MS }),
       app,
       namespace: api.namespace,
-      log: (message) => terminal.out(`${new Date().toISOString()} ${message}`),
+      log: (message) => terminal.out(`${new Date().toISOString()} ${escapeControlCharacters(message)}`),
       warn(message) {
         if (!previous.has(message)) terminal.err(escapeControlCharacters(`xcron: warning: ${message}`));
         warnings.add(message);
       },
     };
     try {
-      const mayPrune = isAlone || (await this.#checkAgreement(generation, context));
-      const isAccepted = await syncSchedules(context, generation.crontab.lines, {
-        mayPrune,
-        mayChange: mayPrune && !generation.isApplied,
-      });
-      // A rejected change is repeated, because its cause may pass.
-      generation.isApplied = mayPrune && isAccepted;
-      return true;
+      return await send(context);
     } catch (error) {
-      if (closing.aborted) return true;
+      if (closing.aborted) return null;
       if (!(error instanceof XcronError)) throw error;
-      context.warn(`the schedules could not be updated: ${error.message}`);
-      return error.status !== 401 && error.status !== 403;
+      if (!this.#hasSynced && (error.status === 401 || error.status === 403)) {
+        terminal.err(escapeControlCharacters(`xcron: the token is refused: ${error.message}`));
+        terminal.err(
+          `xcron: create one with "xcron token create NAME --role editor --tag ${toOwnerTag(app)} --receive ${app}"`,
+        );
+        void this.stop(EXIT_CODES.refused);
+      } else context.warn(`${failure}: ${error.message}`);
+      return null;
+    }
+  }
+
+  /** The nodes decide which runs are missed or skipped, so a runner only reads that. */
+  async #logMissedRuns({ client, app, namespace, log }: ScheduleContext): Promise<void> {
+    const lastAt = this.#missedAt;
+    for await (const { task, at, from, reason } of client.missed({ tag: toOwnerTag(app), since: '1m' })) {
+      if (at <= lastAt) break;
+      if (at > this.#missedAt) this.#missedAt = at;
+      const what = reason === 'overlap' ? 'skipped, because the previous one is still running' : `missed (${reason})`;
+      if (task.namespace === namespace) log(`${task.key?.slice(app.length + 1)}: the runs from ${from} were ${what}`);
     }
   }
 
   async #checkAgreement({ agreement, crontab }: Generation, { warn }: ScheduleContext): Promise<boolean> {
-    const { api, app } = this.#options;
-    const response = await api.send({ method: 'GET', path: `/v1/workers${toQueryString({ app })}` });
-    if (!response.ok) {
-      warn(`no schedule is changed or removed, because the runners are unknown: ${response.message}`);
+    const listed = await listRunners(this.#options.api, this.#options.app);
+    if (!listed.ok) {
+      warn(`no schedule is changed or removed, because the runners are unknown: ${listed.error}`);
       return false;
     }
-    const runners = readPage(response.json).items.flatMap((worker) => {
-      const [product, fingerprint] = getStringField(worker, 'sdk').split('/');
-      const isOurs = product === PRODUCT && getJsonField(worker, 'namespace') === api.namespace;
-      const isConnected = isOurs && getJsonField(worker, 'connected') === true;
-      return isConnected && fingerprint !== undefined ? [{ host: getStringField(worker, 'host'), fingerprint }] : [];
-    });
+    const { runners, isTruncated } = listed.value;
     // An incomplete list could hide a runner with another file.
-    const listed = getJsonField(response.json, 'truncated') === true ? [] : runners;
     const verdict = agreement.observe(
-      listed.map(({ fingerprint }) => fingerprint),
+      isTruncated ? [] : runners.map(({ fingerprint }) => fingerprint),
       performance.now(),
     );
     const others = runners.filter(({ fingerprint }) => fingerprint !== crontab.fingerprint).map(({ host }) => host);

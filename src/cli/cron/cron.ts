@@ -1,6 +1,6 @@
-import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { TAG_CHARS_MAX } from '../../http/limits.ts';
+import { parseSchedule } from '../../schedule/parse.ts';
 import { dependsOnTaskId, previewFires } from '../../schedule/preview.ts';
 import { SETTING_NAMES, toCliFlag } from '../../server/config/settings.ts';
 import { APP_PATTERN } from '../../tasks/jobs/job-type.ts';
@@ -8,15 +8,17 @@ import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, createApiClient } from '../client/api-client.ts';
 import { openClient, printUsageError } from '../client/server-options.ts';
-import { scheduleForcedExit, TERMINATION_SIGNALS, waitForStopSignal } from '../process-exit.ts';
+import { findSystemTimeZone } from '../import/system-time-zone.ts';
+import { scheduleForcedExit } from '../process-exit.ts';
 import { loadConfigurationOrReport } from '../serve/print-problems.ts';
 import { checkNode, startCheckedNode } from '../serve/serve.ts';
 import type { Terminal } from '../terminal.ts';
+import { openCommandStreams } from './command-streams.ts';
 import type { CronOptions } from './cron-options.ts';
-import { CronRunner } from './cron-runner.ts';
-import { LineExecutor } from './line-executor.ts';
+import { CronProcess } from './cron-process.ts';
+import { CrontabFiles } from './crontab-files.ts';
 import { toOwnerTag } from './line-schedules.ts';
-import { type Crontab, loadCrontab } from './load-crontab.ts';
+import { type Crontab, toCrontab, toYearBounds } from './load-crontab.ts';
 import { generateToken, readOrCreateToken, TOKEN_FILE_NAME } from './node-token.ts';
 
 const EMBEDDED_APP = 'cron';
@@ -26,47 +28,44 @@ const PREVIEWED_RUNS = 3;
 /** Runs the crontab with a node until the process is stopped. */
 type RunWithNode = (api: ApiClient, isAlone: boolean) => Promise<ExitCode>;
 
-/** `xcron cron`: checks the file, and then runs it with a server or with an embedded node. */
-export async function runCron(path: string, options: CronOptions, given: CommandContext): Promise<ExitCode> {
+/** `xcron cron`: checks the files, and then runs them with a server or with an embedded node. */
+export async function runCron(
+  paths: readonly string[],
+  options: CronOptions,
+  given: CommandContext,
+): Promise<ExitCode> {
+  const terminal =
+    options.passthroughLogs && !options.dryRun ? { ...given.terminal, out: given.terminal.err } : given.terminal;
   // An embedded node adds variables, which commands must not inherit.
-  const context = { ...given, environment: { ...given.environment } };
-  const { terminal, environment } = context;
+  const environment = { ...given.environment };
+  const context = { ...given, terminal, environment };
   if (process.platform === 'win32') return printUsageError(terminal, 'xcron cron needs a POSIX system');
-  const loaded = loadCrontab(path, options, terminal);
-  if (loaded === null) return EXIT_CODES.usage;
-  let crontab = loaded;
-  if (options.dryRun === true) return printPreview(crontab, terminal);
+  const print = (message: string): void => terminal.err(escapeControlCharacters(`xcron: ${message}`));
+  const files = new CrontabFiles(paths, options, print);
+  const unusable = files.load();
+  // A bad file in a directory stops no other.
+  if (unusable.some((path) => files.isArgument(path))) return EXIT_CODES.usage;
+  const system = findSystemTimeZone();
+  const crontab = toCrontab(files.files, system.zone, options, options.dryRun ? print : () => {});
+  // An existing app may have stored the zone that was misread.
+  if (!crontab.ok && (options.dryRun || system.misread === null)) return printUsageError(terminal, crontab.error);
+  if (crontab.ok && options.dryRun) {
+    printPreview(crontab.value, terminal);
+    return unusable.length > 0 ? EXIT_CODES.usage : EXIT_CODES.done;
+  }
   const hasServer = (options.server ?? (environment.XCRON_SERVER || undefined)) !== undefined;
   const { app = hasServer ? undefined : EMBEDDED_APP } = options;
   if (app === undefined) return printUsageError(terminal, 'with a server, --app is required: one app is one crontab');
   if (!new RegExp(APP_PATTERN).test(app) || app.length > APP_CHARS_MAX)
     return printUsageError(terminal, `--app must be up to ${APP_CHARS_MAX} lowercase letters, digits and hyphens`);
-  let runner: CronRunner | null = null;
-  let isStopping = false;
-  const use = (next: Crontab): void => {
-    crontab = next;
-    if (runner !== null) terminal.out(`xcron: running ${escapeControlCharacters(path)} as ${app}, in ${next.timezone}`);
-    runner?.use(next);
-  };
-  // A pipe would be empty the second time.
-  const isPipe = statSync(path, { throwIfNoEntry: false })?.isFIFO() === true;
-  process.on('SIGHUP', () => {
-    const next = isStopping || isPipe ? null : loadCrontab(path, options, terminal);
-    if (next === null) terminal.err('xcron: the crontab was not reloaded, and the previous one stays in use');
-    else use(next);
-  });
-  const run: RunWithNode = (api, isAlone) => {
-    const executor = new LineExecutor(options, context);
-    runner = new CronRunner({ api, url: api.server, app, executor, terminal, isAlone });
-    void waitForStopSignal(() => executor.terminateAll(), TERMINATION_SIGNALS).then(() => {
-      isStopping = true;
-      if (executor.runningCount > 0)
-        terminal.err(`xcron: waiting for running commands (${executor.runningCount}); a second signal ends them`);
-      return runner?.stop(EXIT_CODES.done);
-    });
-    use(crontab);
-    return runner.stopped;
-  };
+  try {
+    (await openCommandStreams('', [{ write() {}, flush() {} }], async () => {})).release();
+  } catch (error) {
+    print(`commands need the program mkfifo, and a writable TMPDIR or /dev/shm: ${(error as Error).message}`);
+    return EXIT_CODES.usage;
+  }
+  const cron = new CronProcess({ paths, files, system, app, options, context, print });
+  const run: RunWithNode = (api, isAlone) => cron.run(api, isAlone);
   return hasServer ? runWithServer(options, context, run) : runWithEmbeddedNode(options, context, run);
 }
 
@@ -105,15 +104,27 @@ async function runWithEmbeddedNode(options: CronOptions, context: CommandContext
   return nodeCode || runnerCode;
 }
 
-function printPreview({ lines }: Crontab, terminal: Terminal): ExitCode {
-  for (const { line, name, user, schedule, parsedSchedule, timezone, command, input } of lines) {
-    const isPredictable = parsedSchedule?.kind === 'cron' && !dependsOnTaskId(parsedSchedule);
-    const next = isPredictable ? previewFires(parsedSchedule, Date.now(), PREVIEWED_RUNS) : [];
+function printPreview(crontab: Crontab, terminal: Terminal): void {
+  const hasSeveralFiles = new Set(crontab.lines.map(({ path }) => path)).size > 1;
+  for (const entry of crontab.lines) {
+    const { line, path, name, user, schedule, timezone: ownZone, command, input } = entry;
+    const [timezone, nowMs] = [ownZone ?? crontab.timezone, Date.now()];
+    const parsed = schedule === null ? null : parseSchedule(schedule, { timezone, dst: 'once', nowMs, seed: name });
+    const isPredictable = parsed?.ok && parsed.value.kind === 'cron' && !dependsOnTaskId(parsed.value);
+    const [fromMs, toMs] = toYearBounds(entry, timezone) ?? [0, Infinity];
+    const fires = isPredictable ? previewFires(parsed.value, Math.max(nowMs, fromMs - 1), PREVIEWED_RUNS) : [];
+    const next = fires.filter(({ atMs }) => atMs <= toMs);
     const when = schedule === null ? 'at the start, on each machine' : `${schedule} (${timezone})`;
-    const rows = { user, command, input, when, next: next.map(({ local }) => local).join(', ') };
+    const rows = {
+      file: hasSeveralFiles ? path : null,
+      user,
+      command,
+      input,
+      when,
+      next: next.map(({ local }) => local).join(', '),
+    };
     terminal.out(`line ${line}: ${name}`);
     for (const [label, value] of Object.entries(rows))
       if (value) terminal.out(`  ${label.padEnd(8)} ${escapeControlCharacters(value)}`);
   }
-  return EXIT_CODES.done;
 }

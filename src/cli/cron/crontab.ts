@@ -38,6 +38,8 @@ export interface CrontabEntry extends LineScope {
   readonly line: number;
   /** In xcron's syntax. Null for `@reboot`. */
   readonly schedule: string | null;
+  /** supercronic's year field, which a schedule cannot have. */
+  readonly years?: { readonly first: number; readonly last: number };
   readonly user: string | null;
   readonly command: string;
   readonly input: string;
@@ -52,11 +54,13 @@ export interface ParsedCrontab {
 
 /** The most job types that a poll can declare. */
 export const CRONTAB_ENTRIES_MAX = 1_000;
+const SUPERCRONIC_YEAR_MAX = 2099;
 const VARIABLES_MAX = 1_000;
 const NO_MAIL = 'xcron sends no mail. Output is logged and stored, and --on-failure-url reports failures';
 const IGNORED_FLAGS_MESSAGE = `-n, -q and a leading dash have no effect: ${NO_MAIL}. To store no output, set output=off`;
 const VARIABLE_WARNINGS = new Map([
   ...['MAILTO', 'MAILFROM'].map((name) => [name, `${name} has no effect: ${NO_MAIL}`] as const),
+  ['USER', 'USER does not change who runs the commands. Use --users for that'],
   ['TZ', 'TZ applies only to commands. Use CRON_TZ for the schedules'],
 ]);
 
@@ -148,8 +152,9 @@ function readEntry(
   const schedule = /^@reboot$/i.test(fields) ? null : normalized;
   // supercronic treats a percent sign literally, and never overlaps the runs of a line.
   if (dialect === 'supercronic') {
-    const translated = schedule && translateSupercronic(schedule) + translateYear(year);
-    return ok({ schedule: translated, user, command: written, input: '', settings: { overlap: 'skip' } });
+    const years = readYears(year);
+    const translated = schedule && translateSupercronic(schedule) + (years === null ? ` ${year}` : '');
+    return ok({ ...years, schedule: translated, user, command: written, input: '', settings: { overlap: 'skip' } });
   }
   const invocation = parseCronCommand(written);
   if (entry !== content || /^(?:-s+\s+)*-s*[nq][nqs]*\s/.test(written)) warn(IGNORED_FLAGS_MESSAGE);
@@ -178,8 +183,11 @@ function translateSupercronic(schedule: string): string {
   return isSame ? translated : translated.replaceAll('?', '*');
 }
 
-/** A schedule cannot have a year. Omits a field that covers all years until 2099, which is the last for supercronic. */
-function translateYear(field: string): string {
-  const [, first] = /^(\d+)(?:-2099(?:\/1)?|\/1)$/.exec(field) ?? [];
-  return /^[*?](?:\/1)?$/.test(field) || Number(first) <= new Date().getFullYear() ? '' : ` ${field}`;
+/** Reads a year or a range that has not passed. The schedule parser explains any other field. */
+function readYears(field: string): Pick<CrontabEntry, 'years'> | null {
+  if (/^[*?](?:\/1)?$/.test(field)) return {};
+  const [, first, last = field.endsWith('/1') ? SUPERCRONIC_YEAR_MAX : first] =
+    /^(\d+)(?:-(\d+))?(?:\/1)?$/.exec(field) ?? [];
+  const years = { first: Number(first), last: Number(last) };
+  return years.last >= Math.max(years.first, new Date().getFullYear()) ? { years } : null;
 }

@@ -4,12 +4,12 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { NODE_TIMER_MS_MAX } from '../../base/clock.ts';
 import type { JobResult } from '../../client/worker/worker-job.ts';
 import type { CommandResult } from '../../tasks/jobs/command-result.ts';
-import { ERROR_STACK_BYTES_MAX, JOB_MESSAGE_CHARS_MAX } from '../../tasks/limits.ts';
+import { ERROR_STACK_BYTES_MAX, JOB_DEADLINE_MAX_MS, JOB_MESSAGE_CHARS_MAX } from '../../tasks/limits.ts';
 import { serializeDuration } from '../../text/duration.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import type { CommandContext } from '../action.ts';
 import { CommandOutput, keepEnd } from './command-output.ts';
-import { openCommandStreams } from './command-streams.ts';
+import { type OutputSink, openCommandStreams } from './command-streams.ts';
 import type { CronOptions } from './cron-options.ts';
 import { buildInvocation } from './invocation.ts';
 import type { CronLine } from './load-crontab.ts';
@@ -17,12 +17,26 @@ import { ProcessGroups } from './process-groups.ts';
 
 const SUCCESS = 'exit status 0';
 
+interface RunningCommand {
+  readonly name: string;
+  readonly stop: AbortController;
+  readonly result: Promise<JobResult>;
+}
+
+interface ExecuteOptions {
+  readonly cancelled?: AbortSignal;
+  /** The node does not know of a command that has lost its lease, so the runner applies the line's `overlap` too. */
+  readonly appliesOverlap?: boolean;
+  /** The runner neither waits for the command nor ends it with itself. */
+  readonly isDetached?: boolean;
+}
+
 /** Executes the lines of a crontab, logs them, and describes each outcome as the result of a job. */
 export class LineExecutor {
   readonly #options: CronOptions;
   readonly #context: CommandContext;
   readonly #groups = new ProcessGroups();
-  readonly #running = new Map<AbortController, Promise<JobResult>>();
+  readonly #running = new Set<RunningCommand>();
   #logDrained: Promise<unknown> | null = null;
 
   constructor(options: CronOptions, context: CommandContext) {
@@ -34,43 +48,61 @@ export class LineExecutor {
     return this.#running.size;
   }
 
-  /** `cancelled` aborts when the node has ended the attempt. The promise never rejects. */
-  async execute(line: CronLine, cancelled?: AbortSignal): Promise<JobResult> {
+  /** The promise never rejects. */
+  async execute(line: CronLine, { cancelled, appliesOverlap, isDetached }: ExecuteOptions): Promise<JobResult> {
+    const { overlap = 'allow', deadline = line.schedule === null ? Infinity : JOB_DEADLINE_MAX_MS } = line.settings;
+    const earlier =
+      appliesOverlap && overlap !== 'allow' ? [...this.#running].filter(({ name }) => name === line.name) : [];
+    if (overlap === 'skip' && earlier.some(({ stop }) => !stop.signal.aborted)) {
+      this.log(line, 'skipped, because its previous command is still running');
+      return toJobResult('skipped', ', because its previous command is still running', '');
+    }
+    if (overlap === 'replace') for (const { stop } of earlier) stop.abort('because its next run replaced it');
     const stop = new AbortController();
     cancelled?.addEventListener('abort', () => stop.abort('after its run was cancelled or lost its lease'));
-    const { deadline = Number.POSITIVE_INFINITY } = line.settings;
-    const expire = (): void => stop.abort(`after its deadline of ${serializeDuration(deadline)}`);
-    // The node enforces a longer deadline alone.
-    const timer = deadline <= NODE_TIMER_MS_MAX ? setTimeout(expire, deadline) : undefined;
-    const result = this.#run(line, stop.signal);
-    this.#running.set(stop, result);
+    let timer: NodeJS.Timeout | undefined;
+    const expireIn = (ms: number): void => {
+      if (ms <= 0) stop.abort(`after its deadline of ${serializeDuration(deadline)}`);
+      else timer = setTimeout(expireIn, Math.min(ms, NODE_TIMER_MS_MAX), ms - NODE_TIMER_MS_MAX);
+    };
+    expireIn(deadline);
+    const result = Promise.all(earlier.map((one) => one.result)).then(() => this.#run(line, stop.signal, isDetached));
+    const command = { name: line.name, stop, result };
+    if (!isDetached) this.#running.add(command);
     await result;
-    this.#running.delete(stop);
+    this.#running.delete(command);
     clearTimeout(timer);
     return result;
   }
 
   terminateAll(): void {
-    for (const stop of this.#running.keys()) stop.abort('because its runner was stopped');
+    for (const { stop } of this.#running) stop.abort('because its runner was stopped');
   }
 
-  async waitUntilIdle(): Promise<void> {
-    await Promise.all(this.#running.values());
+  /** Resolves when the commands that are running now have ended. */
+  async waitForRunning(): Promise<void> {
+    await Promise.all([...this.#running].map(({ result }) => result));
   }
 
-  async #run(line: CronLine, signal: AbortSignal): Promise<JobResult> {
+  log({ name }: Pick<CronLine, 'name'>, text: string): void {
+    this.#context.terminal.out(`${new Date().toISOString()} ${escapeControlCharacters(`${name}: ${text}`)}`);
+  }
+
+  async #run(line: CronLine, signal: AbortSignal, isDetached = false): Promise<JobResult> {
     const { terminal, environment } = this.#context;
-    const log = (text: string): void =>
-      terminal.out(`${new Date().toISOString()} ${line.name}: ${escapeControlCharacters(text)}`);
-    const output = new CommandOutput(line.name, terminal.out);
+    const { passthroughLogs = false } = this.#options;
+    const output = new CommandOutput(line.name, passthroughLogs ? () => {} : terminal.out);
     const startedAtMs = performance.now();
-    log('started');
+    this.log(line, 'started');
     let outcome: string;
     let cause = '';
     try {
       const invocation = buildInvocation(line, this.#options, environment);
-      const streams = await openCommandStreams(invocation.input, output, () => this.#waitForLog());
-      const exit = await this.#groups.run(invocation, streams, signal);
+      const sinks = passthroughLogs
+        ? ([copyTo(process.stdout, output), copyTo(process.stderr, output)] as const)
+        : ([output] as const);
+      const streams = await openCommandStreams(invocation.input, sinks, () => this.#waitForLog());
+      const exit = await this.#groups.run(invocation, streams, signal, isDetached);
       outcome = 'signal' in exit ? `signal ${exit.signal}` : `exit status ${exit.status}`;
     } catch (error) {
       outcome = 'start failure';
@@ -79,7 +111,7 @@ export class LineExecutor {
       cause = `: ${code} ${syscall.split(' ', 1)[0]}`.trimEnd();
     }
     if (signal.aborted) cause = `, ${signal.reason}`;
-    log(`${outcome}${cause} (${Math.round(performance.now() - startedAtMs)} ms)`);
+    this.log(line, `${outcome}${cause} (${Math.round(performance.now() - startedAtMs)} ms)`);
     const isStored = this.#options.storeOutput && line.settings.output !== 'off';
     return toJobResult(outcome, cause, isStored ? output.tail : '');
   }
@@ -87,12 +119,22 @@ export class LineExecutor {
   /** Also yields, so that a command that prints without pause delays no heartbeat and no embedded node. */
   async #waitForLog(): Promise<void> {
     await nextTurn();
-    if (!process.stdout.writableNeedDrain) return;
-    this.#logDrained ??= once(process.stdout, 'drain').catch(() => {});
+    const streams = this.#options.passthroughLogs ? [process.stdout, process.stderr] : [process.stdout];
+    const full = streams.find(({ writableNeedDrain }) => writableNeedDrain);
+    if (full === undefined) return;
+    this.#logDrained ??= once(full, 'drain').catch(() => {});
     await this.#logDrained;
     this.#logDrained = null;
   }
 }
+
+const copyTo = (stream: NodeJS.WriteStream, output: CommandOutput): OutputSink => ({
+  write(bytes) {
+    stream.write(Buffer.from(bytes));
+    output.write(bytes);
+  },
+  flush: () => output.flush(),
+});
 
 /** A node keeps the beginning of each text, so they are shortened here, from the other side. */
 function toJobResult(outcome: string, cause: string, tail: string): JobResult {

@@ -1,7 +1,9 @@
 import { type NewTask, type Task, type Xcron, XcronError } from '../../client/client.ts';
-import { JOB_DEADLINE_MAX_MS } from '../../tasks/limits.ts';
+import { DESCRIPTION_CHARS_MAX, JOB_DEADLINE_MAX_MS } from '../../tasks/limits.ts';
 import { serializeDuration } from '../../text/duration.ts';
-import type { CronLine } from './load-crontab.ts';
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import { keepEnd } from './command-output.ts';
+import { type CronLine, type Crontab, toYearBounds } from './load-crontab.ts';
 import { KILL_GRACE_MS } from './process-groups.ts';
 
 export interface ScheduleContext {
@@ -13,28 +15,47 @@ export interface ScheduleContext {
 }
 
 /** Marks a task that is paused only until its running commands have finished, and is then cancelled. */
-const REMOVED_TAG = 'cron-removed';
+export const REMOVED_TAG = 'cron-removed';
 /** The runner enforces a deadline itself, and needs this long to end the command and to report its output. */
 const DEADLINE_MARGIN_MS = 3 * KILL_GRACE_MS;
+
+const START_WITHIN = '5m';
 
 export const toOwnerTag = (app: string): string => `cron:${app}`;
 
 /** Everything that a node learns about a line. It includes neither the command nor a variable. */
-function toTask(app: string, { name, schedule, timezone, delayMs, settings }: CronLine): NewTask & { key: string } {
-  const { attempts = 1, overlap = 'allow', misfire = 'skip', deadline = JOB_DEADLINE_MAX_MS } = settings;
+function toTask(app: string, line: CronLine, timezone: string, isOutdated: boolean): NewTask {
+  const { name, schedule, delayMs, settings, location } = line;
+  const { attempts = 1, overlap = 'allow', misfire, deadline = JOB_DEADLINE_MAX_MS } = settings;
+  const [startsAt, endsAt] =
+    toYearBounds(line, line.timezone ?? timezone)?.map((ms) => new Date(ms).toISOString()) ?? [];
   return {
-    key: `${app}:${name}`,
     name: `${app}:${name}`,
     tags: [toOwnerTag(app)],
     schedule: schedule ?? '',
-    timezone,
+    timezone: line.timezone ?? timezone,
+    ...(startsAt && endsAt && { starts_at: startsAt, ends_at: endsAt }),
     callback: { url: `xcron://${app}/${name}`, body: { job: name } },
     ...(attempts > 1 ? { delivery: 'at_least_once', retry: { attempts } } : { delivery: 'at_most_once' }),
     overlap,
-    misfire,
+    misfire: misfire ?? (isOutdated ? 'skip' : 'latest'),
+    ...(!isOutdated && misfire === undefined && { start_within: START_WITHIN }),
+    ...(!isOutdated && { description: keepEnd(escapeControlCharacters(location), DESCRIPTION_CHARS_MAX) }),
     deadline: serializeDuration(Math.min(deadline + DEADLINE_MARGIN_MS, JOB_DEADLINE_MAX_MS)),
     ...(delayMs > 0 && { jitter: serializeDuration(delayMs) }),
   };
+}
+
+/** The unfinished tasks of an app, by the names of their lines. */
+export type StoredLines = Map<string, Task>;
+
+export async function listStoredLines({ client, app, namespace }: ScheduleContext): Promise<StoredLines> {
+  const stored: StoredLines = new Map();
+  // A client without a namespace lists the tasks of all namespaces.
+  for await (const task of client.list({ tag: toOwnerTag(app) }))
+    if (task.namespace === namespace && task.finished_at === null && task.key?.startsWith(`${app}:`))
+      stored.set(task.key.slice(app.length + 1), task);
+  return stored;
 }
 
 /**
@@ -43,35 +64,48 @@ function toTask(app: string, { name, schedule, timezone, delayMs, settings }: Cr
  */
 export async function syncSchedules(
   context: ScheduleContext,
-  lines: readonly CronLine[],
+  { lines, timezone }: Crontab,
   { mayChange, mayPrune }: { readonly mayChange: boolean; readonly mayPrune: boolean },
 ): Promise<boolean> {
-  const { client, app, namespace, log, warn } = context;
-  const stored = new Map<string, Task>();
+  const { client, app, log, warn } = context;
+  const stored = await listStoredLines(context);
   let isAccepted = true;
-  // A client without a namespace lists the tasks of all namespaces.
-  for await (const task of client.list({ tag: toOwnerTag(app) }))
-    if (task.namespace === namespace && task.finished_at === null && task.key?.startsWith(`${app}:`))
-      stored.set(task.key, task);
+  /** A member runs 0.3.0, and knows neither `start_within` nor `description`. */
+  let isOutdated = false;
+  const write = async (line: CronLine, existing: Task | undefined): Promise<void> => {
+    const [key, task] = [`${app}:${line.name}`, toTask(app, line, timezone, isOutdated)];
+    // Such a task was written before an upgrade, or by a runner that has not had it.
+    const isIncomplete = mayPrune && !isOutdated && existing?.description === null;
+    if (existing === undefined || existing.tags.includes(REMOVED_TAG)) {
+      await (existing === undefined ? add : restore)(context, key, task);
+      log(`${line.location} is registered as ${key}`);
+    } else if ((mayChange || isIncomplete) && (await client.put(key, task)).result === 'changed') log(`changed ${key}`);
+  };
   for (const line of lines.filter(({ schedule }) => schedule !== null)) {
-    const { key, ...task } = toTask(app, line);
-    const existing = stored.get(key);
-    stored.delete(key);
+    const existing = stored.get(line.name);
+    stored.delete(line.name);
     try {
-      if (existing === undefined || existing.tags.includes(REMOVED_TAG)) {
-        await (existing === undefined ? add : restore)(context, key, task);
-        log(`line ${line.line} is registered as ${key}`);
-      } else if (mayChange && (await client.put(key, task)).result === 'changed') log(`changed ${key}`);
+      await write(line, existing).catch((error: unknown) => {
+        if (isOutdated || !isUnsupportedField(error)) throw error;
+        isOutdated = true;
+        warn('until all nodes are upgraded, a line that is more than ten seconds late is skipped without an alert');
+        return write(line, existing);
+      });
     } catch (error) {
       // One line that the node rejects, for example for its quota, must not block the others.
       if (!(error instanceof XcronError) || ![400, 409, 422].includes(error.status ?? 0)) throw error;
-      warn(`line ${line.line} is not registered as ${key}: ${error.message}`);
+      warn(`${line.location} is not registered as ${app}:${line.name}: ${error.message}`);
       if (existing !== undefined) isAccepted = false;
     }
   }
   if (mayPrune) for (const task of stored.values()) await prune(context, task);
   return isAccepted;
 }
+
+const isUnsupportedField = (error: unknown): boolean =>
+  error instanceof XcronError &&
+  (error.code === 'feature_level_too_low' ||
+    error.errors.some(({ path }) => /^\/(?:start_within|description)$/.test(path)));
 
 /** Unlike an upsert, this never replaces what a runner with another file has just created. */
 async function add({ client, app }: ScheduleContext, key: string, task: NewTask): Promise<void> {

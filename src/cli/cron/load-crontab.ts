@@ -1,60 +1,66 @@
 import { createHash } from 'node:crypto';
+import { resolve } from 'node:path';
+import { ok, type Result } from '../../base/result.ts';
+import { nextFireMs } from '../../schedule/next-fire.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
-import type { Schedule } from '../../schedule/types.ts';
-import { readSmallTextFile } from '../../server/config/read-text-file.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { collectHints } from '../import/crontab-parser.ts';
 import { detectUserColumn } from '../import/crontab-users.ts';
 import type { LineDiagnostic } from '../import/import-entry.ts';
-import { getSystemTimeZone } from '../import/system-time-zone.ts';
-import type { Terminal } from '../terminal.ts';
 import { type Account, createAccountLookup } from './accounts.ts';
 import type { CronOptions } from './cron-options.ts';
-import { type CrontabEntry, parseCrontab } from './crontab.ts';
+import { CRONTAB_ENTRIES_MAX, type CrontabEntry, parseCrontab } from './crontab.ts';
 import { nameLines } from './line-names.ts';
 
-export interface CronLine extends CrontabEntry {
-  readonly name: string;
-  readonly timezone: string;
-  /** Null for `@reboot`. */
-  readonly parsedSchedule: Schedule | null;
+interface CheckedEntry extends CrontabEntry {
+  /** The absolute path of the file. */
+  readonly path: string;
   /** Null if the command runs as the runner's own user. */
   readonly account: Account | null;
+  /** The line never fires, but still counts for the names of identical commands. */
+  readonly isDisabled: boolean;
+}
+
+export interface CrontabFile {
+  readonly path: string;
+  readonly text: string;
+  readonly entries: readonly CheckedEntry[];
+}
+
+export interface CronLine extends CheckedEntry {
+  readonly name: string;
+  /** The path and the line number, for messages. */
+  readonly location: string;
 }
 
 export interface Crontab {
   readonly lines: readonly CronLine[];
+  /** For the lines without `CRON_TZ`. */
   readonly timezone: string;
-  /** Equal on runners that have the same file, syntax and time zone. */
+  /** Equal on runners that have the same files, syntax and time zone. */
   readonly fingerprint: string;
 }
 
 const FINGERPRINT_CHARS = 12;
 const DIAGNOSTICS_SHOWN_MAX = 50;
 
-/** Reads and checks a crontab, and prints its warnings. If it cannot be used, prints why and returns null. */
-export function loadCrontab(path: string, options: CronOptions, terminal: Terminal): Crontab | null {
-  const print = (text: string): null => {
-    terminal.err(escapeControlCharacters(`xcron: ${text}`));
-    return null;
-  };
-  let text: string | null;
-  try {
-    text = readSmallTextFile(path);
-  } catch (error) {
-    return print(`${path} cannot be read: ${(error as Error).message}`);
-  }
-  if (text === null) return print(`${path} does not exist`);
+/** Checks the text of a file, and prints its warnings. If it cannot be used, prints why and returns null. */
+export function checkCrontabFile(
+  path: string,
+  text: string,
+  options: CronOptions,
+  print: (message: string) => void,
+): CrontabFile | null {
   const mayHaveUsers = options.users === undefined && options.dialect === 'cron';
   const column = mayHaveUsers ? detectUserColumn(collectHints(text.split('\n'), path)) : null;
-  if (column?.kind === 'all')
-    return print(`${path} looks like a system crontab, with a user before each command: add --users or --no-users`);
+  if (column?.kind === 'all') {
+    print(`${path} looks like a system crontab, with a user before each command: add --users or --no-users`);
+    return null;
+  }
   const parsed = parseCrontab(text, options);
   const [errors, warnings] = [[...parsed.errors], [...parsed.warnings]];
   if (column?.kind === 'unclear')
     warnings.push({ line: column.line, reason: `"${column.word}" runs as a program. If it is a user, add --users` });
-  const timezone = getSystemTimeZone();
-  const lines = resolveEntries(parsed.entries, timezone, errors, warnings);
+  const entries = checkEntries(resolve(path), parsed.entries, errors, warnings);
   for (const [prefix, diagnostics] of [['warning: ', warnings] as const, ['', errors] as const]) {
     for (const { line, reason } of diagnostics.sort((a, b) => a.line - b.line).slice(0, DIAGNOSTICS_SHOWN_MAX))
       print(`${prefix}${path}:${line}: ${reason}`);
@@ -62,40 +68,76 @@ export function loadCrontab(path: string, options: CronOptions, terminal: Termin
       print(`${prefix}${diagnostics.length - DIAGNOSTICS_SHOWN_MAX} more`);
   }
   if (errors.length > 0) return null;
-  if (lines.length === 0) print(`warning: ${path} has no commands to run`);
-  const hash = createHash('sha256').update(JSON.stringify([text, timezone, options.dialect, options.users === true]));
-  return { lines, timezone, fingerprint: hash.digest('hex').slice(0, FINGERPRINT_CHARS) };
+  if (entries.every(({ isDisabled }) => isDisabled)) print(`warning: ${path} has no commands to run`);
+  return { path, text, entries };
 }
 
-/** Gives each entry its name, account and schedule. */
-function resolveEntries(
+/** Checks the name and the schedule of each entry, and finds its account. */
+function checkEntries(
+  path: string,
   entries: readonly CrontabEntry[],
-  systemZone: string,
   errors: LineDiagnostic[],
   warnings: LineDiagnostic[],
-): readonly CronLine[] {
-  const defaultNames = nameLines(entries.map((entry) => ({ ...entry, timing: [entry.schedule, entry.timezone] })));
+): readonly CheckedEntry[] {
   const findAccount = createAccountLookup();
-  const linesByName = new Map<string, number>();
-  return entries.flatMap((entry, index): readonly CronLine[] => {
-    const { line, schedule, user } = entry;
-    const omit = (reason: string, diagnostics = errors): readonly never[] => {
-      diagnostics.push({ line, reason });
-      return [];
-    };
-    const name = entry.settings.name ?? defaultNames[index] ?? '';
-    if (linesByName.has(name)) return omit(`line ${linesByName.get(name)} has the name ${name} too`);
-    linesByName.set(name, line);
-    const timezone = entry.timezone ?? systemZone;
-    const context = { timezone, dst: 'once', nowMs: Date.now(), seed: name } as const;
+  const linesByName = new Map<string | undefined, number>();
+  return entries.map((entry) => {
+    const { line, schedule, user, timezone, settings } = entry;
+    if (linesByName.has(settings.name))
+      errors.push({ line, reason: `line ${linesByName.get(settings.name)} has the name ${settings.name} too` });
+    else if (settings.name !== undefined) linesByName.set(settings.name, line);
+    const context = { timezone: timezone ?? 'UTC', dst: 'once', nowMs: Date.now(), seed: path } as const;
     const parsed = schedule === null ? null : parseSchedule(schedule, context);
-    if (parsed?.ok === false) {
-      // People disable a line with a date such as February 31.
-      const isDisabled = parsed.error.code === 'schedule_never_fires';
-      return omit(parsed.error.message, isDisabled ? warnings : errors);
-    }
-    const account = user === null ? null : findAccount(user);
-    if (account?.ok === false) return omit(account.error);
-    return [{ ...entry, name, timezone, parsedSchedule: parsed?.value ?? null, account: account?.value ?? null }];
+    // People disable a line with a date such as February 31.
+    const isDisabled = parsed?.ok === false && parsed.error.code === 'schedule_never_fires';
+    if (parsed?.ok === false) (isDisabled ? warnings : errors).push({ line, reason: parsed.error.message });
+    const account = user === null || parsed?.ok === false ? ok(null) : findAccount(user);
+    if (!account.ok) errors.push({ line, reason: account.error });
+    return { ...entry, path, account: account.ok ? account.value : null, isDisabled };
   });
+}
+
+/** Names the lines of all files. Omits those that conflict with another file, and prints why. */
+export function listLines(files: readonly CrontabFile[], print: (message: string) => void): readonly CronLine[] {
+  const entries: CheckedEntry[] = [];
+  for (const file of files)
+    if (entries.length + file.entries.length <= CRONTAB_ENTRIES_MAX) entries.push(...file.entries);
+    else print(`${file.path} is not loaded: all files together can have ${CRONTAB_ENTRIES_MAX} commands`);
+  const defaultNames = nameLines(entries.map((entry) => ({ ...entry, timing: [entry.schedule, entry.timezone] })));
+  const lines = new Map<string, CronLine>();
+  for (const [index, entry] of entries.entries()) {
+    const name = entry.settings.name ?? defaultNames[index] ?? '';
+    const location = `${entry.path}:${entry.line}`;
+    if (lines.has(name)) print(`${location} does not run: ${lines.get(name)?.location} has the name ${name} too`);
+    else if (!entry.isDisabled) lines.set(name, { ...entry, name, location });
+  }
+  return [...lines.values()];
+}
+
+/** Refuses only if a line needs the time zone of the machine, and that is unknown. */
+export function toCrontab(
+  files: readonly CrontabFile[],
+  zone: Result<string, string>,
+  { dialect, users }: CronOptions,
+  print: (message: string) => void,
+): Result<Crontab, string> {
+  const lines = listLines(files, print);
+  if (!zone.ok && lines.some(({ schedule, timezone }) => schedule !== null && timezone === null)) return zone;
+  const timezone = zone.ok ? zone.value : 'UTC';
+  // For one file, this is the fingerprint that released runners compute.
+  const hashed = [...files.map(({ text }) => text).sort(), timezone, dialect, users === true];
+  const fingerprint = createHash('sha256').update(JSON.stringify(hashed)).digest('hex').slice(0, FINGERPRINT_CHARS);
+  return ok({ lines, timezone, fingerprint });
+}
+
+/** Returns the first and the last millisecond of a line's years, in its time zone. */
+export function toYearBounds(
+  { years }: CrontabEntry,
+  timezone: string,
+): readonly [fromMs: number, toMs: number] | null {
+  const startOf = (year: number): number => {
+    const newYear = parseSchedule('0 0 1 1 *', { timezone, dst: 'once', nowMs: 0, seed: '' });
+    return (newYear.ok && nextFireMs(newYear.value, Date.UTC(year - 1, 6))) || Date.UTC(year, 0);
+  };
+  return years === undefined ? null : [startOf(years.first), startOf(years.last + 1) - 1];
 }

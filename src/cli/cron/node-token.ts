@@ -20,7 +20,8 @@ function isPrivateFile(path: string): boolean {
 export function readOrCreateToken(path: string): Result<string, string> {
   try {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-    if (!isPrivateFile(path)) {
+    // A full disk leaves an empty file.
+    if (!isPrivateFile(path) || lstatSync(path).size === 0) {
       rmSync(path, { force: true });
       writeFileSync(path, `${generateToken()}\n`, { flag: 'wx', mode: 0o600, flush: true });
     }

@@ -26,8 +26,16 @@ export class ProcessGroups {
     this.#graceMs = graceMs;
   }
 
-  /** Resolves when the command has exited, and after an abort when its whole group has. Rejects if it cannot start. */
-  async run({ file, args, env, cwd }: Invocation, streams: CommandStreams, signal: AbortSignal): Promise<Exit> {
+  /**
+   * Resolves when the command has exited, and after an abort when its whole group has. Rejects if it cannot start. A
+   * detached command outlives this process.
+   */
+  async run(
+    { file, args, env, cwd }: Invocation,
+    streams: CommandStreams,
+    signal: AbortSignal,
+    isDetached = false,
+  ): Promise<Exit> {
     let child: ReturnType<typeof spawn>;
     try {
       signal.throwIfAborted();
@@ -39,7 +47,7 @@ export class ProcessGroups {
     }
     const group = child.pid;
     if (group === undefined) throw (await once(child, 'error'))[0];
-    this.#running.add(group);
+    if (!isDetached) this.#running.add(group);
     this.#updateWatchdog();
     let terminated: Promise<void> | undefined;
     const terminate = (): void => {

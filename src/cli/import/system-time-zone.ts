@@ -7,20 +7,22 @@ const COMPARED_DAYS = 2 * 366;
 /** All versions of the tz database that are in use agree about the two years from here. */
 const SETTLED_PAST_SEC = Date.UTC(2010, 0) / 1_000;
 
-export const getSystemTimeZone = (): string =>
-  findZone(Intl.DateTimeFormat().resolvedOptions().timeZone)?.name ?? 'UTC';
+export interface SystemTimeZone {
+  readonly zone: Result<string, string>;
+  /** The guess of Intl, which xcron 0.3.0 used, if it is wrong and `TZ` is unset. */
+  readonly misread: string | null;
+}
 
 /**
  * Finds the time zone of this machine, which applies to its crontab lines. Intl guesses it from the target of a link or
  * from an abbreviation, so its guess must match the offsets that the C library would read (tzset(3)).
- * `misread` is the guess, which xcron 0.3.0 used, if it is wrong and `TZ` is unset.
  */
 export function findSystemTimeZone(
   { TZ }: { readonly TZ?: string | undefined } = process.env,
   localtime = '/etc/localtime',
   // Despite its type, this is undefined for a value of `TZ` that Intl does not know.
   detected = Intl.DateTimeFormat().resolvedOptions().timeZone,
-): { readonly zone: Result<string, string>; readonly misread: string | null } {
+): SystemTimeZone {
   const guess = detected === undefined ? null : (findZone(detected)?.name ?? 'UTC');
   const isWindowsDefault = TZ === undefined && process.platform === 'win32';
   const name = isWindowsDefault ? guess : identifyZone(TZ?.replace(/^:(?:posix\/)?|^posix\//, '') ?? localtime, guess);

@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import { constants } from 'node:os';
 import { fileURLToPath } from 'node:url';
 
-const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'];
+const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2'];
 /**
  * Repeated signals within this window count as one. Ctrl-C arrives twice, from the terminal and from npm, a few
  * milliseconds apart, whereas a user needs longer to press it again.
@@ -31,10 +31,10 @@ export function runChild(command, args, options = {}) {
     };
     // Install the handlers before the child starts, because a signal in between would terminate only this process.
     // Handlers run in a later tick of the event loop, when the child already exists.
-    for (const signal of STOP_SIGNALS) process.on(signal, forward);
+    for (const signal of FORWARDED_SIGNALS) process.on(signal, forward);
     child = spawn(command, args, { stdio: 'inherit', detached: !windows, ...options });
     const settle = (finish) => {
-      for (const signal of STOP_SIGNALS) process.off(signal, forward);
+      for (const signal of FORWARDED_SIGNALS) process.off(signal, forward);
       finish();
     };
     child.once('error', (error) => settle(() => reject(error)));

@@ -1,51 +1,14 @@
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
-import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, statSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { join } from 'node:path';
-import { type TestContext, test } from 'node:test';
+import { test } from 'node:test';
 import { CommandOutput } from '../../../src/cli/cron/command-output.ts';
 import { openCommandStreams } from '../../../src/cli/cron/command-streams.ts';
 import { ProcessGroups } from '../../../src/cli/cron/process-groups.ts';
-import { connect } from '../../../src/client/client.ts';
 import { openSink } from '../../harness/sink.ts';
-import { until, waitFor } from '../../harness/wait.ts';
-import { createTemporaryDirectory, runCliInProcess, spawnCli } from '../cli-harness.ts';
-
-const line = (name: string, command: string, settings = ''): string =>
-  `# xcron: name=${name} ${settings}\n0 0 29 2 * ${command}\n`;
-const isAlive = (pid: string): boolean => /^\s*[^Z\s]/.test(`${spawnSync('ps', ['-o', 'stat=', '-p', pid]).stdout}`);
-
-async function startRunner(t: TestContext, crontab: string, flags: readonly string[] = []) {
-  const directory = createTemporaryDirectory(t);
-  const path = (name: string): string => join(directory, name);
-  writeFileSync(path('crontab'), crontab);
-  const environment = { HOME: directory, XCRON_SECRET_A: 'hidden', INHERITED: 'yes' };
-  const runner = spawnCli(t, ['cron', './crontab', '--http-port', '0', ...flags], { directory, environment });
-  const [, url = ''] = await runner.waitForOutput('out', /dashboard at (\S+)\/[\s\S]*sign in with/);
-  const token = readFileSync(path('data/api-token'), 'utf8').trim();
-  const client = connect({ url, token });
-  const describe = (): string => runner.out() + runner.err();
-  const toKey = (name: string) => ({ key: `cron:${name}` });
-  const start = async (name: string): Promise<void> => {
-    await waitFor(() => client.get(toKey(name)), describe);
-    await client.run(toKey(name));
-  };
-  const waitForEnd = (name: string) =>
-    waitFor(async () => {
-      const { value } = await client.executions(toKey(name)).next();
-      return value?.ended_at != null && value;
-    }, describe);
-  const waitForPid = (name: string) =>
-    waitFor(
-      () =>
-        existsSync(path(name)) &&
-        readFileSync(path(name), 'utf8').trim() !== '' &&
-        readFileSync(path(name), 'utf8').trim(),
-      describe,
-    );
-  return { runner, url, token, client, path, describe, start, waitForEnd, waitForPid };
-}
+import { until } from '../../harness/wait.ts';
+import { runCliInProcess } from '../cli-harness.ts';
+import { isAlive, line, startRunner } from './runner-fixture.ts';
 
 test('a runner executes only its own lines, and reports their status, host and output', async (t) => {
   const sink = await openSink();
@@ -164,7 +127,7 @@ test('a cancellation and a killed runner end the whole process group', async (t)
 test('a child that ignores SIGTERM is killed, even if the command itself has exited', async () => {
   const stop = new AbortController();
   const output = new CommandOutput('job', () => stop.abort());
-  const streams = await openCommandStreams('', output, async () => {});
+  const streams = await openCommandStreams('', [output], async () => {});
   const args = ['-c', `sh -c 'trap "" TERM; echo $$; exec sleep 600' & wait`];
   const invocation = { file: '/bin/sh', args, env: { PATH: process.env.PATH }, cwd: '/', input: '' };
   assert.deepEqual(await new ProcessGroups(100).run(invocation, streams, stop.signal), { signal: 'SIGTERM' });

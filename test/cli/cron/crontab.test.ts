@@ -41,7 +41,7 @@ test('supercronic has years and seconds, a literal percent sign, global variable
   assert.deepEqual(
     entries.map(({ schedule, command, variables, settings }) => [schedule, command, variables.A, settings.overlap]),
     [
-      ['0 0 3 * * * 2090', 'date +%F', '1', 'skip'],
+      ['0 0 3 * * *', 'date +%F', '1', 'skip'],
       ['*/5 * * * * *', 'b', '1', 'skip'],
     ],
   );

@@ -1,0 +1,49 @@
+import { setTimeout as pause } from 'node:timers/promises';
+import { type Xcron, XcronError } from '../../client/client.ts';
+import type { JobResult } from '../../client/worker/worker-job.ts';
+import type { ReceivedRun } from '../../client/worker/worker-types.ts';
+import { OBSERVATION_INTERVAL_MS } from './agreement.ts';
+import type { LineExecutor } from './line-executor.ts';
+import { REMOVED_TAG } from './line-schedules.ts';
+import type { CronLine } from './load-crontab.ts';
+
+/**
+ * Executes a run that a node has handed out. A lost lease ends a command only if its line has further attempts. The node
+ * does not say why it has ended an attempt, so the runner reads that from the task until the command has finished.
+ */
+export function executeRun(
+  line: CronLine,
+  run: ReceivedRun,
+  executor: LineExecutor,
+  client: Xcron,
+): Promise<JobResult> {
+  // As on the node, `overlap` does not hold back a manual run.
+  const appliesOverlap = run.id === `${run.taskId}-${run.scheduledAt.getTime()}`;
+  if ((line.settings.attempts ?? 1) > 1) return executor.execute(line, { cancelled: run.signal, appliesOverlap });
+  const [cancel, finished] = [new AbortController(), new AbortController()];
+  const result = executor.execute(line, { cancelled: cancel.signal, appliesOverlap }).finally(() => finished.abort());
+  const { promise: lost, resolve } = Promise.withResolvers<JobResult>();
+  run.signal.addEventListener('abort', async () => {
+    if (await isCancelled(run, client)) return cancel.abort();
+    executor.log(line, 'continues without its lease, so its result is only logged');
+    // The node accepts no result any more.
+    resolve({ status: 500 });
+    while (await pause(OBSERVATION_INTERVAL_MS, true, { signal: finished.signal }).catch(() => false))
+      if (await isCancelled(run, client)) return cancel.abort();
+  });
+  return Promise.race([result, lost]);
+}
+
+/** Returns false if no node responds. The task of a removed line is cancelled without an intent to end its commands. */
+async function isCancelled({ id, taskId }: ReceivedRun, client: Xcron): Promise<boolean> {
+  try {
+    const task = await client.get(taskId);
+    if (task?.state === 'cancelled' && !task.tags.includes(REMOVED_TAG)) return true;
+    for await (const run of client.allExecutions({ task_id: taskId, state: ['cancelled'] }))
+      if (run.id === id) return true;
+    return false;
+  } catch (error) {
+    if (error instanceof XcronError) return false;
+    throw error;
+  }
+}

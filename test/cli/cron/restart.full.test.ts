@@ -1,0 +1,90 @@
+import assert from 'node:assert/strict';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { until } from '../../harness/wait.ts';
+import { createTemporaryDirectory, spawnCli } from '../cli-harness.ts';
+import { isAlive, line, startRunner } from './runner-fixture.ts';
+
+/** Waits for a file, or for the removal of the test's directory. */
+const awaitFile = (name: string): string => `while [ ! -e ${name} ] && [ -e crontab ]; do sleep 0.1; done`;
+const waits = (name: string): string => line(name, `echo $$ > ${name}; ${awaitFile(`${name}.go`)}`);
+
+test('with --seamless-restart, lines start until the commands that ran at the signal have ended', async (t) => {
+  const crontab = waits('first') + waits('second') + line('third', 'true');
+  const { runner, path, describe, ...lines } = await startRunner(t, crontab, ['--seamless-restart']);
+  await lines.start('first');
+  await lines.waitForPid('first');
+  runner.kill('SIGTERM');
+  await runner.waitForOutput('err', /waiting for running commands \(1\)/);
+  await lines.start('second');
+  await lines.waitForPid('second');
+  writeFileSync(path('first.go'), '');
+  await lines.waitForEnd('first');
+  await lines.start('third');
+  writeFileSync(path('second.go'), '');
+  const { code, out } = await runner.exited;
+  assert.deepEqual([code, out.match(/\w+(?=: exit status 0)/g)], [0, ['first', 'second']], describe());
+});
+
+test('with --seamless-restart, @reboot runs once, and it and a daemon can print after the exit', async (t) => {
+  const prints = (name: string): string => `${awaitFile('go')}; seq 100000 && touch ${name}.done`;
+  const crontab = `@reboot echo booted >> boots; ${prints('reboot')}\n${line('daemon', `(${prints('daemon')}) &`)}`;
+  const first = await startRunner(t, crontab, ['--seamless-restart']);
+  await first.start('daemon');
+  await first.waitForEnd('daemon');
+  await first.waitForPid('boots');
+  first.runner.kill('SIGTERM');
+  assert.equal((await first.runner.exited).code, 0);
+  writeFileSync(first.path('go'), '');
+  await until(() => ['reboot.done', 'daemon.done'].every((name) => existsSync(first.path(name))), first.describe);
+
+  const second = await startRunner(t, crontab, ['--seamless-restart'], first.directory);
+  await second.runner.waitForOutput('out', /not started, because the runner has already started since the boot/);
+  assert.equal(readFileSync(first.path('boots'), 'utf8'), 'booted\n');
+  second.runner.kill('SIGTERM');
+  await second.runner.exited;
+  const released = await startRunner(t, crontab, [], first.directory);
+  await until(() => readFileSync(first.path('boots'), 'utf8') === 'booted\nbooted\n', released.describe);
+  released.runner.kill('SIGTERM');
+  await released.runner.exited;
+});
+
+test('SIGUSR2 and an edit reload the file, and SIGQUIT waits for the commands', async (t) => {
+  const { runner, path, describe, ...lines } = await startRunner(t, waits('backup'));
+  await lines.start('backup');
+  const pid = await lines.waitForPid('backup');
+  // Without a final newline, only a signal reloads the file.
+  writeFileSync(path('crontab'), waits('backup') + line('signalled', 'true').trimEnd());
+  runner.kill('SIGUSR2');
+  await runner.waitForOutput('out', /crontab:4 is registered as cron:signalled/);
+  writeFileSync(path('crontab'), waits('backup') + line('edited', 'true'));
+  await runner.waitForOutput('out', /crontab:4 is registered as cron:edited/);
+  runner.kill('SIGQUIT');
+  await runner.waitForOutput('err', /waiting for running commands \(1\)/);
+  assert.ok(isAlive(pid));
+  writeFileSync(path('backup.go'), '');
+  const { code, out } = await runner.exited;
+  assert.deepEqual([code, /backup: exit status 0/.test(out)], [0, true], describe());
+});
+
+test('--passthrough-logs keeps the bytes and the stream of the output, and a skipped overlap is logged', async (t) => {
+  const crontab = [
+    line('json', String.raw`printf '{"a":"\033[1m"}'; echo failure >&2`),
+    `# xcron: name=slow\n* * * * * * * ${awaitFile('never')}\n`,
+  ];
+  const flags = ['--passthrough-logs', '--dialect', 'supercronic'];
+  const { runner, ...lines } = await startRunner(t, crontab.join(''), flags);
+  await lines.start('json');
+  assert.match((await lines.waitForEnd('json')).result.output, /failure/);
+  await runner.waitForOutput('err', /slow: the runs from \S+ were skipped, because the previous one is still running/);
+  assert.equal(runner.out(), '{"a":"\x1b[1m"}');
+  assert.match(runner.err(), /^failure$/m);
+});
+
+test('a runner that cannot create the streams of a command says so at the start', async (t) => {
+  const directory = createTemporaryDirectory(t);
+  writeFileSync(`${directory}/crontab`, '@daily true\n');
+  const args = ['cron', 'crontab', '--http-port', '0'];
+  const { code, err } = await spawnCli(t, args, { directory, environment: { PATH: directory } }).exited;
+  assert.deepEqual([code, /commands need the program mkfifo/.test(err)], [2, true], err);
+});
