@@ -10,7 +10,15 @@ import { openLog } from './log-directory.ts';
  */
 const [directory = '', persistsText = '', walBytes = '65536', seedText = '1'] = process.argv.slice(2);
 const print = (line: string): void => {
-  writeSync(1, `${line}\n`);
+  for (;;)
+    try {
+      writeSync(1, `${line}\n`);
+      return;
+    } catch (error) {
+      // The pipe does not block, and is full while the test's process is busy.
+      if ((error as NodeJS.ErrnoException).code !== 'EAGAIN') throw error;
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
+    }
 };
 
 try {
