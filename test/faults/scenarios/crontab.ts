@@ -3,7 +3,9 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { commandLine } from '../../../src/cli/launch/build.mjs';
 import { connect, type Xcron } from '../../../src/client/client.ts';
+import { checkOutRelease, RELEASED_VERSIONS } from '../../checks/released/checkout.ts';
 import { captureChildOutput } from '../../harness/node-process.ts';
+import { openTcpProxy } from '../../harness/tcp-proxy.ts';
 import { sleep, until } from '../../harness/wait.ts';
 import { ROOT } from '../../support/project-files.ts';
 import { type DeliveryFixture, STABLE_LEADER, withCluster } from '../delivery/fixture.ts';
@@ -11,10 +13,14 @@ import type { Scenario, ScenarioOutcome } from './scenario.ts';
 
 const SETTLE_MS_MAX = 150_000;
 const PHASE_MS = 3_000;
+/** Longer than a lease. */
+const PARTITION_MS = 40_000;
+/** Longer than the ten seconds after which a run is a misfire. */
+const STALL_MS = 15_000;
 
 export const crontabScenario: Scenario = {
   name: 'crontab',
-  goal: 'three runners, with kills and a change of the file: no line runs twice, and the report has every due time',
+  goal: 'three runners, one of them released, with a partition, stalls, kills and a change of the file: no line runs twice, and the report has every due time',
   run: (context) => withCluster(context, STABLE_LEADER, (fixture) => runCrontab(fixture, context.log)),
 };
 
@@ -28,6 +34,13 @@ async function collect<Item>(items: AsyncIterable<Item>): Promise<readonly Item[
 const toLine = (name: string, seconds: string, after = ''): string =>
   `# xcron: name=${name} overlap=allow\n${seconds} * * * * * * echo $PPID-$$ | tee -a ${name}.starts${after}\n`;
 const COMMON = toLine('tick', '*') + toLine('slow', '*', '; sleep 4');
+const BACKUP =
+  '# xcron: name=backup\n0 0 29 2 * echo >> backup.starts; until [ -e healed ]; do sleep 1; done; sleep 10; touch backup.done\n';
+/** One due time, which falls into a stall. */
+const toDailyLine = (atMs: number): string => {
+  const at = new Date(atMs);
+  return `CRON_TZ=UTC\n# xcron: name=daily\n${at.getUTCSeconds()} ${at.getUTCMinutes()} ${at.getUTCHours()} * * * * echo >> daily.starts\n`;
+};
 const OLD_FILE = COMMON + toLine('edited', '*/2') + toLine('removed', '*');
 const NEW_FILE = COMMON + toLine('edited', '*/3') + toLine('added', '*');
 
@@ -36,15 +49,19 @@ async function runCrontab(fixture: DeliveryFixture, log: (line: string) => void)
   const url = cluster.voters.map(({ node }) => node.url).join();
   const client = connect({ url });
   const write = (at: number, text: string): void => writeFileSync(join(directory, `crontab-${at}`), text);
-  const start = (at: number) => {
-    write(at, OLD_FILE);
-    const args = ['cron', `crontab-${at}`, '--dialect', 'supercronic', '--server', url, '--app', 'web'];
+  const proxies = await Promise.all(cluster.voters.map(({ node }) => openTcpProxy(Number(new URL(node.url).port))));
+  for (const proxy of proxies) cleanup.defer(() => proxy.close());
+  const proxied = proxies.map(({ port }) => `http://127.0.0.1:${port}`).join();
+  const released = checkOutRelease(RELEASED_VERSIONS.at(-1)?.commit ?? '', join(directory, 'released'));
+  const start = (at: number, text = OLD_FILE, program = commandLine(ROOT)) => {
+    write(at, text);
+    const args = ['cron', `crontab-${at}`, '--dialect', 'supercronic', '--server', proxied, '--app', 'web'];
     const options = { cwd: directory, env: { PATH: process.env.PATH } };
-    const runner = captureChildOutput(spawn(process.execPath, [commandLine(ROOT), ...args], options));
+    const runner = captureChildOutput(spawn(process.execPath, [program, ...args], options));
     cleanup.defer(() => void runner.process.kill('SIGKILL'));
     return runner;
   };
-  const runners = [0, 1, 2].map(start);
+  const runners = [0, 1, 2].map((at) => start(at, OLD_FILE + BACKUP));
   const describe = (): string => runners.map(({ output }) => output().slice(-1_000)).join('\n');
   const roll = async (text: string): Promise<void> => {
     for (const [at, runner] of runners.entries()) {
@@ -55,7 +72,8 @@ async function runCrontab(fixture: DeliveryFixture, log: (line: string) => void)
   };
   const readState = async (): Promise<string> => {
     const tasks = await collect(client.list({ state: 'scheduled' }));
-    return `${tasks.map(({ key, schedule }) => `${key} ${schedule.split(' ')[0]}`).sort()}`;
+    const changing = tasks.filter(({ key }) => key !== 'web:backup' && key !== 'web:daily');
+    return `${changing.map(({ key, schedule }) => `${key} ${schedule.split(' ')[0]}`).sort()}`;
   };
   const broken: string[] = [];
   const expectState = async (when: string, expected: string): Promise<void> => {
@@ -64,8 +82,41 @@ async function runCrontab(fixture: DeliveryFixture, log: (line: string) => void)
     if (state !== expected) broken.push(`${when}, the schedules are ${state} instead of ${expected}`);
   };
   await until(() => runners.every(({ output }) => output().includes('slow: started')), describe, SETTLE_MS_MAX);
-  runners[0]?.process.kill('SIGKILL');
+  const countStarts = (name: string): number =>
+    existsSync(join(directory, `${name}.starts`)) ? readFileSync(join(directory, `${name}.starts`), 'utf8').length : 0;
+  await client.run({ key: 'web:backup' });
+  await until(() => countStarts('backup') > 0, describe, SETTLE_MS_MAX);
+  log('all runners are cut off');
+  for (const proxy of proxies) proxy.cut('both');
+  await sleep(PARTITION_MS);
+  for (const proxy of proxies) proxy.heal();
+  writeFileSync(join(directory, 'healed'), '');
+  await until(
+    () => runners.some(({ output }) => /backup: (?:exit status|signal)/.test(output())),
+    describe,
+    SETTLE_MS_MAX,
+  );
+  if (!existsSync(join(directory, 'backup.done'))) broken.push('the backup did not survive the partition');
+
+  const dueAtMs = Date.now() + 4 * PHASE_MS;
+  write(1, OLD_FILE + toDailyLine(dueAtMs));
+  runners[1]?.process.kill('SIGHUP');
+  await until(async () => (await client.get({ key: 'web:daily' })) !== null, describe, SETTLE_MS_MAX);
+  await sleep(dueAtMs - PHASE_MS - Date.now());
+  log('all nodes and runners stall');
+  for (const { node } of cluster.voters) node.freeze();
+  for (const runner of runners) runner.process.kill('SIGSTOP');
+  await sleep(PHASE_MS + STALL_MS);
+  for (const { node } of cluster.voters) node.thaw();
+  for (const runner of runners) runner.process.kill('SIGCONT');
+  await until(() => countStarts('daily') > 0, describe, SETTLE_MS_MAX);
+
+  write(1, OLD_FILE);
+  runners[1]?.process.kill('SIGHUP');
+  for (const runner of [runners[0], runners[2]]) runner?.process.kill('SIGKILL');
   runners[0] = start(0);
+  runners[2] = start(2, OLD_FILE, released);
+  await until(() => runners.every(({ output }) => output().includes('slow: started')), describe, SETTLE_MS_MAX);
   await sleep(PHASE_MS);
   const { leader } = await api.findRoles();
   await leader.node.stop('SIGKILL');
@@ -85,6 +136,8 @@ async function runCrontab(fixture: DeliveryFixture, log: (line: string) => void)
   await client.pauseAll({ tag: 'cron:web' });
   for (const runner of runners) runner.process.kill('SIGTERM');
   await Promise.all(runners.map(({ ended }) => ended));
+  for (const name of ['backup', 'daily'])
+    if (countStarts(name) !== 1) broken.push(`${name} started ${countStarts(name)} times instead of once`);
   const figures: string[] = [];
   for (const name of ['tick', 'slow', 'edited', 'removed', 'added'])
     figures.push(await checkLine(client, name, join(directory, `${name}.starts`), broken));
