@@ -12,6 +12,8 @@ export class UptimeTracker {
   presentSinceMs = 0;
   /** The end of the last downtime after which workers get time to reconnect. Constant downtime stops moving it. */
   graceSinceMs = 0;
+  /** When the cluster is last known to have been up before its last downtime. */
+  lastUpAtMs = 0;
   #period: SchedulingPeriod | null = null;
   #isScheduling = false;
   /** How many periods have begun since the last one that outlasted its grace. */
@@ -48,6 +50,7 @@ export class UptimeTracker {
   }
 
   #begin(term: number, sinceMs: number, nowMs: number): void {
+    if (sinceMs === nowMs) this.lastUpAtMs = this.#period?.throughMs ?? this.lastUpAtMs;
     this.#shortPeriods += Number(sinceMs === nowMs);
     if (this.#shortPeriods <= RECONNECT_GRACES_IN_A_ROW_MAX) this.graceSinceMs = sinceMs;
     this.presentSinceMs = nowMs;

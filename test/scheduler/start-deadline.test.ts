@@ -109,3 +109,30 @@ test('misfire: skip applies to downtime if the workers had left before it', asyn
   );
   assert.equal((await request('GET', '/v1/missed')).json.items[0]?.reason, 'no_sender');
 });
+
+test('misfire: skip keeps a run that waited for its worker before a restart (I16)', async (t) => {
+  const { clock, bootAt, takeAll } = await start(t, { schedule: '1 0 * * *', misfire: 'skip', start_within: null });
+  await clock.advance(2 * MINUTE_MS);
+  await bootAt(3 * MINUTE_MS);
+  assert.deepEqual(await takeAll(), ['00:01']);
+});
+
+test('a run that was lost with its machine does not extend the deadline of the next one', async (t) => {
+  const fields = { schedule: '1,59 0 * * *', overlap: 'queue', delivery: 'at_most_once' };
+  const { clock, take, work, bootAt, takeAll, listMissed } = await start(t, fields);
+  await clock.advance(55_000);
+  await work(await take(), 3_000);
+  await bootAt(9 * HOUR_MS);
+  await clock.advance(20_000);
+  assert.deepEqual([await takeAll(), await listMissed()], [[], ['00:59 00:59 no_sender']]);
+});
+
+test('a missed run replaces no running one', async (t) => {
+  const fields = { schedule: '1,30 0 * * *', overlap: 'replace', timeout: '1h' };
+  const { clock, take, work, bootAt, listMissed } = await start(t, fields);
+  await clock.advance(55_000);
+  const job = await take();
+  await work(job, 3_000);
+  await bootAt(40 * MINUTE_MS);
+  assert.deepEqual([await work(job, 3_000), await listMissed()], [false, ['00:30 00:30 no_sender']]);
+});

@@ -125,17 +125,19 @@ export function findMissCause(task: Task, dueAtMs: number, { awaySinceMs, ...con
 
 /**
  * Applies `misfire: skip` to the downtime of the nodes while a task's workers are absent, as they are at every boot. A
- * one-time task that became due during their absence keeps waiting for them.
+ * run that became due by `lastUpAtMs`, or a one-time task that did so during their absence, keeps waiting for them (I16).
  */
 export function decideSkipDowntime(
   task: Task,
   execution: Execution | undefined,
   { awaySinceMs = 0, ...context }: MisfireContext,
+  lastUpAtMs: number,
 ): LogDecision | null {
   const { misfire, schedule } = task.definition;
   const dueAtMs = execution?.scheduledAtMs ?? task.nextAtMs;
   if (misfire !== 'skip' || dueAtMs === null || !wasMissed(dueAtMs, context)) return null;
-  if (schedule.kind === 'once' && dueAtMs >= awaySinceMs) return null;
+  const latestMs = execution ? dueAtMs : latestDueMs(task, dueAtMs, context.schedulingSinceMs, context.planner);
+  if (latestMs <= lastUpAtMs || (schedule.kind === 'once' && dueAtMs >= awaySinceMs)) return null;
   return execution === undefined ? decideSkipDueTimes(task, context) : decideSkipMissedRun(task, execution, context);
 }
 

@@ -49,6 +49,8 @@ function failMissedRun(task: Task, execution: Execution | undefined, context: Cl
     // The failed run records its own outcome.
     ...describeSkipped(task, fromMs, run.scheduledAtMs - 1, context.planner),
   } as const;
-  const events = [missed, ...decision.events.filter(({ type }) => type !== 'DueTimesSkipped')];
+  // A run that never starts replaces no other.
+  const own = decision.events.filter(({ type }) => type !== 'DueTimesSkipped' && type !== 'ExecutionsWithdrawn');
+  const events = [missed, ...own];
   return { run, decision: { ...decision, events } };
 }

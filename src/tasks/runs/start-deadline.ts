@@ -21,10 +21,13 @@ const awaitsFirstStart = ({ trigger, state, revivedAtMs, deferral, attempts }: E
   (revivedAtMs ?? deferral) === undefined &&
   attempts.every(({ result }) => result === 'open' || result === 'withheld');
 
+/** A run with such an error never started, or may have ended long before, as when its machine was switched off. */
+const UNTIMED_ENDS: readonly unknown[] = ['given_up', 'job_silent', 'node_lost'];
+
 /** Restarts the deadline of a due time that has waited for the run that has just ended. */
 export function recordDequeue(task: Task, ended: Execution, atMs: number): Task {
   const { overlap, startWithinMs } = task.definition;
-  const hasWaited =
-    overlap === 'queue' && (task.nextAtMs ?? atMs) < atMs && ended.attempts.at(-1)?.error !== 'given_up';
-  return hasWaited && startWithinMs !== undefined ? { ...task, dequeuedAtMs: atMs } : task;
+  if (overlap !== 'queue' || startWithinMs === undefined || (task.nextAtMs ?? atMs) >= atMs) return task;
+  if (ended.state === 'unknown' || UNTIMED_ENDS.includes(ended.attempts.at(-1)?.error)) return task;
+  return { ...task, dequeuedAtMs: atMs };
 }
