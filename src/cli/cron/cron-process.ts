@@ -46,7 +46,7 @@ export class CronProcess {
   }
 
   async run(api: ApiClient, isAlone: boolean): Promise<ExitCode> {
-    const { paths, files, app, options, context, print } = this.#options;
+    const { paths, files, system, app, options, context, print } = this.#options;
     const { terminal } = context;
     const executor = new LineExecutor(options, context);
     const isSeamless = options.seamlessRestart === true;
@@ -57,7 +57,11 @@ export class CronProcess {
         print(`waiting for running commands (${executor.runningCount}); a second signal ends them`);
       return runner.stop(EXIT_CODES.done);
     });
-    const stored = await runner.connect(() => this.#runRebootLines(executor, api.namespace));
+    const runRebootLines = (): void => this.#runRebootLines(executor, api.namespace);
+    // Only the stored lines show whether a misread zone fails the start.
+    const mayFail = !system.zone.ok && system.misread !== null;
+    const connected = runner.connect(mayFail ? () => {} : runRebootLines);
+    const stored = await Promise.race([connected, runner.stopped.then(() => null)]);
     if (stored === null) return runner.stopped;
     const zone = this.#chooseZone(stored);
     this.#apply = () => {
@@ -72,6 +76,7 @@ export class CronProcess {
       return crontab.ok;
     };
     if (!this.#apply()) void runner.stop(EXIT_CODES.usage);
+    else if (mayFail) runRebootLines();
     const checks = setInterval(() => this.#apply !== null && files.check() && this.#apply(), OBSERVATION_INTERVAL_MS);
     return runner.stopped.finally(() => clearInterval(checks));
   }

@@ -63,7 +63,7 @@ export class CronRunner {
   #warnings = new Set<string>();
   #hasSynced = false;
   /** When the newest missed run in the log was recorded. */
-  #missedAt = '';
+  #missedAt = new Date(performance.timeOrigin).toISOString();
 
   constructor(options: CronRunnerOptions) {
     this.#options = options;
@@ -111,6 +111,8 @@ export class CronRunner {
     const { executor, isSeamless } = this.#options;
     this.#stopping.abort();
     this.#current?.retired.abort();
+    // After a failed start, the process must not live on for `@reboot`.
+    if (code !== EXIT_CODES.done) this.terminate();
     if (isSeamless && this.#current !== null && executor.runningCount > 0) {
       void executor.waitForRunning().then(() => this.#closing.abort());
       await this.#workWhileAlone(this.#current.crontab);

@@ -24,9 +24,8 @@ export class CrontabFiles {
     this.#print = print;
   }
 
-  /** Sorted, so that the order of the arguments has no effect. */
   get files(): readonly CrontabFile[] {
-    return [...this.#used.values()].sort((one, other) => (one.path < other.path ? -1 : 1));
+    return [...this.#used.values()];
   }
 
   /** Reads every file, and returns the paths of those that cannot be used. */
@@ -72,9 +71,10 @@ export class CrontabFiles {
   }
 
   #read(path: string, isAutomatic: boolean): boolean {
-    const used = this.#used.get(path);
+    const used = this.#used.get(path)?.text ?? undefined;
     const refuse = (reason: string): false => {
       this.#print(`${path} ${reason}${used === undefined ? '' : '; the previous one stays in use'}`);
+      if (!this.#used.has(path)) this.#used.set(path, { path, text: null, modifiedAtMs: 0, entries: [] });
       return false;
     };
     const isArgument = this.isArgument(path);
@@ -95,13 +95,13 @@ export class CrontabFiles {
           `is not ${isArgument ? 'reloaded without SIGHUP' : 'loaded'}: users other than root can write to ${writable}`,
         );
       const text = readSmallTextFile(path) ?? '';
-      if (isAutomatic && (text === used?.text || describeState(path) !== this.#seen.get(path)?.state)) return true;
+      if (isAutomatic && (text === used || describeState(path) !== this.#seen.get(path)?.state)) return true;
       if (isAutomatic && !text.endsWith('\n'))
         return refuse('is not reloaded without SIGHUP: it does not end in a newline, so it may be incomplete');
-      const file = checkCrontabFile(path, text, this.#options, this.#print);
-      if (file === null)
+      const entries = checkCrontabFile(path, text, this.#options, this.#print);
+      if (entries === null)
         return used === undefined && isArgument ? false : refuse('is not loaded because of its errors');
-      this.#used.set(path, file);
+      this.#used.set(path, { path, text, modifiedAtMs: stats.mtimeMs, entries });
       return true;
     } catch (error) {
       return refuse(`cannot be read: ${(error as Error).message}`);

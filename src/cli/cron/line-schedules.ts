@@ -64,7 +64,7 @@ export async function listStoredLines({ client, app, namespace }: ScheduleContex
  */
 export async function syncSchedules(
   context: ScheduleContext,
-  { lines, timezone }: Crontab,
+  { lines, timezone, unusablePaths }: Crontab,
   { mayChange, mayPrune }: { readonly mayChange: boolean; readonly mayPrune: boolean },
 ): Promise<boolean> {
   const { client, app, log, warn } = context;
@@ -98,9 +98,14 @@ export async function syncSchedules(
       if (existing !== undefined) isAccepted = false;
     }
   }
-  if (mayPrune) for (const task of stored.values()) await prune(context, task);
+  if (mayPrune)
+    for (const task of stored.values())
+      if (!unusablePaths.some((path) => isFromFile(task, path))) await prune(context, task);
   return isAccepted;
 }
+
+const isFromFile = ({ description }: Task, path: string): boolean =>
+  description != null && escapeControlCharacters(path).endsWith(description.replace(/^…|:\d+$/g, ''));
 
 const isUnsupportedField = (error: unknown): boolean =>
   error instanceof XcronError &&

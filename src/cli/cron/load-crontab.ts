@@ -3,6 +3,7 @@ import { resolve } from 'node:path';
 import { ok, type Result } from '../../base/result.ts';
 import { nextFireMs } from '../../schedule/next-fire.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
+import { compareByCodePoint } from '../../store/state/positions.ts';
 import { collectHints } from '../import/crontab-parser.ts';
 import { detectUserColumn } from '../import/crontab-users.ts';
 import type { LineDiagnostic } from '../import/import-entry.ts';
@@ -22,7 +23,9 @@ interface CheckedEntry extends CrontabEntry {
 
 export interface CrontabFile {
   readonly path: string;
-  readonly text: string;
+  /** Null if the file has had no usable version. */
+  readonly text: string | null;
+  readonly modifiedAtMs: number;
   readonly entries: readonly CheckedEntry[];
 }
 
@@ -34,6 +37,8 @@ export interface CronLine extends CheckedEntry {
 
 export interface Crontab {
   readonly lines: readonly CronLine[];
+  /** The absolute paths of the files that could not be loaded. Their stored lines are kept, and so alert as missed. */
+  readonly unusablePaths: readonly string[];
   /** For the lines without `CRON_TZ`. */
   readonly timezone: string;
   /** Equal on runners that have the same files, syntax and time zone. */
@@ -49,7 +54,7 @@ export function checkCrontabFile(
   text: string,
   options: CronOptions,
   print: (message: string) => void,
-): CrontabFile | null {
+): readonly CheckedEntry[] | null {
   const mayHaveUsers = options.users === undefined && options.dialect === 'cron';
   const column = mayHaveUsers ? detectUserColumn(collectHints(text.split('\n'), path)) : null;
   if (column?.kind === 'all') {
@@ -69,7 +74,7 @@ export function checkCrontabFile(
   }
   if (errors.length > 0) return null;
   if (entries.every(({ isDisabled }) => isDisabled)) print(`warning: ${path} has no commands to run`);
-  return { path, text, entries };
+  return entries;
 }
 
 /** Checks the name and the schedule of each entry, and finds its account. */
@@ -97,21 +102,23 @@ function checkEntries(
   });
 }
 
-/** Names the lines of all files. Omits those that conflict with another file, and prints why. */
+/** Names the lines of all files. In a conflict between files, the older one wins, and a message says so. */
 export function listLines(files: readonly CrontabFile[], print: (message: string) => void): readonly CronLine[] {
   const entries: CheckedEntry[] = [];
-  for (const file of files)
+  for (const file of files.toSorted((one, other) => one.modifiedAtMs - other.modifiedAtMs))
     if (entries.length + file.entries.length <= CRONTAB_ENTRIES_MAX) entries.push(...file.entries);
     else print(`${file.path} is not loaded: all files together can have ${CRONTAB_ENTRIES_MAX} commands`);
-  const defaultNames = nameLines(entries.map((entry) => ({ ...entry, timing: [entry.schedule, entry.timezone] })));
+  // Names depend on the order, which must be the same on every machine.
+  const byPath = entries.toSorted((one, other) => compareByCodePoint(one.path, other.path));
+  const defaultNames = nameLines(byPath.map((entry) => ({ ...entry, timing: [entry.schedule, entry.timezone] })));
   const lines = new Map<string, CronLine>();
-  for (const [index, entry] of entries.entries()) {
-    const name = entry.settings.name ?? defaultNames[index] ?? '';
+  for (const entry of entries) {
+    const name = entry.settings.name ?? defaultNames[byPath.indexOf(entry)] ?? '';
     const location = `${entry.path}:${entry.line}`;
     if (lines.has(name)) print(`${location} does not run: ${lines.get(name)?.location} has the name ${name} too`);
     else if (!entry.isDisabled) lines.set(name, { ...entry, name, location });
   }
-  return [...lines.values()];
+  return [...lines.values()].sort((one, other) => compareByCodePoint(one.path, other.path));
 }
 
 /** Refuses only if a line needs the time zone of the machine, and that is unknown. */
@@ -127,7 +134,8 @@ export function toCrontab(
   // For one file, this is the fingerprint that released runners compute.
   const hashed = [...files.map(({ text }) => text).sort(), timezone, dialect, users === true];
   const fingerprint = createHash('sha256').update(JSON.stringify(hashed)).digest('hex').slice(0, FINGERPRINT_CHARS);
-  return ok({ lines, timezone, fingerprint });
+  const unusablePaths = files.flatMap(({ path, text }) => (text === null ? [resolve(path)] : []));
+  return ok({ lines, unusablePaths, timezone, fingerprint });
 }
 
 /** Returns the first and the last millisecond of a line's years, in its time zone. */

@@ -13,9 +13,9 @@ export function findPathThatOthersCanWrite(path: string): string | null {
   if (process.geteuid?.() !== 0) return null;
   const at = resolve(path);
   const stats = lstatSync(at);
-  const ignoresMode = stats.isSymbolicLink() || (stats.isDirectory() && (stats.mode & STICKY) !== 0);
-  const isOpen = stats.uid !== 0 || (!ignoresMode && (stats.mode & WRITABLE_BY_GROUP_OR_OTHERS) !== 0);
-  if (isOpen && !isMountedReadOnly(at)) return at;
+  const isWritable = !stats.isSymbolicLink() && (stats.mode & WRITABLE_BY_GROUP_OR_OTHERS) !== 0;
+  const isProtectedDirectory = stats.isDirectory() && ((stats.mode & STICKY) !== 0 || isMountedReadOnly(at));
+  if (stats.uid !== 0 || (isWritable && !isProtectedDirectory)) return at;
   if (dirname(at) === at) return null;
   const target = stats.isSymbolicLink() ? resolve(realpathSync(dirname(at)), readlinkSync(at)) : null;
   return findPathThatOthersCanWrite(dirname(at)) ?? (target && findPathThatOthersCanWrite(target));
@@ -24,8 +24,7 @@ export function findPathThatOthersCanWrite(path: string): string | null {
 /** The directory of a Kubernetes ConfigMap has the mode 777, on such a mount. */
 function isMountedReadOnly(path: string): boolean {
   try {
-    // A link can be replaced wherever its directory is writable.
-    accessSync(lstatSync(path).isSymbolicLink() ? dirname(path) : path, constants.W_OK);
+    accessSync(path, constants.W_OK);
     return false;
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === 'EROFS';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { chmodSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { ok } from '../../../src/base/result.ts';
@@ -46,7 +46,7 @@ test('a changed file is reloaded once it has been unchanged for two checks', (t)
 });
 
 for (const [text, message] of [
-  ['@daily rm -r /srv', /^a is not reloaded without SIGHUP: it does not end in a newline/],
+  ['@daily clean /srv', /^a is not reloaded without SIGHUP: it does not end in a newline/],
   ['', /does not end in a newline/],
   ['61 * * * * bad\n', /^a:1: .*a is not loaded because of its errors; the previous one stays in use$/],
   [null, /^a does not exist; the previous one stays in use$/],
@@ -89,7 +89,7 @@ test("a directory has cron's rule for names, and a bad file stops no other", (t)
 
 test('identical commands in two files both run, and a name can move between files', (t) => {
   const named = '# xcron: name=x\n@daily named\n';
-  const { write, commands, checkThrice, messages } = open(
+  const { path, write, commands, checkThrice, messages } = open(
     t,
     { a: '@daily one\n', b: `@daily one\n${named}` },
     'b',
@@ -99,8 +99,9 @@ test('identical commands in two files both run, and a name can move between file
   write('b', '@daily one\n');
   assert.deepEqual([checkThrice().at(-1), commands(), messages], [true, ['one', 'named', 'one'], []]);
   write('b', named);
+  utimesSync(path('b'), 0, 0);
   checkThrice();
-  assert.deepEqual([commands(), messages], [['one', 'named'], ['b:2 does not run: a:3 has the name x too']]);
+  assert.deepEqual([commands(), messages], [['one', 'named'], ['a:3 does not run: b:2 has the name x too']]);
 });
 
 test('one file has the fingerprint and the names that 0.3.0 gives it', (t) => {

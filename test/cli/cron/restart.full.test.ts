@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { until } from '../../harness/wait.ts';
 import { createTemporaryDirectory, spawnCli } from '../cli-harness.ts';
@@ -87,4 +87,21 @@ test('a runner that cannot create the streams of a command says so at the start'
   const args = ['cron', 'crontab', '--http-port', '0'];
   const { code, err } = await spawnCli(t, args, { directory, environment: { PATH: directory } }).exited;
   assert.deepEqual([code, /commands need the program mkfifo/.test(err)], [2, true], err);
+});
+
+test('a restart keeps the stored lines of a bad file in a directory, and prunes those of a removed file', async (t) => {
+  const directory = createTemporaryDirectory(t);
+  mkdirSync(`${directory}/d`);
+  for (const name of ['bad', 'gone']) writeFileSync(`${directory}/d/${name}`, line(name, 'true'), { mode: 0o644 });
+  const first = await startRunner(t, '', ['d'], directory);
+  for (const name of ['bad', 'gone']) await first.runner.waitForOutput('out', new RegExp(`registered as cron:${name}`));
+  first.runner.kill('SIGTERM');
+  await first.runner.exited;
+  writeFileSync(`${directory}/d/bad`, 'x\n');
+  rmSync(`${directory}/d/gone`);
+  const { runner, client } = await startRunner(t, '', ['d'], directory);
+  await runner.waitForOutput('out', /removed cron:gone/);
+  assert.equal((await client.get({ key: 'cron:bad' }))?.state, 'scheduled');
+  runner.kill('SIGTERM');
+  await runner.exited;
 });

@@ -25,8 +25,13 @@ async function followGuide(t: TestContext, crontab: string, createToken = findBl
 }
 
 test("the guide's token runs a crontab", async (t) => {
-  const { runner, findTask, waitForSuccess } = await followGuide(t, '# xcron: name=tick\n@every 1s true\n');
-  await waitForSuccess((await findTask('tick')).id, runner.output);
+  const { runner, findTask, waitForSuccess } = await followGuide(
+    t,
+    `# xcron: name=tick\n@every 1s true\n${line('own', 'true', 'misfire=skip')}`,
+  );
+  const [tick, own] = [await findTask('tick'), await findTask('own')];
+  await waitForSuccess(tick.id, runner.output);
+  assert.deepEqual([tick.misfire, tick.start_within, own.misfire, own.start_within], ['latest', '5m', 'skip', null]);
   assert.doesNotMatch(runner.output(), /warning/);
 });
 
