@@ -12,6 +12,7 @@ type NewTask struct {
 	Callback    Callback   `json:"callback"`
 	Key         string     `json:"key,omitempty"`
 	Name        string     `json:"name,omitempty"`
+	Description string     `json:"description,omitempty"`
 	Tags        []string   `json:"tags,omitempty"`
 	Timezone    string     `json:"timezone,omitempty"`
 	DST         string     `json:"dst,omitempty"`
@@ -22,6 +23,7 @@ type NewTask struct {
 	Delivery    string     `json:"delivery,omitempty"`
 	Misfire     string     `json:"misfire,omitempty"`
 	MisfireMax  int        `json:"misfire_max,omitempty"`
+	StartWithin string     `json:"start_within,omitempty"`
 	Overlap     string     `json:"overlap,omitempty"`
 	StartsAt    *time.Time `json:"starts_at,omitempty"`
 	EndsAt      *time.Time `json:"ends_at,omitempty"`

@@ -26,14 +26,15 @@ class Options(AppTestCase):
     def test_python_values_in_a_definition_and_in_the_client(self) -> None:
         options: Any = {"schedule": "@yearly", "timezone": ZoneInfo("Asia/Tokyo"), "group": 7, "timeout": 300}
         options |= {"deadline": HOUR, "give_up_after": 3600.0, "jitter": HOUR, "retry": {"backoff": 1.5}}
-        options |= {"expect": {"within": HOUR}, "history": {"age": HOUR}}
+        options |= {"expect": {"within": HOUR}, "history": {"age": HOUR}, "start_within": HOUR, "description": "Yearly"}
         self.app.job(**options)(echo)
         self.app.sync()
         created = nodes.create(options | {"key": uuid4(), "callback": {"url": "xcron://options/a"}})
         for task in typing.cast(Any, [nodes.get(f"key:{self.app.name}:echo"), created]):
             self.assertEqual([task["timezone"], task["group"], task["timeout"]], ["Asia/Tokyo", "7", "5m"])
             hours = [task["deadline"], task["give_up_after"], task["jitter"], task["expect"]["within"]]
-            self.assertEqual({*hours, task["history"]["age"]}, {"1h"})
+            self.assertEqual({*hours, task["history"]["age"], task["start_within"]}, {"1h"})
+            self.assertEqual(task["description"], "Yearly")
             self.assertEqual(task["retry"]["backoff"], "1500ms")
         updated = nodes.update(created["id"], {"timezone": timezone.utc, "jitter": None, "timeout": HOUR})
         self.assertEqual([updated["timezone"], updated["jitter"], updated["timeout"]], ["UTC", None, "1h"])

@@ -20,6 +20,7 @@ _DURATIONS = {
     "timeout": ("100ms", "1h"),
     "deadline": ("1s", "30d"),
     "give_up_after": ("1s", "30d"),
+    "start_within": ("1s", "30d"),
     "retention": ("1m", "7d"),
     "jitter": ("0s", "24h"),
     "retry.backoff": ("0s", "24h"),
@@ -42,7 +43,7 @@ _OBJECTS = ("retry", "expect", "history", "on_failure", "on_success")
 _TYPES: dict[str, tuple[type, ...]] = {
     **dict.fromkeys([*_OBJECTS, "callback", "on_failure.headers", "on_success.headers"], (Mapping,)),
     **dict.fromkeys(["key", "group"], (str, int, UUID)),
-    **dict.fromkeys(["limit", "signature", "workdays"], (str,)),
+    **dict.fromkeys(["description", "limit", "signature", "workdays"], (str,)),
     **dict.fromkeys(["expect.succeeded_by", "on_failure.url", "on_success.url"], (str,)),
     **dict.fromkeys(["on_failure.waiting", "on_failure.recovered"], (bool,)),
     **dict.fromkeys(["schedule", "starts_at", "ends_at"], (str, datetime)),

@@ -53,6 +53,7 @@ _Except = TypedDict("_Except", {"except": "Sequence[str] | None"}, total=False)
 class _Settings(_Except, total=False):
     tags: Sequence[str]
     name: str | None
+    description: str | None
     dst: Literal["once", "skip", "both"]
     callback: Callback
     retry: Retry
@@ -85,6 +86,7 @@ class NewTask(_Settings, total=False):
     timeout: Duration
     deadline: Duration | None
     give_up_after: Duration | None
+    start_within: Duration | None
     group: _Id | None
     retention: Duration | None
     jitter: Duration | None
@@ -94,6 +96,7 @@ class _StoredSettings(_Settings, total=False):
     timeout: str
     deadline: str | None
     give_up_after: str | None
+    start_within: str | None
     group: str | None
     retention: str | None
     jitter: str | None
