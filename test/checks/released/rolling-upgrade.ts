@@ -74,7 +74,7 @@ export const upgradeUnderLoad = ({
     await restartWithVersion(first, released);
     await restartWithVersion(first, current);
     await restartWithVersion(leader, current);
-    await waitForCurrentLevel(cluster, directory);
+    if (entryVersion < ENTRY_VERSION) await waitForCurrentLevel(cluster, directory);
 
     // These operations are rejected until every member can read their entries.
     await retryOperation(cluster, 'set-target', HEALTH_CHECK);

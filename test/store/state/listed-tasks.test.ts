@@ -7,6 +7,7 @@ import { verifyStateFile } from '../../../src/store/state/projection-verify.ts';
 import { createTaskSearch } from '../../../src/store/state/queries/tasks.ts';
 import { createTaskPredicate, type TaskFilter } from '../../../src/store/state/task-filter.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
+import { FEATURE_LEVELS } from '../../../src/tasks/log/entry-version.ts';
 import { applyToProjection } from '../../contract/projection.ts';
 import { draft, Scenario, START_MS } from '../../tasks/scenario.ts';
 import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
@@ -129,7 +130,7 @@ test('the backfill and the search agree with getJobType on which names are job t
 test('the file and the verification classify a job with an endpoint by its stored type', async (t) => {
   const { given, write, check, path } = await createStore(t, 1);
   const callback = { ...draft().callback, body: '{"job":"send"}' };
-  given.version -= 1;
+  given.version = FEATURE_LEVELS.endpointJobs - 1;
   const plain = given.create({ ...JOB, callback }).task;
   given.version += 1;
   const job = given.create({ ...JOB, callback }).task;
