@@ -3,7 +3,6 @@ import { resolve } from 'node:path';
 import { ok, type Result } from '../../base/result.ts';
 import { nextFireMs } from '../../schedule/next-fire.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
-import { compareByCodePoint } from '../../store/state/positions.ts';
 import { collectHints } from '../import/crontab-parser.ts';
 import { detectUserColumn } from '../import/crontab-users.ts';
 import type { LineDiagnostic } from '../import/import-entry.ts';
@@ -109,7 +108,7 @@ export function listLines(files: readonly CrontabFile[], print: (message: string
     if (entries.length + file.entries.length <= CRONTAB_ENTRIES_MAX) entries.push(...file.entries);
     else print(`${file.path} is not loaded: all files together can have ${CRONTAB_ENTRIES_MAX} commands`);
   // Names depend on the order, which must be the same on every machine.
-  const byPath = entries.toSorted((one, other) => compareByCodePoint(one.path, other.path));
+  const byPath = entries.toSorted(comparePaths);
   const defaultNames = nameLines(byPath.map((entry) => ({ ...entry, timing: [entry.schedule, entry.timezone] })));
   const lines = new Map<string, CronLine>();
   for (const entry of entries) {
@@ -118,8 +117,11 @@ export function listLines(files: readonly CrontabFile[], print: (message: string
     if (lines.has(name)) print(`${location} does not run: ${lines.get(name)?.location} has the name ${name} too`);
     else if (!entry.isDisabled) lines.set(name, { ...entry, name, location });
   }
-  return [...lines.values()].sort((one, other) => compareByCodePoint(one.path, other.path));
+  return [...lines.values()].sort(comparePaths);
 }
+
+const comparePaths = (one: CheckedEntry, other: CheckedEntry): number =>
+  Number(one.path > other.path) - Number(one.path < other.path);
 
 /** Refuses only if a line needs the time zone of the machine, and that is unknown. */
 export function toCrontab(
