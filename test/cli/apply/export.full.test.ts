@@ -42,7 +42,6 @@ const VALUES: Readonly<Record<string, readonly unknown[]>> = {
   max_runs: [null, 1, 1_000],
   give_up_after: [null, '2h'],
   start_within: [null, '5m'],
-  description: [null, '/etc/cron.d/shop:12', 'no: #1'],
   limit: [null, 'no', '1.0'],
   except: [null, ['2027-12-24'], ['2027-12-24/2027-12-26', '2028-01-01']],
   otherwise: ['skip', 'next_workday'],
@@ -58,6 +57,7 @@ const VALUES: Readonly<Record<string, readonly unknown[]>> = {
   group: [null, 'no', '1.0', ' a #b '],
   history: [null, { runs: 1 }, { age: '36h' }, { runs: 1_000, age: '30d' }],
   retention: [null, '1m', '7d'],
+  description: [null, '/etc/cron.d/shop:12', 'no: #1'],
 };
 
 const INSTANTS = ['2099-12-24T09:00:00+01:00', '4102444800'];
