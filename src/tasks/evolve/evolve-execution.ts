@@ -1,4 +1,4 @@
-import { castDraft, produce } from 'immer';
+import { castDraft } from 'immer';
 import type { Attempt, BackfillPlan, Execution, ExecutionId, ExecutionState, HandlerError } from '../execution.ts';
 import { transitionExecution } from '../lifecycle.ts';
 import { LATE_AFTER_MS, RETAINED_ATTEMPTS_MAX } from '../limits.ts';
@@ -18,6 +18,7 @@ import type {
   JobAwaited,
   WorkerField,
 } from './event.ts';
+import { produce } from './produce.ts';
 
 /**
  * State transitions of a single execution. Every new state comes from the transition table of the execution machine.
@@ -243,31 +244,22 @@ export function requeueExecution(
 
 /** Corrects timestamps in the future. They came from a clock that was ahead by `byMs` and last showed `shownMs`. */
 export function correctExecutionTimes(execution: Execution, byMs: number, shownMs: number, atMs: number): Execution {
-  const { state, scheduledAtMs, attempts, createdAtMs, endedAtMs, nextAttemptAtMs, deferral } = execution;
+  const { state, scheduledAtMs, createdAtMs, endedAtMs, nextAttemptAtMs } = execution;
   const correctDueMs = (dueMs: number): number => (dueMs <= atMs ? dueMs : Math.max(atMs, dueMs - byMs));
-  return {
-    ...execution,
-    state: state === 'held' && scheduledAtMs <= shownMs ? transitionExecution(state, 'FALL_DUE') : state,
-    attempts: attempts.map((attempt) => correctAttemptTimes(attempt, atMs)),
-    createdAtMs: Math.min(createdAtMs, atMs),
-    endedAtMs: endedAtMs === null ? null : Math.min(endedAtMs, atMs),
-    nextAttemptAtMs: nextAttemptAtMs === null ? null : correctDueMs(nextAttemptAtMs),
-    ...(deferral && {
-      deferral: {
-        untilMs: correctDueMs(deferral.untilMs),
-        rejectedSinceMs: deferral.rejectedSinceMs === null ? null : Math.min(deferral.rejectedSinceMs, atMs),
-      },
-    }),
-  };
-}
-
-function correctAttemptTimes(attempt: Attempt, atMs: number): Attempt {
-  const { endedAtMs, word } = attempt;
-  return {
-    ...attempt,
-    endedAtMs: endedAtMs === null ? null : Math.min(endedAtMs, atMs),
-    ...(word === undefined ? {} : { word: { ...word, atMs: Math.min(word.atMs, atMs) } }),
-  };
+  return produce(execution, (draft) => {
+    if (state === 'held' && scheduledAtMs <= shownMs) draft.state = transitionExecution(state, 'FALL_DUE');
+    draft.createdAtMs = Math.min(createdAtMs, atMs);
+    if (endedAtMs !== null) draft.endedAtMs = Math.min(endedAtMs, atMs);
+    if (nextAttemptAtMs !== null) draft.nextAttemptAtMs = correctDueMs(nextAttemptAtMs);
+    for (const attempt of draft.attempts) {
+      if (attempt.endedAtMs !== null) attempt.endedAtMs = Math.min(attempt.endedAtMs, atMs);
+      if (attempt.word !== undefined) attempt.word.atMs = Math.min(attempt.word.atMs, atMs);
+    }
+    const { deferral } = draft;
+    if (deferral === undefined) return;
+    deferral.untilMs = correctDueMs(deferral.untilMs);
+    if (deferral.rejectedSinceMs !== null) deferral.rejectedSinceMs = Math.min(deferral.rejectedSinceMs, atMs);
+  });
 }
 
 export function cancelExecution(execution: Execution, atMs: number, version: number): Execution {
