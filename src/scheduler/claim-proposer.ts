@@ -3,7 +3,7 @@ import type { NodeContext } from '../replication/node-context.ts';
 import type { DuePosition } from '../store/state/positions.ts';
 import { parseReceiverName } from '../tasks/callbacks/receiver.ts';
 import type { ClaimHolder, ExecutionClaimed } from '../tasks/evolve/event.ts';
-import { addOpenRun } from '../tasks/evolve/evolve.ts';
+import { addOpenRun } from '../tasks/evolve/evolve-task.ts';
 import type { Execution } from '../tasks/execution.ts';
 import type { LogDecision } from '../tasks/log/entry.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';

@@ -22,7 +22,7 @@ import {
 } from '../tasks/decide/command.ts';
 import { type DecisionContext, reconstructTaskAtVersion } from '../tasks/decide/decide.ts';
 import { applyFeatureGates } from '../tasks/decide/feature-gates.ts';
-import { parseResultTaskVersion } from '../tasks/evolve/evolve.ts';
+import { parseResultTaskVersion } from '../tasks/evolve/handlers/keys.ts';
 import { decodeEntry } from '../tasks/log/entry-codec.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import { bindToRequest, type RequestContext } from './client-request.ts';

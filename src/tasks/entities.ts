@@ -1,3 +1,4 @@
+import { invariant } from '../base/invariant.ts';
 import type { ClusterRecord, RecordedMember } from './cluster/cluster-history.ts';
 import type { ClusterSettings, OperationRecord } from './cluster/operation.ts';
 import type { ProblemList } from './cluster/problems.ts';
@@ -95,4 +96,16 @@ export interface EntityStore {
   removeKey(key: string): void;
   meta(): StateMeta;
   putMeta(meta: StateMeta): void;
+}
+
+export function requireTask(state: EntityStore, taskId: TaskId): Task {
+  const task = state.task(taskId);
+  invariant(task !== undefined, 'I4', `an event names task ${taskId}, which does not exist`);
+  return task;
+}
+
+export function requireRun(state: EntityStore, taskId: TaskId, run: number): Execution {
+  const execution = state.execution(taskId, run);
+  invariant(execution !== undefined, 'I4', `an event names run ${run} of task ${taskId}, which does not exist`);
+  return execution;
 }

@@ -82,7 +82,7 @@ export class TraceEntityStore implements EntityStore {
       return false;
     }
     try {
-      evolve(this, event, by, atMs, v);
+      evolve(this, event, { by, atMs, version: v });
       return true;
     } catch (error) {
       if (error instanceof InvariantBroken) return false;

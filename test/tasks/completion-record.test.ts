@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { buildTaskHistory } from '../../src/tasks/evolve/evolve.ts';
+import { buildTaskHistory } from '../../src/tasks/evolve/task-history.ts';
 import { applyEntry } from '../../src/tasks/log/entry.ts';
 import { FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
 import { InMemoryEntities } from './in-memory-entities.ts';

@@ -6,7 +6,7 @@ import type { Projection } from '../../store/state/projection.ts';
 import { NewerDataError } from '../../store/store-format.ts';
 import { EMPTY_META, type StateMeta } from '../../tasks/entities.ts';
 import type { TaskCreated } from '../../tasks/evolve/event.ts';
-import { applyTaskCommand } from '../../tasks/evolve/evolve.ts';
+import { applyTaskCommand } from '../../tasks/evolve/evolve-task.ts';
 import { hasOpenAttempt } from '../../tasks/execution.ts';
 import { applyEntry, collectEntityRefs, type EntryContent, type LogDecision } from '../../tasks/log/entry.ts';
 import { decodeEntry } from '../../tasks/log/entry-codec.ts';

@@ -2,7 +2,7 @@ import { findCalendar } from '../../schedule/calendars.ts';
 import { createCalendarPlanner, schedulePlanner } from '../../scheduler/schedule-planner.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import type { EntityStore, StateMeta } from '../../tasks/entities.ts';
-import { applyTaskCommand } from '../../tasks/evolve/evolve.ts';
+import { applyTaskCommand } from '../../tasks/evolve/evolve-task.ts';
 import { ENTRY_VERSION } from '../../tasks/log/entry-version.ts';
 import { encodeDeadlineRowKey, storeSuccessDeadline } from '../../tasks/notifications/monitored-tasks.ts';
 import { nextDeadlineWatch } from '../../tasks/notifications/success-deadline.ts';

@@ -1,53 +1,11 @@
 import { invariant } from '../../base/invariant.ts';
-import type { ClusterRecord } from '../cluster/cluster-history.ts';
 import type { OperationRecord } from '../cluster/operation.ts';
 import type { CommandId } from '../decide/command.ts';
 import type { StateMeta } from '../entities.ts';
-import {
-  AUDIT_LOG_RECORDS_MAX,
-  CLUSTER_HISTORY_RECORDS_MAX,
-  FORMER_TENANT_AUDIT_RECORDS_MAX,
-  TENANT_AUDIT_RECORDS_MAX,
-} from '../limits.ts';
-import type { MembersRecorded, OperationEnded, OperationRequested } from './event.ts';
+import { AUDIT_LOG_RECORDS_MAX, FORMER_TENANT_AUDIT_RECORDS_MAX, TENANT_AUDIT_RECORDS_MAX } from '../limits.ts';
+import type { OperationEnded, OperationRequested } from './event.ts';
 
-/** State transitions of the cluster history and the audit log. */
-
-export const appendClusterRecord = (meta: StateMeta, record: ClusterRecord): StateMeta => ({
-  ...meta,
-  history: trimClusterHistory([...(meta.history ?? []), record]),
-});
-
-export const recordMembers = (meta: StateMeta, { members, changes }: MembersRecorded, atMs: number): StateMeta =>
-  changes.reduce<StateMeta>((before, change) => appendClusterRecord(before, { type: 'member', atMs, ...change }), {
-    ...meta,
-    members,
-  });
-
-/** Records a node start. The start implies that the node is responsive again, so that needs no separate record. */
-export function recordNodeStart(meta: StateMeta, nodeId: string, atMs: number): StateMeta {
-  const members = meta.members?.map((member) => {
-    const { away: _, ...present } = member;
-    return member.nodeId === nodeId ? present : member;
-  });
-  const recorded = appendClusterRecord(meta, { type: 'start', atMs, nodeId });
-  return members === undefined ? recorded : { ...recorded, members };
-}
-
-/**
- * Limits the size of the cluster history. A crash-looping node must not evict the records of other nodes, so the
- * evicted record comes from the largest group of records with the same node and type. The group's first record is
- * retained, because it shows when the problem began.
- */
-function trimClusterHistory(records: readonly ClusterRecord[]): readonly ClusterRecord[] {
-  if (records.length <= CLUSTER_HISTORY_RECORDS_MAX) return records;
-  const groups = Map.groupBy(records, ({ type, nodeId }) => `${type} ${nodeId}`);
-  const largestGroup = [...groups.values()].reduce((longest, group) =>
-    group.length > longest.length ? group : longest,
-  );
-  const evicted = largestGroup[1] ?? records[0];
-  return records.filter((record) => record !== evicted);
-}
+/** State transitions of the cluster's audit log. */
 
 /** Returns the newest record with this request id, because an id can be reused after some time. */
 export const findOperationRecord = (meta: StateMeta, requestId: CommandId): OperationRecord | undefined =>

@@ -56,8 +56,8 @@ export function applyEntry(state: EntityStore, content: EntryContent): readonly 
     for (const precondition of decision.requires) {
       if (!isSatisfied(precondition, state)) return { applied: false, failed: precondition };
     }
-    const { logTimeMs } = state.meta();
-    for (const event of decision.events) evolve(state, event, decision.by, logTimeMs, content.v);
+    const context = { by: decision.by, atMs: state.meta().logTimeMs, version: content.v };
+    for (const event of decision.events) evolve(state, event, context);
     return APPLIED;
   });
 }

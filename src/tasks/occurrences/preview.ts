@@ -1,5 +1,5 @@
-import { addOpenRun, recordSkip } from '../evolve/evolve.ts';
 import { consumeClaimed } from '../evolve/evolve-occurrences.ts';
+import { addOpenRun, recordSkip } from '../evolve/evolve-task.ts';
 import { MAX_RUNS_UPPER_BOUND } from '../limits.ts';
 import { decideClaim, decideSkipDueTimes } from '../runs/claim.ts';
 import type { Task } from '../task.ts';

@@ -1,9 +1,9 @@
 import type { IntervalSchedule } from '../../schedule/types.ts';
 import type { BackwardClockStep, ClockJump, StateMeta } from '../entities.ts';
 import type { ClockCorrection } from '../evolve/event.ts';
-import { setIntervalAnchor } from '../evolve/evolve.ts';
 import { closeExecution, isEnded } from '../evolve/evolve-execution.ts';
 import { rewindOccurrences } from '../evolve/evolve-occurrences.ts';
+import { setIntervalAnchor } from '../evolve/evolve-task.ts';
 import type { Execution } from '../execution.ts';
 import {
   CLOCK_CORRECTION_TOLERANCE_MS,

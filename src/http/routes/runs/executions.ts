@@ -1,5 +1,5 @@
 import type { Consistency } from '../../../service/reads/dispatcher.ts';
-import { buildTaskHistory } from '../../../tasks/evolve/evolve.ts';
+import { buildTaskHistory } from '../../../tasks/evolve/task-history.ts';
 import type { Execution } from '../../../tasks/execution.ts';
 import { parseTaskId, type TaskId } from '../../../tasks/task.ts';
 import { EXECUTION_ID_SCAN_MAX } from '../../limits.ts';

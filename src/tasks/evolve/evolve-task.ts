@@ -1,0 +1,139 @@
+import type { TaskLifecycleEvent } from '../../../machines/task.ts';
+import type { Schedule } from '../../schedule/types.ts';
+import { archiveCallback, dropPlaintextSecrets, trimCallbackHistory } from '../callbacks/callback-history.ts';
+import { canTransitionTask, transitionTask } from '../lifecycle.ts';
+import { TASK_HISTORY_RECORDS_MAX } from '../limits.ts';
+import { FEATURE_LEVELS } from '../log/entry-version.ts';
+import { removeBackfill } from '../occurrences/backfill.ts';
+import { mayCalendarAddRuns, pruneSentEarlySpans } from '../occurrences/due-times.ts';
+import { findOutageSkipRecord } from '../retries/recorded-outages.ts';
+import type { Task, TaskRecord } from '../task.ts';
+import type { DueTimesSkipped, TaskUpdated } from './event.ts';
+import { produce } from './produce.ts';
+import { appendRecord, buildTaskHistory, createCompletionRecord } from './task-history.ts';
+
+/** State transitions of a single task. Every new state comes from the transition table of the task machine. */
+
+type TaskChange = Pick<TaskRecord, 'type' | 'by' | 'atMs'> &
+  Partial<Pick<TaskUpdated, 'nextAtMs' | 'definition' | 'changed' | 'keepsSent'>>;
+
+/** Applies a client command to a task: performs the transition, increments the version, and adds a history record. */
+export function applyTaskCommand(task: Task, transition: TaskLifecycleEvent['type'], change: TaskChange): Task {
+  const { type, by, atMs, nextAtMs = task.nextAtMs, definition = task.definition, changed, keepsSent } = change;
+  const sent = keepsSent === true ? archiveCallback(task, definition.callback) : undefined;
+  const earlier = sent === undefined ? task.records : dropPlaintextSecrets(task.records, definition.callback);
+  const record: TaskRecord = {
+    atMs,
+    type,
+    by,
+    ...(changed === undefined
+      ? {}
+      : { changed, ...previousScheduleFields(task.definition.schedule, definition.schedule) }),
+    ...(sent === undefined ? {} : { sent }),
+  };
+  const { putOff: _, ...unchanged } = task;
+  const updated: Task = {
+    ...unchanged,
+    definition,
+    state: transitionTask(task.state, transition),
+    version: task.version + 1,
+    updatedAtMs: atMs,
+    nextAtMs,
+    records: trimCallbackHistory(appendRecord(earlier, record)),
+  };
+  if (transition !== 'CANCEL') return updated;
+  const { backfills: _backfills, ...rest } = updated;
+  return { ...rest, nextAtMs: null, openRuns: [], finishedAtMs: atMs };
+}
+
+/**
+ * Returns the previous schedule and time zone for a history record, if they changed. Other fields are not retained,
+ * because they may be long or contain secrets.
+ */
+function previousScheduleFields(old: Schedule, next: Schedule): Pick<TaskRecord, 'before'> {
+  const schedule = old.format === next.format ? {} : { schedule: old.format };
+  const isMoved = old.kind === 'cron' && !(next.kind === 'cron' && next.timezone === old.timezone);
+  const before = { ...schedule, ...(isMoved ? { timezone: old.timezone } : {}) };
+  return Object.keys(before).length === 0 ? {} : { before };
+}
+
+/**
+ * Adds an open run to the task. `passedMs` is the time up to which no due time can come up again. For a preclaimed run,
+ * it is earlier than the run's due time.
+ */
+export function addOpenRun(
+  task: Task,
+  run: number,
+  taken: { scheduledAtMs: number; nextAtMs: number | null } | null,
+  passedMs = Number.POSITIVE_INFINITY,
+): Task {
+  const opened: Task = {
+    ...task,
+    state: transitionTask(task.state, 'FIRE'),
+    runCount: run,
+    openRuns: [...task.openRuns, run],
+    records: buildTaskHistory(task),
+    // A finished task that runs again is unfinished until that run ends.
+    finishedAtMs: null,
+  };
+  if (taken === null) return opened;
+  const counted = task.definition.maxRuns === undefined ? {} : { scheduledRuns: (task.scheduledRuns ?? 0) + 1 };
+  const fired = { ...opened, ...counted, lastScheduledAtMs: taken.scheduledAtMs, nextAtMs: taken.nextAtMs };
+  if ((fired.sentEarly ?? fired.putOff) === undefined) return fired;
+  const { sentEarly, putOff: _, ...rest } = fired;
+  return { ...rest, ...pruneSentEarlySpans(sentEarly, Math.min(taken.scheduledAtMs, passedMs)) };
+}
+
+/**
+ * Removes an ended run from the task, and completes the task if it has no further due times or open runs. `version` is
+ * the entry version: older members store the completion record immediately.
+ */
+export function closeRun(task: Task, run: number, atMs: number, version: number): Task {
+  const closed = removeBackfill({ ...task, openRuns: task.openRuns.filter((open) => open !== run) }, run);
+  // A calendar change reopens a completed task as scheduled, which would undo the pause.
+  if (task.state === 'paused' && version >= FEATURE_LEVELS.lastingPauses && mayCalendarAddRuns(task)) return closed;
+  return finishIfDone(closed, atMs, version < FEATURE_LEVELS.runs);
+}
+
+export function finishIfDone(task: Task, atMs: number, isStored: boolean): Task {
+  if (task.nextAtMs !== null || task.openRuns.length > 0 || !canTransitionTask(task.state, 'FINISH')) return task;
+  return {
+    ...task,
+    state: transitionTask(task.state, 'FINISH'),
+    finishedAtMs: atMs,
+    records: isStored ? appendRecord(task.records, createCompletionRecord(atMs)) : task.records,
+  };
+}
+
+/** Records skipped due times in the task's history, where clients can see them. */
+export function recordSkip(task: Task, skipped: DueTimesSkipped, by: string, atMs: number): Task {
+  const { type, fromMs, throughMs, nextAtMs, reason, dropped, occurrences: [first] = [] } = skipped;
+  const recorded = produce(task, (draft) => {
+    const before = findOutageSkipRecord(skipped.awaySinceMs, task);
+    if (before !== undefined) draft.records.splice(task.records.indexOf(before), 1);
+    draft.records.push({
+      atMs,
+      type,
+      by,
+      fromMs: Math.min(fromMs, before?.fromMs ?? fromMs),
+      throughMs: Math.max(throughMs, before?.throughMs ?? throughMs),
+      ...(reason === undefined ? {} : { reason }),
+      ...(dropped === undefined || first === undefined ? {} : { nominalMs: first.fromMs }),
+      ...(dropped === 'excluded' ? { isExcluded: true } : {}),
+    });
+    if (draft.records.length > TASK_HISTORY_RECORDS_MAX) draft.records.shift();
+    if (nextAtMs === undefined) return;
+    draft.nextAtMs = nextAtMs;
+    if (throughMs <= atMs) draft.lastScheduledAtMs = Math.max(task.lastScheduledAtMs ?? throughMs, throughMs);
+    // A client is skipping a future run. It stays skipped regardless of later changes to the task.
+    else draft.sentEarly = [...(task.sentEarly ?? []), { fromMs, throughMs }].sort((a, b) => a.fromMs - b.fromMs);
+  });
+  return nextAtMs === null ? finishIfDone(recorded, atMs, true) : recorded;
+}
+
+export function setIntervalAnchor(task: Task, anchorMs: number): Task {
+  const { schedule, ...definition } = task.definition;
+  return schedule.kind === 'every'
+    ? { ...task, definition: { ...definition, schedule: { ...schedule, anchorMs } } }
+    : task;
+}

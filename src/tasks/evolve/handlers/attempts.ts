@@ -1,0 +1,85 @@
+import { type EntityStore, requireRun, requireTask } from '../../entities.ts';
+import type { Execution } from '../../execution.ts';
+import { returnCancelledClaim } from '../../jobs/cancelled-claims.ts';
+import { openLedger } from '../../ledger/ledger.ts';
+import { FEATURE_LEVELS } from '../../log/entry-version.ts';
+import { recordKeyFailure } from '../../notifications/failing-keys.ts';
+import { recordBackfilledSpan, removeBackfill } from '../../occurrences/backfill.ts';
+import type { AttemptLost, AttemptResult, AttemptWithheld, ExecutionSucceeded, WorkerField } from '../event.ts';
+import {
+  claimAttempt,
+  closeExecution,
+  endAttempt,
+  markJobRunning,
+  recordWaits,
+  recordWorker,
+  requeueExecution,
+} from '../evolve-execution.ts';
+import { consumeBackfilled } from '../evolve-occurrences.ts';
+import type { EventContext, Handlers } from '../handler.ts';
+import { clearFailureNotified, markFailureNotified } from './monitoring.ts';
+import { endRun } from './runs.ts';
+
+/** The attempts of a run that has begun: their claims and results. */
+export const attemptHandlers = {
+  AttemptClaimed(state, event, { atMs, version }) {
+    const task = requireTask(state, event.taskId);
+    const execution = requireRun(state, event.taskId, event.run);
+    state.putExecution(recordWaits(claimAttempt(execution, task, event, atMs, version), event, version));
+    if (execution.backfill === undefined) return;
+    const ran = { fromMs: execution.backfill.sinceMs, throughMs: execution.scheduledAtMs };
+    const hasLedger = version >= FEATURE_LEVELS.occurrences && task.definition.schedule.kind !== 'once';
+    const opened = hasLedger ? { ...consumeBackfilled(task, execution, atMs), ledger: openLedger(task) } : task;
+    state.putTask(recordBackfilledSpan(removeBackfill(opened, event.run), ran, version));
+  },
+  JobAwaited(state, event, { atMs, version }) {
+    state.putExecution(markJobRunning(requireReportedRun(state, event, version), event, atMs));
+  },
+  ExecutionSucceeded(state, event, { atMs, version }) {
+    const { output } = event;
+    const ended = endAttempt(requireReportedRun(state, event, version), event, 'SUCCEED', atMs);
+    endRun(state, output === undefined ? ended : { ...ended, output }, atMs, version);
+    clearFailureNotified(state, event.taskId, false);
+    if (version >= FEATURE_LEVELS.calendars) recordSuccess(state, event);
+  },
+  AttemptFailed(state, event, { atMs, version }) {
+    state.putExecution(endAttempt(requireReportedRun(state, event, version), event, 'RETRY', event.nextAttemptAtMs));
+    const task = requireTask(state, event.taskId);
+    const failing = recordKeyFailure(task, atMs, version);
+    if (failing !== task) state.putTask(failing);
+  },
+  ExecutionFailed(state, event, { atMs, version }) {
+    endRun(state, endAttempt(requireReportedRun(state, event, version), event, 'FAIL', atMs), atMs, version);
+    if (event.isTold === true) markFailureNotified(state, event.taskId);
+  },
+  ExecutionDoubted(state, event, { atMs, version }) {
+    const ended = closeExecution(requireReportedRun(state, event, version), 'DOUBT', event.error, atMs);
+    endRun(state, ended, atMs, version);
+    if (event.isTold === true) markFailureNotified(state, event.taskId);
+  },
+  AttemptLost: requeue,
+  AttemptWithheld: requeue,
+  CancelledClaimReturned(state, { taskId, run }) {
+    // The run may have been pruned since the decision.
+    const execution = state.execution(taskId, run);
+    if (execution !== undefined) state.putExecution(returnCancelledClaim(execution));
+  },
+} satisfies Partial<Handlers>;
+
+function requeue(state: EntityStore, event: AttemptLost | AttemptWithheld, { atMs, version }: EventContext): void {
+  state.putExecution(requeueExecution(requireReportedRun(state, event, version), event, atMs, version));
+}
+
+/** Returns the run of an attempt's result, with the waits that the sender has reported. */
+const requireReportedRun = (state: EntityStore, event: AttemptResult & WorkerField, version: number): Execution =>
+  recordWorker(recordWaits(requireRun(state, event.taskId, event.run), event, version), event, version);
+
+/**
+ * Records the time of the last success. Recurring callbacks pass it to the target, which can then process only newer
+ * data.
+ */
+function recordSuccess(state: EntityStore, { taskId, startedAtMs }: ExecutionSucceeded): void {
+  const task = requireTask(state, taskId);
+  if (task.definition.schedule.kind === 'once' || startedAtMs <= (task.lastSuccessMs ?? 0)) return;
+  state.putTask({ ...task, lastSuccessMs: startedAtMs });
+}

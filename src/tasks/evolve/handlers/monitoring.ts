@@ -1,0 +1,31 @@
+import { type EntityStore, requireTask } from '../../entities.ts';
+import { storeSuccessDeadline } from '../../notifications/monitored-tasks.ts';
+import { applyObservedOutages, applyTargetChanges, recordBacklogNotified } from '../../retries/recorded-outages.ts';
+import type { TaskId } from '../../task.ts';
+import { type Handlers, onMeta } from '../handler.ts';
+import { appendRecord, buildTaskHistory } from '../task-history.ts';
+
+/** Success deadlines, outages and cluster problems, and the notifications about them. */
+export const monitoringHandlers = {
+  SuccessExpected: (state, event, { version }) => storeSuccessDeadline(state, event, version),
+  SuccessMissed(state, { type, taskId, isTold }, { by, atMs }) {
+    const task = requireTask(state, taskId);
+    state.putTask({ ...task, records: appendRecord(buildTaskHistory(task), { atMs, type, by }) });
+    if (isTold === true) markFailureNotified(state, taskId);
+  },
+  TargetsChanged: onMeta(applyTargetChanges),
+  OutagesObserved: onMeta(applyObservedOutages),
+  WaitingTold: onMeta(recordBacklogNotified),
+  ProblemsChanged: onMeta((meta, { problems }) => ({ ...meta, problems })),
+} satisfies Partial<Handlers>;
+
+export function markFailureNotified(state: EntityStore, taskId: TaskId): void {
+  state.putTask({ ...requireTask(state, taskId), failureTold: true });
+}
+
+export function clearFailureNotified(state: EntityStore, taskId: TaskId, recoveryOwed: boolean): void {
+  const task = requireTask(state, taskId);
+  if (task.failureTold === undefined && task.recoveryOwed === undefined) return;
+  const { failureTold: _, recoveryOwed: _owed, ...rest } = task;
+  state.putTask(recoveryOwed ? { ...rest, recoveryOwed } : rest);
+}

@@ -1,0 +1,123 @@
+import { invariant } from '../../../base/invariant.ts';
+import { type EntityStore, requireRun, requireTask } from '../../entities.ts';
+import { type Execution, nominalMsOf } from '../../execution.ts';
+import { openLedger, type StoredOutcome } from '../../ledger/ledger.ts';
+import { transitionTask } from '../../lifecycle.ts';
+import { FEATURE_LEVELS } from '../../log/entry-version.ts';
+import { clearKeyFailure, mustFailIfReplaced } from '../../notifications/failing-keys.ts';
+import { addBackfill } from '../../occurrences/backfill.ts';
+import { isFutureRun } from '../../runs/preclaim.ts';
+import { recordDequeue } from '../../runs/start-deadline.ts';
+import type { Task } from '../../task.ts';
+import {
+  beginExecution,
+  cancelExecution,
+  closeExecution,
+  isEnded,
+  markPreclaimDue,
+  recordWaits,
+  requestExecution,
+  resetForRetry,
+} from '../evolve-execution.ts';
+import { consumeClaimed, outcomeOfRun, recordRunEnd } from '../evolve-occurrences.ts';
+import { addOpenRun, closeRun } from '../evolve-task.ts';
+import type { Handlers } from '../handler.ts';
+import { produce } from '../produce.ts';
+import { buildTaskHistory } from '../task-history.ts';
+import { toIdempotencyRecord } from './keys.ts';
+
+/** Runs that begin, are reopened, or end without a result. */
+export const runHandlers = {
+  ExecutionClaimed(state, event, { atMs, version }) {
+    const task = requireTask(state, event.taskId);
+    assertNextRun(task, event.run);
+    const begun = beginExecution(task, { ...event, sender: event, atMs }, version);
+    state.putExecution(recordWaits(addShift(begun, event, version), event, version), true);
+    const opened = addOpenRun(task, event.run, event, version < FEATURE_LEVELS.preclaimState ? undefined : atMs);
+    if (version < FEATURE_LEVELS.occurrences || task.definition.schedule.kind === 'once') state.putTask(opened);
+    else state.putTask({ ...consumeClaimed(opened, event, atMs), ledger: openLedger(task, nominalMsOf(event)) });
+  },
+  ExecutionFellDue: (state, { taskId, run }) => state.putExecution(markPreclaimDue(requireRun(state, taskId, run))),
+  ExecutionRequested(state, event, { atMs, version }) {
+    const { taskId, run, backfill, idempotency } = event;
+    const task = requireTask(state, taskId);
+    assertNextRun(task, run);
+    state.putExecution(addShift(requestExecution(task, event, atMs), event, version));
+    const opened = addOpenRun(task, run, null);
+    state.putTask(backfill === undefined ? opened : addBackfill(opened, run, backfill.scheduledAtMs, backfill));
+    if (idempotency !== undefined) state.putKey(toIdempotencyRecord(idempotency, taskId, atMs, version));
+  },
+  ExecutionRevived(state, { taskId, run }, { atMs, version }) {
+    const task = requireTask(state, taskId);
+    const execution = resetForRetry(requireRun(state, taskId, run), atMs, version);
+    const hadEnded = !task.openRuns.includes(run);
+    state.putExecution(
+      hadEnded && version >= FEATURE_LEVELS.occurrences ? { ...execution, isRepeat: true } : execution,
+    );
+    if (hadEnded) state.putTask(reopenRun(task, run));
+  },
+  RunsReplaced(state, { taskId, runs }, { atMs, version }) {
+    for (const run of runs) {
+      const execution = requireRun(state, taskId, run);
+      // The leader fails a waiting run that stays open, because only it can create the notification.
+      if (execution.state === 'waiting' && !mustFailIfReplaced(requireTask(state, taskId), execution, atMs))
+        endRun(state, cancelExecution(execution, atMs, version), atMs, version);
+      else state.putExecution({ ...execution, isReplaced: true });
+    }
+  },
+  ExecutionsWithdrawn(state, { taskId, runs, takenThroughMs, isSkipped }, { by, atMs, version }) {
+    // A skip has its own event, and an update plans the run again.
+    const isRecorded = !isSkipped && takenThroughMs === null;
+    const outcome = !isRecorded ? null : by === 'schedule' ? 'replaced' : 'paused';
+    const transition = isSkipped ? 'SKIP' : 'CANCEL';
+    for (const run of runs) {
+      const open = requireRun(state, taskId, run);
+      // The leader has taken back the claim of a future run before it withdraws the run (`recallPreclaims`).
+      const isDue = isRecorded && (open.isReplaced === true || !isFutureRun(open, atMs));
+      const ended = isDue ? cancelExecution(open, atMs, version) : closeExecution(open, transition, null, atMs);
+      endRun(state, ended, atMs, version, ended.mayBeSent && outcome === 'paused' ? 'cancelled' : outcome);
+    }
+    if (isRecorded) return;
+    const task = produce(requireTask(state, taskId), (draft) => {
+      // Later due times no longer count as used, and skipped runs do not count towards `max_runs`.
+      if (takenThroughMs !== null)
+        draft.lastScheduledAtMs = Math.min(draft.lastScheduledAtMs ?? Infinity, takenThroughMs);
+      if (isSkipped && draft.scheduledRuns !== undefined)
+        draft.scheduledRuns = Math.max(0, draft.scheduledRuns - runs.length);
+    });
+    state.putTask(task);
+  },
+} satisfies Partial<Handlers>;
+
+function assertNextRun(task: Task, run: number): void {
+  invariant(run === task.runCount + 1, 'I4', `run ${run} of task ${task.taskId} does not follow run ${task.runCount}`);
+}
+
+const addShift = (execution: Execution, { shiftMs }: Pick<Execution, 'shiftMs'>, version: number): Execution =>
+  shiftMs === undefined || version < FEATURE_LEVELS.occurrences ? execution : { ...execution, shiftMs };
+
+/** Reopens a run that had ended. Retention checks the run again afterwards. */
+const reopenRun = (task: Task, run: number): Task => ({
+  ...task,
+  state: transitionTask(task.state, 'FIRE'),
+  openRuns: [...task.openRuns, run].sort((one, other) => one - other),
+  prunedThroughRun: Math.min(task.prunedThroughRun, run - 1),
+  records: buildTaskHistory(task),
+  finishedAtMs: null,
+});
+
+/** Stores a run that has ended. `outcome` is null if the ledger gets the outcome from another event. */
+export function endRun(
+  state: EntityStore,
+  execution: Execution,
+  atMs: number,
+  version: number,
+  outcome: StoredOutcome | null = outcomeOfRun(execution),
+): void {
+  invariant(isEnded(execution), 'I7', `run ${execution.run} of task ${execution.taskId} has not ended`);
+  state.putExecution(execution);
+  const closed = closeRun(requireTask(state, execution.taskId), execution.run, atMs, version);
+  const task = recordDequeue(clearKeyFailure(closed, execution), execution, atMs);
+  const isRecorded = outcome !== null && version >= FEATURE_LEVELS.occurrences;
+  state.putTask(isRecorded ? recordRunEnd(state, task, execution, outcome, atMs) : task);
+}

@@ -1,0 +1,98 @@
+import { type EntityStore, requireRun, requireTask } from '../../entities.ts';
+import { FEATURE_LEVELS } from '../../log/entry-version.ts';
+import { getNamespacedKey, type NamespacedKey } from '../../namespaced-key.ts';
+import { inheritFailureNotification, sharesFailureNotification } from '../../notifications/failing-keys.ts';
+import type { Task } from '../../task.ts';
+import { assignTaskKey, encodeTaskKeyRowKey } from '../../task-key.ts';
+import type { TaskUpdated } from '../event.ts';
+import { cancelExecution } from '../evolve-execution.ts';
+import {
+  applyOccurrencePlan,
+  consumeOccurrences,
+  labelOverdue,
+  pruneCarried,
+  recordExpressionChange,
+  recordRunEnd,
+  recordUnsent,
+} from '../evolve-occurrences.ts';
+import { applyTaskCommand } from '../evolve-task.ts';
+import type { Handlers } from '../handler.ts';
+import { createTask } from '../new-task.ts';
+import { toIdempotencyRecord } from './keys.ts';
+import { clearFailureNotified } from './monitoring.ts';
+
+/** A task's life, from its creation to its cancellation. */
+export const taskHandlers = {
+  TaskCreated(state, event, { by, atMs, version }) {
+    const { taskId, definition, idempotency } = event;
+    const task = createTask(event, by, atMs);
+    state.addTask(task);
+    state.putMeta({ ...state.meta(), lastTaskId: taskId });
+    if (idempotency !== undefined) state.putKey(toIdempotencyRecord(idempotency, taskId, atMs, version));
+    const key = getNamespacedKey(definition);
+    if (key === null) return;
+    // The store rebuilds an added task from its event, so what the task inherits needs a write of its own.
+    const inherited = inheritFailureNotification(task, () => findKeyHolder(state, key), version);
+    if (inherited !== task) state.putTask(inherited);
+    assignTaskKey(state, key, taskId, version);
+  },
+  TaskUpdated(state, event, { by, atMs, version }) {
+    const { taskId, definition, nextAtMs } = event;
+    const task = requireTask(state, taskId);
+    const [key, before] = [getNamespacedKey(definition), getNamespacedKey(task.definition)];
+    if (key !== before) {
+      // An updated task always holds its key. For a completed task, a precondition guarantees that.
+      if (before !== null) state.removeKey(encodeTaskKeyRowKey(before));
+      if (key !== null) assignTaskKey(state, key, taskId, version);
+    }
+    const isReopened = task.finishedAtMs !== null && nextAtMs !== null;
+    const commanded = applyTaskCommand(task, isReopened ? 'REOPEN' : 'UPDATE', { ...event, by, atMs });
+    const updated =
+      version < FEATURE_LEVELS.occurrences ? commanded : updateOccurrences(state, commanded, task, event, atMs);
+    // If the job API has made the update, `JobEnqueued` follows.
+    const { trace: _, isEnqueued: _isEnqueued, ...untraced } = updated;
+    const trace = event.trace ?? (definition.schedule.kind === 'once' ? task.trace : undefined);
+    const traced = trace === undefined ? untraced : { ...untraced, trace };
+    state.putTask(isReopened ? { ...traced, finishedAtMs: null } : traced);
+    // The next failure triggers a new notification, because the user wants to know whether the change helped. A job
+    // with a key is different, because every call updates it.
+    if (!sharesFailureNotification(task, updated, version))
+      clearFailureNotified(state, taskId, version >= FEATURE_LEVELS.calendars);
+  },
+  TaskPaused(state, { taskId, reason }, { by, atMs }) {
+    const type = reason === 'gone' ? 'TaskPausedAsGone' : 'TaskPaused';
+    state.putTask(applyTaskCommand(requireTask(state, taskId), 'PAUSE', { type, by, atMs }));
+  },
+  TaskResumed(state, { type, taskId, nextAtMs, unsent = [] }, { by, atMs, version }) {
+    const paused = requireTask(state, taskId);
+    const resumed = applyTaskCommand(paused, 'RESUME', { type, by, atMs, nextAtMs });
+    if (version < FEATURE_LEVELS.occurrences || unsent.length === 0) state.putTask(resumed);
+    else {
+      const consumed = pruneCarried(consumeOccurrences(resumed, unsent, atMs));
+      state.putTask(recordUnsent(state, consumed, labelOverdue(paused, unsent), atMs));
+    }
+  },
+  TaskCancelled(state, { type, taskId, unsent = [] }, { by, atMs, version }) {
+    const hasOccurrences = version >= FEATURE_LEVELS.occurrences;
+    let task = requireTask(state, taskId);
+    for (const run of task.openRuns) {
+      const execution = cancelExecution(requireRun(state, taskId, run), atMs, version);
+      state.putExecution(execution);
+      if (hasOccurrences) task = recordRunEnd(state, task, execution, 'cancelled', atMs);
+    }
+    if (hasOccurrences) task = recordUnsent(state, task, labelOverdue(task, unsent), atMs);
+    state.putTask(pruneCarried(applyTaskCommand(task, 'CANCEL', { type, by, atMs })));
+  },
+} satisfies Partial<Handlers>;
+
+/** The precondition `task-key-is-free` has loaded both rows. */
+function findKeyHolder(state: EntityStore, key: NamespacedKey): Task | undefined {
+  const row = state.key(encodeTaskKeyRowKey(key));
+  return row && state.task(row.taskId);
+}
+
+function updateOccurrences(state: EntityStore, task: Task, before: Task, event: TaskUpdated, atMs: number): Task {
+  const recorded = recordUnsent(state, task, labelOverdue(before, event.unsent ?? []), atMs);
+  const planned = event.plan === undefined ? recorded : applyOccurrencePlan(recorded, event.plan);
+  return recordExpressionChange(pruneCarried(planned), before.definition.schedule, atMs);
+}
