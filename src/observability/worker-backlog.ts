@@ -1,6 +1,6 @@
 import type { ConnectedWorkers } from '../rpc/messages.ts';
 import type { QueueStats, WorkerBacklog } from '../rpc/target-status.ts';
-import { parseReceiverName, splitReceiverName } from '../tasks/callbacks/receiver.ts';
+import { parseWorkerTarget, splitReceiverName } from '../tasks/callbacks/receiver.ts';
 
 export interface WorkerMetrics extends WorkerBacklog {
   readonly name: string;
@@ -14,20 +14,20 @@ export const METRICS_WORKER_NAMES_MAX = 100;
 
 const NO_BACKLOG: WorkerBacklog = { depth: 0, oldestDueAtMs: null, pollers: 0, slots: 0 };
 
-/** Sums the queues of each worker name over its paths, limits and circuit breakers. The keys include the namespace. */
+/** Sums the queues of each app over its paths, limits and circuit breakers. The keys include the namespace. */
 export function sumWorkerBacklogs(
   queues: readonly QueueStats[],
   connected: ConnectedWorkers,
 ): ReadonlyMap<string, WorkerBacklog> {
   const backlogs = new Map<string, WorkerBacklog>();
-  for (const [receiver, { places: slots, pollers = 0 }] of Object.entries(connected))
-    backlogs.set(receiver, { ...NO_BACKLOG, pollers, slots });
+  for (const [app, { places: slots, pollers = 0 }] of Object.entries(connected))
+    backlogs.set(app, { ...NO_BACKLOG, pollers, slots });
   for (const { target, depth, oldestDueAtMs, hold } of queues) {
-    const receiver = parseReceiverName(target ?? '');
+    const app = parseWorkerTarget(target)?.app;
     // Paused jobs need no worker, so they must not trigger an alert or an autoscaler.
-    if (receiver === null || hold === 'paused') continue;
-    const known = backlogs.get(receiver) ?? NO_BACKLOG;
-    backlogs.set(receiver, {
+    if (app === undefined || hold === 'paused') continue;
+    const known = backlogs.get(app) ?? NO_BACKLOG;
+    backlogs.set(app, {
       ...known,
       depth: known.depth + depth,
       ...(hold === 'undeclared' && { undeclared: (known.undeclared ?? 0) + depth }),
@@ -42,8 +42,8 @@ export function selectWorkerMetrics(
   backlogs: ReadonlyMap<string, WorkerBacklog>,
   nowMs: number,
 ): readonly WorkerMetrics[] {
-  const all = [...backlogs].map(([receiver, backlog]): WorkerMetrics => {
-    const { app: name, namespace } = splitReceiverName(receiver);
+  const all = [...backlogs].map(([app, backlog]): WorkerMetrics => {
+    const { app: name, namespace } = splitReceiverName(app);
     const oldestAgeMs = Math.max(0, nowMs - (backlog.oldestDueAtMs ?? nowMs));
     return { ...backlog, name, namespace: namespace ?? '', oldestAgeMs };
   });

@@ -1,6 +1,6 @@
 import { render } from 'preact';
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
-import { isReceiverUrl } from '../tasks/callbacks/receiver.ts';
+import { parseWorkerTarget } from '../tasks/callbacks/receiver.ts';
 import { ClusterPage } from './cluster/cluster-page.tsx';
 import { ClusterStatusMonitor, ClusterStatusProvider } from './cluster/cluster-status-provider.tsx';
 import { PageLayout } from './components/layout.tsx';
@@ -82,7 +82,7 @@ function Dashboard({ page }: { readonly page: PageContext }) {
   useDisplayZone();
   // A page starts anew in another namespace, so that it never shows the data of the previous one.
   const namespace = useSelectedNamespace();
-  const isWorkerPage = route.page === 'target' && isReceiverUrl(route.name);
+  const isWorkerPage = route.page === 'target' && parseWorkerTarget(route.name) !== null;
   return (
     <RoleProvider page={page}>
       <ClusterStatusProvider>

@@ -1,5 +1,5 @@
 import { EXECUTION_PAGE_ITEMS_MAX, PAGE_ITEMS_MAX } from '../../http/limits.ts';
-import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { formatFieldValue } from '../../tasks/fields/field-codecs.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { formatCommandResult } from '../../tasks/jobs/command-result.ts';
@@ -148,7 +148,7 @@ export async function showTask(id: string, options: OutputOptions, context: Comm
   if (options.json === true) return printJson(context.terminal, response);
   const isPiped = context.terminal.width === undefined;
   const task = (isPiped ? readTask : readTerminalTask)(response.json);
-  const jobRows = !isPiped && isReceiverUrl(task.url) ? await fetchJobRows(task, response.text, client) : [];
+  const jobRows = !isPiped && parseWorkerTarget(task.url) ? await fetchJobRows(task, response.text, client) : [];
   const downTarget = task.state === 'scheduled' ? await findDownTarget(task, client) : undefined;
   printTask(context.terminal, task, downTarget, formatFieldRows(response.json), jobRows);
   return EXIT_CODES.done;
@@ -244,7 +244,7 @@ export async function showHistory(
   const page = readPage(response.json);
   const task = await client.send({ method: 'GET', path: buildTaskPath(id) });
   const isPiped = terminal.width === undefined;
-  const isJob = !isPiped && task.ok && isReceiverUrl(readTask(task.json).url);
+  const isJob = !isPiped && task.ok && parseWorkerTarget(readTask(task.json).url) !== null;
   const executions = page.items.map((item) => (isPiped ? readExecution(item) : readTerminalExecution(item, isJob)));
   const lines = formatTable(
     [

@@ -1,6 +1,6 @@
 import type { Execution, MissedRuns } from '../../client/responses.ts';
 import { EXECUTION_PAGE_ITEMS_MAX } from '../../http/limits.ts';
-import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { formatCommandResult } from '../../tasks/jobs/command-result.ts';
 import { getJobType } from '../../tasks/jobs/job-type.ts';
 import { describeWorker, formatErrorMessage } from '../../tasks/runs/attempt-errors.ts';
@@ -28,7 +28,7 @@ const formatRunState = (state: string): string => (state === 'skipped' ? 'missed
 export function readTerminalTask(json: unknown): TaskView {
   const task = readTask(json);
   const lastRun = { ...task.lastRun, state: formatRunState(task.lastRun.state) };
-  if (!isReceiverUrl(task.url)) return { ...task, lastRun };
+  if (parseWorkerTarget(task.url) === null) return { ...task, lastRun };
   return {
     ...task,
     method: '',

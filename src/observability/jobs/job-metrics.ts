@@ -1,5 +1,5 @@
 import { createHistogram } from '../../collections/histogram.ts';
-import { formatReceiverUrl, parseReceiverName, splitReceiverName } from '../../tasks/callbacks/receiver.ts';
+import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { JobTypeTable } from './job-type-table.ts';
 
 /** A type has 26 series, or 7 KB of a scrape with the longest names. */
@@ -9,9 +9,8 @@ const WAIT_BUCKETS_SECONDS = [0.1, 1, 10, 60, 600];
 
 /** Prometheus reserves the label `job`, and Kubernetes scrape jobs add `app` and `namespace`. */
 function labelJobType(url: string) {
-  const receiver = parseReceiverName(url) ?? '';
-  const { app, namespace } = splitReceiverName(receiver);
-  return { worker: app, job_type: url.slice(formatReceiverUrl(receiver).length + 1), task_namespace: namespace ?? '' };
+  const { name = '', path = '', namespace } = parseWorkerTarget(url) ?? {};
+  return { worker: name, job_type: path.slice(1), task_namespace: namespace ?? '' };
 }
 
 const createSeries = (labels: ReturnType<typeof labelJobType>) => ({

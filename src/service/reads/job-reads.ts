@@ -6,7 +6,7 @@ import type { RunRef } from '../../store/state/positions.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import type { DeadLetter } from '../../store/state/queries/failures.ts';
 import { isInScope } from '../../tasks/access/access-scope.ts';
-import { formatReceiverUrl, parseReceiverName, splitReceiverName } from '../../tasks/callbacks/receiver.ts';
+import { formatReceiverUrl, parseWorkerTarget, splitReceiverName } from '../../tasks/callbacks/receiver.ts';
 import { isJobPaused } from '../../tasks/cluster/settings.ts';
 import { getJobType, resolveJobTypeUrl } from '../../tasks/jobs/job-type.ts';
 import { isReceiverInScope } from '../worker-queries.ts';
@@ -66,13 +66,13 @@ async function listJobTypes(scope: WorkerScope, status: WorkerStatus, context: R
   const stored = new Map(namespaces.flatMap(({ types }) => [...types]));
   const loads = new Map(status.types.map((load) => [load.url, load]));
   const meta = projection.entities.meta();
-  const pausedUrls = Object.entries(meta.pausedJobs ?? {}).flatMap(([receiver, jobs]) =>
-    jobs.flatMap((job) => (job === null ? [] : `${formatReceiverUrl(receiver)}/${job}`)),
+  const pausedUrls = Object.entries(meta.pausedJobs ?? {}).flatMap(([app, jobs]) =>
+    jobs.flatMap((job) => (job === null ? [] : `${formatReceiverUrl(app)}/${job}`)),
   );
   const types = [...new Set([...stored.keys(), ...loads.keys(), ...pausedUrls])].sort().flatMap((url) => {
-    const receiver = parseReceiverName(url) ?? '';
-    const job = url.slice(formatReceiverUrl(receiver).length + 1);
-    if (job === '' || !isReceiverInScope(receiver, scope)) return [];
+    const { app = '', path = '' } = parseWorkerTarget(url) ?? {};
+    const job = path.slice(1);
+    if (job === '' || !isReceiverInScope(app, scope)) return [];
     const { scheduled: active = 0, paused = 0, completed = 0, cancelled = 0, withEndpoint = 0 } = stored.get(url) ?? {};
     const { queued = 0, oldestDueAtMs = null, workers = 0, drainMs } = loads.get(url) ?? {};
     const running = open.byUrl.get(url) ?? 0;
@@ -80,14 +80,14 @@ async function listJobTypes(scope: WorkerScope, status: WorkerStatus, context: R
     return {
       url,
       drainMs: queued === 0 ? 0 : drainMs,
-      receiver,
+      receiver: app,
       job,
       counts: { scheduled, queued, running, paused, completed, cancelled, failed: failed.byUrl.get(url) ?? 0 },
       oldestDueAtMs,
-      workers: workers + (loads.get(formatReceiverUrl(receiver))?.workers ?? 0),
+      workers: workers + (loads.get(formatReceiverUrl(app))?.workers ?? 0),
       hasEndpoint: withEndpoint > 0,
-      isPaused: isJobPaused(meta, receiver, job),
-      isAppPaused: isJobPaused(meta, receiver, null),
+      isPaused: isJobPaused(meta, app, job),
+      isAppPaused: isJobPaused(meta, app, null),
     };
   });
   return {

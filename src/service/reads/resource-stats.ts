@@ -5,7 +5,7 @@ import type { StatisticsWindow } from '../../observability/statistics.ts';
 import type { QueueStats, TargetStatus, TargetStatusList, UsageScope } from '../../rpc/target-status.ts';
 import { DEFAULT_TARGET_CONCURRENCY } from '../../scheduler/limits.ts';
 import { resolveTaskTarget } from '../../scheduler/queues/queue-key.ts';
-import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { getTargetOrigin, getWorkerNamespace, targetMatchesUrl } from '../../tasks/callbacks/target-filter.ts';
 import type { NamedLimit } from '../../tasks/cluster/operation.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
@@ -176,7 +176,7 @@ function buildTargetStats(snapshot: ResourceSnapshot, latency: PathLatencyReport
   names.delete('');
 
   const describe = (target: string): TargetStats => {
-    const isWorker = isReceiverUrl(target);
+    const isWorker = parseWorkerTarget(target) !== null;
     const series = seriesByTarget.get(target) ?? [];
     const tasks = inventory.targets.get(target);
     const statuses = statusesByTarget.get(target) ?? [];

@@ -1,4 +1,3 @@
-import { memoizeLast } from '../../base/memoize-last.ts';
 import type { TaskDefinition } from '../task.ts';
 
 /**
@@ -27,12 +26,23 @@ export function splitReceiverName(receiver: string): { readonly app: string; rea
 export const formatReceiverUrl = (receiver: string): string => `${SCHEME}${receiver}`;
 
 /** Returns the internal name of the receiver in this URL, or null if it is not a receiver URL. */
-export const parseReceiverName = memoizeLast((url: string): string | null => {
-  if (!isReceiverUrl(url)) return null;
+export function parseReceiverName(url: string): string | null {
+  if (!url.startsWith(SCHEME)) return null;
   let end = SCHEME.length;
   while (end < url.length && url[end] !== '/' && url[end] !== '?' && url[end] !== '#') end += 1;
   return url.slice(SCHEME.length, end);
-});
+}
+
+/**
+ * Parses a target's name or a URL, and returns null unless it addresses workers. `app` is `name` qualified with the
+ * namespace, and `path` is the rest of the text. Code that has a task uses `destinationOf` instead.
+ */
+export function parseWorkerTarget(target: string | null | undefined) {
+  const app = parseReceiverName(target ?? '');
+  if (target == null || app === null) return null;
+  const { app: name, namespace } = splitReceiverName(app);
+  return { app, name, namespace, path: target.slice(SCHEME.length + app.length) };
+}
 
 /** Returns the URL that a run of the task calls. A receiver URL is qualified with the task's namespace. */
 export const resolveCallbackUrl = ({

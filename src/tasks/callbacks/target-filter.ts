@@ -1,5 +1,5 @@
 import { parseTargetKeys } from '../retries/outage.ts';
-import { isReceiverUrl, resolveCallbackUrl } from './receiver.ts';
+import { parseWorkerTarget, resolveCallbackUrl } from './receiver.ts';
 
 /** Whether `target` is the origin of a resolved callback URL, its route, or a path prefix of it. */
 export function targetMatchesUrl(target: string, url: string): boolean {
@@ -16,13 +16,12 @@ export const matchesTarget = (target: string, definition: Parameters<typeof reso
 export const getTargetOrigin = (target: string): string => target.split('/', 3).join('/');
 
 /** Returns the namespace of `xcron://NAME.NAMESPACE`, or null for any other target. */
-export const getWorkerNamespace = (target: string): string | null =>
-  /^xcron:\/\/[^./]+\.([^/]+)/.exec(target)?.[1] ?? null;
+export const getWorkerNamespace = (target: string): string | null => parseWorkerTarget(target)?.namespace ?? null;
 
 /** Formats a worker as `NAMESPACE/NAME`, like a task. An origin keeps its scheme unless it is HTTPS. */
 export function formatTarget(target: string): string {
-  if (!isReceiverUrl(target)) return target.replace(/^https:\/\//, '');
-  const namespace = getWorkerNamespace(target);
-  const name = target.slice('xcron://'.length);
-  return namespace === null ? name : `${namespace}/${name.replace(`.${namespace}`, '')}`;
+  const parsed = parseWorkerTarget(target);
+  if (parsed === null) return target.replace(/^https:\/\//, '');
+  const { name, namespace, path } = parsed;
+  return namespace === null ? `${name}${path}` : `${namespace}/${name}${path}`;
 }

@@ -1,5 +1,5 @@
 import { ok, type Result, refused } from '../../base/result.ts';
-import { isReceiverUrl } from '../callbacks/receiver.ts';
+import { parseWorkerTarget } from '../callbacks/receiver.ts';
 import { downgradeTraceContext } from '../callbacks/trace-context.ts';
 import { TASK_FIELD_ENTRIES } from '../fields/task-fields.ts';
 import { dropsDuplicates } from '../jobs/duplicates.ts';
@@ -140,7 +140,7 @@ const KEY_REFUSED = refused(
 const referencesSecret = (text: string): boolean => text.includes('$' + '{secret:');
 
 const isExtendedUrl = (url: string | null = null): boolean =>
-  url !== null && (isReceiverUrl(url) || referencesSecret(url));
+  url !== null && (parseWorkerTarget(url) !== null || referencesSecret(url));
 
 /** An older member cannot compute the times of `15W`, `L-3` and a list of days such as `1#1,1#3`. */
 const usesExtendedCronSyntax = ({ schedule = '' }: Partial<TaskDraft>): boolean =>

@@ -1,4 +1,4 @@
-import { formatReceiverUrl, parseReceiverName } from '../callbacks/receiver.ts';
+import { formatReceiverUrl, parseWorkerTarget } from '../callbacks/receiver.ts';
 import type { Attempt } from '../execution.ts';
 
 /** An origin, a route or the prefix of a health check that is down. */
@@ -78,9 +78,9 @@ export function parseTargetKeys(url: string): {
   readonly location: string;
 } {
   const { origin: urlOrigin, pathname } = new URL(url);
-  const receiver = parseReceiverName(url);
-  // `URL.origin` is only defined for web schemes, so a receiver's origin is built from its name.
-  const origin = receiver === null ? urlOrigin : formatReceiverUrl(receiver);
+  const app = parseWorkerTarget(url)?.app;
+  // `URL.origin` is only defined for web schemes, so the origin of an app is built from its name.
+  const origin = app === undefined ? urlOrigin : formatReceiverUrl(app);
   return { origin, path: `${origin}${normalizePathIds(pathname)}`, location: `${origin}${pathname}` };
 }
 

@@ -1,7 +1,7 @@
 import {
   formatReceiverUrl,
-  isReceiverUrl,
   NOT_CONNECTED_REASON,
+  parseWorkerTarget,
   qualifyReceiverName,
 } from '../../tasks/callbacks/receiver.ts';
 import type { PathLatencyResponse, QueueResponse, TargetUsageResponse } from '../api/responses.ts';
@@ -51,7 +51,7 @@ type ConditionFields =
 export function describeCondition(usage: Pick<TargetUsageResponse, ConditionFields>): TargetCondition {
   const { target, state, outages, requests, connected_since: connectedSince } = usage;
   if (state === null) return { label: 'unknown', tone: 'idle', since: null };
-  const isWorker = isReceiverUrl(target);
+  const isWorker = parseWorkerTarget(target) !== null;
   const outage = outages.find((one) => one.target === target);
   const since = outage?.since ?? null;
   if (isWorker && connectedSince === null) {
@@ -90,7 +90,7 @@ export function describeBlocker(
 ): string {
   if (blocker === null) return 'not blocked';
   if (hold !== undefined) return hold === 'paused' ? `${job} is paused` : `no worker declares ${job}`;
-  if (isReceiverUrl(target ?? '') && (blocker === 'target_down' || blocker === 'target_concurrency')) {
+  if (parseWorkerTarget(target) && (blocker === 'target_down' || blocker === 'target_concurrency')) {
     if (hasNoWorker) return 'no worker connected';
     if (blocker === 'target_concurrency') return 'all workers busy';
   }

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { formatTarget } from '../../tasks/callbacks/target-filter.ts';
 import { TARGET_CONCURRENCY_MAX } from '../../tasks/cluster/named-limits.ts';
 import type { ApiClient } from '../api/client.ts';
@@ -30,7 +30,7 @@ export function TargetActions(props: TargetActionProps) {
   return (
     <>
       {canRetry ? <RetryButton {...props} /> : null}
-      {isOperator && !isReceiverUrl(usage.target) ? (
+      {isOperator && parseWorkerTarget(usage.target) === null ? (
         <Button onClick={() => setEditing(true)}>Set concurrency</Button>
       ) : null}
       {isEditing ? <ConcurrencyDialog {...props} onClose={() => setEditing(false)} /> : null}

@@ -1,5 +1,5 @@
 import { Boxes, Globe } from 'lucide-preact';
-import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { formatTarget } from '../../tasks/callbacks/target-filter.ts';
 import type { TargetUsageResponse } from '../api/responses.ts';
 import { formatMilliseconds } from '../components/numbers.ts';
@@ -19,7 +19,7 @@ const TONES_WORST_FIRST = ['bad', 'warn', 'idle', 'good'];
 /** Shows what blocks the target's largest queue, and its slowest path if that is slow. */
 function Details({ usage }: { readonly usage: TargetUsageResponse }) {
   const queue = usage.queues.find(({ blocked_by: blocker }) => blocker !== null);
-  const path = isReceiverUrl(usage.target) ? undefined : usage.paths.find(isSlow);
+  const path = parseWorkerTarget(usage.target) ? undefined : usage.paths.find(isSlow);
   if (queue === undefined && path === undefined) return null;
   return (
     <span class="resource-details small quiet">
@@ -87,7 +87,7 @@ export function TargetList({ page, kind }: { readonly page: PageContext; readonl
   const { title, icon, terms, description, hint } = KINDS[kind];
   const label = `${terms.target}s`;
   const { state, windowButtons } = useTargetStats(page);
-  const rows = state.value?.items.filter(({ target }) => isReceiverUrl(target) === (kind === 'workers'));
+  const rows = state.value?.items.filter(({ target }) => (parseWorkerTarget(target) !== null) === (kind === 'workers'));
   const note = (
     <>
       {terms.requests.toLowerCase()} of all nodes <Since at={state.value?.since ?? null} />

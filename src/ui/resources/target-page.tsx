@@ -1,5 +1,5 @@
 import { Timer } from 'lucide-preact';
-import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { formatTarget } from '../../tasks/callbacks/target-filter.ts';
 import type { PathLatencyResponse, TargetUsageResponse } from '../api/responses.ts';
 import { Alert } from '../components/alert.tsx';
@@ -29,7 +29,7 @@ export function TargetPage({ page, target }: { readonly page: PageContext; reado
   const namespace = useSelectedNamespace();
   const canInspect = useUser()?.namespace === null;
   const [usage] = state.value?.items ?? [];
-  const isApp = isReceiverUrl(target);
+  const isApp = parseWorkerTarget(target) !== null;
   const terms = isApp ? JOB_TERMS : HTTP_TERMS;
   const pathsTitle = `${terms.latency} by ${terms.path.toLowerCase()}`;
   const parent = isApp ? { label: 'Workers', href: '#/workers' } : { label: 'Targets', href: '#/targets' };

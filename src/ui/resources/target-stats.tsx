@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import type { PathLatencyResponse, TargetStatsResponse, TargetUsageResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { Badge } from '../components/badge.tsx';
@@ -54,7 +54,7 @@ export function Condition({ usage }: { readonly usage: TargetUsageResponse }) {
 }
 
 export const hasNoWorker = ({ target, state, connected_since: since }: TargetUsageResponse): boolean =>
-  isReceiverUrl(target) && state !== null && since === null;
+  parseWorkerTarget(target) !== null && state !== null && since === null;
 
 type Latency = Pick<PathLatencyResponse, 'p50_ms' | 'p99_ms' | 'max_ms'>;
 

@@ -1,5 +1,5 @@
 import { Cpu } from 'lucide-preact';
-import { parseReceiverName, splitReceiverName } from '../../tasks/callbacks/receiver.ts';
+import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { formatTarget } from '../../tasks/callbacks/target-filter.ts';
 import type { WorkerListResponse, WorkerProcessResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
@@ -79,7 +79,7 @@ const NO_PROCESSES = <p class="card-body quiet">No process has polled the curren
 
 /** Lists the worker processes of one app, or of all. */
 export function WorkerProcesses({ page, target }: { readonly page: PageContext; readonly target?: string }) {
-  const { app } = splitReceiverName(parseReceiverName(target ?? '') ?? '');
+  const app = parseWorkerTarget(target)?.name ?? '';
   const state = useFetch<WorkerListResponse>(
     page.client,
     useNamespacedPath('v1/workers'),

@@ -1,6 +1,6 @@
 import { ChevronRight, CircleX } from 'lucide-preact';
 import { useEffect, useState } from 'preact/hooks';
-import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { getTargetOrigin } from '../../tasks/callbacks/target-filter.ts';
 import type { FailureCause, FailureCausesResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
@@ -29,7 +29,7 @@ const RELOAD_THROTTLE_MS = 3_000;
 export function FailureList(props: RunListProps) {
   const { page, filter, cursors } = props;
   // Here `target` is a text prefix, so `xcron://shop` alone would also select `xcron://shop.eu` of another namespace.
-  const origin = isReceiverUrl(filter.target) ? { origin: getTargetOrigin(filter.target) } : {};
+  const origin = parseWorkerTarget(filter.target) ? { origin: getTargetOrigin(filter.target) } : {};
   const apiFilter = { ...toSharedQuery(filter, Date.now()), ...origin };
   const position = getPagePosition(failuresUrl({ ...filter, open: '' }), cursors);
   const query = { ...apiFilter, limit: PAGE_SIZE, cursor: position.cursor };

@@ -1,4 +1,4 @@
-import { parseReceiverName, splitReceiverName } from '../../tasks/callbacks/receiver.ts';
+import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
 import { parseDuration } from '../../text/duration.ts';
 import type { QueryParams } from '../api/client.ts';
@@ -30,7 +30,7 @@ export function resolveTimeBound(text: string, nowMs: number): string {
 export function toSharedQuery(filter: RunListFilter, nowMs: number): Readonly<Record<string, string>> {
   const { task, name, job, tag, target } = filter;
   // Runs are indexed by app and job type together.
-  const app = job === '' ? '' : splitReceiverName(parseReceiverName(target) ?? '').app;
+  const app = job === '' ? '' : (parseWorkerTarget(target)?.name ?? '');
   const [from, to] = [resolveTimeBound(filter.from, nowMs), resolveTimeBound(filter.to, nowMs)];
   const query = { task_id: task, name, app, job, tag, target, from, to };
   return Object.fromEntries(Object.entries(query).filter(([, value]) => value !== ''));

@@ -1,4 +1,4 @@
-import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import type { Task } from '../api/responses.ts';
 
 /** A part of a phrase that can be linked. The label of a limit or a target is its name. */
@@ -20,7 +20,7 @@ export function describeHealthCause(cause: NonNullable<Task['health_cause']>): r
     case 'no_worker':
       return [...named('worker'), heartbeats_stopped ? ' sends no heartbeats for a running job' : ' is not connected'];
     case 'failed_runs':
-      return name !== null && isReceiverUrl(name)
+      return parseWorkerTarget(name)
         ? ['the latest attempt failed']
         : ['the latest request to ', ...named('target'), ' failed'];
     case 'notification_failed':

@@ -1,5 +1,5 @@
 import { LogIn, LogOut } from 'lucide-preact';
-import { parseReceiverName } from '../../tasks/callbacks/receiver.ts';
+import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { formatCommandResult } from '../../tasks/jobs/command-result.ts';
 import { getJobType } from '../../tasks/jobs/job-type.ts';
 import { DEFAULT_JOB_PRIORITY } from '../../tasks/limits.ts';
@@ -56,7 +56,7 @@ interface JobHeartbeatProps {
 /** Names the worker process of each running job, and warns if its heartbeats have stopped. */
 export function JobHeartbeats({ client, task, runs }: JobHeartbeatProps) {
   const nowMs = useNow();
-  const app = parseReceiverName(task.callback.url) ?? '';
+  const app = parseWorkerTarget(task.callback.url)?.name ?? '';
   const running = runs.filter(({ attempts, queued }) => queued == null && attempts.some(isLeased));
   const path = app === '' || running.length === 0 ? null : 'v1/workers';
   const { value, problem } = useFetch<WorkerListResponse>(client, path, { app }, POLL_INTERVAL_MS);

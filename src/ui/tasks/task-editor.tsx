@@ -1,5 +1,5 @@
 import { useId, useRef, useState } from 'preact/hooks';
-import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { type ApiClient, randomIdempotencyKey } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
 import { type Preview, parseTaskResponse, type Task, type TaskWithBody } from '../api/responses.ts';
@@ -588,7 +588,7 @@ function MorePolicies({ form, change, problems }: FieldsProps) {
   // A field that is set stays visible, so that it can be cleared.
   const shown = ADVANCED_POLICY_FIELDS.filter(
     ({ name, defaultText }) =>
-      !WORKER_FIELDS.includes(name) || isReceiverUrl(form.url.trim()) || form[name] !== defaultText,
+      !WORKER_FIELDS.includes(name) || parseWorkerTarget(form.url.trim()) !== null || form[name] !== defaultText,
   );
   return (
     <details

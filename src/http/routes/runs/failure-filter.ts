@@ -4,7 +4,7 @@ import { ok, type Result, refused } from '../../../base/result.ts';
 import type { SchedulerNode } from '../../../node/api.ts';
 import type { Consistency } from '../../../service/reads/dispatcher.ts';
 import type { DeadLetter, RunFailure } from '../../../store/state/queries/failures.ts';
-import { isReceiverUrl, resolveCallbackUrl } from '../../../tasks/callbacks/receiver.ts';
+import { parseWorkerTarget, resolveCallbackUrl } from '../../../tasks/callbacks/receiver.ts';
 import { getTargetOrigin } from '../../../tasks/callbacks/target-filter.ts';
 import { DELIVERY_GUARANTEES } from '../../../tasks/fields/choices.ts';
 import { matchesNameFilter } from '../../../tasks/jobs/name-filter.ts';
@@ -68,7 +68,7 @@ export function matchesFailureFilter(
 /** As a prefix, `xcron://shop` also selects `xcron://shop.eu` of another namespace, which is too wide for a deletion. */
 export function narrowToWorker(filter: FailureFilter): FailureFilter {
   const { target } = filter;
-  return target !== undefined && isReceiverUrl(target) ? { origin: getTargetOrigin(target), ...filter } : filter;
+  return target !== undefined && parseWorkerTarget(target) ? { origin: getTargetOrigin(target), ...filter } : filter;
 }
 
 export const formatFailureReason = ({ status, error }: Pick<RunFailure, 'status' | 'error'>): string =>

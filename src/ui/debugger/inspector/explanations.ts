@@ -1,3 +1,4 @@
+import { parseWorkerTarget } from '../../../tasks/callbacks/receiver.ts';
 import { describeAttemptError } from '../../../tasks/runs/attempt-errors.ts';
 import { describeDeferral, describeWait, describeWaitCause, describeWithheld } from '../../../tasks/runs/waits.ts';
 import type { Attempt, Execution, Task, TaskRecord } from '../../api/responses.ts';
@@ -22,14 +23,12 @@ export const explain = (text: string, links: Links = []): Explanation => ({
 
 export const formatTime = (at: string): string => formatDateTimeWithZone(Date.parse(at));
 
-export const isWorker = (target: string | null): boolean => target?.startsWith('xcron://') ?? false;
-
 /** A limit and the cluster have no state machine, so their links open the dashboard. */
 export function linkTo(kind: Subject['kind'] | 'node', id: string | null): Links {
   if (kind === 'cluster') return [{ label: 'Cluster', href: './#/cluster' }];
   if (id === null) return [];
   if (kind === 'limit') return [{ label: `Limit ${id}`, href: `./${limitUrl(id)}` }];
-  const noun = kind === 'node' ? 'Node' : isWorker(id) ? 'Worker' : 'Target';
+  const noun = kind === 'node' ? 'Node' : parseWorkerTarget(id) ? 'Worker' : 'Target';
   return [{ label: `${noun} ${id}`, href: formatActorLink({ kind, id }) }];
 }
 
@@ -204,7 +203,7 @@ export function explainAttempt(attempt: Attempt, target: string | null): Explana
 export function describeAttemptResult({ error_type, error, status }: Attempt, target: string | null): string | null {
   if (error_type != null) return error_type;
   if (error !== null) return describeAttemptError(error);
-  return status === null || isWorker(target) ? null : `HTTP ${status}`;
+  return status === null || parseWorkerTarget(target) ? null : `HTTP ${status}`;
 }
 
 function describeOutcome(attempt: Attempt, target: string | null): string {

@@ -1,10 +1,11 @@
+import { parseWorkerTarget } from '../../../tasks/callbacks/receiver.ts';
 import { findTargetEvent } from '../../../tasks/lifecycle.ts';
 import { describeAttemptError } from '../../../tasks/runs/attempt-errors.ts';
 import type { Target as ListedTarget, TargetStatsResponse } from '../../api/responses.ts';
 import { pluralize } from '../../components/numbers.ts';
 import { formatActorLink } from './actor-link.ts';
 import { type ActorEvent, type ActorView, type Explanation, inState } from './actor-view.ts';
-import { describeBlocker, explain, formatTime, isWorker, linkTo, linkToBlocker } from './explanations.ts';
+import { describeBlocker, explain, formatTime, linkTo, linkToBlocker } from './explanations.ts';
 import { toEntries } from './past-context.ts';
 
 type Target = Pick<ListedTarget, 'target' | 'state'> & Partial<ListedTarget>;
@@ -107,7 +108,7 @@ function explainTarget(
   { target, state, since, reason, queues, worker }: Target,
   outages: readonly Target[],
 ): Explanation {
-  const subject = isWorker(target) ? 'The worker' : 'The target';
+  const subject = parseWorkerTarget(target) ? 'The worker' : 'The target';
   const links = outages.flatMap((outage) => linkTo('target', outage.target));
   if (state === 'returning') return explain(`${subject} has recovered, and waits for its backlog to drain.`, links);
   if (state === 'down') {
