@@ -1,12 +1,11 @@
 import type { Clock } from '../base/clock.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import type { NodeContext } from '../replication/node-context.ts';
-import { parseReceiverName } from '../tasks/callbacks/receiver.ts';
+import { destinationOf } from '../tasks/callbacks/destination.ts';
 import { jobsResumedAtMs } from '../tasks/cluster/settings.ts';
 import type { AttemptRef, TaskEvent } from '../tasks/evolve/event.ts';
 import type { AttemptWorker, Execution } from '../tasks/execution.ts';
 import type { NotificationFormat } from '../tasks/fields/choices.ts';
-import { resolveJobTypeUrl } from '../tasks/jobs/job-type.ts';
 import type { LogDecision } from '../tasks/log/entry.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import type { FailureGroups } from '../tasks/notifications/failure-groups.ts';
@@ -106,7 +105,9 @@ export function createOutcomeDecider(
     const level = featureLevelOf(core.configuration);
     if (execution.state === 'cancelled' && (outcome.kind === 'withheld' || outcome.kind === 'released'))
       return decideClaimReturn(execution, level);
-    const resumedAtMs = jobsResumedAtMs(meta(), parseReceiverName(resolveJobTypeUrl(task.definition)));
+    const destination = destinationOf(task.definition);
+    const app = destination.kind === 'worker' ? destination.app : (destination.job?.app ?? null);
+    const resumedAtMs = jobsResumedAtMs(meta(), app);
     // Until all members support outages, a failed run only uses its retries.
     const context =
       level < FEATURE_LEVELS.outages

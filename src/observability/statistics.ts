@@ -1,10 +1,9 @@
 import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
-import { resolveCallbackUrl } from '../tasks/callbacks/receiver.ts';
+import { destinationOf } from '../tasks/callbacks/destination.ts';
 import type { EntityStore } from '../tasks/entities.ts';
 import type { TaskEvent } from '../tasks/evolve/event.ts';
 import type { ApplyResult, EntryContent } from '../tasks/log/entry.ts';
 import { NOTIFICATION_TAG } from '../tasks/notifications/notification.ts';
-import { parseTargetKeys } from '../tasks/retries/outage.ts';
 import type { TaskDefinition } from '../tasks/task.ts';
 import { SLOW_RESPONSE_THRESHOLD_MS, SlowResponseCounter, type SlowTarget } from './slow-responses.ts';
 
@@ -194,7 +193,7 @@ export class StatisticsCollector {
     if (event.status === null && event.error?.endsWith('_timeout') !== true) return null;
     const definition = this.#entities.task(event.taskId)?.definition;
     if (definition === undefined || definition.completion === 'report') return null;
-    return { target: parseTargetKeys(resolveCallbackUrl(definition)).origin, tookMs };
+    return { target: destinationOf(definition).target, tookMs };
   }
 
   /**

@@ -153,7 +153,9 @@ export const IMPORT_EXCEPTIONS: Readonly<Record<string, string>> = {
   'src/store/state/queries/* → src/tasks/callbacks/target-filter.ts': 'the task search calls the predicate from SQL',
   'src/store/state/queries/retention.ts → src/tasks/occurrences/clock-jumps.ts':
     'the age of a run excludes forward clock steps',
-  'src/store/state/* → src/tasks/jobs/job-type.ts': 'tasks are counted by job type, and listed without one-time jobs',
+  'src/store/state/job-counter.ts → src/tasks/callbacks/destination.ts':
+    'tasks are counted by the URL of their job type',
+  'src/store/state/* → src/tasks/jobs/job-type.ts': 'rows record the job type, and lists omit one-time jobs',
   'src/store/state/row-columns.ts → src/tasks/retention/job-retention.ts':
     'the index of finished jobs and the leader apply one rule',
   'src/store/state/projection-file.ts → src/tasks/log/entry-version.ts':

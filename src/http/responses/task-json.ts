@@ -1,7 +1,7 @@
 import { memoizeLast } from '../../base/memoize-last.ts';
 import { callbackAtLastAttempt } from '../../tasks/callbacks/callback-history.ts';
 import { overrideCallbackBody } from '../../tasks/callbacks/callback-text.ts';
-import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import { formatSchedule, getScheduleDstPolicy, getScheduleTimeZone } from '../../tasks/decide/decide.ts';
 import { type Attempt, countAttempts, type Execution, type JobProgress, nominalMsOf } from '../../tasks/execution.ts';
 import type { DraftFields } from '../../tasks/fields/field-types.ts';
@@ -72,7 +72,7 @@ const FIELD_SERIALIZERS = TASK_FIELD_ENTRIES.map(([name, { member, show }]) => {
 function tableFieldsJson(definition: TaskDefinition): string {
   const restrictions = extractScheduleRestrictions(definition.schedule);
   const deadline =
-    definition.completion === 'report' || isReceiverUrl(definition.callback.url)
+    definition.completion === 'report' || destinationOf(definition).kind === 'worker'
       ? { deadlineMs: getJobDeadlineMs(definition) }
       : undefined;
   // Most tasks have neither restrictions nor a deadline, so the definition need not be copied.

@@ -1,7 +1,7 @@
+import { jobTypeUrlOf } from '../../tasks/callbacks/destination.ts';
 import type { EntityStore } from '../../tasks/entities.ts';
 import type { TaskEvent } from '../../tasks/evolve/event.ts';
 import { countAttempts } from '../../tasks/execution.ts';
-import { getJobType, resolveJobTypeUrl } from '../../tasks/jobs/job-type.ts';
 import type { ApplyResult, EntryContent } from '../../tasks/log/entry.ts';
 import { BacklogTrends } from './backlog-trends.ts';
 import { ACTIVITY_STEP_MS, JobActivity } from './job-activity.ts';
@@ -44,8 +44,8 @@ export class JobStatistics {
 
   #count(event: ResultEvent, atMs: number, isOwnEntry: boolean): void {
     const task = this.#entities.task(event.taskId);
-    if (task === undefined || getJobType(task.definition) === null) return;
-    const url = resolveJobTypeUrl(task.definition);
+    const url = task === undefined ? null : jobTypeUrlOf(task.definition);
+    if (task === undefined || url === null) return;
     const namespace = task.definition.namespace ?? null;
     const outcome = OUTCOMES[event.type];
     const { startedAtMs, endedAtMs } = 'endedAtMs' in event ? event : { startedAtMs: null, endedAtMs: atMs };

@@ -6,9 +6,9 @@ import type { RunRef } from '../../store/state/positions.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import type { DeadLetter } from '../../store/state/queries/failures.ts';
 import { isInScope } from '../../tasks/access/access-scope.ts';
+import { jobTypeUrlOf } from '../../tasks/callbacks/destination.ts';
 import { formatReceiverUrl, parseWorkerTarget, splitReceiverName } from '../../tasks/callbacks/receiver.ts';
 import { isJobPaused } from '../../tasks/cluster/settings.ts';
-import { getJobType, resolveJobTypeUrl } from '../../tasks/jobs/job-type.ts';
 import { isReceiverInScope } from '../worker-queries.ts';
 import { type CallerScope, defineRead, type ReadContext, type ReadSources, type RunCounts } from './definition.ts';
 import { ResultCache } from './result-cache.ts';
@@ -117,8 +117,10 @@ async function countRuns<Row extends RunRef>(
   const byUrl = new Map<string, number>();
   for (let after: Row | null = null, scanned = 0; ; ) {
     const page = await list(after, RUN_PAGE_SIZE);
-    for (const { target, runs } of await projection.countRunsByTarget(page))
-      if (getJobType(target) !== null) addToCount(byUrl, resolveJobTypeUrl(target), runs);
+    for (const { target, runs } of await projection.countRunsByTarget(page)) {
+      const url = jobTypeUrlOf(target);
+      if (url !== null) addToCount(byUrl, url, runs);
+    }
     scanned += page.length;
     after = page[RUN_PAGE_SIZE - 1] ?? null;
     if (after === null || scanned >= RUNS_COUNTED_MAX) return { byUrl, scanned };

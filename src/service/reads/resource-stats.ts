@@ -4,7 +4,7 @@ import { SLOW_RESPONSE_THRESHOLD_MS } from '../../observability/slow-responses.t
 import type { StatisticsWindow } from '../../observability/statistics.ts';
 import type { QueueStats, TargetStatus, TargetStatusList, UsageScope } from '../../rpc/target-status.ts';
 import { DEFAULT_TARGET_CONCURRENCY } from '../../scheduler/limits.ts';
-import { resolveTaskTarget } from '../../scheduler/queues/queue-key.ts';
+import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { getTargetOrigin, getWorkerNamespace, targetMatchesUrl } from '../../tasks/callbacks/target-filter.ts';
 import type { NamedLimit } from '../../tasks/cluster/operation.ts';
@@ -160,7 +160,7 @@ function buildTargetStats(snapshot: ResourceSnapshot, latency: PathLatencyReport
   );
   const runsByTarget = Map.groupBy(
     running.runs.filter(({ task }) => isInNamespace(scope, task.definition.namespace)),
-    ({ task }) => resolveTaskTarget(task.definition),
+    ({ task }) => destinationOf(task.definition).target,
   );
   const queuesByTarget = Map.groupBy(usage?.queues ?? [], ({ target }) => getTargetOrigin(target ?? ''));
   const statusesByTarget = Map.groupBy(leader?.targets ?? [], ({ target }) => getTargetOrigin(target));

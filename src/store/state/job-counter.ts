@@ -1,4 +1,4 @@
-import { getJobType, resolveJobTypeUrl } from '../../tasks/jobs/job-type.ts';
+import { jobTypeUrlOf } from '../../tasks/callbacks/destination.ts';
 import type { Task } from '../../tasks/task.ts';
 import type { TaskTarget } from './task-target.ts';
 import { isCovered, type NamespaceCount } from './task-usage.ts';
@@ -28,9 +28,9 @@ export class JobCounter {
   }
 
   add(target: TaskTarget, state: Task['state'], change: number): void {
-    if (change === 0 || getJobType(target) === null) return;
+    const url = jobTypeUrlOf(target);
+    if (change === 0 || url === null) return;
     const jobs: NamespaceJobs = this.namespaces.get(target.namespace) ?? { types: new Map(), isTruncated: false };
-    const url = resolveJobTypeUrl(target);
     let counts = jobs.types.get(url);
     if (counts === undefined) {
       jobs.isTruncated ||= jobs.types.size >= JOB_TYPES_PER_NAMESPACE_MAX;

@@ -1,6 +1,6 @@
 import { memoizeLast } from '../../base/memoize-last.ts';
 import { getEndpointJob, getJobType, type NamespacedJob } from '../jobs/job-type.ts';
-import { parseReceiverName, resolveCallbackUrl } from './receiver.ts';
+import { formatReceiverUrl, parseReceiverName, resolveCallbackUrl } from './receiver.ts';
 
 /**
  * Where the runs of a task go. It is derived from the definition, and never stored. An `app` is the name under which
@@ -26,6 +26,17 @@ export const destinationOf = memoizeLast((task: NamespacedJob): Destination => {
   return { kind: 'worker', target, app, job: name === null ? null : { app, name } };
 });
 
+/** Returns the task's target, or null if its URL is malformed, which older versions allowed. */
+export const originOf = (task: NamespacedJob): string | null =>
+  URL.canParse(task.callback.url) ? destinationOf(task).target : null;
+
+/** Returns the URL that identifies a job's type in counts: the one that a worker's job calls. Null if it is no job. */
+export function jobTypeUrlOf(task: NamespacedJob): string | null {
+  const { kind, job } = destinationOf(task);
+  if (job === null) return null;
+  return kind === 'worker' ? resolveCallbackUrl(task) : `${formatReceiverUrl(job.app)}/${job.name}`;
+}
+
 interface ResolvedTarget {
   /** The origin, or `xcron://APP`. */
   readonly target: string;
@@ -41,7 +52,8 @@ let last: { readonly prefix: string; readonly resolved: ResolvedTarget } | null 
 function resolveTarget(url: string): ResolvedTarget {
   if (last !== null && url.startsWith(last.prefix)) return last.resolved;
   // An unusual form like `http:///host` is parsed as a complete URL, as it is when the request is sent.
-  const [text = url] = /^[^/]*\/\/[^/?#\\]+/.exec(url) ?? [];
+  const [authority] = /^[^/]*\/\/[^/?#\\]+/.exec(url) ?? [];
+  const text = authority ?? url;
   let resolved = targets.get(text);
   if (resolved === undefined) {
     const app = parseReceiverName(text);
@@ -50,6 +62,6 @@ function resolveTarget(url: string): ResolvedTarget {
     if (targets.size === TARGETS_CACHED_MAX) targets.clear();
     targets.set(text, resolved);
   }
-  last = { prefix: `${text}/`, resolved };
+  if (authority !== undefined) last = { prefix: `${text}/`, resolved };
   return resolved;
 }

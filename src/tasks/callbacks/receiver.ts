@@ -1,5 +1,3 @@
-import type { TaskDefinition } from '../task.ts';
-
 /**
  * Receivers: a worker connects to a node under a receiver name, and receives its callbacks over that connection, so it
  * needs no inbound address. The callback URL is `xcron://NAME/path`. Names are scoped to a namespace.
@@ -44,11 +42,14 @@ export function parseWorkerTarget(target: string | null | undefined) {
   return { app, name, namespace, path: target.slice(SCHEME.length + app.length) };
 }
 
+/** A task's definition, or a task from the API, where a missing namespace is null. */
+export interface CallbackOwner {
+  readonly namespace?: string | null | undefined;
+  readonly callback: { readonly url: string };
+}
+
 /** Returns the URL that a run of the task calls. A receiver URL is qualified with the task's namespace. */
-export const resolveCallbackUrl = ({
-  namespace,
-  callback: { url },
-}: Pick<TaskDefinition, 'namespace'> & { readonly callback: { readonly url: string } }): string =>
-  namespace === undefined || !isReceiverUrl(url)
+export const resolveCallbackUrl = ({ namespace, callback: { url } }: CallbackOwner): string =>
+  namespace == null || !isReceiverUrl(url)
     ? url
     : url.replace(NAME, (_, name: string) => formatReceiverUrl(qualifyReceiverName(namespace, name)));

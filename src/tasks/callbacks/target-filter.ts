@@ -1,5 +1,5 @@
 import { parseTargetKeys } from '../retries/outage.ts';
-import { parseWorkerTarget, resolveCallbackUrl } from './receiver.ts';
+import { type CallbackOwner, parseWorkerTarget, resolveCallbackUrl } from './receiver.ts';
 
 /** Whether `target` is the origin of a resolved callback URL, its route, or a path prefix of it. */
 export function targetMatchesUrl(target: string, url: string): boolean {
@@ -9,7 +9,7 @@ export function targetMatchesUrl(target: string, url: string): boolean {
 }
 
 /** Whether a task calls the target. The name of a worker in a namespace is `xcron://NAME.NAMESPACE`. */
-export const matchesTarget = (target: string, definition: Parameters<typeof resolveCallbackUrl>[0]): boolean =>
+export const matchesTarget = (target: string, definition: CallbackOwner): boolean =>
   targetMatchesUrl(target, resolveCallbackUrl(definition));
 
 /** Returns the origin or worker to which a target belongs. The target may be a route or a URL prefix. */

@@ -2,7 +2,7 @@ import { unreachable } from '../../base/invariant.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
 import type { DstPolicy, OccurrenceSpan, Schedule, ScheduleRestrictionsInput } from '../../schedule/types.ts';
 import { checkScope } from '../access/access-scope.ts';
-import { isReceiverUrl } from '../callbacks/receiver.ts';
+import { destinationOf } from '../callbacks/destination.ts';
 import { downgradeTraceContext } from '../callbacks/trace-context.ts';
 import type { StateMeta } from '../entities.ts';
 import type { DueTimesSkipped, TaskCreated, TaskEvent, TaskUpdated } from '../evolve/event.ts';
@@ -649,10 +649,9 @@ export function qualifyCalendarNames(
 export function buildDefinition(draft: TaskDraft, schedule: Schedule): TaskDefinition {
   const { namespace, key, name, tags, callback, retry, misfire, overlap, delivery, completion } = draft;
   const required = { name, tags, schedule, callback, retry, misfire, overlap, delivery };
-  // A deadline only applies to a target that reports its result later, or to a connected receiver that signals
-  // progress.
-  const hasDeadline = completion === 'report' || isReceiverUrl(callback.url);
-  const normalized = hasDeadline || draft.deadlineMs == null ? draft : { ...draft, deadlineMs: null };
+  // A deadline only applies to a target that reports its result later, or to a worker that signals progress.
+  const dropsDeadline = draft.deadlineMs != null && completion !== 'report' && destinationOf(draft).kind === 'http';
+  const normalized = dropsDeadline ? { ...draft, deadlineMs: null } : draft;
   const identity = { ...(namespace === undefined ? {} : { namespace }), ...(key == null ? {} : { key }) };
   return storeDraftFields(normalized, { ...identity, ...required });
 }

@@ -1,6 +1,6 @@
+import { destinationOf, originOf } from '../callbacks/destination.ts';
 import { NOT_CONNECTED_REASON, resolveCallbackUrl } from '../callbacks/receiver.ts';
 import { type Execution, hasOpenAttempt } from '../execution.ts';
-import { getJobType } from '../jobs/job-type.ts';
 import {
   BLOCKED_AFTER_MS,
   NO_FREE_SLOT_RETRY_MS,
@@ -142,8 +142,9 @@ function findFailing(task: Task, blocked: HealthProblem | null, facts: HealthFac
   if (outage !== undefined) return { state: 'failing', sinceMs, ...describeOutage(outage) };
   const reason = attempt?.error ?? attempt?.status ?? null;
   const detail = reason === null ? null : describeFailure(String(reason));
-  const job = getJobType(task.definition) ?? undefined;
-  const cause = createCause('failed_runs', { target: originOf(task), detail, job, errorType: attempt?.errorType });
+  const job = destinationOf(task.definition).job?.name;
+  const target = originOf(task.definition);
+  const cause = createCause('failed_runs', { target, detail, job, errorType: attempt?.errorType });
   return { state: 'failing', sinceMs, cause, isDeadLetter: newest.state === 'failed' };
 }
 
@@ -162,7 +163,8 @@ export function mayBeSilent({ attempts }: Execution, nowMs: number): boolean {
 function findSilent(task: Task, { runs, silentSinceMs }: HealthFacts): HealthProblem | null {
   const sinceMs = Math.min(...runs.map((run) => silentSinceMs.get(run) ?? Infinity));
   if (sinceMs === Infinity) return null;
-  return { state: 'blocked', sinceMs, cause: createCause('no_worker', { target: originOf(task), isSilent: true }) };
+  const cause = createCause('no_worker', { target: originOf(task.definition), isSilent: true });
+  return { state: 'blocked', sinceMs, cause };
 }
 
 type OutageFacts = Pick<HealthFacts, 'outages' | 'checkedPrefixes'>;
@@ -250,7 +252,7 @@ function findBlocked(task: Task, held: readonly HeldRun[], facts: HealthFacts): 
   if (outage !== undefined) return { state: 'blocked', sinceMs, ...describeOutage(outage) };
   // The name includes the job type, if the worker's other jobs can run.
   if (kind === 'no_worker' && name !== null) return blockedBy(createCause(kind, { target: name }));
-  return blockedBy(createCause(kind, kind === 'queued' ? {} : { target: originOf(task) }));
+  return blockedBy(createCause(kind, kind === 'queued' ? {} : { target: originOf(task.definition) }));
 }
 
 /** Returns the widest outage that covers the task's URL. */
@@ -277,10 +279,4 @@ function describeOutage({ target, reason, sinceMs }: Outage): Pick<HealthProblem
 function describeFailure(reason: string): string {
   if (/^\d+$/.test(reason)) return `HTTP ${reason}`;
   return reason.endsWith('_timeout') && !isUnreachable(reason) ? 'timeout' : reason;
-}
-
-/** The origin of the task's URL, which has no credentials, path or query. */
-export function originOf({ definition }: Task): string | null {
-  const url = resolveCallbackUrl(definition);
-  return URL.canParse(url) ? parseTargetKeys(url).origin : null;
 }

@@ -1,9 +1,10 @@
 import { isInScope } from '../access/access-scope.ts';
+import { originOf } from '../callbacks/destination.ts';
 import type { AccessScope } from '../decide/command.ts';
 import { INCIDENT_TASKS_MAX } from '../limits.ts';
 import { NOTIFICATION_TAG } from '../notifications/notification.ts';
 import type { Task } from '../task.ts';
-import { type HealthCause, type HealthProblem, originOf, type TaskHealth } from './health.ts';
+import type { HealthCause, HealthProblem, TaskHealth } from './health.ts';
 import { CAUSE_KINDS, HEALTH_STATES, type HealthState } from './health-states.ts';
 
 /** Counts tasks by health state, and groups their problems by cause. */
@@ -78,7 +79,7 @@ function listProblems({ task, health: { problems, queued } }: AssessedTask): rea
     .map(({ sinceMs, cause }) => ({
       state: 'failing',
       sinceMs,
-      cause: { ...cause, kind: 'notification_failed', target: originOf(task) },
+      cause: { ...cause, kind: 'notification_failed', target: originOf(task.definition) },
       task,
       queued,
     }));

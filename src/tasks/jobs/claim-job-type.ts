@@ -1,11 +1,11 @@
-import { parseReceiverName, resolveCallbackUrl } from '../callbacks/receiver.ts';
+import { destinationOf } from '../callbacks/destination.ts';
 import { NOTIFICATION_TAG } from '../notifications/notification.ts';
 import type { TaskDefinition } from '../task.ts';
 import { getJobType, type NamespacedJob } from './job-type.ts';
 
 /** The job types that the connected workers list in their polls. */
 export interface DeclaredJobs {
-  isDeclared(worker: string, jobType: string): boolean;
+  isDeclared(app: string, jobType: string): boolean;
 }
 
 /**
@@ -18,7 +18,8 @@ export function getClaimJobType(
 ): string | null {
   const jobType = getJobType(task);
   if (jobType !== null || task.tags?.includes(NOTIFICATION_TAG) !== true) return jobType;
-  const url = resolveCallbackUrl(task);
-  const [, job] = /^xcron:\/\/[^/?]+\/([^?]+)/.exec(url) ?? [];
-  return job !== undefined && workers?.isDeclared(parseReceiverName(url) ?? '', job) === true ? job : null;
+  const destination = destinationOf(task);
+  const [, path] = /^[^/]*\/\/[^/?]+\/([^?]+)/.exec(task.callback.url) ?? [];
+  if (destination.kind === 'http' || path === undefined) return null;
+  return workers?.isDeclared(destination.app, path) === true ? path : null;
 }

@@ -1,5 +1,5 @@
 import { memoizeLast } from '../../base/memoize-last.ts';
-import { formatReceiverUrl, isReceiverUrl, qualifyReceiverName, resolveCallbackUrl } from '../callbacks/receiver.ts';
+import { type CallbackOwner, formatReceiverUrl, isReceiverUrl, qualifyReceiverName } from '../callbacks/receiver.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import type { Task, TaskDefinition } from '../task.ts';
 
@@ -8,13 +8,10 @@ const APP = new RegExp(APP_PATTERN);
 export const JOB_TYPE_PATTERN = '^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$';
 const JOB_TYPE = new RegExp(JOB_TYPE_PATTERN);
 
-interface JobIdentity {
+export interface NamespacedJob extends CallbackOwner {
   readonly name?: string | null | undefined;
-  readonly callback: { readonly url: string };
   readonly jobType?: string | undefined;
 }
-
-export type NamespacedJob = JobIdentity & Pick<TaskDefinition, 'namespace'>;
 
 export interface EndpointJob {
   /** Qualified with the namespace, like a worker name. */
@@ -26,7 +23,7 @@ export interface EndpointJob {
  * Returns the job type of a task: `JOB` if its name is `APP:JOB`, it calls `xcron://APP/JOB`, and a poll can declare
  * `JOB`, or the stored type of a job with an endpoint. Otherwise returns null.
  */
-export function getJobType({ name, callback: { url }, jobType }: JobIdentity): string | null {
+export function getJobType({ name, callback: { url }, jobType }: NamespacedJob): string | null {
   if (jobType !== undefined) return jobType;
   const named = name == null ? null : parseJobName(name);
   return named?.url === url ? named.job : null;
@@ -41,13 +38,7 @@ const parseJobName = memoizeLast((name: string) => {
 /** Returns null for the job of a worker, and for a task that is no job. */
 export function getEndpointJob({ namespace, name, jobType }: NamespacedJob): EndpointJob | null {
   const named = jobType === undefined || name == null ? null : parseJobName(name);
-  return named && { app: qualifyReceiverName(namespace, named.app), jobType: named.job };
-}
-
-/** Returns the resolved URL that a worker's job of the same type calls. Counts use it to identify the type. */
-export function resolveJobTypeUrl(task: NamespacedJob): string {
-  const job = getEndpointJob(task);
-  return job === null ? resolveCallbackUrl(task) : `${formatReceiverUrl(job.app)}/${job.jobType}`;
+  return named && { app: qualifyReceiverName(namespace ?? undefined, named.app), jobType: named.job };
 }
 
 /**

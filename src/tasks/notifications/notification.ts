@@ -1,4 +1,4 @@
-import { resolveCallbackUrl } from '../callbacks/receiver.ts';
+import { originOf } from '../callbacks/destination.ts';
 import type { AccessScope } from '../decide/command.ts';
 import type {
   ExecutionDoubted,
@@ -15,7 +15,6 @@ import { TASK_FIELDS } from '../fields/task-fields.ts';
 import { getJobType, isOneTimeJob } from '../jobs/job-type.ts';
 import { DEFAULT_RETRY_POLICY } from '../limits.ts';
 import type { LogDecision, Precondition } from '../log/entry.ts';
-import { parseTargetKeys } from '../retries/outage.ts';
 import { formatErrorMessage } from '../runs/attempt-errors.ts';
 import type { EndedRun } from '../runs/unsent-runs.ts';
 import type { Callback, Task, TaskDefinition, TaskId } from '../task.ts';
@@ -213,9 +212,7 @@ function buildRunNotification(
 
 /** Links to the runs of a job type in the dashboard (ui/route.ts). A run with an unknown outcome is no dead letter. */
 function formatRunsUrl(httpUrl: string, { definition }: Task, { type }: RunEndEvent): string {
-  const url = resolveCallbackUrl(definition);
-  const target = URL.canParse(url) ? parseTargetKeys(url).origin : '';
-  const filter = `target=${encodeURIComponent(target)}&job=${getJobType(definition)}`;
+  const filter = `target=${encodeURIComponent(originOf(definition) ?? '')}&job=${getJobType(definition)}`;
   return `${httpUrl.replace(/\/$/, '')}/#/${type === 'ExecutionFailed' ? 'failed' : 'runs'}?${filter}`;
 }
 

@@ -1,4 +1,4 @@
-import { isReceiverUrl } from '../callbacks/receiver.ts';
+import { destinationOf } from '../callbacks/destination.ts';
 import type { AttemptFailed, AttemptMeasurement, ExecutionFailed } from '../evolve/event.ts';
 import { type Attempt, countAttempts, type Execution } from '../execution.ts';
 import {
@@ -119,7 +119,7 @@ function planRetry(
   const streak = streakOf(execution, kind, nowMs);
   const downSinceMs = Math.min(streak.sinceMs, (kind === 'unreachable' ? target.unreachableSinceMs : null) ?? nowMs);
   // A job can be days old when its worker goes away (I16).
-  const leftAtMs = isReceiverUrl(task.definition.callback.url) ? downSinceMs : 0;
+  const leftAtMs = destinationOf(task.definition).kind === 'worker' ? downSinceMs : 0;
   const endMs = outageWaitDeadlineMs(retry, Math.max(waitStartedAtMs(execution), resumedAtMs, leftAtMs), downSinceMs);
   const remainingMs = Math.min(endMs, finalAttemptAtMs(task, execution)) - nowMs;
   if (isDefaultPolicy(retry) && startMs >= endMs) return null;
@@ -215,7 +215,7 @@ export function isAwaitingRetry(execution: Execution): boolean {
 export function isExemptFromRetryBudget({ definition }: Task, { attempts }: Execution): boolean {
   const last = attempts.at(-1);
   if (last?.isPolled !== true || last.result !== 'failed') return false;
-  return classifyTargetFailure(last) === null && isReceiverUrl(definition.callback.url);
+  return classifyTargetFailure(last) === null && destinationOf(definition).kind === 'worker';
 }
 
 /** Whether the run is past its quick retries, or could not reach its target at all. */

@@ -1,6 +1,6 @@
 import { unreachable } from '../../base/invariant.ts';
 import { tryParseJson } from '../../text/try-parse-json.ts';
-import { isReceiverUrl } from '../callbacks/receiver.ts';
+import { destinationOf } from '../callbacks/destination.ts';
 import type { AttemptMeasurement, AttemptRef, TaskEvent } from '../evolve/event.ts';
 import type { Execution, HandlerError } from '../execution.ts';
 import { NO_FREE_SLOT_RETRY_MS, RESULT_BYTES_MAX, RETRY_AFTER_MAX_MS } from '../limits.ts';
@@ -114,7 +114,7 @@ function toOutcomeEvent(
   context: OutcomeContext,
 ): TaskEvent {
   const { nowMs } = context;
-  const { delivery, callback } = task.definition;
+  const { delivery } = task.definition;
   const notBeforeMs = isPreclaimed(execution) ? execution.scheduledAtMs : 0;
   // Members with entry version 8 do not support this flag.
   const targetFailure = context.target !== undefined && isTargetFailure(outcome) ? ({ isAway: true } as const) : {};
@@ -134,7 +134,8 @@ function toOutcomeEvent(
       if (delivery === 'at_most_once') return { type: 'ExecutionDoubted', ...attemptRef, error: 'node_lost' };
       // A preclaimed run keeps its due time, so that it is sent before later runs that were missed with it.
       if (isPreclaimed(execution)) return { type: 'AttemptLost', ...attemptRef, nextAttemptAtMs: notBeforeMs };
-      if (context.isEmbedded || isReceiverUrl(callback.url)) return decideLostAttempt(task, execution, context);
+      if (context.isEmbedded || destinationOf(task.definition).kind === 'worker')
+        return decideLostAttempt(task, execution, context);
       return { type: 'AttemptLost', ...attemptRef, nextAttemptAtMs: nowMs };
     case 'response': {
       const { status, excerpt, startedAtMs, endedAtMs, retryAfterMs } = outcome;
@@ -147,7 +148,8 @@ function toOutcomeEvent(
       const thrown = (context.level ?? 0) < FEATURE_LEVELS.jobs ? {} : outcome.thrown;
       const failure = { ...measured, ...targetFailure, ...thrown };
       if (delivery === 'at_most_once' || !isRetryable(status)) return { type: 'ExecutionFailed', ...failure };
-      const waitMaxMs = isReceiverUrl(callback.url) ? WORKER_RETRY_AFTER_MAX_MS : RETRY_AFTER_MAX_MS;
+      const { kind } = destinationOf(task.definition);
+      const waitMaxMs = kind === 'worker' ? WORKER_RETRY_AFTER_MAX_MS : RETRY_AFTER_MAX_MS;
       return decideRetry(task, execution, failure, context, Math.min(retryAfterMs ?? 0, waitMaxMs));
     }
     case 'error': {

@@ -1,9 +1,9 @@
 import { useState } from 'preact/hooks';
-import { NOT_CONNECTED_REASON, resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
+import { type CallbackOwner, NOT_CONNECTED_REASON, resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
 import { targetCoversUrl } from '../../tasks/retries/outage.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
-import type { Target, TargetList, Task } from '../api/responses.ts';
+import type { Target, TargetList } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { Alert, ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
@@ -31,11 +31,9 @@ export function useDownTargets({ client, events }: PageContext): DownTargetList 
 
 const affectsTargets = ({ kind }: LiveEvent): boolean => kind === 'TargetsChanged' || kind === 'AttemptFailed';
 
-type TaskCallback = Pick<Task, 'namespace' | 'callback'>;
-
 /** Returns the down or recovering target that this task's runs are waiting for, if there is one. */
-export function findDownTarget({ namespace, callback }: TaskCallback, { targets }: DownTargetList): Target | undefined {
-  const url = resolveCallbackUrl(namespace == null ? { callback } : { namespace, callback });
+export function findDownTarget(task: CallbackOwner, { targets }: DownTargetList): Target | undefined {
+  const url = resolveCallbackUrl(task);
   return targets.find(({ target }) => targetCoversUrl(target, url));
 }
 

@@ -1,5 +1,5 @@
-import { resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
-import { targetMatchesUrl } from '../../tasks/callbacks/target-filter.ts';
+import { destinationOf } from '../../tasks/callbacks/destination.ts';
+import { matchesTarget } from '../../tasks/callbacks/target-filter.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { ListedTask, PaginatedResponse, Task } from '../api/responses.ts';
 import { type FetchState, useFetch } from '../api/use-fetch.ts';
@@ -61,24 +61,20 @@ export function useQueuedOccurrences(
   };
 }
 
-const resolveUrl = ({ namespace, callback }: Task): string =>
-  resolveCallbackUrl({ callback, ...(namespace === null ? {} : { namespace }) });
-
 const matchesTask = ({ name, tag, target }: RunListFilter, task: Task): boolean =>
   (task.name ?? task.key ?? '').toLowerCase().includes(name.toLowerCase()) &&
   (tag === '' || task.tags.includes(tag)) &&
-  (target === '' || targetMatchesUrl(target, resolveUrl(task)));
+  (target === '' || matchesTarget(target, task));
 
 function toOccurrence(task: ListedTask): QueuedOccurrence | null {
   const { id, queued, next_at, job } = task;
   if (queued == null) return null;
-  const { protocol, host } = new URL(resolveUrl(task));
   return {
     run: null,
     task,
     ...(job && { job }),
     task_id: id,
-    target: `${protocol}//${host}`,
+    target: destinationOf(task).target,
     scheduled_at: next_at ?? queued.since,
     queued,
   };

@@ -1,5 +1,5 @@
 import { hasRole, type Role } from '../../tasks/access/grant.ts';
-import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import type { Execution, Task } from '../api/responses.ts';
 import { type ClusterOperation, pauseScheduling, resumeScheduling } from '../cluster/operation.ts';
 import { formatTaskLabel } from '../components/names.ts';
@@ -102,7 +102,7 @@ export const toRunResult = (task: Task, execution: Execution): SearchResult => {
     id: `run-${id}`,
     kind: 'Run',
     title: `Run ${run} of ${formatTaskLabel(task)}`,
-    detail: `${formatDateTimeWithZone(Date.parse(scheduled_at))}, ${formatRunState(isReceiverUrl(task.callback.url) ? withoutStatus(summary) : summary)}`,
+    detail: `${formatDateTimeWithZone(Date.parse(scheduled_at))}, ${formatRunState(destinationOf(task).kind === 'worker' ? withoutStatus(summary) : summary)}`,
     destination: runUrl(task.id, run),
   };
 };

@@ -1,7 +1,7 @@
 import { LogIn, LogOut } from 'lucide-preact';
+import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { formatCommandResult } from '../../tasks/jobs/command-result.ts';
-import { getJobType } from '../../tasks/jobs/job-type.ts';
 import { DEFAULT_JOB_PRIORITY } from '../../tasks/limits.ts';
 import { formatWaitDuration } from '../../tasks/runs/waits.ts';
 import { tryParseJson } from '../../text/try-parse-json.ts';
@@ -17,7 +17,9 @@ import { Timestamp, useNow } from '../components/timestamp.tsx';
 
 /** Returns the JSON text that a handler receives. The body of a typed job wraps it in an envelope. */
 export const getJobPayload = (task: Task, bodyText: string | null): string | null =>
-  bodyText === null || getJobType(task) === null ? bodyText : (extractJsonMemberText(bodyText, ['data']) ?? null);
+  bodyText === null || destinationOf(task).job === null
+    ? bodyText
+    : (extractJsonMemberText(bodyText, ['data']) ?? null);
 
 /** Takes JSON text instead of a value, because parsing would round large numbers. */
 export function JsonPanel({ title, text }: { readonly title: 'Payload' | 'Result'; readonly text: string | null }) {

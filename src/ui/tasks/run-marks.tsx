@@ -1,11 +1,11 @@
-import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import type { RecentRun, TaskWithRuns } from '../api/responses.ts';
 import { formatDateTimeWithZone, formatRelativeTime } from '../components/relative-time.ts';
 import { useNow } from '../components/timestamp.tsx';
 import { describeLatestRun, formatRunState, type RunBlockers, withoutStatus } from './run-labels.ts';
 
-const listRecentRuns = ({ callback, recent_runs }: TaskWithRuns): readonly RecentRun[] =>
-  isReceiverUrl(callback.url) ? recent_runs.map(withoutStatus) : recent_runs;
+const listRecentRuns = (task: TaskWithRuns): readonly RecentRun[] =>
+  destinationOf(task).kind === 'worker' ? task.recent_runs.map(withoutStatus) : task.recent_runs;
 
 /** Shows one mark per recent run, with the latest on the right. A failure differs in shape as well as in colour. */
 export function RunMarks({ task }: { readonly task: TaskWithRuns }) {

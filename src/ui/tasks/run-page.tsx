@@ -1,6 +1,6 @@
 import { ChartNoAxesGantt, Reply, Send, Workflow } from 'lucide-preact';
 import { useEffect, useState } from 'preact/hooks';
-import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
+import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import type { ApiClient } from '../api/client.ts';
 import { prettyPrintJson } from '../api/json-text.ts';
 import type { RequestProblem } from '../api/problem.ts';
@@ -85,7 +85,7 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
   const { state, attempts } = execution;
   const isOpen = execution.ended_at === null;
   const isPaused = task.value.state === 'paused';
-  const isJob = isReceiverUrl(execution.sent?.url ?? task.value.callback.url);
+  const isJob = destinationOf({ callback: execution.sent ?? task.value.callback }).kind === 'worker';
   // A run that is still to be sent will use the current body of its task.
   const bodyText = execution.bodyText ?? (isOpen && execution.sent === undefined ? task.value.bodyText : null);
   return (

@@ -1,5 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
-import { getJobType } from '../../tasks/jobs/job-type.ts';
+import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
 import type { BackfillResponse, Execution, Task, TaskWithBody } from '../api/responses.ts';
@@ -161,7 +161,7 @@ interface RunDialogProps {
 /** The dialog for manual runs: one run with a different body, or a backfill of past due times. */
 function RunDialog({ client, task, act, onClose }: RunDialogProps) {
   const [body, setBody] = useState(getJobPayload(task, task.bodyText) ?? '');
-  const job = getJobType(task);
+  const job = destinationOf(task).job?.name ?? null;
   const noun = job === null ? 'body' : 'input';
   const request = buildRunRequest(body, job);
   return (

@@ -1,11 +1,9 @@
 import { Settings2 } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
-import { isReceiverUrl, resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
+import { destinationOf, originOf } from '../../tasks/callbacks/destination.ts';
 import { formatTarget } from '../../tasks/callbacks/target-filter.ts';
 import { CALENDAR_NAME_PATTERN } from '../../tasks/fields/field-codecs.ts';
-import { getJobType } from '../../tasks/jobs/job-type.ts';
 import { DEFAULT_JOB_DEADLINE_MS, DEFAULT_RETRY_POLICY } from '../../tasks/limits.ts';
-import { parseTargetKeys } from '../../tasks/retries/outage.ts';
 import { serializeDuration } from '../../text/duration.ts';
 import type { ApiClient } from '../api/client.ts';
 import { prettyPrintJson } from '../api/json-text.ts';
@@ -25,15 +23,14 @@ interface TaskDetailsProps {
 /** Shows the definition of a task, without the settings that have their default value. */
 export function TaskDetails({ client, task }: TaskDetailsProps) {
   const { callback, namespace } = task;
-  const [isJob, job] = [isReceiverUrl(callback.url), getJobType(task)];
+  const { kind, job } = destinationOf(task);
   const headers = Object.entries(callback.headers);
-  const url = resolveCallbackUrl(namespace === null ? { callback } : { namespace, callback });
-  const target = URL.canParse(url) ? parseTargetKeys(url).origin : url;
+  const target = originOf(task) ?? callback.url;
   return (
     <Panel title="Task details" icon={Settings2} note="defaults are hidden" isPadded>
       <dl class="facts">
-        <Fact label={isJob ? 'App' : 'Target'}>
-          <a href={targetUrl(target)}>{isJob ? formatTarget(target) : target}</a>
+        <Fact label={kind === 'worker' ? 'App' : 'Target'}>
+          <a href={targetUrl(target)}>{kind === 'worker' ? formatTarget(target) : target}</a>
         </Fact>
         {job === null ? (
           <Fact label="Callback" isCode>
@@ -41,7 +38,7 @@ export function TaskDetails({ client, task }: TaskDetailsProps) {
           </Fact>
         ) : (
           <Fact label="Job">
-            <a href={runsUrl({ target, job })}>{job}</a>
+            <a href={runsUrl({ target, job: job.name })}>{job.name}</a>
           </Fact>
         )}
         {headers.length === 0 ? null : (
@@ -53,7 +50,7 @@ export function TaskDetails({ client, task }: TaskDetailsProps) {
             ))}
           </Fact>
         )}
-        {task.bodyText === null || isJob ? null : (
+        {task.bodyText === null || kind === 'worker' ? null : (
           <Fact label="Body">
             <pre class="code small">{prettyPrintJson(task.bodyText)}</pre>
           </Fact>

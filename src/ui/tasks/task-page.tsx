@@ -1,7 +1,6 @@
 import { CalendarClock, History } from 'lucide-preact';
 import { useEffect } from 'preact/hooks';
-import { isReceiverUrl } from '../../tasks/callbacks/receiver.ts';
-import { getJobType } from '../../tasks/jobs/job-type.ts';
+import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import {
   type Execution,
   type PaginatedResponse,
@@ -77,7 +76,7 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
   const isFinished = task.finished_at !== null;
   const downTarget = isFinished ? undefined : findDownTarget(task, downTargets);
   const isOneOff = task.timezone === null && parseOneOffScheduleMs(task.schedule) !== null;
-  const isJob = isReceiverUrl(task.callback.url);
+  const isJob = destinationOf(task).kind === 'worker';
   const latestRuns = runs.value?.items ?? [];
   // Once a one-time task has started, its run says more than its own state.
   const onlyRun = isOneOff && task.next_at === null ? latestRuns[0] : undefined;
@@ -146,7 +145,7 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
 }
 
 export const getParentPage = (task: Task) =>
-  getJobType(task) === null ? { label: 'Tasks', href: taskListUrl({}) } : { label: 'Jobs', href: '#/jobs' };
+  destinationOf(task).job === null ? { label: 'Tasks', href: taskListUrl({}) } : { label: 'Jobs', href: '#/jobs' };
 
 const TaskNotFound = () => (
   <>

@@ -2,8 +2,8 @@ import { Type } from 'typebox';
 import { closedObject, optionalText } from '../../../admin/schema-builders.ts';
 import { ok, type Result, refused } from '../../../base/result.ts';
 import { UNAVAILABLE_RETRY_AFTER_MS } from '../../../service/limits.ts';
+import { originOf } from '../../../tasks/callbacks/destination.ts';
 import type { ExecutionState } from '../../../tasks/execution.ts';
-import { originOf } from '../../../tasks/health/health.ts';
 import type { ExecutionFilter } from '../../../tasks/runs/execution-filter.ts';
 import { parseTaskId } from '../../../tasks/task.ts';
 import { TAG_CHARS_MAX } from '../../limits.ts';
@@ -96,7 +96,7 @@ export const listAllExecutionsRoute: ApiRoute = {
       ...toExecutionJson(execution, queued[index]),
       task: toTaskReference(task),
       job: toJobSummary(task, execution),
-      target: originOf(task) ?? task.definition.callback.url,
+      target: originOf(task.definition) ?? task.definition.callback.url,
     }));
     return { page: { items }, nextCursor: through && encodeExecutionListCursor(through) };
   },

@@ -1,6 +1,6 @@
 import type { RunFailure } from '../../../store/state/queries/failures.ts';
+import { destinationOf } from '../../../tasks/callbacks/destination.ts';
 import { DELIVERY_GUARANTEES, type DeliveryGuarantee } from '../../../tasks/fields/choices.ts';
-import { getJobType } from '../../../tasks/jobs/job-type.ts';
 import type { Task, TaskId } from '../../../tasks/task.ts';
 import { FAILURES_GROUPED_MAX } from '../../limits.ts';
 import {
@@ -14,13 +14,7 @@ import { parseConsistency } from '../../requests/shared-parameters.ts';
 import { failureCausesSchema } from '../../responses/schemas.ts';
 import { toTimestamp } from '../../responses/task-json.ts';
 import type { ApiRoute } from '../../route.ts';
-import {
-  FAILURE_FILTER_PARAMETERS,
-  formatFailureReason,
-  getCallbackOrigin,
-  parseFailureRange,
-  scanFailures,
-} from './failure-filter.ts';
+import { FAILURE_FILTER_PARAMETERS, formatFailureReason, parseFailureRange, scanFailures } from './failure-filter.ts';
 
 /** Dead letters grouped by target, job type, reason and error type, so that one outage or bug appears as one row. */
 
@@ -76,8 +70,8 @@ export const failureCausesRoute: ApiRoute = {
       consistency: parseConsistency(query),
       signal,
       visit(failure, task) {
-        const target = getCallbackOrigin(task);
-        const job = getJobType(task.definition) ?? undefined;
+        const { target, job: jobType } = destinationOf(task.definition);
+        const job = jobType?.name;
         const name = JSON.stringify([target, job, formatFailureReason(failure), failure.errorType]);
         const existing = causes.get(name);
         if (existing === undefined && causes.size === limit) return false;

@@ -4,13 +4,13 @@ import { ok, type Result, refused } from '../../../base/result.ts';
 import type { SchedulerNode } from '../../../node/api.ts';
 import type { Consistency } from '../../../service/reads/dispatcher.ts';
 import type { DeadLetter, RunFailure } from '../../../store/state/queries/failures.ts';
+import { destinationOf } from '../../../tasks/callbacks/destination.ts';
 import { parseWorkerTarget, resolveCallbackUrl } from '../../../tasks/callbacks/receiver.ts';
 import { getTargetOrigin } from '../../../tasks/callbacks/target-filter.ts';
 import { DELIVERY_GUARANTEES } from '../../../tasks/fields/choices.ts';
 import { matchesNameFilter } from '../../../tasks/jobs/name-filter.ts';
 import { ERROR_TYPE_CHARS_MAX } from '../../../tasks/limits.ts';
 import { matchesTagFilter } from '../../../tasks/notifications/notification.ts';
-import { parseTargetKeys } from '../../../tasks/retries/outage.ts';
 import type { Task, TaskId } from '../../../tasks/task.ts';
 import { FAILURES_BATCH_SIZE, FAILURES_GROUPED_MAX, TAG_CHARS_MAX } from '../../limits.ts';
 import { NAME_FILTER_PARAMETERS } from '../../requests/run-filter-parameters.ts';
@@ -46,10 +46,6 @@ export const FAILURE_FILTER_PARAMETERS = {
 
 export type FailureFilter = { readonly [Field in keyof typeof FAILURE_FILTER_PARAMETERS]?: string };
 
-/** Returns the scheme, host and port of the task's callback, or the name of its worker. */
-export const getCallbackOrigin = ({ definition }: Task): string =>
-  parseTargetKeys(resolveCallbackUrl(definition)).origin;
-
 export function matchesFailureFilter(
   task: Task,
   { task_id, tag, name, target, origin, delivery, app, job }: FailureFilter,
@@ -61,7 +57,7 @@ export function matchesFailureFilter(
     matchesNameFilter(definition, { app, job, name }) &&
     (target === undefined || resolveCallbackUrl(definition).startsWith(target)) &&
     (delivery === undefined || definition.delivery === delivery) &&
-    (origin === undefined || getCallbackOrigin(task) === origin)
+    (origin === undefined || destinationOf(definition).target === origin)
   );
 }
 

@@ -3,6 +3,7 @@ import { closedObject, countSchema, nullable } from '../../../admin/schema-build
 import type { SchedulerNode } from '../../../node/api.ts';
 import type { ExecutionWithTask } from '../../../service/reads/run-reads.ts';
 import type { DeadLetter, RunFailure } from '../../../store/state/queries/failures.ts';
+import { destinationOf } from '../../../tasks/callbacks/destination.ts';
 import type { Task } from '../../../tasks/task.ts';
 import { BULK_ACTION_BATCH_SIZE, BULK_TASKS_MAX, CURSOR_CHARS_MAX, FAILURES_GROUPED_MAX } from '../../limits.ts';
 import {
@@ -42,7 +43,6 @@ import { failureCausesRoute } from './failure-causes.ts';
 import {
   FAILURE_FILTER_PARAMETERS,
   formatFailureReason,
-  getCallbackOrigin,
   matchesFailureFilter,
   matchesLastAttempt,
   narrowToWorker,
@@ -140,7 +140,7 @@ async function groupJson(node: SchedulerNode, { task, newest, count, firstAtMs }
   return {
     task: toTaskReference(task),
     job: toJobSummary(task, run.ok ? run.value : undefined),
-    target: getCallbackOrigin(task),
+    target: destinationOf(task.definition).target,
     reason: formatFailureReason(newest),
     error_type: newest.errorType ?? undefined,
     count,

@@ -1,5 +1,6 @@
 import { CalendarClock, Globe, type LucideIcon, Play, Server } from 'lucide-preact';
 import { useState } from 'preact/hooks';
+import { originOf } from '../../../tasks/callbacks/destination.ts';
 import type { RequestProblem } from '../../api/problem.ts';
 import type { Execution, NamedTask, PaginatedResponse, Task, TaskWithRuns } from '../../api/responses.ts';
 import { type FetchState, useFetch } from '../../api/use-fetch.ts';
@@ -24,7 +25,6 @@ import { formatStatus } from './actor-view.ts';
 import { buildNodeViews } from './node-views.ts';
 import type { MemberActorsResponse } from './responses.ts';
 import { findTargetState, type TargetStates } from './target-view.ts';
-import { findTargetName } from './task-views.ts';
 
 const DEBOUNCE_MS = 200;
 /** The API's limit for the `name` filter. */
@@ -54,7 +54,7 @@ export function ActorList({ page, selected, members, targets }: ActorListProps) 
     }));
   const targetNames = new Set([
     ...(targets.value?.items ?? []).map(({ target }) => target).filter(matches),
-    ...found.tasks.flatMap((task) => findTargetName(task) ?? []),
+    ...found.tasks.flatMap((task) => originOf(task) ?? []),
   ]);
   const { value: targetList } = targets;
   const targetRows = [...targetNames].flatMap((id) =>

@@ -1,4 +1,4 @@
-import { resolveCallbackUrl } from '../../../tasks/callbacks/receiver.ts';
+import { originOf } from '../../../tasks/callbacks/destination.ts';
 import type { Attempt, Execution, Task, TaskRecord } from '../../api/responses.ts';
 import { formatTaskLabel } from '../../components/names.ts';
 import { describeHistoryRecord } from '../../tasks/history-labels.ts';
@@ -29,15 +29,8 @@ import type { MemberActors } from './responses.ts';
 
 /** The views of a task, a run and an attempt, derived from their stored state. */
 
-/** Returns the name of the task's target, or null if the URL contains a secret reference in its origin. */
-export function findTargetName({ namespace, callback }: Pick<Task, 'namespace' | 'callback'>): string | null {
-  const definition = { callback, ...(namespace === null ? {} : { namespace }) };
-  const url = URL.parse(resolveCallbackUrl(definition));
-  return url === null ? null : `${url.protocol}//${url.host}`;
-}
-
 function targetEntry(task: Task): readonly ContextEntry[] {
-  const id = findTargetName(task);
+  const id = originOf(task);
   return id === null ? [] : [['target', id, formatActorLink({ kind: 'target', id })]];
 }
 
@@ -50,7 +43,7 @@ export function buildTaskView(
   return {
     machine: 'task',
     status: inState(task.state),
-    why: explainTask(task, records, runs, findTargetName(task), sender),
+    why: explainTask(task, records, runs, originOf(task), sender),
     events: deriveTaskEvents(task, records, runs),
     ...(task.run_count > runs.length ? { eventsNote: 'FIRE is listed only for the newest runs.' } : {}),
     context: [
@@ -139,7 +132,7 @@ function toTaskEvent(record: TaskRecord, state: string | null): ActorEvent {
 export function buildExecutionView(run: Execution, task: Task, sender: MemberActors | null = null): ActorView {
   const { current, path, isPartial } = deriveRunPath(run, task.completion);
   const actor = { kind: 'run', id: `${run.task_id}/${run.run}` } as const;
-  const target = findTargetName(task);
+  const target = originOf(task);
   const contexts = deriveRunContexts(run, path);
   const identity: readonly ContextEntry[] = [
     ['task', formatTaskLabel(task), formatActorLink({ kind: 'task', id: task.id })],
@@ -182,8 +175,8 @@ export function buildExecutionView(run: Execution, task: Task, sender: MemberAct
 
 /** Returns null if the task has changed since the attempt, and the callback of that version is not known. */
 export function findAttemptTarget(task: Task, { sent }: Execution, attempt: Attempt | undefined): string | null {
-  if (attempt === undefined || attempt.task_version === task.version) return findTargetName(task);
-  return sent?.task_version === attempt.task_version ? findTargetName({ ...task, callback: sent }) : null;
+  if (attempt === undefined || attempt.task_version === task.version) return originOf(task);
+  return sent?.task_version === attempt.task_version ? originOf({ ...task, callback: sent }) : null;
 }
 
 const LIVE_ATTEMPT_PATHS: Readonly<Record<string, readonly Omit<ActorEvent, 'at'>[]>> = {
