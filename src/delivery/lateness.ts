@@ -1,4 +1,4 @@
-import { isReceiverUrl } from '../tasks/callbacks/receiver.ts';
+import { destinationOf } from '../tasks/callbacks/destination.ts';
 import type { Execution } from '../tasks/execution.ts';
 import type { StoredWait, WaitReason } from '../tasks/runs/waits.ts';
 import type { Task } from '../tasks/task.ts';
@@ -26,7 +26,7 @@ export function measureLatenessMs(
   nowMs: number,
 ): number | null {
   const isIntended = ([reason]: StoredWait): boolean =>
-    !LATE_REASONS.has(reason) || (SLOT_REASONS.has(reason) && isReceiverUrl(task.definition.callback.url));
+    !LATE_REASONS.has(reason) || (SLOT_REASONS.has(reason) && destinationOf(task.definition).kind === 'worker');
   if (trigger === 'backfill' || attempts.at(-1)?.waits?.some(isIntended) || senderWaits?.some(isIntended)) return null;
   // A new task or schedule may name an instant in the past.
   const definedAtMs = task.records.findLast(({ changed }) => changed?.includes('schedule'))?.atMs ?? task.createdAtMs;

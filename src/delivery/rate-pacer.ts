@@ -1,9 +1,8 @@
 import type { Clock, Timer } from '../base/clock.ts';
-import type { CallbackRequest } from '../rpc/callback-request.ts';
 import { CONFIGURED_LIMITS_MAX, rateIntervalMs } from '../tasks/cluster/named-limits.ts';
 import type { NamedLimit } from '../tasks/cluster/operation.ts';
 import type { CallbackOutcome } from './http/callback.ts';
-import type { Sender, WaitListener } from './http/sender.ts';
+import type { OutgoingRequest, Sender, WaitListener } from './http/sender.ts';
 import { DUE_POLL_INTERVAL_MS } from './limits.ts';
 
 interface RatePacerOptions {
@@ -15,7 +14,7 @@ interface RatePacerOptions {
 }
 
 interface QueuedCallback {
-  readonly request: CallbackRequest;
+  readonly request: OutgoingRequest;
   readonly mayStillSend: () => boolean;
   readonly settled: (outcome: CallbackOutcome) => void;
   readonly waited: WaitListener | undefined;

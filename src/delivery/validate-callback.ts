@@ -155,6 +155,6 @@ export function createClusterAddressProvider({ clock, bound, isSecure = false, h
 
 function addressOf(httpUrl: string | null, isSecure: boolean): readonly ClusterHttpAddress[] {
   const parsed = parseCallbackUrl(httpUrl ?? '');
-  if (!parsed.ok || (parsed.value.protocol === 'https:' && !isSecure)) return [];
+  if (!parsed.ok || parsed.value.kind !== 'http' || (parsed.value.protocol === 'https:' && !isSecure)) return [];
   return [{ host: parsed.value.hostname, port: parsed.value.port }];
 }

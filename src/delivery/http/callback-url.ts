@@ -8,16 +8,20 @@ import { type AddressRules, CLUSTER_PORT_DENY_REASON, checkAddress } from './ssr
  */
 export const CALLBACK_URL_CHARS_MAX = 2_048;
 
-export interface CallbackUrl {
+export interface HttpUrl {
+  readonly kind: 'http';
   readonly origin: string;
-  /** `xcron:` addresses a worker that has connected to a node (`receivers.ts`). */
-  readonly protocol: 'http:' | 'https:' | 'xcron:';
+  readonly protocol: 'http:' | 'https:';
   /** Without the brackets of an IPv6 address. */
   readonly hostname: string;
   readonly port: number;
   /** Path and query. The fragment is never sent (RFC 9110 §4.2.5). */
   readonly path: string;
 }
+
+export type CallbackUrl =
+  | HttpUrl
+  | { readonly kind: 'worker'; readonly origin: string; readonly app: string; readonly path: string };
 
 interface CallbackUrlError {
   readonly code:
@@ -43,7 +47,7 @@ export function parseCallbackUrl(text: string): Result<CallbackUrl, CallbackUrlE
   const url = URL.parse(text);
   if (url === null) return refuse('callback_url_malformed', describeMalformed(text));
   const { protocol } = url;
-  if (protocol === 'xcron:') return parseReceiverUrl(text, url);
+  if (protocol === 'xcron:') return parseWorkerUrl(text, url);
   if (protocol !== 'http:' && protocol !== 'https:') {
     const isHostAndPort = !text.startsWith(`${protocol}/`) && /^[^:]+:\d/.test(text);
     if (isHostAndPort) return refuse('callback_url_scheme', NO_SCHEME);
@@ -60,7 +64,7 @@ export function parseCallbackUrl(text: string): Result<CallbackUrl, CallbackUrlE
   const port = url.port === '' ? (protocol === 'https:' ? 443 : 80) : Number(url.port);
   if (port === 0) return refuse('callback_url_port', 'port 0 cannot be called; 1 to 65535 are allowed');
   const hostname = url.hostname.startsWith('[') ? url.hostname.slice(1, -1) : url.hostname;
-  return ok({ origin: url.origin, protocol, hostname, port, path: url.pathname + url.search });
+  return ok({ kind: 'http', origin: url.origin, protocol, hostname, port, path: url.pathname + url.search });
 }
 
 function describeMalformed(text: string): string {
@@ -73,21 +77,18 @@ const PORT_MAX = 65_535;
 const NOT_ABSOLUTE = 'not an absolute URL such as https://example.com/hook';
 const NO_SCHEME = `${NOT_ABSOLUTE}: it has to begin with http:// or https://`;
 
-/**
- * A worker name, optionally followed by a dot and the task's namespace. It is never resolved, so the SSRF guard does
- * not apply.
- */
-const RECEIVER_NAME = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?(?:\.[\w.-]{1,64})?$/;
+/** An app, optionally followed by a dot and a namespace. It is never resolved, so the SSRF guard does not apply. */
+const QUALIFIED_APP = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?(?:\.[\w.-]{1,64})?$/;
 
-function parseReceiverUrl(text: string, { href, host, username, password, pathname, search }: URL) {
+function parseWorkerUrl(text: string, { href, host, username, password, pathname, search }: URL) {
   if (href.length > CALLBACK_URL_CHARS_MAX) return refuseTooLong(href.length);
-  if (!text.startsWith('xcron://') || username !== '' || password !== '' || !RECEIVER_NAME.test(host))
+  if (!text.startsWith('xcron://') || username !== '' || password !== '' || !QUALIFIED_APP.test(host))
     return refuse(
       'callback_url_malformed',
       'xcron:// must be followed by a worker name (lowercase letters, digits and hyphens) and a path: xcron://billing/close',
     );
   const path = `${pathname === '' ? '/' : pathname}${search}`;
-  return ok({ origin: `xcron://${host}`, protocol: 'xcron:', hostname: host, port: 0, path } as const);
+  return ok({ kind: 'worker', origin: `xcron://${host}`, app: host, path } as const);
 }
 
 const refuseTooLong = (chars: number) =>
@@ -101,16 +102,16 @@ const refuseTooLong = (chars: number) =>
 export function checkCallbackUrl(text: string, rules: AddressRules): Result<CallbackUrl, CallbackUrlError> {
   const parsed = parseCallbackUrl(text);
   if (!parsed.ok) return parsed;
-  if (parsed.value.protocol === 'xcron:') {
-    if (!parsed.value.hostname.includes('.')) return parsed;
+  if (parsed.value.kind === 'worker') {
+    if (!parsed.value.app.includes('.')) return parsed;
     return refuse(
       'callback_url_malformed',
       'a worker name must not contain a dot: the worker is in the same namespace as the task',
     );
   }
-  const reason = findHostDenyReason(parsed.value.hostname, parsed.value.port, rules);
+  const { hostname, port } = parsed.value;
+  const reason = findHostDenyReason(hostname, port, rules);
   if (reason !== null) {
-    const { hostname, port } = parsed.value;
     const remedy = /own HTTP|callback_deny/.test(reason)
       ? ''
       : '. To allow it, add it to the callback_allow setting of the nodes';

@@ -1,11 +1,11 @@
 import type { Clock } from '../../base/clock.ts';
 import { ConnectFailure } from './callback-error.ts';
-import type { CallbackUrl } from './callback-url.ts';
+import type { HttpUrl } from './callback-url.ts';
 import type { GuardedConnector } from './guarded-connector.ts';
 
 interface ConnectionProbes {
   /** Opens a connection and closes it again. Calls `done` exactly once, and never synchronously. */
-  start(url: CallbackUrl, done: (isReachable: boolean) => void): void;
+  start(url: HttpUrl, done: (isReachable: boolean) => void): void;
   /** Aborts the probes in flight, which report `false`. */
   abortAll(): void;
 }

@@ -2,6 +2,7 @@ import type { Duplex } from 'node:stream';
 import { Client } from 'undici';
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { ConnectedWorkers } from '../../rpc/messages.ts';
+import { formatReceiverUrl } from '../../tasks/callbacks/receiver.ts';
 import type { Connection } from './connection-pools.ts';
 import { SENDER_LIMITS } from './limits.ts';
 import { installHeadNormalizer, type ResponseHeadNormalizer } from './response.ts';
@@ -193,7 +194,7 @@ class WorkerConnection implements Connection {
   ) {
     this.receiver = receiver;
     this.isAllowed = isAllowed;
-    this.origin = `xcron://${receiver}`;
+    this.origin = formatReceiverUrl(receiver);
     this.#socket = socket;
     this.#responseReader = installHeadNormalizer(socket, SENDER_LIMITS.responseHeadBytesMax, () =>
       this.onHeartbeat?.(),

@@ -3,6 +3,8 @@ import type { Timer } from '../../base/clock.ts';
 import { invariant } from '../../base/invariant.ts';
 import { YoungGenerationMap } from '../../collections/young-map.ts';
 import type { CallbackRequest } from '../../rpc/callback-request.ts';
+import type { Destination } from '../../tasks/callbacks/destination.ts';
+import { formatReceiverUrl } from '../../tasks/callbacks/receiver.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import type { StoredWait } from '../../tasks/runs/waits.ts';
 import { Attempt, type AttemptTransition } from './attempt.ts';
@@ -25,6 +27,9 @@ import { computeSlotsPerNode, PathLatencyTracker } from './slots.ts';
 
 export type WaitListener = (wait: StoredWait) => void;
 
+/** The dispatcher adds the destination. It stays on this node, whereas a `CallbackRequest` can be sent to a peer. */
+export type OutgoingRequest = CallbackRequest & { readonly destination?: Destination };
+
 export interface Sender {
   /**
    * Makes one attempt. `mayStillSend` is called just before the request is written to a live connection; if it returns
@@ -35,7 +40,7 @@ export interface Sender {
    * limit its claims.
    */
   send(
-    request: CallbackRequest,
+    request: OutgoingRequest,
     mayStillSend: () => boolean,
     settled: (outcome: CallbackOutcome) => void,
     waited?: WaitListener,
@@ -125,19 +130,19 @@ export function createSender(options: SenderOptions): Sender & { readonly counts
   const connector = createGuardedConnector({ ...options, lookupsMax: limits.lookupsMax });
   const pools = createConnectionPools(connector, limits, clock, options.proxy);
   const probes = createConnectionProbes(connector, clock, limits.connectMsMax);
+  const parseUrl = createCachingUrlParser();
   const queue = createFairQueue<AcceptedAttempt>({
     inFlightMax: limits.inFlightMax,
     get perTargetMax() {
       return computeSlotsPerNode(limits.perTargetMax, sharedBy());
     },
     concurrencyOf(origin) {
-      if (receivers !== undefined && origin.startsWith(RECEIVER_PREFIX))
-        return receivers.usableSlotsOf(origin.slice(RECEIVER_PREFIX.length));
+      const url = parseUrl(origin);
+      if (url.ok && url.value.kind === 'worker') return receivers?.usableSlotsOf(url.value.app);
       const own = targets()?.[origin];
       return own && computeSlotsPerNode(own.concurrency, sharedBy());
     },
   });
-  const parseUrl = createCachingUrlParser();
   const accepted = new YoungGenerationMap<string, AcceptedAttempt>();
   const speeds = new PathLatencyTracker();
   const busiest = new TargetRequestCounter();
@@ -183,9 +188,9 @@ export function createSender(options: SenderOptions): Sender & { readonly counts
   /**
    * Returns the lane of a request. Limit names contain no spaces, so they cannot collide with the names of speed lanes.
    */
-  function laneOf({ protocol, origin }: CallbackUrl, request: CallbackRequest): string | undefined {
+  function laneOf({ kind, origin }: CallbackUrl, request: CallbackRequest): string | undefined {
     // A worker sets its own concurrency, so it needs no lanes to protect its slots.
-    if (protocol === 'xcron:') return undefined;
+    if (kind === 'worker') return undefined;
     return request.limit ?? speeds.laneOf(origin, request.url, clock.monotonicMs());
   }
 
@@ -207,11 +212,11 @@ export function createSender(options: SenderOptions): Sender & { readonly counts
     const { request, url } = item;
     clearDeadline(item);
     reportWait(item);
-    const pool = url.protocol === 'xcron:' ? receivers : pools;
+    const pool = url.kind === 'worker' ? receivers : pools;
     // A retry also gets a new connection, because a reused one may have caused the failure.
     const connection =
-      url.protocol === 'xcron:'
-        ? receivers?.acquire(url.hostname)
+      url.kind === 'worker'
+        ? receivers?.acquire(url.app)
         : pools.acquire(url.origin, request.atMostOnce || request.attempt > 1);
     if (pool === undefined || connection == null) {
       queue.release(url.origin, item.lane);
@@ -254,18 +259,17 @@ export function createSender(options: SenderOptions): Sender & { readonly counts
     item.attempt.start();
   }
 
-  receivers?.onChanged((receiver) => {
-    const origin = RECEIVER_PREFIX + receiver;
-    // Withhold the queued attempts, because another node may have a worker with this name.
-    if (!receivers.has(receiver))
+  receivers?.onChanged((app) => {
+    const origin = formatReceiverUrl(app);
+    // Withhold the queued attempts, because another node may have a worker of this app.
+    if (!receivers.has(app))
       for (const item of accepted.values())
         if (item.url.origin === origin && item.attempt === null) withhold(item, 'no_receiver');
     queue.refresh(origin);
     startNext();
   });
 
-  const isAvailable = ({ protocol, hostname }: CallbackUrl): boolean =>
-    protocol !== 'xcron:' || receivers?.has(hostname) === true;
+  const isAvailable = (url: CallbackUrl): boolean => url.kind === 'http' || receivers?.has(url.app) === true;
 
   function enqueue(item: AcceptedAttempt): void {
     const { url, request, lane } = item;
@@ -273,7 +277,7 @@ export function createSender(options: SenderOptions): Sender & { readonly counts
     startNext();
     if (item.attempt !== null) return;
     item.queued = { sinceMs: clock.monotonicMs(), isNodeFull: queue.inFlight >= limits.inFlightMax };
-    const isShort = request.atMostOnce || request.report !== undefined || url.protocol === 'xcron:';
+    const isShort = request.atMostOnce || request.report !== undefined || url.kind === 'worker';
     const waitMs = isShort ? limits.atMostOnceWaitMsMax : limits.waitMsMax;
     item.waitsUntilMs = clock.monotonicMs() + waitMs;
     (isShort ? shortWaits : longWaits).set(request.key, item);
@@ -348,7 +352,7 @@ export function createSender(options: SenderOptions): Sender & { readonly counts
     connect(text, done) {
       const url = parseUrl(text);
       if (!url.ok || closed !== null) queueMicrotask(() => done(false));
-      else if (url.value.protocol === 'xcron:') queueMicrotask(() => done(isAvailable(url.value)));
+      else if (url.value.kind === 'worker') queueMicrotask(() => done(isAvailable(url.value)));
       else probes.start(url.value, done);
     },
     get inFlight() {
@@ -403,8 +407,6 @@ export function createSender(options: SenderOptions): Sender & { readonly counts
     await pools.close();
   }
 }
-
-const RECEIVER_PREFIX = 'xcron://';
 
 /** Throws in a microtask. If it were thrown directly, undici would catch it and report a failed request. */
 function throwUncaught(error: unknown): void {

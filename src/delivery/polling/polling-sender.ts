@@ -1,4 +1,5 @@
-import { parseReceiverName } from '../../tasks/callbacks/receiver.ts';
+import type { LeasedRequest } from '../../rpc/poll-messages.ts';
+import { parseCallbackUrl } from '../http/callback-url.ts';
 import type { LocalWorkers } from '../http/receivers.ts';
 import type { Sender } from '../http/sender.ts';
 import type { PollQueue } from './poll-queue.ts';
@@ -12,21 +13,23 @@ interface PollingSenderOptions {
 
 /** Wraps a sender, and passes the claims for workers that poll to the poll queue instead. */
 export function createPollingSender({ sender, polls, receivers }: PollingSenderOptions): Sender {
-  /** Workers of both protocols can share a name. A waiting poll goes first. */
-  const isForPoll = (receiver: string, jobType: string | null = null): boolean =>
-    polls.isConnected(receiver, jobType) &&
-    (polls.slotsOf(receiver, jobType) > polls.queuedOf(receiver) || (receivers?.slotsOf(receiver) ?? 0) === 0);
+  /** Workers of both protocols can share an app. A waiting poll goes first. */
+  const isForPoll = (app: string, { poll, jobType = null }: LeasedRequest['lease']): boolean =>
+    poll !== undefined ||
+    (polls.isConnected(app, jobType) &&
+      (polls.slotsOf(app, jobType) > polls.queuedOf(app) || (receivers?.slotsOf(app) ?? 0) === 0));
   return {
     send(request, mayStillSend, settled, waited) {
-      const { lease } = request;
-      const receiver = lease === undefined ? null : parseReceiverName(request.url);
-      if (lease === undefined || receiver === null || (lease.poll === undefined && !isForPoll(receiver, lease.jobType)))
-        sender.send(request, mayStillSend, settled, waited);
-      else polls.add(receiver, { request: { ...request, lease }, mayStillSend, settled });
+      const { destination, lease } = request;
+      if (destination?.kind === 'worker' && lease !== undefined && isForPoll(destination.app, lease)) {
+        const leased = { ...request, lease, destination: undefined };
+        polls.add(destination.app, { request: leased, mayStillSend, settled });
+      } else sender.send(request, mayStillSend, settled, waited);
     },
-    connect(url, done) {
-      if (polls.isConnected(parseReceiverName(url) ?? '')) queueMicrotask(() => done(true));
-      else sender.connect(url, done);
+    connect(text, done) {
+      const url = parseCallbackUrl(text);
+      if (url.ok && url.value.kind === 'worker' && polls.isConnected(url.value.app)) queueMicrotask(() => done(true));
+      else sender.connect(text, done);
     },
     get inFlight() {
       return sender.inFlight + polls.size;

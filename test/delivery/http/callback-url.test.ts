@@ -34,6 +34,7 @@ test('a valid callback URL is parsed into origin, protocol, host name, port and 
   assert.deepEqual(checkCallbackUrl('https://Example.com/a b'.replace(' ', '%20').concat('?x=1#part'), strict), {
     ok: true,
     value: {
+      kind: 'http',
       origin: 'https://example.com',
       protocol: 'https:',
       hostname: 'example.com',
@@ -46,6 +47,13 @@ test('a valid callback URL is parsed into origin, protocol, host name, port and 
   assert.equal(literal.value.hostname, '2606:4700::1');
   assert.equal(literal.value.port, 8080);
   assert.equal(literal.value.path, '/');
+});
+
+test('the URL of a worker is parsed into its app and path', () => {
+  assert.deepEqual(parseCallbackUrl('xcron://shop.eu/mail?x=1'), {
+    ok: true,
+    value: { kind: 'worker', origin: 'xcron://shop.eu', app: 'shop.eu', path: '/mail?x=1' },
+  });
 });
 
 test('a malformed callback URL, another scheme, credentials or port 0 is rejected with its error code', () => {
