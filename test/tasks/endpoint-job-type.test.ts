@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
+import { destinationOf } from '../../src/tasks/callbacks/destination.ts';
 import { definitionToDraft } from '../../src/tasks/decide/decide.ts';
 import { planPut } from '../../src/tasks/decide/put.ts';
-import { getEndpointJob, getJobType } from '../../src/tasks/jobs/job-type.ts';
+import { getJobType } from '../../src/tasks/jobs/job-type.ts';
 import { FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
 import { draft, Scenario } from './scenario.ts';
 
@@ -27,7 +28,7 @@ test('only a task with the name and the body of a job stores a type', () => {
     assert.equal(typeOf({ callback: callback(body) }), undefined);
   assert.equal(typeOf({ callback: callback('{"job":"mail"}', 'xcron://shop/mail') }), undefined);
   const { definition } = new Scenario().create({ ...JOB, namespace: 'acme' }).task;
-  assert.deepEqual(getEndpointJob(definition), { app: 'shop.acme', jobType: 'mail' });
+  assert.deepEqual(destinationOf(definition).job, { app: 'shop.acme', name: 'mail' });
 });
 
 test('a job from a lower feature level is a plain task until it changes', () => {
@@ -57,7 +58,7 @@ test('a copy of a job is a job, and the type follows changes of the name and the
   assert.equal(new Scenario().create(definitionToDraft(given.task.definition)).task.definition.jobType, 'mail');
   function change(changes: object) {
     assert.equal(given.when({ type: 'UpdateTask', version: null, changes }), null);
-    return getEndpointJob(given.task.definition)?.app;
+    return destinationOf(given.task.definition).job?.app;
   }
   assert.equal(change({ schedule: '@daily' }), 'shop');
   assert.equal(change({ name: 'Mail' }), undefined);
