@@ -22,7 +22,7 @@ import {
 } from '../tasks/decide/command.ts';
 import { type DecisionContext, reconstructTaskAtVersion } from '../tasks/decide/decide.ts';
 import { applyFeatureGates } from '../tasks/decide/feature-gates.ts';
-import { parseResultTaskVersion } from '../tasks/evolve/handlers/keys.ts';
+import { toCommandResult } from '../tasks/decide/request-record.ts';
 import { decodeEntry } from '../tasks/log/entry-codec.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import { bindToRequest, type RequestContext } from './client-request.ts';
@@ -185,12 +185,12 @@ export async function findCreationOutcome(
     const taskId = findTaskIdInLog(commandId, replica);
     return taskId === null ? null : { outcome: 'unknown', taskId };
   }
-  if (record.taskId === NO_TASK) return null;
-  const task = await projection.readTask(record.taskId);
+  const result = toCommandResult(record);
+  if (result.kind === 'response') return null;
+  const task = await projection.readTask(result.taskId);
   // The change was committed, but only a leader knows whether a node may still send the old version of the task. The
   // outcome is therefore reported as unknown.
-  if (task === undefined || parseResultTaskVersion(record) !== null)
-    return { outcome: 'unknown', taskId: record.taskId };
+  if (task === undefined || result.version !== null) return { outcome: 'unknown', taskId: result.taskId };
   // The creation is committed and applied here. The task may have been changed since.
   const change = { type: 'UpdateTask', taskId: task.taskId, version: null, changes: draft } as const;
   return { outcome: 'committed', task: reconstructTaskAtVersion(task, 1, change, context), created: true };

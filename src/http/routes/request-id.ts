@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import type { RequestContext } from '../../service/client-request.ts';
 import type { CommandId } from '../../tasks/decide/command.ts';
-import type { RequestRecord } from '../../tasks/decide/request-record.ts';
+import type { CommandResult } from '../../tasks/decide/request-record.ts';
 import { COMMAND_RESULT_RETENTION_MS } from '../../tasks/limits.ts';
 import { RECORDED_RESPONSE_CHARS_MAX, REQUEST_ID_CHARS_MAX } from '../limits.ts';
 import { findTaskByName } from '../requests/task-lookup.ts';
@@ -88,7 +88,7 @@ async function handleCopy(
   return task.code === 'task_not_found' ? task : outcomeUnknownError(record.taskId);
 }
 
-const parseResponse = (record: RequestRecord | undefined): HandlerResult | null =>
+const parseResponse = (record: CommandResult | undefined): HandlerResult | null =>
   record?.kind === 'response' && record.response !== null ? (JSON.parse(record.response) as HandlerResult) : null;
 
 /**

@@ -5,7 +5,7 @@ import { createTaskPredicate, type TaskFilter } from '../../store/state/task-fil
 import { isInScope, pickAccessScope } from '../../tasks/access/access-scope.ts';
 import { findQuota } from '../../tasks/cluster/quotas.ts';
 import { type AccessScope, type CommandId, formatCommandResultKey } from '../../tasks/decide/command.ts';
-import { toRequestRecord } from '../../tasks/decide/request-record.ts';
+import { toCommandResult } from '../../tasks/decide/request-record.ts';
 import { toNamespacedKey } from '../../tasks/namespaced-key.ts';
 import { excludeNotifications } from '../../tasks/notifications/notification.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
@@ -41,7 +41,7 @@ export const TASK_READS = {
   requestRecord: defineRead({
     async query(requestId: CommandId, { projection }: ReadContext) {
       const row = await projection.readKey(formatCommandResultKey(requestId));
-      return row && toRequestRecord(row);
+      return row && toCommandResult(row);
     },
     scope: 'shared',
   }),

@@ -1,5 +1,6 @@
 import type { IdempotencyRecord } from '../entities.ts';
 import type { CommandDone } from '../evolve/event.ts';
+import { parseResultTaskVersion } from '../evolve/handlers/keys.ts';
 import type { LogDecision, Precondition } from '../log/entry.ts';
 import type { TaskId } from '../task.ts';
 import { type CommandId, formatCommandResultKey, NO_TASK } from './command.ts';
@@ -11,13 +12,18 @@ import { type CommandId, formatCommandResultKey, NO_TASK } from './command.ts';
  * result, so a retry also stores its response under the request id, and every write requires that id to be unused.
  */
 
-export type RequestRecord =
-  | { readonly kind: 'task'; readonly taskId: TaskId }
+/** What is stored under a command id or a request id. */
+export type CommandResult =
+  /** `version` is null for a creation, and for a change by an older leader. */
+  | { readonly kind: 'task'; readonly taskId: TaskId; readonly version: number | null }
   /** `response` is null if it was too large to store. */
   | { readonly kind: 'response'; readonly response: string | null };
 
-export const toRequestRecord = ({ taskId, fingerprint }: IdempotencyRecord): RequestRecord =>
-  taskId === NO_TASK ? { kind: 'response', response: fingerprint || null } : { kind: 'task', taskId };
+/** A result has the stored form of an idempotency key, whose field `fingerprint` holds its version or response. */
+export const toCommandResult = (row: IdempotencyRecord): CommandResult =>
+  row.taskId === NO_TASK
+    ? { kind: 'response', response: row.fingerprint || null }
+    : { kind: 'task', taskId: row.taskId, version: parseResultTaskVersion(row) };
 
 export const requireUnusedId = (commandId: CommandId): Precondition => ({
   type: 'key-is-free',
