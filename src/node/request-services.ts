@@ -16,7 +16,7 @@ import type { WorkerProcess } from '../rpc/worker-status.ts';
 import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import { ChangeBarrier } from '../service/change-barrier.ts';
-import { BulkCommandHandler, CommandHandler, unchangedOutcome } from '../service/command-handler.ts';
+import { CommandHandler } from '../service/command-handler.ts';
 import { BulkCommandRouter, CommandRouter, findCreationOutcome } from '../service/command-router.ts';
 import { type AssumedSettings, assumeSettings, type DryRunResult, dryRunWrite } from '../service/dry-run.ts';
 import { JobReportHandler } from '../service/job-reports.ts';
@@ -31,6 +31,7 @@ import { TaskInventoryCache } from '../service/reads/task-inventory.ts';
 import { TargetQueries } from '../service/target-queries.ts';
 import { TaskQuotaGuard } from '../service/task-quota.ts';
 import { WorkerQueries } from '../service/worker-queries.ts';
+import { unchangedOutcome } from '../service/writes/outcomes.ts';
 import { type CommandId, type CreateTask, formatCommandResultKey, type PutTask } from '../tasks/decide/command.ts';
 import type { DecisionContext } from '../tasks/decide/decide.ts';
 import { planPut } from '../tasks/decide/put.ts';
@@ -75,7 +76,6 @@ export class RequestServices {
   readonly #workers: WorkerQueries;
   readonly #options: RequestServicesOptions;
   readonly #commandHandler: CommandHandler;
-  readonly #bulkCommandHandler: BulkCommandHandler;
   readonly #contextOf: (by: string) => DecisionContext;
 
   constructor(options: RequestServicesOptions) {
@@ -114,13 +114,11 @@ export class RequestServices {
       resolveUnknownCreation: (commandId, command, by) =>
         findCreationOutcome(commandId, command, this.#contextOf(by), options),
     });
-    const bulkCommandHandler = new BulkCommandHandler({ ...options, quotas, commandHandler });
-    this.#bulkCommandHandler = bulkCommandHandler;
     this.bulkCommandRouter = new BulkCommandRouter({
       leaderClient,
       nextRpcId,
       leaderForwarder,
-      bulkCommandHandler,
+      commandHandler,
       level,
       commandRouter: this.commandRouter,
     });
@@ -244,7 +242,7 @@ export class RequestServices {
       case 'submit-many':
         return {
           type: 'submitted-many',
-          outcomes: await this.#bulkCommandHandler.submit(request.commands, request.by, rpcId),
+          outcomes: await this.#commandHandler.submitBatch(request.commands, request.by, rpcId),
         };
       case 'operate':
         return {

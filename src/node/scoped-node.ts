@@ -1,9 +1,9 @@
 import { ok, refused } from '../base/result.ts';
 import { createScopedFeed } from '../observability/events/scoped-feed.ts';
 import type { SubmitOutcome } from '../rpc/outcomes.ts';
-import { refusedOutcome, toBulkItemOutcome } from '../service/command-handler.ts';
 import { scopeReader } from '../service/reads/dispatcher.ts';
 import { namespaceField } from '../service/reads/scope-rules.ts';
+import { refusedOutcome, toBulkItemOutcome } from '../service/writes/outcomes.ts';
 import { createOutOfScopeKeyRefusal, isInScope, pickAccessScope } from '../tasks/access/access-scope.ts';
 import { splitReceiverName } from '../tasks/callbacks/receiver.ts';
 import { type AccessScope, type Command, createRefusal, type Refusal } from '../tasks/decide/command.ts';

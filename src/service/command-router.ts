@@ -26,19 +26,14 @@ import { toCommandResult } from '../tasks/decide/request-record.ts';
 import { decodeEntry } from '../tasks/log/entry-codec.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import { bindToRequest, type RequestContext } from './client-request.ts';
-import {
-  type BulkCommandHandler,
-  type CommandHandler,
-  refusedOutcome,
-  toBulkItemOutcome,
-  unavailableOutcome,
-} from './command-handler.ts';
+import type { CommandHandler } from './command-handler.ts';
 import {
   FEATURE_LEVEL_POLL_INTERVAL_MS,
   FEATURE_LEVEL_TIMEOUT_MS,
   RPC_BATCH_BYTES_MAX,
   RPC_BATCH_TASKS_MAX,
 } from './limits.ts';
+import { refusedOutcome, toBulkItemOutcome, unavailableOutcome } from './writes/outcomes.ts';
 
 interface CommandRouterOptions {
   readonly clock: Clock;
@@ -220,7 +215,7 @@ interface BulkCommandRouterOptions {
   readonly leaderClient: LeaderClient;
   readonly leaderForwarder: LeaderForwarder;
   readonly commandRouter: CommandRouter;
-  readonly bulkCommandHandler: BulkCommandHandler;
+  readonly commandHandler: CommandHandler;
   readonly nextRpcId: () => CommandId;
   /** The entry version that all members can read. */
   readonly level: () => number;
@@ -254,12 +249,12 @@ export class BulkCommandRouter {
   }
 
   async #forwardToLeader(commands: readonly WriteCommand[], by: string): Promise<readonly BulkItemOutcome[]> {
-    const { leaderForwarder, bulkCommandHandler, nextRpcId } = this.#options;
+    const { leaderForwarder, commandHandler, nextRpcId } = this.#options;
     const rpcId = nextRpcId();
     const { outcomes } = await leaderForwarder.execute<BatchOutcome>({
       rpcId,
       body: { type: 'submit-many', commands, by },
-      runLocally: async () => toBatchOutcome(await bulkCommandHandler.submit(commands, by, rpcId)),
+      runLocally: async () => toBatchOutcome(await commandHandler.submitBatch(commands, by, rpcId)),
       parseResponse: (response) => (response.type === 'submitted-many' ? toBatchOutcome(response.outcomes) : null),
       unavailable: (reason) => ({
         outcome: 'unavailable',

@@ -15,8 +15,8 @@ import type { Execution, HandlerError } from '../tasks/execution.ts';
 import { JOB_MESSAGE_CHARS_MAX } from '../tasks/limits.ts';
 import { classifyReport, type JobReport } from '../tasks/runs/job.ts';
 import type { TaskId } from '../tasks/task.ts';
-import { unavailableOutcome } from './command-handler.ts';
 import type { Reader } from './reads/dispatcher.ts';
+import { unavailableOutcome } from './writes/outcomes.ts';
 
 export type ReportOutcome =
   /** The report was accepted, now or earlier. `execution` may not reflect the report yet. */

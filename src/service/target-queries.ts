@@ -14,8 +14,8 @@ import { getTargetOrigin, getWorkerNamespace } from '../tasks/callbacks/target-f
 import type { StateMeta } from '../tasks/entities.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import { type Outage, parseTargetKeys } from '../tasks/retries/outage.ts';
-import { unavailableOutcome } from './command-handler.ts';
 import { TARGET_LIST_BYTES_MAX, TARGET_LIST_MAX } from './limits.ts';
+import { unavailableOutcome } from './writes/outcomes.ts';
 
 /** The maximum number of queues that a response lists for one target, and for the overflow queues. */
 export const QUEUES_LISTED_MAX = 10;

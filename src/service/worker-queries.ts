@@ -10,8 +10,8 @@ import { formatReceiverUrl, parseReceiverName, splitReceiverName } from '../task
 import { getJobType } from '../tasks/jobs/job-type.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import { findLeasedAttempt } from '../tasks/runs/lease.ts';
-import { unavailableOutcome } from './command-handler.ts';
 import { createByteBudget } from './target-queries.ts';
+import { unavailableOutcome } from './writes/outcomes.ts';
 
 export const LEASES_LISTED_MAX = 20;
 

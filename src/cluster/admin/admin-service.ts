@@ -9,8 +9,8 @@ import type { OperationOutcome, UnavailableReason } from '../../rpc/outcomes.ts'
 import { stripCalendarEvents } from '../../schedule/calendar-content.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../../scheduler/limits.ts';
 import type { RequestContext } from '../../service/client-request.ts';
-import { REQUEST_COMPLETED_MESSAGE, unavailableOutcome } from '../../service/command-handler.ts';
 import { FEATURE_LEVEL_POLL_INTERVAL_MS, FEATURE_LEVEL_TIMEOUT_MS } from '../../service/limits.ts';
+import { REQUEST_COMPLETED_MESSAGE, unavailableOutcome } from '../../service/writes/outcomes.ts';
 import {
   type AdminOperationOutcome,
   type ClusterOperation,
