@@ -3,14 +3,13 @@ import { type Clock, sleep } from '../../base/clock.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
 import { memberIdOf } from '../../raft/quorum.ts';
 import { extractNodeId, type LogIndex, type Member } from '../../raft/types.ts';
-import type { ProposeOutcome } from '../../replication/proposal-queue.ts';
-import { SUBMIT_DEADLINE_MS } from '../../rpc/limits.ts';
 import type { OperationOutcome, UnavailableReason } from '../../rpc/outcomes.ts';
 import { stripCalendarEvents } from '../../schedule/calendar-content.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../../scheduler/limits.ts';
 import type { RequestContext } from '../../service/client-request.ts';
 import { FEATURE_LEVEL_POLL_INTERVAL_MS, FEATURE_LEVEL_TIMEOUT_MS } from '../../service/limits.ts';
 import { REQUEST_COMPLETED_MESSAGE, unavailableOutcome } from '../../service/writes/outcomes.ts';
+import { propose } from '../../service/writes/propose.ts';
 import {
   type AdminOperationOutcome,
   type ClusterOperation,
@@ -24,7 +23,6 @@ import type { StateMeta } from '../../tasks/entities.ts';
 import type { TaskEvent } from '../../tasks/evolve/event.ts';
 import { findOperationRecord } from '../../tasks/evolve/evolve-cluster.ts';
 import { COMMAND_RESULT_RETENTION_MS } from '../../tasks/limits.ts';
-import type { LogDecision } from '../../tasks/log/entry.ts';
 import { FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../../tasks/log/entry-version.ts';
 import { ageCutoffMs } from '../../tasks/occurrences/clock-jumps.ts';
 import type { ClusterEvents } from '../events.ts';
@@ -204,7 +202,8 @@ export class AdminService {
     const operation = redactForAudit(verdict.operation);
     const audit = { type: 'OperationRequested', requestId, operation, ...this.#findTenant(by) } as const;
     const requires = (partOf === undefined ? [requestId] : [requestId, partOf]).map(requireUnusedId);
-    const audited = await this.#commit({ requires, events: [audit, ...events], by }, settled);
+    const decision = { requires, events: [audit, ...events], by };
+    const audited = await propose(this.#options, { decision, onSettled: () => settled() });
     switch (audited.kind) {
       case 'applied':
         return this.#execute(operation, by, requestId, audited.index);
@@ -330,23 +329,6 @@ export class AdminService {
   /** A leadership transfer may have elected this node, in which case the retried request has come back to it. */
   #isTransferToSelf({ operation }: OperationRecord): boolean {
     return operation.type === 'transfer-leadership' && operation.to === extractNodeId(this.#options.replica.core.self);
-  }
-
-  #commit(decision: LogDecision, settled: () => void): Promise<ProposeOutcome> {
-    const { replica, clock } = this.#options;
-    return new Promise((settle) => {
-      const deadline = clock.setTimer(SUBMIT_DEADLINE_MS, () => settle({ kind: 'unknown' }));
-      replica.propose(
-        decision,
-        (outcome) => {
-          deadline.cancel();
-          // This can run after the deadline, because the entry may still be committed.
-          settled();
-          settle(outcome);
-        },
-        'client',
-      );
-    });
   }
 
   #matchIndexOf(nodeId: string): LogIndex {
