@@ -55,7 +55,7 @@ const SKIPPED_ID_RANGE_MS = 1_000;
 /**
  * Creates a generator of task ids that exceed all applied and all pending ids, so ids stay unique if the clock goes
  * back. A new leader skips a range, because its predecessor may have handed out those ids for tasks that were never
- * created. A client that retried with such an id would mistake another task for its own (`command-handler.ts`).
+ * created. A client that retried with such an id would mistake another task for its own (`writes/bulk.ts`).
  */
 export function createTaskIdGenerator({
   meta,

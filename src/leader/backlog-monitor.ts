@@ -12,7 +12,7 @@ export const BACKLOG_SCAN_INTERVAL_MS = 10_000;
 
 interface BacklogMonitorOptions {
   readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>;
-  readonly scheduler: Pick<Scheduler, 'oldestQueuedAtMs' | 'queueStats'>;
+  readonly scheduler: Pick<Scheduler, 'status'>;
   readonly onQueueBehind: (queue: QueueStats, ageMs: number) => void;
 }
 
@@ -40,9 +40,9 @@ export class BacklogMonitor implements LeaderService {
     const { clock, scheduler, onQueueBehind } = this.#options;
     const nowMs = clock.nowMs();
     const cutoffMs = nowMs - BACKLOG_AGE_THRESHOLD_MS;
-    const { oldestQueuedAtMs } = scheduler;
+    const { oldestQueuedAtMs } = scheduler.status;
     if (oldestQueuedAtMs === null || oldestQueuedAtMs > cutoffMs) return;
-    const behind = scheduler
+    const behind = scheduler.status
       .queueStats()
       .filter((queue) => queue.oldestDueAtMs <= cutoffMs && !isReportedElsewhere(queue));
     // A named limit can hold a backlog for hours by design, which must not hide a starved queue.

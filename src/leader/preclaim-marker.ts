@@ -9,7 +9,7 @@ import { PRECLAIM_MARK_DUE_AFTER_MS } from './limits.ts';
 import type { LeaderService, NextDelayMs } from './service-runner.ts';
 
 interface PreclaimMarkerOptions extends Pick<NodeContext, 'projection' | 'replica' | 'clock'> {
-  readonly scheduler: Pick<Scheduler, 'claimsBetween' | 'senders'>;
+  readonly scheduler: Pick<Scheduler, 'claims' | 'senders'>;
 }
 
 /**
@@ -36,7 +36,7 @@ export class PreclaimMarker implements LeaderService {
     const { projection, replica, clock, scheduler } = this.#options;
     if (featureLevelOf(replica.core.configuration) < FEATURE_LEVELS.preclaimState) return;
     const throughMs = replica.core.monotonicMs - PRECLAIM_MARK_DUE_AFTER_MS;
-    const claims = scheduler.claimsBetween(this.#throughMs, throughMs);
+    const claims = scheduler.claims.dueBetween(this.#throughMs, throughMs);
     // The scheduler has not started yet.
     if (claims === null) return 0;
     this.#throughMs = throughMs;

@@ -94,7 +94,7 @@ export class RequestServices {
       ...options,
       quotas,
       level,
-      waitForSenders: (index, taskId) => changeBarrier.waitForSenders(index, scheduler.holdersOf(taskId)),
+      waitForSenders: (index, taskId) => changeBarrier.waitForSenders(index, scheduler.claims.holdersOf(taskId)),
       recallPreclaim: (execution) => options.dispatcher.recallPreclaim(execution),
     });
     const leaderForwarder = new LeaderForwarder({ ...options, onClosed: options.writeUnavailableReason });

@@ -76,7 +76,7 @@ function publishEntry(
   successMonitor.onApplied(content, results);
   dispatcher.onApplied(content, results);
   pollServer.onApplied(content, results);
-  if (isOwnEntry) observability.jobs.backlogs.sample(scheduler, content.atMs);
+  if (isOwnEntry) observability.jobs.backlogs.sample(scheduler.status, content.atMs);
   retention.deadLetters.applied(content);
   if (replica.core.leading !== null && isUrgentEntry(content)) peers.flushCommitNotifications();
 }

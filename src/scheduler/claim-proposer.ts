@@ -1,7 +1,5 @@
 import type { PollQueue, PollReservation } from '../delivery/polling/poll-queue.ts';
 import type { NodeContext } from '../replication/node-context.ts';
-import type { DuePosition } from '../store/state/positions.ts';
-import { parseReceiverName } from '../tasks/callbacks/receiver.ts';
 import type { ClaimHolder, ExecutionClaimed } from '../tasks/evolve/event.ts';
 import { addOpenRun } from '../tasks/evolve/evolve-task.ts';
 import type { Execution } from '../tasks/execution.ts';
@@ -13,8 +11,10 @@ import type { Task } from '../tasks/task.ts';
 import type { RetryQueues } from './breaker/retry-queues.ts';
 import type { DueScanner } from './due-scanner.ts';
 import type { ConcurrencyLimiter } from './limits/concurrency-limiter.ts';
+import type { SharedLimits } from './limits/shared-limits.ts';
 import { CATCH_UP_CLAIMS_MAX } from './limits.ts';
-import { formatPositionKey, type TargetQueueKey } from './queues/queue-key.ts';
+import type { PendingDecisions } from './pending-decisions.ts';
+import type { QueuePosition, TargetQueueKey } from './queues/queue-key.ts';
 import type { RunningJobs } from './running-jobs.ts';
 import type { SenderAssigner } from './sender-assigner.ts';
 import type { WaitTracker } from './wait-tracker.ts';
@@ -27,45 +27,33 @@ interface ClaimProposerOptions extends Pick<NodeContext, 'replica'> {
   readonly waits: WaitTracker;
   readonly running: RunningJobs;
   readonly assigner: SenderAssigner;
-  readonly reservePoll: PollQueue['reserve'];
+  readonly limits: SharedLimits;
+  readonly pending: PendingDecisions;
+  readonly polls: Pick<PollQueue, 'reserve'> | undefined;
 }
 
 interface AdmittedRun {
-  readonly position: DuePosition;
+  readonly position: QueuePosition;
   readonly task: Task;
   /** Undefined for the next due time of the task. */
   readonly execution: Execution | undefined;
 }
 
-/** Builds the claims of the runs that the claimer has admitted, and tracks all decisions until they are applied. */
+/** Builds the claims of admitted runs, and proposes all of the scheduler's decisions. */
 export class ClaimProposer {
   readonly #options: ClaimProposerOptions;
-  /** Runs with a proposed decision that is not applied yet. A run has at most one. */
-  readonly #deciding = new Set<string>();
 
   constructor(options: ClaimProposerOptions) {
     this.#options = options;
   }
 
-  /** The number of runs with a decision in flight. */
-  get deciding(): number {
-    return this.#deciding.size;
-  }
-
-  isDeciding(position: DuePosition): boolean {
-    return this.#deciding.has(formatPositionKey(position));
-  }
-
-  clear(): void {
-    this.#deciding.clear();
-  }
-
   /** Proposes a decision that is not a claim. */
-  propose(position: DuePosition, decision: LogDecision): void {
-    this.#deciding.add(formatPositionKey(position));
-    this.#options.replica.propose(decision, ({ kind }) => {
-      this.#deciding.delete(formatPositionKey(position));
-      if (kind !== 'unknown') this.#options.scanner.refresh(position.taskId, position.run);
+  propose(position: QueuePosition, decision: LogDecision): void {
+    const { pending, replica, scanner } = this.#options;
+    pending.add(position);
+    replica.propose(decision, ({ kind }) => {
+      pending.delete(position);
+      if (kind !== 'unknown') scanner.refresh(position.taskId, position.run);
     });
   }
 
@@ -81,7 +69,7 @@ export class ClaimProposer {
   }
 
   /** Returns whether the run was preclaimed. */
-  preclaim(position: DuePosition, task: Task, key: TargetQueueKey, context: ClaimContext): boolean {
+  preclaim(position: QueuePosition, task: Task, key: TargetQueueKey, context: ClaimContext): boolean {
     const { limiter, self } = this.#options;
     const assigned = this.#assignSender(key, context);
     // When the task changes, the leader can take back only its own preclaims in time.
@@ -113,23 +101,22 @@ export class ClaimProposer {
     context: ClaimContext,
   ): readonly Claim[] {
     const { sender, level = 0 } = context;
-    const isPaced = key.limit !== null && this.#options.limiter.hasRate(key.limit);
-    if (!sender.isPolled || level < FEATURE_LEVELS.boundClaims) return claims;
+    const isPaced = key.limit !== null && this.#options.limits.hasRate(key.limit);
+    const { app, jobType } = key;
+    if (app === null || !sender.isPolled || level < FEATURE_LEVELS.boundClaims) return claims;
     // Earlier claims that were prefetched get the free slots first, and a paced claim would need a poll to itself.
     if (!key.needsFreeSlot && (isPaced || this.#options.limiter.free({ ...key, needsFreeSlot: true }) <= 0))
       return claims;
-    const worker = parseReceiverName(key.target) ?? '';
     return claims.map((claim) => {
-      const poll = this.#options.reservePoll(worker, key.jobType, definition.callback, isPaced);
+      const poll = this.#options.polls?.reserve(app, jobType, definition.callback, isPaced);
       return poll === undefined ? claim : { ...withFields(claim, { poll: poll.ids }), poll };
     });
   }
 
   #decideDueTimes(task: Task, claimsMax: number, context: ClaimContext): readonly Claim[] {
     const claims = decideDueTimes(task, claimsMax, context);
-    if (claims === 'not-due') this.#options.scanner.refresh(task.taskId, 0);
-    else if (claims.length === 0)
-      this.#options.waits.onOverlap({ dueAtMs: 0, taskId: task.taskId, run: 0 }, context.nowMs);
+    if (claims === 'not-due') this.#options.scanner.refresh(task.taskId, null);
+    else if (claims.length === 0) this.#options.waits.onOverlap({ taskId: task.taskId, run: null }, context.nowMs);
     return claims === 'not-due' ? [] : claims;
   }
 
@@ -137,46 +124,42 @@ export class ClaimProposer {
     const { run, nextAttemptAtMs } = execution;
     const decided = decideAttempt(task, execution, context);
     if (decided.ok) return [{ decision: decided.value, run, dueAtMs: nextAttemptAtMs ?? 0 }];
-    if (decided.error === 'busy')
-      this.#options.waits.onOverlap({ dueAtMs: 0, taskId: task.taskId, run }, context.nowMs);
+    if (decided.error === 'busy') this.#options.waits.onOverlap({ taskId: task.taskId, run }, context.nowMs);
     // The due time in the queue was stale.
     if (nextAttemptAtMs !== null && nextAttemptAtMs > context.nowMs) this.#options.scanner.refresh(task.taskId, run);
     return [];
   }
 
   #proposeClaims(
-    position: DuePosition,
+    position: QueuePosition,
     task: Task,
     key: TargetQueueKey,
     claims: readonly Claim[],
     context: ClaimContext,
   ): void {
-    const { replica, limiter, scanner, retries, waits, running } = this.#options;
+    const { replica, limiter, limits, pending, scanner, retries, waits, running } = this.#options;
     const { taskId, run } = position;
     if (claims.length === 0) return;
-    retries.forget(taskId, run);
-    this.#deciding.add(formatPositionKey(position));
+    retries.forget(position);
+    pending.add(position);
     for (const [index, { decision, run: claimedRun, dueAtMs, isNextDue, poll }] of claims.entries()) {
-      limiter.takeToken(key);
-      // The number of a new run is provisional, because another claim may still take it.
-      const claimKey = run === 0 ? -claimedRun : claimedRun;
-      limiter.acquire(
-        key,
-        context.sender,
+      limits.takeToken(key);
+      const claim = limiter.acquire(key, context.sender, {
         taskId,
-        claimKey,
-        Math.max(dueAtMs, position.dueAtMs),
-        run === 0 && dueAtMs > context.nowMs,
-      );
+        run: claimedRun,
+        isProvisional: run === null,
+        dueAtMs: Math.max(dueAtMs, position.dueAtMs),
+        isPreclaim: run === null && dueAtMs > context.nowMs,
+      });
       const job = running.add(task, claimedRun, key);
       replica.propose(decision, (outcome) => {
         poll?.settle(outcome.kind === 'applied');
-        if (index === claims.length - 1) this.#deciding.delete(formatPositionKey(position));
+        if (index === claims.length - 1) pending.delete(position);
         // An occurrence that is already due has waited for the same causes as the one before it.
         if (outcome.kind === 'applied' && isNextDue !== true) waits.forget(position);
         if (outcome.kind === 'applied') return;
         // The state has changed since the decision, or the proposal was rejected.
-        limiter.release(taskId, claimKey);
+        limiter.release(claim);
         running.remove(job);
         const isOpen = outcome.kind === 'not-applied' || (outcome.kind === 'refused' && outcome.why === 'no_leader');
         if (isOpen) scanner.refresh(taskId, run);

@@ -1,47 +1,48 @@
-import { type PathLatencyTracker, SLOW_REQUEST_THRESHOLD_MS } from '../delivery/http/slots.ts';
-import { isReceiverUrl } from '../tasks/callbacks/receiver.ts';
+import { SLOW_REQUEST_THRESHOLD_MS } from '../delivery/http/slots.ts';
+import { destinationOf } from '../tasks/callbacks/destination.ts';
 import type { TaskEvent } from '../tasks/evolve/event.ts';
 import { DEFAULT_ATTEMPT_TIMEOUT_MS } from '../tasks/limits.ts';
 import type { TaskDefinition } from '../tasks/task.ts';
-import type { ClaimerOptions } from './claimer.ts';
 import { LANE_REVIEW_INTERVAL_MS } from './limits.ts';
-import { resolveTaskTarget } from './queues/queue-key.ts';
+import type { SchedulerContext, SchedulerParts } from './parts.ts';
 
-type LaneTrackerOptions = Pick<ClaimerOptions, 'projection' | 'clock' | 'limiter' | 'router' | 'scanner'> & {
-  readonly speeds: PathLatencyTracker;
-};
+type LaneParts = Pick<SchedulerParts, 'speeds' | 'usage' | 'limiter' | 'router' | 'rows'>;
 
 /** Tracks request durations, which select the lane of a path. Every node does, so the data survives a failover. */
 export class LaneTracker {
-  readonly #options: LaneTrackerOptions;
+  readonly #parts: LaneParts;
+  readonly #context: Pick<SchedulerContext, 'projection' | 'clock'>;
   /** Origins that have had a slow response since the last `review`. */
   readonly #slowTargets = new Set<string>();
   #reviewedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(options: LaneTrackerOptions) {
-    this.#options = options;
+  constructor(parts: LaneParts, context: Pick<SchedulerContext, 'projection' | 'clock'>) {
+    this.#parts = parts;
+    this.#context = context;
   }
 
   record(event: TaskEvent, atMs: number): void {
     if (!('endedAtMs' in event) && event.type !== 'JobAwaited' && event.type !== 'ExecutionDoubted') return;
-    const { projection, clock, speeds, limiter } = this.#options;
+    const { projection, clock } = this.#context;
+    const { speeds, usage } = this.#parts;
     const task = projection.entities.task(event.taskId);
     const durationMs = task === undefined ? null : requestDurationMsOf(event, task.definition, atMs);
     if (task === undefined || durationMs === null) return;
     const { callback } = task.definition;
-    const target = resolveTaskTarget({ callback });
+    const { kind, target } = destinationOf({ callback });
     speeds.record(target, callback.url, durationMs, clock.monotonicMs());
-    if (durationMs >= SLOW_REQUEST_THRESHOLD_MS && limiter.openClaims > 0 && !isReceiverUrl(target))
+    if (durationMs >= SLOW_REQUEST_THRESHOLD_MS && usage.holders.open > 0 && kind === 'http')
       this.#slowTargets.add(target);
   }
 
   /** Moves the open claims of paths that have become slow to the slow lane. */
   review(): void {
-    const { projection, clock, limiter, router, scanner } = this.#options;
+    const { projection, clock } = this.#context;
+    const { limiter, router, rows } = this.#parts;
     if (this.#slowTargets.size === 0 || clock.monotonicMs() - this.#reviewedAtMs < LANE_REVIEW_INTERVAL_MS) return;
     this.#reviewedAtMs = clock.monotonicMs();
     limiter.moveToSlowLane(this.#slowTargets, (taskId) => {
-      const other = scanner.isLoaded({ dueAtMs: 0, taskId, run: 0 }) ? projection.entities.task(taskId) : undefined;
+      const other = rows.isLoaded({ taskId, run: null }) ? projection.entities.task(taskId) : undefined;
       return other !== undefined && router.slotKey(other.definition, 'first_attempt').lane === 'slow paths';
     });
     this.#slowTargets.clear();

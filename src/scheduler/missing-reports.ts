@@ -1,6 +1,5 @@
-import type { HeartbeatTracker } from '../delivery/heartbeat-tracker.ts';
 import type { OutcomeDecider } from '../delivery/outcome-deciders.ts';
-import type { StallDetector } from '../delivery/stall-detector.ts';
+import type { PollQueue } from '../delivery/polling/poll-queue.ts';
 import type { Execution } from '../tasks/execution.ts';
 import type { LogDecision } from '../tasks/log/entry.ts';
 import { decideDeadlineExtension, getJobDeadlineMs } from '../tasks/runs/job.ts';
@@ -11,26 +10,26 @@ import type { UptimeTracker } from './uptime-tracker.ts';
 
 export interface MissingReportOptions {
   readonly decideResult: OutcomeDecider;
-  readonly heartbeatAgeMsOf: HeartbeatTracker['ageMsOf'];
-  readonly msSinceStall: StallDetector['msSinceStall'];
+  readonly polls: Pick<PollQueue, 'heartbeats' | 'stalls'> | undefined;
   readonly uptime: UptimeTracker;
 }
 
-/** Extends or fails a job whose deadline has passed without a report. Returns null if there is nothing to decide. */
+export const isReportOverdue = ({ state, nextAttemptAtMs }: Execution, nowMs: number): boolean =>
+  state === 'running' && nextAttemptAtMs !== null && nextAttemptAtMs <= nowMs;
+
+/** Extends or fails a job whose report is overdue. */
 export function decideMissingReport(
   task: Task,
-  execution: Execution | undefined,
+  execution: Execution,
   nowMs: number,
-  { decideResult, heartbeatAgeMsOf, msSinceStall, uptime }: MissingReportOptions,
-): LogDecision | null {
-  if (execution?.state !== 'running' || task.state !== 'scheduled') return null;
-  if (execution.nextAttemptAtMs === null || execution.nextAttemptAtMs > nowMs) return null;
+  { decideResult, polls, uptime }: MissingReportOptions,
+): LogDecision | undefined {
   const { word, startedAtMs, claimedAtMs = 0 } = execution.attempts.at(-1) ?? {};
   const deadlineAtMs = (word?.atMs ?? startedAtMs ?? claimedAtMs) + getJobDeadlineMs(task.definition);
   const mayExtend = nowMs < Math.max(deadlineAtMs, uptime.graceSinceMs) + JOB_EXTENSION_MAX_MS;
   const moreTime =
-    decideLateRenewal(task, execution, heartbeatAgeMsOf, nowMs) ??
+    decideLateRenewal(task, execution, (attempt) => polls?.heartbeats.ageMsOf(attempt), nowMs) ??
     (mayExtend ? decideDeadlineExtension(task, execution, uptime.presentSinceMs, nowMs) : null) ??
-    decideStallGrace(task, execution, msSinceStall, nowMs);
-  return moreTime ?? decideResult(task, execution, { kind: 'silent' })[0] ?? null;
+    decideStallGrace(task, execution, (leaseMs) => polls?.stalls.msSinceStall(leaseMs) ?? Infinity, nowMs);
+  return moreTime ?? decideResult(task, execution, { kind: 'silent' })[0];
 }

@@ -1,16 +1,18 @@
-import { parseReceiverName, resolveCallbackUrl } from '../tasks/callbacks/receiver.ts';
+import type { Replica } from '../replication/replica.ts';
+import { destinationOf } from '../tasks/callbacks/destination.ts';
 import type { TaskCreated } from '../tasks/evolve/event.ts';
 import { createTask } from '../tasks/evolve/new-task.ts';
 import type { LogDecision } from '../tasks/log/entry.ts';
 import type { TaskDefinition } from '../tasks/task.ts';
-import type { Claimer, ClaimerOptions, EvaluationContext } from './claimer.ts';
+import type { EvaluationContext } from './admission.ts';
+import type { Claimer } from './claimer.ts';
+import { EVENT_REACH } from './event-reach.ts';
 import { CLAIM_BATCH_SIZE } from './limits.ts';
+import type { SchedulerParts } from './parts.ts';
 
-interface ProposedJobOptions
-  extends Pick<
-    ClaimerOptions,
-    'replica' | 'queues' | 'router' | 'retries' | 'scanner' | 'proposer' | 'limiter' | 'isPolling'
-  > {
+interface ProposedJobOptions {
+  readonly replica: Pick<Replica, 'listUnappliedDecisions'>;
+  readonly parts: SchedulerParts;
   readonly claimer: Claimer;
   /** Returns null if no node can take another claim. */
   readonly nextContext: () => EvaluationContext | null;
@@ -20,17 +22,21 @@ interface ProposedJobOptions
  * Offers the jobs whose creation is proposed but not applied to the claimer, so that a creation and its claim share an
  * entry and an fsync. If the creation is rejected, so is the claim (I5).
  *
- * No job overtakes an earlier one of its worker name (Q9 in `scheduler.ts`): after one job that has to queue, the later
- * ones queue too. These claims have a batch of their own, because another app's backlog can use up that of the queues.
+ * No job overtakes an earlier one of its app (Q9 in `scheduler.ts`): after one job that has to queue, the later ones
+ * queue too. These claims have a batch of their own, because another app's backlog can use up that of the queues.
  */
-export function claimProposedJobs(nowMs: number, options: ProposedJobOptions): void {
-  const { replica, queues, scanner, proposer, isPolling } = options;
+export function claimProposedJobs(nowMs: number, { replica, parts, claimer, nextContext }: ProposedJobOptions): void {
+  const { scanner, pending, workers, queues } = parts;
   const decisions = replica.listUnappliedDecisions();
   if (!scanner.hasScannedThrough(nowMs) || decisions.some(mayChangeAdmission)) return;
-  const decidingMax = proposer.deciding + CLAIM_BATCH_SIZE;
-  for (const [worker, jobs] of groupDueJobs(decisions, nowMs, proposer)) {
-    if (!isPolling(worker) || queues.hasWaitingRuns(worker) || mayCompete(jobs, options)) continue;
-    for (const job of jobs) if (proposer.deciding >= decidingMax || !job.isPlain || !tryClaim(job, options)) break;
+  const pendingMax = pending.size + CLAIM_BATCH_SIZE;
+  for (const [app, jobs] of groupDueJobs(decisions, nowMs, parts)) {
+    if (!workers.isPolling(app) || queues.hasWaitingRuns(app) || mayCompete(jobs, parts)) continue;
+    for (const { event, by, isPlain } of jobs) {
+      const context = pending.size < pendingMax && isPlain ? nextContext() : null;
+      const position = { dueAtMs: event.nextAtMs, taskId: event.taskId, run: null };
+      if (context === null || !claimer.decideProposed(createTask(event, by, nowMs), position, context)) break;
+    }
   }
 }
 
@@ -41,22 +47,22 @@ interface ProposedJob {
   readonly isPlain: boolean;
 }
 
-/** Lists the due jobs without a claim by worker name, in log order. */
-function groupDueJobs(decisions: readonly LogDecision[], nowMs: number, proposer: ProposedJobOptions['proposer']) {
-  const byWorker = new Map<string, ProposedJob[]>();
+/** Lists the due jobs without a claim by app, in log order. */
+function groupDueJobs(decisions: readonly LogDecision[], nowMs: number, { pending }: SchedulerParts) {
+  const byApp = new Map<string, ProposedJob[]>();
   for (const { events, by } of decisions) {
     const [event] = events;
     if (event?.type !== 'TaskCreated' || event.nextAtMs > nowMs) continue;
-    const worker = parseReceiverName(resolveCallbackUrl(event.definition));
-    if (worker === null || proposer.isDeciding({ dueAtMs: 0, taskId: event.taskId, run: 0 })) continue;
-    const job = { event, by, isPlain: events.every(({ type }) => type === 'TaskCreated' || type === 'CommandDone') };
-    if (byWorker.get(worker)?.push(job) === undefined) byWorker.set(worker, [job]);
+    const destination = destinationOf(event.definition);
+    if (destination.kind !== 'worker' || pending.has({ taskId: event.taskId, run: null })) continue;
+    const job = { event, by, isPlain: events.every(({ type }) => EVENT_REACH[type] === 'none') };
+    if (byApp.get(destination.app)?.push(job) === undefined) byApp.set(destination.app, [job]);
   }
-  return byWorker;
+  return byApp;
 }
 
 /** Whether the order of the log could differ from that of the rule (Q10), and not every job gets a slot. */
-function mayCompete(jobs: readonly ProposedJob[], { limiter, router }: ProposedJobOptions): boolean {
+function mayCompete(jobs: readonly ProposedJob[], { limiter, router }: SchedulerParts): boolean {
   const [first, ...others] = jobs.map(({ event }) => event.definition);
   const isAlike = ({ name, priority, group }: TaskDefinition): boolean =>
     name === first?.name && priority === first.priority && group === first.group;
@@ -66,20 +72,4 @@ function mayCompete(jobs: readonly ProposedJob[], { limiter, router }: ProposedJ
 }
 
 /** The claimer would not see a pause or a limit that is only proposed. */
-const mayChangeAdmission = ({ events }: LogDecision): boolean =>
-  events.some((event) => !('taskId' in event) && event.type !== 'IdempotencyKeysExpired');
-
-/** Returns whether a decision about the job is in flight afterwards. */
-function tryClaim({ event, by }: ProposedJob, options: ProposedJobOptions): boolean {
-  const { claimer, proposer, queues, router, retries, nextContext } = options;
-  const { taskId, definition, nextAtMs } = event;
-  const position = { dueAtMs: nextAtMs, taskId, run: 0 };
-  const context = nextContext();
-  if (context === null) return false;
-  claimer.decide({ position, key: router.initialKey(definition, 0) }, context, createTask(event, by, context.nowMs));
-  if (proposer.isDeciding(position)) return true;
-  // The creation can still be rejected, so the job stays in no queue until it is applied.
-  queues.remove(taskId, 0);
-  retries.forget(taskId, 0);
-  return false;
-}
+const mayChangeAdmission = ({ events }: LogDecision): boolean => events.some(({ type }) => EVENT_REACH[type] === 'all');

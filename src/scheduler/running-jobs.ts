@@ -2,22 +2,21 @@ import type { Clock } from '../base/clock.ts';
 import { Heap } from '../collections/heap-and-queue.ts';
 import { YoungGenerationMap } from '../collections/young-map.ts';
 import type { Projection } from '../store/state/projection.ts';
-import { parseReceiverName } from '../tasks/callbacks/receiver.ts';
 import type { AttemptRef, TaskEvent } from '../tasks/evolve/event.ts';
 import { getNamespacedKey, type NamespacedKey } from '../tasks/namespaced-key.ts';
 import { getLeaseMs } from '../tasks/runs/job.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
-import type { ConcurrencyLimiter } from './limits/concurrency-limiter.ts';
+import type { DueScanner } from './due-scanner.ts';
+import type { SharedLimits } from './limits/shared-limits.ts';
 import type { GroupShare, JobShares } from './queues/job-shares.ts';
-import type { TargetQueueKey } from './queues/queue-key.ts';
+import type { QueuedRef, TargetQueueKey } from './queues/queue-key.ts';
 
 interface RunningJobsOptions {
   readonly projection: Pick<Projection, 'entities'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly shares: JobShares;
-  readonly limiter: Pick<ConcurrencyLimiter, 'countInLimit'>;
-  /** Called for a run that has waited for a handler. Run 0 is the next due time of the task. */
-  readonly onUnblocked: (taskId: TaskId, run: number) => void;
+  readonly limits: Pick<SharedLimits, 'countJob'>;
+  readonly scanner: Pick<DueScanner, 'refresh'>;
 }
 
 interface RunningJob {
@@ -36,7 +35,7 @@ interface RunningJob {
 interface Stopping {
   readonly attempt: number;
   readonly key: NamespacedKey | null;
-  waiting: { readonly taskId: TaskId; readonly run: number } | null;
+  waiting: QueuedRef | null;
 }
 
 /**
@@ -60,9 +59,8 @@ export class RunningJobs {
   /** Counts a claim, unless it is for an HTTP target. The caller must `remove` it if the claim is rejected. */
   add({ taskId, definition }: Task, run: number, queue: TargetQueueKey, isHandedOut = false): RunningJob | undefined {
     const { shares } = this.#options;
-    const worker = parseReceiverName(queue.target);
-    if (worker === null) return undefined;
-    const share = shares.acquire(worker, queue.jobType, definition.group);
+    if (queue.app === null) return undefined;
+    const share = shares.acquire(queue.app, queue.jobType, definition.group);
     const job = { taskId, run, queue, share, isHandedOut, isCounted: true, stopping: null };
     shares.onStarted(share, queue.lane === 'failing', queue.kind === 'retry');
     this.#byTask.set(taskId, [...this.#jobsOf(taskId), job]);
@@ -71,7 +69,7 @@ export class RunningJobs {
 
   remove(job: RunningJob | undefined): void {
     if (job === undefined || !this.#jobsOf(job.taskId).includes(job)) return;
-    const { shares, limiter, onUnblocked } = this.#options;
+    const { shares, limits, scanner } = this.#options;
     const { taskId, queue, share, stopping } = job;
     const others = this.#jobsOf(taskId).filter((other) => other !== job);
     if (others.length === 0) this.#byTask.delete(taskId);
@@ -79,9 +77,9 @@ export class RunningJobs {
     this.#uncount(job);
     shares.release(share);
     if (stopping === null) return;
-    limiter.countInLimit(queue.limit, -1);
+    limits.countJob(queue.limit, -1);
     if (this.#stoppingByKey.get(stopping.key) === stopping) this.#stoppingByKey.delete(stopping.key);
-    if (stopping.waiting !== null) onUnblocked(stopping.waiting.taskId, stopping.waiting.run);
+    if (stopping.waiting !== null) scanner.refresh(stopping.waiting.taskId, stopping.waiting.run);
   }
 
   onHandedOut(taskId: TaskId, run: number): void {
@@ -130,14 +128,18 @@ export class RunningJobs {
     return job !== undefined;
   }
 
-  /** Returns whether the run has to wait for a handler, and then remembers it for `onUnblocked`. */
-  hold({ taskId, definition }: Task, run: number): boolean {
-    if (this.#timeouts.first === undefined) return false;
+  /** Returns the stopping handler for which the run has to wait. */
+  findBlockingHandler({ taskId, definition }: Task, run: number | null): Stopping | undefined {
+    if (this.#timeouts.first === undefined) return undefined;
     const isSerial = definition.overlap === 'queue';
     const own = this.#jobsOf(taskId).find((job) => job.stopping !== null && (isSerial || job.run === run));
-    const stopping = own?.stopping ?? (isSerial ? this.#stoppingByKey.get(getNamespacedKey(definition)) : undefined);
-    if (stopping !== undefined) stopping.waiting = { taskId, run };
-    return stopping !== undefined;
+    return own?.stopping ?? (isSerial ? this.#stoppingByKey.get(getNamespacedKey(definition)) : undefined);
+  }
+
+  /** Refreshes the run when the handler that blocks it has returned. */
+  hold(task: Task, run: number | null): void {
+    const stopping = this.findBlockingHandler(task, run);
+    if (stopping !== undefined) stopping.waiting = { taskId: task.taskId, run };
   }
 
   /** Gives up on the handlers that have not returned within a lease. */
@@ -161,7 +163,7 @@ export class RunningJobs {
   }
 
   #awaitHandler(job: RunningJob): void {
-    const { projection, clock, limiter } = this.#options;
+    const { projection, clock, limits } = this.#options;
     const task = projection.entities.task(job.taskId);
     const attempt = projection.entities.execution(job.taskId, job.run)?.attempts.at(-1);
     // A later decision of the same entry may have deleted them.
@@ -171,7 +173,7 @@ export class RunningJobs {
     }
     const key = getNamespacedKey(task.definition);
     job.stopping = { attempt: attempt.number, key, waiting: null };
-    limiter.countInLimit(job.queue.limit, 1);
+    limits.countJob(job.queue.limit, 1);
     if (key !== null) this.#stoppingByKey.set(key, job.stopping);
     this.#timeouts.push([clock.monotonicMs() + getLeaseMs(attempt), job]);
   }

@@ -1,18 +1,19 @@
 import { crc32 } from 'node:zlib';
 import type { Clock } from '../base/clock.ts';
-import { parseReceiverName } from '../tasks/callbacks/receiver.ts';
 import type { ClaimHolder } from '../tasks/evolve/event.ts';
-import type { ConcurrencyLimiter, WorkerSlots } from './limits/concurrency-limiter.ts';
+import type { SharedLimits } from './limits/shared-limits.ts';
+import type { SlotUsage } from './limits/slot-usage.ts';
 import { BREAKERS_MAX, CLAIMS_PER_SLOT, DETOUR_MS } from './limits.ts';
 import type { TargetQueueKey } from './queues/queue-key.ts';
 import type { EligibleSender, SenderPool } from './sender-pool.ts';
+import type { WorkerDirectory } from './worker-directory.ts';
 
 interface SenderAssignerOptions {
   readonly self: ClaimHolder;
   readonly senders: SenderPool;
-  readonly limiter: Pick<ConcurrencyLimiter, 'hasRate' | 'hasFreeWorker' | 'isFailing'>;
-  readonly workers: Pick<WorkerSlots, 'at'>;
-  readonly isPolling: (worker: string, jobType: string | null) => boolean;
+  readonly limits: Pick<SharedLimits, 'hasRate' | 'isFailing'>;
+  readonly usage: Pick<SlotUsage, 'lanes'>;
+  readonly workers: Pick<WorkerDirectory, 'at' | 'isPolling'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
@@ -36,20 +37,23 @@ export class SenderAssigner {
 
   /** Chooses the holder of the next claim of this queue. Undefined if no node is suitable. */
   assign(key: TargetQueueKey): ClaimHolder | undefined {
-    const { self, senders, limiter, workers, isPolling } = this.#options;
-    const worker = parseReceiverName(key.target);
-    if (worker === null) return this.senderOf(key);
+    const { self, senders, usage, workers } = this.#options;
+    const { app, jobType } = key;
+    if (app === null) return this.senderOf(key);
     const { nodeId, incarnation, instance } = self;
     const forPoll = { nodeId, incarnation, ...(instance && { instance }), isPolled: true } as const;
     if (this.#rateLimitOf(key) !== null) {
-      if (isPolling(worker, key.jobType)) return forPoll;
-      const connected = senders.eligible.filter(({ holder }) => workers.at(holder.nodeId, worker, key.jobType) > 0);
+      if (workers.isPolling(app, jobType)) return forPoll;
+      const connected = senders.eligible.filter(({ holder }) => workers.at(holder.nodeId, app, jobType) > 0);
       return senders.firstWithRoom(connected, 2 * CLAIMS_PER_SLOT);
     }
-    const free = senders.eligible.filter(({ holder }) => limiter.hasFreeWorker(key, holder.nodeId));
+    const held = usage.lanes.get(key.target)?.dueByNode;
+    const free = senders.eligible.filter(
+      ({ holder }) => (held?.get(holder.nodeId) ?? 0) < workers.at(holder.nodeId, app, jobType),
+    );
     this.#workerCursor += 1;
     const sender = senders.firstWithRoom([...free.slice(this.#workerCursor % free.length), ...free]);
-    return isPolling(worker, key.jobType) && (sender === undefined || sender.nodeId === nodeId) ? forPoll : sender;
+    return workers.isPolling(app, jobType) && (sender === undefined || sender.nodeId === nodeId) ? forPoll : sender;
   }
 
   /** Returns the node that sends the next HTTP request of this queue. */
@@ -70,10 +74,10 @@ export class SenderAssigner {
 
   /** Starts a detour if this node is the sender, and seems to be cut off from the target. */
   onFailure(key: TargetQueueKey, nodeId: string, isUnreachable: boolean): void {
-    const { senders, limiter, clock } = this.#options;
+    const { senders, limits, clock } = this.#options;
     const limit = this.#rateLimitOf(key);
     // One dead target among many must not move a rate limit.
-    const isCutOff = limit === null ? isUnreachable : limiter.isFailing(limit, nodeId);
+    const isCutOff = limit === null ? isUnreachable : limits.isFailing(limit, nodeId);
     if (!isCutOff || this.senderOf(key)?.nodeId !== nodeId) return;
     const { nodeIds } = senders;
     const next = nodeIds[(nodeIds.indexOf(nodeId) + 1) % nodeIds.length] ?? nodeId;
@@ -96,7 +100,7 @@ export class SenderAssigner {
   }
 
   #rateLimitOf({ limit }: TargetQueueKey): string | null {
-    return limit !== null && this.#options.limiter.hasRate(limit) ? limit : null;
+    return limit !== null && this.#options.limits.hasRate(limit) ? limit : null;
   }
 }
 

@@ -1,4 +1,3 @@
-import type { DuePosition } from '../store/state/positions.ts';
 import type { Execution } from '../tasks/execution.ts';
 import { isAwaitingRetry } from '../tasks/retries/retry-policy.ts';
 import { lastPausedAtMs } from '../tasks/runs/preclaim.ts';
@@ -12,7 +11,7 @@ import {
 } from '../tasks/runs/waits.ts';
 import type { Task } from '../tasks/task.ts';
 import { TRACKED_WAITS_MAX, WAIT_SEGMENTS_MAX } from './limits.ts';
-import { formatPositionKey } from './queues/queue-key.ts';
+import { formatPositionKey, type QueuedRef } from './queues/queue-key.ts';
 import { toSegment, type WaitSegment, WaitTimeline } from './queues/wait-timeline.ts';
 
 interface RunWaits {
@@ -66,31 +65,31 @@ export class WaitTracker {
   }
 
   /** Keeps the waits of a run that leaves a queue. */
-  onDequeued(position: DuePosition, segments: readonly WaitSegment[]): void {
+  onDequeued(position: QueuedRef, segments: readonly WaitSegment[]): void {
     this.#recordOf(position).timeline.append(segments);
   }
 
   /** Records that a run waits for an earlier run of its task, until it is queued again. */
-  onOverlap(position: DuePosition, nowMs: number): void {
+  onOverlap(position: QueuedRef, nowMs: number): void {
     this.#recordOf(position).timeline.set({ reason: 'overlap', name: null }, nowMs);
   }
-  onQueued(position: DuePosition, nowMs: number): void {
+  onQueued(position: QueuedRef, nowMs: number): void {
     this.#find(position)?.timeline.set(null, nowMs);
   }
-  isOverlapping(position: DuePosition): boolean {
+  isOverlapping(position: QueuedRef): boolean {
     return this.#find(position)?.timeline.cause?.reason === 'overlap';
   }
 
   /** Ends the backoff of a retry early. */
-  onReleased(position: DuePosition, nowMs: number): void {
+  onReleased(position: QueuedRef, nowMs: number): void {
     this.#recordOf(position).releasedAtMs ??= nowMs;
   }
-  onBackoffResumed(position: DuePosition): void {
+  onBackoffResumed(position: QueuedRef): void {
     const record = this.#find(position);
     if (record !== undefined) record.releasedAtMs = null;
   }
 
-  forget(position: DuePosition): void {
+  forget(position: QueuedRef): void {
     if (!this.#runs.isEmpty) this.#runs.delete(formatPositionKey(position));
   }
 
@@ -102,7 +101,7 @@ export class WaitTracker {
     const isRetry =
       execution !== undefined && (isAwaitingRetry(execution) || execution.attempts.at(-1)?.deferred !== undefined);
     if (!isRetry && nowMs - dueAtMs < RECORDED_WAIT_MIN_MS) return NO_WAITS;
-    const record = this.#find({ dueAtMs, taskId: task.taskId, run: execution?.run ?? 0 });
+    const record = this.#find({ taskId: task.taskId, run: execution?.run ?? null });
     const endedAtMs = execution?.attempts.at(-1)?.endedAtMs ?? task.createdAtMs;
     const fromMs = Math.max(endedAtMs, Math.min(dueAtMs, nowMs, (isRetry ? record?.releasedAtMs : null) ?? nowMs));
     const backoff = isRetry ? capWaits([['backoff', fromMs - endedAtMs]], nowMs - endedAtMs) : NO_WAITS;
@@ -120,11 +119,11 @@ export class WaitTracker {
     return backoff.length === 0 ? queued : [...backoff, ...queued];
   }
 
-  #find(position: DuePosition): RunWaits | undefined {
+  #find(position: QueuedRef): RunWaits | undefined {
     return this.#runs.isEmpty ? undefined : this.#runs.get(formatPositionKey(position));
   }
 
-  #recordOf(position: DuePosition): RunWaits {
+  #recordOf(position: QueuedRef): RunWaits {
     return this.#runs.getOrCreate(formatPositionKey(position), () => ({
       // It has room for the timeline of a queue, which would otherwise be merged again for each run of a backlog.
       timeline: new WaitTimeline(2 * WAIT_SEGMENTS_MAX),

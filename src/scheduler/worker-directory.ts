@@ -1,78 +1,68 @@
 import type { PollQueue } from '../delivery/polling/poll-queue.ts';
 import type { ConnectedWorkers } from '../rpc/messages.ts';
-import type { WorkerSlots } from './limits/concurrency-limiter.ts';
 import type { ReceiverCapacity } from './limits/receiver-capacity.ts';
+import type { SenderPool } from './sender-pool.ts';
 
-export interface WorkerDirectoryOptions {
+interface WorkerDirectoryOptions {
   readonly self: { readonly nodeId: string };
-  /** Whether a job of a matching type waits for nothing but a slot of this worker name. */
-  readonly isWaiting: (worker: string, matches: (jobType: string | null) => boolean) => boolean;
-  /** The nodes that are eligible for claims. The workers of other nodes do not count. */
-  readonly nodeIds: () => readonly string[];
-  readonly receiverCapacity?: Pick<ReceiverCapacity, 'slotsAt' | 'workersAt'>;
-  readonly polls?: Pick<
-    PollQueue,
-    | 'hasWorkers'
-    | 'isQuick'
-    | 'slotsOf'
-    | 'reserve'
-    | 'prefetchOf'
-    | 'isConnected'
-    | 'isDeclared'
-    | 'relaysOf'
-    | 'workers'
-    | 'heartbeats'
-    | 'stalls'
-  >;
+  /** Only the workers of the nodes that are eligible for claims count. */
+  readonly senders: Pick<SenderPool, 'nodeIds'>;
+  readonly receiverCapacity: Pick<ReceiverCapacity, 'slotsAt' | 'workersAt'> | undefined;
+  readonly polls: Pick<PollQueue, 'isQuick' | 'slotsOf' | 'prefetchOf' | 'isConnected' | 'workers'> | undefined;
 }
 
 /** The leader's view of the workers of both protocols. With a job type, only the workers that can run it count. */
-export class WorkerDirectory implements WorkerSlots {
+export class WorkerDirectory {
   readonly #options: WorkerDirectoryOptions;
 
   constructor(options: WorkerDirectoryOptions) {
     this.#options = options;
   }
 
-  at(nodeId: string, worker: string, jobType: string | null = null): number {
+  at(nodeId: string, app: string, jobType: string | null = null): number {
     const { self, receiverCapacity, polls } = this.#options;
-    const polled = nodeId === self.nodeId ? (polls?.slotsOf(worker, jobType) ?? 0) : 0;
-    return polled + (receiverCapacity?.slotsAt(nodeId, worker) ?? 0);
+    const polled = nodeId === self.nodeId ? (polls?.slotsOf(app, jobType) ?? 0) : 0;
+    return polled + (receiverCapacity?.slotsAt(nodeId, app) ?? 0);
   }
 
-  of(worker: string, jobType: string | null = null): number {
-    return this.#options.nodeIds().reduce((sum, nodeId) => sum + this.at(nodeId, worker, jobType), 0);
+  of(app: string, jobType: string | null = null): number {
+    return this.#options.senders.nodeIds.reduce((sum, nodeId) => sum + this.at(nodeId, app, jobType), 0);
   }
 
-  /** Nothing is prefetched while a slow job waits. It would take a slot from the job that deserves it by then (Q10). */
-  prefetchOf(worker: string, jobType: string | null): number {
-    const { self, nodeIds, polls, isWaiting } = this.#options;
-    if (!nodeIds().includes(self.nodeId) || !polls?.isConnected(worker, jobType)) return 0;
-    const count = polls.prefetchOf(worker);
-    const isSlow = (type: string | null): boolean => type !== null && !polls.isQuick(worker, type);
-    return count === 0 || isSlow(jobType) || isWaiting(worker, isSlow) ? 0 : count;
+  /** How many claims may wait for the next polls, beyond the free slots. */
+  prefetchOf(app: string, jobType: string | null): number {
+    const { self, senders, polls } = this.#options;
+    return senders.nodeIds.includes(self.nodeId) && polls?.isConnected(app, jobType) ? polls.prefetchOf(app) : 0;
   }
 
-  isConnected(worker: string, jobType: string | null = null): boolean {
-    return this.#options.polls?.isConnected(worker, jobType) === true || this.of(worker, jobType) > 0;
+  isQuick(app: string, jobType: string): boolean {
+    return this.#options.polls?.isQuick(app, jobType) === true;
+  }
+
+  isPolling(app: string, jobType: string | null = null): boolean {
+    return this.#options.polls?.isConnected(app, jobType) === true;
+  }
+
+  isConnected(app: string, jobType: string | null = null): boolean {
+    return this.isPolling(app, jobType) || this.of(app, jobType) > 0;
   }
 
   /** An Upgrade worker declares nothing, so it gets every job type. */
-  hasUpgradeWorker(worker: string): boolean {
-    const { nodeIds, receiverCapacity } = this.#options;
-    return nodeIds().some((nodeId) => (receiverCapacity?.slotsAt(nodeId, worker) ?? 0) > 0);
+  hasUpgradeWorker(app: string): boolean {
+    const { senders, receiverCapacity } = this.#options;
+    return senders.nodeIds.some((nodeId) => (receiverCapacity?.slotsAt(nodeId, app) ?? 0) > 0);
   }
 
-  hasOnlyPollingWorkers(worker: string | null): boolean {
-    return worker !== null && this.#options.polls?.isConnected(worker) === true && !this.hasUpgradeWorker(worker);
+  hasOnlyPollingWorkers(app: string): boolean {
+    return this.isPolling(app) && !this.hasUpgradeWorker(app);
   }
 
   get connected(): ConnectedWorkers {
-    const { nodeIds, receiverCapacity, polls } = this.#options;
-    const all = new Map(Object.entries(receiverCapacity?.workersAt(nodeIds()) ?? {}));
-    for (const [worker, polling] of Object.entries(polls?.workers ?? {})) {
-      const { places = 0, sinceMs = Infinity } = all.get(worker) ?? {};
-      all.set(worker, { ...polling, places: polling.places + places, sinceMs: Math.min(polling.sinceMs, sinceMs) });
+    const { senders, receiverCapacity, polls } = this.#options;
+    const all = new Map(Object.entries(receiverCapacity?.workersAt(senders.nodeIds) ?? {}));
+    for (const [app, polling] of Object.entries(polls?.workers ?? {})) {
+      const { places = 0, sinceMs = Infinity } = all.get(app) ?? {};
+      all.set(app, { ...polling, places: polling.places + places, sinceMs: Math.min(polling.sinceMs, sinceMs) });
     }
     return Object.fromEntries(all);
   }

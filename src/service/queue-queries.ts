@@ -22,7 +22,7 @@ interface QueueQueriesOptions extends Pick<NodeContext, 'core' | 'leadership' | 
   readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>;
   readonly projection: Pick<Projection, 'readTaskSummaries'>;
   readonly leaderClient: LeaderClient;
-  readonly scheduler: Pick<Scheduler, 'waitCausesOf' | 'queueDepth' | 'sampleQueues'>;
+  readonly scheduler: Pick<Scheduler, 'status'>;
   readonly readSilentSince: (attempts: readonly AttemptRef[]) => Promise<readonly (number | null)[]>;
 }
 
@@ -83,9 +83,9 @@ export class QueueQueries {
   async queryLocally({ runs, depthOf, leased, wantsSample }: QueueQuery): Promise<QueueQueryResult> {
     const { scheduler, readSilentSince } = this.#options;
     return {
-      causes: scheduler.waitCausesOf(runs.slice(0, RUNS_PER_QUERY_MAX)),
-      depth: depthOf === undefined ? null : scheduler.queueDepth(depthOf.namespace),
-      ...(wantsSample && { sample: scheduler.sampleQueues(HEALTH_SAMPLE_SIZE) }),
+      causes: scheduler.status.waitCausesOf(runs.slice(0, RUNS_PER_QUERY_MAX)),
+      depth: depthOf === undefined ? null : scheduler.status.queueDepth(depthOf.namespace),
+      ...(wantsSample && { sample: scheduler.status.sampleQueues(HEALTH_SAMPLE_SIZE) }),
       ...(leased && { silentSinceMs: await readSilentSince(leased.slice(0, RUNS_PER_QUERY_MAX)) }),
     };
   }

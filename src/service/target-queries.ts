@@ -23,7 +23,7 @@ export const QUEUES_LISTED_MAX = 10;
 interface TargetQueriesOptions extends Pick<NodeContext, 'core' | 'meta' | 'nextRpcId'> {
   readonly health: TargetHealthTracker;
   readonly leaderForwarder: LeaderForwarder;
-  readonly scheduler: Pick<Scheduler, 'connectedWorkers' | 'queueStats' | 'queuedAtSenders' | 'retryTargets'>;
+  readonly scheduler: Pick<Scheduler, 'status' | 'retryTargets'>;
   /** Returns null if this node has caught up with the leader. Otherwise its feature level can be outdated. */
   readonly unreadyReason: () => UnavailableReason | null;
 }
@@ -71,9 +71,9 @@ export class TargetQueries {
   /** Executes the query on the leader. */
   queryLocally(retry: string | null, scope?: UsageScope): TargetStatusList {
     const { health, meta, scheduler } = this.#options;
-    if (scope !== undefined) return buildScopedList(health.outages, meta(), scheduler, scope);
+    if (scope !== undefined) return buildScopedList(health.outages, meta(), scheduler.status, scope);
     if (retry === null)
-      return buildTargetList(health.outages, meta(), scheduler.connectedWorkers, scheduler.queueStats());
+      return buildTargetList(health.outages, meta(), scheduler.status.connectedWorkers, scheduler.status.queueStats());
     return retryTargets(scheduler, retry);
   }
 }
@@ -148,7 +148,7 @@ export function buildTargetList(
 export function buildScopedList(
   tripped: readonly TrackedTarget[],
   { targets: _settings, ...meta }: StateMeta,
-  scheduler: Pick<Scheduler, 'connectedWorkers' | 'queueStats' | 'queuedAtSenders'>,
+  status: Pick<Scheduler['status'], 'connectedWorkers' | 'queueStats' | 'queuedAtSenders'>,
   { namespace, target, limit }: UsageScope,
 ): TargetStatusList {
   const isTargetInScope = (name: string | null): boolean =>
@@ -157,13 +157,13 @@ export function buildScopedList(
     queue.namespace === (namespace ?? queue.namespace) &&
     queue.limit === (limit ?? queue.limit) &&
     isTargetInScope(queue.target);
-  const workers = Object.entries(scheduler.connectedWorkers).filter(([receiver]) => {
+  const workers = Object.entries(status.connectedWorkers).filter(([receiver]) => {
     const url = formatReceiverUrl(receiver);
     return isTargetInScope(url) && (namespace === undefined || getWorkerNamespace(url) === namespace);
   });
-  const queues = scheduler.queueStats().filter(isQueueInScope);
+  const queues = status.queueStats().filter(isQueueInScope);
   const atSenders = Map.groupBy(
-    scheduler.queuedAtSenders().filter(({ key }) => isQueueInScope(key)),
+    status.queuedAtSenders().filter(({ key }) => isQueueInScope(key)),
     ({ key }) => key.target ?? '',
   );
   const fits = createByteBudget();

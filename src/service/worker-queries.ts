@@ -17,7 +17,7 @@ export const LEASES_LISTED_MAX = 20;
 
 interface WorkerQueriesOptions extends Pick<NodeContext, 'core' | 'projection' | 'clock' | 'nextRpcId'> {
   readonly leaderForwarder: LeaderForwarder;
-  readonly scheduler: Pick<Scheduler, 'queueStats'>;
+  readonly scheduler: Pick<Scheduler, 'status'>;
   readonly backlogs: BacklogTrends;
   readonly listWorkers: () => Promise<readonly WorkerProcess[]>;
 }
@@ -91,7 +91,7 @@ export class WorkerQueries {
       loads.set(url, load);
       return load;
     }
-    for (const { target, app, jobType, depth, oldestDueAtMs } of this.#options.scheduler.queueStats()) {
+    for (const { target, app, jobType, depth, oldestDueAtMs } of this.#options.scheduler.status.queueStats()) {
       const receiver = app ?? parseReceiverName(target ?? '');
       if (jobType === undefined || receiver === null || !isReceiverInScope(receiver, scope)) continue;
       const load = loadOf(receiver, jobType);

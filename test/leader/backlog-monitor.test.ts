@@ -21,13 +21,15 @@ function startMonitor(...queues: readonly QueueStats[]) {
   const service = new BacklogMonitor({
     clock: { nowMs: () => nowMs, monotonicMs: () => nowMs + 1e6 },
     scheduler: {
-      get oldestQueuedAtMs() {
-        calls.polls += 1;
-        return queues.length === 0 ? null : Math.min(...queues.map(({ oldestDueAtMs }) => oldestDueAtMs));
-      },
-      queueStats() {
-        calls.scans += 1;
-        return queues;
+      status: {
+        get oldestQueuedAtMs() {
+          calls.polls += 1;
+          return queues.length === 0 ? null : Math.min(...queues.map(({ oldestDueAtMs }) => oldestDueAtMs));
+        },
+        queueStats() {
+          calls.scans += 1;
+          return queues;
+        },
       },
     },
     onQueueBehind: ({ target }, ageMs) => warnings.push([target, ageMs]),

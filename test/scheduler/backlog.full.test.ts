@@ -68,7 +68,7 @@ for (const [name, draftOf] of Object.entries(BACKLOGS))
       if (hasFailover) world.at(BACKLOG_AT_MS + 10.5 * SECOND_MS, () => world.lead(1));
       const worstMs = measureWorstLateness(world);
       assert.ok(worstMs < 200, `${worstMs} ms late`);
-      assert.ok((world.leaderNode?.scheduler.parked ?? 0) > 500, 'the backlog still waits');
+      assert.ok((world.leaderNode?.scheduler.status.parked ?? 0) > 500, 'the backlog still waits');
       world.advance(600 * SECOND_MS);
       const sent = world.sent.filter((request) => !isHealthy(request)).map(({ taskId }) => taskId);
       assert.deepEqual(sent.sort(), backlog, 'each run of the backlog is sent once');
@@ -139,7 +139,7 @@ test('the scheduler reports where each run waits, and why', () => {
   world.advance(BACKLOG_AT_MS + 20);
   const { scheduler } = world.leaderNode ?? assert.fail();
   const waitReasonOf = (taskId: TaskId | undefined) => {
-    const location = scheduler.locate(taskId as TaskId, 0);
+    const location = scheduler.status.locate(taskId as TaskId, null);
     return location?.state === 'queued' ? location.blockedBy : location?.state;
   };
   assert.deepEqual([backlog[0], backlog.at(-1), limited[1], later].map(waitReasonOf), [
@@ -148,7 +148,7 @@ test('the scheduler reports where each run waits, and why', () => {
     'rate_limit',
     'not_due',
   ]);
-  const slow = () => scheduler.queueStats().find(({ target }) => target === 'http://slow.test');
+  const slow = () => scheduler.status.queueStats().find(({ target }) => target === 'http://slow.test');
   assert.deepEqual([slow()?.depth, slow()?.oldestDueAtMs], [400 - 64, START_MS + BACKLOG_AT_MS]);
   world.change({ type: 'CancelTask', taskId: backlog.at(-1) as TaskId, version: null });
   world.change({ type: 'PauseTask', taskId: backlog.at(-2) as TaskId, version: null });
@@ -168,7 +168,7 @@ test('a task that has used up its share of a target’s slots blocks only its ow
   const greedy = world.create({ schedule: '* * * * * *', timeoutMs: 60_000, ...callbackTo('app.test/x') });
   world.create({ schedule: '* * * * * *', ...callbackTo('app.test/healthy') });
   world.advance(39.5 * SECOND_MS);
-  const location = world.leaderNode?.scheduler.locate(greedy, 0);
+  const location = world.leaderNode?.scheduler.status.locate(greedy, null);
   assert.equal(location?.state === 'queued' && location.blockedBy, 'task_concurrency');
   world.advance(20 * SECOND_MS);
   assert.ok(world.sent.filter(isHealthy).every((request) => lateMs(request) < 100));

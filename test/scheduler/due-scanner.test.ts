@@ -2,8 +2,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DueScanner } from '../../src/scheduler/due-scanner.ts';
 import { RUN_LIST_PAGE_SIZE } from '../../src/scheduler/limits.ts';
+import { PendingDecisions } from '../../src/scheduler/pending-decisions.ts';
 import { SHARED_QUEUE_KEY } from '../../src/scheduler/queues/queue-key.ts';
+import { RowLoader } from '../../src/scheduler/row-loader.ts';
 import { compareDuePositions } from '../../src/store/state/positions.ts';
+
+const createScanner = (options) =>
+  new DueScanner({ ...options, rows: new RowLoader(options, options.onRead), pending: new PendingDecisions() });
 
 test('J4: a retry that is replaced after a clock jump, before the horizon has moved, is still queued', () => {
   let nowMs = 1_000;
@@ -12,7 +17,7 @@ test('J4: a retry that is replaced after a clock jump, before the horizon has mo
     task: () => ({ state: 'scheduled' }),
     execution: () => ({ state: 'waiting', isReplaced: true }),
   };
-  const scanner = new DueScanner({
+  const scanner = createScanner({
     clock: { nowMs: () => nowMs },
     projection: { entities, findMissing: () => [], scanDue: () => new Promise(() => {}) },
     router: { initialKey: () => SHARED_QUEUE_KEY },
@@ -32,7 +37,7 @@ test('a new leader loads a backlog of retries once and in task order, and first 
   const runs = taskIds.map((taskId) => ({ dueAtMs: dueAtMsOf(taskId), taskId, run: 1 })).sort(compareDuePositions);
   const [loaded, queued] = [[], new Map()];
   let routed = 0;
-  const scanner = new DueScanner({
+  const scanner = createScanner({
     clock: { nowMs: () => nowMs },
     pageSize,
     projection: {
@@ -49,7 +54,6 @@ test('a new leader loads a backlog of retries once and in task order, and first 
     router: { initialKey: () => SHARED_QUEUE_KEY },
     queues: { find: () => null, put: (_key, { taskId }) => queued.set(taskId, loaded.length) },
     retries: { park: (_task, { taskId }) => queued.set(taskId, queued.get(taskId) ?? loaded.length) },
-    isDeciding: () => false,
     onRead: () => assert.ok(queued.size === count || !scanner.hasScannedThrough(nowMs)),
     failed: assert.fail,
   });

@@ -50,7 +50,7 @@ test('a queued run names the quota, starts when the quota is removed, and record
   world.create({ ...dueAt(1_000), namespace: 'mail' });
   const taskId = world.create({ ...dueAt(1_000), namespace: 'mail' });
   world.advance(11_000);
-  const causes = world.leaderNode?.scheduler.waitCausesOf([{ taskId, run: 0 }]);
+  const causes = world.leaderNode?.scheduler.status.waitCausesOf([{ taskId, run: 0 }]);
   assert.deepEqual(causes, [{ reason: 'namespace_quota', name: null }]);
   world.setQuota('mail', null);
   world.advance(1_000);

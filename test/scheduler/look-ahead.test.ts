@@ -212,7 +212,7 @@ test('runs claimed in advance leave half of all concurrency slots for due runs',
   let ahead = 0;
   for (let claimed = turn(); claimed.length > 0; claimed = turn()) ahead += claimed.length;
   assert.equal(ahead, half);
-  assert.equal(scheduler.openClaims, ahead);
+  assert.equal(scheduler.status.openClaims, ahead);
   clock.pass(1_000);
   let due = 0;
   for (let claimed = turn(); claimed.length > 0; claimed = turn()) due += claimed.length;
@@ -314,7 +314,7 @@ test('during a burst of runs for one target, a task for another target is claime
   const first = turn();
   assert.ok(first.some(({ taskId }) => taskId === last));
   const claims = [first, turn(), turn()].flat();
-  assert.equal(scheduler.parked, 1_001 - claims.length);
+  assert.equal(scheduler.status.parked, 1_001 - claims.length);
 });
 
 test('a finished request wakes the scheduler only once few enough runs for that target remain queued on its sender', async (t) => {
@@ -322,7 +322,7 @@ test('a finished request wakes the scheduler only once few enough runs for that 
   const claims = [turn(), turn(), turn()].flat().filter(({ taskId }) => taskId !== last);
   const before = wakes();
   const ended = claims.findIndex(({ taskId, run, nodeId }) => {
-    scheduler.onRequestEnded(taskId, run, true, nodeId);
+    scheduler.claims.onRequestEnded(taskId, run, true, nodeId);
     return wakes() > before;
   });
   assert.equal(ended + 1, TARGET_QUEUED_CLAIMS_MAX - TARGET_QUEUE_LOW_WATERMARK);

@@ -76,6 +76,21 @@ for (const names of [['n1'], ['n1', 'n2', 'n3']])
     assert.deepEqual([task.state, task.run_count, typeof task.next_at], ['scheduled', 0, 'string']);
   });
 
+for (const names of [['n1'], ['n1', 'n2', 'n3']])
+  for (const options of [
+    { idempotency_key: 'x' },
+    { key: 'a', idempotency_key: 'y' },
+    { key: 'b', if_exists: 'keep' },
+    { group: 'g', options: { priority: 1, retention: '1m', delivery: 'at_most_once' } },
+  ])
+    test(`Q9: a job with ${Object.keys(options).join(', ')} starts after one commit, on ${names.length} nodes`, async (t) => {
+      const { enqueue, wait, countCommits, clock } = await start(t, names);
+      await wait();
+      const [item] = await enqueue(options);
+      await clock.advance(50);
+      assert.equal(countCommits(item.id), 1, JSON.stringify(item));
+    });
+
 test('Q9: the jobs of a request start in order, and those without a slot queue', async (t) => {
   const { enqueue, wait, countCommits, clock } = await start(t);
   const received = await wait(2);

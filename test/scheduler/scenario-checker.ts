@@ -293,8 +293,9 @@ function* checkNoLeaks({ world }: ScenarioResult) {
   if (leaderNode === null) return;
   for (const { name, state, waiting } of leaderNode.health.outages)
     yield `${name} is ${state} at the end, ${waiting} wait`;
-  if (leaderNode.scheduler.parked > 0) yield `${leaderNode.scheduler.parked} are parked at the end`;
-  if (leaderNode.scheduler.openClaims > 0) yield `${leaderNode.scheduler.openClaims} claims are open at the end`;
+  if (leaderNode.scheduler.status.parked > 0) yield `${leaderNode.scheduler.status.parked} are parked at the end`;
+  if (leaderNode.scheduler.status.openClaims > 0)
+    yield `${leaderNode.scheduler.status.openClaims} claims are open at the end`;
 }
 
 const REFUSALS_MAX = 200;

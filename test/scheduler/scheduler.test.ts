@@ -56,22 +56,22 @@ test('a run that ends while a new leader is still counting in-flight runs leaks 
   const scenario = createClaimedScenario();
   const scheduler = createScheduler(t, scenario);
   scheduler.startCounting();
-  scheduler.adopt(scenario.task, scenario.run(1));
-  assert.equal(scheduler.openClaims, 1);
+  scheduler.claims.adopt(scenario.task, scenario.run(1));
+  assert.equal(scheduler.status.openClaims, 1);
   const results = scenario.outcome(1, responseOutcome(200));
   scheduler.onApplied(lastEntry(scenario), results);
   scheduler.start();
-  assert.equal(scheduler.openClaims, 0);
+  assert.equal(scheduler.status.openClaims, 0);
 });
 
 test('a request that ends before its result is committed leaks no slot while a new leader counts in-flight runs', (t) => {
   const scenario = createClaimedScenario();
   const scheduler = createScheduler(t, scenario);
   scheduler.startCounting();
-  scheduler.adopt(scenario.task, scenario.run(1));
-  scheduler.onRequestEnded(scenario.taskId, 1, true, 'n1');
+  scheduler.claims.adopt(scenario.task, scenario.run(1));
+  scheduler.claims.onRequestEnded(scenario.taskId, 1, true, 'n1');
   scheduler.start();
-  assert.equal(scheduler.openClaims, 0);
+  assert.equal(scheduler.status.openClaims, 0);
 });
 
 test('the scheduler ignores an in-flight run that it is given after its leadership term has ended', (t) => {
@@ -79,10 +79,10 @@ test('the scheduler ignores an in-flight run that it is given after its leadersh
   const scheduler = createScheduler(t, scenario);
   scheduler.startCounting();
   scheduler.stop();
-  scheduler.adopt(scenario.task, scenario.run(1));
+  scheduler.claims.adopt(scenario.task, scenario.run(1));
   scheduler.startCounting();
   scheduler.start();
-  assert.equal(scheduler.openClaims, 0);
+  assert.equal(scheduler.status.openClaims, 0);
 });
 
 test('for one send lease period, a new leader treats it as unknown which nodes may still be sending callbacks (I6)', (t) => {
@@ -90,12 +90,16 @@ test('for one send lease period, a new leader treats it as unknown which nodes m
   let nowMs = 0;
   const scheduler = createScheduler(t, scenario, () => nowMs);
   scheduler.startCounting();
-  assert.equal(scheduler.holdersOf(scenario.taskId), null, 'nothing is counted yet');
+  assert.equal(scheduler.claims.holdersOf(scenario.taskId), null, 'nothing is counted yet');
   scheduler.start();
   nowMs = SEND_LEASE_EXPIRY_WAIT_MS - 1;
-  assert.equal(scheduler.holdersOf(scenario.taskId), null, 'nodes that earlier leaders declared lost are unknown');
+  assert.equal(
+    scheduler.claims.holdersOf(scenario.taskId),
+    null,
+    'nodes that earlier leaders declared lost are unknown',
+  );
   nowMs = SEND_LEASE_EXPIRY_WAIT_MS;
-  assert.deepEqual(scheduler.holdersOf(scenario.taskId), []);
+  assert.deepEqual(scheduler.claims.holdersOf(scenario.taskId), []);
 });
 
 test('a late result of an attempt on the leader does not free the slot of the run’s next attempt on another node (I6)', (t) => {
@@ -103,14 +107,14 @@ test('a late result of an attempt on the leader does not free the slot of the ru
   let nowMs = 0;
   const scheduler = createScheduler(t, scenario, () => nowMs);
   scheduler.startCounting();
-  scheduler.adopt(scenario.task, scenario.run(1));
+  scheduler.claims.adopt(scenario.task, scenario.run(1));
   scheduler.start();
   nowMs = SEND_LEASE_EXPIRY_WAIT_MS;
-  scheduler.onRequestEnded(scenario.taskId, 1, true);
-  assert.equal(scheduler.openClaims, 1);
+  scheduler.claims.onRequestEnded(scenario.taskId, 1, true);
+  assert.equal(scheduler.status.openClaims, 1);
   assert.equal(scenario.when({ type: 'CancelTask', version: null }), null);
   scheduler.onApplied(lastEntry(scenario), [{ applied: true }]);
-  assert.deepEqual(scheduler.holdersOf(scenario.taskId), ['n1'], 'the other node may still send');
+  assert.deepEqual(scheduler.claims.holdersOf(scenario.taskId), ['n1'], 'the other node may still send');
 });
 
 for (const completion of ['response', 'report'] as const)
@@ -119,15 +123,15 @@ for (const completion of ['response', 'report'] as const)
     let nowMs = 0;
     const scheduler = createScheduler(t, scenario, () => nowMs);
     scheduler.startCounting();
-    scheduler.adopt(scenario.task, scenario.run(1));
+    scheduler.claims.adopt(scenario.task, scenario.run(1));
     scheduler.start();
     nowMs = 10_000;
     const results = scenario.outcome(1, { kind: 'lost' });
     scheduler.onApplied(lastEntry(scenario), results);
-    assert.equal(scheduler.openClaims, 0);
-    assert.deepEqual(scheduler.holdersOf(scenario.taskId), ['n1']);
+    assert.equal(scheduler.status.openClaims, 0);
+    assert.deepEqual(scheduler.claims.holdersOf(scenario.taskId), ['n1']);
     nowMs += SEND_LEASE_EXPIRY_WAIT_MS + 1;
-    assert.deepEqual(scheduler.holdersOf(scenario.taskId), []);
+    assert.deepEqual(scheduler.claims.holdersOf(scenario.taskId), []);
   });
 
 test('a run that waits for a retry is queued again when its paused task is resumed (I7)', (t) => {
@@ -145,5 +149,5 @@ test('a run that waits for a retry is queued again when its paused task is resum
   scheduler.onApplied(lastEntry(scenario), [{ applied: true }]);
   assert.equal(scenario.when({ type: 'ResumeTask', version: null }), null);
   scheduler.onApplied(lastEntry(scenario), [{ applied: true }]);
-  assert.equal(scheduler.dueInMemory, 1, 'the next attempt; the task is due later');
+  assert.equal(scheduler.status.dueInMemory, 1, 'the next attempt; the task is due later');
 });

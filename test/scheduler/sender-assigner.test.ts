@@ -14,7 +14,7 @@ const TARGET = 'https://api.example';
 const HOSTS = Array.from({ length: 1_200 }, (_, index) => `https://host-${index}.example`);
 const PORTS = HOSTS.map((_, index) => `http://127.0.0.1:${9_000 + index}`);
 
-const keyOf = (target: string, limit: string | null = null) => ({ target, limit }) as TargetQueueKey;
+const keyOf = (target: string, limit: string | null = null) => ({ target, app: null, limit }) as TargetQueueKey;
 
 /** Creates the assigner of a leader whose peers all respond. Only the limit `paced` has a rate. */
 function createAssigner(workerNodes: readonly string[] = [], leader = 'n1') {
@@ -45,13 +45,10 @@ function createAssigner(workerNodes: readonly string[] = [], leader = 'n1') {
   const assigner = new SenderAssigner({
     self: { nodeId: leader, incarnation: 1, instance: 'i' },
     senders,
-    limiter: {
+    limits: {
       hasRate: (limit) => limit === 'paced',
-      hasFreeWorker: () => false,
       isFailing: (_, nodeId) => failingNodes.has(nodeId),
     },
-    workers: { at: () => 0 },
-    isPolling: () => false,
     clock,
   });
   function senderOf(target: string, limit: string | null = null): string | undefined {

@@ -62,7 +62,7 @@ test('a slot is released if its request ended before an election and its task is
       new Promise((resolve) => {
         acknowledgeReport = () => resolve(true);
       }),
-    onRequestEnded: (...args) => scheduler.onRequestEnded(...args),
+    onRequestEnded: (...args) => scheduler.claims.onRequestEnded(...args),
   });
   const apply = (from: number): void => {
     for (const entry of scenario.entries.slice(from)) {
@@ -75,13 +75,13 @@ test('a slot is released if its request ended before an election and its task is
   sending.afterTurn();
   settle(OK_RESPONSE);
   scheduler.startCounting();
-  scheduler.adopt(scenario.task, scenario.run(1));
+  scheduler.claims.adopt(scenario.task, scenario.run(1));
   scheduler.start();
-  assert.equal(scheduler.openClaims, 1);
+  assert.equal(scheduler.status.openClaims, 1);
   const before = scenario.entries.length;
   assert.equal(scenario.when({ type: 'CancelTask', version: null }), null);
   apply(before);
   acknowledgeReport();
   await sending.idle();
-  assert.equal(scheduler.openClaims, 0);
+  assert.equal(scheduler.status.openClaims, 0);
 });

@@ -35,7 +35,7 @@ const waitsOf = (world: SchedulerSimulator, taskId: TaskId, run = 1, attempt = 1
     ...name,
   ]);
 const causeOf = (world: SchedulerSimulator, taskId: TaskId, run = 0) =>
-  world.leaderNode?.scheduler.waitCausesOf([{ taskId, run }])[0];
+  world.leaderNode?.scheduler.status.waitCausesOf([{ taskId, run }])[0];
 
 function queueBehindLimit(options: Partial<SchedulerSimulatorOptions> = {}, more: Partial<TaskDraft> = {}) {
   const world = createWorld(options);

@@ -29,9 +29,9 @@ export class BacklogTrends {
   #intervalMs = SAMPLE_INTERVAL_MS;
 
   /** Needs no timer, because a backlog shrinks only while entries are applied. */
-  sample(scheduler: { queueStats(): readonly QueueStats[] }, atMs: number): void {
+  sample(status: { queueStats(): readonly QueueStats[] }, atMs: number): void {
     if (Math.abs(atMs - (this.#samples.at(-1)?.atMs ?? 0)) < this.#intervalMs) return;
-    const queues = scheduler.queueStats();
+    const queues = status.queueStats();
     const neededMs = queues.reduce((sum, { depth }) => sum + depth, 0) * SAMPLE_INTERVAL_MS_PER_RUN;
     this.#intervalMs = Math.min(SAMPLE_INTERVAL_MS_MAX, Math.max(SAMPLE_INTERVAL_MS, neededMs));
     this.#samples = [...this.#samples.slice(1 - SAMPLES_MAX), { atMs, depths: sumJobQueues(queues) }];

@@ -1,4 +1,4 @@
-import { isReceiverUrl, NOT_CONNECTED_REASON } from '../../tasks/callbacks/receiver.ts';
+import { NOT_CONNECTED_REASON } from '../../tasks/callbacks/receiver.ts';
 import {
   FLAP_WINDOW_MS,
   PROBE_INTERVAL_MAX_MS,
@@ -66,7 +66,7 @@ export class CircuitBreaker extends TrackedTarget {
     }
     if (this.kind.type === 'origin' && !wasOpen) {
       // Workers are not probed: the breaker recovers when a worker connects.
-      if (!isReceiverUrl(this.name)) this.probeAtMs = nowMs;
+      if (this.app === null) this.probeAtMs = nowMs;
       this.#scheduleTrial(nowMs);
     }
     // Runs that were in flight together fail together, and count as one failure.
@@ -107,7 +107,7 @@ export class CircuitBreaker extends TrackedTarget {
   expedite(nowMs: number): void {
     if (this.state !== 'down') return;
     if (this.kind.type === 'at_most_once') this.#trialAtMs = nowMs;
-    else if (!isReceiverUrl(this.name)) this.probeAtMs = nowMs;
+    else if (this.app === null) this.probeAtMs = nowMs;
     this.#wake(this.gate);
   }
 
@@ -123,7 +123,7 @@ export class CircuitBreaker extends TrackedTarget {
     if (this.state === 'down') return this.#trialAtMs;
     const slowUntilMs = this.backAtMs + (this.#budget.isCautious ? SLOW_START_CAUTIOUS_MS : SLOW_START_MS);
     // The free slots of workers already limit their load, and a slow start would change the order of their jobs.
-    const isForWorkers = this.kind.type === 'origin' && isReceiverUrl(this.name);
+    const isForWorkers = this.kind.type === 'origin' && this.app !== null;
     return this.state === 'up' || isForWorkers ? nowMs : Math.min(slowUntilMs, this.#budget.nextAtMs(nowMs));
   }
 

@@ -1,6 +1,5 @@
-import type { DuePosition } from '../../store/state/positions.ts';
+import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import { countAttempts, type Execution } from '../../tasks/execution.ts';
-import { getEndpointJob, getJobType } from '../../tasks/jobs/job-type.ts';
 import { type BacklogAlert, getBacklogAlert } from '../../tasks/notifications/notification.ts';
 import type { SchedulePlanner } from '../../tasks/occurrences/due-times.ts';
 import { supersededAtMs } from '../../tasks/retries/backlog-policy.ts';
@@ -13,7 +12,7 @@ import {
   previousAttemptStartMs,
   waitStartedAtMs,
 } from '../../tasks/retries/retry-policy.ts';
-import type { Task, TaskId } from '../../tasks/task.ts';
+import type { Task } from '../../tasks/task.ts';
 import type { JobHold } from '../job-holds.ts';
 import {
   CLAIM_BATCH_SIZE,
@@ -27,9 +26,10 @@ import { PositionHeap } from '../queues/position-heap.ts';
 import { NO_ENTRY, PositionStore } from '../queues/position-store.ts';
 import {
   formatPositionKey,
+  type QueuedRef,
   type QueueGate,
   type QueueKey,
-  resolveTaskTarget,
+  type QueuePosition,
   SHARED_QUEUE_KEY,
 } from '../queues/queue-key.ts';
 import type { RunQueues } from '../queues/run-queues.ts';
@@ -57,7 +57,7 @@ interface WakeUp {
 
 /** A waiting run with a notification URL, which is called if the run waits a long time. */
 export interface NotifiableWaitingRun {
-  readonly position: DuePosition;
+  readonly position: QueuePosition;
   readonly alarm: BacklogAlert;
   readonly target: TrackedTarget;
   readonly scheduledAtMs: number;
@@ -145,7 +145,7 @@ export class RetryQueues {
 
   /** Queues a run behind an open circuit breaker or a hold, and evaluates it again at `untilMs`. */
   hold(
-    position: DuePosition,
+    position: QueuePosition,
     task: Task,
     execution: Execution | undefined,
     holder: CircuitBreaker | JobHold,
@@ -153,17 +153,18 @@ export class RetryQueues {
   ): void {
     const { gate, sinceMs } = holder;
     const breaker = holder instanceof CircuitBreaker ? holder : null;
-    const target = breaker?.name ?? resolveTaskTarget(task.definition);
+    const destination = destinationOf(task.definition);
     const isExempt = execution !== undefined && isExemptFromRetryBudget(task, execution);
     const key: QueueKey = {
       ...SHARED_QUEUE_KEY,
       namespace: task.definition.namespace ?? null,
-      target,
+      target: breaker?.name ?? destination.target,
+      app: destination.app,
       priority: task.definition.priority ?? SHARED_QUEUE_KEY.priority,
       // No budget spreads these retries, so they must still be in their lane when the hold ends.
       lane: isExempt ? 'failing' : null,
-      jobType: getJobType(task.definition),
-      app: getEndpointJob(task.definition)?.app,
+      jobType: destination.job?.name ?? null,
+      endpointApp: destination.kind === 'http' ? destination.job?.app : undefined,
       kind: 'circuit_breaker',
       gate,
     };
@@ -177,16 +178,15 @@ export class RetryQueues {
     else this.#watch({ ...position, dueAtMs }, task, execution, breaker, Math.max(dueAtMs, sinceMs));
   }
 
-  allowTrial(position: DuePosition): void {
+  allowTrial(position: QueuedRef): void {
     this.#trials.set(formatPositionKey(position), false);
   }
-  isTrial(position: DuePosition): boolean {
+  isTrial(position: QueuedRef): boolean {
     return this.#trials.size > 0 && this.#trials.has(formatPositionKey(position));
   }
 
   /** Drops the deadline and the trial permit of a run that was claimed or has ended. */
-  forget(taskId: TaskId, run: number): void {
-    const position = { dueAtMs: 0, taskId, run };
+  forget(position: QueuedRef): void {
     this.#setDeadline(position, Number.POSITIVE_INFINITY);
     if (this.#trials.size > 0) this.#trials.delete(formatPositionKey(position));
   }
@@ -195,7 +195,7 @@ export class RetryQueues {
   onResult(task: Task, execution: Execution, { kind }: AttemptResult, nowMs: number): void {
     const use = countAttempts(execution) > 1 ? this.#options.health.namespaceRouteOf(task.definition) : undefined;
     if (use === undefined) return;
-    const key = formatPositionKey({ dueAtMs: 0, ...execution });
+    const key = formatPositionKey(execution);
     const before = this.#ownFailures.get(key) ?? 0;
     this.#ownFailures.delete(key);
     if (execution.state === 'waiting' && use.wokenAtMs >= (previousAttemptStartMs(execution) ?? nowMs))
@@ -221,7 +221,13 @@ export class RetryQueues {
         const size = queues.sizeOf(key);
         if (size === 0) continue;
         const wake = this.#wakes.get(wakeIdOf(use)) ?? {
-          released: { ...SHARED_QUEUE_KEY, namespace: use.namespace, target: use.route.origin, kind: 'released' },
+          released: {
+            ...SHARED_QUEUE_KEY,
+            namespace: use.namespace,
+            target: use.route.origin,
+            app: use.route.app,
+            kind: 'released',
+          },
           pending: new Map(),
           budget: new RetryBudget(),
           untilMs: nowMs,
@@ -248,7 +254,7 @@ export class RetryQueues {
   }
 
   /** Releases woken retries, and calls `recheck` for each waiting run whose deadline has passed. */
-  advance(nowMs: number, recheck: (position: DuePosition) => void): void {
+  advance(nowMs: number, recheck: (position: QueuePosition) => void): void {
     const { queues } = this.#options;
     for (let count = 0; count < CLAIM_BATCH_SIZE && this.#deadlines.size > 0; count += 1) {
       const position = this.#deadlineStore.position(this.#deadlines.head);
@@ -302,7 +308,7 @@ export class RetryQueues {
   }
 
   #watch(
-    position: DuePosition,
+    position: QueuePosition,
     task: Task,
     execution: Execution | undefined,
     target: TrackedTarget,
@@ -321,7 +327,7 @@ export class RetryQueues {
     else this.#watched.delete(formatPositionKey(position));
   }
 
-  #setDeadline(position: DuePosition, atMs: number): void {
+  #setDeadline(position: QueuedRef, atMs: number): void {
     const existing = this.#deadlineStore.find(position.taskId, position.run);
     if (existing !== NO_ENTRY) {
       this.#deadlines.remove(existing);

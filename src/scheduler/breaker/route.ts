@@ -92,7 +92,14 @@ export class NamespaceRouteHealth {
       (nowMs) => this.budget.nextAtMs(nowMs),
       (nowMs) => this.budget.take(nowMs),
     );
-    this.wakeable = { ...SHARED_QUEUE_KEY, namespace, target: route.name, kind: 'backoff', gate: this.gate };
+    this.wakeable = {
+      ...SHARED_QUEUE_KEY,
+      namespace,
+      target: route.name,
+      app: route.app,
+      kind: 'backoff',
+      gate: this.gate,
+    };
     this.dormant = { ...this.wakeable, lane: 'failing' };
     const openGate = createQueueGate(
       'retry_budget',

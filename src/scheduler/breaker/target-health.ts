@@ -1,4 +1,5 @@
-import { isReceiverUrl, NOT_CONNECTED_REASON, resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
+import { destinationOf } from '../../tasks/callbacks/destination.ts';
+import { NOT_CONNECTED_REASON, resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
 import type { RecordedOutage, StateMeta } from '../../tasks/entities.ts';
 import type { TaskEvent } from '../../tasks/evolve/event.ts';
 import type { Execution } from '../../tasks/execution.ts';
@@ -27,7 +28,7 @@ import {
   TRACKED_FAILING_TASKS_MAX,
   TRACKED_ROUTES_MAX,
 } from '../limits.ts';
-import { type QueueGate, resolveTaskTarget } from '../queues/queue-key.ts';
+import type { QueueGate } from '../queues/queue-key.ts';
 import { CircuitBreaker } from './circuit-breaker.ts';
 import { NamespaceRouteHealth, TrackedRoute } from './route.ts';
 import type { TrackedTarget } from './tracked-target.ts';
@@ -166,7 +167,7 @@ export class TargetHealthTracker {
 
   #breakersOf(task: CallbackTask): readonly CircuitBreaker[] {
     const atMostOnceBreaker = task.delivery === 'at_most_once' ? this.namespaceRouteOf(task)?.breaker : null;
-    const all = [this.#origins.get(resolveTaskTarget(task))?.breaker, this.#checkOf(task), atMostOnceBreaker];
+    const all = [this.#origins.get(destinationOf(task).target)?.breaker, this.#checkOf(task), atMostOnceBreaker];
     return all.filter((breaker) => breaker != null);
   }
 
@@ -186,7 +187,7 @@ export class TargetHealthTracker {
   }
 
   namespaceRouteOf(task: CallbackTask): NamespaceRouteHealth | undefined {
-    const routes = this.#origins.get(resolveTaskTarget(task))?.routes;
+    const routes = this.#origins.get(destinationOf(task).target)?.routes;
     if (routes === undefined || routes.size === 0) return undefined;
     return routes.get(this.#targetNamesOf(resolveCallbackUrl(task)).path)?.namespaces.get(task.namespace ?? null);
   }
@@ -213,7 +214,7 @@ export class TargetHealthTracker {
   }
 
   viewOf(task: CallbackTask): TargetHealthView {
-    const breaker = this.#origins.get(resolveTaskTarget(task))?.breaker;
+    const breaker = this.#origins.get(destinationOf(task).target)?.breaker;
     const use = this.namespaceRouteOf(task);
     return {
       unreachableSinceMs: breaker?.state === 'down' ? breaker.sinceMs : null,
@@ -253,9 +254,9 @@ export class TargetHealthTracker {
       if (oldest !== undefined) this.#failingTasks.delete(oldest);
       this.#failingTasks.set(taskId, claimedAtMs);
     }
-    const origin = resolveTaskTarget(definition);
+    const { app, target: origin } = destinationOf(definition);
     if (kind !== 'unreachable') this.#onReached(origin, claimedAtMs, nowMs);
-    else if (!isReceiverUrl(origin)) this.#onUnreachable(origin, reason, nodeId, claimedAtMs, nowMs);
+    else if (app === null) this.#onUnreachable(origin, reason, nodeId, claimedAtMs, nowMs);
     for (const breaker of this.#breakersOf(definition)) breaker.onResult(kind === 'success', nowMs);
     if (kind === 'success' || kind === 'response') this.#onResponse(task, execution, kind === 'success', nowMs);
     else {
@@ -310,7 +311,7 @@ export class TargetHealthTracker {
 
   #onResponse({ definition }: Task, execution: Execution, isSuccess: boolean, nowMs: number): void {
     const { scheduledAtMs, attempts } = execution;
-    const name = resolveTaskTarget(definition);
+    const name = destinationOf(definition).target;
     const routes = this.#origins.get(name)?.routes;
     const claimedAtMs = attempts.at(-1)?.claimedAtMs ?? nowMs;
     const use = this.namespaceRouteOf(definition);
@@ -359,14 +360,14 @@ export class TargetHealthTracker {
 
   /** Opens the circuit breaker of a worker when a run is due and no worker is connected. */
   onNoWorker(task: CallbackTask, nowMs: number): void {
-    const breaker = this.#getOrCreateBreaker(resolveTaskTarget(task));
+    const breaker = this.#getOrCreateBreaker(destinationOf(task).target);
     if (breaker !== null) this.#open(breaker, NOT_CONNECTED_REASON, nowMs, nowMs);
   }
 
   /** Closes the breakers of the workers that are connected now. */
-  onWorkersChanged(isConnected: (target: string) => boolean, nowMs: number): void {
-    for (const [name, { breaker }] of this.#origins)
-      if (breaker?.state === 'down' && isReceiverUrl(name) && isConnected(name)) this.#close(breaker, nowMs);
+  onWorkersChanged(isConnected: (app: string) => boolean, nowMs: number): void {
+    for (const { breaker } of this.#origins.values())
+      if (breaker?.state === 'down' && breaker.app !== null && isConnected(breaker.app)) this.#close(breaker, nowMs);
   }
 
   /** Handles the result of a probe. `failure` is its status or error, or null on success. */

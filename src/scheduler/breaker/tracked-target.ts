@@ -1,3 +1,4 @@
+import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import { type TargetState, transitionTarget } from '../../tasks/lifecycle.ts';
 import type { TargetRecovery } from '../../tasks/retries/outage.ts';
 import { IDLE_TARGET_TTL_MS, RECOVERY_IDLE_MS, RECOVERY_IDLE_WITH_BACKLOG_MS } from '../limits.ts';
@@ -6,6 +7,8 @@ import type { QueueGate } from '../queues/queue-key.ts';
 /** The state of an origin, a route or a health check, as the API lists it and notifications report it. */
 export abstract class TrackedTarget {
   readonly name: string;
+  /** Null for an HTTP target. */
+  readonly app: string | null;
   state: TargetState = 'up';
   sinceMs = 0;
   /** The last status or error, such as `502` or `connect_refused`. */
@@ -20,6 +23,7 @@ export abstract class TrackedTarget {
 
   constructor(name: string) {
     this.name = name;
+    this.app = destinationOf({ callback: { url: name } }).app;
   }
 
   /** Whether the target covers all URLs under its name. */

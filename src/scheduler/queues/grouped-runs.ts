@@ -26,14 +26,14 @@ export interface GroupedRunsOptions {
 }
 
 /**
- * The runs of a queue of a worker name, in one list per group. The lists take turns.
+ * The runs of a queue of an app, in one list per group. The lists take turns.
  *
  * A run that is not due yet goes to the list of the runs without a group, so that no search visits groups that have
  * nothing to start. It joins its group when it has been evaluated.
  */
 export class GroupedRuns implements Contender {
   readonly key: QueueKey;
-  readonly worker: string;
+  readonly app: string;
   readonly #options: GroupedRunsOptions;
   readonly #ungrouped: GroupList;
   readonly #byShare = new Map<GroupShare, GroupList>();
@@ -41,11 +41,11 @@ export class GroupedRuns implements Contender {
   /** The list whose turn it is. */
   #first: GroupList;
 
-  constructor(key: QueueKey, worker: string, options: GroupedRunsOptions) {
+  constructor(key: QueueKey, app: string, options: GroupedRunsOptions) {
     this.key = key;
-    this.worker = worker;
+    this.app = app;
     this.#options = options;
-    this.#ungrouped = new GroupList(options.shares.acquire(worker, key.jobType, undefined), options.store);
+    this.#ungrouped = new GroupList(options.shares.acquire(app, key.jobType, undefined), options.store);
     this.#first = this.#ungrouped;
   }
 
@@ -140,7 +140,7 @@ export class GroupedRuns implements Contender {
 
   #listOf(group: string): GroupList {
     const { shares, store, onGroupOverflow } = this.#options;
-    const share = shares.acquire(this.worker, this.key.jobType, group);
+    const share = shares.acquire(this.app, this.key.jobType, group);
     if (share.name === null) onGroupOverflow();
     const known = this.#byShare.get(share);
     if (known !== undefined) {

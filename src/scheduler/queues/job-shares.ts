@@ -8,7 +8,7 @@ export interface Share {
 }
 
 export interface AppShare {
-  readonly worker: string;
+  readonly name: string;
   readonly types: Map<string | null, TypeShare>;
   groupCount: number;
   running: number;
@@ -42,8 +42,8 @@ export class JobShares {
   #sequence = 0;
 
   /** The caller must `release` the share. */
-  acquire(worker: string, jobType: string | null, group: string | undefined): GroupShare {
-    const type = this.#typeOf(worker, jobType);
+  acquire(appName: string, jobType: string | null, group: string | undefined): GroupShare {
+    const type = this.#typeOf(appName, jobType);
     const { app, groups } = type;
     // An app may have as many groups as are still free, so it always leaves some for the others.
     const hasRoom = groups.size <= GROUPS_PER_TYPE_MAX && app.groupCount < GROUPS_MAX - this.#groupCount;
@@ -67,7 +67,7 @@ export class JobShares {
     type.app.groupCount -= 1;
     this.#groupCount -= 1;
     if (type.groups.size === 0) type.app.types.delete(type.name);
-    if (type.app.types.size === 0) this.#apps.delete(type.app.worker);
+    if (type.app.types.size === 0) this.#apps.delete(type.app.name);
   }
 
   onStarted(share: GroupShare, isFailing: boolean, isRetry: boolean): void {
@@ -84,11 +84,11 @@ export class JobShares {
     addRunning(share, isFailing, -1);
   }
 
-  #typeOf(worker: string, name: string | null): TypeShare {
-    const known = this.#apps.get(worker)?.types.get(name);
+  #typeOf(appName: string, name: string | null): TypeShare {
+    const known = this.#apps.get(appName)?.types.get(name);
     if (known !== undefined) return known;
-    const app = this.#apps.get(worker) ?? {
-      worker,
+    const app = this.#apps.get(appName) ?? {
+      name: appName,
       types: new Map(),
       groupCount: 0,
       running: 0,
@@ -96,7 +96,7 @@ export class JobShares {
       wasFailing: false,
     };
     const type: TypeShare = { app, name, groups: new Map(), running: 0, turn: ++this.#sequence };
-    this.#apps.set(worker, app);
+    this.#apps.set(appName, app);
     app.types.set(name, type);
     return type;
   }

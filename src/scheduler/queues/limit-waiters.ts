@@ -8,7 +8,7 @@ import { type WaitCause, WaitTimeline } from './wait-timeline.ts';
 export interface BlockingPolicy {
   /**
    * Returns why the head of this queue cannot start, or null if it can. After `target_concurrency` and
-   * `task_concurrency`, the caller must call `wake` when the pool frees a slot. Limits and quotas are polled.
+   * `task_concurrency`, the caller must call `wake` when the lane frees a slot. Limits and quotas are polled.
    */
   blockerOf(key: QueueKey): WaitReason | null;
   causeOf(key: QueueKey, blocker: WaitReason): WaitCause;

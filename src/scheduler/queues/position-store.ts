@@ -1,5 +1,5 @@
-import type { DuePosition } from '../../store/state/positions.ts';
 import type { TaskId } from '../../tasks/task.ts';
+import type { QueuePosition } from './queue-key.ts';
 
 /**
  * Compact storage for queued runs: 32 bytes each in typed arrays, which the garbage collector does not trace. An entry
@@ -16,6 +16,8 @@ const CHUNK_ENTRIES = 1 << CHUNK_BITS;
 const WORDS_PER_ENTRY = 8;
 /** The 32-bit words of an entry. The first two hold the due time. `NEXT` links a hash chain, or the free list. */
 const [ID_LOW, ID_HIGH, RUN, QUEUE, HEAP_INDEX, NEXT] = [2, 3, 4, 5, 6, 7];
+/** Runs are numbered from 1. */
+const NO_RUN = 0;
 const BUCKETS_MIN = 256;
 
 const idView = new DataView(new ArrayBuffer(8));
@@ -32,29 +34,32 @@ export class PositionStore {
     return this.#size;
   }
 
-  find(taskId: TaskId, run: number): PositionEntry {
+  find(taskId: TaskId, run: number | null): PositionEntry {
     if (this.#size === 0) return NO_ENTRY;
+    const runWord = run ?? NO_RUN;
     idView.setBigUint64(0, BigInt(taskId));
     const high = idView.getInt32(0);
     const low = idView.getInt32(4);
-    let entry = this.#buckets[this.#bucketOf(low, high, run)] as PositionEntry;
+    let entry = this.#buckets[this.#bucketOf(low, high, runWord)] as PositionEntry;
     while (
       entry !== NO_ENTRY &&
-      (this.#get(entry, ID_LOW) !== low || this.#get(entry, ID_HIGH) !== high || this.#get(entry, RUN) >>> 0 !== run)
+      (this.#get(entry, ID_LOW) !== low ||
+        this.#get(entry, ID_HIGH) !== high ||
+        this.#get(entry, RUN) >>> 0 !== runWord)
     )
       entry = this.#get(entry, NEXT);
     return entry;
   }
 
   /** Adds an entry. The run must not have one already. */
-  add({ dueAtMs, taskId, run }: DuePosition, queueId: number): PositionEntry {
+  add({ dueAtMs, taskId, run }: QueuePosition, queueId: number): PositionEntry {
     if (this.#size >= 2 * this.#buckets.length) this.#rehash();
     const entry = this.#allocate();
     idView.setBigUint64(0, BigInt(taskId));
     (this.#times[entry >> CHUNK_BITS] as Float64Array)[(entry & (CHUNK_ENTRIES - 1)) * (WORDS_PER_ENTRY / 2)] = dueAtMs;
     this.#set(entry, ID_HIGH, idView.getInt32(0));
     this.#set(entry, ID_LOW, idView.getInt32(4));
-    this.#set(entry, RUN, run);
+    this.#set(entry, RUN, run ?? NO_RUN);
     this.#set(entry, QUEUE, queueId);
     this.#link(entry);
     this.#size += 1;
@@ -89,11 +94,12 @@ export class PositionStore {
       (entry & (CHUNK_ENTRIES - 1)) * (WORDS_PER_ENTRY / 2)
     ] as number;
   }
-  position(entry: PositionEntry): DuePosition {
+  position(entry: PositionEntry): QueuePosition {
     idView.setInt32(0, this.#get(entry, ID_HIGH));
     idView.setInt32(4, this.#get(entry, ID_LOW));
     const taskId = String(idView.getBigUint64(0)) as TaskId;
-    return { dueAtMs: this.dueAtMs(entry), taskId, run: this.#get(entry, RUN) >>> 0 };
+    const runWord = this.#get(entry, RUN) >>> 0;
+    return { dueAtMs: this.dueAtMs(entry), taskId, run: runWord === NO_RUN ? null : runWord };
   }
   queueId(entry: PositionEntry): number {
     return this.#get(entry, QUEUE);

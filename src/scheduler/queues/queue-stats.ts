@@ -17,7 +17,7 @@ export function collectQueueStats(queues: Iterable<QueueView>, hasSender: boolea
   return mergeQueueStats(
     Array.from(
       queues,
-      ({ key: { namespace, target, jobType, app, limit, kind, lane, gate }, blockedBy, ...counts }) => ({
+      ({ key: { namespace, target, jobType, endpointApp: app, limit, kind, lane, gate }, blockedBy, ...counts }) => ({
         namespace,
         target,
         ...(jobType === null ? {} : { jobType }),

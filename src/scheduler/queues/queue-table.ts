@@ -1,4 +1,3 @@
-import { parseReceiverName } from '../../tasks/callbacks/receiver.ts';
 import { BACKLOG_SCAN_QUEUES_FRACTION, PINNED_QUEUES_MAX } from '../limits.ts';
 import { GroupedRuns, type GroupedRunsOptions } from './grouped-runs.ts';
 import { JobQueueBudget } from './job-queue-budget.ts';
@@ -6,8 +5,8 @@ import { PositionHeap } from './position-heap.ts';
 import type { PositionEntry } from './position-store.ts';
 import { type Namespace, type Queue, secondOf } from './queue.ts';
 import {
+  formatLaneId,
   formatQueueId,
-  formatSlotPoolId,
   isSameQueueKey,
   isTargetQueueKey,
   type QueueKey,
@@ -68,7 +67,7 @@ export class QueueTable {
     const known = this.find(wanted);
     if (known !== undefined) return known;
     if (wanted.jobType !== null && !this.#jobQueues.admits(wanted))
-      return this.open({ ...wanted, jobType: null, app: undefined }, placement, futureAtMs);
+      return this.open({ ...wanted, jobType: null, endpointApp: undefined }, placement, futureAtMs);
     const count = this.#byKey.size - this.#pinnedQueues - this.#jobQueues.size;
     const key = wanted.jobType === null ? this.#boundedKey(wanted, placement, count) : wanted;
     const isPerSecond = key !== wanted && key.gate === null && futureAtMs !== null && count < this.#queuesMax;
@@ -101,14 +100,13 @@ export class QueueTable {
     };
     this.#namespaces.set(name, namespace);
     namespace.queues += 1;
-    const worker = parseReceiverName(key.target ?? '');
     const queue: Queue = {
       id: this.#freeIds.pop() ?? this.#byId.length,
       key,
       mapKey,
-      pool: key.gate?.id ?? (isTargetQueueKey(key) ? formatSlotPoolId(key) : null),
+      waitsFor: key.gate?.id ?? (isTargetQueueKey(key) ? formatLaneId(key) : null),
       namespace,
-      runs: worker === null ? new PositionHeap(this.#options.store) : new GroupedRuns(key, worker, this.#options),
+      runs: key.app === null ? new PositionHeap(this.#options.store) : new GroupedRuns(key, key.app, this.#options),
       isBulk: placement !== 'normal',
       state: 'sleeping',
       list: null,

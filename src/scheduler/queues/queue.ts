@@ -14,7 +14,8 @@ export interface Queue {
   readonly id: number;
   readonly key: QueueKey;
   readonly mapKey: string;
-  readonly pool: string | null;
+  /** The id of the lane or gate that wakes the queue. */
+  readonly waitsFor: string | null;
   readonly namespace: Namespace;
   readonly runs: GroupedRuns | PositionHeap;
   /** Whether the queue was created for a backlog. */
@@ -36,7 +37,7 @@ export interface Queue {
   waits: QueueWaits | null;
 }
 
-/** A queue whose runs call a worker name. */
+/** A queue whose runs go to the workers of an app. */
 export type JobQueue = Queue & { readonly runs: GroupedRuns };
 
 export interface QueueTimer {

@@ -41,7 +41,7 @@ export interface ReadSources extends Pick<NodeContext, 'projection' | 'planner' 
   readonly workers: Pick<WorkerQueries, 'query'>;
   readonly queues: Pick<QueueQueries, 'statusOf' | 'depth'>;
   readonly targets: Pick<TargetQueries, 'query'>;
-  readonly scheduler: Pick<Scheduler, 'queueStats' | 'connectedWorkers'>;
+  readonly scheduler: { readonly status: Pick<Scheduler['status'], 'queueStats' | 'connectedWorkers'> };
   readonly statistics: StatisticsCollector;
   readonly pathLatency: PathLatencyCollector;
   readonly jobs: JobStatistics;

@@ -118,7 +118,7 @@ export const VIEWS = {
   /** The largest and the oldest queues; none on a follower. This visits every queue. */
   queueMetrics: defineView({
     query: (_: undefined, { scheduler, clock }: ReadSources) =>
-      selectQueueMetrics(scheduler.queueStats(), clock.nowMs()),
+      selectQueueMetrics(scheduler.status.queueStats(), clock.nowMs()),
     scope: 'all-tasks',
     beforeStart: () => [],
   }),
@@ -127,7 +127,10 @@ export const VIEWS = {
   workerMetrics: defineView({
     query(_: undefined, { scheduler, clock, isLeader }: ReadSources) {
       if (!isLeader()) return [];
-      return selectWorkerMetrics(sumWorkerBacklogs(scheduler.queueStats(), scheduler.connectedWorkers), clock.nowMs());
+      return selectWorkerMetrics(
+        sumWorkerBacklogs(scheduler.status.queueStats(), scheduler.status.connectedWorkers),
+        clock.nowMs(),
+      );
     },
     scope: 'all-tasks',
     beforeStart: () => [],
@@ -136,7 +139,7 @@ export const VIEWS = {
   /** The counters of a limited number of job types, and on the leader their queue depths. */
   jobMetrics: defineView({
     query: (_: undefined, { jobs, scheduler, clock, isLeader }: ReadSources) =>
-      jobs.metrics.read(isLeader() ? sumJobQueues(scheduler.queueStats()) : null, clock.nowMs()),
+      jobs.metrics.read(isLeader() ? sumJobQueues(scheduler.status.queueStats()) : null, clock.nowMs()),
     scope: 'all-tasks',
     beforeStart: () => [],
   }),

@@ -1,5 +1,5 @@
 import { memoizeLast } from '../../base/memoize-last.ts';
-import { getEndpointJob, getJobType, type NamespacedJob } from '../jobs/job-type.ts';
+import { getEndpointJob, getJobType, type JobType, type NamespacedJob } from '../jobs/job-type.ts';
 import { formatReceiverUrl, parseReceiverName, resolveCallbackUrl } from './receiver.ts';
 
 /**
@@ -7,21 +7,13 @@ import { formatReceiverUrl, parseReceiverName, resolveCallbackUrl } from './rece
  * workers connect, qualified with the namespace.
  */
 export type Destination =
-  | { readonly kind: 'http'; readonly target: string; readonly job: JobType | null }
+  | { readonly kind: 'http'; readonly target: string; readonly app: null; readonly job: JobType | null }
   | { readonly kind: 'worker'; readonly target: string; readonly app: string; readonly job: JobType | null };
-
-export interface JobType {
-  readonly app: string;
-  readonly name: string;
-}
 
 /** Tasks are often looked up many times in a row, and the versions of a task share their definition. */
 export const destinationOf = memoizeLast((task: NamespacedJob): Destination => {
   const { target, app } = resolveTarget(resolveCallbackUrl(task));
-  if (app === null) {
-    const job = task.jobType === undefined ? null : getEndpointJob(task);
-    return { kind: 'http', target, job: job && { app: job.app, name: job.jobType } };
-  }
+  if (app === null) return { kind: 'http', target, app, job: task.jobType === undefined ? null : getEndpointJob(task) };
   const name = getJobType(task);
   return { kind: 'worker', target, app, job: name === null ? null : { app, name } };
 });

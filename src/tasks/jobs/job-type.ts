@@ -13,10 +13,10 @@ export interface NamespacedJob extends CallbackOwner {
   readonly jobType?: string | undefined;
 }
 
-export interface EndpointJob {
-  /** Qualified with the namespace, like a worker name. */
+export interface JobType {
+  /** Qualified with the namespace. */
   readonly app: string;
-  readonly jobType: string;
+  readonly name: string;
 }
 
 /**
@@ -36,9 +36,9 @@ const parseJobName = memoizeLast((name: string) => {
 });
 
 /** Returns null for the job of a worker, and for a task that is no job. */
-export function getEndpointJob({ namespace, name, jobType }: NamespacedJob): EndpointJob | null {
+export function getEndpointJob({ namespace, name, jobType }: NamespacedJob): JobType | null {
   const named = jobType === undefined || name == null ? null : parseJobName(name);
-  return named && { app: qualifyReceiverName(namespace ?? undefined, named.app), jobType: named.job };
+  return named && { app: qualifyReceiverName(namespace ?? undefined, named.app), name: named.job };
 }
 
 /**

@@ -37,7 +37,7 @@ export function measureQueueMemory(runs: number, origins: number): number {
       kind: 'first_attempt',
       target: `https://customer-${index % origins}.example`,
     } as const;
-    queues.put(key, { dueAtMs: 0, taskId: String(2n ** 57n + BigInt(index)) as TaskId, run: 0 }, 'bulk');
+    queues.put(key, { dueAtMs: 0, taskId: String(2n ** 57n + BigInt(index)) as TaskId, run: null }, 'bulk');
   }
   return (usedBytes() - before) / queues.size;
 }

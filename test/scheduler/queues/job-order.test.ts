@@ -29,10 +29,17 @@ function setUp(policy: Partial<QueuePolicy> = {}) {
   const jobs: { name: string; job: Job }[] = [];
   function add(name: string, job: Job, count = 1): void {
     const { group, ...fields } = job;
-    const key = { ...SHARED_QUEUE_KEY, target: 'xcron://shop', jobType: 'mail', kind: 'first_attempt', ...fields };
+    const key = {
+      ...SHARED_QUEUE_KEY,
+      target: 'xcron://shop',
+      app: 'shop',
+      jobType: 'mail',
+      kind: 'first_attempt',
+      ...fields,
+    };
     for (let left = count; left > 0; left -= 1) {
       const id = jobs.push({ name, job });
-      queues.put(key, { dueAtMs: id, taskId: String(id) as TaskId, run: 0, group });
+      queues.put(key, { dueAtMs: id, taskId: String(id) as TaskId, run: null, group });
     }
   }
   /** Starts jobs. Those whose name is in `slow` keep running, and the others end at once. */
@@ -42,7 +49,7 @@ function setUp(policy: Partial<QueuePolicy> = {}) {
       const run = queues.take();
       if (run === null) break;
       const { name, job } = jobs[Number(run.position.taskId) - 1];
-      const share = queues.shares.acquire(run.key.target.slice('xcron://'.length), run.key.jobType, job.group);
+      const share = queues.shares.acquire(run.key.app, run.key.jobType, job.group);
       queues.shares.onStarted(share, job.lane === 'failing', job.kind === 'retry');
       names += name;
       if (slow.includes(name)) continue;
@@ -72,7 +79,7 @@ test('Q10: a priority that cannot start holds back no other', () => {
 test('Q10: a priority does not act across apps', () => {
   const { add, start } = setUp();
   add('a', { priority: 1 }, 3);
-  add('b', { priority: 5, target: 'xcron://wiki' }, 3);
+  add('b', { priority: 5, target: 'xcron://wiki', app: 'wiki' }, 3);
   assert.equal(start(6), 'ababab');
 });
 

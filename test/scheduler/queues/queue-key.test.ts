@@ -2,9 +2,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseCallbackUrl } from '../../../src/delivery/http/callback-url.ts';
 import { PathLatencyTracker } from '../../../src/delivery/http/slots.ts';
-import { QueueRouter, resolveTaskTarget } from '../../../src/scheduler/queues/queue-key.ts';
+import { QueueRouter } from '../../../src/scheduler/queues/queue-key.ts';
+import { destinationOf } from '../../../src/tasks/callbacks/destination.ts';
 
-test('resolveTaskTarget returns the same origin as the sender’s URL parser, for any URL notation', () => {
+test('the target of a queue is the same origin as that of the sender’s URL parser, for any URL notation', () => {
   const urls = [
     'http://a/b',
     'HTTP://A:80/b?c=//d',
@@ -24,14 +25,14 @@ test('resolveTaskTarget returns the same origin as the sender’s URL parser, fo
   for (const url of [...urls, ...urls]) {
     const parsed = parseCallbackUrl(url);
     assert.ok(parsed.ok, url);
-    assert.equal(resolveTaskTarget({ callback: { url } }), parsed.value.origin, url);
+    assert.equal(destinationOf({ callback: { url } }).target, parsed.value.origin, url);
   }
 });
 
 test('a run is queued without a policy check only if it is a first attempt with no overlap, delivery or completion policy (Q5)', () => {
   const router = new QueueRouter(new PathLatencyTracker(), () => 0);
   const simple = { callback: { url: 'http://a/' }, overlap: 'allow', delivery: 'at_least_once' } as const;
-  const kindOf = (changes: object, run = 0) => router.initialKey({ ...simple, ...changes }, run).kind;
+  const kindOf = (changes: object, run: number | null = null) => router.initialKey({ ...simple, ...changes }, run).kind;
   assert.deepEqual(
     [kindOf({}), kindOf({ limit: 'mail' }), kindOf({}, 1)],
     ['first_attempt', 'first_attempt', 'unchecked'],

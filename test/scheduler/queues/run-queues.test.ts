@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type QueueKey, SHARED_QUEUE_KEY } from '../../../src/scheduler/queues/queue-key.ts';
+import { type QueueKey, type QueuePosition, SHARED_QUEUE_KEY } from '../../../src/scheduler/queues/queue-key.ts';
 import { type QueuePolicy, RunQueues } from '../../../src/scheduler/queues/run-queues.ts';
 import { createRandom } from '../../../src/sim/random.ts';
-import { compareDuePositions, type DuePosition } from '../../../src/store/state/positions.ts';
+import { compareDuePositions } from '../../../src/store/state/positions.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 
 const key = (target: string, more: Partial<QueueKey> = {}): QueueKey => ({
@@ -12,7 +12,7 @@ const key = (target: string, more: Partial<QueueKey> = {}): QueueKey => ({
   target,
   ...more,
 });
-const due = (task: number, dueAtMs = 0): DuePosition => ({ dueAtMs, taskId: String(task) as TaskId, run: 0 });
+const due = (task: number, dueAtMs = 0): QueuePosition => ({ dueAtMs, taskId: String(task) as TaskId, run: null });
 
 function createQueues(gates: Partial<QueuePolicy> = {}, queuesMax = 100) {
   const open: QueuePolicy = {
@@ -43,13 +43,17 @@ function drain(queues: RunQueues, nowMs = 0, onTaken = () => {}): readonly numbe
 test('after any puts, moves and removals, a queue behaves like a sorted list (Q2)', () => {
   const random = createRandom(1, 'queues');
   const queues = createQueues();
-  const model = new Map<string, DuePosition>();
+  const model = new Map<string, QueuePosition>();
   // Both halves of a 63-bit id matter, and so does the top bit of the low one.
   const taskIds = Array.from({ length: 3_000 }, (_, at) =>
     String((BigInt(at % 50) << 56n) + BigInt(at) * 0x7654321n + 1n),
   );
   for (let step = 0; step < 40_000; step += 1) {
-    const position = { dueAtMs: random.below(100), taskId: random.pick(taskIds) as TaskId, run: random.below(2) };
+    const position = {
+      dueAtMs: random.below(100),
+      taskId: random.pick(taskIds) as TaskId,
+      run: random.below(2) || null,
+    };
     const id = `${position.taskId}/${position.run}`;
     assert.deepEqual(queues.find(position.taskId, position.run)?.position, model.get(id));
     if (random.chance(0.7)) {
@@ -111,7 +115,7 @@ for (const [blocker, keyOf] of [
   });
 
 test('a run stays queued until its task is loaded into memory, and is loaded individually after a second cache miss (Q3)', () => {
-  const loads: { positions: readonly DuePosition[]; done: () => void }[] = [];
+  const loads: { positions: readonly QueuePosition[]; done: () => void }[] = [];
   let isLoaded = false;
   const queues = createQueues({ isLoaded: () => isLoaded, load: (positions, done) => loads.push({ positions, done }) });
   for (const task of [3, 1, 2]) queues.put(key('http://a'), due(task));
@@ -154,7 +158,8 @@ test('claiming runs in advance skips a target without free slots until one is fr
 test('job types leave queues for other targets, worker names and namespaces (Q7)', () => {
   const queues = createQueues();
   const put = (task: number, target: string, namespace: string) =>
-    queues.put(key(target, { namespace, jobType: `job${task}` }), due(task)).jobType;
+    queues.put(key(target, { namespace, app: target.slice('xcron://'.length), jobType: `job${task}` }), due(task))
+      .jobType;
   for (let task = 1; task <= 2_000; task += 1) put(task, 'xcron://a.noisy', 'noisy');
   assert.equal(queues.queueCount, 1_001);
   for (let task = 2_001; task <= 25_000; task += 1) put(task, `xcron://b${task % 30}.noisy`, 'noisy');

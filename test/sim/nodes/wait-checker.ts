@@ -1,4 +1,4 @@
-import { resolveTaskTarget } from '../../../src/scheduler/queues/queue-key.ts';
+import { destinationOf } from '../../../src/tasks/callbacks/destination.ts';
 import type { TaskEvent } from '../../../src/tasks/evolve/event.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import { type StoredWait, totalWaitMs } from '../../../src/tasks/runs/waits.ts';
@@ -60,7 +60,7 @@ export class WaitChecker {
     if (event.type === 'TaskResumed') this.#end(event.taskId, atMs);
     if (event.type === 'TaskCreated' || event.type === 'TaskUpdated') {
       const targets = this.#targets.get(event.taskId) ?? new Set();
-      this.#targets.set(event.taskId, targets.add(resolveTaskTarget(event.definition)));
+      this.#targets.set(event.taskId, targets.add(destinationOf(event.definition).target));
     }
     if (!('attempt' in event)) return;
     const { taskId, run, attempt } = event;
@@ -72,7 +72,7 @@ export class WaitChecker {
       this.#begin(`${taskId}/${run}`, [`task ${taskId}`], atMs);
       this.#begin(
         `${taskId}/${run}/claim`,
-        [`limit ${definition.limit}`, `namespace ${definition.namespace}`, resolveTaskTarget(definition)],
+        [`limit ${definition.limit}`, `namespace ${definition.namespace}`, destinationOf(definition).target],
         atMs,
       );
     } else if (execution.state === 'waiting' || execution.endedAtMs !== null) {

@@ -1,0 +1,154 @@
+import { countFreeTargetSlots } from '../../delivery/http/slots.ts';
+import {
+  DEFAULT_TARGET_CONCURRENCY,
+  ON_TIME_THRESHOLD_MS,
+  PRECLAIM_RATE_WINDOW_MS,
+  TARGET_EXTRA_PRECLAIMS_MAX,
+  TARGET_QUEUED_CLAIMS_MAX,
+  TARGET_QUEUED_CLAIMS_PER_SLOT,
+} from '../limits.ts';
+import { formatLaneId, type TargetQueueKey } from '../queues/queue-key.ts';
+import type { SenderAssigner } from '../sender-assigner.ts';
+import { freeInFailingLane, type SlotPool, type WaitingQueues } from './slot-pool.ts';
+import type { LaneUsage, Slot, SlotRequest, SlotUsage } from './slot-usage.ts';
+
+interface HttpPoolOptions {
+  readonly usage: SlotUsage;
+  readonly queues: WaitingQueues;
+  readonly assigner: Pick<SenderAssigner, 'senderOf' | 'mayChangeSender'>;
+}
+
+/**
+ * The slots of HTTP targets: the concurrency of each lane, plus a short local queue at the sender (decision 0023).
+ *
+ * That queue is exact only while one node holds all claims of a target (D2). After an election, or with a rate limit on
+ * another node, the target is shared: every claim needs a free slot of the whole target (D1), and its lanes take turns.
+ */
+export class HttpPool implements SlotPool {
+  readonly #options: HttpPoolOptions;
+  /** Per shared target: the lanes that want its slots, each with its sender, least recently served first. */
+  readonly #contenders = new Map<string, Map<string, string>>();
+
+  constructor(options: HttpPoolOptions) {
+    this.#options = options;
+  }
+
+  concurrencyOf({ target, limit, lane }: TargetQueueKey): number {
+    const inLane = (limit ?? lane) === null ? null : 0;
+    return countFreeTargetSlots({ slots: this.#slotsOf(target), inFlight: 0, inLane });
+  }
+
+  free(key: TargetQueueKey): number {
+    const { usage } = this.#options;
+    const lane = usage.lanes.get(formatLaneId(key));
+    const [due, slots] = [lane?.due ?? 0, this.#slotsOf(key.target)];
+    const free = this.#contendFor(key)
+      ? Math.min(this.concurrencyOf(key) - due, slots - (usage.targets.get(key.target)?.claims ?? 0))
+      : this.#claimsMax(key, lane) - due;
+    return key.lane === 'failing' ? Math.min(free, freeInFailingLane(slots, lane)) : free;
+  }
+
+  /**
+   * Existing preclaims count as well. A busy target gets a bonus of as many claims as it has recently completed, so
+   * preclaims never pile up for a slow target.
+   */
+  freeForPreclaims(key: TargetQueueKey): number {
+    if (this.#contendFor(key)) return 0;
+    const lane = this.#options.usage.lanes.get(formatLaneId(key));
+    if (lane === undefined) return this.free(key);
+    this.#rollWindow(lane);
+    const bonus = Math.min(TARGET_EXTRA_PRECLAIMS_MAX, lane.completedBefore) - lane.ahead;
+    return this.free(key) + (key.lane === 'failing' ? 0 : bonus);
+  }
+
+  isContended({ target }: TargetQueueKey): boolean {
+    return (this.#contenders.get(target)?.size ?? 0) > 1;
+  }
+
+  acquire(request: SlotRequest): Slot {
+    const { target } = request.key;
+    const slot = this.#options.usage.add(request, this.#slotsOf(target));
+    const contenders = this.#contenders.get(target);
+    if (contenders?.delete(slot.lane.id) === true) contenders.set(slot.lane.id, slot.nodeId);
+    return slot;
+  }
+
+  release(slot: Slot, didRespond: boolean | null): void {
+    const { usage, queues } = this.#options;
+    const { key, lane } = slot;
+    if (didRespond !== null) {
+      this.#rollWindow(lane);
+      lane.isQuick = didRespond && usage.monotonicMs - slot.sinceMs < ON_TIME_THRESHOLD_MS;
+      lane.completed += Number(didRespond);
+    }
+    usage.remove(slot, this.#slotsOf(key.target));
+    for (const id of this.#contenders.get(key.target)?.keys() ?? []) queues.wake(id);
+    queues.wake(lane.id);
+  }
+
+  atSender({ key: { target, limit, lane } }: Slot) {
+    return { slots: this.#slotsOf(target), lane: limit ?? (lane === 'failing' ? null : lane) };
+  }
+
+  /** Moves a claim as its sender does when a path has become slow, so that it does not block the fast paths. */
+  moveToSlowLane(slot: Slot): void {
+    const { key, lane } = slot;
+    this.#options.usage.move(slot, { ...key, lane: 'slow paths' }, this.#slotsOf(key.target));
+    this.#options.queues.wake(lane.id);
+  }
+
+  /** Ends the turns of targets that are no longer shared. */
+  pruneContenders(): void {
+    const { queues } = this.#options;
+    for (const [target, lanes] of this.#contenders) {
+      for (const lane of lanes.keys()) if (!queues.hasDueInLane(lane)) lanes.delete(lane);
+      const [sender] = lanes.values();
+      if (sender !== undefined && this.#isShared(target, sender)) continue;
+      for (const lane of lanes.keys()) queues.wake(lane);
+      this.#contenders.delete(target);
+    }
+  }
+
+  clear(): void {
+    this.#contenders.clear();
+  }
+
+  #slotsOf(target: string): number {
+    return this.#options.usage.capacity.targets?.[target]?.concurrency ?? DEFAULT_TARGET_CONCURRENCY;
+  }
+
+  #claimsMax(key: TargetQueueKey, lane: LaneUsage | undefined): number {
+    const { usage, queues, assigner } = this.#options;
+    const concurrency = this.concurrencyOf(key);
+    if (key.needsFreeSlot || !usage.admitsQueuedClaim || queues.needsFreeSlot(formatLaneId(key))) return concurrency;
+    // Another sender would have to wait until the local queue is empty.
+    if (lane?.isQuick !== true && assigner.mayChangeSender(key)) return concurrency;
+    return concurrency + Math.min(TARGET_QUEUED_CLAIMS_MAX, TARGET_QUEUED_CLAIMS_PER_SLOT * concurrency);
+  }
+
+  #rollWindow(lane: LaneUsage): void {
+    const { monotonicMs } = this.#options.usage;
+    const ageMs = monotonicMs - lane.windowAtMs;
+    if (ageMs < PRECLAIM_RATE_WINDOW_MS) return;
+    lane.completedBefore = ageMs < 2 * PRECLAIM_RATE_WINDOW_MS ? lane.completed : 0;
+    lane.completed = 0;
+    lane.windowAtMs = monotonicMs;
+  }
+
+  /** Registers the lane as a contender if its target is shared, and returns whether it is. */
+  #contendFor(key: TargetQueueKey): boolean {
+    const sender = this.#options.assigner.senderOf(key)?.nodeId;
+    if (sender === undefined || !this.#isShared(key.target, sender)) return false;
+    const lanes = this.#contenders.get(key.target) ?? new Map<string, string>();
+    this.#contenders.set(key.target, lanes.set(formatLaneId(key), sender));
+    return true;
+  }
+
+  /** Whether another node holds claims of the target, or waits for its slots. A local queue would starve that node. */
+  #isShared(target: string, sender: string): boolean {
+    const usage = this.#options.usage.targets.get(target);
+    if (usage !== undefined && usage.byNode.get(sender) !== usage.claims) return true;
+    for (const other of this.#contenders.get(target)?.values() ?? []) if (other !== sender) return true;
+    return false;
+  }
+}

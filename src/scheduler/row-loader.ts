@@ -1,0 +1,51 @@
+import type { NodeContext } from '../replication/node-context.ts';
+import { buildRunEntityRefs, type EntityRef } from '../tasks/log/entry.ts';
+import type { QueuedRef } from './queues/queue-key.ts';
+
+const refsOf = ({ taskId, run }: QueuedRef): readonly EntityRef[] =>
+  run === null ? [{ kind: 'task', taskId }] : buildRunEntityRefs(taskId, run);
+
+/** Loads the rows of queued runs without pinning them: runs that wait must not keep their bodies in memory. */
+export class RowLoader {
+  readonly #context: Pick<NodeContext, 'projection' | 'failed'>;
+  readonly #onRead: () => void;
+  /** Null while there is no scan. A restart replaces it, which discards the loads in flight. */
+  #loads: { count: number } | null = null;
+
+  constructor(context: Pick<NodeContext, 'projection' | 'failed'>, onRead: () => void) {
+    this.#context = context;
+    this.#onRead = onRead;
+  }
+
+  get isLoading(): boolean {
+    return (this.#loads?.count ?? 0) > 0;
+  }
+
+  start(): void {
+    this.#loads = { count: 0 };
+  }
+
+  stop(): void {
+    this.#loads = null;
+  }
+
+  isLoaded(run: QueuedRef): boolean {
+    return this.#context.projection.findMissing(refsOf(run)).length === 0;
+  }
+
+  load(runs: readonly QueuedRef[], done?: () => void): void {
+    this.loadEntities(runs.flatMap(refsOf), done);
+  }
+
+  loadEntities(refs: readonly EntityRef[], done?: () => void): void {
+    const loads = this.#loads;
+    if (loads === null) return;
+    loads.count += 1;
+    this.#context.projection.load(refs, false).then(() => {
+      loads.count -= 1;
+      if (this.#loads !== loads) return;
+      done?.();
+      this.#onRead();
+    }, this.#context.failed);
+  }
+}
