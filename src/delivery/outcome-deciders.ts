@@ -85,11 +85,12 @@ export function createNotificationAppender(
 ): NotificationAppender {
   const isSharedSecret = (name: string): boolean => secrets?.read(name).ok === true;
   return (decision, task, run) => {
+    const level = featureLevelOf(core.configuration);
     // Members on an older version cannot read notification events.
-    if (featureLevelOf(core.configuration) < FEATURE_LEVELS.runs) return decision;
+    if (level < FEATURE_LEVELS.runs) return decision;
     const nowMs = clock.nowMs();
     const common = { url: onFailureUrl, format: notificationFormat };
-    const context = { nowMs, common, isSharedSecret, nextTaskId: () => taskIdAt(nowMs), groups, httpUrl };
+    const context = { nowMs, level, common, isSharedSecret, nextTaskId: () => taskIdAt(nowMs), groups, httpUrl };
     return addNotifications(decision, task, run, context);
   };
 }

@@ -675,7 +675,8 @@ export function getScheduleDstPolicy(schedule: Schedule): DstPolicy | null {
 export const formatSchedule = (schedule: Schedule): string =>
   schedule.kind === 'once' && schedule.format.includes('(') ? new Date(schedule.atMs).toISOString() : schedule.format;
 
-export function definitionToDraft({ schedule, jobType: _, ...rest }: TaskDefinition): TaskDraft {
+export function definitionToDraft(definition: TaskDefinition): TaskDraft {
+  const { schedule, jobType: _, hasJobRetention: _retention, ...rest } = definition;
   const zone = { timezone: getScheduleTimeZone(schedule) ?? 'UTC', dst: getScheduleDstPolicy(schedule) ?? 'once' };
   return { ...rest, schedule: formatSchedule(schedule), ...zone, ...extractScheduleRestrictions(schedule) };
 }

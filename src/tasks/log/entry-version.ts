@@ -13,7 +13,7 @@
  * - 10: everything since release 428038b2, such as health checks, nominal times and the ledger
  * - 11: one sender per target, claims that name a poll, and the distinction between returned and lost claims
  * - 12: request ids, and the time zone and `dst` policy of an interval
- * - 13: a task's description and start deadline, and editor tokens that receive runs
+ * - 13: a task's description and start deadline, editor tokens that receive runs, and the retention of notifications
  *
  * Task fields declare their own version (fields/task-fields.ts). The leader only writes entries that every member can
  * read, which is the feature level of the current configuration.
@@ -126,4 +126,6 @@ export const FEATURE_LEVELS = {
   attemptWorkers: 12,
   /** An editor's token can also receive runs. An older member would refuse its polls. */
   receivingEditors: 13,
+  /** The notification of a succeeded job has the retention of that job. */
+  notificationRetention: 13,
 } as const;

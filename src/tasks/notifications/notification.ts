@@ -15,6 +15,8 @@ import { TASK_FIELDS } from '../fields/task-fields.ts';
 import { getJobType, isOneTimeJob } from '../jobs/job-type.ts';
 import { DEFAULT_RETRY_POLICY } from '../limits.ts';
 import type { LogDecision, Precondition } from '../log/entry.ts';
+import { FEATURE_LEVELS } from '../log/entry-version.ts';
+import { inheritJobRetention } from '../retention/job-retention.ts';
 import { formatErrorMessage } from '../runs/attempt-errors.ts';
 import type { EndedRun } from '../runs/unsent-runs.ts';
 import type { Callback, Task, TaskDefinition, TaskId } from '../task.ts';
@@ -28,6 +30,7 @@ import type { FailureGroups, FailureSummary } from './failure-groups.ts';
  */
 interface NotificationContext {
   readonly nowMs: number;
+  readonly level?: number;
   /** The default notification for tasks without an `on_failure`. */
   readonly common: NotificationConfig;
   /** Whether tasks without a namespace can use this secret. By default, all secrets are shared. */
@@ -177,7 +180,7 @@ function buildRunNotification(
   execution: EndedRun,
   end: RunEndEvent,
   call: NotificationRequest,
-  { nowMs, httpUrl, isSharedSecret = () => true }: NotificationContext,
+  { nowMs, level = 0, httpUrl, isSharedSecret = () => true }: NotificationContext,
   summary: FailureSummary | null,
 ): TaskDefinition {
   const { definition } = task;
@@ -195,7 +198,12 @@ function buildRunNotification(
     link: nodeUrl ? formatRunsUrl(nodeUrl, task, end) : undefined,
     atMs: nowMs,
   };
-  if (summary === null) return buildNotificationTask(recipient, content);
+  if (summary === null) {
+    const notification = buildNotificationTask(recipient, content);
+    // A failed job stays as long as other tasks.
+    const inherits = what !== 'failure' && level >= FEATURE_LEVELS.notificationRetention;
+    return inherits ? inheritJobRetention(notification, task) : notification;
+  }
   const { count, sinceMs, dueAtMs } = summary;
   const since = `${new Date(sinceMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
   const ended = end.type === 'ExecutionFailed' ? 'have failed' : 'may have failed';
