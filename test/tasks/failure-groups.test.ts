@@ -9,7 +9,7 @@ import {
   FailureGroups,
 } from '../../src/tasks/notifications/failure-groups.ts';
 import { addNotifications, NOTIFICATION_TAG } from '../../src/tasks/notifications/notification.ts';
-import { decideOutcome } from '../../src/tasks/runs/outcome.ts';
+import { type AttemptOutcome, decideOutcome } from '../../src/tasks/runs/outcome.ts';
 import { isLaterTaskId, nextTaskId, type TaskId } from '../../src/tasks/task.ts';
 import { responseOutcome, Scenario } from './scenario.ts';
 
@@ -33,18 +33,21 @@ class GroupScenario extends Scenario {
     return this.taskId;
   }
 
-  decideFailure(taskId: TaskId, errorType = 'TypeError'): LogDecision {
+  decideFailure(taskId: TaskId, errorType = 'TypeError', run = 1): LogDecision {
+    return this.decideEnd(taskId, { ...responseOutcome(400), excerpt: 'broken', thrown: { errorType } }, run);
+  }
+
+  decideEnd(taskId: TaskId, outcome: AttemptOutcome, run = 1): LogDecision {
     this.taskId = taskId;
     const { nowMs, groups, version: level } = this;
-    const outcome = { ...responseOutcome(400), excerpt: 'broken', thrown: { errorType } };
-    const [decision = assert.fail()] = decideOutcome(this.task, this.run(1), outcome, { nowMs, random: 0, level });
+    const [decision = assert.fail()] = decideOutcome(this.task, this.run(run), outcome, { nowMs, random: 0, level });
     const nextId = (): TaskId => {
       const { lastTaskId } = this.state.meta();
       this.#lastId = nextTaskId(isLaterTaskId(lastTaskId, this.#lastId) ? lastTaskId : this.#lastId, nowMs, 0);
       return this.#lastId;
     };
     const context = { nowMs, common: { url: null }, nextTaskId: nextId, groups, httpUrl: () => this.httpUrl };
-    return addNotifications(decision, this.task, this.run(1), context);
+    return addNotifications(decision, this.task, this.run(run), context);
   }
 
   commit(...pairs: LogDecision[]): boolean[] {
@@ -91,7 +94,7 @@ test('namespaces, recipients, job types and error types have separate groups', (
   assert.equal(given.texts.filter((text) => text.startsWith('Task ')).length, 6);
 });
 
-test('JSON notifications contain the error, and neither they nor recurring jobs are grouped', () => {
+test('JSON notifications contain the error, and are not grouped', () => {
   const json = { onFailure: { url: CHAT.url } };
   const errors = new GroupScenario()
     .fail(json)
@@ -99,8 +102,64 @@ test('JSON notifications contain the error, and neither they nor recurring jobs 
     .fail(json)
     .bodies.map(({ error }) => error);
   assert.deepEqual(errors, Array(3).fill({ type: 'TypeError', message: 'broken' }));
-  const recurring = { schedule: '* * * * *' };
-  assert.deepEqual(new GroupScenario().fail(recurring).fail(recurring).texts, [FIRST, FIRST]);
+});
+
+test('100 schedules that throw one error create one message with its key, and a summary', () => {
+  const given = new GroupScenario();
+  const ids = Array.from({ length: 100 }, (_, customer) => {
+    given.create({ ...jobOf('mail'), key: `shop:mail:${customer}`, schedule: '* * * * *', onFailure: CHAT });
+    return given.taskId;
+  });
+  for (const id of ids) {
+    given.taskId = id;
+    assert.ok(given.at(given.task.nextAtMs ?? assert.fail()).claim());
+  }
+  given.commit(...ids.map((id) => given.decideFailure(id)));
+  assert.deepEqual(given.texts, [FIRST.replace('mail', 'mail:0'), summaryOf(100).replace('00:00', '00:01')]);
+});
+
+test('a rejected failure of an overlapping run does not use up the first message of its error', () => {
+  const given = new GroupScenario();
+  const id = given.start({ schedule: '* * * * *', overlap: 'allow' });
+  assert.ok(given.after(60_000).claim());
+  assert.deepEqual(given.commit(given.decideFailure(id, 'RangeError'), given.decideFailure(id, 'TypeError', 2)), [
+    true,
+    false,
+  ]);
+  assert.equal(given.fail().texts[1], FIRST);
+});
+
+test('60 recoveries create one message and a summary, and on_success is never grouped', () => {
+  const given = new GroupScenario();
+  const fields = { onFailure: { ...CHAT, recovered: true }, onSuccess: CHAT };
+  const ids = Array.from({ length: 60 }, () => {
+    const { taskId } = given.fail(fields);
+    assert.equal(given.when({ type: 'RetryRun', run: 1 }), null);
+    assert.ok(given.claimAttempt(1));
+    return taskId;
+  });
+  given.commit(...ids.map((id) => given.decideEnd(id, responseOutcome(200))));
+  const others = given.texts.filter((text) => text !== 'Task shop:mail has succeeded');
+  const recovered = [
+    'Task shop:mail has recovered',
+    '60 jobs of type shop:mail have recovered since 2027-01-01 00:00 UTC',
+  ];
+  assert.deepEqual([others, given.texts.length], [[FIRST, summaryOf(60), ...recovered], 64]);
+});
+
+test('a line of xcron cron names its file and line in every message, however often it fails and recovers', () => {
+  const given = new GroupScenario();
+  const onFailure = { ...CHAT, recovered: true };
+  given.create({ ...jobOf('mail'), key: 'shop:mail', description: 'crontab:3', schedule: '* * * * *', onFailure });
+  for (const [at, status] of [400, 200, 400, 200].entries()) {
+    assert.ok(given.after(60_000).claim());
+    given.commit(given.decideEnd(given.taskId, responseOutcome(status), at + 1));
+  }
+  const pair = ['has failed: the target responded with 400', 'has recovered'];
+  assert.deepEqual(
+    given.texts,
+    [...pair, ...pair].map((text) => `Task shop:mail (crontab:3) ${text}`),
+  );
 });
 
 test('continuing failures send only summaries, and a quiet period ends the group', () => {
@@ -140,7 +199,8 @@ test('a new leader repeats the first message, and the pending summary remains', 
 
 test('the number of groups is limited', () => {
   const groups = new FailureGroups();
-  const add = (key: number) => groups.add(String(key), '1' as TaskId, 0, () => '2' as TaskId);
+  const end = { type: 'ExecutionFailed', taskId: '1' as TaskId, run: 1 };
+  const add = (key: number) => groups.add(String(key), end, 0, () => '2' as TaskId);
   for (let key = 0; key <= FAILURE_GROUPS_MAX; key += 1) add(key);
   assert.deepEqual([add(1)?.isNew, add(0)], [true, null]);
 });

@@ -1,3 +1,4 @@
+import type { AttemptRef } from '../evolve/event.ts';
 import type { ApplyResult, EntryContent } from '../log/entry.ts';
 import type { TaskId } from '../task.ts';
 
@@ -24,23 +25,28 @@ interface Group {
   summaryId: TaskId | null;
 }
 
+type RunEnd = Pick<AttemptRef, 'taskId' | 'run'> & { readonly type: string };
+
+/** Several runs of a schedule can end at once. */
+const formatEndKey = ({ type, taskId, run }: RunEnd): string => `${type} ${taskId} ${run}`;
+
 /**
- * The leader's groups of similar failures. The first failure of a group is notified immediately. Each further one
+ * The leader's groups of similar failures or recoveries. The first of a group is notified immediately. Each further one
  * creates or updates a summary in the decision that records it, so forgetting a group loses no notification.
  */
 export class FailureGroups {
   readonly #groups = new Map<string, Group>();
-  /** The failures that are decided but not applied, by the id of their task. */
-  readonly #unapplied = new Map<TaskId, { readonly group: Group; readonly isFirst: boolean }>();
+  /** The failures that are decided but not applied, by `formatEndKey`. */
+  readonly #unapplied = new Map<string, { readonly group: Group; readonly isFirst: boolean }>();
 
-  /** Counts the failure of a one-time task. Returns null if it needs a notification of its own. */
-  add(key: string, failedId: TaskId, nowMs: number, nextTaskId: () => TaskId): FailureSummary | null {
+  /** Counts a failure or a recovery. Returns null if it needs a notification of its own. */
+  add(key: string, end: RunEnd, nowMs: number, nextTaskId: () => TaskId): FailureSummary | null {
     const group = this.#open(key, nowMs);
     const { messageAtMs, summaryId, sinceMs } = group;
     // A result can be reported twice.
-    if (!this.#unapplied.has(failedId)) {
+    if (!this.#unapplied.has(formatEndKey(end))) {
       group.count += 1;
-      this.#unapplied.set(failedId, { group, isFirst: messageAtMs === null });
+      this.#unapplied.set(formatEndKey(end), { group, isFirst: messageAtMs === null });
     }
     if (messageAtMs === null) {
       group.messageAtMs = nowMs;
@@ -68,11 +74,12 @@ export class FailureGroups {
   onApplied({ pairs }: EntryContent, results: readonly ApplyResult[]): void {
     if (this.#unapplied.size === 0) return;
     for (const [index, { events }] of pairs.entries()) {
-      const end = events.find((event) => event.type === 'ExecutionFailed' || event.type === 'ExecutionDoubted');
-      const failure = end && this.#unapplied.get(end.taskId);
+      const keys = events.flatMap((event) => ('attempt' in event ? formatEndKey(event) : []));
+      const key = keys.find((one) => this.#unapplied.has(one)) ?? '';
+      const failure = this.#unapplied.get(key);
       const result = results[index];
-      if (end === undefined || failure === undefined) continue;
-      this.#unapplied.delete(end.taskId);
+      if (failure === undefined) continue;
+      this.#unapplied.delete(key);
       if (result?.applied !== false) continue;
       const { group, isFirst } = failure;
       group.count -= 1;

@@ -12,7 +12,7 @@ import type {
 import type { NotificationFormat } from '../fields/choices.ts';
 import type { NotificationConfig } from '../fields/notification-field.ts';
 import { TASK_FIELDS } from '../fields/task-fields.ts';
-import { getJobType, isOneTimeJob } from '../jobs/job-type.ts';
+import { getJobType } from '../jobs/job-type.ts';
 import { DEFAULT_RETRY_POLICY } from '../limits.ts';
 import type { LogDecision, Precondition } from '../log/entry.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
@@ -77,7 +77,7 @@ export function addNotifications(
   const { calls, requires } = isFailure ? planFailureNotification(task, context) : planSuccessNotifications(task);
   if (calls.length + requires.length === 0) return decision;
   const notifications = calls.map((call): TaskCreated | TaskUpdated => {
-    const summary = groupFailure(task, end, call, context);
+    const summary = groupMessage(task, end, call, context);
     const definition = buildRunNotification(task, execution, end, call, context, summary);
     const { taskId = context.nextTaskId(), dueAtMs: nextAtMs = context.nowMs, isNew = true } = summary ?? {};
     return { type: isNew ? 'TaskCreated' : 'TaskUpdated', taskId, definition, nextAtMs };
@@ -95,21 +95,29 @@ export function addNotifications(
 const requireUnsent = ({ type, taskId, nextAtMs }: TaskCreated | TaskUpdated): Precondition =>
   type === 'TaskCreated' ? { type: 'task-is-new', taskId } : { type: 'task-due', taskId, dueAtMs: nextAtMs ?? 0 };
 
-const isJobFailure = (task: Task, end: RunEndEvent): end is ExecutionFailed | ExecutionDoubted =>
-  (end.type === 'ExecutionFailed' || end.type === 'ExecutionDoubted') && isOneTimeJob(task);
+/**
+ * Whether many tasks can cause this message at once. `on_success` reports every run. A schedule whose key is its name
+ * is the only one of its type, like a line of `xcron cron`.
+ */
+function isGroupable({ definition }: Task, end: RunEndEvent, { isRecovery }: NotificationRequest): boolean {
+  const isSoleSchedule = definition.schedule.kind !== 'once' && definition.key === definition.name;
+  if (end.type === 'ExecutionSucceeded' && isRecovery !== true) return false;
+  return getJobType(definition) !== null && !isSoleSchedule;
+}
 
-/** Groups chat messages about one-time jobs. Returns null if the run gets a notification of its own. */
-function groupFailure(
+/** Groups chat messages about jobs. Returns null if the run gets a notification of its own. */
+function groupMessage(
   task: Task,
   end: RunEndEvent,
-  { url, format = 'json', headers, isDefault }: NotificationRequest,
+  call: NotificationRequest,
   { groups, nowMs, nextTaskId }: NotificationContext,
 ): FailureSummary | null {
-  if (groups === undefined || format === 'json' || !isJobFailure(task, end)) return null;
+  const { url, format = 'json', headers, isDefault } = call;
+  if (groups === undefined || format === 'json' || !isGroupable(task, end, call)) return null;
   const { namespace, name, signature } = task.definition;
   const error = end.type === 'ExecutionFailed' ? end.errorType || (end.error ?? end.status) : null;
-  const key = JSON.stringify([namespace, url, format, headers, signature, isDefault, name, error]);
-  return groups.add(key, task.taskId, nowMs, nextTaskId);
+  const key = JSON.stringify([namespace, url, format, headers, signature, isDefault, name, end.type, error]);
+  return groups.add(key, end, nowMs, nextTaskId);
 }
 
 const isRunEndEvent = (event: TaskEvent): event is RunEndEvent => event.type in STATE_BY_EVENT;
@@ -189,7 +197,7 @@ function buildRunNotification(
       ? addressToOperator(call, definition, isSharedSecret)
       : { recipient: toRecipient(call, definition), labels: labelsOf(definition) };
   const what = call.isRecovery === true ? 'recovery' : end.type === 'ExecutionSucceeded' ? 'success' : 'failure';
-  const nodeUrl = isJobFailure(task, end) ? httpUrl?.() : null;
+  const nodeUrl = isGroupable(task, end, call) ? httpUrl?.() : null;
   const content = {
     name: `${what} of ${nameOf(task)}`,
     ...labels,
@@ -206,14 +214,15 @@ function buildRunNotification(
   }
   const { count, sinceMs, dueAtMs } = summary;
   const since = `${new Date(sinceMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
-  const ended = end.type === 'ExecutionFailed' ? 'have failed' : 'may have failed';
-  const text = `${count} jobs of type ${formatTaskLabel(task)} ${ended} since ${since}. The latest: ${describeFailure(end)}`;
+  const failed = end.type === 'ExecutionDoubted' ? 'may have failed' : 'have failed';
+  const failures = `${failed} since ${since}. The latest: ${describeFailure(end)}`;
+  const jobs = `${count} jobs of type ${definition.name}${formatNamespace(definition)}`;
   // The jobs can have different tags, and a token for one of them must not read the error of another.
   return buildNotificationTask(recipient, {
     ...content,
-    name: `failures of ${nameOf(task)}`,
+    name: `${what === 'failure' ? 'failures' : 'recoveries'} of ${nameOf(task)}`,
     tags: [],
-    text,
+    text: what === 'failure' ? `${jobs} ${failures}` : `${jobs} have recovered since ${since}`,
     atMs: dueAtMs,
   });
 }
@@ -333,8 +342,15 @@ function describeFailure(end: RunEndEvent): string | null {
   return thrown === null ? reasonOf(end) : formatErrorMessage(thrown.type, thrown.message);
 }
 
-const formatTaskLabel = ({ taskId, definition: { name, key, namespace } }: Task): string =>
-  `${name ?? key ?? taskId}${namespace === undefined ? '' : ` in namespace ${namespace}`}`;
+const formatNamespace = ({ namespace }: TaskDefinition): string =>
+  namespace === undefined ? '' : ` in namespace ${namespace}`;
+
+/** The schedules of a job share their name, which their keys extend. */
+function formatTaskLabel({ taskId, definition }: Task): string {
+  const { name, key, schedule } = definition;
+  const label = schedule.kind !== 'once' && key?.startsWith(`${name}:`) ? key : (name ?? key ?? taskId);
+  return `${label}${formatNamespace(definition)}`;
+}
 
 function textOf(subject: Task, run: EndedRun, end: RunEndEvent, { isRecovery }: NotificationRequest): string {
   const { definition, state } = subject;
