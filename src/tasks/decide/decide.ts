@@ -15,6 +15,7 @@ import {
   RESTRICTION_FIELDS,
   storeDraftFields,
 } from '../fields/stored-fields.ts';
+import { decideCancelFollowUp } from '../jobs/follow-up.ts';
 import { classifyEndpointJob, isOneTimeJob } from '../jobs/job-type.ts';
 import { transitionTask } from '../lifecycle.ts';
 import type { LogDecision, Precondition } from '../log/entry.ts';
@@ -214,8 +215,10 @@ export function decideChange(
   }
   const withdrawn = runsWithdrawnBy(command, task, open, context);
   if (command.type === 'CancelTask' && command.ifQueued === true) {
-    if (open.some((run) => run.state !== 'waiting' && !isFutureRun(run, context.nowMs)))
-      return refused(createRefusal('task_busy', 'the job has started'));
+    const started = open.find((run) => run.state !== 'waiting' && !isFutureRun(run, context.nowMs));
+    const followUp = started && decideCancelFollowUp(task, started, context.by);
+    if (followUp === null) return refused(createRefusal('task_busy', 'the job has started'));
+    if (followUp !== undefined) return ok(followUp);
     requires.push(...requireNoNewClaim(task, open));
   }
   const decided =

@@ -71,3 +71,37 @@ test('a mistaken call does not select more jobs than intended', async (t) => {
   await assert.rejects(xcron.jobType('shop', 'mail').cancelQueued({ group: 'customer-7' }), /has no option group/);
   assert.deepEqual(node.requests, []);
 });
+
+test('cancelQueued cancels the follow-ups of running keys, and their instants can be named again', async (t) => {
+  const node = await startNode({ log() {} });
+  const gate = Promise.withResolvers<void>();
+  t.after(() => {
+    gate.resolve();
+    return node.stop();
+  });
+  const ran: number[] = [];
+  const slow = defineJob<number, number>('slow', {
+    run({ data }) {
+      ran.push(data);
+      return gate.promise.then(() => data);
+    },
+  });
+  const shop = node.client.app('shop', { slow });
+  await shop.work({ concurrency: 4 });
+  const running = [await shop.slow.enqueue(1, { key: 'a' }), await shop.slow.enqueue(2, { key: 'b' })];
+  await until(
+    () => ran.length === 2,
+    () => 'the jobs have not started',
+  );
+  await shop.slow.pause();
+  const at = new Date(Date.now() - 60_000);
+  const followUp = await shop.slow.enqueue(3, { key: 'a' });
+  await shop.slow.schedule(4, { key: 'b', at });
+  assert.deepEqual([await shop.slow.cancelQueued(), await shop.slow.cancelQueued()], [2, 0]);
+  const again = await shop.slow.schedule(5, { key: 'b', at });
+  await shop.slow.resume();
+  gate.resolve();
+  assert.deepEqual(await Promise.all([...running, again].map((job) => job.result())), [1, 2, 5]);
+  await assert.rejects(followUp.result(), { name: 'JobFailedError', state: 'cancelled' });
+  assert.deepEqual(ran.sort(), [1, 2, 5]);
+});

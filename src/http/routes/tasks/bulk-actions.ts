@@ -214,14 +214,16 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
     let after = cursor === null ? null : decodeTaskCursor(cursor);
     if (cursor !== null && after === null)
       return apiError('cursor_refused', 'the cursor does not belong to this action');
+    const isCancel = bulkAction.type === 'CancelTask';
     // A job can start between the read and its cancellation.
-    const guard = bulkAction.type === 'CancelTask' && filter.queued === true ? ({ ifQueued: true } as const) : {};
+    const guard = isCancel && filter.queued === true ? ({ ifQueued: true } as const) : {};
     let [scanned, matched] = [0, 0];
     const outcomes: TaskOutcome[] = [];
     for (;;) {
       const batchSize = Math.min(BULK_ACTION_BATCH_SIZE, limit - scanned);
       const batch = await readBatch(context.node, taskFilter, filter, after, batchSize, signal);
-      const listed = batch.ok && filter.queued === true ? await omitStarted(context.node, batch.value) : batch;
+      const listed =
+        batch.ok && filter.queued === true ? await omitStarted(context.node, batch.value, isCancel) : batch;
       // If no task has been processed yet, the client can retry the entire request. Otherwise the response reports the
       // progress, and the next request resumes from the cursor.
       if (!listed.ok && scanned === 0) return unavailableError(listed.reason, listed.retryAfterMs);
@@ -297,8 +299,10 @@ function narrowToAction(filter: TaskFilter, { type, states }: BulkAction, schedu
 
 type Batch = ProjectionPage<Task, TaskId>;
 
-async function omitStarted(node: SchedulerNode, { rows, through }: Batch): Promise<ReadOutcome<Batch>> {
-  const tasks = rows.filter(({ openRuns }) => openRuns.length > 0);
+/** A cancellation also covers the follow-up that waits behind a started run. */
+async function omitStarted(node: SchedulerNode, batch: Batch, isCancel: boolean): Promise<ReadOutcome<Batch>> {
+  const { rows, through } = batch;
+  const tasks = rows.filter(({ openRuns, nextAtMs }) => openRuns.length > 0 && !(isCancel && nextAtMs !== null));
   // The tasks were just read on this node, so a stale read of their runs is current enough.
   const views = await node.read('taskViews', { tasks, runs: 1 }, { consistency: 'stale' });
   if (!views.ok) return views;
