@@ -284,13 +284,14 @@ function narrowToAction(filter: TaskFilter, { type, states }: BulkAction, schedu
   const [onlyState, otherState] = states;
   const selectsJobs = (filter.app ?? filter.job ?? filter.group ?? filter.requiresOneTimeJob) !== undefined;
   const cancelsJobs = type === 'CancelTask' && selectsJobs;
-  const isTimeRange = (filter.createdFromMs ?? filter.createdToMs) !== undefined && filter.tag === undefined;
+  const isTimeRange = (filter.createdFromMs ?? filter.createdToMs) !== undefined;
+  const isDisruptive = type !== 'ResumeTask' && type !== 'RetryWaiting';
   return {
     // If the action applies to a single state, filter by that state so that other tasks are not read.
     ...(onlyState === undefined || otherState !== undefined ? {} : { state: onlyState }),
     ...filter,
-    // A pending alert has a creation time too, but is not what the caller means.
-    ...(isTimeRange && { without: NOTIFICATION_TAG }),
+    // A pending alert has a creation time and the name of its task too, but is not what the caller means.
+    ...((isTimeRange || isDisruptive) && filter.tag === undefined && { without: NOTIFICATION_TAG }),
     // A cancellation is permanent, and a job type of the same name in another namespace belongs to someone else.
     ...(cancelsJobs ? { requiresOneTimeJob: true, excludesFinished: true, excludesOtherNamespaces: true } : {}),
     ...(schedules === undefined ? {} : { requiresOneTimeJob: !schedules }),
