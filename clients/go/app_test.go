@@ -82,6 +82,20 @@ func TestNotificationRunsTheJobThatItsURLNames(t *testing.T) {
 	equal(t, errors.Is(err, ErrGiveUp), true)
 }
 
+func TestJobWhoseDeadLetterWasDiscardedHasFailed(t *testing.T) {
+	app := NewApp(nodes, "discarded")
+	charge := Define(app, "charge", func(context.Context, *Job[None]) error { return ErrGiveUp }, nil)
+	startApp(t, app)
+	job := must(charge.Enqueue(ctx, None{}, nil))
+	_, err := job.Result(ctx)
+	equal(t, err != nil, true)
+	must(0, nodes.Call(ctx, "POST", taskPath(job.ID)+"/executions/1/discard", nil, nil, false))
+	_, err = job.Result(ctx)
+	var failed *JobFailedError
+	equal(t, errors.As(err, &failed) && failed.State == "failed", true)
+	equal(t, job.readDirectly(ctx).Outcome, "not_found")
+}
+
 func TestOnlyExitingWorkerFailsAbandonedAttempts(t *testing.T) {
 	release := make(chan None)
 	defer close(release)

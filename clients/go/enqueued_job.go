@@ -41,9 +41,9 @@ func (e *EnqueuedJob[R]) Result(ctx context.Context) (result R, err error) {
 			}
 			return result, err
 		case ended.Outcome == "failed":
-			return result, newJobFailedError(ended.Task, ended.Execution)
+			return result, newJobFailedError(ended.Task, ended.Execution, orDefault(ended.State, "skipped"))
 		case ended.Outcome == "not_found" || IsCode(ended.err, "task_not_found"):
-			detail := "the job " + e.ID + " is no longer retained: it has ended and was deleted. To keep it longer, raise its option Retention or finished_jobs"
+			detail := "the job " + e.ID + " is no longer stored: retention has deleted it, or a restore from a backup has lost it. To keep finished jobs longer, raise the option Retention or finished_jobs"
 			return result, &Error{Code: "task_not_found", Status: 404, Detail: detail, TaskID: e.ID}
 		case hasStatus(ended.err, retryableStatuses...):
 			sleep(ctx, resultRetryDelay)
@@ -74,6 +74,9 @@ func (e *EnqueuedJob[R]) readDirectly(ctx context.Context) *endedJob {
 	if task.FinishedAt == nil {
 		return &endedJob{}
 	}
+	if last.State == "" && e.run <= task.RunCount && task.State != "cancelled" { // The run was deleted.
+		return &endedJob{Outcome: "not_found"}
+	}
 	return &endedJob{Outcome: "failed", Task: task, Execution: last}
 }
 
@@ -81,11 +84,11 @@ func (e *EnqueuedJob[R]) readDirectly(ctx context.Context) *endedJob {
 type JobFailedError struct {
 	TaskID      string
 	State       string  // A final state of a run, such as "failed", "cancelled" or "skipped".
-	LastAttempt Attempt // It describes the handler's error. Zero if the job never started.
+	LastAttempt Attempt // It describes the handler's error. Zero if the job never started or its dead letter was discarded.
 }
 
-func newJobFailedError(task Task, last Execution) error {
-	failed := &JobFailedError{TaskID: task.ID, State: orDefault(last.State, "skipped")}
+func newJobFailedError(task Task, last Execution, stateWithoutRun string) error {
+	failed := &JobFailedError{TaskID: task.ID, State: orDefault(last.State, stateWithoutRun)}
 	if task.State == "cancelled" {
 		failed.State = task.State
 	}

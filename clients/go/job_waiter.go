@@ -28,6 +28,7 @@ type endedJob struct {
 	Result    json.RawMessage
 	Task      Task
 	Execution Execution
+	State     string // How the job ended, if no run shows it.
 	err       error
 }
 

@@ -82,6 +82,18 @@ class Middleware(AppTestCase):
 
 
 class Failures(AppTestCase):
+    def test_a_job_whose_dead_letter_was_discarded_has_failed(self) -> None:
+        @self.app.job
+        def charge() -> None:
+            raise xcron.NonRetryableError("card declined")
+
+        self.start(self.app)
+        job = charge.enqueue()
+        self.assertRaises(xcron.JobFailedError, job.result, 60)
+        nodes.call("POST", f"/v1/tasks/{job.id}/executions/1/discard")
+        self.assertRaisesRegex(xcron.JobFailedError, "in the state failed", job.result, 60)
+        self.assertRaisesRegex(xcron.XcronError, "is no longer stored", job.result, 0)
+
     def test_a_notification_goes_to_the_job_that_its_url_names(self) -> None:
         received: SimpleQueue[xcron.Notification] = SimpleQueue()
         url = f"xcron://{self.app.name}/alert"

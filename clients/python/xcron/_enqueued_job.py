@@ -68,10 +68,11 @@ class EnqueuedJob:
         if ended["outcome"] == "succeeded":
             return ended.get("result")
         if ended["outcome"] == "failed":
-            raise JobFailedError(ended["task"], ended.get("execution"))
-        cause = "it has ended and was deleted. To keep it longer, raise its option retention or finished_jobs"
+            raise JobFailedError(ended["task"], ended.get("execution"), ended.get("state", "skipped"))
+        cause = "retention has deleted it, or a restore from a backup has lost it"
+        remedy = "To keep finished jobs longer, raise the option retention or finished_jobs"
         problem = {"code": "task_not_found", "status": 404, "task_id": self.id}
-        raise XcronError(f"the job {self.id} is no longer retained: {cause}", problem)
+        raise XcronError(f"the job {self.id} is no longer stored: {cause}. {remedy}", problem)
 
     def _read_directly(self, deadline: float) -> Any:
         """Waits briefly, with requests that older nodes also have. Returns None if the job has not ended."""
@@ -95,4 +96,8 @@ class EnqueuedJob:
                 raise
             time.sleep(max(0, min(_RETRY_SECONDS, deadline - time.monotonic())))
             return None
-        return None if task["finished_at"] is None else {"outcome": "failed", "task": task, "execution": execution}
+        if task["finished_at"] is None:
+            return None
+        if execution is None and self._run <= task["run_count"] and task["state"] != "cancelled":
+            return {"outcome": "not_found"}  # The run was deleted.
+        return {"outcome": "failed", "task": task, "execution": execution}

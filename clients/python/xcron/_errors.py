@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ._duration import _to_seconds
-from ._types import Duration, Execution, FieldError, Task
+from ._types import Duration, Execution, ExecutionState, FieldError, Task
 
 
 class XcronError(Exception):
@@ -54,13 +54,13 @@ class PayloadRejectedError(NonRetryableError):
 
 
 class JobFailedError(Exception):
-    """The job failed permanently, was cancelled or was skipped. `execution` is its last run, if it had one."""
+    """The job failed permanently, was cancelled or was skipped. `execution` is its last run, if one is stored."""
 
-    def __init__(self, task: Task, execution: Execution | None) -> None:
+    def __init__(self, task: Task, execution: Execution | None, state: ExecutionState = "skipped") -> None:
         super().__init__(task, execution)
         self.task_id = task["id"]
         self.execution = execution
-        self.state = "cancelled" if task["state"] == "cancelled" else execution["state"] if execution else "skipped"
+        self.state = "cancelled" if task["state"] == "cancelled" else execution["state"] if execution else state
 
     def __str__(self) -> str:
         attempts = self.execution["attempts"] if self.execution else ()

@@ -65,9 +65,9 @@ async function printResult(
     else if (result !== null) terminal.out(result);
     if (outcome === 'succeeded') return EXIT_CODES.done;
     const { state, attempts } = readExecution(getJsonField(item, 'execution'));
-    const cause =
-      state === 'failed' ? `failed: ${attempts.at(-1)?.response ?? 'no attempt'}` : 'was cancelled or skipped';
-    terminal.err(`xcron: the job ${outcome === 'not_found' ? 'was deleted' : escapeControlCharacters(cause)}`);
+    const hasFailed = state === 'failed' || getStringField(item, 'state') === 'failed';
+    const cause = hasFailed ? `failed: ${attempts.at(-1)?.response ?? 'no attempt'}` : 'was cancelled or skipped';
+    terminal.err(`xcron: the job ${outcome === 'not_found' ? 'is no longer stored' : escapeControlCharacters(cause)}`);
     return outcome === 'not_found' ? EXIT_CODES.unknown : EXIT_CODES.checkFailed;
   }
 }

@@ -28,13 +28,13 @@ export class JobFailedError extends Error {
   override readonly name = 'JobFailedError';
   readonly taskId: string;
   readonly state: Execution['state'];
-  /** The last run with its attempts, or null if the job never started. */
+  /** The last run with its attempts, or null if the job never started or its dead letter was discarded. */
   readonly execution: Execution | null;
   /** The `name`, `message` and `stack` of the error that the handler threw in its last attempt, if it threw. */
   declare readonly cause?: Error;
 
-  constructor(task: Pick<Task, 'id' | 'name' | 'state'>, execution: Execution | null) {
-    const state = task.state === 'cancelled' ? 'cancelled' : (execution?.state ?? 'skipped');
+  constructor(task: Pick<Task, 'id' | 'name' | 'state'>, execution: Execution | null, endState?: Execution['state']) {
+    const state = task.state === 'cancelled' ? 'cancelled' : (execution?.state ?? endState ?? 'skipped');
     const attempt = execution?.attempts.at(-1);
     const reason = attempt?.excerpt || attempt?.error;
     super(`the job ${task.name ?? task.id} ended in the state ${state}${reason ? `: ${reason}` : ''}`);
@@ -80,9 +80,9 @@ async function waitForResult(client: TaskClient, id: string, run: number, signal
         return sleep(RETRY_DELAY_MS, [signal]);
       }));
     if (ended?.outcome === 'succeeded') return ended.result;
-    if (ended?.outcome === 'failed') throw new JobFailedError(ended.task, ended.execution ?? null);
+    if (ended?.outcome === 'failed') throw new JobFailedError(ended.task, ended.execution ?? null, ended.state);
     if (ended?.outcome === 'not_found') {
-      const message = `the job ${id} is no longer retained: it has ended and was deleted. To keep it longer, raise its option retention or finished_jobs`;
+      const message = `the job ${id} is no longer stored: retention has deleted it, or a restore from a backup has lost it. To keep finished jobs longer, raise the option retention or finished_jobs`;
       throw new XcronError(message, { code: 'task_not_found', status: 404, task_id: id });
     }
   }
@@ -103,5 +103,7 @@ async function readDirectly(
     if (execution?.state === 'succeeded') return { outcome: 'succeeded', result: execution.result };
     if (execution?.ended_at === null) return;
   }
-  return task.finished_at === null ? undefined : { outcome: 'failed', task, ...(execution && { execution }) };
+  if (task.finished_at === null) return;
+  const isRunDeleted = execution === null && firstRun <= task.run_count && task.state !== 'cancelled';
+  return isRunDeleted ? { outcome: 'not_found' } : { outcome: 'failed', task, ...(execution && { execution }) };
 }

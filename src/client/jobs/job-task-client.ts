@@ -33,7 +33,12 @@ export interface JobReceipt {
 /** An item in the response of `POST /v1/jobs/results`. */
 export type EndedJob =
   | { readonly outcome: 'succeeded'; readonly result?: unknown }
-  | { readonly outcome: 'failed'; readonly task: Pick<Task, 'id' | 'name' | 'state'>; readonly execution?: Execution }
+  | {
+      readonly outcome: 'failed';
+      readonly task: Pick<Task, 'id' | 'name' | 'state'>;
+      readonly execution?: Execution;
+      readonly state?: Execution['state'];
+    }
   | { readonly outcome: 'not_found' };
 
 /** Resolves when the job has ended, or to null if the caller must read it directly, as from an older node. */

@@ -13,6 +13,7 @@ export const AWAITED_RUNS_MAX = 100;
 export type JobOutcome =
   | { readonly outcome: 'succeeded'; readonly execution: Execution }
   | { readonly outcome: 'failed'; readonly task: Task; readonly execution: Execution | null }
+  | { readonly outcome: 'failed'; readonly task: Task; readonly state: 'failed' | 'cancelled' | 'skipped' }
   | { readonly outcome: 'not_found' };
 
 /** The outcome of each job, given its first run, or null if it has not ended. Only a failed job's payload is read. */
@@ -34,9 +35,11 @@ async function findOutcome(
   if (progress === undefined) return { outcome: 'not_found' };
   const { runCount, openRuns, finishedAtMs } = progress;
   let last: Execution | null = null;
+  let isLastDeleted = false;
   for (let run = Math.max(firstRun, runCount - AWAITED_RUNS_MAX + 1); run <= runCount; run += 1) {
     if (openRuns.includes(run)) return null;
     const execution = await projection.readExecution(taskId, run);
+    isLastDeleted = execution === undefined;
     if (execution?.state === 'succeeded') return { outcome: 'succeeded', execution };
     if (execution?.endedAtMs === null) return null;
     if (execution !== undefined && isVisibleToClients(execution, clock.nowMs())) last = execution;
@@ -45,5 +48,18 @@ async function findOutcome(
   // The task may have been deleted or restarted while its runs were read.
   const task = await projection.readTask(taskId);
   if (task === undefined) return { outcome: 'not_found' };
-  return task.finishedAtMs === finishedAtMs ? { outcome: 'failed', task, execution: last } : null;
+  if (task.finishedAtMs !== finishedAtMs) return null;
+  const isKnown = task.state === 'cancelled' || (last !== null && !isLastDeleted);
+  return isKnown ? { outcome: 'failed', task, execution: last } : explainMissingRun(task, isLastDeleted);
+}
+
+function explainMissingRun(task: Task, isDeleted: boolean): JobOutcome {
+  // Only the deletion of a dead letter leaves `prunedThroughRun` behind. Any other deleted run may have succeeded.
+  if (isDeleted)
+    return task.prunedThroughRun < task.runCount
+      ? { outcome: 'failed', task, state: 'failed' }
+      : { outcome: 'not_found' };
+  // The job never started: it was skipped, or it was a follow-up (jobs/follow-up.ts).
+  const isSkipped = task.records.some(({ type }) => type === 'DueTimesSkipped');
+  return { outcome: 'failed', task, state: isSkipped ? 'skipped' : 'cancelled' };
 }

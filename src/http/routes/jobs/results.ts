@@ -39,11 +39,12 @@ const itemSchema = closedObject({
   index: countSchema('The position of the job in the request.'),
   outcome: enumSchema(
     ['succeeded', 'failed', 'not_found'],
-    '`failed` includes cancelled and skipped jobs, and `not_found` those that retention has deleted.',
+    '`failed` includes cancelled and skipped jobs, and `not_found` those that retention has deleted or a restore has lost.',
   ),
   result: executionSchema.properties.result,
   task: Type.Optional(taskReferenceSchema),
   execution: Type.Optional(executionSchema),
+  state: Type.Optional(enumSchema(['failed', 'cancelled', 'skipped'], 'How the job ended, if no run shows it.')),
 });
 
 export const awaitJobsRoute: ApiRoute = {
@@ -134,6 +135,7 @@ function serializeItem(index: number, job: JobOutcome): string {
   const { outcome } = job;
   if (outcome === 'not_found') return serializeJson({ index, outcome });
   if (outcome === 'succeeded') return serializeJson({ index, outcome, result: optionalRawJson(job.execution.output) });
+  if ('state' in job) return serializeJson({ index, outcome, task: toTaskReference(job.task), state: job.state });
   const execution = job.execution === null ? undefined : toExecutionJson(job.execution);
   return serializeJson({ index, outcome, task: toTaskReference(job.task), execution });
 }
