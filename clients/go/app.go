@@ -11,6 +11,7 @@ type App struct {
 	name       string
 	executors  map[string]func(Run, envelope) ([]byte, error) // By job name. Nil for a job without a handler.
 	schedules  map[string]NewTask                             // By task key.
+	settings   map[string]JobOptions                          // By job name. The options that workers declare for notifications.
 	mutex      sync.Mutex
 	lastCalls  map[string]chan struct{} // By task key. The channel closes when the call has ended.
 	recorded   []*recordedJob           // Nil unless the app is recording.
@@ -28,6 +29,6 @@ func (a *App) Use(middleware ...Middleware) { a.middleware = append(a.middleware
 func NewApp(client *Client, name string) *App {
 	return &App{
 		client: client, name: name, executors: map[string]func(Run, envelope) ([]byte, error){},
-		schedules: map[string]NewTask{}, lastCalls: map[string]chan struct{}{},
+		schedules: map[string]NewTask{}, settings: map[string]JobOptions{}, lastCalls: map[string]chan struct{}{},
 	}
 }

@@ -71,13 +71,22 @@ func TestRecordedJobsRunInlineThroughTheMiddleware(t *testing.T) {
 
 func TestNotificationRunsTheJobThatItsURLNames(t *testing.T) {
 	app, received := NewApp(nodes, "notified"), make(chan Notification, 1)
-	Define(app, "alert", func(_ context.Context, job *Job[Notification]) error { received <- job.Data; return nil }, nil)
+	var alertID string
+	alert := func(_ context.Context, job *Job[Notification]) error {
+		alertID = job.TaskID
+		received <- job.Data
+		return nil
+	}
+	Define(app, "alert", alert, &JobOptions{Retry: &Retry{Attempts: 3}, Timeout: "2m"})
 	options := &JobOptions{OnFailure: &Notice{URL: "xcron://notified/alert?a=b"}}
 	charge := Define(app, "charge", func(context.Context, *Job[None]) error { return ErrGiveUp }, options)
 	startApp(t, app)
 	job := must(charge.Enqueue(ctx, None{}, nil))
 	got := <-received
 	equal(t, []any{got.Type, got.Task.ID, got.Execution.Attempts, got.Response.Excerpt}, []any{"execution.failed", job.ID, 1, "given up"})
+	var own JobOptions
+	must(0, nodes.Call(ctx, "GET", taskPath(alertID), nil, &own, true))
+	equal(t, []any{own.Retry.Attempts, own.Timeout}, []any{3, "2m"})
 	_, err := app.execute(Run{Path: "/alert", Body: []byte(`{"type": "invoice"}`)})
 	equal(t, errors.Is(err, ErrGiveUp), true)
 }

@@ -52,7 +52,7 @@ func (a *App) Work(ctx context.Context, options *WorkOptions) error {
 			declared = append(declared, name)
 		}
 	}
-	return a.client.work(ctx, worker, declared, a.execute)
+	return a.client.work(ctx, worker, declared, a.settings, a.execute)
 }
 
 // registerLater retries a schedule until the quota has room.

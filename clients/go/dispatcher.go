@@ -40,6 +40,7 @@ type dispatcher struct {
 	done            chan struct{}
 	identity        map[string]any
 	jobTypes        []string // Nil for a worker that takes all types.
+	jobSettings     map[string]JobOptions
 	execute         func(Run) (output []byte, err error)
 
 	client         *http.Client

@@ -68,6 +68,9 @@ func DefineWithResult[T, R any](app *App, name string, handler func(context.Cont
 	if handler == nil {
 		return j
 	}
+	if j.options.Retry != nil || j.options.Timeout != "" {
+		app.settings[name] = JobOptions{Retry: j.options.Retry, Timeout: j.options.Timeout}
+	}
 	app.executors[name] = func(run Run, body envelope) ([]byte, error) {
 		data, err := j.decode(body.Data, nil)
 		if err != nil {

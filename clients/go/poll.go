@@ -8,6 +8,9 @@ import (
 	"time"
 )
 
+// With more jobs, their names and settings might not fit into a poll.
+const declaringJobsMax = 200
+
 const (
 	// The limits of a poll request.
 	batchMax       = 1000
@@ -97,6 +100,9 @@ func (d *dispatcher) sendPoll(client *http.Client, p *poll, node string, resp *p
 	}
 	if d.jobTypes != nil && len(d.jobTypes) <= batchMax {
 		body["jobs"] = d.jobTypes
+	}
+	if len(d.jobSettings) > 0 && len(d.jobTypes) <= declaringJobsMax {
+		body["job_settings"] = d.jobSettings
 	}
 	for _, report := range p.reports {
 		values, _ := body[report.kind].([]json.RawMessage)

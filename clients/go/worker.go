@@ -43,10 +43,10 @@ func (c *Client) Work(ctx context.Context, worker Worker) error {
 	if worker.Name == "" || worker.Handler == nil {
 		return errors.New("a worker needs a name and a handler")
 	}
-	return c.work(ctx, worker, nil, func(run Run) ([]byte, error) { return nil, worker.Handler(run) })
+	return c.work(ctx, worker, nil, nil, func(run Run) ([]byte, error) { return nil, worker.Handler(run) })
 }
 
-func (c *Client) work(ctx context.Context, worker Worker, jobTypes []string, execute func(Run) ([]byte, error)) error {
+func (c *Client) work(ctx context.Context, worker Worker, jobTypes []string, settings map[string]JobOptions, execute func(Run) ([]byte, error)) error {
 	nodes, root, err := c.endpoints()
 	switch {
 	case err != nil:
@@ -65,7 +65,7 @@ func (c *Client) work(ctx context.Context, worker Worker, jobTypes []string, exe
 		Worker: worker, ctx: ctx, id: id, nodes: nodes, token: c.Token, path: root + "/receivers/" + url.PathEscape(worker.Name),
 		events: make(chan func()), done: make(chan struct{}), client: newWorkerClient(worker.Concurrency),
 		jobs: map[*job]bool{}, executing: map[string]*job{}, polls: map[*poll]bool{}, reportedErrors: map[string]bool{},
-		jobTypes: jobTypes, execute: execute, identity: map[string]any{"host": host, "pid": os.Getpid(), "sdk": "xcron-go"},
+		jobTypes: jobTypes, jobSettings: settings, execute: execute, identity: map[string]any{"host": host, "pid": os.Getpid(), "sdk": "xcron-go"},
 	}
 	d.run()
 	return nil

@@ -98,7 +98,7 @@ class Failures(AppTestCase):
         received: SimpleQueue[xcron.Notification] = SimpleQueue()
         url = f"xcron://{self.app.name}/alert"
 
-        @self.app.job
+        @self.app.job(retry={"attempts": 3}, timeout=120)
         def alert(notification: xcron.Notification) -> None:
             received.put(notification)
 
@@ -111,6 +111,8 @@ class Failures(AppTestCase):
         failure = received.get(timeout=60)
         self.assertEqual((failure["type"], failure["task"]["id"]), ("execution.failed", job.id))
         self.assertEqual(failure["response"], {"status": 422, "excerpt": "card declined"})
+        [own] = (one for one in nodes.list(tag="xcron:notice") if one["callback"]["url"] == url)
+        self.assertEqual((own["retry"]["attempts"], own["timeout"]), (3, "2m"))
         nodes.call("POST", "/v1/notifications/test", {"url": url})
         self.assertEqual(received.get(timeout=60)["type"], "test")
         task = nodes.create({"schedule": "@yearly", "callback": {"url": url, "body": {"type": "order"}}})

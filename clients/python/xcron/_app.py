@@ -31,6 +31,7 @@ if typing.TYPE_CHECKING:
     from typing_extensions import Unpack
 
 _RESULT_BYTES_MAX = 16 * 1024
+_DECLARING_JOBS_MAX = 200  # With more jobs, their names and settings might not fit into a poll.
 
 # Tells a schedule that has ended from a wrong one, which has the same error code.
 _NO_RUNS_LEFT = re.compile("never fires with this ends_at|no due time in the future|has already run")
@@ -196,6 +197,10 @@ class _AppWorker(Receiver):
         self._schedules = [job for job in app._jobs.values() if sync and "schedule" in job._settings]
         if len(app._jobs) <= _BATCH_MAX:  # Otherwise the worker gets all job types.
             self._description["jobs"] = list(app._jobs)
+        # No SDK enqueues the notifications that name a job, so the node learns their settings here.
+        for name, job in app._jobs.items() if len(app._jobs) <= _DECLARING_JOBS_MAX else ():
+            if own := {field: job._settings[field] for field in ("retry", "timeout") if job._settings.get(field)}:
+                self._description.setdefault("job_settings", {})[name] = own
 
     def start(self) -> None:
         for job in self._schedules:

@@ -12,7 +12,7 @@ import {
   type ScheduleOptions,
   type Timing,
 } from './enqueue-options.ts';
-import type { JobDefinition } from './job-definition.ts';
+import { declareJobSettings, type JobDefinition } from './job-definition.ts';
 import { createSignedHandler, type JobHandlerOptions } from './job-handler.ts';
 import { type JobEnvelope, validatePayload } from './job-payload.ts';
 import { type EnqueuedJob, toEnqueuedJob } from './job-result.ts';
@@ -77,7 +77,7 @@ type Serialized<T> = T extends { toJSON(): infer Json }
 
 /** Starts the worker of an app: a polling worker, or an in-process one for a node with a movable clock. */
 export type WorkerStarter = (
-  options: Pick<ReceiveOptions, 'name' | 'jobs' | 'concurrency' | 'onError'>,
+  options: Pick<ReceiveOptions, 'name' | 'jobs' | 'jobSettings' | 'concurrency' | 'onError'>,
   runJob: JobRunner,
 ) => Receiving | Promise<Receiving>;
 
@@ -113,7 +113,8 @@ export function createApp<Jobs extends AppJobs>(
         throw new TypeError(`concurrency is ${concurrency}; allowed: a positive integer`);
       // The worker of an app with more jobs than a poll can list gets all of them.
       const declared = definitions.length > POLL_ITEMS_MAX ? undefined : definitions.map((job) => job.name);
-      const start = (): Receiving | Promise<Receiving> => startWorker({ ...options, name, jobs: declared }, runJob);
+      const jobSettings = declareJobSettings(definitions);
+      const start = () => startWorker({ ...options, name, jobs: declared, jobSettings }, runJob);
       return sync ? syncAndWork(schedules, guardHook(options.onError), start) : start();
     },
     handler(options) {

@@ -76,6 +76,16 @@ export function checkPriority(priority: number | null | undefined, subject: stri
   throw new TypeError(`${subject} must be a number from 1 (most urgent) to 5, but is ${found}`);
 }
 
+/** With more jobs, their names and settings might not fit into a poll. */
+const DECLARING_JOBS_MAX = 200;
+
+/** Returns the settings that a worker declares, because no SDK enqueues the notifications that name its jobs. */
+export function declareJobSettings(jobs: readonly JobDefinition[]): Record<string, object> | undefined {
+  const own = jobs.filter(({ settings }) => (settings.retry ?? settings.timeout) != null);
+  if (own.length === 0 || jobs.length > DECLARING_JOBS_MAX) return undefined;
+  return Object.fromEntries(own.map(({ name, settings: { retry, timeout } }) => [name, { retry, timeout }]));
+}
+
 /** The name of a job or a namespace. */
 export const NAME = /^[a-z0-9][\w.-]{0,63}$/i;
 export const NAME_HINT = 'write up to 64 letters, digits, dots, hyphens and underscores';

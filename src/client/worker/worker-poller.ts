@@ -14,6 +14,7 @@ export interface PollerOptions {
   readonly token: string | undefined;
   readonly concurrency: number;
   readonly jobs?: readonly string[] | undefined;
+  readonly jobSettings?: object | undefined;
   /** Returns the `sdk` of the next poll. */
   readonly sdk?: (() => string) | undefined;
   readonly execute: Executor;
@@ -270,6 +271,7 @@ export class Poller {
       identity: kind === 'flush' ? undefined : { ...this.#identity, sdk: this.#options.sdk?.() ?? 'xcron-typescript' },
       concurrency: this.#options.concurrency,
       jobs: this.#options.jobs,
+      job_settings: this.#options.jobSettings,
       take,
       wait_ms: waitMs,
       running: omitIfEmpty(listed.map(({ lease }) => lease)),

@@ -16,6 +16,8 @@ export interface ReceiveOptions {
   readonly concurrency?: number;
   /** The job types that this process can run. By default, it gets all of them. */
   readonly jobs?: readonly string[] | undefined;
+  /** The `retry` and `timeout` of up to 200 job types, for the notifications that name them. */
+  readonly jobSettings?: Readonly<Record<string, object>> | undefined;
   /** @deprecated Use `concurrency`, which takes precedence. */
   readonly atOnce?: number;
   /**

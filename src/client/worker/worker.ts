@@ -75,6 +75,7 @@ class Worker {
       ...this.#endpoint,
       concurrency,
       jobs: options.jobs,
+      jobSettings: options.jobSettings,
       sdk: options.sdk,
       execute: this.#execute,
       onError: this.#onError,

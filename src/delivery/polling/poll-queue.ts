@@ -4,6 +4,7 @@ import type { ConnectedWorkers } from '../../rpc/messages.ts';
 import type { LeasedRequest, WorkerPoll } from '../../rpc/poll-messages.ts';
 import { splitReceiverName } from '../../tasks/callbacks/receiver.ts';
 import type { AttemptRef } from '../../tasks/evolve/event.ts';
+import type { JobSettings } from '../../tasks/notifications/job-settings.ts';
 import { stallGraceUntilMs } from '../../tasks/runs/lease.ts';
 import type { Callback, TaskId } from '../../tasks/task.ts';
 import { HeartbeatTracker } from '../heartbeat-tracker.ts';
@@ -155,6 +156,10 @@ export class PollQueue {
     return this.#queues.get(receiver)?.groups.isDeclared(jobType) === true;
   }
 
+  settingsOf(receiver: string, jobType: string): JobSettings | undefined {
+    return this.#queues.get(receiver)?.groups.settingsOf(jobType);
+  }
+
   /** Includes the slots that pending claims of any type have reserved, because the scheduler subtracts all claims. */
   slotsOf(receiver: string, jobType: string | null = null): number {
     const queue = this.#queues.get(receiver);
@@ -237,9 +242,11 @@ export class PollQueue {
   }
 
   /** Records that a worker is connected. Returns a function to call when the poll ends. */
-  recordPoll({ receiver, worker, concurrency, jobs: declared, running, waitMs }: WorkerPoll): (jobs: number) => void {
+  recordPoll(poll: WorkerPoll): (jobs: number) => void {
+    const { receiver, worker, concurrency, jobs: declared, running, waitMs } = poll;
     const queue = this.#queueOf(receiver);
     const group = queue.groups.getOrCreate(declared);
+    group.jobSettings = poll.jobSettings;
     const markPresent = (forMs: number): void => {
       const untilMs = this.#clock.monotonicMs() + forMs;
       const { pollers } = queue;

@@ -1,9 +1,12 @@
 import { SetMap } from '../../collections/set-map.ts';
+import type { JobSettings } from '../../tasks/notifications/job-settings.ts';
 
 /** The workers of one name that declare the same job types. A name usually has one group, and two during a deploy. */
 export interface WorkerGroup {
   /** Null if the workers declare nothing, and so take everything. */
   readonly jobs: ReadonlySet<string> | null;
+  /** Those of the latest poll. */
+  jobSettings?: readonly JobSettings[] | undefined;
   waitingPolls: number;
   /** The slots of the waiting polls that claims can still reserve. */
   unreserved: number;
@@ -39,6 +42,11 @@ export class WorkerGroups {
 
   isDeclared(jobType: string): boolean {
     return this.#byJobType.get(jobType).size > 0;
+  }
+
+  settingsOf(jobType: string): JobSettings | undefined {
+    const declared = [...this.#byJobType.get(jobType)].flatMap(({ jobSettings = [] }) => jobSettings);
+    return declared.findLast(({ job }) => job === jobType);
   }
 
   /** Counts the unreserved slots of the workers that cannot run this job type. */

@@ -6,11 +6,13 @@ import type { HandlerError } from '../../../tasks/execution.ts';
 import { JOB_TYPE_PATTERN } from '../../../tasks/jobs/job-type.ts';
 import { ERROR_STACK_BYTES_MAX, ERROR_TYPE_CHARS_MAX, JOB_MESSAGE_CHARS_MAX } from '../../../tasks/limits.ts';
 import { authorizeReceiver, RECEIVER_NAME_PATTERN, RECEIVERS_PATH } from '../../connections/receiver-upgrade.ts';
+import { parseJobSettings } from '../../requests/job-settings.ts';
 import { apiError, unavailableError } from '../../responses/api-error.ts';
 import type { ApiRoute } from '../../route.ts';
 
 const ITEMS_MAX = 1_000;
-/** A poll is relayed to the leader in one message. The list of job types takes up to 68 KiB of it. */
+const JOB_SETTINGS_MAX = 200;
+/** A poll is relayed to the leader in one message. The job types and their settings take up to 68 KiB of it. */
 const POLL_BODY_BYTES_MAX = 324 * 1_024;
 const RETRY_AFTER_MS = 1_000;
 
@@ -64,6 +66,13 @@ const pollBody = Type.Object({
     Type.Array(Type.String({ pattern: JOB_TYPE_PATTERN }), {
       maxItems: ITEMS_MAX,
       description: 'The job types that the worker can run. Without the list, it gets all of them.',
+    }),
+  ),
+  job_settings: Type.Optional(
+    Type.Record(Type.String(), Type.Unknown(), {
+      maxProperties: JOB_SETTINGS_MAX,
+      description:
+        'The `retry` and `timeout` of job types, by name, for the notifications that name them. Invalid settings are ignored.',
     }),
   ),
   take: count(ITEMS_MAX, 'The number of free slots.'),
@@ -137,7 +146,9 @@ function toWorkerPoll(receiver: string, body: Static<typeof pollBody>): WorkerPo
   const jobs = body.jobs && [...new Set(body.jobs)].sort();
   const { concurrency = take + running.length } = body;
   const identity = body.identity && { host: body.identity.host, pid: body.identity.pid, sdk: body.identity.sdk };
-  return { receiver, id: body.id, worker, identity, concurrency, jobs, take, waitMs, running, results, released, lost };
+  const jobSettings = body.job_settings && Object.entries(body.job_settings).flatMap(parseJobSettings);
+  const process = { receiver, worker, identity, concurrency, jobs, jobSettings };
+  return { ...process, id: body.id, take, waitMs, running, results, released, lost };
 }
 
 function toWorkerResult(result: Static<typeof resultSchema>): WorkerPoll['results'][number] {

@@ -1,0 +1,35 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { defineJob, NonRetryableError } from '../../../src/client/client.ts';
+import { startNode } from '../../../src/embedded/embedded.ts';
+import { until } from '../../harness/wait.ts';
+
+test('a job that on_failure names has its own retry and timeout, even if its worker connects later', async (t) => {
+  const { client, stop } = await startNode({ log() {} });
+  t.after(stop);
+  const charge = defineJob('charge', {
+    on_failure: { url: 'xcron://alerts/failed' },
+    run: () => Promise.reject(new NonRetryableError('declined')),
+  });
+  const shop = client.app('shop', { charge });
+  await shop.work({ onError() {} });
+  await assert.rejects((await shop.charge.enqueue()).result(), { state: 'failed' });
+
+  const attempts: number[] = [];
+  const failed = defineJob('failed', {
+    retry: { attempts: 2, backoff: '1ms' },
+    timeout: '2m',
+    run({ attempt }) {
+      attempts.push(attempt);
+      throw new Error('broken');
+    },
+  });
+  const invalid = defineJob('invalid', { retry: { attempts: 0 }, timeout: '9h', run() {} });
+  await client.app('alerts', { failed, invalid }).work({ onError() {} });
+  const read = async () => (await Array.fromAsync(client.list({ tag: 'xcron:notice' })))[0];
+  await until(
+    async () => (await read())?.finished_at != null,
+    () => `the notification has not ended after the attempts ${attempts}`,
+  );
+  assert.deepEqual([attempts, (await read())?.timeout], [[1, 2], '2m']);
+});
