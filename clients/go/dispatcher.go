@@ -49,8 +49,9 @@ type dispatcher struct {
 	polls          map[*poll]bool
 	pollCount      int
 	reports        []pollReport
-	hasBacklog     bool // Whether the last offer got a job for every slot.
-	cursor         int  // Selects the node, and increases with each failover.
+	freed          []string // The leases of the finished jobs whose slots have not been offered since.
+	hasBacklog     bool     // Whether the last offer got a job for every slot.
+	cursor         int      // Selects the node, and increases with each failover.
 	failures       int
 	resumeAt       time.Time
 	reportedErrors map[string]bool
@@ -175,7 +176,11 @@ func (d *dispatcher) offerSlots() {
 			d.startPoll(&poll{take: 1, isUpgrade: true})
 		}
 	case offers < offersMax:
-		p := &poll{take: free, wait: pollWait}
+		p := &poll{take: free, wait: pollWait, freed: d.freed}
+		d.freed = nil
+		if excess := len(p.freed) - batchMax; excess > 0 {
+			p.freed = p.freed[excess:]
+		}
 		// A node responds only after it has committed a poll's results. During a backlog they travel separately,
 		// so that the next jobs need not wait for that, unless the jobs outrun the commits.
 		if !d.hasBacklog || len(d.reports) >= reportsMax {

@@ -123,6 +123,7 @@ func (d *dispatcher) finishJob(j *job, output []byte, err error) {
 		}
 		if j.lease != "" {
 			d.reports = append(d.reports, newPollReport("results", result, j.leaseTime))
+			d.freed = append(d.freed, j.lease)
 		}
 	})
 }

@@ -39,6 +39,7 @@ type poll struct {
 	take      int
 	wait      time.Duration
 	reports   []pollReport
+	freed     []string
 	jobs      []*job
 	isUpgrade bool
 	cursor    int // The worker's failover cursor when the request started.
@@ -104,6 +105,9 @@ func (d *dispatcher) sendPoll(client *http.Client, p *poll, node string, resp *p
 	if len(d.jobSettings) > 0 && len(d.jobTypes) <= declaringJobsMax {
 		body["job_settings"] = d.jobSettings
 	}
+	if len(p.freed) > 0 {
+		body["freed"] = p.freed
+	}
 	for _, report := range p.reports {
 		values, _ := body[report.kind].([]json.RawMessage)
 		body[report.kind] = append(values, report.value)
@@ -135,6 +139,7 @@ func (d *dispatcher) finishPoll(p *poll, resp pollResponse, err *Error) {
 	}
 	if err != nil {
 		d.reports = append(p.reports, d.reports...)
+		d.freed = append(p.freed, d.freed...)
 		if p.take > 0 && !p.isUpgrade && !err.notSent {
 			d.reports = append(d.reports, newPollReport("lost", p.id, forever))
 		}

@@ -473,7 +473,7 @@ func TestWorkerFailsOverAndRecoversLostJobsAndResults(t *testing.T) {
 }
 
 func TestBacklogContinuesWhileResultsAreUnconfirmed(t *testing.T) {
-	var started, offeredWithResults atomic.Int32
+	var started, offeredWithResults, freed atomic.Int32
 	confirm := make(chan struct{})
 	// This proxy holds the requests that have results.
 	address := serveHTTP2(t, func(response http.ResponseWriter, request *http.Request) {
@@ -481,8 +481,11 @@ func TestBacklogContinuesWhileResultsAreUnconfirmed(t *testing.T) {
 		var poll struct {
 			Take    int32
 			Results []any
+			Freed   []string
 		}
-		if json.Unmarshal(body, &poll) == nil && len(poll.Results) > 0 {
+		_ = json.Unmarshal(body, &poll)
+		freed.Add(int32(len(poll.Freed)))
+		if len(poll.Results) > 0 {
 			offeredWithResults.Add(poll.Take)
 			<-confirm
 		}
@@ -497,6 +500,8 @@ func TestBacklogContinuesWhileResultsAreUnconfirmed(t *testing.T) {
 	until(t, func() bool { return int(started.Load()) == len(tasks) || offeredWithResults.Load() > 0 })
 	close(confirm)
 	equal(t, offeredWithResults.Load(), int32(0))
+	// The slot of the last job may not have been offered yet.
+	equal(t, int(freed.Load()) >= len(tasks)-1, true)
 	for _, task := range tasks {
 		waitForLastRun(t, task, "succeeded")
 	}

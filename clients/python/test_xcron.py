@@ -441,6 +441,7 @@ class Workers(unittest.TestCase):
     def test_backlog_continues_while_results_are_unconfirmed(self) -> None:
         confirm = threading.Event()
         takes_with_results: set[int] = set()
+        freed: list[str] = []
         runs: list[xcron.Run] = []
 
         class Proxy(SilentHandler):
@@ -448,7 +449,9 @@ class Workers(unittest.TestCase):
 
             def do_POST(self) -> None:
                 body = self.read_body()
-                if "results" in (poll := json.loads(body)) and not confirm.is_set():
+                poll = json.loads(body)
+                freed.extend(poll.get("freed", []))
+                if "results" in poll and not confirm.is_set():
                     takes_with_results.add(poll["take"])
                     confirm.wait()
                 self.respond(*self.forward(body))
@@ -459,6 +462,8 @@ class Workers(unittest.TestCase):
             confirm.set()
             until(lambda: all(last_state(task) == "succeeded" for task in tasks))
         self.assertEqual(takes_with_results, {0})
+        # The slot of the last job may not have been offered yet.
+        self.assertGreaterEqual(len(set(freed)), len(tasks) - 1)
 
     def test_rejected_token_is_reported(self) -> None:
         errors: list[object] = []

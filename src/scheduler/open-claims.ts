@@ -65,7 +65,7 @@ export class OpenClaims {
     const isRetry = execution.attempts.at(-2)?.result === 'failed';
     // Only the leader that made a claim knows whether a worker has received it.
     if (holder.status === null)
-      running.add(task, run, isRetry ? { ...key, lane: 'failing' } : key, holder.isPolled === true);
+      running.add(task, run, isRetry ? { ...key, lane: 'failing' } : key, holder.isPolled ? holder.number : null);
     if (execution.state === 'running') limiter.acceptJob(taskId, run, definition.limit);
     // Workers offer only their free slots, so a claim of an earlier leader holds none.
     else if (holder.isPolled) limiter.acceptJob(taskId, run, definition.limit, holder);

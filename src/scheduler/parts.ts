@@ -55,7 +55,7 @@ export function createSchedulerParts(context: SchedulerContext) {
     wake: (id) => queues.wake(id),
     needsFreeSlot: (lane) => queues.needsFreeSlot(lane),
     hasDueInLane: (lane) => queues.hasDueInLane(lane),
-    isWaitingForSlot: (app, matches) => queues.isWaitingForSlot(app, matches),
+    hasSlowJobs: (app, matches) => queues.hasSlowJobs(app, matches),
   };
   const onRead = (): void => {
     turns.arm();
@@ -96,7 +96,7 @@ export function createSchedulerParts(context: SchedulerContext) {
     pageSize,
     onRead,
   });
-  const running = new RunningJobs({ projection, clock, shares: queues.shares, limits, scanner });
+  const running = new RunningJobs({ projection, clock, shares: queues.shares, limits, limiter, scanner });
   const proposer = new ClaimProposer({
     self,
     replica,

@@ -7,6 +7,7 @@ import { getNamespacedKey, type NamespacedKey } from '../tasks/namespaced-key.ts
 import { getLeaseMs } from '../tasks/runs/job.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import type { DueScanner } from './due-scanner.ts';
+import type { ConcurrencyLimiter } from './limits/concurrency-limiter.ts';
 import type { SharedLimits } from './limits/shared-limits.ts';
 import type { GroupShare, JobShares } from './queues/job-shares.ts';
 import type { QueuedRef, TargetQueueKey } from './queues/queue-key.ts';
@@ -16,6 +17,7 @@ interface RunningJobsOptions {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly shares: JobShares;
   readonly limits: Pick<SharedLimits, 'countJob'>;
+  readonly limiter: Pick<ConcurrencyLimiter, 'releaseLimit'>;
   readonly scanner: Pick<DueScanner, 'refresh'>;
 }
 
@@ -24,8 +26,10 @@ interface RunningJob {
   readonly run: number;
   readonly queue: TargetQueueKey;
   readonly share: GroupShare;
-  /** Whether a worker that polls may have received the job. */
-  isHandedOut: boolean;
+  /** Whether its work can outlast its handler, until a report. */
+  readonly isReported: boolean;
+  /** The attempt that a worker that polls may be running. */
+  handedOut: number | null;
   /** Whether it counts for its type and group. */
   isCounted: boolean;
   /** Set once the attempt has ended before its handler. */
@@ -33,7 +37,6 @@ interface RunningJob {
 }
 
 interface Stopping {
-  readonly attempt: number;
   readonly key: NamespacedKey | null;
   waiting: QueuedRef | null;
 }
@@ -57,11 +60,17 @@ export class RunningJobs {
   }
 
   /** Counts a claim, unless it is for an HTTP target. The caller must `remove` it if the claim is rejected. */
-  add({ taskId, definition }: Task, run: number, queue: TargetQueueKey, isHandedOut = false): RunningJob | undefined {
+  add(
+    { taskId, definition }: Task,
+    run: number,
+    queue: TargetQueueKey,
+    handedOut: number | null = null,
+  ): RunningJob | undefined {
     const { shares } = this.#options;
     if (queue.app === null) return undefined;
     const share = shares.acquire(queue.app, queue.jobType, definition.group);
-    const job = { taskId, run, queue, share, isHandedOut, isCounted: true, stopping: null };
+    const isReported = definition.completion !== undefined;
+    const job = { taskId, run, queue, share, isReported, handedOut, isCounted: true, stopping: null };
     shares.onStarted(share, queue.lane === 'failing', queue.kind === 'retry');
     this.#byTask.set(taskId, [...this.#jobsOf(taskId), job]);
     return job;
@@ -82,16 +91,8 @@ export class RunningJobs {
     if (stopping.waiting !== null) scanner.refresh(stopping.waiting.taskId, stopping.waiting.run);
   }
 
-  onHandedOut(taskId: TaskId, run: number): void {
-    for (const job of this.#jobsOf(taskId)) if (job.run === run) job.isHandedOut = true;
-  }
-
-  /**
-   * A worker offers a slot again before the result is committed. If finished jobs still counted, a batch of quick jobs
-   * would lose all of its slots to a slow type.
-   */
-  onResultReceived({ taskId, run }: AttemptRef): void {
-    for (const job of this.#jobsOf(taskId)) if (job.run === run && job.stopping === null) this.#uncount(job);
+  onHandedOut({ taskId, run, attempt }: AttemptRef): void {
+    for (const job of this.#jobsOf(taskId)) if (job.run === run && job.stopping === null) job.handedOut = attempt;
   }
 
   onApplied(event: TaskEvent): void {
@@ -121,11 +122,18 @@ export class RunningJobs {
     }
   }
 
-  /** Returns whether the job was stopping. */
+  /**
+   * A worker offers a slot again before the result is committed. If the job still counted, the slot would go to a slow
+   * type, or to a less urgent job without its limit (Q12). Returns whether that can unblock a run without a poll.
+   */
   onReturned({ taskId, run, attempt }: AttemptRef): boolean {
-    const job = this.#jobsOf(taskId).find((one) => one.run === run && one.stopping?.attempt === attempt);
-    this.remove(job);
-    return job !== undefined;
+    const job = this.#jobsOf(taskId).find((one) => one.run === run && one.handedOut === attempt);
+    if (job === undefined) return false;
+    job.handedOut = null;
+    this.#uncount(job);
+    if (job.stopping !== null) this.remove(job);
+    else if (job.queue.limit !== null && !job.isReported) this.#options.limiter.releaseLimit(taskId, run);
+    return job.stopping !== null || job.queue.limit !== null;
   }
 
   /** Returns the stopping handler for which the run has to wait. */
@@ -157,7 +165,7 @@ export class RunningJobs {
   #end(taskId: TaskId, run: number | null, mayStillRun: boolean): void {
     for (const job of this.#jobsOf(taskId)) {
       if (job.stopping !== null || (run !== null && job.run !== run)) continue;
-      if (mayStillRun && job.isHandedOut) this.#awaitHandler(job);
+      if (mayStillRun && job.handedOut !== null) this.#awaitHandler(job);
       else this.remove(job);
     }
   }
@@ -172,7 +180,7 @@ export class RunningJobs {
       return;
     }
     const key = getNamespacedKey(task.definition);
-    job.stopping = { attempt: attempt.number, key, waiting: null };
+    job.stopping = { key, waiting: null };
     limits.countJob(job.queue.limit, 1);
     if (key !== null) this.#stoppingByKey.set(key, job.stopping);
     this.#timeouts.push([clock.monotonicMs() + getLeaseMs(attempt), job]);

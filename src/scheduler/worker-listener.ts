@@ -28,14 +28,13 @@ export const createWorkerListener = (
     turns.arm();
   },
   /** A job that a worker has taken holds no slot, because the worker offers only its free ones. */
-  onHandedOut(taskId, run) {
+  onHandedOut(attempt) {
     if (term.phase === 'stopped') return;
-    limiter.acceptJob(taskId, run);
-    running.onHandedOut(taskId, run);
+    limiter.acceptJob(attempt.taskId, attempt.run);
+    running.onHandedOut(attempt);
     term.areSendersFull = false;
   },
   onReturned(attempt) {
     if (running.onReturned(attempt)) turns.arm();
   },
-  onResultReceived: (attempt) => running.onResultReceived(attempt),
 });

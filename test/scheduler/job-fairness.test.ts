@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { JOB_QUEUES_PER_NAME_MAX } from '../../src/scheduler/limits.ts';
 import { startPolledCluster } from '../service/polled-cluster.ts';
 
 async function start(t: TestContext, names = ['n1']) {
@@ -174,4 +175,46 @@ test('J1, Q10: a key that is written more often than once a round keeps the turn
     await poll({ results: [{ ...toResult(job), tookMs: 500 }] });
   }
   assert.match(payloads, /\d/);
+});
+
+for (const names of [['n1'], ['n1', 'n2', 'n3']])
+  test(`Q12: urgent jobs under a limit run back to back, also before their results arrive, on ${names.length} nodes`, async (t) => {
+    const { enqueue, setLimit, take, dataOf } = await start(t, names);
+    await setLimit();
+    await enqueue(
+      ...repeat(5, { data: 's' }),
+      ...repeat(4, { data: '!', job: 'alarm', options: { priority: 1, limit: 'one', timeout: '30s' } }),
+    );
+    const jobs = [await take()];
+    while (jobs.length < 5) jobs.push(await take({ freed: [jobs.at(-1).lease] }));
+    assert.equal(jobs.map(dataOf).join(''), '!!!!s');
+  });
+
+test('Q12: the lease of an earlier attempt does not free the limit of the retry', async (t) => {
+  const { enqueue, setLimit, take, poll, toResult } = await start(t);
+  await setLimit();
+  await enqueue({ options: { limit: 'one', retry: { attempts: 2, backoff: '100ms' } } });
+  const first = await take();
+  await poll({ results: [toResult(first, 500)] });
+  await take();
+  await enqueue({ options: { limit: 'one' } });
+  assert.deepEqual((await poll({ take: 1, waitMs: 500, freed: [first.lease] })).jobs, []);
+});
+
+test('Q12: a job that will report its result keeps its limit after its handler has returned', async (t) => {
+  const { create, setLimit, take, poll, toResult } = await start(t);
+  await setLimit();
+  for (const _ of [1, 2]) await create({ limit: 'one', completion: 'report', deadline: '1h' });
+  const job = await take();
+  assert.deepEqual((await poll({ take: 1, waitMs: 500, freed: [job.lease], results: [toResult(job, 202)] })).jobs, []);
+});
+
+test('Q10: priorities hold among the job types that share a queue', async (t) => {
+  const { enqueue, takeAll, dataOf } = await start(t);
+  const typed = Array.from({ length: JOB_QUEUES_PER_NAME_MAX }, (_, at) => ({ data: 'z', job: `type${at}` }));
+  for (let at = 0; at < typed.length; at += 100) await enqueue(...typed.slice(at, at + 100));
+  await enqueue(...repeat(100, { data: '!', job: 'alarm', options: { priority: 1 } }));
+  let payloads = '';
+  while (payloads.length < 100) payloads += (await takeAll(10, 5_000)).map(dataOf).join('');
+  assert.equal(payloads.slice(0, 100), '!'.repeat(100));
 });

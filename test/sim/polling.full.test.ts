@@ -4,8 +4,11 @@ import { randomizedTest, seedsOfSuite } from '../support/randomized.ts';
 import { hasJobApp, hasQueueApp, simulatePolling } from './nodes/simulate-polling.ts';
 
 const STEPS = 12_000;
-/** With seed 41, paced claims miss their polls. Seed 86 once fired the timer of a deadline ahead of the wall clock. */
-const PINNED = [41, 86];
+/**
+ * With seed 41, paced claims miss their polls. Seed 86 once fired the timer of a deadline ahead of the wall clock. Seeds 5
+ * and 10 fail if a finished job still counts for its limit or its type (Q12).
+ */
+const PINNED = [5, 10, 41, 86];
 
 async function assertSeedPasses(seed: number): Promise<void> {
   const { failure, counts } = await simulatePolling({ seed, steps: STEPS });

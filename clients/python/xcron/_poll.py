@@ -60,6 +60,7 @@ class _Poll:
     take: int = 0
     wait: float = 0
     reports: Sequence[_Report] = ()
+    freed: Sequence[str] = ()
     jobs: Sequence[_Job] = ()
     is_upgrade: bool = False
     id: str = field(default_factory=lambda: uuid.uuid4().hex)

@@ -121,6 +121,7 @@ class Receiver:
         self._executing: dict[str, _Job] = {}  # By run ID.
         self._polls: set[_Poll] = set()
         self._reports: list[_Report] = []
+        self._freed: list[str] = []  # The leases of the finished jobs whose slots have not been offered since.
         self._has_backlog = False  # Whether the last offer got a job for every slot.
         self._offer_at = 0.0
         self._empty_offer_interval = _EMPTY_POLL_INTERVAL_MIN_SECONDS
@@ -252,7 +253,8 @@ class Receiver:
             reports = () if is_separate else self._take_reports()
             # Only the response confirms the reports, so a poll that contains some is short.
             wait = min([1, *(report.lease_seconds / 4 for report in reports)]) if reports else _POLL_WAIT_SECONDS
-            self._start_poll(_Poll(take=min(free, _BATCH_MAX), wait=wait, reports=reports))
+            freed, self._freed = self._freed[-_BATCH_MAX:], []
+            self._start_poll(_Poll(take=min(free, _BATCH_MAX), wait=wait, reports=reports, freed=freed))
 
     def _send_reports(self, now: float) -> float:
         """Sends the remaining reports, or the probe that ends the fallback. Returns the time of the next probe."""
@@ -332,6 +334,7 @@ class Receiver:
             job.is_listed = False
         if not is_confirmed:
             self._reports[:0] = poll.reports
+            self._freed[:0] = poll.freed
             if poll.take > 0 and poll.sock is not None and not poll.is_upgrade:
                 self._reports.append(_Report("lost", poll.id))
         self._changed.notify()
@@ -422,6 +425,8 @@ class Receiver:
             "wait_ms": math.ceil(poll.wait * 1000),
             "running": [job.lease for job in poll.jobs],
         }
+        if poll.freed:
+            body["freed"] = poll.freed
         for report in poll.reports:
             body.setdefault(report.kind, []).append(report.value)
         # The request must time out early enough for a failover before a lease expires.
@@ -511,6 +516,7 @@ class Receiver:
         if job.lease is not None:
             value = {"lease": job.lease, "took_ms": round((time.monotonic() - job.started_at) * 1000), **result}
             self._reports.append(_Report("results", value, job.lease_seconds))
+            self._freed.append(job.lease)
 
     def _execute_or_defer(self, job: _Job) -> dict[str, Any]:
         """Snoozes a run whose earlier attempt is still running. The wait grows, so a hung handler causes few writes."""

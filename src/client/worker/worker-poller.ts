@@ -62,6 +62,7 @@ interface OpenPoll {
   readonly take: number;
   readonly batch: OutboxBatch;
   readonly listed: readonly RunningJob[];
+  readonly freed: readonly string[];
   readonly sentAtMs: number;
   readonly timeout: Timer;
   readonly abort: () => void;
@@ -109,6 +110,8 @@ export class Poller {
   readonly #workerId = crypto.randomUUID();
   readonly #outbox = new Outbox();
   readonly #running = new Map<string, RunningJob>();
+  /** The leases of the finished jobs whose slots have not been offered since. */
+  #freed: string[] = [];
   readonly #polls = new Set<OpenPoll>();
   readonly #openCount: Record<PollKind, number> = { offer: 0, heartbeat: 0, flush: 0 };
   #state: 'running' | 'draining' | 'closed' = 'running';
@@ -265,6 +268,7 @@ export class Poller {
     const timeoutMs = waitMs + Math.min(marginMsMax, Math.max(RESPONSE_MARGIN_MS_MIN, Math.floor(leaseMs / 6)));
     this.#pollCount += 1;
     const id = `${this.#workerId}-${this.#pollCount}`;
+    const freed = kind === 'offer' ? this.#freed.splice(0).slice(-POLL_ITEMS_MAX) : [];
     const fields = JSON.stringify({
       id,
       worker: this.#workerId,
@@ -275,6 +279,7 @@ export class Poller {
       take,
       wait_ms: waitMs,
       running: omitIfEmpty(listed.map(({ lease }) => lease)),
+      freed: omitIfEmpty(freed),
       released: omitIfEmpty(batch.released),
       lost: omitIfEmpty(batch.lost),
     });
@@ -289,6 +294,7 @@ export class Poller {
       take,
       batch,
       listed,
+      freed,
       sentAtMs: performance.now(),
       timeout: setTimeout(onTimeout, timeoutMs),
       abort: this.#transport.post(`${node}${this.#options.path}/poll`, body, (reply) => this.#handleReply(poll, reply)),
@@ -319,6 +325,7 @@ export class Poller {
     this.#remove(poll);
     poll.abort();
     this.#outbox.restore(batch);
+    this.#freed = [...poll.freed, ...this.#freed];
     if (poll.take > 0) this.#outbox.addLost(poll.id);
   }
 
@@ -413,6 +420,7 @@ export class Poller {
     const result = await this.#options.execute(job, cancellation);
     this.#reportIfBlocked(running);
     this.#running.delete(lease);
+    this.#freed.push(lease);
     this.#outbox.addResult(lease, leaseMs, result, performance.now() - startedAtMs);
     this.releaseSlots(1);
     this.#options.onProgress();

@@ -25,6 +25,7 @@ import {
   PREFETCH_WINDOW_MS,
   QUICK_TYPES_MAX,
   RESULT_BATCH_WINDOW_MS,
+  STOP_WAIT_MS,
   WAITING_POLLS_MAX,
 } from '../limits.ts';
 import { StallDetector } from '../stall-detector.ts';
@@ -57,11 +58,9 @@ export interface PollQueueListener {
   onJobTypesChanged(receiver: string): void;
   /** The workers with this name can take more claims. */
   onSlotsFreed(receiver: string): void;
-  onHandedOut(taskId: TaskId, run: number): void;
-  /** A worker no longer runs this attempt, which may have ended earlier. */
+  onHandedOut(attempt: AttemptRef): void;
+  /** A worker no longer runs this attempt. It may have ended earlier, or its result may not be committed yet. */
   onReturned(attempt: AttemptRef): void;
-  /** Called before the result is committed. */
-  onResultReceived(attempt: AttemptRef): void;
 }
 
 interface Job {
@@ -85,6 +84,8 @@ interface OpenPoll extends WaitingPoll {
   /** The queued jobs that are bound to this poll. */
   readonly boundJobs: Set<Job>;
   timer: Timer;
+  /** How long it waits for the jobs of its applied claims. */
+  jobWaitMs: number;
   /** The slots that claims can still reserve. */
   unreserved: number;
   /** The claims that name this poll: those that are being committed, those that are applied, and their total size. */
@@ -293,17 +294,17 @@ export class PollQueue {
     });
   }
 
-  /** Adds a poll that waits for jobs. Returns a function that ends it, unless it is about to get some. */
+  /** Adds a poll that waits for jobs. Returns a function that ends it, with the jobs that it is about to get. */
   wait(waiting: WaitingPoll): () => void {
     const queue = this.#queueOf(waiting.receiver);
     const claims = { pending: 0, applied: 0, chars: 0 };
-    const end = (): void => {
-      if (claims.pending + claims.applied === 0) this.#respond(poll, []);
-    };
     const group = queue.groups.getOrCreate(waiting.jobs);
-    const timer = this.#clock.setTimer(waiting.waitMs, end);
+    const timer = this.#clock.setTimer(waiting.waitMs, () => {
+      if (claims.pending === 0) this.#respond(poll, []);
+    });
     const sequence = this.#sequence++;
-    const poll: OpenPoll = { ...waiting, sequence, queue, group, boundJobs: new Set(), claims, unreserved: 0, timer };
+    const state = { boundJobs: new Set<Job>(), claims, unreserved: 0, timer, jobWaitMs: JOB_QUEUE_WAIT_MS };
+    const poll: OpenPoll = { ...waiting, sequence, queue, group, ...state };
     group.waitingPolls += 1;
     setUnreserved(poll, poll.take);
     queue.polls.add(poll);
@@ -311,7 +312,17 @@ export class PollQueue {
     queue.freeSlots += poll.take;
     this.#waitingPolls += 1;
     if (poll.take > 0) this.#matchSoon(queue);
-    return end;
+    return () => {
+      poll.jobWaitMs = STOP_WAIT_MS;
+      if (claims.pending + claims.applied === 0) this.#respond(poll, []);
+      else if (claims.pending === 0 && queue.polls.has(poll)) this.#awaitJobs(poll);
+    };
+  }
+
+  /** An applied claim never arrives if its task is cancelled in the same turn. */
+  #awaitJobs(poll: OpenPoll): void {
+    poll.timer.cancel();
+    poll.timer = this.#clock.setTimer(poll.claims.applied > 0 ? poll.jobWaitMs : 0, () => this.#respond(poll, []));
   }
 
   #respond(poll: OpenPoll, jobs: readonly LeasedRequest[]): void {
@@ -349,9 +360,7 @@ export class PollQueue {
       if (isApplied) claims.applied += 1;
       if (claims.pending > 0) return;
       closeForClaims(poll);
-      // An applied claim never arrives if its task is cancelled in the same turn.
-      poll.timer.cancel();
-      poll.timer = this.#clock.setTimer(claims.applied > 0 ? JOB_QUEUE_WAIT_MS : 0, () => this.#respond(poll, []));
+      this.#awaitJobs(poll);
       queue.claimedPolls.add(poll);
       this.#matchSoon(queue);
     };
@@ -424,7 +433,7 @@ export class PollQueue {
     this.#handedByTask.add(request.taskId, job);
     for (const id of poll.ids) this.#handedByPollId.add(id, job);
     this.#timeLease(job, job.handout.atMs);
-    this.listener?.onHandedOut(request.taskId as TaskId, request.lease.run);
+    this.listener?.onHandedOut(toAttemptRef(request));
     return { ...request, lease: { ...request.lease, poll: undefined, jobType: undefined } };
   }
 
@@ -532,6 +541,12 @@ export class PollQueue {
     this.#queues.clear();
   }
 }
+
+export const toAttemptRef = ({ taskId, lease: { run, attempt } }: LeasedRequest): AttemptRef => ({
+  taskId: taskId as TaskId,
+  run,
+  attempt,
+});
 
 function closeForClaims(poll: OpenPoll): void {
   poll.queue.freeSlots -= poll.unreserved;

@@ -14,7 +14,7 @@ import type { TaskId } from '../../tasks/task.ts';
 import { OWN_CLAIMS_PAGE_SIZE, SEEN_POLL_IDS_MAX, VERIFIED_LEASES_MAX } from '../limits.ts';
 import { verifyLease } from '../report-tokens.ts';
 import type { ResultHandler } from '../result-reporter.ts';
-import type { PollQueue, WaitingPoll } from './poll-queue.ts';
+import { type PollQueue, toAttemptRef, type WaitingPoll } from './poll-queue.ts';
 import { WorkerRegistry } from './worker-registry.ts';
 
 interface PollServerOptions extends Pick<NodeContext, 'projection' | 'replica' | 'leadership' | 'clock' | 'failed'> {
@@ -80,9 +80,9 @@ export class PollServer {
   }
 
   /** Lists the leases of a poll, except those that this leader has handed out in the worker's namespace. */
-  #listUnconfirmedLeases({ receiver, results, released, running }: WorkerPoll): readonly string[] {
+  #listUnconfirmedLeases({ receiver, results, released, running, freed = [] }: WorkerPoll): readonly string[] {
     const { namespace } = splitReceiverName(receiver);
-    return [...results.map(({ lease }) => lease), ...released, ...running].filter((lease) => {
+    return [...results.map(({ lease }) => lease), ...released, ...running, ...freed].filter((lease) => {
       const request = this.#options.polls.findLeased(lease)?.request;
       return request === undefined || (request.namespace ?? null) !== namespace;
     });
@@ -101,6 +101,7 @@ export class PollServer {
     return {
       ...poll,
       results: poll.results.filter(({ lease }) => !foreign.has(lease)),
+      freed: poll.freed?.filter((lease) => !foreign.has(lease)),
       released: poll.released.filter((lease) => !foreign.has(lease)),
       running: poll.running.filter((lease) => !foreign.has(lease)),
     };
@@ -156,8 +157,7 @@ export class PollServer {
     const response = await promise;
     for (const { subject, recheck } of watches) if (subject !== null) this.#watchers.delete(subject.taskId, recheck);
     if (watches.length > 0) await Promise.all(watches.map(({ checked }) => checked));
-    for (const { taskId, lease } of response.jobs)
-      registration.hold(lease.id, { taskId: taskId as TaskId, run: lease.run, attempt: lease.attempt });
+    for (const job of response.jobs) registration.hold(job.lease.id, toAttemptRef(job));
     this.workers.forgetLeases(stop);
     registration.end(response.jobs.length + poll.running.length);
     onEnded(response.jobs.length);
@@ -194,7 +194,7 @@ export class PollServer {
 
   /** Resolves to whether all results and releases are committed (D3). Those of attempts that have ended are ignored. */
   async #commitReports(poll: WorkerPoll, lost: readonly string[]): Promise<boolean> {
-    const { results, released, running } = poll;
+    const { results, released, running, freed = [] } = poll;
     const { polls, resultHandler, onResult } = this.#options;
     // A deposed leader knows neither the attempts that its successor has handed out, nor those that it has cancelled.
     const hasOnlyOwnResults =
@@ -205,17 +205,19 @@ export class PollServer {
       const subject = this.#subjectOf(lease);
       if (subject === null) continue;
       finished.push(subject);
-      if (polls.findLeased(lease) !== undefined) polls.listener?.onResultReceived(subject);
       onResult(result);
       const worker = result.status < 300 ? undefined : this.workers.identify(poll);
       commits.push(resultHandler.decide({ ...subject, outcome: { kind: 'result', ...result, worker } }));
     }
     const unstarted = released.flatMap((lease) => this.#subjectOf(lease) ?? []);
+    // Before the slots of this poll are given out (Q12 in `scheduler.ts`).
+    const returned = [...finished, ...unstarted, ...freed.flatMap((lease) => this.#subjectOf(lease) ?? [])];
+    for (const subject of returned) polls.listener?.onReturned(subject);
     polls.release(released);
     if (lost.length > 0) unstarted.push(...(await this.#findInheritedClaims(lost)));
     for (const subject of unstarted) commits.push(resultHandler.decide({ ...subject, outcome: { kind: 'released' } }));
     const outcomes = await Promise.all(commits);
-    // Only now, because a cancellation may have been applied while the result was on its way into the log.
+    // Once more, because a new leader may have adopted and cancelled a job while its result was on its way into the log.
     for (const subject of [...finished, ...unstarted]) polls.listener?.onReturned(subject);
     // Any earlier, and a job would appear to have no worker while its result is being committed.
     this.workers.forgetLeases([...released, ...results.map(({ lease }) => lease)]);
@@ -233,8 +235,7 @@ export class PollServer {
   #subjectOf(lease: string): AttemptRef | null {
     const { polls, projection } = this.#options;
     const known = polls.findLeased(lease)?.request;
-    if (known !== undefined)
-      return { taskId: known.taskId as TaskId, run: known.lease.run, attempt: known.lease.attempt };
+    if (known !== undefined) return toAttemptRef(known);
     const subject = this.#verified.get(lease) ?? verifyLease(projection.entities.meta().reportKey, lease);
     if (subject !== null) this.#verified.set(lease, subject);
     return subject;

@@ -20,7 +20,7 @@ export interface SlotPool {
 }
 
 /** What the pools know of the queues that wait for them. */
-export type WaitingQueues = Pick<RunQueues, 'wake' | 'needsFreeSlot' | 'hasDueInLane' | 'isWaitingForSlot'>;
+export type WaitingQueues = Pick<RunQueues, 'wake' | 'needsFreeSlot' | 'hasDueInLane' | 'hasSlowJobs'>;
 
 export const freeInFailingLane = (targetConcurrency: number, lane: LaneUsage | undefined): number =>
   Math.max(1, Math.floor(FAILING_LANE_SHARE * targetConcurrency)) - (lane?.failing ?? 0);

@@ -63,6 +63,6 @@ export class WorkerPool implements SlotPool {
     const count = workers.prefetchOf(app, jobType);
     const isSlow = (type: string | null): boolean => type !== null && !workers.isQuick(app, type);
     if (count === 0 || isSlow(jobType)) return 0;
-    return queues.isWaitingForSlot(app, (key) => isSlow(key.jobType) && limits.blockerOf(key) === null) ? 0 : count;
+    return queues.hasSlowJobs(app, (key) => isSlow(key.jobType) && limits.blockerOf(key) === null) ? 0 : count;
   }
 }

@@ -122,8 +122,9 @@ export class GroupedRuns implements Contender {
 
   /** Makes the group the last in turn. */
   endTurn(share: GroupShare): void {
+    if (!this.hasGroups) return;
     const list = share === this.#ungrouped.share ? this.#ungrouped : this.#byShare.get(share);
-    if (list === undefined || !this.hasGroups) return;
+    if (list === undefined) return;
     this.#unlink(list);
     this.#append(list);
   }

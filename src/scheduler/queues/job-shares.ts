@@ -80,6 +80,12 @@ export class JobShares {
     type.app.wasFailing = isFailing;
   }
 
+  /** The types past the limit on queues share one turn, which ends when any of their jobs starts. */
+  endSharedTurn(appName: string): void {
+    const type = this.#apps.get(appName)?.types.get(null);
+    if (type !== undefined) type.turn = ++this.#sequence;
+  }
+
   onEnded(share: GroupShare, isFailing: boolean): void {
     addRunning(share, isFailing, -1);
   }

@@ -11,6 +11,7 @@ interface Poll {
   readonly take: number;
   readonly wait_ms: number;
   readonly running?: readonly string[];
+  readonly freed?: readonly string[];
   readonly lost?: readonly string[];
   readonly results: readonly { readonly lease: string }[];
 }
@@ -121,4 +122,22 @@ test('large results fill a poll up to its limit in bytes', () => {
     return outbox.take().results.length;
   };
   assert.deepEqual([countTaken('a'), countTaken('€')], [24, 8]);
+});
+
+test('the offer of a slot names the job that has freed it, although the result travels separately', async (t) => {
+  const { node, advance, finish } = startPoller(t, 2);
+  node.queued = 10;
+  await advance(100);
+  for (const job of [0, 1]) {
+    finish(job);
+    await advance(100);
+  }
+  const offers = node.polls.filter(({ freed }) => freed !== undefined);
+  assert.deepEqual(
+    offers.map(({ take, freed, results }) => [take, freed, results]),
+    [
+      [1, ['job-0'], []],
+      [1, ['job-1'], []],
+    ],
+  );
 });

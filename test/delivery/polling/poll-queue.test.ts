@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { STOP_WAIT_MS } from '../../../src/delivery/limits.ts';
 import { PollQueue } from '../../../src/delivery/polling/poll-queue.ts';
 import { WorkerRegistry } from '../../../src/delivery/polling/worker-registry.ts';
 import { createSteppedClock } from '../../support/stepped-clock.ts';
@@ -35,7 +36,8 @@ async function assertLinear(run: () => void | Promise<void>): Promise<void> {
 }
 
 function createFixture() {
-  const polls = new PollQueue(createSteppedClock(0));
+  const clock = createSteppedClock(0);
+  const polls = new PollQueue(clock);
   const responses = new Map<string, number>();
   const outcomes: string[] = [];
   const wait = (id: string, take: number, jobs?: readonly string[], workerPollId = `mail ${id}`) =>
@@ -50,7 +52,7 @@ function createFixture() {
       mayStillSend: () => true,
       settled: ({ kind }) => outcomes.push(kind),
     });
-  return { polls, responses, outcomes, wait, add };
+  return { clock, polls, responses, outcomes, wait, add };
 }
 
 test('abandoning a poll visits no other poll or job', async () => {
@@ -121,4 +123,16 @@ test('the search for a silent attempt visits no other lease', async () => {
   await assertLinear(() => {
     for (const [at, attempt] of attempts.entries()) assert.equal(registry.silenceOf([attempt])[0]?.hasHolder, at > 0);
   });
+});
+
+test('a stop ends a poll soon, although the job that was claimed for it never arrives', () => {
+  for (const isStopFirst of [true, false]) {
+    const { clock, polls, responses, wait } = createFixture();
+    const stop = wait('mixed', 1);
+    const { settle } = polls.reserve('mail', null, CALLBACK, false);
+    for (const step of isStopFirst ? [stop, settle] : [settle, stop]) step(true);
+    assert.equal(responses.size, 0);
+    clock.pass(STOP_WAIT_MS);
+    assert.deepEqual([...responses], [['mixed', 0]]);
+  }
 });

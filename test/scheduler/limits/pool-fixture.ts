@@ -27,7 +27,7 @@ export function createPools({ limits = {}, queues = {}, workers = {}, assigner =
       wake: (lane) => freed.push(lane),
       needsFreeSlot: () => false,
       hasDueInLane: () => true,
-      isWaitingForSlot: () => false,
+      hasSlowJobs: () => false,
       ...queues,
     },
     workers: {

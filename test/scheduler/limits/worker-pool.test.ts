@@ -22,7 +22,7 @@ test('a job type has only the slots of the workers that declare it', () => {
 test('Q10: jobs are prefetched only if they are quick, and no slow job or job that needs a free slot waits', () => {
   const workers = { prefetchOf: () => 10, isQuick: (_app, jobType) => jobType === 'mail' };
   const free = (to, queues = {}, limits = {}) => createPools({ workers, queues, limits }).workerPool.free(to);
-  const waiting = (other) => ({ isWaitingForSlot: (_app, matches) => matches(other) });
+  const waiting = (other) => ({ hasSlowJobs: (_app, matches) => matches(other) });
   const slow = { ...mail, jobType: 'export' };
   assert.deepEqual([free(mail), free(mail, waiting(mail))], [13, 13]);
   assert.deepEqual([free(slow), free(mail, waiting(slow))], [3, 3]);

@@ -62,6 +62,8 @@ export class PollingWorker {
   readonly #concurrency: number;
   /** Whether reports travel in separate polls, as with the SDKs during a backlog. */
   readonly #separatesReports: boolean;
+  /** Released SDKs do not name the jobs that have freed their slots. Null for such a worker. */
+  readonly #freed: string[] | null;
   readonly #handlers = new Map<string, Handler>();
   readonly #open = new Set<OpenPoll>();
   readonly #unsent = { results: [] as WorkerPoll['results'][number][], released: [] as string[], lost: [] as string[] };
@@ -71,6 +73,7 @@ export class PollingWorker {
     this.#options = options;
     this.#concurrency = options.random.pick([1, 2, 4, 8]);
     this.#separatesReports = options.random.chance(0.5);
+    this.#freed = options.random.chance(0.8) ? [] : null;
     this.#pollIfNeeded();
   }
 
@@ -126,10 +129,12 @@ export class PollingWorker {
       ...{ receiver, id: `${id}-${this.#pollCount}`, worker: id, concurrency: this.#concurrency, take, waitMs },
       ...{ running: this.#listRunning(), results: results.splice(0), released: released.splice(0) },
       lost: lost.splice(0),
+      ...(take > 0 && this.#freed && { freed: this.#freed.splice(0) }),
       ...(app && { jobs: app.jobs }),
     };
     const open: OpenPoll = { poll, sentAtMs: world.nowMs, disconnect: () => {} };
     this.#open.add(open);
+    this.#options.checker.onPollSent(poll);
     this.#after(waitMs + RESPONSE_TIMEOUT_MS, () => this.#fail(open));
     if (random.chance(faultChance())) this.#options.checker.counts.lostRequests += 1;
     else world.queue.after(random.between(0, LATENCY_MS_MAX), () => this.#execute(open));
@@ -174,6 +179,7 @@ export class PollingWorker {
   #fail(open: OpenPoll): void {
     if (!this.#close(open)) return;
     const { id, take, results, released, lost } = open.poll;
+    this.#freed?.push(...(open.poll.freed ?? []));
     this.#unsent.results.push(...results);
     this.#unsent.released.push(...released);
     this.#unsent.lost.push(...lost, ...(take > 0 ? [id] : []));
@@ -232,6 +238,7 @@ export class PollingWorker {
     if (handler === undefined) return;
     this.#handlers.delete(lease);
     checker.onHandlerEnded(lease, status);
+    this.#freed?.push(lease);
     const tookMs = Math.round(world.nowMs - handler.startedAtMs);
     this.#unsent.results.push({ lease, status, retryAfterMs: null, excerpt: null, tookMs });
   }

@@ -81,6 +81,7 @@ const pollBody = Type.Object({
   results: Type.Optional(
     Type.Array(resultSchema, { maxItems: ITEMS_MAX, description: 'The results of finished jobs.' }),
   ),
+  freed: leases('The finished jobs whose slots this poll offers. Their results may be in another poll.'),
   released: leases('Jobs that were received and will not start.'),
   lost: Type.Optional(
     Type.Array(id('A request id.'), {
@@ -139,7 +140,7 @@ export const pollReceiverRoute: ApiRoute = {
 };
 
 function toWorkerPoll(receiver: string, body: Static<typeof pollBody>): WorkerPoll {
-  const { worker = '', take = 0, wait_ms: waitMs = 0, released = [], lost = [] } = body;
+  const { worker = '', take = 0, wait_ms: waitMs = 0, released = [], lost = [], freed } = body;
   // Each listed lease can cost a log event.
   const running = [...new Set(body.running)];
   const results = (body.results ?? []).map(toWorkerResult);
@@ -148,7 +149,7 @@ function toWorkerPoll(receiver: string, body: Static<typeof pollBody>): WorkerPo
   const identity = body.identity && { host: body.identity.host, pid: body.identity.pid, sdk: body.identity.sdk };
   const jobSettings = body.job_settings && Object.entries(body.job_settings).flatMap(parseJobSettings);
   const process = { receiver, worker, identity, concurrency, jobs, jobSettings };
-  return { ...process, id: body.id, take, waitMs, running, results, released, lost };
+  return { ...process, id: body.id, take, waitMs, running, results, freed, released, lost };
 }
 
 function toWorkerResult(result: Static<typeof resultSchema>): WorkerPoll['results'][number] {

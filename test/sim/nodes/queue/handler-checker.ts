@@ -32,7 +32,9 @@ export class HandlerChecker {
     assertRule(!isRepeated, 'Retry Waits For Handler', () => `${label} is made while an earlier handler runs`);
     const { limit } = job.definition;
     if (limit === undefined) return;
-    const holders = [...starts.filter(({ end }) => end === undefined), ...stopping]
+    // A worker reports a job only after its handler has returned, which frees the limit before the result is committed.
+    const isReported = (other: Start): boolean => (this.#leases.reportOf(other)?.atMs ?? Infinity) <= turn.trueMs;
+    const holders = [...starts.filter((other) => other.end === undefined && !isReported(other)), ...stopping]
       .filter((other) => other.job.definition.limit === limit)
       .map((other) => `${other.taskId}/${other.run}${other.end === undefined ? '' : ' (stopping)'}`);
     assertRule(

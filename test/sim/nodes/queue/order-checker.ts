@@ -24,8 +24,18 @@ interface PassedTurns {
  * applied when it decided. A claim breaks the rule if a job that could certainly start would certainly go first.
  */
 export class OrderChecker {
-  /** How many waiting jobs each step of the rule has put behind a claim. */
-  readonly counts = { queueClaims: 0, byYield: 0, byPriority: 0, byType: 0, byGroup: 0, byTurn: 0, byDueTime: 0 };
+  /** How many waiting jobs with a key or a limit were judged, and how many each step has put behind a claim. */
+  readonly counts = {
+    queueClaims: 0,
+    withKey: 0,
+    withLimit: 0,
+    byYield: 0,
+    byPriority: 0,
+    byType: 0,
+    byGroup: 0,
+    byTurn: 0,
+    byDueTime: 0,
+  };
   readonly #model: QueueModel;
   readonly #leases: LeaseChecker;
   readonly #scanMs: number;
@@ -43,7 +53,8 @@ export class OrderChecker {
 
   onTurn({ appliedIndex, leaderClockMs, trueMs }: Turn): void {
     for (const waiting of this.#model.waiting.values()) {
-      if (waiting.sinceIndex > appliedIndex || waiting.dueAtMs > leaderClockMs) this.#seenAtMs.delete(waiting);
+      const isEarly = waiting.sinceIndex > appliedIndex || waiting.dueAtMs > leaderClockMs;
+      if (isEarly || this.#isKeyTaken(waiting)) this.#seenAtMs.delete(waiting);
       else if (!this.#seenAtMs.has(waiting)) this.#seenAtMs.set(waiting, trueMs);
     }
   }
@@ -56,29 +67,46 @@ export class OrderChecker {
     const isExempt = start.job.definition.overlap === 'replace';
     for (const rival of waiting.values()) {
       if (rival === start.waited) continue;
-      if (!isExempt && this.#canStart(rival, turn)) this.#compare(start, rival, turn);
+      if (!isExempt && this.#canStart(rival, start, turn)) this.#compare(start, rival, turn);
       else this.#passed.delete(rival);
     }
   }
 
-  #canStart(rival: Waiting, { trueMs }: Turn): boolean {
-    if (rival.job.definition.limit !== undefined || trueMs - this.#scan.startedAtMs < this.#scanMs) return false;
-    return trueMs - (this.#seenAtMs.get(rival) ?? Infinity) >= (rival.isImmediate ? 0 : EVALUATION_MS);
+  #canStart(rival: Waiting, claim: Start, turn: Turn): boolean {
+    const { limit } = rival.job.definition;
+    if (turn.trueMs - this.#scan.startedAtMs < this.#scanMs || this.#isKeyTaken(rival)) return false;
+    // Only an unused limit certainly has room, because failing jobs get a part of it.
+    if (limit !== undefined && this.#count(claim, turn, ({ job }) => job.definition.limit === limit).max > 0)
+      return false;
+    return turn.trueMs - (this.#seenAtMs.get(rival) ?? Infinity) >= (rival.isImmediate ? 0 : EVALUATION_MS);
   }
 
-  /** A handler that outlasts its attempt may count until it returns. A result counts as soon as it arrives. */
-  #count(turn: Turn, matches: (start: Start) => boolean): Count {
-    const possible = [...this.#model.starts].filter(matches);
+  /** A job waits for the handler of an earlier run of its key (J5). */
+  #isKeyTaken({ job: { definition } }: Waiting): boolean {
+    return (
+      definition.key != null && this.#model.starts.values().some(({ job }) => job.definition.key === definition.key)
+    );
+  }
+
+  /**
+   * A handler that outlasts its attempt may count until it returns. A job may stop counting once its worker has sent a
+   * report, and must not count for the slots of a poll that has this report (Q12).
+   */
+  #count(claim: Start, turn: Turn, matches: (start: Start) => boolean): Count {
+    const hasFreedSlot = (start: Start): boolean =>
+      start.term === turn.term && claim.pollIds.some((id) => this.#leases.reportOf(start)?.pollIds.has(id));
+    const possible = [...this.#model.starts].filter((start) => matches(start) && !hasFreedSlot(start));
     const certain = possible
       .filter(({ isRejected, end }) => !isRejected && (end?.turn.index ?? Infinity) > turn.appliedIndex)
-      .filter((start) => !this.#leases.hasHandlerReturned(start));
+      .filter((start) => (this.#leases.reportOf(start)?.atMs ?? Infinity) > turn.trueMs);
     return { min: certain.length, max: possible.length };
   }
 
   /** Whether a job yields because the failing jobs have more than half of the slots. At half, either is right. */
-  #yields({ failing }: Start | Waiting, turn: Turn): 'yes' | 'no' | 'maybe' {
+  #yields({ failing }: Start | Waiting, claim: Start, turn: Turn): 'yes' | 'no' | 'maybe' {
     if (failing === 'no') return 'no';
-    const count = (...kinds: readonly string[]): Count => this.#count(turn, (start) => kinds.includes(start.failing));
+    const count = (...kinds: readonly string[]): Count =>
+      this.#count(claim, turn, (start) => kinds.includes(start.failing));
     if (count('yes', 'maybe').max < count('no').min) return 'no';
     return failing === 'yes' && count('yes').min > count('no', 'maybe').max ? 'yes' : 'maybe';
   }
@@ -90,12 +118,14 @@ export class OrderChecker {
     const passed = this.#passed.get(rival) ?? { types: [], groups: [] };
     this.#passed.delete(rival);
 
-    const [startYields, rivalYields] = [this.#yields(start, turn), this.#yields(rival, turn)];
+    const [startYields, rivalYields] = [this.#yields(start, start, turn), this.#yields(rival, start, turn)];
     assertRule(startYields !== 'yes' || rivalYields !== 'no', 'Failing Jobs Yield', describe('most jobs are failing'));
     if (rivalYields === 'yes' && startYields === 'no') this.counts.byYield += 1;
     // Two failing jobs yield together.
     if (rivalYields !== 'no' && !(start.failing === 'yes' && rival.failing === 'yes')) return;
 
+    this.counts.withKey += Number(rival.job.definition.key != null);
+    this.counts.withLimit += Number(rival.job.definition.limit !== undefined);
     assertRule(job.priority <= rival.job.priority, 'Most Urgent First', describe('it is more urgent'));
     if (job.priority < rival.job.priority) {
       this.counts.byPriority += 1;
@@ -111,8 +141,8 @@ export class OrderChecker {
       return;
     }
     const isAlike = (a: Job, b: Job): boolean => a.type === b.type && (level === 'types' || a.group === b.group);
-    const own = this.#count(turn, (other) => isAlike(other.job, job));
-    const others = this.#count(turn, (other) => isAlike(other.job, rival.job));
+    const own = this.#count(start, turn, (other) => isAlike(other.job, job));
+    const others = this.#count(start, turn, (other) => isAlike(other.job, rival.job));
     assertRule(
       own.min <= others.max,
       'Fewest Running First',

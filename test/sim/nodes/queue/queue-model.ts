@@ -31,7 +31,7 @@ export interface Job {
   readonly definition: TaskDefinition;
 }
 
-/** The next attempt of a job without a key. */
+/** The next attempt of a one-time job. */
 export interface Waiting {
   readonly job: Job;
   readonly failing: Failing;
@@ -46,12 +46,17 @@ export interface Waiting {
 export interface Start extends AttemptRef {
   readonly job: Job;
   readonly failing: Failing;
-  /** Undefined for a job with a key or a schedule, which can wait for more than a slot. */
+  readonly term: number;
+  /** The ids of the poll that the claim is bound to. */
+  readonly pollIds: readonly string[];
+  /** Undefined for a job with a schedule, which can wait for more than a slot. */
   readonly waited: Waiting | undefined;
   /** The leader counts a claim until it learns that the log has rejected it. */
   readonly isRejected: boolean;
   end?: { readonly turn: Turn; readonly trueMs: number; readonly isBeforeHandler: boolean; seenAtMs?: number };
 }
+
+type ClaimEvent = Extract<TaskEvent, { type: 'ExecutionClaimed' | 'AttemptClaimed' }>;
 
 interface QueueObserver {
   /** Called before the model has the claim. */
@@ -69,7 +74,10 @@ export class QueueModel {
   rescanIndex = 0;
   readonly #world: NodeWorld;
   readonly #jobs = new Map<TaskId, Job>();
+  /** The jobs with a key that the current entry has changed. */
+  readonly #changedKeys = new Map<TaskId, Job>();
   readonly #failedTasks = new Set<TaskId>();
+  readonly #failedTypes = new Set<string>();
   readonly #written = new Map<string, Pick<Turn, 'appliedIndex' | 'trueMs'>>();
   #term = 0;
 
@@ -96,6 +104,15 @@ export class QueueModel {
           this.#onClaim(event, turn, results[at]?.applied !== true);
         else if (results[at]?.applied === true) this.#apply(event, turn);
       }
+    for (const job of this.#changedKeys.values()) this.#waitForKey(job, turn);
+    this.#changedKeys.clear();
+  }
+
+  /** The next run of a key waits for a slot once its task has no open run. */
+  #waitForKey(job: Job, turn: Turn): void {
+    const task = this.#world.committed.task(job.taskId);
+    if (task?.state === 'scheduled' && task.openRuns.length === 0 && task.nextAtMs !== null)
+      this.#wait(job, this.#classify(job), turn, task.nextAtMs, -Infinity);
   }
 
   #forgetEndedStarts({ appliedIndex, trueMs }: Turn): void {
@@ -107,12 +124,12 @@ export class QueueModel {
     }
   }
 
-  #onClaim({ taskId, run, attempt }: AttemptRef, turn: Turn, isRejected: boolean): void {
+  #onClaim({ taskId, run, attempt, poll = [] }: ClaimEvent, turn: Turn, isRejected: boolean): void {
     const job = this.#jobs.get(taskId);
     if (job === undefined) return;
     const waited = this.waiting.get(taskId);
     const failing = isRejected ? 'maybe' : (waited?.failing ?? this.#classify(job));
-    const start: Start = { taskId, run, attempt, job, failing, waited, isRejected };
+    const start: Start = { taskId, run, attempt, job, failing, term: turn.term, pollIds: poll, waited, isRejected };
     if (isRejected) start.end = { turn, trueMs: this.#world.nowMs, isBeforeHandler: false };
     else for (const observer of this.observers) observer.onClaim(start, turn);
     this.waiting.delete(taskId);
@@ -120,8 +137,17 @@ export class QueueModel {
   }
 
   /** Under a limit, the failures of other tasks also count against a task that has never succeeded. */
-  #classify({ taskId, definition }: Job): Failing {
-    return this.#failedTasks.has(taskId) || definition.limit !== undefined ? 'maybe' : 'no';
+  #classify({ taskId, type, definition }: Job): Failing {
+    const mayInherit = definition.limit !== undefined && this.#failedTypes.has(type);
+    return mayInherit || this.#failedTasks.has(taskId) ? 'maybe' : 'no';
+  }
+
+  #onFailed({ taskId, type }: Job): void {
+    this.#failedTasks.add(taskId);
+    this.#failedTypes.add(type);
+    for (const [id, waiting] of this.waiting)
+      if (waiting.failing === 'no' && this.#classify(waiting.job) === 'maybe')
+        this.waiting.set(id, { ...waiting, failing: 'maybe', isImmediate: false });
   }
 
   #apply(event: TaskEvent, turn: Turn): void {
@@ -129,7 +155,11 @@ export class QueueModel {
     if (event.type === 'TaskCreated' || event.type === 'TaskUpdated') this.#onWritten(event, turn);
     const job = 'taskId' in event ? this.#jobs.get(event.taskId) : undefined;
     if (job === undefined) return;
+    if (job.definition.key != null) this.#changedKeys.set(job.taskId, job);
     switch (event.type) {
+      case 'RunsReplaced':
+        this.waiting.delete(job.taskId);
+        return;
       case 'TaskCancelled':
       case 'ExecutionsWithdrawn':
         this.#end(job, 'runs' in event ? event.runs : null, turn, true);
@@ -141,11 +171,11 @@ export class QueueModel {
         return;
       case 'ExecutionFailed':
       case 'ExecutionDoubted':
-        this.#failedTasks.add(job.taskId);
+        this.#onFailed(job);
         this.#end(job, [event.run], turn, event.error === 'total_timeout');
         return;
       case 'AttemptFailed': {
-        this.#failedTasks.add(job.taskId);
+        this.#onFailed(job);
         const isOverdue = event.error === 'total_timeout';
         this.#end(job, [event.run], turn, isOverdue);
         // Only the retry after the error of a handler waits for nothing but its backoff and a slot.
@@ -174,11 +204,12 @@ export class QueueModel {
       definition,
     };
     this.#jobs.set(taskId, job);
-    if (nextAtMs !== null) this.#wait(job, this.#classify(job), turn, nextAtMs, nextAtMs);
+    this.waiting.delete(taskId);
+    if (definition.key == null && nextAtMs !== null) this.#wait(job, this.#classify(job), turn, nextAtMs, nextAtMs);
   }
 
   #wait(job: Job, failing: Failing, turn: Turn, dueAtMs: number, placeAtMs: number): void {
-    if (job.definition.key != null || job.definition.schedule.kind !== 'once') return;
+    if (job.definition.schedule.kind !== 'once') return;
     const isImmediate = failing === 'no' && placeAtMs === dueAtMs && dueAtMs <= turn.leaderClockMs;
     this.waiting.set(job.taskId, { job, failing, sinceIndex: turn.index, dueAtMs, placeAtMs, isImmediate });
   }

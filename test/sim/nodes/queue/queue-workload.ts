@@ -13,6 +13,7 @@ import { OrderChecker } from './order-checker.ts';
 import { APP, LEASE_MS, QueueModel } from './queue-model.ts';
 
 const LIMIT = 'encoder';
+const QUICK_LIMIT = 'resizer';
 const DEADLINE_MS = 1_000;
 
 /** The longest duration of each type's handler, how often it fails, and its options. */
@@ -20,6 +21,7 @@ const JOB_TYPES = {
   mail: { tookMsMax: 20, failureChance: 0.05, options: {} },
   export: { tookMsMax: 500, failureChance: 0.05, options: {} },
   webhook: { tookMsMax: 200, failureChance: 0.9, options: {} },
+  resize: { tookMsMax: 20, failureChance: 0, options: { limit: QUICK_LIMIT } },
   render: { tookMsMax: 2 * DEADLINE_MS, failureChance: 0, options: { deadline: `${DEADLINE_MS}ms` } },
   encode: { tookMsMax: 2 * DEADLINE_MS, failureChance: 0, options: { deadline: `${DEADLINE_MS}ms`, limit: LIMIT } },
 } as const;
@@ -52,7 +54,7 @@ export class QueueWorkload {
   readonly #duplicates: DuplicateChecker;
   readonly #caller: JobCaller;
   readonly #workers: PollingWorker[];
-  #hasLimit = false;
+  readonly #unsetLimits = new Set([LIMIT, QUICK_LIMIT]);
   #hasSchedule = false;
   #serial = 0;
 
@@ -95,14 +97,16 @@ export class QueueWorkload {
     if (this.#phase === 'draining' || random.chance(0.02)) this.#cancelSchedule();
     // Some clusters start at the feature level of a released version.
     if (this.#phase === 'draining' || this.#world.committed.entryVersion < FEATURE_LEVELS.duplicates) return;
-    if (!this.#hasLimit) this.#setLimit();
-    else if (!this.#hasSchedule && random.chance(0.05)) this.#createSchedule();
+    for (const name of this.#unsetLimits) this.#setLimit(name);
+    const hasLimits = this.#unsetLimits.size === 0;
+    if (hasLimits && !this.#hasSchedule && random.chance(0.05)) this.#createSchedule();
     if (random.chance(0.01)) this.#replaceWorker();
     if (random.chance(0.1)) this.#cancelRunning(undefined);
     if (random.chance(0.2)) this.#cancelRunning(LIMIT);
     if (this.#caller.pendingCount >= PENDING_REQUESTS_MAX) return;
     if (random.chance(0.4)) this.#enqueueDuplicates();
-    if (this.#hasLimit) this.#enqueueOverlong(random.chance(0.9) ? 'encode' : 'render');
+    if (hasLimits && random.chance(0.1)) this.#call(Array.from({ length: 6 }, () => this.#createItem('resize', [1])));
+    if (hasLimits) this.#enqueueOverlong(random.chance(0.9) ? 'encode' : 'render');
     if (this.#model.waiting.size < BACKLOG_MAX && random.chance(0.3)) this.#enqueueBurst();
   }
 
@@ -195,12 +199,12 @@ export class QueueWorkload {
     );
   }
 
-  #setLimit(): void {
+  #setLimit(name: string): void {
     const { leader } = this.#world;
     const limit = { concurrency: this.#concurrency };
     leader?.now(() =>
-      leader.process?.node.operate({ type: 'set-limit', name: LIMIT, limit }, { by: 'polling' }, null).then(
-        ({ outcome }) => (this.#hasLimit ||= outcome === 'done'),
+      leader.process?.node.operate({ type: 'set-limit', name, limit }, { by: 'polling' }, null).then(
+        ({ outcome }) => outcome === 'done' && this.#unsetLimits.delete(name),
         (error: unknown) => (this.#world.violation ??= error),
       ),
     );
