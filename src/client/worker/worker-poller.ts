@@ -275,7 +275,7 @@ export class Poller {
       identity: kind === 'flush' ? undefined : { ...this.#identity, sdk: this.#options.sdk?.() ?? 'xcron-typescript' },
       concurrency: this.#options.concurrency,
       jobs: this.#options.jobs,
-      job_settings: this.#options.jobSettings,
+      job_settings: kind === 'flush' ? undefined : this.#options.jobSettings,
       take,
       wait_ms: waitMs,
       running: omitIfEmpty(listed.map(({ lease }) => lease)),

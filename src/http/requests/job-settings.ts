@@ -1,4 +1,5 @@
 import { type Static, Type } from 'typebox';
+import { createLruMap } from '../../schedule/lru-map.ts';
 import { storeDraftFields } from '../../tasks/fields/stored-fields.ts';
 import { ATTEMPT_TIMEOUT_MAX_MS, ATTEMPT_TIMEOUT_MIN_MS, DEFAULT_RETRY_POLICY } from '../../tasks/limits.ts';
 import type { JobSettings } from '../../tasks/notifications/job-settings.ts';
@@ -10,8 +11,18 @@ import { taskCreateBodySchema } from './task-schema.ts';
 const schema = Type.Object({ retry: taskCreateBodySchema.properties.retry, timeout: Type.Optional(Type.String()) });
 const validate = lazyValidatorCompiler({ schema, method: 'POST', url: 'job_settings', httpPart: 'body' });
 
-/** Parses an entry of a poll's `job_settings`. It ignores an invalid one, which must not stop the worker's other jobs. */
-export function parseJobSettings([job, value]: readonly [string, unknown]): readonly JobSettings[] {
+/** The workers of an app repeat the same settings in every poll. */
+const parsedByText = createLruMap<string, readonly JobSettings[]>(64);
+
+export function parseJobSettings(byJob: Readonly<Record<string, unknown>>): readonly JobSettings[] {
+  const text = JSON.stringify(byJob);
+  const parsed = parsedByText.get(text) ?? Object.entries(byJob).flatMap(parseEntry);
+  parsedByText.set(text, parsed);
+  return parsed;
+}
+
+/** Ignores an invalid entry, which must not stop the worker's other jobs. */
+function parseEntry([job, value]: readonly [string, unknown]): readonly JobSettings[] {
   if (validate(value) !== true) return [];
   const given = value as Static<typeof schema>;
   const retry = mergeRetry(DEFAULT_RETRY_POLICY, given.retry ?? {});

@@ -147,7 +147,7 @@ function toWorkerPoll(receiver: string, body: Static<typeof pollBody>): WorkerPo
   const jobs = body.jobs && [...new Set(body.jobs)].sort();
   const { concurrency = take + running.length } = body;
   const identity = body.identity && { host: body.identity.host, pid: body.identity.pid, sdk: body.identity.sdk };
-  const jobSettings = body.job_settings && Object.entries(body.job_settings).flatMap(parseJobSettings);
+  const jobSettings = body.job_settings && parseJobSettings(body.job_settings);
   const process = { receiver, worker, identity, concurrency, jobs, jobSettings };
   return { ...process, id: body.id, take, waitMs, running, results, freed, released, lost };
 }
