@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { ok } from '../../src/base/result.ts';
 import { createJobParser } from '../../src/http/requests/job-request.ts';
+import { ProposalQueue } from '../../src/replication/proposal-queue.ts';
 import { Replica } from '../../src/replication/replica.ts';
 import { withSteppedCluster } from '../harness/stepped-cluster.ts';
 import { draft } from '../tasks/scenario.ts';
@@ -37,6 +38,56 @@ test('keep drops a call while the job is pending or running, and a dead letter f
   assert.equal((await readRun(first.id)).state, 'failed');
   const next = await enqueue(KEEP);
   assert.deepEqual([next.id === first.id, next.duplicate], [false, undefined]);
+});
+
+for (const [name, toJob] of Object.entries({
+  keep: () => KEEP,
+  'keep and their own idempotency keys': (at: number) => ({ ...KEEP, idempotency_key: `event-${at}` }),
+  'one idempotency key': () => ({ idempotency_key: 'e' }),
+  'one key and one idempotency key': () => ({ key: 'k', idempotency_key: 'e' }),
+})) {
+  const jobs = Array.from({ length: 100 }, (_, at) => ({ ...toJob(at), data: at, request_id: `r${at}` }));
+
+  test(`I15: items with ${name} share commits, and each has a receipt for a new leader`, async (t) => {
+    const { post, finishJob, loseLeader, readData, countTasks } = await start(t);
+    const { mock } = t.mock.method(ProposalQueue.prototype, 'onAccepted');
+    const receipts = await post(jobs);
+    assert.ok(mock.callCount() <= 4, `${mock.callCount()} commits`);
+    assert.deepEqual(
+      receipts.map(({ duplicate }) => duplicate === true),
+      jobs.map((_, at) => at > 0),
+    );
+    assert.equal(await readData(receipts[0].id), 0);
+    await finishJob();
+    await loseLeader();
+    assert.deepEqual(
+      await post(jobs),
+      receipts.map((receipt) => ({ ...receipt, next_at: null })),
+    );
+    assert.equal(await countTasks(), 1);
+  });
+}
+
+test('an item that replaces a job waits for the duplicates before it, and a refused item drops no other', async (t) => {
+  const { post, readData } = await start(t, ['n1']);
+  const keep = (data: number) => ({ ...KEEP, data, delay: '1h' });
+  const refused = { ...KEEP, at: '2020-01-01T00:00:00Z' };
+  const items = await post([refused, keep(1), keep(2), { key: 'k', data: 3, delay: '1h' }, keep(4), keep(5)]);
+  assert.deepEqual(
+    items.map(({ error, duplicate }) => error?.code ?? duplicate === true),
+    ['instant_past', false, true, false, true, true],
+  );
+  assert.equal(await readData(items[1].id), 3);
+});
+
+test('concurrent calls renew an expired idempotency key once', async (t) => {
+  const { enqueue, finishJob, clock, advanceTo } = await start(t, ['n1']);
+  const job = { idempotency_key: 'e' };
+  const { id } = await enqueue(job);
+  await finishJob();
+  await advanceTo(clock.nowMs() + 25 * 3_600_000);
+  const receipts = await Promise.all(['a', 'b', 'c'].map((request_id) => enqueue({ ...job, request_id })));
+  assert.equal(new Set([id, ...receipts.map((one) => one.id)]).size, 2);
 });
 
 test('keep leaves an existing schedule as it is', async (t) => {
@@ -140,6 +191,17 @@ for (const [name, command] of Object.entries({
     while (outcomes.length < 4) await clock.advance(10);
     assert.deepEqual(outcomes.map(({ receipt }) => receipt?.isDuplicate).sort(), [false, true, true, true]);
     assert.equal(await countTasks(), 1);
+  });
+
+  test(`concurrent calls with ${name} share commits`, async (t) => {
+    const { cluster, clock } = await start(t);
+    const { mock } = t.mock.method(ProposalQueue.prototype, 'onAccepted');
+    const outcomes = [];
+    for (const { node } of cluster.nodes())
+      for (let call = 0; call < 100; call += 1) void node.submit(command, context).then((one) => outcomes.push(one));
+    while (outcomes.length < 300) await clock.advance(1);
+    assert.equal(outcomes.filter(({ receipt }) => receipt?.isDuplicate).length, 299);
+    assert.ok(mock.callCount() <= 4, `${mock.callCount()} commits`);
   });
 
   test(`a caller learns nothing from ${name} about a job outside its scope`, async () => {

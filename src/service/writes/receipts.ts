@@ -4,6 +4,7 @@ import { createRefusal, type JobReceipt } from '../../tasks/decide/command.ts';
 import { withCommandResult } from '../../tasks/decide/request-record.ts';
 import type { IdempotencyRecord } from '../../tasks/entities.ts';
 import { hasExpired, type JobCall, withReceipt } from '../../tasks/jobs/duplicates.ts';
+import type { LogDecision } from '../../tasks/log/entry.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { deletedOutcome, refusedOutcome } from './outcomes.ts';
 import { type Leader, type Plan, reply } from './write.ts';
@@ -55,3 +56,7 @@ export async function addStoredReceipt({ projection }: Leader, { idempotency }: 
   const receipt = (await projection.readKey(idempotency.key))?.receipt;
   return receipt === undefined ? outcome : { ...outcome, receipt };
 }
+
+/** A receipt that uses up `lockKey` needs that lock, whose holder may be deleting the key's expired record. */
+export const onlyStoresReceipt = ({ events: [event] }: LogDecision, lockKey: string | null): boolean =>
+  event?.type === 'ReceiptStored' && event.records.every(({ key }) => key !== lockKey);

@@ -20,6 +20,8 @@ export const dropsDuplicates = (command: Command): command is DeduplicatedCall =
   (command.type === 'CreateTask' && command.deduplicationId !== undefined) ||
   (command.type === 'EnqueueJob' && (command.deduplicationId ?? command.keepsExisting) !== undefined);
 
+export const keepsExisting = (call: JobCall): boolean => call.type === 'EnqueueJob' && call.keepsExisting === true;
+
 /** The keys of this file contain a space, which a request id or an Idempotency-Key cannot contain. */
 export const getDeduplicationKey = ({ deduplicationId, draft }: JobCall): string | null =>
   deduplicationId === undefined ? null : `job ${draft.namespace ?? ''} ${deduplicationId}`;

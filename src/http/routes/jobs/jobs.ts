@@ -5,7 +5,7 @@ import { ok, type Result, refused } from '../../../base/result.ts';
 import type { SubmitOutcome } from '../../../rpc/outcomes.ts';
 import { bindToRequest } from '../../../service/client-request.ts';
 import type { CreateTask, JobReceipt } from '../../../tasks/decide/command.ts';
-import { getDeduplicationKey, type JobCall } from '../../../tasks/jobs/duplicates.ts';
+import type { JobCall } from '../../../tasks/jobs/duplicates.ts';
 import { COMMAND_RESULT_RETENTION_MS } from '../../../tasks/limits.ts';
 import { getCurrentRun, type Task } from '../../../tasks/task.ts';
 import { extractRawJsonItems } from '../../../text/json-span.ts';
@@ -25,6 +25,7 @@ import { toTimestamp } from '../../responses/task-json.ts';
 import type { ApiContext, ApiRoute, HeaderParameter } from '../../route.ts';
 import { needsAnotherCopy } from '../request-id.ts';
 import { parseWriteCommand } from '../tasks/bulk-writes.ts';
+import { createOrderedSubmitter } from './item-order.ts';
 
 const jobsBody = closedObject({
   jobs: Type.Array(Type.Unknown(), {
@@ -105,7 +106,10 @@ function submitJobs(
   const creations = commands.filter(isBatched);
   const finalByKey = new Map(commands.map((command) => [command.draft.key, command]));
   const created = node.submitMany(creations, requestContext);
-  const lastByKey = new Map<string, Promise<SubmitOutcome>>();
+  const submitInOrder = createOrderedSubmitter((command) => {
+    const isFinal = command.type === 'CreateTask' || finalByKey.get(command.draft.key) === command;
+    return node.submit(isFinal ? command : { ...command, recordsNoOp: true }, requestContext);
+  });
 
   async function awaitCreation(command: BatchedCreation): Promise<Receipt | SubmitOutcome> {
     const outcome = (await created)[creations.indexOf(command)];
@@ -116,19 +120,6 @@ function submitJobs(
     const read = await node.read('task', taskId);
     if (!read.ok) return { outcome: 'unknown', taskId };
     return read.value === undefined ? { id: taskId, run: 1, next_at: null } : toReceipt(read.value);
-  }
-
-  function submitInOrder(command: JobCall): Promise<SubmitOutcome> {
-    const keys = [command.draft.key, getDeduplicationKey(command)].filter((key) => key != null);
-    const submitted = Promise.all(keys.map((key) => lastByKey.get(key))).then((previous) => {
-      // The client will retry the previous job, which must not take effect after this one.
-      const retried = previous.find((one) => one?.outcome === 'unknown' || one?.outcome === 'unavailable');
-      if (retried !== undefined) return retried;
-      const isFinal = command.type === 'CreateTask' || finalByKey.get(command.draft.key) === command;
-      return node.submit(isFinal ? command : { ...command, recordsNoOp: true }, requestContext);
-    });
-    for (const key of keys) lastByKey.set(key, submitted);
-    return submitted;
   }
 
   return jobs.map(async (job) => {
