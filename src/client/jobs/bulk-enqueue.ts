@@ -2,6 +2,7 @@ import { XcronError } from '../errors.ts';
 import { CREATE_BATCH_SIZE, type JobCallOptions } from '../requests/batching.ts';
 import { createRequestId } from '../requests/request-id.ts';
 import type { CallOptions } from '../types.ts';
+import type { EnqueueOptions } from './enqueue-options.ts';
 import type { EnqueuedJob } from './job-result.ts';
 
 /** The items of one `enqueueMany` that are in flight together. */
@@ -52,19 +53,21 @@ export function createBulkEnqueuer(submit: (item: unknown, batch: JobBatch) => P
       return { id: createRequestId(), options, payloads, waitForTurn };
     }
 
-    function flush(key: unknown): void {
+    function flush(key: unknown, current?: JobBatch): void {
       positionsByKey ??= indexByKey(known);
       const unsent = positionsByKey.get(key)?.filter((at) => at >= outcomes.length + pending.length) ?? [];
       positionsByKey.delete(key);
       if (unsent.length === 0) return;
-      const batch = openBatch();
+      const batch = current ?? openBatch();
       for (const at of unsent) flushed.set(at, submit(known[at], batch).catch(toError));
     }
 
     async function start(item: unknown, batch: JobBatch): Promise<Outcome> {
       if (notSent !== undefined) return notSent;
       if (getKey(item) !== undefined) flushKey(getKey(item), flush);
-      return submit(item, batch);
+      // Later batches could find the job finished, so the array's other items with this key are merged now.
+      if ((item as EnqueueOptions | null)?.ifExists === 'keep') flush(getKey(item), batch);
+      return flushed.get(outcomes.length + pending.length) ?? submit(item, batch);
     }
 
     flushers.add(flush);

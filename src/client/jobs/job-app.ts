@@ -89,6 +89,7 @@ interface AppContext extends AppOptions {
   readonly client: TaskClient & { jobType(app: string, job: string): JobTypeClient };
   readonly name: string;
   readonly namespace: string | undefined;
+  readonly defaultTimeoutMs?: number;
 }
 
 export function createApp<Jobs extends AppJobs>(
@@ -154,7 +155,7 @@ function rejectWorkerOptions(app: string, options: { readonly priority?: unknown
 }
 
 function createJobClient(context: AppContext, job: JobDefinition, inOrder: KeyQueue): JobClient {
-  const { client, name: app, endpoint } = context;
+  const { client, name: app, endpoint, defaultTimeoutMs } = context;
   const taskName = toTaskName(context, job);
   const settings = { ...job.settings, signature: endpoint?.signature };
   const toTaskKey = (key: string): string => {
@@ -171,22 +172,26 @@ function createJobClient(context: AppContext, job: JobDefinition, inOrder: KeyQu
     const options = batch?.options ?? ((signal ?? timeoutMs) === undefined ? undefined : { signal, timeoutMs });
     const payload = preparePayload(job, data);
     batch?.payloads.push(payload);
-    async function send(): Promise<JobReceipt> {
+    let wasSent = false;
+    async function send(restMs?: number): Promise<JobReceipt> {
+      wasSent = true;
       if (batch !== undefined) await batch.waitForTurn();
       const { input, pinned } = await payload;
       // The runs of a schedule must not share a default such as a random id.
       const envelope = toEnvelope(job, fields.cron === undefined ? pinned : input);
       const own = priority == null ? settings : { ...settings, priority };
-      return client.enqueue({ app, ...envelope, key, ...fields, url: endpoint?.url, options: own }, options);
+      const limits = restMs === undefined ? options : { signal, timeoutMs: restMs };
+      return client.enqueue({ app, ...envelope, key, ...fields, url: endpoint?.url, options: own }, limits);
     }
     if (taskKey === null) return toEnqueuedJob(client, taskName, await send());
     if (batch === undefined) bulk.flushKey(key);
-    // Where the first payload wins, a later call must not replace this one.
-    const isReplaceable = options === batch?.options && (fields.if_exists ?? fields.idempotency_key) === undefined;
-    const kind = isReplaceable ? JSON.stringify([batch?.id, fields, priority]) : undefined;
-    // An invalid payload rejects its call even if a later call replaces it.
-    const [receipt] = await Promise.all([inOrder(taskKey, send, kind), payload]);
-    return toEnqueuedJob(client, taskName, receipt);
+    const droppedBy = fields.if_exists === 'keep' ? 'keep' : fields.idempotency_key ? 'idempotencyKey' : undefined;
+    // A call with its own limits may end early, so it must not replace another.
+    const kind = droppedBy || options === batch?.options ? JSON.stringify([batch?.id, fields, priority]) : undefined;
+    const limits = batch ? {} : { signal, timeoutMs: timeoutMs ?? defaultTimeoutMs };
+    // An invalid payload rejects its call even if another call is sent instead.
+    const [receipt] = await Promise.all([inOrder(taskKey, send, { kind, droppedBy, ...limits }), payload]);
+    return toEnqueuedJob(client, taskName, droppedBy && !wasSent ? { ...receipt, duplicate: true } : receipt);
   }
 
   const bulk = createBulkEnqueuer(async (item, batch) => {
@@ -209,11 +214,13 @@ function createJobClient(context: AppContext, job: JobDefinition, inOrder: KeyQu
     async cancel(key, options = {}) {
       const taskKey = toTaskKey(key);
       bulk.flushKey(key);
-      return inOrder(taskKey, async () => {
-        const task = await client.get({ key: taskKey }, options);
+      async function write(restMs?: number): Promise<boolean> {
+        const limits = { ...options, timeoutMs: restMs ?? options.timeoutMs };
+        const task = await client.get({ key: taskKey }, limits);
         if (task === null || task.finished_at !== null) return false;
-        return (await client.cancel({ key: taskKey }, options)).state === 'cancelled';
-      });
+        return (await client.cancel({ key: taskKey }, limits)).state === 'cancelled';
+      }
+      return inOrder(taskKey, write, { signal: options.signal, timeoutMs: options.timeoutMs ?? defaultTimeoutMs });
     },
   };
 }

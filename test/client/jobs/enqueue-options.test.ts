@@ -5,6 +5,8 @@ import { startFakeNode } from '../../cli/cli-harness.ts';
 
 const mail = defineJob<unknown>('mail', { run() {} });
 
+const takeData = (sent: Record<string, unknown>[]) => sent.splice(0).map(({ data }) => data);
+
 async function startApp(t: TestContext) {
   const sent: Record<string, unknown>[] = [];
   const node = await startFakeNode(t, ({ body }) => {
@@ -27,15 +29,31 @@ test('a call sends only the fields that it uses, and integers as strings', async
   ]);
 });
 
-test('concurrent calls of a key are not merged if the first payload wins', async (t) => {
+test('if the first payload wins, the first waiting call is sent, and the others are its duplicates', async (t) => {
   const { job, sent } = await startApp(t);
-  for (const options of [{ ifExists: 'keep' }, { idempotencyKey: 'e' }] as const) {
-    await Promise.all([1, 2, 3].map((data) => job.enqueue(data, { key: 'k', ...options })));
-    await job.enqueueMany([4, 5, 6].map((data) => ({ data, key: 'k', ...options })));
+  const range = Array.from({ length: 1_000 }, (_, at) => at);
+  for (const options of [
+    { ifExists: 'keep' },
+    { ifExists: 'keep', timeoutMs: 600_000 },
+    { idempotencyKey: 'e' },
+  ] as const) {
+    const jobs = await Promise.all(range.map((data) => job.enqueue(data, { key: 'k', ...options })));
     assert.deepEqual(
-      sent.splice(0).map(({ data }) => data),
-      [1, 2, 3, 4, 5, 6],
+      jobs.map(({ duplicate }) => duplicate),
+      range.map((at) => at > 1),
     );
+    await job.enqueue('later', { key: 'k', ...options });
+    assert.deepEqual(takeData(sent), [0, 1, 'later']);
+  }
+  await job.enqueueMany(range.map((data) => ({ data, key: 'k', ifExists: 'keep' })));
+  assert.deepEqual(takeData(sent), [0, 1]);
+});
+
+test('calls with different idempotency keys are all sent', async (t) => {
+  const { job, sent } = await startApp(t);
+  for (const ifExists of ['keep', 'replace'] as const) {
+    await Promise.all([1, 2, 3, 4].map((data) => job.enqueue(data, { key: 'k', ifExists, idempotencyKey: data })));
+    assert.deepEqual(takeData(sent), [1, 2, 3, 4]);
   }
 });
 
