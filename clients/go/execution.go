@@ -49,6 +49,14 @@ type Attempt struct {
 	// The type and the stack of the handler's error.
 	ErrorType  string `json:"error_type,omitempty"`
 	ErrorStack string `json:"error_stack,omitempty"`
+	// The worker that had a failed attempt. Nil for other attempts.
+	Worker *AttemptWorker `json:"worker,omitempty"`
+}
+
+// AttemptWorker identifies the process of a worker. A field that the worker did not report is zero.
+type AttemptWorker struct {
+	Host string `json:"host"`
+	PID  int    `json:"pid"`
 }
 
 // Failure is a run that has failed permanently. Its Task has only the ID, namespace, key, name and state.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strconv"
 	"strings"
 	"sync"
@@ -130,6 +131,7 @@ func TestJobFailuresAndSnooze(t *testing.T) {
 	} {
 		attempt := failureOf(t, must(act.Enqueue(ctx, data, nil))).LastAttempt
 		equal(t, []any{attempt.ErrorType, strings.Contains(attempt.ErrorStack, want[1])}, []any{want[0], true})
+		equal(t, attempt.Worker.PID, os.Getpid())
 	}
 }
 

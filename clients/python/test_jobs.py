@@ -282,6 +282,8 @@ class Workers(AppTestCase):
     def test_outcomes_in_polls(self) -> None:
         self.check_outcomes(self.app)
         self.assertIn(str(os.getpid()), str(nodes.call("GET", "/v1/workers")))
+        attempt = self.failure_of(self.app._jobs["act"].enqueue("fail"))
+        self.assertEqual(attempt["worker"]["pid"], os.getpid())
 
     def test_outcomes_in_the_upgrade_protocol(self) -> None:
         class OldNode(SilentHandler):

@@ -132,9 +132,15 @@ class Task(_StoredSettings):
     finished_at: datetime | None
 
 
+class _AttemptWorker(TypedDict):
+    host: str | None
+    pid: int | None
+
+
 class _Thrown(TypedDict, total=False):
     error_type: str
     error_stack: str
+    worker: _AttemptWorker  # The worker that had a failed attempt.
 
 
 class Attempt(_Thrown):
