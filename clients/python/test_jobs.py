@@ -8,6 +8,7 @@ import threading
 import unittest
 import uuid
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta, timezone
 from enum import Enum
@@ -256,6 +257,62 @@ class Batches(AppTestCase):
             expected = ["outcome_unknown", *["EnqueuedJob"] * 124, *["not_reached"] * 175, "validation_failed"]
             self.assertEqual((codes_of(outcomes), call.call_count), (expected, request_count))
             self.assertEqual([outcomes[0].was_sent, outcomes[125].was_sent], [True, False])
+
+
+class Bursts(unittest.TestCase):
+    def setUp(self) -> None:
+        self.requests: list[list[Any]] = []
+        self.released = threading.Event()
+        self.app = xcron.App("bursts", xcron.Client(URL, timeout=3600))
+        self.job = self.app.job(echo)
+        patcher = patch.object(self.app.client, "call", self.respond)
+        patcher.start()
+        self.addCleanup(patcher.stop)
+
+    def respond(self, _method: str, _path: str, body: bytes, **_: object) -> Any:
+        jobs = json.loads(body)["jobs"]
+        self.requests.append([one["data"] for one in jobs])
+        self.released.wait()
+        return {"items": [{"id": str(one["data"]), "run": 1, "next_at": None} for one in jobs]}
+
+    def test_a_list_is_merged_across_batches_but_a_later_item_is_sent(self) -> None:
+        self.released.set()
+        for options in cast(Any, [{"key": "a", "if_exists": "keep"}, {"idempotency_key": "e"}]):
+            self.requests.clear()
+            items = [xcron.JobItem(at, **options) for at in range(300)]
+            outcomes: list[Any] = self.job.enqueue_many(items)
+            self.assertEqual([(one.id, one.duplicate) for one in outcomes], [("0", False), *[("0", True)] * 299])
+            self.job.enqueue_many(iter(items[:130]))
+            self.assertEqual(self.requests, [[0], [0], [126]])
+
+    def test_different_idempotency_keys_share_a_request_and_a_replacement_ends_a_merge(self) -> None:
+        self.released.set()
+        self.job.enqueue_many([xcron.JobItem(at, key="a", if_exists="keep", idempotency_key=at) for at in (1, 2)])
+        keep = xcron.JobItem(3, key="a", if_exists="keep")
+        self.job.enqueue_many([keep, xcron.JobItem(4, key="a"), keep])
+        self.assertEqual(self.requests, [[1, 2], [3], [4], [3]])
+
+    def test_waiting_calls_share_one_request(self) -> None:
+        async def burst() -> list[xcron.EnqueuedJob]:
+            first = asyncio.ensure_future(self.job.aenqueue(0, key="a", if_exists="keep"))
+            await asyncio.to_thread(until, lambda: self.requests)
+            others = asyncio.gather(*[self.job.aenqueue(1, key="a", if_exists="keep") for _ in range(100)])
+            await asyncio.sleep(0)
+            self.released.set()
+            return [await first, *await others]
+
+        self.assertEqual(sum(job.duplicate for job in asyncio.run(burst())), 99)
+        self.assertEqual(self.requests, [[0], [1]])
+
+    def test_the_timeout_includes_the_wait_for_an_earlier_call(self) -> None:
+        with ThreadPoolExecutor() as pool, ExitStack() as stack:
+            stack.callback(self.released.set)
+            pool.submit(self.job.enqueue, 0, key="a")
+            until(lambda: self.requests)
+            self.app.client._timeout = 0
+            for _ in range(2):  # A call that has given up does not let the next one overtake.
+                self.assertRaisesRegex(xcron.XcronError, "was not sent", self.job.enqueue, 1, key="a")
+        self.assertEqual(self.requests, [[0]])
 
 
 class Workers(AppTestCase):

@@ -21,6 +21,7 @@ from ._client import Client
 from ._errors import NonRetryableError, XcronError
 from ._event_loop import _await_inline, _resolve
 from ._job import Job, _Data, _JobSettings, _Return
+from ._key_order import _KeyState, _Turn
 from ._payload import _to_json
 from ._poll import _BATCH_MAX
 from ._run import Run, _current_run, _parse_envelope
@@ -157,21 +158,25 @@ class App:
 
     def _forget_calls(self) -> None:
         self._lock = threading.Lock()
-        self._last_calls: WeakValueDictionary[tuple[str, str], threading.Event] = WeakValueDictionary()
+        self._key_states: WeakValueDictionary[tuple[str, str], _KeyState] = WeakValueDictionary()
+
+    def _key_state(self, job: str, key: str) -> _KeyState:
+        with self._lock:
+            return self._key_states.setdefault((job, key), _KeyState())
 
     @contextmanager
     def _in_order(self, job_keys: list[tuple[str, str]]) -> Iterator[None]:
         """Waits for the previous calls with these keys, so that their retries cannot overwrite this call."""
-        done = threading.Event()
+        states, turn = {self._key_state(*job_key) for job_key in job_keys}, _Turn()
         try:
             with self._lock:  # Taking all turns at once rules out a deadlock between two batches.
-                previous = [self._last_calls.get(job_key) for job_key in job_keys]
-                self._last_calls.update(dict.fromkeys(job_keys, done))
-            for call in filter(None, previous):
-                call.wait()
+                turn.previous = list({state.last_turn for state in states if state.last_turn})
+                for state in states:
+                    state.last_turn = turn
+            turn.wait(self.client._deadline())
             yield
         finally:
-            done.set()
+            turn.has_ended.set()
 
 
 _apps: WeakSet[App] = WeakSet()

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from ._client import Client
 from ._enqueued_job import EnqueuedJob
 from ._errors import XcronError
+from ._key_order import _KeyState, _Receipt
 
 _JOBS_MAX = 125
 # A node remembers a generated id for ten minutes, and the retries of a job can take twice the timeout.
@@ -21,7 +22,24 @@ _JOB_BYTES_MAX = 2 * 1024 * 1024  # A node rejects a larger request, and may res
 class _Entry:
     key: str | None
     content: bytes
+    called_at: float
+    state: _KeyState | None
+    kind: bytes | None  # The options, if the first payload wins. Only calls of one kind are merged.
+    is_droppable: bool  # It changes no existing job, so it cannot undo another call.
     outcome: EnqueuedJob | XcronError | None = None
+
+    def merge(self) -> bool:
+        """Takes the key's last receipt if its request was sent after this call began. An older job may have ended."""
+        receipt = self.state and self.state.receipt
+        if not receipt or receipt.kind != self.kind or receipt.sent_at <= self.called_at:
+            return False
+        self.outcome = replace(receipt.job, duplicate=True)
+        return True
+
+    def share_receipt(self, sent_at: float) -> None:
+        if self.state is not None:
+            kind, job = self.kind, self.outcome
+            self.state.receipt = _Receipt(kind, sent_at, job) if kind and isinstance(job, EnqueuedJob) else None
 
     def fail_temporarily(self, error: XcronError) -> None:
         # That this copy was not executed says nothing about an earlier one.
@@ -33,11 +51,9 @@ def _send_batch(client: Client, pending: Sequence[_Entry]) -> XcronError | None:
     """Sets the outcome of each entry that it sends. If it gives up, it returns the error that stopped it."""
     count_max, retries, deadline = _JOBS_MAX, 0, 0.0
     while pending:
-        # A request has one job per key. In a retried request, a job that had changed nothing could undo the next one.
-        firsts: dict[object, _Entry] = {}
-        for entry in pending:
-            firsts.setdefault(entry.key or entry, entry)
-        sent = list(firsts.values())[:count_max]
+        sent = _select_next(pending)[:count_max]
+        if not sent:
+            return None
         count_max = min(2 * count_max, _JOBS_MAX)
         started_at = time.monotonic()
         try:
@@ -52,10 +68,13 @@ def _send_batch(client: Client, pending: Sequence[_Entry]) -> XcronError | None:
             if not is_invalid:
                 return error
             retried = {}
+        finally:
+            for entry in sent:
+                entry.share_receipt(started_at)
         finished = set(sent) - retried.keys()
         pending = [entry for entry in pending if entry not in finished]
         if retries == 0:
-            deadline = started_at + client._timeout
+            deadline = min(started_at + client._timeout, client._deadline())
         retries = retries + 1 if retried else 0
         if retried:
             backoff = min(0.1 * 2**retries, 2)
@@ -63,6 +82,29 @@ def _send_batch(client: Client, pending: Sequence[_Entry]) -> XcronError | None:
                 return next(iter(retried.values()))
             time.sleep(backoff)
     return None
+
+
+def _select_next(pending: Sequence[_Entry]) -> list[_Entry]:
+    """
+    Merges what it can, and returns the jobs of the next request. It has one job per key, because in a retried request,
+    a job that had changed nothing could undo the next one. Droppable jobs of different kinds can follow each other.
+    """
+    selected: list[_Entry] = []
+    last_by_key: dict[str, _Entry | None] = {}  # None once a job of the key has to wait.
+    for entry in pending:
+        if isinstance(entry.outcome, EnqueuedJob):  # It has been merged.
+            continue
+        if entry.key in last_by_key:
+            last = last_by_key[entry.key]
+            if not (last and last.is_droppable and entry.is_droppable and last.kind != entry.kind):
+                last_by_key[entry.key] = None
+                continue
+        elif entry.merge():
+            continue
+        selected.append(entry)
+        if entry.key:
+            last_by_key[entry.key] = entry
+    return selected
 
 
 def _send_request(client: Client, entries: Sequence[_Entry]) -> dict[_Entry, XcronError]:

@@ -5,6 +5,8 @@ from __future__ import annotations
 import math
 import time
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 from datetime import datetime
 from ssl import SSLEOFError
 from typing import Any, Literal, cast
@@ -28,6 +30,24 @@ _NOT_EXECUTED_CODES = (
     "too_many_connections",
     "too_many_subscribers",
 )
+
+
+# When the current job call began. Its timeout includes the wait for a thread, and for earlier calls with its key.
+_called_at: ContextVar[float | None] = ContextVar("xcron_called_at", default=None)
+
+
+@contextmanager
+def _timed_from(called_at: float | None) -> Iterator[None]:
+    """With None, each request has the whole timeout."""
+    token = _called_at.set(called_at)
+    try:
+        yield
+    finally:
+        _called_at.reset(token)
+
+
+def _call_start() -> float:
+    return _called_at.get() or time.monotonic()
 
 
 class Client:
@@ -159,6 +179,9 @@ class Client:
         may_repeat = method in ("GET", "PUT", "DELETE") if repeatable is None else repeatable
         return self._send(method, path, body, headers or {}, may_repeat)[0]
 
+    def _deadline(self) -> float:
+        return _call_start() + self._timeout
+
     def _path(self, task: str) -> str:
         return f"{self._root}/tasks/{quote(task, safe='')}"
 
@@ -193,7 +216,7 @@ class Client:
         sent = {"content-type": "application/json", **self._headers, **headers}
         if repeatable and method != "GET" and not wait:
             sent["xcron-request-id"] = _request_id()
-        deadline = time.monotonic() + min(self._timeout + wait, within)
+        deadline = min(self._deadline() + wait, time.monotonic() + within)
         attempts = 0
         unknown: XcronError | None = None
         # The node may close an idle connection just as a request arrives, so only an idempotent request can use one.

@@ -5,8 +5,9 @@ from __future__ import annotations
 import dis
 import inspect
 import sys
+import time
 import typing
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import tzinfo
 from functools import cached_property, update_wrapper
 from itertools import takewhile
@@ -14,11 +15,13 @@ from types import SimpleNamespace
 from typing import Any, Generic, Literal, Optional, TypedDict, TypeVar, cast
 
 from ._batch import _BATCH_BYTES_MAX, _JOB_BYTES_MAX, _JOBS_MAX, _Entry, _not_sent, _send_batch
+from ._client import _call_start, _timed_from
 from ._encoding import _encode_json
 from ._enqueued_job import EnqueuedJob
 from ._error_reporting import _log
 from ._errors import NonRetryableError, PayloadRejectedError, XcronError
 from ._job_type import _JobType
+from ._key_order import _order_key
 from ._options import _RUN_FIELDS, _format_options, _parse_settings
 from ._payload import _parse_payload
 from ._round_trip import _to_stored_payload
@@ -123,22 +126,14 @@ class Job(_JobType, Generic[_Data, _Return]):
         Enqueues any number of payloads, each optionally in a `JobItem`. Returns, in the same order, what `enqueue` or
         `schedule` would return or raise. Once a request has failed, the remaining jobs get an error without being sent.
         """
-        outcomes: list[EnqueuedJob | Exception] = []
-        failure = None
-        for batch in self._split(_check_items(items)):
-            entries = [one for one in batch if isinstance(one, _Entry)]
-            failure = failure or self._send(entries)
-            for one in batch:
-                outcomes.append(
-                    (one.outcome or _not_sent(cast(XcronError, failure))) if isinstance(one, _Entry) else one
-                )
-        return outcomes
+        return self._enqueue_many(_check_items(items), isinstance(items, Sequence))
 
     def cancel(self, key: _Id) -> bool:
         """Cancels the job with this key. Returns False if there is none, or if it has finished."""
         key = key if isinstance(key, str) else str(key)
         client, address = self._app.client, f"key:{self._app.name}:{self.name}:" + key
-        with self._app._in_order([(self.name, key)]):
+        with _timed_from(_call_start()), self._app._in_order([(self.name, key)]):
+            self._app._key_state(self.name, key).receipt = None
             task = client.get(address)
             return task is not None and task["finished_at"] is None and client.cancel(address)["state"] == "cancelled"
 
@@ -146,19 +141,20 @@ class Job(_JobType, Generic[_Data, _Return]):
         self, data: _Data | None = _NO_PAYLOAD, *, key: _Id | None = None, **options: Unpack[_Options]
     ) -> EnqueuedJob:
         """Like `enqueue`, for asyncio. A call that is cancelled after it has started may still take effect."""
-        return await _write_in_thread(self._app.client, lambda: self.enqueue(data, key=key, **options))
+        return await self._write(key, options, lambda: self.enqueue(data, key=key, **options))
 
     async def aschedule(
         self, data: _Data | None = _NO_PAYLOAD, *, key: _Id | None = None, **options: Unpack[_Timing]
     ) -> EnqueuedJob:
-        return await _write_in_thread(self._app.client, lambda: self.schedule(data, key=key, **options))
+        return await self._write(key, options, lambda: self.schedule(data, key=key, **options))
 
     async def aenqueue_many(self, items: Iterable[_Data | JobItem[_Data]]) -> list[EnqueuedJob | Exception]:
         """Reads the items in another thread, and stops reading them when the call is cancelled."""
         has_ended = False
 
         def enqueue() -> list[EnqueuedJob | Exception]:
-            return self.enqueue_many(takewhile(lambda _: not has_ended, _check_items(items)))
+            unread = takewhile(lambda _: not has_ended, _check_items(items))
+            return self._enqueue_many(unread, isinstance(items, Sequence))
 
         try:
             return await _write_in_thread(self._app.client, enqueue)
@@ -179,24 +175,54 @@ class Job(_JobType, Generic[_Data, _Return]):
             raise rejection(f"the payload of the job {self.name} is invalid: {error}") from None
         return self._handler(data)
 
+    async def _write(self, key: _Id | None, options: _Options, call: Callable[[], EnqueuedJob]) -> EnqueuedJob:
+        """Holds the state of the key while the call waits for a thread, so that it can still be merged."""
+        order_key = _order_key(key, options.get("idempotency_key"))
+        _held = order_key and self._app._key_state(self.name, order_key)
+        return await _write_in_thread(self._app.client, call)
+
+    def _enqueue_many(self, items: Iterable[_Data | JobItem[_Data]], is_known: bool) -> list[EnqueuedJob | Exception]:
+        """The items of a sequence are known when the call begins, so they can be merged across batches."""
+        outcomes: list[EnqueuedJob | Exception] = []
+        failure, held = None, set()
+        called_at = _call_start() if is_known else None
+        with _timed_from(None):
+            for batch in self._split(items, called_at):
+                entries = [one for one in batch if isinstance(one, _Entry)]
+                held.update(entry.state for entry in entries if is_known and entry.kind)
+                failure = failure or self._send(entries)
+                for one in batch:
+                    outcomes.append(
+                        (one.outcome or _not_sent(cast(XcronError, failure))) if isinstance(one, _Entry) else one
+                    )
+        return outcomes
+
     def _submit(self, item: JobItem[_Data]) -> EnqueuedJob:
-        entry = self._encode(item)
-        self._send([entry])
+        entry = self._encode(item, _call_start())
+        with _timed_from(entry.called_at):
+            failure = self._send([entry])
+        if entry.outcome is None:
+            raise cast(XcronError, failure)
         if isinstance(entry.outcome, XcronError):
             raise entry.outcome
         return cast(EnqueuedJob, entry.outcome)
 
     def _send(self, entries: list[_Entry]) -> XcronError | None:
-        with self._app._in_order([(self.name, entry.key) for entry in entries if entry.key]):
-            return _send_batch(self._app.client, entries)
+        try:
+            with self._app._in_order([(self.name, entry.key) for entry in entries if entry.key]):
+                return _send_batch(self._app.client, entries)
+        except XcronError as error:  # The wait for the turn has timed out.
+            return error
 
-    def _split(self, items: Iterable[_Data | JobItem[_Data]]) -> Iterator[list[_Entry | Exception]]:
+    def _split(
+        self, items: Iterable[_Data | JobItem[_Data]], called_at: float | None
+    ) -> Iterator[list[_Entry | Exception]]:
         """Yields batches that fit into a request. An item that cannot be encoded is replaced by its error."""
         batch: list[_Entry | Exception] = []
         batch_bytes = 0
         for item in items:
             try:
-                entry = self._encode(item if isinstance(item, JobItem) else JobItem(item))
+                entry = self._encode(item if isinstance(item, JobItem) else JobItem(item), called_at)
             except Exception as error:
                 batch.append(error)
                 continue
@@ -207,7 +233,7 @@ class Job(_JobType, Generic[_Data, _Return]):
             batch_bytes += len(entry.content)
         yield batch
 
-    def _encode(self, item: JobItem[_Data]) -> _Entry:
+    def _encode(self, item: JobItem[_Data], called_at: float | None) -> _Entry:
         """Validates the options and the payload of a call, and converts them to an item of `POST /v1/jobs`."""
         job = _format_options(item._options | ({} if item.key is None else {"key": item.key}))
         if len(job.keys() & _TIMING_FIELDS) > 1:
@@ -225,12 +251,16 @@ class Job(_JobType, Generic[_Data, _Return]):
         options = {name: value for name, value in self._settings.items() if name in _RUN_FIELDS}
         if "priority" in job:
             options["priority"] = job.pop("priority")
-        job |= {"app": self._app.name, "options": options, "request_id": _request_id()}
+        job |= {"app": self._app.name, "options": options}
+        is_keep, key = job.get("if_exists") == "keep", _order_key(job.get("key"), job.get("idempotency_key"))
+        kind = _encode_json(job) if is_keep or "idempotency_key" in job else None
+        job["request_id"] = _request_id()
         content = _encode_json(job | self._envelope(item.data, is_recurring="cron" in job))
         if len(content) > _JOB_BYTES_MAX:
             problem = {"code": "body_too_large", "status": 413}
             raise XcronError(f"the job {self.name} exceeds {_JOB_BYTES_MAX} bytes", problem, was_sent=False)
-        return _Entry(job.get("key"), content)
+        state = self._app._key_state(self.name, key) if key else None
+        return _Entry(key, content, called_at or time.monotonic(), state, kind, is_keep or "key" not in job)
 
     @cached_property
     def _payload_type(self) -> Any:

@@ -11,7 +11,7 @@ from contextvars import copy_context
 from typing import Literal, TypeVar, cast
 from weakref import WeakKeyDictionary
 
-from ._client import Client
+from ._client import Client, _timed_from
 from ._errors import XcronError
 
 _THREADS_MAX = 32  # As many as the idle connections of a process.
@@ -41,12 +41,14 @@ async def _in_thread(client: Client, kind: Literal["read", "write"], call: Calla
 
 async def _write_in_thread(client: Client, call: Callable[[], _Value]) -> _Value:
     """Limits the wait for a thread. Otherwise, each call during an outage would wait for all earlier ones to fail."""
-    deadline = time.monotonic() + client._timeout
+    called_at = time.monotonic()
+    deadline = called_at + client._timeout
 
     def call_unless_late() -> _Value:
         if time.monotonic() >= deadline:
             detail = f"the call was not sent, because earlier calls did not finish within {client._timeout} s"
             raise XcronError(detail, was_sent=False)
-        return call()
+        with _timed_from(called_at):
+            return call()
 
     return await _in_thread(client, "write", call_unless_late)
