@@ -13,8 +13,8 @@ type App struct {
 	schedules  map[string]NewTask                             // By task key.
 	settings   map[string]JobOptions                          // By job name. The options that workers declare for notifications.
 	mutex      sync.Mutex
-	lastCalls  map[string]chan struct{} // By task key. The channel closes when the call has ended.
-	recorded   []*recordedJob           // Nil unless the app is recording.
+	lastCalls  map[string]*turn // By task key.
+	recorded   []*recordedJob   // Nil unless the app is recording.
 	middleware []Middleware
 }
 
@@ -29,6 +29,6 @@ func (a *App) Use(middleware ...Middleware) { a.middleware = append(a.middleware
 func NewApp(client *Client, name string) *App {
 	return &App{
 		client: client, name: name, executors: map[string]func(Run, envelope) ([]byte, error){},
-		schedules: map[string]NewTask{}, settings: map[string]JobOptions{}, lastCalls: map[string]chan struct{}{},
+		schedules: map[string]NewTask{}, settings: map[string]JobOptions{}, lastCalls: map[string]*turn{},
 	}
 }

@@ -80,7 +80,7 @@ func (j *JobType[T, R]) Cancel(ctx context.Context, key string) (isCancelled boo
 	}
 	ctx, cancel := context.WithTimeout(ctx, orDefault(j.app.client.Timeout, callTimeout))
 	defer cancel()
-	err = j.inOrder(ctx, []string{key}, func() error {
+	err = j.inOrder(ctx, []string{key}, nil, func() error {
 		task, err := j.app.client.Get(ctx, "key:"+j.taskName()+":"+key)
 		if err == nil && task.FinishedAt == nil {
 			task, err = j.app.client.Cancel(ctx, "key:"+task.Key)
@@ -92,48 +92,4 @@ func (j *JobType[T, R]) Cancel(ctx context.Context, key string) (isCancelled boo
 		return false, nil
 	}
 	return isCancelled, err
-}
-
-// inOrder makes the calls of a key one at a time, so that the retry of a call cannot overwrite a later one.
-func (j *JobType[T, R]) inOrder(ctx context.Context, keys []string, call func() error) error {
-	app, done := j.app, make(chan struct{})
-	previous := map[string]chan struct{}{} // By task key.
-	// Taking all turns at once rules out a deadlock between two batches.
-	app.mutex.Lock()
-	for _, key := range keys {
-		if taskKey := j.taskName() + ":" + key; key != "" && app.lastCalls[taskKey] != done {
-			previous[taskKey], app.lastCalls[taskKey] = app.lastCalls[taskKey], done
-		}
-	}
-	app.mutex.Unlock()
-	release := func() {
-		for _, ended := range previous {
-			if ended != nil {
-				<-ended
-			}
-		}
-		app.mutex.Lock()
-		defer app.mutex.Unlock()
-		close(done)
-		for taskKey := range previous {
-			if app.lastCalls[taskKey] == done {
-				delete(app.lastCalls, taskKey)
-			}
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, orDefault(app.client.Timeout, callTimeout))
-	defer cancel()
-	for _, ended := range previous {
-		if ended == nil {
-			continue
-		}
-		select {
-		case <-ended:
-		case <-ctx.Done():
-			go release()
-			return ctx.Err()
-		}
-	}
-	defer release()
-	return call()
 }

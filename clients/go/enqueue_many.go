@@ -29,9 +29,17 @@ type EnqueueResult[R any] struct {
 
 type batchEntry[R any] struct {
 	*EnqueueResult[R]
-	key        string
+	options    EnqueueOptions
 	content    json.RawMessage
 	isFinished bool
+}
+
+type jobReceipt struct {
+	ID        string
+	Run       int
+	NextAt    *time.Time `json:"next_at"`
+	Duplicate bool
+	Error     *Error
 }
 
 // EnqueueMany stores any number of jobs, and returns their results in the same order. The client's Timeout applies to each
@@ -42,9 +50,10 @@ func (j *JobType[T, R]) EnqueueMany(ctx context.Context, items []EnqueueItem[T])
 	var keys []string
 	var batchBytes int
 	var failure error
+	calledAt, writes := time.Now(), lastWrites{}
 	flush := func() {
 		if failure == nil {
-			failure = j.inOrder(ctx, keys, func() error { return j.sendBatch(ctx, batch) })
+			failure = j.inOrder(ctx, keys, writes, func() error { return j.sendBatch(ctx, batch, calledAt, writes) })
 		}
 		for _, entry := range batch {
 			if entry.Job == nil && entry.Err == nil {
@@ -65,8 +74,8 @@ func (j *JobType[T, R]) EnqueueMany(ctx context.Context, items []EnqueueItem[T])
 		if len(batch) == batchJobsMax || batchBytes+len(content) > batchBytesMax {
 			flush()
 		}
-		batch = append(batch, &batchEntry[R]{EnqueueResult: &results[at], key: item.Options.Key, content: content})
-		keys = append(keys, item.Options.Key)
+		batch = append(batch, &batchEntry[R]{EnqueueResult: &results[at], options: item.Options, content: content})
+		keys = append(keys, item.Options.orderKey())
 		batchBytes += len(content)
 	}
 	flush()
@@ -74,10 +83,11 @@ func (j *JobType[T, R]) EnqueueMany(ctx context.Context, items []EnqueueItem[T])
 }
 
 // sendBatch sets the result of each entry that it sends. If it gives up, it returns the error that stopped it.
-func (j *JobType[T, R]) sendBatch(ctx context.Context, batch []*batchEntry[R]) error {
+func (j *JobType[T, R]) sendBatch(ctx context.Context, batch []*batchEntry[R], calledAt time.Time, writes lastWrites) error {
 	var deadline time.Time
 	var backoff time.Duration // Zero unless the last request left jobs to retry.
 	for countMax := batchJobsMax; ; {
+		j.merge(batch, calledAt, writes)
 		sent := selectNext(batch, countMax)
 		if len(sent) == 0 {
 			return nil
@@ -85,7 +95,7 @@ func (j *JobType[T, R]) sendBatch(ctx context.Context, batch []*batchEntry[R]) e
 		if backoff == 0 {
 			deadline = time.Now().Add(orDefault(j.app.client.Timeout, callTimeout))
 		}
-		temporary, err := j.sendRequest(ctx, sent)
+		temporary, err := j.sendRequest(ctx, sent, writes)
 		var apiErr *Error
 		isInvalid := errors.As(err, &apiErr) && (apiErr.Status == 400 || apiErr.Status == 413)
 		if isInvalid && len(sent) > 1 { // One job can cause this, for example by its nesting depth.
@@ -117,33 +127,50 @@ func (j *JobType[T, R]) sendBatch(ctx context.Context, batch []*batchEntry[R]) e
 	}
 }
 
-// selectNext returns one unfinished job per key. In a retried request, a job that had changed nothing could undo the next one.
-func selectNext[R any](batch []*batchEntry[R], countMax int) (next []*batchEntry[R]) {
-	hasKey := map[string]bool{}
+// merge finishes the next jobs of each key as duplicates, while they have the options of its last write.
+func (j *JobType[T, R]) merge(batch []*batchEntry[R], calledAt time.Time, writes lastWrites) {
+	isBlocked := map[string]bool{}
 	for _, entry := range batch {
-		if !entry.isFinished && !hasKey[entry.key] && len(next) < countMax {
-			next = append(next, entry)
-			hasKey[entry.key] = entry.key != ""
+		key := entry.options.orderKey()
+		if entry.isFinished || isBlocked[key] {
+			continue
 		}
+		if last := writes[key]; last.receipt != nil && last.options == entry.options && calledAt.Before(last.sentAt) {
+			entry.succeed(j.app.client, *last.receipt)
+			entry.Job.Duplicate = true
+		} else {
+			isBlocked[key] = true
+		}
+	}
+}
+
+// selectNext returns one unfinished job per key. In a retried request, a job that had changed nothing could undo the next one.
+// Droppable jobs with different options can follow each other.
+func selectNext[R any](batch []*batchEntry[R], countMax int) (next []*batchEntry[R]) {
+	lastByKey := map[string]*EnqueueOptions{} // Nil once a job of the key has to wait.
+	for _, entry := range batch {
+		if entry.isFinished || len(next) == countMax {
+			continue
+		}
+		key := entry.options.orderKey()
+		last, hasKey := lastByKey[key]
+		if key != "" && hasKey && !(last != nil && last.isDroppable() && entry.options.isDroppable() && *last != entry.options) {
+			lastByKey[key] = nil
+			continue
+		}
+		next, lastByKey[key] = append(next, entry), &entry.options
 	}
 	return next
 }
 
 // sendRequest returns the error of a job that must be sent again, if any, and the error of the whole request.
-func (j *JobType[T, R]) sendRequest(ctx context.Context, entries []*batchEntry[R]) (temporary, err error) {
-	jobs := make([]json.RawMessage, len(entries))
+func (j *JobType[T, R]) sendRequest(ctx context.Context, entries []*batchEntry[R], writes lastWrites) (temporary, err error) {
+	jobs, sentAt := make([]json.RawMessage, len(entries)), time.Now()
 	for at, entry := range entries {
 		jobs[at] = entry.content
+		writes[entry.options.orderKey()] = lastWrite{sentAt: sentAt}
 	}
-	var resp struct {
-		Items []struct {
-			ID        string
-			Run       int
-			NextAt    *time.Time `json:"next_at"`
-			Duplicate bool
-			Error     *Error
-		}
-	}
+	var resp struct{ Items []jobReceipt }
 	req := request{method: "POST", path: "/jobs", body: map[string]any{"jobs": jobs}, repeatable: true}
 	// A node remembers a generated id for ten minutes, and the retries of a job can take twice the timeout.
 	if j.app.client.Timeout <= 4*time.Minute {
@@ -158,8 +185,10 @@ func (j *JobType[T, R]) sendRequest(ctx context.Context, entries []*batchEntry[R
 	for at, receipt := range resp.Items {
 		switch entry := entries[at]; {
 		case receipt.Error == nil:
-			entry.Job, entry.Err = &EnqueuedJob[R]{receipt.ID, receipt.NextAt, receipt.Duplicate, j.app.client, receipt.Run, nil}, nil
-			entry.isFinished = true
+			entry.succeed(j.app.client, receipt)
+			if entry.options.firstPayloadWins() {
+				writes[entry.options.orderKey()] = lastWrite{sentAt, entry.options, &resp.Items[at]}
+			}
 		case receipt.Error.Status == 503 || receipt.Error.Status == 504:
 			entry.failTemporarily(receipt.Error)
 			temporary = receipt.Error
@@ -168,6 +197,10 @@ func (j *JobType[T, R]) sendRequest(ctx context.Context, entries []*batchEntry[R
 		}
 	}
 	return temporary, nil
+}
+
+func (e *batchEntry[R]) succeed(client *Client, receipt jobReceipt) {
+	e.Job, e.Err, e.isFinished = &EnqueuedJob[R]{receipt.ID, receipt.NextAt, receipt.Duplicate, client, receipt.Run, nil}, nil, true
 }
 
 func (e *batchEntry[R]) failTemporarily(err error) {

@@ -98,6 +98,64 @@ func TestEnqueueManyRetriesAnItemBeforeTheNextOfItsKey(t *testing.T) {
 	equal(t, len(job.app.lastCalls), 0)
 }
 
+// recordJobs accepts every job once wait has returned, and uses its payload as the ID.
+func recordJobs(t *testing.T, wait func()) (*JobType[int, None], *[][]int) {
+	requests := &[][]int{}
+	job, _ := serveJobs(t, func(jobs []sentJob) (int, string) {
+		var payloads []int
+		var items []string
+		for _, one := range jobs {
+			payloads, items = append(payloads, one.Data), append(items, fmt.Sprintf(`{"id": "%d"}`, one.Data))
+		}
+		*requests = append(*requests, payloads)
+		wait()
+		return 200, `{"items": [` + strings.Join(items, ",") + "]}"
+	})
+	return job, requests
+}
+
+func TestEnqueueManyMergesOnlyDuplicates(t *testing.T) {
+	job, requests := recordJobs(t, func() {})
+	keep := EnqueueOptions{Key: "a", IfExists: "keep"}
+	for _, options := range []EnqueueOptions{keep, keep, {IdempotencyKey: "e"}} {
+		items := make([]EnqueueItem[int], 300)
+		for at := range items {
+			items[at] = EnqueueItem[int]{at, options}
+		}
+		for at, result := range job.EnqueueMany(ctx, items) {
+			equal(t, []any{result.Job.ID, result.Job.Duplicate}, []any{"0", at > 0})
+		}
+	}
+	first, second := keep, keep
+	first.IdempotencyKey, second.IdempotencyKey = "1", "2"
+	job.EnqueueMany(ctx, []EnqueueItem[int]{{1, first}, {2, second}})
+	job.EnqueueMany(ctx, []EnqueueItem[int]{{3, keep}, {4, EnqueueOptions{Key: "a"}}, {5, keep}})
+	equal(t, *requests, [][]int{{0}, {0}, {0}, {1, 2}, {3}, {4}, {5}})
+}
+
+func TestWaitingCallsShareOneRequest(t *testing.T) {
+	arrived, released := make(chan None, 11), make(chan None)
+	job, requests := recordJobs(t, func() { arrived <- None{}; <-released })
+	lastCall := func() *turn {
+		job.app.mutex.Lock()
+		defer job.app.mutex.Unlock()
+		return job.app.lastCalls["many:count:a"]
+	}
+	var ended sync.WaitGroup
+	for at := 0; at <= 10; at++ {
+		before := lastCall()
+		ended.Add(1)
+		go func(at int) {
+			defer ended.Done()
+			must(job.Enqueue(ctx, at, &EnqueueOptions{Key: "a", IfExists: "keep"}))
+		}(at)
+		until(t, func() bool { return lastCall() != before && len(arrived) > 0 })
+	}
+	close(released)
+	ended.Wait()
+	equal(t, *requests, [][]int{{0}, {1}})
+}
+
 func TestEnqueueManyStopsAfterAFailedRequest(t *testing.T) {
 	requests := 0
 	job, _ := serveJobs(t, func(jobs []sentJob) (int, string) {
