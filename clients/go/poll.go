@@ -102,7 +102,7 @@ func (d *dispatcher) sendPoll(client *http.Client, p *poll, node string, resp *p
 	if d.jobTypes != nil && len(d.jobTypes) <= batchMax {
 		body["jobs"] = d.jobTypes
 	}
-	if len(d.jobSettings) > 0 && len(d.jobTypes) <= declaringJobsMax {
+	if d.jobSettings != nil && len(d.jobTypes) <= declaringJobsMax {
 		body["job_settings"] = d.jobSettings
 	}
 	if len(p.freed) > 0 {

@@ -203,9 +203,10 @@ class _AppWorker(Receiver):
         if len(app._jobs) <= _BATCH_MAX:  # Otherwise the worker gets all job types.
             self._description["jobs"] = list(app._jobs)
         # No SDK enqueues the notifications that name a job, so the node learns their settings here.
+        self._description["job_settings"] = {}
         for name, job in app._jobs.items() if len(app._jobs) <= _DECLARING_JOBS_MAX else ():
             if own := {field: job._settings[field] for field in ("retry", "timeout") if job._settings.get(field)}:
-                self._description.setdefault("job_settings", {})[name] = own
+                self._description["job_settings"][name] = own
 
     def start(self) -> None:
         for job in self._schedules:

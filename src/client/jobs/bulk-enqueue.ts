@@ -10,6 +10,8 @@ export interface JobBatch {
   readonly id: string;
   readonly options: JobCallOptions;
   readonly payloads: Promise<unknown>[];
+  /** Fails the call, and returns the error of its remaining items. */
+  readonly toUnsent: (cause: unknown) => XcronError;
   /** Waits for all `payloads`, so that a slow schema does not reorder the jobs. Rejects if the call has failed. */
   waitForTurn(): Promise<void>;
 }
@@ -31,8 +33,9 @@ export function createBulkEnqueuer(submit: (item: unknown, batch: JobBatch) => P
 
   async function enqueueMany(items: Iterable<unknown>, { signal, timeoutMs }: CallOptions): Promise<Outcome[]> {
     let notSent: XcronError | undefined;
-    const onFailure = (cause: unknown): void => {
+    const onFailure = (cause: unknown): XcronError => {
       notSent ??= new XcronError(`the job was not sent: ${toError(cause).message}`, { code: 'not_sent' }, cause);
+      return notSent;
     };
     const options = { signal, timeoutMs, onFailure };
     // The caller may reuse its array. The keys of any other iterable are unknown until its items are read.
@@ -50,7 +53,7 @@ export function createBulkEnqueuer(submit: (item: unknown, batch: JobBatch) => P
         if (signal?.aborted) onFailure(signal.reason);
         if (notSent !== undefined) throw notSent;
       }
-      return { id: createRequestId(), options, payloads, waitForTurn };
+      return { id: createRequestId(), options, payloads, toUnsent: onFailure, waitForTurn };
     }
 
     function flush(key: unknown, current?: JobBatch): void {

@@ -180,7 +180,7 @@ function createJobClient(context: AppContext, job: JobDefinition, inOrder: KeyQu
       // The runs of a schedule must not share a default such as a random id.
       const envelope = toEnvelope(job, fields.cron === undefined ? pinned : input);
       const own = priority == null ? settings : { ...settings, priority };
-      const limits = restMs === undefined ? options : { signal, timeoutMs: restMs };
+      const limits = restMs === undefined || batch !== undefined ? options : { signal, timeoutMs: restMs };
       return client.enqueue({ app, ...envelope, key, ...fields, url: endpoint?.url, options: own }, limits);
     }
     if (taskKey === null) return toEnqueuedJob(client, taskName, await send());
@@ -188,7 +188,11 @@ function createJobClient(context: AppContext, job: JobDefinition, inOrder: KeyQu
     const droppedBy = fields.if_exists === 'keep' ? 'keep' : fields.idempotency_key ? 'idempotencyKey' : undefined;
     // A call with its own limits may end early, so it must not replace another.
     const kind = droppedBy || options === batch?.options ? JSON.stringify([batch?.id, fields, priority]) : undefined;
-    const limits = batch ? {} : { signal, timeoutMs: timeoutMs ?? defaultTimeoutMs };
+    const limits = {
+      signal: options?.signal,
+      timeoutMs: options?.timeoutMs ?? defaultTimeoutMs,
+      toUnsent: batch?.toUnsent,
+    };
     // An invalid payload rejects its call even if another call is sent instead.
     const [receipt] = await Promise.all([inOrder(taskKey, send, { kind, droppedBy, ...limits }), payload]);
     return toEnqueuedJob(client, taskName, droppedBy && !wasSent ? { ...receipt, duplicate: true } : receipt);

@@ -82,7 +82,7 @@ const DECLARING_JOBS_MAX = 200;
 /** Returns the settings that a worker declares, because no SDK enqueues the notifications that name its jobs. */
 export function declareJobSettings(jobs: readonly JobDefinition[]): Record<string, object> | undefined {
   const own = jobs.filter(({ settings }) => (settings.retry ?? settings.timeout) != null);
-  if (own.length === 0 || jobs.length > DECLARING_JOBS_MAX) return undefined;
+  if (jobs.length > DECLARING_JOBS_MAX) return undefined;
   return Object.fromEntries(own.map(({ name, settings: { retry, timeout } }) => [name, { retry, timeout }]));
 }
 

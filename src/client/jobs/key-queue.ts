@@ -9,6 +9,8 @@ interface WriteOptions extends CallOptions {
   readonly kind?: string | undefined;
   /** By default the last write wins. Otherwise the others are duplicates of the first, by this option of theirs. */
   readonly droppedBy?: 'keep' | 'idempotencyKey' | undefined;
+  /** Set for an item of `enqueueMany`, whose limits end only its wait. Returns the error of an item that is not sent. */
+  readonly toUnsent?: ((cause: unknown) => unknown) | undefined;
 }
 
 /** A write that has waited long gets the rest of its timeout. */
@@ -19,6 +21,7 @@ interface QueuedWrite extends WriteOptions {
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: unknown) => void;
   isAbandoned?: true;
+  isInTurn?: true;
 }
 
 export type KeyQueue = <T>(key: string, write: Write<T>, options: WriteOptions) => Promise<T>;
@@ -46,7 +49,7 @@ export function createKeyQueue(): KeyQueue {
   return <T>(key: string, write: Write<T>, options: WriteOptions) => {
     let stopWatching: (() => void) | undefined;
     const written = new Promise<unknown>((resolve, reject) => {
-      options.signal?.throwIfAborted();
+      if (options.signal?.aborted) throw options.toUnsent?.(options.signal.reason) ?? options.signal.reason;
       const waiting = waitingByKey.get(key);
       const queued = { ...options, write, resolve, reject };
       if (waiting === undefined) return void drain(key, [[queued]]);
@@ -61,7 +64,7 @@ export function createKeyQueue(): KeyQueue {
 
 /** Ends a waiting call at its timeout or abort. Returns a function that stops watching. */
 function watchDeadline(queued: QueuedWrite): () => void {
-  const { write, signal, timeoutMs = Infinity } = queued;
+  const { write, signal, timeoutMs = Infinity, toUnsent } = queued;
   const calledAtMs = performance.now();
   let start: (waitedMs: number) => void;
   // A promise callback runs in the async context in which it was attached, and so in the trace of that caller.
@@ -73,8 +76,10 @@ function watchDeadline(queued: QueuedWrite): () => void {
     return written;
   };
   function abandon(): void {
+    if (toUnsent !== undefined && queued.isInTurn) return;
+    const cause = signal?.aborted ? signal.reason : new XcronError(`no node responded within ${timeoutMs} ms`, {});
     queued.isAbandoned = true;
-    queued.reject(signal?.aborted ? signal.reason : new XcronError(`no node responded within ${timeoutMs} ms`, {}));
+    queued.reject(toUnsent?.(cause) ?? cause);
   }
   const timer = setTimeout(abandon, Math.min(timeoutMs, TIMER_MS_MAX));
   signal?.addEventListener('abort', abandon);
@@ -88,6 +93,7 @@ function watchDeadline(queued: QueuedWrite): () => void {
 async function sendMerged(merged: readonly QueuedWrite[]): Promise<void> {
   const isFirstWinning = merged[0]?.droppedBy !== undefined;
   const writes = isFirstWinning ? [...merged].reverse() : [...merged];
+  for (const write of writes) write.isInTurn = true;
   let replacingError: unknown;
   for (let sent = writes.pop(); sent !== undefined; sent = writes.pop()) {
     if (sent.isAbandoned) continue;

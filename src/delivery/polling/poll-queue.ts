@@ -247,7 +247,8 @@ export class PollQueue {
     const { receiver, worker, concurrency, jobs: declared, running, waitMs } = poll;
     const queue = this.#queueOf(receiver);
     const group = queue.groups.getOrCreate(declared);
-    group.jobSettings = poll.jobSettings;
+    // Older workers and relays send none.
+    group.jobSettings = poll.jobSettings ?? group.jobSettings;
     const markPresent = (forMs: number): void => {
       const untilMs = this.#clock.monotonicMs() + forMs;
       const { pollers } = queue;

@@ -1,3 +1,4 @@
+import { callbackAtLastAttempt } from '../callbacks/callback-history.ts';
 import type { TaskEvent } from '../evolve/event.ts';
 import type { Execution } from '../execution.ts';
 import type { LogDecision } from '../log/entry.ts';
@@ -5,15 +6,16 @@ import type { Task } from '../task.ts';
 
 /**
  * Cancels the run that waits behind a started one, or returns null if there is none. The task moves back to the instant
- * of the started run and ends with it. Unlike a skip, that lets a later call name the cancelled instant again (J1).
+ * and the payload of the started run, and ends with it. Unlike a skip, that lets a later call name the cancelled instant again (J1).
  */
 export function decideCancelFollowUp(task: Task, started: Execution, by: string): LogDecision | null {
   const { taskId, version, state, nextAtMs, memory, isEnqueued } = task;
   if (nextAtMs === null || started.isReplaced !== true) return null;
   const atMs = started.scheduledAtMs;
   const schedule = { kind: 'once', format: new Date(atMs).toISOString(), atMs } as const;
+  const callback = callbackAtLastAttempt(task, started) ?? task.definition.callback;
   const events: TaskEvent[] = [
-    { type: 'TaskUpdated', taskId, definition: { ...task.definition, schedule }, nextAtMs: null },
+    { type: 'TaskUpdated', taskId, definition: { ...task.definition, schedule, callback }, nextAtMs: null },
   ];
   if (isEnqueued === true) events.push({ type: 'JobEnqueued', taskId, memory: { ...memory, relativeMs: atMs } });
   const requires: LogDecision['requires'] = [
@@ -23,3 +25,7 @@ export function decideCancelFollowUp(task: Task, started: Execution, by: string)
   ];
   return { requires, events, by };
 }
+
+/** Whether the run that replaced this one was cancelled. A failure of this one must then leave a dead letter. */
+export const hasLostFollowUp = ({ nextAtMs, definition: { schedule } }: Task, { scheduledAtMs }: Execution): boolean =>
+  nextAtMs === null && schedule.kind === 'once' && schedule.atMs === scheduledAtMs;

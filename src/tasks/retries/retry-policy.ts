@@ -1,6 +1,7 @@
 import { destinationOf } from '../callbacks/destination.ts';
 import type { AttemptFailed, AttemptMeasurement, ExecutionFailed } from '../evolve/event.ts';
 import { type Attempt, countAttempts, type Execution } from '../execution.ts';
+import { hasLostFollowUp } from '../jobs/follow-up.ts';
 import {
   BACKOFF_FACTOR,
   DEFAULT_RETRY_POLICY,
@@ -99,7 +100,8 @@ export function decideRetry(
       : planRetry(task, execution, { kind, startMs: measured.startedAtMs, backoffMs }, { ...context, target });
   const nextAttemptAtMs = nowMs + (plan?.delayMs ?? 0);
   const isExhausted = plan === null || (!plan.isFree && execution.failures + 1 >= task.definition.retry.attempts);
-  const failsForKey = execution.isReplaced === true && isKeyFailureDue(task, nowMs);
+  const failsForKey =
+    execution.isReplaced === true && (isKeyFailureDue(task, nowMs) || hasLostFollowUp(task, execution));
   if (isExhausted || failsForKey || nextAttemptAtMs >= runExpiresAtMs(task, execution))
     return { type: 'ExecutionFailed', ...measured };
   return { type: 'AttemptFailed', ...measured, nextAttemptAtMs, ...(plan.isFree ? { isFree: true } : {}) };

@@ -105,3 +105,26 @@ test('cancelQueued cancels the follow-ups of running keys, and their instants ca
   await assert.rejects(followUp.result(), { name: 'JobFailedError', state: 'cancelled' });
   assert.deepEqual(ran.sort(), [1, 2, 5]);
 });
+
+test('a job that fails after its follow-up was cancelled becomes a dead letter with its own payload', async (t) => {
+  const node = await startNode({ log() {} });
+  const [started, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  t.after(() => {
+    gate.resolve();
+    return node.stop();
+  });
+  async function run(): Promise<void> {
+    started.resolve();
+    await gate.promise;
+    throw new Error('no paper');
+  }
+  const shop = node.client.app('shop', { print: defineJob<string>('print', { run }) });
+  await shop.work({ onError() {} });
+  const job = await shop.print.enqueue('first', { key: 'a' });
+  await started.promise;
+  await shop.print.enqueue('second', { key: 'a' });
+  assert.equal(await shop.print.cancelQueued(), 1);
+  gate.resolve();
+  await assert.rejects(job.result(), { name: 'JobFailedError', state: 'failed' });
+  assert.equal((await node.client.get(job.id)).callback.body.data, 'first');
+});

@@ -83,3 +83,15 @@ test('an earlier payload is sent only after a refusal', async () => {
   assert.deepEqual(outcomes, { a: 'a', b: 'outcome_unknown', c: 'outcome_unknown', d: 'validation_failed' });
   assert.deepEqual([...sent.keys()], ['a', 'd', 'c']);
 });
+
+test('the timeout of a batch item ends its wait, but not the request that stands for it', async (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  const { call, end, sent, outcomes } = startQueue();
+  const item = { kind: 'now', timeoutMs: 2_000, toUnsent: () => 'not_sent' };
+  for (const id of 'abc') call(id, item);
+  call('d', { ...item, kind: 'later' });
+  await end('a');
+  t.mock.timers.tick(2_000);
+  await end('c');
+  assert.deepEqual([outcomes, [...sent.keys()]], [{ a: 'a', b: 'c', c: 'c', d: 'not_sent' }, ['a', 'c']]);
+});
