@@ -180,7 +180,7 @@ function createJobClient(context: AppContext, job: JobDefinition, inOrder: KeyQu
       // The runs of a schedule must not share a default such as a random id.
       const envelope = toEnvelope(job, fields.cron === undefined ? pinned : input);
       const own = priority == null ? settings : { ...settings, priority };
-      const limits = restMs === undefined || batch !== undefined ? options : { signal, timeoutMs: restMs };
+      const limits = restMs === undefined ? options : { ...options, timeoutMs: restMs };
       return client.enqueue({ app, ...envelope, key, ...fields, url: endpoint?.url, options: own }, limits);
     }
     if (taskKey === null) return toEnqueuedJob(client, taskName, await send());

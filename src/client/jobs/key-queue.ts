@@ -9,7 +9,7 @@ interface WriteOptions extends CallOptions {
   readonly kind?: string | undefined;
   /** By default the last write wins. Otherwise the others are duplicates of the first, by this option of theirs. */
   readonly droppedBy?: 'keep' | 'idempotencyKey' | undefined;
-  /** Set for an item of `enqueueMany`, whose limits end only its wait. Returns the error of an item that is not sent. */
+  /** Set for an item of `enqueueMany`, which only its request may end once it is in turn. Returns its error before that. */
   readonly toUnsent?: ((cause: unknown) => unknown) | undefined;
 }
 
