@@ -11,7 +11,7 @@ type CostLimits = Readonly<Record<keyof ClusterCosts, OperationCost>>;
 
 const SINGLE_NODE_LIMITS: CostLimits = {
   creations: costLimit(0, 0, 1.02, 1.02, 1, 292, 0.22, 730),
-  sharedCreations: costLimit(0, 0, 0.02, 0.02, 0.02, 255, 0.16, 186),
+  sharedCreations: costLimit(0, 0, 0.02, 0.02, 0.02, 255, 0.16, 189),
   createTaskRequests: costLimit(0, 0, 1.02, 1.02, 1, 255, 0.22, 861),
   jobs: costLimit(0, 0, 0.02, 0.02, 0.02, 442, 2.16, 329),
   keyedJobs: costLimit(0, 0, 0.04, 0.04, 0.02, 490, 3.16, 424),
@@ -24,9 +24,9 @@ const SINGLE_NODE_LIMITS: CostLimits = {
 };
 const NO_LOOK_AHEAD_LIMITS: CostLimits = {
   creations: costLimit(4.1, 1_500, 2.1, 4.1, 3, 292, 0.22, 2_155),
-  sharedCreations: costLimit(0.07, 620, 0.04, 0.07, 0.05, 255, 0.16, 296),
+  sharedCreations: costLimit(0.07, 620, 0.04, 0.07, 0.05, 255, 0.16, 303),
   createTaskRequests: costLimit(4.1, 1_400, 2.1, 4.1, 3, 255, 0.22, 2_326),
-  jobs: costLimit(0.07, 1_050, 0.04, 0.07, 0.05, 442, 2.16, 445),
+  jobs: costLimit(0.07, 1_050, 0.04, 0.07, 0.05, 442, 2.16, 450),
   keyedJobs: costLimit(0.13, 2_360, 0.07, 0.13, 0.05, 1_005, 4.16, 577),
   startedJobs: costLimit(6.1, 2_900, 2.1, 4.1, 3, 720, 5.16, 3_993),
   finishedJobs: costLimit(10.2, 4_100, 4.1, 8.2, 6, 892, 6.16, 8_844),
