@@ -54,7 +54,8 @@ const FAULTS_SEED = 35;
 const QUIET_FAULTS = ['lost-wal', 'damaged-task', 'wrong-clock'];
 /** Further seeds, upgrades from older releases, and slow checks of deployments. Every other check is in CI. */
 const RELEASE_CHECKS = [
-  ...['properties', 'simulated-nodes', 'simulator', 'older-releases'],
+  ...['properties', 'simulated-nodes', 'simulator', 'kills', 'older-releases'],
+  ...['workers', 'package', 'nats-servers', 'kubernetes', 'monitoring'],
   ...['runbook', 'recipes', 'containers', 'helm', 'image', 'backups'],
 ];
 
