@@ -10,8 +10,6 @@ export interface JobBatch {
   readonly id: string;
   readonly options: JobCallOptions;
   readonly payloads: Promise<unknown>[];
-  /** Fails the call, and returns the error of its remaining items. */
-  readonly toUnsent: (cause: unknown) => XcronError;
   /** Waits for all `payloads`, so that a slow schema does not reorder the jobs. Rejects if the call has failed. */
   waitForTurn(): Promise<void>;
 }
@@ -53,7 +51,7 @@ export function createBulkEnqueuer(submit: (item: unknown, batch: JobBatch) => P
         if (signal?.aborted) onFailure(signal.reason);
         if (notSent !== undefined) throw notSent;
       }
-      return { id: createRequestId(), options, payloads, toUnsent: onFailure, waitForTurn };
+      return { id: createRequestId(), options, payloads, waitForTurn };
     }
 
     function flush(key: unknown, current?: JobBatch): void {

@@ -188,13 +188,9 @@ function createJobClient(context: AppContext, job: JobDefinition, inOrder: KeyQu
     const droppedBy = fields.if_exists === 'keep' ? 'keep' : fields.idempotency_key ? 'idempotencyKey' : undefined;
     // A call with its own limits may end early, so it must not replace another.
     const kind = droppedBy || options === batch?.options ? JSON.stringify([batch?.id, fields, priority]) : undefined;
-    const limits = {
-      signal: options?.signal,
-      timeoutMs: options?.timeoutMs ?? defaultTimeoutMs,
-      toUnsent: batch?.toUnsent,
-    };
+    const write = { ...options, timeoutMs: options?.timeoutMs ?? defaultTimeoutMs, kind, droppedBy } as const;
     // An invalid payload rejects its call even if another call is sent instead.
-    const [receipt] = await Promise.all([inOrder(taskKey, send, { kind, droppedBy, ...limits }), payload]);
+    const [receipt] = await Promise.all([inOrder(taskKey, send, write), payload]);
     return toEnqueuedJob(client, taskName, droppedBy && !wasSent ? { ...receipt, duplicate: true } : receipt);
   }
 

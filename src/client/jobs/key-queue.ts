@@ -10,7 +10,7 @@ interface WriteOptions extends CallOptions {
   /** By default the last write wins. Otherwise the others are duplicates of the first, by this option of theirs. */
   readonly droppedBy?: 'keep' | 'idempotencyKey' | undefined;
   /** Set for an item of `enqueueMany`, which only its request may end once it is in turn. Returns its error before that. */
-  readonly toUnsent?: ((cause: unknown) => unknown) | undefined;
+  readonly onFailure?: (cause: unknown) => unknown;
 }
 
 /** A write that has waited long gets the rest of its timeout. */
@@ -49,7 +49,8 @@ export function createKeyQueue(): KeyQueue {
   return <T>(key: string, write: Write<T>, options: WriteOptions) => {
     let stopWatching: (() => void) | undefined;
     const written = new Promise<unknown>((resolve, reject) => {
-      if (options.signal?.aborted) throw options.toUnsent?.(options.signal.reason) ?? options.signal.reason;
+      const { signal, onFailure } = options;
+      if (signal?.aborted) throw onFailure?.(signal.reason) ?? signal.reason;
       const waiting = waitingByKey.get(key);
       const queued = { ...options, write, resolve, reject };
       if (waiting === undefined) return void drain(key, [[queued]]);
@@ -64,7 +65,7 @@ export function createKeyQueue(): KeyQueue {
 
 /** Ends a waiting call at its timeout or abort. Returns a function that stops watching. */
 function watchDeadline(queued: QueuedWrite): () => void {
-  const { write, signal, timeoutMs = Infinity, toUnsent } = queued;
+  const { write, signal, timeoutMs = Infinity, onFailure } = queued;
   const calledAtMs = performance.now();
   let start: (waitedMs: number) => void;
   // A promise callback runs in the async context in which it was attached, and so in the trace of that caller.
@@ -76,10 +77,10 @@ function watchDeadline(queued: QueuedWrite): () => void {
     return written;
   };
   function abandon(): void {
-    if (toUnsent !== undefined && queued.isInTurn) return;
+    if (onFailure && queued.isInTurn) return;
     const cause = signal?.aborted ? signal.reason : new XcronError(`no node responded within ${timeoutMs} ms`, {});
     queued.isAbandoned = true;
-    queued.reject(toUnsent?.(cause) ?? cause);
+    queued.reject(onFailure?.(cause) ?? cause);
   }
   const timer = setTimeout(abandon, Math.min(timeoutMs, TIMER_MS_MAX));
   signal?.addEventListener('abort', abandon);

@@ -86,7 +86,7 @@ export const createTaskBatcher = (path: string, call: RequestSender): BatchedCre
 
 export interface JobCallOptions extends CallOptions {
   /** Set by `enqueueMany`, whose jobs are batched with each other. Reports an error that later requests would repeat. */
-  readonly onFailure?: (error: unknown) => void;
+  readonly onFailure?: (error: unknown) => unknown;
 }
 
 /** A node remembers a generated id for ten minutes, and the retries of a job can take twice its timeout. */

@@ -87,7 +87,7 @@ test('an earlier payload is sent only after a refusal', async () => {
 test('the timeout of a batch item ends its wait, but not the request that stands for it', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] });
   const { call, end, sent, outcomes } = startQueue();
-  const item = { kind: 'now', timeoutMs: 2_000, toUnsent: () => 'not_sent' };
+  const item = { kind: 'now', timeoutMs: 2_000, onFailure: () => 'not_sent' };
   for (const id of 'abc') call(id, item);
   call('d', { ...item, kind: 'later' });
   await end('a');
