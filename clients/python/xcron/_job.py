@@ -184,7 +184,8 @@ class Job(_JobType, Generic[_Data, _Return]):
     def _enqueue_many(self, items: Iterable[_Data | JobItem[_Data]], is_known: bool) -> list[EnqueuedJob | Exception]:
         """The items of a sequence are known when the call begins, so they can be merged across batches."""
         outcomes: list[EnqueuedJob | Exception] = []
-        failure, held = None, set()
+        failure: XcronError | None = None
+        held: set[object] = set()
         called_at = _call_start() if is_known else None
         with _timed_from(None):
             for batch in self._split(items, called_at):
@@ -205,7 +206,7 @@ class Job(_JobType, Generic[_Data, _Return]):
             raise cast(XcronError, failure)
         if isinstance(entry.outcome, XcronError):
             raise entry.outcome
-        return cast(EnqueuedJob, entry.outcome)
+        return entry.outcome
 
     def _send(self, entries: list[_Entry]) -> XcronError | None:
         try:
