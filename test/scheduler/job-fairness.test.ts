@@ -210,7 +210,10 @@ test('Q12: a job that will report its result keeps its limit after its handler h
 });
 
 test('Q10: priorities hold among the job types that share a queue', async (t) => {
-  const { enqueue, takeAll, dataOf } = await start(t);
+  const { enqueue, takeAll, dataOf, take } = await start(t);
+  // With a busy worker, the earlier types take all queues before the urgent jobs arrive.
+  await enqueue({});
+  await take();
   const typed = Array.from({ length: JOB_QUEUES_PER_NAME_MAX }, (_, at) => ({ data: 'z', job: `type${at}` }));
   for (let at = 0; at < typed.length; at += 100) await enqueue(...typed.slice(at, at + 100));
   await enqueue(...repeat(100, { data: '!', job: 'alarm', options: { priority: 1 } }));
