@@ -196,7 +196,8 @@ function findSlot(due: DueRun, view: AdmissionView, context: EvaluationContext):
 
 /** No run overtakes those that wait (Q9). The queue that a run comes from has chosen it, but may not know its group. */
 function areOthersWaiting({ task, key: from }: DueRun, key: TargetQueueKey, { queues }: AdmissionView): boolean {
-  if (key.app !== null) return queues.hasWaitingRuns(key.app, task.definition.group === undefined ? from : undefined);
+  const hasChosen = task.definition.group === undefined || from.app === null;
+  if (key.app !== null) return queues.hasWaitingRuns(key.app, hasChosen ? from : undefined);
   return key.jobType === null ? queues.hasDue(key) : queues.hasDueInLane(formatLaneId(key));
 }
 

@@ -11,6 +11,7 @@ const PINNED: readonly (readonly [seed: number, steps: number, found: string])[]
   [784598380, 15_000, 'a removed node does not become ready through a probe that it sent earlier'],
   [1336778051, 30_000, 'a second backward clock step omits no due time after retention has deleted runs'],
   [952556182, 30_000, 'a preclaim that was lost after its due time is not due again after a clock correction'],
+  [7, 30_000, 'a worker’s run starts although the number of queues is at its limit'],
 ];
 
 for (const [seed, steps, found] of PINNED)

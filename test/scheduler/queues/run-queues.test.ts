@@ -169,3 +169,10 @@ test('job types leave queues for other targets, worker names and namespaces (Q7)
   assert.equal(drain(queues).length, 25_002);
   assert.equal(put(1, 'xcron://a.noisy', 'noisy'), 'job1');
 });
+
+test('when no queue can be opened, the head of the shared queue does not wait for itself (Q7, Q9)', () => {
+  const queues = createQueues();
+  const from = queues.put(SHARED_QUEUE_KEY, due(3));
+  queues.advance(0);
+  assert.deepEqual([queues.hasWaitingRuns('billing'), queues.hasWaitingRuns('billing', from)], [true, false]);
+});
