@@ -327,6 +327,8 @@ export interface Attempt {
     | null;
   /** Why a worker returned this `withheld` attempt for later. */
   readonly deferred?: 'rejected' | 'snoozed';
+  /** The handler of this `withheld` attempt ended because its worker was stopping. */
+  readonly interrupted?: boolean;
   /** The type of the error that a worker's handler threw. */
   readonly error_type?: string;
   /** The stack and the causes of that error. A run keeps only its newest stack. */

@@ -25,9 +25,11 @@ export interface JobProgress {
   readonly message: string | null;
 }
 
-/** Why a worker returned a job for later: its schema rejected the payload, or the handler asked for a delay. */
-export const DEFERRAL_REASONS = ['rejected', 'snoozed'] as const;
-export type DeferralReason = (typeof DEFERRAL_REASONS)[number];
+/**
+ * Why a worker returned a job for later: its schema rejected the payload, the handler asked for a delay, or the worker
+ * stopped the handler to shut down (since entry version 13).
+ */
+export type DeferralReason = 'rejected' | 'snoozed' | 'interrupted';
 
 /** The error that a worker's handler threw. Its message is the excerpt of the attempt. Since entry version 11. */
 export interface HandlerError {

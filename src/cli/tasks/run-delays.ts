@@ -38,16 +38,19 @@ export function describeRunDelays(execution: unknown): readonly string[] {
     const number = getStringField(attempt, 'number');
     // NaN if the previous attempt is no longer retained.
     const fromMs = number === '1' ? dueAtMs : Math.max(dueAtMs, timeOf(attempts[index - 1], 'ended_at'));
-    const facts = describeAttempt(attempt, fromMs, getStringField(attempts[index - 1], 'deferred'));
+    const facts = describeAttempt(attempt, fromMs, attempts[index - 1]);
     return facts.length === 0 ? [] : [`${run}, attempt ${number}: ${facts.join('; ')}`];
   });
   const queued = describeQueued(execution);
   return [...lines, ...(queued === '' ? [] : [`${run} is queued ${queued}`])].map(escapeControlCharacters);
 }
 
-function describeAttempt(attempt: unknown, fromMs: number, previousDeferral: string): readonly string[] {
-  const deferred = getStringField(attempt, 'deferred');
-  const isWithheld = deferred === '' && getStringField(attempt, 'result') === 'withheld';
+const readDeferral = (attempt: unknown): string | null =>
+  describeDeferral({ deferred: getJsonField(attempt, 'deferred'), interrupted: getJsonField(attempt, 'interrupted') });
+
+function describeAttempt(attempt: unknown, fromMs: number, previous: unknown): readonly string[] {
+  const deferral = readDeferral(attempt);
+  const isWithheld = deferral === null && getStringField(attempt, 'result') === 'withheld';
   const sentAtMs = timeOf(attempt, isWithheld ? 'ended_at' : 'started_at');
   let unrecordedMs = (Number.isNaN(sentAtMs) ? timeOf(attempt, 'claimed_at') : sentAtMs) - fromMs;
   const facts: string[] = [];
@@ -58,12 +61,14 @@ function describeAttempt(attempt: unknown, fromMs: number, previousDeferral: str
     const duration = formatWaitDuration(durationMs);
     if (reason === null) facts.push(`queued ${duration} (${getStringField(wait, 'reason')})`);
     // The wait after a deferral is stored as a backoff, although nothing has failed.
-    else if (reason === 'backoff' && previousDeferral !== '')
-      facts.push(`waited ${duration} after the ${previousDeferral === 'snoozed' ? 'snooze' : 'deferral'}`);
+    else if (reason === 'backoff' && readDeferral(previous) !== null)
+      facts.push(
+        `waited ${duration} after the ${getStringField(previous, 'deferred') === 'snoozed' ? 'snooze' : 'deferral'}`,
+      );
     else facts.push(describeWait({ reason, name, duration_ms: durationMs }));
   }
   if (unrecordedMs > LATE_AFTER_MS) facts.push(`delayed ${formatWaitDuration(unrecordedMs)} with no recorded reason`);
-  if (!isWithheld) return deferred === '' ? facts : [...facts, describeDeferral(deferred)];
+  if (!isWithheld) return deferral === null ? facts : [...facts, deferral];
   const reason = getStringField(attempt, 'withheld_reason');
   const cause = WITHHELD_CAUSES.find((known) => known === reason) ?? null;
   return [...facts, `not sent: ${cause === null && reason !== '' ? reason : describeWithheld(cause)}`];

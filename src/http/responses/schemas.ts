@@ -1,7 +1,6 @@
 import { type TSchema, Type } from 'typebox';
 import { closedObject, countSchema, nullable, timestampOrNull, timestampSchema } from '../../admin/schema-builders.ts';
 import { DST_POLICIES } from '../../schedule/types.ts';
-import { DEFERRAL_REASONS } from '../../tasks/execution.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { CAUSE_KINDS, HEALTH_STATES } from '../../tasks/health/health-states.ts';
 import { RUN_WAIT_REASONS, WITHHELD_CAUSES } from '../../tasks/runs/waits.ts';
@@ -279,7 +278,12 @@ const attemptSchema = closedObject({
     ...enumOrNull(WITHHELD_CAUSES),
     description: 'Why a `withheld` attempt was not sent. Null for other results, and if no reason was recorded.',
   }),
-  deferred: Type.Optional(enumSchema(DEFERRAL_REASONS, 'Why a worker returned this `withheld` attempt for later.')),
+  deferred: Type.Optional(
+    enumSchema(['rejected', 'snoozed'], 'Why a worker returned this `withheld` attempt for later.'),
+  ),
+  interrupted: Type.Optional(
+    Type.Boolean({ description: 'The handler of this `withheld` attempt ended because its worker was stopping.' }),
+  ),
   error_type: errorTypeSchema,
   error_stack: Type.Optional(
     Type.String({ description: 'The stack and the causes of that error. A run keeps only its newest stack.' }),

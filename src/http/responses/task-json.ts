@@ -220,7 +220,7 @@ function attemptJson(record: Attempt) {
     report: reportJson(record.word),
     waits: (record.waits ?? []).map(toWait),
     withheld_reason: record.withheldCause ?? null,
-    deferred: record.deferred,
+    ...(record.deferred === 'interrupted' ? { interrupted: true } : { deferred: record.deferred }),
     error_type: record.errorType,
     error_stack: record.errorStack,
     worker: record.worker,

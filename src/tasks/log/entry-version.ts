@@ -128,4 +128,6 @@ export const FEATURE_LEVELS = {
   receivingEditors: 13,
   /** The notification of a succeeded job has the retention of that job. */
   notificationRetention: 13,
+  /** An attempt records that its worker was stopping. Below this level, it is stored as a snooze. */
+  interruptions: 13,
 } as const;

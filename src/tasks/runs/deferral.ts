@@ -14,6 +14,7 @@ import type { Task } from '../task.ts';
 interface DeferredResult {
   /** The length of a snooze, or null if the worker has rejected the payload. */
   readonly retryAfterMs: number | null;
+  readonly isInterrupted?: true;
   readonly startedAtMs: number;
   readonly excerpt: string | null;
 }
@@ -22,17 +23,21 @@ interface DeferredResult {
 export function decideDeferral(
   task: Task,
   execution: Execution,
-  { retryAfterMs: snoozeMs, startedAtMs, excerpt }: DeferredResult,
+  { retryAfterMs, isInterrupted, startedAtMs, excerpt }: DeferredResult,
   context: OutcomeContext,
 ): Pick<AttemptWithheld, 'cause' | 'deferral' | 'nextAttemptAtMs'> | null {
   const { nowMs, level = 0 } = context;
   if (level < FEATURE_LEVELS.jobs) return null;
+  // A handler that snoozes asks to be called again. One that is interrupted may have done half of its work.
+  if (isInterrupted && task.definition.delivery === 'at_most_once') return null;
+  const snoozeMs = isInterrupted ? 0 : retryAfterMs;
   if (snoozeMs !== null && !maySnooze(task, execution, snoozeMs, nowMs)) return null;
   const delayMs = snoozeMs ?? rejectedDelayMs(execution, context);
   if (delayMs === null) return null;
   const untilMs = nowMs + Math.max(delayMs, DEFERRAL_DELAY_MIN_MS);
   if (untilMs >= runExpiresAtMs(task, execution)) return null;
-  const reason = snoozeMs === null ? 'rejected' : 'snoozed';
+  const delayReason = isInterrupted && level >= FEATURE_LEVELS.interruptions ? 'interrupted' : 'snoozed';
+  const reason = snoozeMs === null ? 'rejected' : delayReason;
   return { cause: 'worker_declined', deferral: { reason, startedAtMs, excerpt }, nextAttemptAtMs: untilMs };
 }
 

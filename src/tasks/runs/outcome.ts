@@ -26,6 +26,8 @@ export type AttemptOutcome = RequestOutcome & {
 export interface WorkerFailure {
   /** The worker returns the job for later. The status applies only if the run cannot be deferred. */
   readonly isDeferred?: true;
+  /** The handler has ended because its worker is stopping. The status applies only if the run cannot be restarted. */
+  readonly isInterrupted?: true;
   readonly thrown?: HandlerError;
 }
 
@@ -143,7 +145,8 @@ function toOutcomeEvent(
         return createJobAwaited(task, execution, nowMs, { accepted: { startedAtMs, status } });
       const measured = { ...attemptRef, startedAtMs, endedAtMs, status, error: null, excerpt };
       if (status >= 200 && status < 300) return toSuccessEvent(measured, outcome.output, context);
-      const deferral = outcome.isDeferred ? decideDeferral(task, execution, outcome, context) : null;
+      const deferral =
+        outcome.isDeferred || outcome.isInterrupted ? decideDeferral(task, execution, outcome, context) : null;
       if (deferral !== null) return { type: 'AttemptWithheld', ...attemptRef, ...deferral };
       const thrown = (context.level ?? 0) < FEATURE_LEVELS.jobs ? {} : outcome.thrown;
       const failure = { ...measured, ...targetFailure, ...thrown };

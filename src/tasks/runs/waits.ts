@@ -146,5 +146,12 @@ export const WITHHELD_CAUSES = Object.keys(WITHHELD_DESCRIPTIONS) as readonly Wi
 export const describeWithheld = (cause: WithheldCause | null): string =>
   cause === null ? 'the reason was not recorded' : WITHHELD_DESCRIPTIONS[cause];
 
-export const describeDeferral = (reason: string): string =>
-  reason === 'snoozed' ? 'snoozed by its handler' : 'deferred: the worker rejected the payload';
+/** Takes the fields of an attempt in the API. Returns null if no worker has returned it. */
+export function describeDeferral(attempt: {
+  readonly deferred?: unknown;
+  readonly interrupted?: unknown;
+}): string | null {
+  if (attempt.interrupted === true) return 'interrupted: its worker was stopping';
+  if (attempt.deferred === 'snoozed') return 'snoozed by its handler';
+  return attempt.deferred === 'rejected' ? 'deferred: the worker rejected the payload' : null;
+}

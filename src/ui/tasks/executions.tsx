@@ -75,7 +75,7 @@ interface AttemptItemProps {
 
 function AttemptItem({ attempt, previous, isJob }: AttemptItemProps) {
   // A stack often includes the message. The result of a job has its own panel.
-  const isError = attempt.result !== 'succeeded' && attempt.deferred !== 'snoozed';
+  const isError = attempt.result !== 'succeeded' && attempt.deferred !== 'snoozed' && !attempt.interrupted;
   const { excerpt, error_stack: stack = '' } = attempt;
   const parts = stack.includes(excerpt?.split('\n', 1)[0] ?? '') && stack !== '' ? [stack] : [excerpt, stack];
   const text = isJob && !isError ? '' : parts.filter(Boolean).join('\n\n');

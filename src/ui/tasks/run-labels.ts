@@ -70,9 +70,10 @@ export function formatRunState(run: LastRun): string {
 
 /** Describes the result of an attempt. A job's status is a detail of the worker protocol, so it is left out. */
 export function describeAttempt(attempt: Attempt, isJob = false): string {
-  const { result, error, withheld_reason, deferred, error_type } = attempt;
+  const { result, error, withheld_reason, error_type } = attempt;
   const status = isJob ? null : attempt.status;
-  if (deferred !== undefined) return describeDeferral(deferred);
+  const deferral = describeDeferral(attempt);
+  if (deferral !== null) return deferral;
   if (error_type !== undefined) return `failed with ${error_type}`;
   switch (result) {
     case 'open':

@@ -1,4 +1,4 @@
-import { describeWait, formatWaitDuration, type Wait } from '../../tasks/runs/waits.ts';
+import { describeDeferral, describeWait, formatWaitDuration, type Wait } from '../../tasks/runs/waits.ts';
 import type { Attempt, Execution } from '../api/responses.ts';
 
 /** Divides the lifetime of a run into spans. Time for which the node recorded no reason is labelled as such. */
@@ -51,7 +51,7 @@ export function buildRunTimeline(run: Execution, nowMs: number): readonly Timeli
     atMs = toMs;
   }
   if (endedAt !== null) skipTo(Date.parse(endedAt));
-  const isDelayed = attempts.at(-1)?.result === 'failed' || attempts.at(-1)?.deferred !== undefined;
+  const isDelayed = attempts.at(-1)?.result === 'failed' || describeDeferral(attempts.at(-1) ?? {}) !== null;
   const isBackoff = run.state === 'waiting' && isDelayed && nextAttemptAt !== null;
   if (isBackoff && Date.parse(nextAttemptAt) > atMs) {
     const toMs = Date.parse(nextAttemptAt);
@@ -75,7 +75,8 @@ export function buildRunTimeline(run: Execution, nowMs: number): readonly Timeli
 /** Explains the delay before the run's first request: "queued 45 s behind limit `warehouse-db`". Null if there was none. */
 export function describeStartDelay(spans: readonly TimelineSpan[]): string | null {
   const firstSent = spans.findIndex(
-    (span) => span.kind === 'attempt' && (span.attempt.result !== 'withheld' || span.attempt.deferred !== undefined),
+    (span) =>
+      span.kind === 'attempt' && (span.attempt.result !== 'withheld' || describeDeferral(span.attempt) !== null),
   );
   const before = firstSent < 0 ? spans : spans.slice(0, firstSent);
   if (before.some(({ kind }) => kind === 'not_retained')) return null;

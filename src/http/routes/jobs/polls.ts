@@ -41,6 +41,12 @@ const resultSchema = Type.Object({
   deferred: Type.Optional(
     Type.Boolean({ description: 'Returns the job without using an attempt. With `retry_after_ms`, it is a snooze.' }),
   ),
+  interrupted: Type.Optional(
+    Type.Boolean({
+      description:
+        'The handler has ended because the worker is stopping. The job uses no attempt, unless it is `at_most_once`.',
+    }),
+  ),
   error: Type.Optional(errorSchema),
   took_ms: count(Number.MAX_SAFE_INTEGER, 'How long the handler ran.'),
   output: Type.Optional(
@@ -153,7 +159,7 @@ function toWorkerPoll(receiver: string, body: Static<typeof pollBody>): WorkerPo
 }
 
 function toWorkerResult(result: Static<typeof resultSchema>): WorkerPoll['results'][number] {
-  const { lease, status, text, retry_after_ms = null, took_ms = 0, output, deferred, error } = result;
+  const { lease, status, text, retry_after_ms = null, took_ms = 0, output, deferred, interrupted, error } = result;
   const isFailure = status >= 300;
   return {
     lease,
@@ -163,6 +169,7 @@ function toWorkerResult(result: Static<typeof resultSchema>): WorkerPoll['result
     tookMs: took_ms,
     ...(output === undefined ? {} : { output }),
     ...(isFailure && deferred && { isDeferred: true }),
+    ...(isFailure && interrupted && { isInterrupted: true }),
     ...(isFailure && error && { thrown: toHandlerError(error) }),
   };
 }

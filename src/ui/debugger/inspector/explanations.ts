@@ -207,11 +207,11 @@ export function describeAttemptResult({ error_type, error, status }: Attempt, ta
 }
 
 function describeOutcome(attempt: Attempt, target: string | null): string {
-  const { result, node_id, deferred, withheld_reason = null } = attempt;
+  const { result, node_id, withheld_reason = null } = attempt;
   if (result === 'open') return `is claimed by ${node_id}, and has not ended`;
   if (result === 'lost') return `ended without a result from ${node_id}`;
   if (result === 'withheld')
-    return deferred ? `was ${describeDeferral(deferred)}` : `was not sent (${describeWithheld(withheld_reason)})`;
+    return `was ${describeDeferral(attempt) ?? `not sent (${describeWithheld(withheld_reason)})`}`;
   const detail = describeAttemptResult(attempt, target);
   return detail === null ? result : `${result} (${detail})`;
 }

@@ -111,6 +111,7 @@ export function toResultPayload(attempt: Attempt): readonly ContextEntry[] {
     excerpt: excerpt || null,
     withheld_reason,
     deferred,
+    interrupted: attempt.interrupted,
     started_at,
     ended_at,
   });
