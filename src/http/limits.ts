@@ -3,10 +3,7 @@ import { EXCLUDED_DAY_ITEMS_MAX } from '../tasks/limits.ts';
 
 /** Limits of the HTTP layer (invariant I10). The error catalogue documents what happens when a limit is exceeded. */
 
-/**
- * Maximum size of a request body. A larger body gets 413 `body_too_large`. The largest callback body fits even if
- * escapes such as `\u003c` take six bytes for each of its bytes.
- */
+/** Maximum size of a request body. A larger body gets 413 `body_too_large`. */
 export const REQUEST_BODY_BYTES_MAX = 1_024 * 1_024;
 /** Maximum body size of a bulk request. Parsing such a body blocks the event loop for roughly ten milliseconds. */
 export const BULK_BODY_BYTES_MAX = 2 * 1_024 * 1_024;
@@ -20,11 +17,12 @@ export const BULK_WRITE_BATCH_SIZE = 125;
 export const BULK_BATCHES_IN_FLIGHT_MAX = 4;
 /** Batch size for bulk actions, which have no task bodies to parse. */
 export const BULK_ACTION_BATCH_SIZE = 250;
-/**
- * Maximum size of a callback body. The log replicates each body to every node, and a batch of them must fit into one
- * message.
- */
-export const CALLBACK_BODY_BYTES_MAX = 128 * 1_024;
+/** Maximum size of a job's `data` as JSON text. The log replicates it to every node. */
+export const PAYLOAD_BYTES_MAX = 768 * 1_024;
+/** Maximum size of a callback body as JSON text. It has room for the envelope around a job's payload. */
+export const CALLBACK_BODY_BYTES_MAX = PAYLOAD_BYTES_MAX + 1_024;
+/** A larger text body is stored without unnecessary escapes. */
+export const VERBATIM_TEXT_BYTES_MAX = 128 * 1_024;
 /** How deeply arrays and objects may be nested. Common JSON parsers fail between 512 and 1,000 levels. */
 export const JSON_NESTING_MAX = 256;
 /** Maximum number of members of an array or object outside callback.body. Higher than every field-specific limit. */
@@ -53,7 +51,7 @@ export const PAGE_ITEMS_DEFAULT = 100;
 export const PAGE_ITEMS_MAX = 1_000;
 /**
  * A page ends early, with a cursor, once its JSON reaches this length. A thousand tasks with the largest bodies would
- * take 128 MB.
+ * take 768 MB.
  */
 export const PAGE_CHARS_MAX = 4 * 1_024 * 1_024;
 /** Number of tasks read from the node per batch while a page is built. Bounds memory use when bodies are large. */
@@ -175,11 +173,7 @@ export const CONNECTION_CHECK_INTERVAL_MS = 500;
 /** Interval at which the server closes idle connections during shutdown. */
 export const SHUTDOWN_POLL_INTERVAL_MS = 25;
 
-invariant(
-  6 * CALLBACK_BODY_BYTES_MAX < REQUEST_BODY_BYTES_MAX,
-  'I10',
-  'the largest callback body must fit into a request',
-);
+invariant(CALLBACK_BODY_BYTES_MAX < REQUEST_BODY_BYTES_MAX, 'I10', 'the largest callback body must fit into a request');
 invariant(
   EXCLUDED_DAY_ITEMS_MAX <= JSON_MEMBERS_MAX,
   'I10',

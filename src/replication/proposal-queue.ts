@@ -7,6 +7,7 @@ import { encodeDecision, joinEncodedDecisions } from '../tasks/log/entry-codec.t
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import {
   DECISION_BYTES_MAX,
+  DECISION_BYTES_MAX_V12,
   DECISION_CHARS_MAX,
   ENTRY_BYTES_MAX,
   ENTRY_DECISIONS_MAX,
@@ -65,9 +66,11 @@ export interface ProposedEntry {
 }
 
 /** Whether every member that reads this entry version could replicate the decision as the leader. */
-const fitsInEntry = (encoded: string, version: number): boolean =>
-  encoded.length <= DECISION_CHARS_MAX ||
-  (version >= FEATURE_LEVELS.largeEntries && new TextEncoder().encode(encoded).length <= DECISION_BYTES_MAX);
+function fitsInEntry(encoded: string, version: number): boolean {
+  if (encoded.length <= DECISION_CHARS_MAX) return true;
+  const bytesMax = version >= FEATURE_LEVELS.largePayloads ? DECISION_BYTES_MAX : DECISION_BYTES_MAX_V12;
+  return version >= FEATURE_LEVELS.largeEntries && new TextEncoder().encode(encoded).length <= bytesMax;
+}
 
 export class ProposalQueue {
   #pending: PendingProposal[] = [];

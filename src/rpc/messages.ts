@@ -15,7 +15,7 @@ import type { TaskId } from '../tasks/task.ts';
 import type { ActorSnapshot } from '../trace/actor-snapshot.ts';
 import type { TraceCursor, TracePage, TraceTimeRange } from '../trace/trace-page.ts';
 import type { TraceQuery } from '../trace/trace-query.ts';
-import { BATCH_BYTES_MAX } from '../transport/limits.ts';
+import { BATCH_BYTES_MAX, LARGE_BATCH_BYTES_MAX } from '../transport/limits.ts';
 import type { PeerBatch } from '../transport/transport.ts';
 import { HTTP_URL_CHARS_MAX } from './limits.ts';
 import type { BulkItemOutcome, OperationOutcome, SubmitOutcome, WriteCommand } from './outcomes.ts';
@@ -402,7 +402,7 @@ export const toSizedRpcMessage = (rpcMessage: RpcMessage): SizedRpcMessage => ({
 /** An upper bound for the size of a value that is sent as JSON. */
 export const estimateJsonBytes = (value: unknown): number => bytesOfText(JSON.stringify(value));
 
-/** Only a heavily escaped body makes a text this long. It is measured, because the estimate would exceed a batch. */
+/** Only a large body makes a text this long. It is measured, because the estimate would exceed a batch. */
 const bytesOfText = (text: string): number =>
   text.length > ENTRY_CHARS_MAX ? new TextEncoder().encode(text).length : text.length * BYTES_PER_CHAR_MAX;
 
@@ -432,7 +432,8 @@ type Batch = Pick<PeerBatch, 'raft' | 'notes'>;
 
 /**
  * Splits one turn's output for a peer into batches that the transport can carry (I10). Raft messages come first,
- * because RPC messages can wait. An RPC message that fits in no batch is dropped, and `onTooLarge` is called.
+ * because RPC messages can wait. A large message gets a batch of its own. An RPC message that fits in no batch is
+ * dropped, and `onTooLarge` is called.
  */
 export function* splitIntoBatches(
   raft: readonly Message[],
@@ -441,12 +442,12 @@ export function* splitIntoBatches(
 ): Generator<Batch> {
   let batch: { readonly raft: Message[]; readonly notes: RpcMessage[] } = { raft: [], notes: [] };
   let bytesLeft = BATCH_BYTES_MAX - BATCH_FRAME_BYTES;
-  const capacity = bytesLeft;
+  const capacity = LARGE_BATCH_BYTES_MAX - BATCH_FRAME_BYTES;
   function* reserve(bytes: number): Generator<Batch> {
-    if (bytes > bytesLeft) {
+    if (bytes > bytesLeft && batch.raft.length + batch.notes.length > 0) {
       yield batch;
       batch = { raft: [], notes: [] };
-      bytesLeft = capacity;
+      bytesLeft = BATCH_BYTES_MAX - BATCH_FRAME_BYTES;
     }
     bytesLeft -= bytes;
   }
@@ -471,13 +472,17 @@ export function* splitIntoBatches(
   if (batch.raft.length > 0 || batch.notes.length > 0) yield batch;
 }
 
-/** The space for one Raft message. The largest entry and every other message must fit in one batch. */
+/** The space for one Raft message without a large entry. */
 const MESSAGE_BYTES_MAX = BATCH_BYTES_MAX - BATCH_FRAME_BYTES - MESSAGE_FRAME_BYTES;
 const ENTRY_HEADER_CHARS = 64;
 /** The longest entry whose size is estimated, with the commas between its decisions. A longer one has one decision. */
 const ENTRY_CHARS_MAX = Math.max(ENTRY_BYTES_MAX, DECISION_CHARS_MAX) + ENTRY_DECISIONS_MAX + ENTRY_HEADER_CHARS;
 const LARGEST_ENTRY_BYTES = Math.max(ENTRY_CHARS_MAX * BYTES_PER_CHAR_MAX, DECISION_BYTES_MAX + ENTRY_HEADER_CHARS);
-invariant(ENTRY_FRAME_BYTES + LARGEST_ENTRY_BYTES <= MESSAGE_BYTES_MAX, 'I10', 'the largest entry must fit in a batch');
+invariant(
+  BATCH_FRAME_BYTES + MESSAGE_FRAME_BYTES + ENTRY_FRAME_BYTES + LARGEST_ENTRY_BYTES <= LARGE_BATCH_BYTES_MAX,
+  'I10',
+  'the largest entry must fit in a batch',
+);
 invariant(
   APPEND_ENTRIES_MAX * ENTRY_FRAME_BYTES + APPEND_BYTES_MAX * BYTES_PER_CHAR_MAX <= MESSAGE_BYTES_MAX,
   'I10',

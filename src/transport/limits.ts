@@ -3,7 +3,7 @@
 /**
  * Larger frames are not sent. A smaller frame that exceeds the server's `max_payload` (1 MiB by default) is fragmented.
  */
-export const FRAME_BYTES_MAX = 1_024 * 1_024;
+export const FRAME_BYTES_MAX = 2_048 * 1_024;
 /**
  * A cluster does not bootstrap on a server with a smaller `max_payload`, because a frame would need a hundred fragments
  * or more. An existing cluster keeps running and logs a warning.
@@ -15,7 +15,7 @@ export const PARTIAL_FRAMES_MAX = 32;
  * Maximum size of a frame's JSON header. The header holds the RPC messages, which include the tasks that nodes forward
  * to the leader.
  */
-export const FRAME_HEADER_BYTES_MAX = 960 * 1_024;
+export const FRAME_HEADER_BYTES_MAX = 1_984 * 1_024;
 /**
  * Backpressure: the NATS client's buffer is unbounded, so frames are dropped while the server has more than this left
  * to read.
@@ -64,3 +64,8 @@ export const CLOSE_FLUSH_TIMEOUT_MS = 500;
  * 350 KiB, but heavily escaped text can reach this limit.
  */
 export const BATCH_BYTES_MAX = 956 * 1_024;
+/**
+ * Maximum size of a batch that holds one message with a large body. Members before entry version 13 drop frames above
+ * 1 MiB, but no body is that large while the cluster has one.
+ */
+export const LARGE_BATCH_BYTES_MAX = 1_980 * 1_024;

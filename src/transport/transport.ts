@@ -10,7 +10,7 @@ import { createTransportCounts, type TransportCounts } from './counts.ts';
  * incarnation.
  */
 export interface Transport {
-  /** Sends the messages of one turn to one peer. A batch has at most BATCH_BYTES_MAX bytes in a frame. */
+  /** Sends the messages of one turn to one peer. A batch has at most LARGE_BATCH_BYTES_MAX bytes. */
   send(to: MemberId, batch: PeerBatch): void;
   /**
    * Sends a batch to a peer that may be dead. If the peer has no subscriber, the listener soon gets `absent`. No

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { systemClock } from '../../src/base/clock.ts';
-import { CALLBACK_BODY_BYTES_MAX } from '../../src/http/limits.ts';
 import { FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
 import { followerOf, waitUntilClusterReady } from '../harness/cluster-actions.ts';
 import { startMemoryCluster } from '../harness/memory-cluster.ts';
@@ -10,7 +9,7 @@ import { createTestServer } from '../http/test-server.ts';
 
 const url = 'http://127.0.0.1:9000/';
 /** Each of these bytes takes six in a request, and seven in a log entry. */
-const worstBody = (code: number): string => String.fromCharCode(code).repeat(CALLBACK_BODY_BYTES_MAX);
+const worstBody = (code: number): string => String.fromCharCode(code).repeat(128 * 1_024);
 const taskWith = (body: string, schedule = '0 0 1 1 *') => ({ schedule, callback: { url, body } });
 
 async function serveFollower(t: TestContext, level: number) {
@@ -40,6 +39,21 @@ test('every kind of write forwards, replicates and sends a body of the maximum s
     () => [1, 2, 3, 4, 5].every((code) => cluster.sent.some(({ request }) => request.body === worstBody(code))),
     () => `only ${cluster.sent.length} bodies were sent`,
   );
+  assert.deepEqual(cluster.failures, []);
+});
+
+test('a body above 128 KiB is refused while a member runs 0.3.0', async (t) => {
+  const { cluster, send } = await serveFollower(t, FEATURE_LEVELS.largePayloads - 1);
+  assert.equal((await send('PUT', '/key:a', taskWith('é'.repeat(65_536)))).status, 201);
+  const body = 'é'.repeat(65_537);
+  for (const [method, path, json] of [
+    ['POST', '', taskWith(body)],
+    ['POST', '/bulk', { tasks: [taskWith(body)] }],
+    ['PUT', '/key:a', taskWith(body)],
+    ['PATCH', '/key:a', { callback: { body: { text: body } } }],
+    ['POST', '/key:a/run', { body }],
+  ] as const)
+    assert.match((await send(method, path, json)).text, /more than 128 KiB: finish the upgrade first/);
   assert.deepEqual(cluster.failures, []);
 });
 

@@ -4,7 +4,6 @@ import fc from 'fast-check';
 import { systemClock } from '../../src/base/clock.ts';
 import { RPC_OUTBOX_BYTES_MAX } from '../../src/cluster/limits.ts';
 import { PeerMessenger } from '../../src/cluster/peers.ts';
-import { CALLBACK_BODY_BYTES_MAX } from '../../src/http/limits.ts';
 import { APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, READS_WAITING_MAX } from '../../src/raft/limits.ts';
 import type { Message, MessageBody } from '../../src/raft/messages.ts';
 import type { EntryKind, MemberId } from '../../src/raft/types.ts';
@@ -31,7 +30,7 @@ import { decideCreate } from '../../src/tasks/decide/decide.ts';
 import { decodeEntry, encodeDecision, encodeEntry } from '../../src/tasks/log/entry-codec.ts';
 import { ENTRY_VERSION, FIRST_RELEASED_ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
-import { BATCH_BYTES_MAX } from '../../src/transport/limits.ts';
+import { BATCH_BYTES_MAX, LARGE_BATCH_BYTES_MAX } from '../../src/transport/limits.ts';
 import { noopTransport, type PeerBatch } from '../../src/transport/transport.ts';
 import { createTaskOn, withNode } from '../harness/running-node.ts';
 import { randomizedTest } from '../support/randomized.ts';
@@ -132,7 +131,7 @@ test('the largest append fits in one batch, whatever characters it contains', ()
 
 test('the largest task of entry version 10 fits in a log entry and in an RPC message', () => {
   const scenario = new Scenario();
-  const body = `"${'\\'.repeat(CALLBACK_BODY_BYTES_MAX - 2)}"`;
+  const body = `"${'\\'.repeat(128 * 1_024 - 2)}"`;
   const largest = draft({
     name: '\ud800'.repeat(200),
     tags: Array.from({ length: 20 }, () => '\ud800'.repeat(64)),
@@ -196,7 +195,7 @@ test('the RPC outbox of a peer is bounded by bytes, and an oversized message is 
   await new Promise((resolve) => systemClock.nextTurn(() => systemClock.nextTurn(() => resolve(null))));
   assert.equal(sent.flatMap(({ notes }) => notes).length, fitting);
   assert.ok(sent.every((batch) => wireBytes(batch) <= BATCH_BYTES_MAX));
-  peers.sendRpc(n2, toSizedRpcMessage(createRpcMessage('x'.repeat(BATCH_BYTES_MAX))));
+  peers.sendRpc(n2, toSizedRpcMessage(createRpcMessage('x'.repeat(LARGE_BATCH_BYTES_MAX))));
   await new Promise((resolve) => systemClock.nextTurn(() => systemClock.nextTurn(() => resolve(null))));
   assert.deepEqual(dropped, ['an outgoing RPC message exceeds the maximum message size']);
 });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { CALLBACK_BODY_BYTES_MAX } from '../../src/http/limits.ts';
+import { PAYLOAD_BYTES_MAX } from '../../src/http/limits.ts';
 import { sendJson } from '../harness/client.ts';
 import { openNatsCluster } from '../harness/nats-cluster.ts';
 
@@ -24,7 +24,7 @@ test('a body of the maximum size that is all escapes crosses NATS to the leader,
 
   // The second round replaces a body that a run has used.
   for (const character of ['\u0001', '\u0002']) {
-    const body = character.repeat(CALLBACK_BODY_BYTES_MAX);
+    const body = character.repeat(128 * 1_024);
     await send('PUT', '/tasks/key:a', { schedule: '0 0 1 1 *', callback: { url: 'xcron://w/a', body } });
     await send('POST', '/tasks/key:a/run', {});
     assert.ok((await takeBody()) === body);
@@ -34,8 +34,14 @@ test('a body of the maximum size that is all escapes crosses NATS to the leader,
     }
   }
 
-  const payload = '"'.repeat(CALLBACK_BODY_BYTES_MAX - 100);
-  const { items } = await send('POST', '/jobs', { jobs: [{ app: 'w', job: 'quote', key: 'b', data: payload }] });
-  assert.equal(items[0].error ?? null, null);
-  assert.ok((await takeBody()).includes(JSON.stringify(payload)));
+  const enqueue = async (job: object) =>
+    (await send('POST', '/jobs', { jobs: [{ app: 'w', job: 'quote', ...job }] })).items[0];
+  // The payload doubles when it is escaped again, so its messages exceed the `max_payload` of NATS.
+  const data = '"'.repeat(PAYLOAD_BYTES_MAX / 2 - 1);
+  for (const job of [{ data }, { data, key: 'b' }]) {
+    assert.equal((await enqueue(job)).error ?? null, null);
+    assert.ok((await takeBody()).includes(JSON.stringify(data)));
+  }
+  const { error } = await enqueue({ data: `${data}x` });
+  assert.match(error.detail, /^\/data has 786433 bytes as JSON; at most 786432 .*docs\/jobs.md#large-payloads/);
 });

@@ -19,7 +19,7 @@ test('enqueueMany returns the error of each bad item, and the other items run', 
     { data: '', timeoutMs: 1 } as never,
     null as never,
     { data: '', delay: 'soon' },
-    { data: 'x'.repeat(200_000) },
+    { data: 'x'.repeat(800_000) },
     { data: 'x'.repeat(3_000_000) },
   ]);
   const expected = [

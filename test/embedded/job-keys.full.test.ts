@@ -61,7 +61,7 @@ test('250 concurrent debounce calls take two requests, with one key or with many
 
 test('a rejected call does not replace the concurrent call before it', async (t) => {
   const { clock, job, ran } = await startApp(t);
-  const payloads = [1, Infinity, 2, 'x'.repeat(200_000)];
+  const payloads = [1, Infinity, 2, 'x'.repeat(800_000)];
   const calls = await Promise.allSettled(payloads.map((data) => job.schedule(data, { key: 'k', debounce: '1s' })));
   assert.deepEqual(
     calls.map(({ status }) => status),
@@ -148,7 +148,7 @@ test('an invalid item fails alone, and its error names its own field', async (t)
     ['/cron', { key: 'k', cron: 'now' }],
     ['/timezone', { key: 'k', cron: '@daily', timezone: 'Mars' }],
     ['/key', { key: 'k'.repeat(197) }],
-    ['/data', { data: 'x'.repeat(200_000) }],
+    ['/data', { data: 'x'.repeat(800_000) }],
     ['/url', { url: 'nonsense' }],
     ['/options/overlap', { options: { overlap: 'allow' } }],
     ['/options/limit', { options: { limit: 'unknown' } }],

@@ -228,13 +228,13 @@ test('POST /v1/tasks accepts JSON at the maximum nesting depth', async () => {
   assert.equal((await inject('POST', '/v1/tasks', { text: nested(JSON_NESTING_MAX - 2) })).status, 201);
 });
 
-test('the size limit of a text body applies to the bytes sent, not to JSON escapes in the request', async () => {
+test('the size limit of a text body does not count unnecessary escapes in the request', async () => {
   const escaped = (text: string): string =>
     JSON.stringify(text).replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
   const samples = [
-    ['д'.repeat(CALLBACK_BODY_BYTES_MAX / 2 - 1), escaped],
-    ['日本語'.repeat(12_000), (text: string) => escaped(text).replace(/[a-f]/g, (digit) => digit.toUpperCase())],
-    ['😀/'.repeat(14_000), (text: string) => escaped(text).replaceAll('/', '\\/')],
+    ['д'.repeat(140_000), escaped],
+    ['日本語'.repeat(48_000), (text: string) => escaped(text).replace(/[a-f]/g, (digit) => digit.toUpperCase())],
+    ['😀/'.repeat(60_000), (text: string) => escaped(text).replaceAll('/', '\\/')],
   ] as const;
   for (const [text, write] of samples) {
     const { inject, node } = createTestServer();
@@ -251,11 +251,11 @@ test('the size limit of a text body applies to the bytes sent, not to JSON escap
     const json = await inject('POST', '/v1/tasks', { text: request('"headers":{"content-type":"application/json"},') });
     assertProblem(json, 'callback_body_too_large', '/callback/body');
   }
-  const long = escaped('д'.repeat(25_000) + 'x'.repeat(82_000));
+  const long = escaped('д'.repeat(25_000) + 'x'.repeat(740_000));
   const response = await createTestServer().inject('POST', '/v1/tasks', {
     text: `{"schedule":"@daily","callback":{"url":"${URL}","body":${long}}}`,
   });
-  assertProblem(response, 'callback_body_too_large', '/callback/body', /has 132000 bytes/);
+  assertProblem(response, 'callback_body_too_large', '/callback/body', /has 790002 bytes/);
 });
 
 test('validation reports all invalid fields in one response, up to a limit', async () => {

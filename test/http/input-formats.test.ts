@@ -70,17 +70,18 @@ test('96,000 bytes of quoted CSV are accepted as a body on every route', async (
     await create({ callback: { url: 'xcron://mail/import', body: { job: 'import', data: CSV } } }),
   ];
   for (const { status, text } of responses) assert.ok(status < 300 && !text.includes('too_large'), text.slice(0, 300));
-  // With a JSON content type, the escapes are sent too.
-  const asJson = await send('PATCH', '/key:b', { callback: { headers: { 'content-type': 'application/json' } } });
-  assert.match(asJson.text, /has 141002 bytes/);
 });
 
 test('the body limit is exact, and an accepted body fits into a log entry', async () => {
   const { api, create } = setUp();
   const createWith = (body: string) => create({ callback: { url, body } });
   for (const character of ['x', '"', '\\', '\n', '\u0001']) {
-    assert.equal((await createWith(character.repeat(CALLBACK_BODY_BYTES_MAX))).status, 201);
-    assert.match((await createWith(character.repeat(CALLBACK_BODY_BYTES_MAX + 1))).text, /has 131073 bytes/);
+    // The limit of 0.3.0.
+    assert.equal((await createWith(character.repeat(128 * 1_024))).status, 201);
+    const [room, width] = [CALLBACK_BODY_BYTES_MAX - '""'.length, JSON.stringify(character).length - '""'.length];
+    const largest = character.repeat(Math.floor(room / width)) + 'x'.repeat(room % width);
+    assert.equal((await createWith(largest)).status, 201);
+    assert.match((await createWith(`${largest}x`)).text, /has 787457 bytes.*docs\/jobs.md#large-payloads/);
   }
   for (const { definition } of api.node.tasks.values())
     assert.ok(JSON.stringify(definition).length < DECISION_BYTES_MAX);

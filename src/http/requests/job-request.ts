@@ -12,12 +12,12 @@ import { JOB_GROUP_CHARS_MAX } from '../../tasks/limits.ts';
 import { TASK_KEY_CHARS_MAX } from '../../tasks/task-name.ts';
 import { DURATION_CHARS_MAX, parseDuration } from '../../text/duration.ts';
 import { extractRawJson } from '../../text/json-span.ts';
-import { CALLBACK_BODY_BYTES_MAX, JOB_IDEMPOTENCY_KEY_CHARS_MAX } from '../limits.ts';
+import { JOB_IDEMPOTENCY_KEY_CHARS_MAX, PAYLOAD_BYTES_MAX } from '../limits.ts';
 import { type ApiError, apiError, fieldError } from '../responses/api-error.ts';
 import { findOversizedContainer, type JsonBody } from './json-body.ts';
 import { lazyValidatorCompiler, toFieldErrors } from './schema-validation.ts';
 import { buildIdempotencyKeyFormat, parseIdempotencyKey } from './shared-parameters.ts';
-import { formatFieldErrors } from './task-draft.ts';
+import { checkJsonSize, formatFieldErrors } from './task-draft.ts';
 import { enumSchema } from './task-schema.ts';
 
 /** Translates an item of `POST /v1/jobs` into a command, and the errors about its task back into its own fields. */
@@ -98,10 +98,14 @@ export function createJobParser(
   return (json) =>
     parseJobRequest(json, hasGeneratedIds, (item) => {
       const { data: _, request_id: _id, idempotency_key: _idempotencyKey, key, group, ...settings } = item;
-      const body = buildCallbackBody(item, json.text);
+      // The payload is copied from the request text, so that large numbers keep their digits.
+      const data = extractRawJson(json.text, ['data']);
+      const tooLarge = checkJsonSize(data, PAYLOAD_BYTES_MAX, '/data');
+      if (tooLarge !== null) return refused(tooLarge);
+      const body = buildCallbackBody(item, data);
       const shape = JSON.stringify([key === undefined, group === undefined, settings]);
       const shared = drafts.get(shape);
-      if (shared !== undefined && needsNoCheck(body, item)) {
+      if (shared !== undefined && needsNoCheck(item)) {
         const draft = { ...shared, callback: { ...shared.callback, body }, ...(group && { group }) };
         return ok(key === undefined ? draft : { ...draft, key: formatTaskKey(item, key) });
       }
@@ -112,9 +116,9 @@ export function createJobParser(
     });
 }
 
-/** A UTF-16 unit takes at most three bytes in UTF-8, and visible ASCII characters are valid in a key and a group. */
-const needsNoCheck = (body: string, { key = '', group = '' }: JobItem): boolean =>
-  3 * body.length <= CALLBACK_BODY_BYTES_MAX && group.length <= JOB_GROUP_CHARS_MAX && /^[!-~]*$/.test(key + group);
+/** Visible ASCII characters are valid in a key and a group. */
+const needsNoCheck = ({ key = '', group = '' }: JobItem): boolean =>
+  group.length <= JOB_GROUP_CHARS_MAX && /^[!-~]*$/.test(key + group);
 
 const formatTaskKey = ({ app, job }: JobItem, key: string): string => `${app}:${job}:${key}`;
 
@@ -188,9 +192,7 @@ function checkJob(value: unknown): ApiError | null {
   return keyChars > keyCharsMax ? refuse('/key', `must have at most ${keyCharsMax} characters for this job`) : null;
 }
 
-/** The payload is copied from the request text, so that large numbers keep their digits. */
-function buildCallbackBody({ job, validated }: JobItem, itemText: string): string {
-  const data = extractRawJson(itemText, ['data']);
+function buildCallbackBody({ job, validated }: JobItem, data: string | null): string {
   return `{"job":"${job}"${data === null ? '' : `,"data":${data}`}${validated ? ',"validated":true' : ''}}`;
 }
 

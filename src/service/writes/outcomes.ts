@@ -1,4 +1,4 @@
-import { DECISION_BYTES_MAX, DECISION_CHARS_MAX } from '../../replication/limits.ts';
+import { DECISION_BYTES_MAX } from '../../replication/limits.ts';
 import type { ProposeOutcome } from '../../replication/proposal-queue.ts';
 import type { BulkItemOutcome, SubmitOutcome, Unavailable, UnavailableReason } from '../../rpc/outcomes.ts';
 import { createRefusal, type JobReceipt, type Refusal } from '../../tasks/decide/command.ts';
@@ -20,7 +20,7 @@ export const REQUEST_COMPLETED_MESSAGE = 'another copy of this request has compl
 
 const TOO_LARGE = createRefusal(
   'task_too_large',
-  `a change can have at most ${DECISION_BYTES_MAX} bytes in the log, or ${DECISION_CHARS_MAX} characters during an upgrade`,
+  `a change can have at most ${DECISION_BYTES_MAX} bytes in the log, and fewer during an upgrade`,
 );
 
 export function toUncommittedOutcome(

@@ -33,9 +33,9 @@ export function applyFeatureGates(level: number, command: Command): Result<Comma
     const path = 'deduplicationId' in command ? '/idempotency_key' : '/if_exists';
     return refused(createRefusal('feature_level_too_low', message, path));
   }
-  if (level < FEATURE_LEVELS.largeEntries && needsLargeEntry(command)) {
-    const message =
-      'a member of the cluster still runs a version that cannot replicate a body with this many quotation marks, backslashes, line breaks or control characters: finish the upgrade first';
+  const unsupportedBody = describeUnsupportedBody(command, level);
+  if (unsupportedBody !== null) {
+    const message = `a member of the cluster still runs a version that cannot replicate ${unsupportedBody}: finish the upgrade first`;
     return refused(
       createRefusal('feature_level_too_low', message, command.type === 'RunTask' ? '/body' : '/callback/body'),
     );
@@ -100,10 +100,17 @@ function draftFieldsOf(command: Command): Partial<TaskDraft> {
 
 /** The room that older members have for a body in a log entry, which escapes the body's JSON text a second time. */
 const ESCAPED_BODY_CHARS_MAX = 256 * 1_024;
+/** The limit of a body before entry version 13. An escape such as `\"` counts as one byte. */
+const UNESCAPED_BODY_BYTES_MAX = 128 * 1_024;
 
-function needsLargeEntry(command: Command): boolean {
-  const body = (command.type === 'RunTask' ? command.own : draftFieldsOf(command).callback)?.body ?? '';
-  return JSON.stringify(body).length - '""'.length > ESCAPED_BODY_CHARS_MAX;
+function describeUnsupportedBody(command: Command, level: number): string | null {
+  const { body, isText } = (command.type === 'RunTask' ? command.own : draftFieldsOf(command).callback) ?? {};
+  if (body == null || level >= FEATURE_LEVELS.largePayloads) return null;
+  const unescaped = isText === true ? (JSON.parse(body) as string) : body.replace(/\\(.)/g, '$1');
+  if (new TextEncoder().encode(unescaped).length > UNESCAPED_BODY_BYTES_MAX) return 'a body of more than 128 KiB';
+  if (level >= FEATURE_LEVELS.largeEntries || JSON.stringify(body).length - '""'.length <= ESCAPED_BODY_CHARS_MAX)
+    return null;
+  return 'a body with this many quotation marks, backslashes, line breaks or control characters';
 }
 
 const COMMAND_REFUSED = refused(

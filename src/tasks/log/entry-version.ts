@@ -130,4 +130,6 @@ export const FEATURE_LEVELS = {
   notificationRetention: 13,
   /** An attempt records that its worker was stopping. Below this level, it is stored as a snooze. */
   interruptions: 13,
+  /** A body can exceed 128 KiB. An older member would drop the messages that carry it. */
+  largePayloads: 13,
 } as const;

@@ -296,7 +296,7 @@ export const BATCH_SCENARIOS: Readonly<Record<string, Scenario>> = {
     const payload = { data: 1, at: FUTURE };
     const outcomes = await app.enqueueMany('echo', [
       { data: 1, key: 'k', cron: '61 * * * *' },
-      { data: 'x'.repeat(200_000) },
+      { data: 'x'.repeat(800_000) },
       ...Array.from({ length: 130 }, (_, data) => ({ data, at: FUTURE })),
       { data: payload },
     ]);

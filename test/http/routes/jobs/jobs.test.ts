@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { CALLBACK_BODY_BYTES_MAX } from '../../../../src/http/limits.ts';
+import { PAYLOAD_BYTES_MAX } from '../../../../src/http/limits.ts';
 import { startPolledCluster } from '../../../service/polled-cluster.ts';
 
 async function start(t: TestContext) {
@@ -25,7 +25,7 @@ test('jobs that share their settings keep their own payloads and keys, and are e
     { data: 4, key: 'c', options: { tags: ['x'] } },
     { key: 'line\nbreak' },
     { key: 'half \ud800' },
-    { key: 'd', data: 'é'.repeat(CALLBACK_BODY_BYTES_MAX / 2) },
+    { key: 'd', data: 'é'.repeat(PAYLOAD_BYTES_MAX / 2) },
   ]);
   const tasks = await Promise.all(items.slice(0, 5).map(({ id }) => read(id)));
   assert.deepEqual(

@@ -42,7 +42,7 @@ test('a manual run uses its body override byte for byte and leaves the task’s 
     'body' in jsonBodyOf(await server.inject('GET', `${path}/executions/${jsonBodyOf(own).run_count}`)),
     false,
   );
-  const long = { json: { body: 'x'.repeat(130 * 1_024) } };
+  const long = { json: { body: 'x'.repeat(770 * 1_024) } };
   assertProblem(await server.inject('POST', `${path}/run`, long), 'callback_body_too_large', '/body');
   assertProblem(
     await server.inject('POST', `${path}/run`, { text: '{"body":"\\ud800"}' }),

@@ -5,7 +5,6 @@ import {
   BULK_BODY_BYTES_MAX,
   BULK_TASKS_MAX,
   BULK_WRITE_BATCH_SIZE,
-  CALLBACK_BODY_BYTES_MAX,
   IDEMPOTENCY_KEY_CHARS_MAX,
   PAGE_CHARS_MAX,
 } from '../../../../src/http/limits.ts';
@@ -135,7 +134,7 @@ describe('POST /v1/tasks/bulk', () => {
     const server = createTestServer();
     const tasks = Array.from({ length: 100 }, () => task());
     const bulkBody = { tasks, idempotency_keys: tasks.map((_, at) => `${at}`) };
-    const body = 'x'.repeat(CALLBACK_BODY_BYTES_MAX - 2);
+    const body = 'x'.repeat(128 * 1_024);
     for (const { task_id } of await write(server, bulkBody))
       await server.inject('PATCH', `/v1/tasks/${task_id}`, { json: { callback: { body } } });
     const fullTasks = (await write(server, bulkBody)).filter((item) => item.task !== undefined);
