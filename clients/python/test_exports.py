@@ -7,10 +7,10 @@ import unittest
 
 import xcron
 
-TYPE_ALIASES = ["Duration", "ExecutionState", "Instant"]
+TYPE_ALIASES = ["Duration", "ExecutionState", "Instant", "JobState"]
 CLASSES_AND_FUNCTIONS = """
     App Attempt Callback CallbackRefused Client EnqueuedJob Execution Expected Failure FieldError GiveUp HeaderItems
-    History Job JobCounts JobFailedError JobItem LastRun NewTask NonRetryableError Notice Notification
+    History Job JobCounts JobFailedError JobItem JobView LastRun NewTask NonRetryableError Notice Notification
     PayloadRejectedError Receiver Retry RetryAfterError Run SnoozeError Task TaskInShort XcronError current_run verify
 """.split()
 

@@ -36,6 +36,8 @@ from ._types import (
     History,
     Instant,
     JobCounts,
+    JobState,
+    JobView,
     LastRun,
     NewTask,
     Notice,
@@ -43,6 +45,7 @@ from ._types import (
     Task,
     TaskInShort,
     _Id,  # noqa: F401
+    _JobError,  # noqa: F401
     _MemberDuration,  # noqa: F401
 )
 from ._webhook import HeaderItems, verify
@@ -69,6 +72,8 @@ __all__ = [
     "JobCounts",
     "JobFailedError",
     "JobItem",
+    "JobState",
+    "JobView",
     "LastRun",
     "NewTask",
     "NonRetryableError",

@@ -15,7 +15,8 @@ _JOBS_MAX = 125
 # A node remembers a generated id for ten minutes, and the retries of a job can take twice the timeout.
 _BRIEF_CALL_SECONDS_MAX = 4 * 60
 _BATCH_BYTES_MAX = 512 * 1024  # Half of what nginx accepts by default. A larger job is sent alone.
-_JOB_BYTES_MAX = 2 * 1024 * 1024  # A node rejects a larger request, and may reset the connection before it is sent.
+_JOB_BYTES_MAX = 1000 * 1024  # A job with its options. nginx rejects a request of over 1 MiB by default.
+_PAYLOAD_BYTES_MAX = 768 * 1024
 
 
 @dataclass(eq=False)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -18,7 +19,7 @@ from ._errors import XcronError
 from ._options import _format_options
 from ._pool import _acquire
 from ._transport import _authorization, _connect, _idempotency, _parse_nodes, _path_prefix, _request_id, _send_once
-from ._types import Duration, Execution, Failure, Instant, NewTask, Task, _Id
+from ._types import Duration, Execution, Failure, Instant, JobView, NewTask, Task, _Id
 
 # The error codes with which a node responds 503 before it executes a request.
 _NOT_EXECUTED_CODES = (
@@ -48,6 +49,17 @@ def _timed_from(called_at: float | None) -> Iterator[None]:
 
 def _call_start() -> float:
     return _called_at.get() or time.monotonic()
+
+
+@contextmanager
+def _naming_required_version() -> Iterator[None]:
+    try:
+        yield
+    except XcronError as error:
+        if error.code not in ("route_not_found", "method_not_allowed"):
+            raise
+        problem = {"code": error.code, "status": error.status}
+        raise XcronError("reading jobs needs a node of version 0.4.0 or newer", problem) from error
 
 
 class Client:
@@ -89,6 +101,14 @@ class Client:
     def get(self, task: str) -> Task | None:
         """Returns the task, or None if it does not exist."""
         return cast("Task | None", self._find(self._path(task)))
+
+    def job_view(self, job_id: str | int, run: int | None = None) -> JobView | None:
+        """Returns the state of a job of any type, or None if it does not exist. `run` selects a run of a schedule."""
+        if re.fullmatch("[0-9]{1,19}", str(job_id)) is None:
+            return None
+        query = "" if run is None else f"?run={run:d}"
+        with _naming_required_version():
+            return cast("JobView | None", self._find(f"{self._root}/jobs/{job_id}{query}"))
 
     def list(self, *, tag: str | None = None, state: str | None = None, name: str | None = None) -> Iterator[Task]:
         """Yields all matching tasks, fetching pages as needed. `name` matches a substring of the name."""

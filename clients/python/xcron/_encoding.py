@@ -12,8 +12,10 @@ from uuid import UUID
 from ._errors import XcronError
 
 
-def _encode_json(body: object) -> bytes:
-    return json.dumps(body, ensure_ascii=False, allow_nan=False, default=_encode_datetime).encode()
+def _encode_json(body: object, *, compact: bool = False) -> bytes:
+    """A node stores a body as it is sent, so `put` would change every existing task if spaces were always omitted."""
+    spacing = (",", ":") if compact else None
+    return json.dumps(body, ensure_ascii=False, allow_nan=False, separators=spacing, default=_encode_datetime).encode()
 
 
 def _encode_datetime(value: object) -> str:

@@ -14,7 +14,7 @@ from itertools import takewhile
 from types import SimpleNamespace
 from typing import Any, Generic, Literal, Optional, TypedDict, TypeVar, cast
 
-from ._batch import _BATCH_BYTES_MAX, _JOB_BYTES_MAX, _JOBS_MAX, _Entry, _not_sent, _send_batch
+from ._batch import _BATCH_BYTES_MAX, _JOB_BYTES_MAX, _JOBS_MAX, _PAYLOAD_BYTES_MAX, _Entry, _not_sent, _send_batch
 from ._client import _call_start, _timed_from
 from ._encoding import _encode_json
 from ._enqueued_job import EnqueuedJob
@@ -22,12 +22,12 @@ from ._error_reporting import _log
 from ._errors import NonRetryableError, PayloadRejectedError, XcronError
 from ._job_type import _JobType
 from ._key_order import _order_key
-from ._options import _RUN_FIELDS, _format_options, _parse_settings
+from ._options import _RUN_FIELDS, _check_option, _format_options, _parse_settings
 from ._payload import _parse_payload
 from ._round_trip import _to_stored_payload
 from ._threads import _write_in_thread
 from ._transport import _request_id
-from ._types import Duration, Instant, NewTask, _Id
+from ._types import Duration, Instant, NewTask, Retry, _Id
 
 if typing.TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -51,6 +51,7 @@ class _Options(TypedDict, total=False):
     if_exists: Literal["replace", "keep"]  # With "keep", a call changes nothing while the job of its key is unfinished.
     idempotency_key: _Id | None  # Creates one job per value for 24 hours, with the first payload.
     priority: int | None  # 1 to 5, most urgent first. It overrides the priority of the definition.
+    retry: Retry | None  # It replaces the `retry` of the definition.
     group: _Id | None  # Groups, such as customers, share the slots of the workers fairly.
 
 
@@ -236,6 +237,7 @@ class Job(_JobType, Generic[_Data, _Return]):
 
     def _encode(self, item: JobItem[_Data], called_at: float | None) -> _Entry:
         """Validates the options and the payload of a call, and converts them to an item of `POST /v1/jobs`."""
+        _check_option(self.name, "retry", item._options.get("retry"))
         job = _format_options(item._options | ({} if item.key is None else {"key": item.key}))
         if len(job.keys() & _TIMING_FIELDS) > 1:
             raise TypeError("a job can have only one of the options at, delay, debounce and cron")
@@ -250,13 +252,12 @@ class Job(_JobType, Generic[_Data, _Return]):
                 raise TypeError("debounce needs a key")
             job["delay"] = job.pop("debounce")
         options = {name: value for name, value in self._settings.items() if name in _RUN_FIELDS}
-        if "priority" in job:
-            options["priority"] = job.pop("priority")
+        options |= {name: job.pop(name) for name in ("priority", "retry") if name in job}
         job |= {"app": self._app.name, "options": options}
         is_keep, key = job.get("if_exists") == "keep", _order_key(job.get("key"), job.get("idempotency_key"))
         kind = _encode_json(job) if is_keep or "idempotency_key" in job else None
         job["request_id"] = _request_id()
-        content = _encode_json(job | self._envelope(item.data, is_recurring="cron" in job))
+        content = _encode_json(job | self._envelope(item.data, is_recurring="cron" in job), compact=True)
         if len(content) > _JOB_BYTES_MAX:
             problem = {"code": "body_too_large", "status": 413}
             raise XcronError(f"the job {self.name} exceeds {_JOB_BYTES_MAX} bytes", problem, was_sent=False)
@@ -288,7 +289,7 @@ class Job(_JobType, Generic[_Data, _Return]):
         return not any(name in (one if isinstance(one, tuple) else (one,)) for one in used)
 
     def _envelope(self, data: object, *, is_recurring: bool) -> dict[str, Any]:
-        """Validates a payload, and returns the callback body."""
+        """Validates a payload and its size, and returns the callback body."""
         payload_type = self._payload_type
         validated = {} if payload_type is Any else {"validated": True}
         if data is _NO_PAYLOAD and self._default is not _NO_PAYLOAD:
@@ -299,6 +300,10 @@ class Job(_JobType, Generic[_Data, _Return]):
         except (TypeError, ValueError, AssertionError, NameError, RecursionError) as error:
             detail = f"the payload of the job {self.name} is invalid: {error}"
             raise XcronError(detail, {"code": "validation_failed", "status": 400}, was_sent=False) from error
+        if (size := len(_encode_json(stored, compact=True))) > _PAYLOAD_BYTES_MAX:
+            detail = f"the payload of the job {self.name} has {size} bytes, and the limit is {_PAYLOAD_BYTES_MAX}"
+            remedy = "pass a reference instead: docs/jobs.md#large-payloads"
+            raise XcronError(f"{detail}; {remedy}", {"code": "callback_body_too_large", "status": 413}, was_sent=False)
         is_implied = stored is None and (self._default is None or self._default is _NO_PAYLOAD)
         return {"job": self.name, **({} if is_implied else {"data": stored}), **validated}
 

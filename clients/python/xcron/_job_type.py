@@ -1,19 +1,24 @@
-"""The calls that operate on all jobs of one type."""
+"""The calls that read and operate on the jobs of one type."""
 
 from __future__ import annotations
 
 import typing
-from typing import cast
+from collections.abc import AsyncIterator, Iterator
+from itertools import islice
+from typing import Any, cast
 
+from ._client import _naming_required_version
+from ._enqueued_job import EnqueuedJob
 from ._errors import XcronError
 from ._threads import _in_thread, _write_in_thread
 from ._transport import _idempotency
-from ._types import JobCounts
+from ._types import Duration, JobCounts, JobState, JobView
 
 if typing.TYPE_CHECKING:
     from ._app import App
 
 _NO_JOBS = dict.fromkeys(("scheduled", "queued", "running", "paused", "completed", "cancelled", "failed"), 0)
+_VIEWS_PER_READ = 100  # How many views `alist` takes from its thread at a time.
 
 
 class _JobType:
@@ -23,12 +28,26 @@ class _JobType:
         name: str
         _app: App
 
+    def get(self, job_id: str | int) -> JobView | None:
+        """Returns the job's state, progress, result and error, or None if this type has no job with the ID."""
+        view = self._app.client.job_view(job_id)
+        return view if view is not None and self._owns(view) else None
+
+    def result(self, job_id: str | int, timeout: Duration | None = None) -> Any:
+        """Like `EnqueuedJob.result`, for a process that has only the ID."""
+        return self._handle(job_id).result(timeout)
+
+    def list(self, state: JobState | None = None) -> Iterator[JobView]:
+        """Yields the jobs of this type, fetching pages as needed."""
+        client, query = self._app.client, {"app": self._app.name, "job": self.name, "state": state}
+        with _naming_required_version():
+            yield from filter(self._owns, client._paginate(f"{client._root}/jobs", query))
+
     def counts(self) -> JobCounts:
         """Counts the jobs of this type by state."""
         client = self._app.client
         listed = client.call("GET", f"{client._root}/job-types?app={self._app.name}")
-        # A client without a namespace lists the types of all namespaces.
-        own = (one["counts"] for one in listed["items"] if (one["namespace"], one["app"], one["job"]) == self._type)
+        own = (one["counts"] for one in listed["items"] if self._owns(one))
         return cast(JobCounts, {**next(own, _NO_JOBS), "partial": listed["partial"] or listed["truncated"]})
 
     def pause(self) -> None:
@@ -54,6 +73,19 @@ class _JobType:
             if (cursor := page["next_cursor"]) is None:
                 return cancelled
 
+    async def aget(self, job_id: str | int) -> JobView | None:
+        return await _in_thread(self._app.client, "read", lambda: self.get(job_id))
+
+    async def aresult(self, job_id: str | int, timeout: Duration | None = None) -> Any:
+        job = await _in_thread(self._app.client, "read", lambda: self._handle(job_id))
+        return await job.aresult(timeout)
+
+    async def alist(self, state: JobState | None = None) -> AsyncIterator[JobView]:
+        unread = self.list(state)
+        while views := await _in_thread(self._app.client, "read", lambda: tuple(islice(unread, _VIEWS_PER_READ))):
+            for view in views:
+                yield view
+
     async def acounts(self) -> JobCounts:
         return await _in_thread(self._app.client, "read", self.counts)
 
@@ -69,6 +101,16 @@ class _JobType:
     @property
     def _type(self) -> tuple[str | None, str, str]:
         return self._app.client._namespace, self._app.name, self.name
+
+    def _owns(self, item: JobView) -> bool:
+        """A client without a namespace reads all namespaces."""
+        return (item["namespace"], item["app"], item["job"]) == self._type
+
+    def _handle(self, job_id: str | int) -> EnqueuedJob:
+        if (view := self.get(job_id)) is None:
+            problem = {"code": "task_not_found", "status": 404, "task_id": str(job_id)}
+            raise XcronError(f"no job {self.name} with the ID {job_id} is stored", problem)
+        return EnqueuedJob(view["id"], None, view["run"], self._app.client)
 
     def _operate(self, operation: str) -> None:
         body = {field: one for field, one in zip(("namespace", "app", "job"), self._type) if one is not None}

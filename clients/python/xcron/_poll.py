@@ -8,10 +8,11 @@ import math
 import socket
 import time
 import uuid
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import dataclass, field
+from itertools import accumulate, takewhile
 from typing import Any, Literal, NamedTuple
 
 from ._run import Run, _parse_run
@@ -21,6 +22,7 @@ from ._transport import _parse_error
 _BATCH_MAX = 1000
 _REPORTS_MAX = 100
 _REPORT_BYTES_MAX = 128 * 1024
+_PROGRESS_BYTES_MAX = 32 * 1024
 
 
 @dataclass(eq=False)
@@ -34,11 +36,14 @@ class _Job:
     renewed_at: float = field(default_factory=time.monotonic)  # When the worker last tried to renew the lease.
     is_listed: bool = False  # An open poll lists the lease.
     is_revoked: bool = False  # The node has ended the attempt, or the worker has abandoned it.
+    progress: dict[str, Any] | None = None  # The newest value, as an item of a poll.
     task: asyncio.Task[Any] | None = None
     result: Future[dict[str, Any]] = field(default_factory=Future)
 
-    def cancel(self) -> None:
+    def cancel(self, *, is_worker_stopping: bool = False) -> None:
         if not self.run.cancelled.is_set():
+            if is_worker_stopping:
+                vars(self.run)["_is_interrupted"] = True
             self.run.cancelled.set()
             if self.task is not None:
                 with suppress(RuntimeError):  # The event loop may be closed.
@@ -51,6 +56,7 @@ class _Report(NamedTuple):
     kind: Literal["results", "released", "lost"]
     value: object
     lease_seconds: float = math.inf
+    progress: dict[str, Any] | None = None  # The last value of the job, which travels with its result.
 
 
 @dataclass(eq=False)
@@ -62,6 +68,7 @@ class _Poll:
     reports: Sequence[_Report] = ()
     freed: Sequence[str] = ()
     jobs: Sequence[_Job] = ()
+    progress: dict[_Job, object] = field(default_factory=dict)
     is_upgrade: bool = False
     id: str = field(default_factory=lambda: uuid.uuid4().hex)
     cursor: int = 0  # The worker's failover cursor when the request started.
@@ -73,6 +80,12 @@ class _Poll:
     @property
     def is_heartbeat(self) -> bool:
         return self.take == 0 and self.wait > 0
+
+
+def _count_within(values: Iterable[object], bytes_max: int) -> int:
+    """Returns how many of the first values fit into `bytes_max` as JSON."""
+    sizes = accumulate(len(json.dumps(value)) for value in values)
+    return sum(1 for _ in takewhile(lambda size: size <= bytes_max, sizes))
 
 
 def _parse_poll_response(status: int, text: bytes, node: str) -> tuple[Sequence[_Job], set[str]]:

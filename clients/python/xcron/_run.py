@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 import re
 import threading
 from collections.abc import Mapping
@@ -18,6 +19,7 @@ from ._encoding import _parse_time
 _current_run: ContextVar[Run] = ContextVar("xcron.current_run")
 
 _NOTIFICATION_TYPE = re.compile(r"(execution|targets|problems)\.|test$")
+_PROGRESS_MESSAGE_CHARS_MAX = 200
 
 
 @dataclass(frozen=True)
@@ -50,9 +52,22 @@ class Run:
         """A worker sets this event when the handler should stop. It is never set for an HTTP callback."""
         return cast(threading.Event, self.__dict__.setdefault("cancelled", threading.Event()))
 
+    @property
+    def interrupted(self) -> bool:
+        """Whether `cancelled` was set because the worker is stopping, and not because the node ended the attempt."""
+        return "_is_interrupted" in self.__dict__
+
+    def progress(self, percent: float, message: str | None = None) -> None:
+        """Reports progress from 0 to 100 without waiting for the node. It does nothing for an HTTP callback."""
+        if not math.isfinite(percent):
+            raise TypeError(f"percent must be a finite number, not {percent}")
+        if (report := self.__dict__.get("_on_progress")) is not None:
+            text = None if message is None else str(message)[:_PROGRESS_MESSAGE_CHARS_MAX]
+            report(int(min(max(percent, 0), 100)), text)
+
     def __getstate__(self) -> dict[str, Any]:
-        # An event cannot be pickled or copied.
-        return {name: value for name, value in self.__dict__.items() if name != "cancelled"}
+        # An event and a worker cannot be pickled or copied.
+        return {name: value for name, value in self.__dict__.items() if name not in ("cancelled", "_on_progress")}
 
     def json(self) -> Any:
         return json.loads(self.body)

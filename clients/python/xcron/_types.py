@@ -13,6 +13,7 @@ Duration = Union[timedelta, float, str]  # A number is in seconds. A string has 
 _MemberDuration = Any
 _Id = Union[str, int, UUID]
 ExecutionState = Literal["attempting", "running", "waiting", "succeeded", "failed", "skipped", "cancelled", "unknown"]
+JobState = Literal["scheduled", "queued", "running", "retrying", "paused", "succeeded", "failed", "cancelled"]
 
 
 class Callback(TypedDict, total=False):
@@ -186,6 +187,29 @@ class TaskInShort(TypedDict):
 class Failure(TypedDict):
     task: TaskInShort
     execution: Execution
+
+
+class _JobError(TypedDict):
+    type: str | None
+    message: str
+    stack: str | None
+
+
+class JobView(_Result):
+    id: str
+    namespace: str | None
+    app: str
+    job: str
+    key: str | None
+    run: int  # The open or pending run, or else the last one.
+    state: JobState
+    progress: float | None  # In percent.
+    message: str | None
+    attempt: int  # The number of attempts used so far.
+    error: _JobError | None  # That of the last failed attempt, or why the job never ran.
+    created_at: datetime
+    started_at: datetime | None
+    finished_at: datetime | None
 
 
 class JobCounts(TypedDict):

@@ -15,13 +15,14 @@ import sys
 import threading
 import time
 import uuid
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import CancelledError, wait
 from contextlib import closing, suppress
 from contextvars import Context
+from functools import partial
 from http.client import HTTPConnection, parse_headers
 from io import BufferedReader
-from itertools import accumulate, takewhile
+from itertools import islice
 from queue import Empty, SimpleQueue
 from typing import Any, cast
 from urllib.parse import quote, urlsplit
@@ -31,7 +32,17 @@ from ._duration import _to_seconds
 from ._error_reporting import _error_result, _log, _log_error
 from ._errors import SnoozeError, XcronError
 from ._event_loop import _await_handler, _run_event_loop
-from ._poll import _BATCH_MAX, _REPORT_BYTES_MAX, _REPORTS_MAX, _Job, _parse_poll_response, _Poll, _Report
+from ._poll import (
+    _BATCH_MAX,
+    _PROGRESS_BYTES_MAX,
+    _REPORT_BYTES_MAX,
+    _REPORTS_MAX,
+    _count_within,
+    _Job,
+    _parse_poll_response,
+    _Poll,
+    _Report,
+)
 from ._run import Run, _parse_run
 from ._signals import _handle_sigterm
 from ._transport import _authorization, _connection, _parse_error, _parse_nodes, _path_prefix
@@ -44,6 +55,7 @@ _HEARTBEAT_DELAY_SECONDS = 0.5
 # A node checks every listed lease, so the minimum interval of heartbeats grows with their number.
 _HEARTBEAT_INTERVAL_SECONDS = 0.2
 _HEARTBEAT_INTERVAL_PER_JOB_SECONDS = 0.001
+_PROGRESS_INTERVAL_SECONDS = 0.25
 # A job waits at most this long, or a quarter of its lease, for the previous heartbeat to end.
 _UNLISTED_MAX_SECONDS = 10
 # The interval of polls that a busy node returns empty without waiting. For offers, it doubles up to the maximum.
@@ -75,6 +87,11 @@ def _detach_executor_threads() -> None:
     with suppress(RuntimeError):  # Another thread may add an entry.
         for thread in [thread for thread in threads if thread.daemon]:
             threads.pop(thread, None)
+
+
+def _mark_interruption(result: dict[str, Any], run: Run) -> dict[str, Any]:
+    """Marks the failure of a handler that has ended, so that it uses no attempt. Other statuses keep their meaning."""
+    return {**result, "interrupted": True} if run.interrupted and result["status"] == 500 else result
 
 
 class Receiver:
@@ -122,6 +139,8 @@ class Receiver:
         self._polls: set[_Poll] = set()
         self._reports: list[_Report] = []
         self._freed: list[str] = []  # The leases of the finished jobs whose slots have not been offered since.
+        self._unsent_progress: dict[_Job, None] = {}  # The job that has waited longest comes first.
+        self._progress_at = 0.0  # When progress may be sent again.
         self._has_backlog = False  # Whether the last offer got a job for every slot.
         self._offer_at = 0.0
         self._empty_offer_interval = _EMPTY_POLL_INTERVAL_MIN_SECONDS
@@ -190,7 +209,7 @@ class Receiver:
             self._poll_until(lambda: all(job.run.cancelled.is_set() for job in self._jobs), lambda: self._cancel_at)
             cancelled = list(self._jobs)
             for job in cancelled:
-                job.cancel()
+                job.cancel(is_worker_stopping=True)
             abandon_at = time.monotonic() + _CANCEL_GRACE_SECONDS
             self._poll_until(lambda: not self._jobs, lambda: abandon_at)
             abandoned = self._abandon_jobs()
@@ -257,12 +276,13 @@ class Receiver:
             self._start_poll(_Poll(take=min(free, _BATCH_MAX), wait=wait, reports=reports, freed=freed))
 
     def _send_reports(self, now: float) -> float:
-        """Sends the remaining reports, or the probe that ends the fallback. Returns the time of the next probe."""
+        """Sends the remaining reports and progress, or the probe that ends the fallback. Returns when to do so next."""
         if any(poll.take == 0 and poll.wait == 0 for poll in self._polls):
             return math.inf
         probe_at = math.inf if self._probe_at is None or self._is_stopping else self._probe_at
-        if not self._reports and now < probe_at:
-            return probe_at
+        due_at = min(probe_at, self._progress_at if self._unsent_progress else math.inf)
+        if not self._reports and now < due_at:
+            return due_at
         self._start_poll(_Poll(reports=self._take_reports()))
         return math.inf
 
@@ -307,12 +327,34 @@ class Receiver:
     def _take_reports(self) -> Sequence[_Report]:
         for oldest in [report for report in self._reports if report.kind == "lost"][:-_REPORTS_MAX]:
             self._reports.remove(oldest)
-        sizes = accumulate(len(json.dumps(report.value)) for report in self._reports[:_BATCH_MAX])
-        count = sum(1 for _ in takewhile(lambda size: size <= _REPORT_BYTES_MAX, sizes))
+        count = _count_within(((one.value, one.progress) for one in self._reports[:_BATCH_MAX]), _REPORT_BYTES_MAX)
         taken, self._reports = self._reports[:count], self._reports[count:]
         return taken
 
+    def _set_progress(self, job: _Job, percent: int, message: str | None) -> None:
+        with self._changed:
+            job.progress = {"lease": job.lease, "percent": percent, **({} if message is None else {"message": message})}
+            if not self._unsent_progress:
+                self._changed.notify()
+            self._queue_progress([job])
+
+    def _queue_progress(self, jobs: Iterable[_Job]) -> None:
+        self._unsent_progress.update((job, None) for job in jobs if job.progress and job in self._jobs)
+
+    def _attach_progress(self, poll: _Poll) -> None:
+        """A heartbeat repeats the values of its jobs, so that a new leader learns them."""
+        self._queue_progress(poll.jobs)
+        if not self._unsent_progress or (time.monotonic() < self._progress_at and not poll.jobs):
+            return
+        self._progress_at = time.monotonic() + _PROGRESS_INTERVAL_SECONDS
+        jobs = list(islice(self._unsent_progress, _BATCH_MAX - len(poll.reports)))
+        for job in jobs[: _count_within((job.progress for job in jobs), _PROGRESS_BYTES_MAX)]:
+            poll.progress[job] = job.progress
+            del self._unsent_progress[job]
+
     def _start_poll(self, poll: _Poll) -> None:
+        if not poll.is_upgrade:
+            self._attach_progress(poll)
         poll.cursor = self._cursor
         self._polls.add(poll)
         threading.Thread(target=self._run_poll, args=(poll,), daemon=True).start()
@@ -335,6 +377,7 @@ class Receiver:
         if not is_confirmed:
             self._reports[:0] = poll.reports
             self._freed[:0] = poll.freed
+            self._queue_progress(poll.progress)
             if poll.take > 0 and poll.sock is not None and not poll.is_upgrade:
                 self._reports.append(_Report("lost", poll.id))
         self._changed.notify()
@@ -427,6 +470,8 @@ class Receiver:
         }
         if poll.freed:
             body["freed"] = poll.freed
+        if progress := [*poll.progress.values(), *(report.progress for report in poll.reports if report.progress)]:
+            body["progress"] = progress
         for report in poll.reports:
             body.setdefault(report.kind, []).append(report.value)
         # The request must time out early enough for a failover before a lease expires.
@@ -498,6 +543,8 @@ class Receiver:
         with self._changed:
             if self._is_stopping:
                 return False
+            if job.lease is not None:
+                vars(job.run)["_on_progress"] = partial(self._set_progress, job)
             self._jobs.add(job)
             self._queue.put(job)
             return True
@@ -509,13 +556,15 @@ class Receiver:
             job.result.set_result(result)
             with self._changed:
                 self._jobs.remove(job)
+                vars(job.run).pop("_on_progress", None)  # The cycle would keep the payload in memory for longer.
                 self._add_result(job, result)
                 self._changed.notify()
 
     def _add_result(self, job: _Job, result: dict[str, Any]) -> None:
         if job.lease is not None:
             value = {"lease": job.lease, "took_ms": round((time.monotonic() - job.started_at) * 1000), **result}
-            self._reports.append(_Report("results", value, job.lease_seconds))
+            self._reports.append(_Report("results", value, job.lease_seconds, job.progress))
+            self._unsent_progress.pop(job, None)
             self._freed.append(job.lease)
 
     def _execute_or_defer(self, job: _Job) -> dict[str, Any]:
@@ -543,10 +592,11 @@ class Receiver:
             return _error_result(snooze)
         except BaseException as error:
             if not (job.run.cancelled.is_set() and isinstance(error, (asyncio.CancelledError, CancelledError))):
+                result = _mark_interruption(_error_result(error), job.run)  # The stop may begin during `on_error`.
                 self._report_error(error, job.run)
-                return _error_result(error)
+                return result
         # A cancelled handler may have returned early, so its run must not count as succeeded.
-        return {"status": 500, "text": _CANCELLED_TEXT}
+        return _mark_interruption({"status": 500, "text": _CANCELLED_TEXT}, job.run)
 
     def _await(self, job: _Job, returned: object) -> object:
         if inspect.isawaitable(returned):

@@ -12,7 +12,7 @@ from datetime import datetime, timezone
 from itertools import count
 from typing import Any, Literal, cast
 from unittest.mock import patch
-from urllib.parse import unquote
+from urllib.parse import parse_qsl, unquote
 
 from . import Client, EnqueuedJob, Job, JobCounts, Run, XcronError
 from ._batch import _Entry
@@ -25,6 +25,7 @@ from ._run import _current_run
 __all__ = ["FakeQueue", "RecordedJob"]
 
 _TASK_PATH = re.compile(r"/tasks/([^/?]+)(\?wait=.*|/executions/1|/executions\?|)$")
+_JOBS_PATH = re.compile(r"/jobs(?:/([0-9]+))?(?:\?(.*))?$")
 _COUNTED_AS = {"succeeded": ["completed"], "failed": ["completed", "failed"]}
 _ids = count(1)
 
@@ -39,6 +40,7 @@ class RecordedJob:
     _job: Job[Any, Any] = field(repr=False)
     state: Literal["pending", "running", "succeeded", "failed", "cancelled"] = "pending"
     result: Any = None  # As parsed JSON.
+    progress: list[tuple[int, str | None]] = field(default_factory=list)  # Each reported percentage and message.
     _attempts: list[dict[str, Any]] = field(default_factory=list, repr=False)
     _created_at: datetime = field(default_factory=lambda: datetime.now(timezone.utc), repr=False)
 
@@ -56,6 +58,7 @@ class RecordedJob:
         body = json.dumps(self._body()).encode()
         try:
             run = Run(f"run_{self.id}", self.id, at, at, None, len(self._attempts), f"/{self.name}", {}, body)
+            vars(run)["_on_progress"] = lambda percent, message: self.progress.append((percent, message))
             self.result = self._job._app._run_inline(run)
             self.state = "succeeded"
         except BaseException as error:
@@ -76,6 +79,21 @@ class RecordedJob:
 
     def _address(self, field: str) -> str | None:
         return f"{field}:{self.request['app']}:{self.name}:{self.request[field]}" if field in self.request else None
+
+    def _view(self) -> dict[str, Any]:
+        first, last = (self._attempts[0], self._attempts[-1]) if self._attempts else ({}, {})
+        percent, message = self.progress[-1] if self.progress else (None, None)
+        view: dict[str, Any] = dict(zip(("namespace", "app", "job"), self._job._type))
+        view |= {"id": self.id, "key": self.request.get("key"), "run": 1, "attempt": len(self._attempts)}
+        view |= {"state": self.state, "progress": percent, "message": message, "error": None}
+        view |= {"created_at": self._created_at, "started_at": first.get("started_at")}
+        if self.state == "pending":
+            view["state"] = "queued" if self._is_due() else "scheduled"
+        if self.state == "succeeded":
+            view |= {"progress": 100, **({} if self.result is None else {"result": self.result})}
+        if self.state == "failed":
+            view["error"] = {"type": last["error_type"], "message": last["excerpt"], "stack": last["error_stack"]}
+        return {**view, "finished_at": last.get("ended_at") or self._resource()["finished_at"]}
 
     def _resource(self) -> dict[str, Any]:
         """Returns the fields of its task and of its run that the SDK reads."""
@@ -176,9 +194,19 @@ class FakeQueue:
                 return job
         return None
 
+    def _read_views(self, job_id: str | None, state: str | None) -> dict[str, Any]:
+        if job_id is None:  # `list` keeps the jobs of its own type.
+            views = [job._view() for job in reversed(self.jobs)]
+            return {"items": [view for view in views if state in (None, view["state"])], "next_cursor": None}
+        if (job := self._find(job_id)) is None:
+            raise XcronError(f"FakeQueue has no job {job_id}", {"code": "task_not_found", "status": 404})
+        return job._view()
+
     def _respond(self, method: str, path: str, *_: object, **__: object) -> tuple[Any, dict[str, str]]:
         if "/jobs/results?" in path:  # `result` then reads the job in its own thread.
             raise XcronError("FakeQueue has no long polls", {"code": "not_found", "status": 404})
+        if method == "GET" and (match := _JOBS_PATH.search(path)):
+            return self._read_views(match[1], dict(parse_qsl(match[2] or "")).get("state")), {}
         if method not in ("GET", "DELETE") or (match := _TASK_PATH.search(path)) is None:
             raise NotImplementedError(f"FakeQueue does not support {method} {path}: use a node for this test")
         if (job := self._find(unquote(match[1]))) is None:
