@@ -91,6 +91,17 @@ export class PayloadRejectedError extends NonRetryableError {
   override readonly name: string = 'PayloadRejectedError';
 }
 
+/** The `reason` of a handler's signal after the timeout of `stop`. Like every such reason, it is named `AbortError`. */
+export class WorkerStoppingError extends DOMException {
+  static {
+    shareErrorClass(WorkerStoppingError, 'WorkerStoppingError');
+  }
+
+  constructor() {
+    super('the worker is stopping', 'AbortError');
+  }
+}
+
 /** Makes `instanceof` accept the errors of another copy of the class, as in the packages `xcron` and `xcron-client`. */
 export function shareErrorClass(errorClass: { readonly prototype: Error }, name: string): void {
   const brand = Symbol.for(`xcron.${name}`);

@@ -28,7 +28,7 @@ const REQUESTS = {
   FailureFilter: "Omit<RetryDeadLettersRequest['filter'], 'all'>",
 };
 /** Query parameters are strings, so only their names are compared. */
-const QUERIES = { TaskFilter: 'listTasks', FailureFilter: 'listFailureGroups' };
+const QUERIES = { TaskFilter: 'listTasks', FailureFilter: 'listFailureGroups', ExecutionFilter: 'listAllExecutions' };
 const PAGINATION_PARAMETERS = ['limit', 'cursor', 'consistency'];
 
 const HELPERS = `

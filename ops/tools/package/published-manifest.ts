@@ -48,12 +48,30 @@ const EXPORTS = {
   './webhook': { types: './dist/types/webhook/webhook.d.ts', default: './dist/src/webhook/webhook.js' },
 } as const;
 
+/** For TypeScript with `moduleResolution: node10`, which ignores `exports`. */
+const LEGACY_TYPES = {
+  types: EXPORTS['.'].types,
+  typesVersions: { '*': { client: [EXPORTS['./client'].types], webhook: [EXPORTS['./webhook'].types] } },
+} as const;
+
 /** `linkedFiles` lists the additional files that the docs link to. */
 export function createPublishedManifest(manifest: ProjectManifest, linkedFiles: readonly string[] = []) {
   const { name, version, description, license, type, bin, engines, dependencies } = manifest;
   // An installation from git packs the whole clone by this list, so the exclusions belong here.
   const files = [...COPIED_FILES, ...linkedFiles, ...GENERATED_FILES, '!clients/go/*_test.go', '!**/__pycache__'];
-  return { name, version, description, license, type, bin, exports: EXPORTS, engines, files, dependencies };
+  return {
+    name,
+    version,
+    description,
+    license,
+    type,
+    bin,
+    exports: EXPORTS,
+    ...LEGACY_TYPES,
+    engines,
+    files,
+    dependencies,
+  };
 }
 
 export const getTarballNames = (version: string) => ({

@@ -10,9 +10,14 @@ export interface JobBatch {
   readonly id: string;
   readonly options: JobCallOptions;
   readonly payloads: Promise<unknown>[];
+  /** The length of the payloads as JSON. */
+  chars: number;
   /** Waits for all `payloads`, so that a slow schema does not reorder the jobs. Rejects if the call has failed. */
   waitForTurn(): Promise<void>;
 }
+
+/** Large payloads end a batch early, which bounds its memory and its concurrent requests. */
+const BATCH_CHARS_MAX = 2 * 1_024 * 1_024;
 
 type Outcome = EnqueuedJob | Error;
 
@@ -51,7 +56,7 @@ export function createBulkEnqueuer(submit: (item: unknown, batch: JobBatch) => P
         if (signal?.aborted) onFailure(signal.reason);
         if (notSent !== undefined) throw notSent;
       }
-      return { id: createRequestId(), options, payloads, waitForTurn };
+      return { id: createRequestId(), options, payloads, chars: 0, waitForTurn };
     }
 
     function flush(key: unknown, current?: JobBatch): void {
@@ -76,7 +81,7 @@ export function createBulkEnqueuer(submit: (item: unknown, batch: JobBatch) => P
       let batch = openBatch();
       for (const item of known.length > 0 ? known : items) {
         pending.push(flushed.get(outcomes.length + pending.length) ?? start(item, batch).catch(toError));
-        if (pending.length < CREATE_BATCH_SIZE) continue;
+        if (pending.length < CREATE_BATCH_SIZE && batch.chars < BATCH_CHARS_MAX) continue;
         outcomes.push(...(await Promise.all(pending)));
         pending = [];
         batch = openBatch();

@@ -1,4 +1,4 @@
-import type { CallOptions } from '../types.ts';
+import type { CallOptions, NewRetry } from '../types.ts';
 import { checkPriority } from './job-definition.ts';
 import type { NewJob } from './job-task-client.ts';
 
@@ -13,6 +13,8 @@ export interface EnqueueOptions extends CallOptions {
   readonly idempotencyKey?: string | number | bigint | undefined;
   /** 1 to 5, most urgent first. It overrides the priority of the definition. */
   readonly priority?: number | undefined;
+  /** Replaces the `retry` of the definition for this job. */
+  readonly retry?: NewRetry | undefined;
   /** Groups, such as customers, share the slots of the workers fairly. An integer equals its decimal string. */
   readonly group?: string | number | bigint | undefined;
 }
@@ -48,7 +50,7 @@ export type ScheduleOptions = EnqueueOptions &
   );
 
 const TIMING_OPTIONS = ['at', 'ifPast', 'delay', 'debounce', 'maxWait', 'cron', 'timezone'] as const;
-const JOB_OPTIONS = ['key', 'ifExists', 'idempotencyKey', 'priority', 'group'];
+const JOB_OPTIONS = ['key', 'ifExists', 'idempotencyKey', 'priority', 'retry', 'group'];
 export const CALL_OPTIONS = ['signal', 'timeoutMs'];
 const OPTIONS_BY_METHOD = {
   enqueue: [...JOB_OPTIONS, ...CALL_OPTIONS],
@@ -59,7 +61,7 @@ export type EnqueueMethod = keyof typeof OPTIONS_BY_METHOD;
 
 type JobFields = JobTiming & Pick<NewJob, 'if_exists' | 'idempotency_key' | 'group'>;
 
-/** Translates the options of a call or an item into the fields of its job, apart from the key and the priority. */
+/** Translates the options of a call or an item into the fields of its job, apart from the key and the settings. */
 export function parseJobOptions(method: EnqueueMethod, given: EnqueueOptions): JobFields {
   rejectUnknownOptions(method, given, OPTIONS_BY_METHOD[method]);
   const options = given as ScheduleOptions | undefined;

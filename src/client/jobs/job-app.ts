@@ -29,7 +29,7 @@ export type EnqueueItem<Input = unknown> = (undefined extends Input
   : { readonly data: Input }) &
   (ScheduleOptions | Timing<EnqueueOptions>) & { readonly [Option in keyof CallOptions]?: never };
 
-export interface JobClient<Input = unknown, Result = unknown> extends JobTypeClient {
+export interface JobClient<Input = unknown, Result = unknown> extends JobTypeClient<Result> {
   /** Runs the job as soon as possible. If a run with the same key has already started, another run follows it. */
   enqueue(data: Input, options?: EnqueueOptions): Promise<EnqueuedJob<Result>>;
   /** Runs the job later. A call with a `key` and `at` or `cron` is safe to repeat. */
@@ -167,10 +167,10 @@ function createJobClient(context: AppContext, job: JobDefinition, inOrder: KeyQu
   async function submit(method: EnqueueMethod, data: unknown, given: EnqueueOptions = {}, batch?: JobBatch) {
     const fields = parseJobOptions(method, given);
     if (endpoint !== undefined) rejectWorkerOptions(app, given);
-    const { key, priority, signal, timeoutMs } = given;
+    const { key, priority, retry, signal, timeoutMs } = given;
     const taskKey = key === undefined ? null : toTaskKey(key);
     const options = batch?.options ?? ((signal ?? timeoutMs) === undefined ? undefined : { signal, timeoutMs });
-    const payload = preparePayload(job, data);
+    const payload = preparePayload(job, data, batch);
     batch?.payloads.push(payload);
     let wasSent = false;
     async function send(restMs?: number): Promise<JobReceipt> {
@@ -179,7 +179,7 @@ function createJobClient(context: AppContext, job: JobDefinition, inOrder: KeyQu
       const { input, pinned } = await payload;
       // The runs of a schedule must not share a default such as a random id.
       const envelope = toEnvelope(job, fields.cron === undefined ? pinned : input);
-      const own = priority == null ? settings : { ...settings, priority };
+      const own = { ...settings, ...(priority != null && { priority }), ...(retry != null && { retry }) };
       const limits = restMs === undefined ? options : { ...options, timeoutMs: restMs };
       return client.enqueue({ app, ...envelope, key, ...fields, url: endpoint?.url, options: own }, limits);
     }
@@ -187,7 +187,8 @@ function createJobClient(context: AppContext, job: JobDefinition, inOrder: KeyQu
     if (batch === undefined) bulk.flushKey(key);
     const droppedBy = fields.if_exists === 'keep' ? 'keep' : fields.idempotency_key ? 'idempotencyKey' : undefined;
     // A call with its own limits may end early, so it must not replace another.
-    const kind = droppedBy || options === batch?.options ? JSON.stringify([batch?.id, fields, priority]) : undefined;
+    const isMergeable = droppedBy || options === batch?.options;
+    const kind = isMergeable ? JSON.stringify([batch?.id, fields, priority, retry]) : undefined;
     const write = { ...options, timeoutMs: options?.timeoutMs ?? defaultTimeoutMs, kind, droppedBy } as const;
     // An invalid payload rejects its call even if another call is sent instead.
     const [receipt] = await Promise.all([inOrder(taskKey, send, write), payload]);

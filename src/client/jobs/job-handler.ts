@@ -17,7 +17,7 @@ export interface JobHandlerOptions {
   readonly onError?: ErrorHook | undefined;
 }
 
-/** Far above the size of any callback body. The body must be read before its signature can be verified. */
+/** Above the size of any callback body. The body must be read before its signature can be verified. */
 const BODY_BYTES_MAX = 1_024 * 1_024;
 
 export const createJobExecutor = (runJob: JobRunner, onError?: ErrorHook): Executor =>

@@ -1,3 +1,4 @@
+import { byteLength } from '../byte-length.ts';
 import { type FieldError, toValidationError } from '../errors.ts';
 import type { JobDefinition } from './job-definition.ts';
 
@@ -11,6 +12,15 @@ export interface JobEnvelope {
 
 export const isJobEnvelope = (body: unknown): body is JobEnvelope =>
   typeof body === 'object' && body !== null && 'job' in body && typeof body.job === 'string';
+
+export const PAYLOAD_BYTES_MAX = 768 * 1_024;
+
+export function checkPayloadSize({ job, data }: Pick<JobEnvelope, 'job' | 'data'>): void {
+  const bytes = byteLength(JSON.stringify(data) ?? '');
+  if (bytes <= PAYLOAD_BYTES_MAX) return;
+  const message = `has ${bytes} bytes as JSON, and at most ${PAYLOAD_BYTES_MAX} are allowed; pass a reference instead: docs/jobs.md#large-payloads`;
+  throw toValidationError(`the payload of the job ${job} ${message}`, [{ path: '/data', message }]);
+}
 
 type ParsedPayload =
   | { readonly isValid: true; readonly data: unknown }

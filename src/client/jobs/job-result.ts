@@ -55,23 +55,34 @@ export function toEnqueuedJob(client: TaskClient, name: string, receipt: JobRece
     id,
     nextAt: next_at === null ? null : new Date(next_at),
     duplicate,
-    async result({ signal, timeoutMs } = {}) {
-      const timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(Math.min(timeoutMs, TIMER_MS_MAX));
-      // The Edge runtime of Next.js has no AbortSignal.any.
-      const either = new AbortController();
-      const message = `the job ${name} did not finish within ${timeoutMs} ms, and was not cancelled`;
-      const abort = (): void =>
-        either.abort(signal?.aborted ? signal.reason : new DOMException(message, 'TimeoutError'));
-      signal?.throwIfAborted();
-      for (const source of [signal, timeout]) source?.addEventListener('abort', abort);
-      return waitForResult(client, id, run, either.signal).finally(() => {
-        for (const source of [signal, timeout]) source?.removeEventListener('abort', abort);
-      });
-    },
+    result: (options) => limitWait(name, (signal) => waitForResult(client, id, run, signal), options),
   };
 }
 
-async function waitForResult(client: TaskClient, id: string, run: number, signal: AbortSignal): Promise<unknown> {
+/** Calls `wait` with a signal that aborts at the caller's timeout or signal. */
+export async function limitWait(
+  name: string,
+  wait: (signal: AbortSignal) => Promise<unknown>,
+  { signal, timeoutMs }: CallOptions = {},
+): Promise<unknown> {
+  const timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(Math.min(timeoutMs, TIMER_MS_MAX));
+  // The Edge runtime of Next.js has no AbortSignal.any.
+  const either = new AbortController();
+  const message = `the job ${name} did not finish within ${timeoutMs} ms, and was not cancelled`;
+  const abort = (): void => either.abort(signal?.aborted ? signal.reason : new DOMException(message, 'TimeoutError'));
+  signal?.throwIfAborted();
+  for (const source of [signal, timeout]) source?.addEventListener('abort', abort);
+  return wait(either.signal).finally(() => {
+    for (const source of [signal, timeout]) source?.removeEventListener('abort', abort);
+  });
+}
+
+export async function waitForResult(
+  client: TaskClient,
+  id: string,
+  run: number,
+  signal: AbortSignal,
+): Promise<unknown> {
   for (;;) {
     const ended =
       (await client[JOB_WAITER]?.(id, run, signal)) ??

@@ -1,3 +1,4 @@
+import { byteLength } from '../byte-length.ts';
 import { NonRetryableError, PayloadRejectedError } from '../errors.ts';
 import type { JobResult } from '../worker/worker-job.ts';
 import type { ReceivedRun } from '../worker/worker-types.ts';
@@ -45,6 +46,7 @@ export function createJobRunner(
       lastSuccessAt,
       attempt,
       headers,
+      progress: received.progress,
       // The worker creates the signal on first use.
       get signal() {
         return received.signal;
@@ -71,7 +73,7 @@ function serializeResult(job: string, result: unknown): string | undefined {
   } catch (error) {
     throw new NonRetryableError(`the job ${job} ran, but its result is not JSON: ${String(error)}`);
   }
-  if (output !== undefined && new TextEncoder().encode(output).length > RESULT_BYTES_MAX)
+  if (output !== undefined && byteLength(output) > RESULT_BYTES_MAX)
     throw new NonRetryableError(`the job ${job} ran, but its result exceeds ${RESULT_BYTES_MAX} bytes`);
   return output;
 }

@@ -1,6 +1,8 @@
 import { XcronError } from '../errors.ts';
-import type { BulkActionResult, CallOptions, TaskSelection } from '../types.ts';
+import type { BulkActionResult, CallOptions, ReadOptions, TaskSelection } from '../types.ts';
 import { CALL_OPTIONS, rejectUnknownOptions } from './enqueue-options.ts';
+import { limitWait, waitForResult } from './job-result.ts';
+import type { TaskClient } from './job-task-client.ts';
 
 const NO_JOBS = { scheduled: 0, queued: 0, running: 0, paused: 0, completed: 0, cancelled: 0, failed: 0 };
 
@@ -10,8 +12,40 @@ export interface JobCounts extends Readonly<typeof NO_JOBS> {
   readonly partial: boolean;
 }
 
+/** A job as `GET /v1/jobs/{id}` returns it. */
+export interface JobStatus<Result = unknown> {
+  readonly id: string;
+  readonly namespace: string | null;
+  readonly app: string;
+  readonly job: string;
+  readonly key: string | null;
+  readonly run: number;
+  readonly state: 'scheduled' | 'queued' | 'running' | 'retrying' | 'paused' | 'succeeded' | 'failed' | 'cancelled';
+  readonly progress: number | null;
+  readonly message: string | null;
+  readonly attempt: number;
+  readonly result?: Result;
+  readonly error: { readonly type: string | null; readonly message: string; readonly stack: string | null } | null;
+  readonly created_at: string;
+  readonly started_at: string | null;
+  readonly finished_at: string | null;
+}
+
+/** Selects the jobs of a list. The default order is `oldest`. */
+export interface JobFilter {
+  readonly state?: JobStatus['state'] | undefined;
+  readonly tag?: string | undefined;
+  readonly order?: 'oldest' | 'newest' | undefined;
+}
+
 /** Operates on all jobs of one type in the client's namespace. */
-export interface JobTypeClient {
+export interface JobTypeClient<Result = unknown> {
+  /** Reads a job by the id that `enqueue` returned. Returns null if this type has no such job. */
+  get(id: string, options?: ReadOptions): Promise<JobStatus<Result> | null>;
+  /** Waits for a job by its id, like the `result()` of its handle. */
+  result(id: string, options?: CallOptions): Promise<Result>;
+  /** Iterates over the matching jobs. Pages are fetched on demand. */
+  list(filter?: JobFilter, options?: ReadOptions): AsyncGenerator<JobStatus<Result>, void, undefined>;
   counts(options?: CallOptions): Promise<JobCounts>;
   /** New jobs are accepted and wait, and running ones finish. Like `resume`, it needs the role `operator`. */
   pause(options?: CallOptions): Promise<void>;
@@ -24,34 +58,57 @@ export interface JobTypeClient {
 }
 
 interface JobTypeRequests {
-  list(options?: CallOptions): Promise<{
+  readonly client: TaskClient & { cancelAll(filter: TaskSelection, options?: CallOptions): Promise<BulkActionResult> };
+  readJob(id: string, options?: ReadOptions): Promise<JobStatus | null>;
+  listJobs(query: object, options?: ReadOptions): AsyncIterable<JobStatus>;
+  listTypes(options?: CallOptions): Promise<{
     readonly items: readonly { readonly namespace: string | null; readonly job: string; readonly counts: object }[];
     readonly truncated: boolean;
     readonly partial: boolean;
   }>;
   operate(operation: string, body: object, options?: CallOptions): Promise<unknown>;
-  cancelAll(filter: TaskSelection, options?: CallOptions): Promise<BulkActionResult>;
 }
 
 export function createJobTypeClient(
   type: { readonly app: string; readonly job: string; readonly namespace: string | undefined },
-  { list, operate, cancelAll }: JobTypeRequests,
+  { client, readJob, listJobs, listTypes, operate }: JobTypeRequests,
 ): JobTypeClient {
   const { app, job, namespace } = type;
   // An omitted name would select other job types too.
   if (!app || !job) throw new TypeError('jobType() needs the names of an app and a job');
+  // A client without a namespace reads the jobs of all namespaces.
+  const isOwn = (item: { readonly namespace: string | null; readonly job: string | null }): boolean =>
+    item.job === job && item.namespace === (namespace ?? null);
+
+  async function get(id: string, options?: ReadOptions): Promise<JobStatus | null> {
+    if (typeof id !== 'string') throw new TypeError('the id of a job must be a string, because a number rounds it');
+    const status = /^\d{1,19}$/.test(id) ? await readJob(id, options) : null;
+    return status?.app === app && isOwn(status) ? status : null;
+  }
+
+  async function waitById(id: string, signal: AbortSignal): Promise<unknown> {
+    const status = await get(id, { signal });
+    if (status !== null) return waitForResult(client, id, status.run, signal);
+    const message = `${app}:${job} has no job with the id ${id}, or retention has deleted it`;
+    throw new XcronError(message, { code: 'task_not_found', status: 404, task_id: id });
+  }
+
   return {
+    get,
+    result: (id, options) => limitWait(`${app}:${job}`, (signal) => waitById(id, signal), options),
+    async *list(filter, options) {
+      rejectUnknownOptions('list', filter, ['state', 'tag', 'order']);
+      for await (const status of listJobs({ ...filter, app, job }, options)) if (isOwn(status)) yield status;
+    },
     async counts(options) {
-      const { items, truncated, partial } = await list(options);
-      // A client without a namespace lists the types of all namespaces.
-      const own = items.find((item) => item.job === job && item.namespace === (namespace ?? null));
-      return { ...NO_JOBS, ...own?.counts, partial: partial || truncated };
+      const { items, truncated, partial } = await listTypes(options);
+      return { ...NO_JOBS, ...items.find(isOwn)?.counts, partial: partial || truncated };
     },
     pause: async (options) => void (await operate('pause-jobs', type, options)),
     resume: async (options) => void (await operate('resume-jobs', type, options)),
     async cancelQueued(options) {
       rejectUnknownOptions('cancelQueued', options, CALL_OPTIONS);
-      const { done, failed } = await cancelAll({ app, job, queued: true }, options);
+      const { done, failed } = await client.cancelAll({ app, job, queued: true }, options);
       if (failed[0] === undefined) return done;
       throw new XcronError(`some jobs may not be cancelled: ${failed[0].error.detail}`, failed[0].error);
     },

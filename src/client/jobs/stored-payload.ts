@@ -5,9 +5,14 @@ import { parsePayload, validatePayload } from './job-payload.ts';
 /** Decides which JSON is stored for the payload of a job. Paths have the form of validation errors: `/users/0`. */
 
 /** `input` is the payload as JSON. `pinned` also has the defaults that the schema chose, and no stripped fields. */
-export async function preparePayload(job: JobDefinition, data: unknown): Promise<Record<'input' | 'pinned', unknown>> {
+type Payloads = Record<'input' | 'pinned', unknown>;
+
+/** Adds the size of the payload to that of its batch before it first waits. */
+export async function preparePayload(job: JobDefinition, data: unknown, batch?: { chars: number }): Promise<Payloads> {
   // This rejects a cycle, in which the search for losses would not end. A BigInt is rejected below, by its path.
-  const input = copyJson(data, (_, value) => (typeof value === 'bigint' ? null : value));
+  const text = JSON.stringify({ data }, (_, value) => (typeof value === 'bigint' ? null : value));
+  if (batch !== undefined) batch.chars += text.length;
+  const input: unknown = JSON.parse(text).data;
   const losses = [...findLosses(data, [])];
   const bigInt = losses.find(({ type }) => type === 'BigInt');
   if (bigInt !== undefined) throw toLossError(job, bigInt);
@@ -31,8 +36,7 @@ function toLossError(job: JobDefinition, loss: Loss): XcronError {
   return toValidationError(detail, [{ path, message }]);
 }
 
-export const copyJson = (value: unknown, replacer?: (field: string, value: unknown) => unknown): unknown =>
-  JSON.parse(JSON.stringify({ value }, replacer)).value;
+export const copyJson = (value: unknown): unknown => JSON.parse(JSON.stringify({ value })).value;
 
 const isObject = (value: unknown): value is Record<string, unknown> => typeof value === 'object' && value !== null;
 

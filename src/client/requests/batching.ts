@@ -1,3 +1,4 @@
+import { byteLength } from '../byte-length.ts';
 import { type Problem, XcronError } from '../errors.ts';
 import type { JobReceipt } from '../jobs/job-task-client.ts';
 import { nativeSetImmediate } from '../set-immediate.ts';
@@ -32,9 +33,9 @@ type RequestSender = (request: ClientRequest, options?: CallOptions) => Promise<
 const listItems = <Item>({ json }: JsonResponse): readonly (Item & { readonly error?: Problem })[] =>
   (json as { readonly items?: [] } | null)?.items ?? [];
 
-/** A node accepts 1,000 tasks and 2 MiB per request. A UTF-16 code unit takes at most three bytes in UTF-8. */
+/** A node accepts 1,000 tasks and 2 MiB per request, but nginx only 1 MiB by default. */
 const BATCH_TASKS_MAX = 1_000;
-const BATCH_CHARS_MAX = 640 * 1_024;
+const BATCH_BYTES_MAX = 640 * 1_024;
 /** Larger tasks are sent individually, because different limits apply to them. */
 const BATCHABLE_TASK_CHARS_MAX = 32 * 1_024;
 
@@ -44,14 +45,15 @@ export function splitIntoBatches<Item extends { readonly text: string }>(
   tasksMax: number = BATCH_TASKS_MAX,
 ): readonly (readonly Item[])[] {
   const batches: Item[][] = [];
-  let chars = 0;
+  let bytes = 0;
   for (const item of items) {
     const batch = batches.at(-1);
-    chars += item.text.length;
-    if (batch !== undefined && batch.length < tasksMax && chars <= BATCH_CHARS_MAX) batch.push(item);
+    const itemBytes = byteLength(item.text);
+    bytes += itemBytes;
+    if (batch !== undefined && batch.length < tasksMax && bytes <= BATCH_BYTES_MAX) batch.push(item);
     else {
       batches.push([item]);
-      chars = item.text.length;
+      bytes = itemBytes;
     }
   }
   return batches;

@@ -114,6 +114,9 @@ export function createRequestSender({
     if (response.status < 300 && json !== undefined) return { json, headers: response.headers };
     const problem: Problem = typeof json === 'object' && json !== null ? json : {};
     const detail = problem.detail ?? `the server at ${node} (status ${response.status}) is not an xcron node`;
+    const isUnknownRoute = problem.code === 'route_not_found' || problem.code === 'method_not_allowed';
+    if (isUnknownRoute && method === 'GET' && /\/jobs(?:\/\d|\?)/.test(path))
+      return new XcronError(`this call needs a node of 0.4.0, but the node at ${node} is older`, problem);
     const feature = path.endsWith('/jobs') ? 'this job API' : namespace && 'namespaces';
     const isTooOld = feature !== undefined && problem.code === 'route_not_found';
     return new XcronError(

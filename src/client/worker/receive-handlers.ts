@@ -9,7 +9,11 @@ const SUCCEEDED: JobResult = { status: 204 };
 export function createExecutor(handler: Handler | RequestListener, onError: ErrorHook): Executor {
   if (typeof handler === 'object') return catchHandlerErrors(createFetchExecutor(handler), onError);
   // A listener takes (request, response), whereas a run handler takes only the run.
-  if (handler.length > 1) return catchHandlerErrors(createListenerExecutor(handler as RequestListener), onError);
+  if (handler.length > 1) {
+    const execute = catchHandlerErrors(createListenerExecutor(handler as RequestListener), onError);
+    // Nothing shows that a listener has ended: an Express app continues after its connection has closed.
+    return async (job, cancellation) => ({ ...(await execute(job, cancellation)), interrupted: undefined });
+  }
   return catchHandlerErrors(createRunExecutor(handler as (run: ReceivedRun) => unknown, onError), onError);
 }
 

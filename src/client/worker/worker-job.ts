@@ -1,6 +1,13 @@
 import { tryParseJson } from '../../text/try-parse-json.ts';
-import { NonRetryableError, PayloadRejectedError, RetryAfterError, SnoozeError } from '../errors.ts';
+import {
+  NonRetryableError,
+  PayloadRejectedError,
+  RetryAfterError,
+  SnoozeError,
+  WorkerStoppingError,
+} from '../errors.ts';
 import { describeError, readText } from './handler-error.ts';
+import { type Progress, parseProgress } from './worker-progress.ts';
 import type { ErrorHook, ReceivedRun } from './worker-types.ts';
 
 /** One attempt of a run, in the form of an HTTP callback. Header names are in lower case. */
@@ -9,6 +16,8 @@ export interface Job {
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string | null;
+  /** Absent if the protocol cannot carry progress. */
+  readonly onProgress?: (progress: Progress) => void;
 }
 
 /** The result of a job, in the form of an HTTP response. */
@@ -20,6 +29,8 @@ export interface JobResult {
   readonly output?: string | undefined;
   /** Returns the job without using an attempt. A node that cannot defer it applies `status`. */
   readonly deferred?: true;
+  /** The handler has thrown after its worker's stop aborted it. The job may start again without using an attempt. */
+  readonly interrupted?: true | undefined;
   readonly error?: { readonly type: string; readonly stack: string };
 }
 
@@ -39,20 +50,26 @@ export class Cancellation {
     return this.#reason !== null;
   }
 
+  get isWorkerStopping(): boolean {
+    return this.#reason instanceof WorkerStoppingError;
+  }
+
   get signal(): AbortSignal {
     this.#controller ??= new AbortController();
     if (this.#reason !== null) this.#controller.abort(this.#reason);
     return this.#controller.signal;
   }
 
-  abort(message: string): void {
-    if (this.#reason === null) this.onAbort?.(message);
-    this.#reason ??= new DOMException(message, 'AbortError');
+  abort(reason: string | WorkerStoppingError): void {
+    if (this.#reason !== null) return;
+    this.#reason = typeof reason === 'string' ? new DOMException(reason, 'AbortError') : reason;
+    this.onAbort?.(this.#reason.message);
     this.#controller?.abort(this.#reason);
   }
 }
 
-export function toReceivedRun({ path, headers, body }: Job, cancellation: Pick<Cancellation, 'signal'>): ReceivedRun {
+export function toReceivedRun(job: Job, cancellation: Pick<Cancellation, 'signal'>): ReceivedRun {
+  const { path, headers, body, onProgress } = job;
   const scheduledAt = headers['xcron-scheduled-at'] ?? Number.NaN;
   const lastSuccess = headers['xcron-last-success-at'];
   const id = headers['webhook-id'] ?? '';
@@ -71,6 +88,10 @@ export function toReceivedRun({ path, headers, body }: Job, cancellation: Pick<C
     accepted: token === undefined ? null : { id, token },
     text: body ?? '',
     json: body === null || body === '' ? undefined : tryParseJson(body),
+    progress(percent, message) {
+      const progress = parseProgress(percent, message);
+      onProgress?.(progress);
+    },
     get signal() {
       return cancellation.signal;
     },
@@ -104,7 +125,7 @@ export const catchHandlerErrors =
       const outcome = result.deferred ? `needs another version of the worker: ${message}` : `failed: ${fullStack}`;
       if (!isExpected)
         onError(`xcron: ${describeJob(job)} ${outcome}`, null, { error, run: toReceivedRun(job, cancellation) });
-      return result;
+      return cancellation.isWorkerStopping && result.status === 500 ? { ...result, interrupted: true } : result;
     } finally {
       cancellation.onAbort = null;
       clearTimeout(stuckTimer);

@@ -1,4 +1,5 @@
 import { tryParseJson } from '../../text/try-parse-json.ts';
+import { byteLength } from '../byte-length.ts';
 import type { JobResult } from './worker-job.ts';
 
 /** The limits of a poll. Its body holds 256 KiB, of which released leases can take half. */
@@ -11,6 +12,8 @@ const OUTPUT_BYTES_MAX = 16 * 1_024;
 interface EncodedResult {
   readonly json: string;
   readonly leaseMs: number;
+  /** The job's last progress as JSON, unless it has been sent. */
+  readonly progress: string | undefined;
 }
 
 export interface OutboxBatch {
@@ -22,7 +25,7 @@ export interface OutboxBatch {
 export const EMPTY_BATCH: OutboxBatch = { results: [], released: [], lost: [] };
 
 export const isStorableOutput = (output: string): boolean =>
-  new TextEncoder().encode(output).length <= OUTPUT_BYTES_MAX && tryParseJson(output) !== undefined;
+  byteLength(output) <= OUTPUT_BYTES_MAX && tryParseJson(output) !== undefined;
 
 /** Holds what a worker still has to send: results, released leases and the ids of lost polls. */
 export class Outbox {
@@ -38,8 +41,8 @@ export class Outbox {
     return this.#results.length;
   }
 
-  addResult(lease: string, leaseMs: number, result: JobResult, tookMs: number): void {
-    const { status, text, retryAfterMs, output, deferred, error } = result;
+  addResult(lease: string, leaseMs: number, result: JobResult, tookMs: number, progress?: string): void {
+    const { status, text, retryAfterMs, output, deferred, interrupted, error } = result;
     const json = JSON.stringify({
       lease,
       // A node rejects a whole poll if one result is out of range.
@@ -49,9 +52,10 @@ export class Outbox {
       took_ms: Math.round(tookMs),
       output,
       deferred,
+      interrupted,
       error,
     });
-    this.#results.push({ json, leaseMs });
+    this.#results.push({ json, leaseMs, progress });
   }
 
   addReleased(lease: string): void {
@@ -65,9 +69,8 @@ export class Outbox {
   /** Removes and returns as much as fits into one poll. */
   take(): OutboxBatch {
     let [count, bytes] = [0, 0];
-    for (const { json } of this.#results) {
-      // A UTF-16 code unit takes at most three bytes.
-      bytes += /[^ -~]/.test(json) ? 3 * json.length : json.length;
+    for (const { json, progress = '' } of this.#results) {
+      bytes += byteLength(json) + byteLength(progress);
       if (count > 0 && (bytes > RESULTS_BYTES_MAX || count === POLL_ITEMS_MAX)) break;
       count += 1;
     }

@@ -4,6 +4,7 @@ import { nativeSetImmediate } from '../set-immediate.ts';
 import { Failover } from './worker-failover.ts';
 import { Cancellation, describeJob, type Executor, type Job } from './worker-job.ts';
 import { EMPTY_BATCH, Outbox, type OutboxBatch, POLL_ITEMS_MAX } from './worker-outbox.ts';
+import { encodeProgress, type Progress, ProgressQueue, type ReportingJob } from './worker-progress.ts';
 import { createTransport, type Reply, type RequestFailure, type Transport, toHttpFailure } from './worker-transport.ts';
 import type { ErrorHook } from './worker-types.ts';
 
@@ -24,7 +25,7 @@ export interface PollerOptions {
   /** Called when the nodes do not support polling yet. The poller tries again later. */
   readonly onUnsupported: () => void;
   /** Called when a job or a poll has ended. */
-  readonly onProgress: () => void;
+  readonly onSettled: () => void;
 }
 
 interface LeasedJob extends Job {
@@ -37,9 +38,8 @@ interface PollResponse {
   readonly stop?: readonly string[];
 }
 
-interface RunningJob {
+interface RunningJob extends ReportingJob {
   readonly request: Job;
-  readonly lease: string;
   readonly leaseMs: number;
   readonly startedAtMs: number;
   readonly cancellation: Cancellation;
@@ -51,7 +51,7 @@ interface RunningJob {
 
 /**
  * An `offer` waits for jobs, and a `heartbeat` waits for cancellations. A `flush` does not wait: it delivers the
- * outbox, or probes a node after a failure.
+ * outbox and progress, or probes a node after a failure.
  */
 type PollKind = 'offer' | 'heartbeat' | 'flush';
 
@@ -62,6 +62,7 @@ interface OpenPoll {
   readonly take: number;
   readonly batch: OutboxBatch;
   readonly listed: readonly RunningJob[];
+  readonly reporting: readonly ReportingJob[];
   readonly freed: readonly string[];
   readonly sentAtMs: number;
   readonly timeout: Timer;
@@ -109,6 +110,7 @@ export class Poller {
   readonly #identity = identifyProcess();
   readonly #workerId = crypto.randomUUID();
   readonly #outbox = new Outbox();
+  readonly #progress = new ProgressQueue(() => this.#scheduleDispatch());
   readonly #running = new Map<string, RunningJob>();
   /** The leases of the finished jobs whose slots have not been offered since. */
   #freed: string[] = [];
@@ -170,6 +172,7 @@ export class Poller {
     for (const poll of this.#polls) this.#abandon(poll);
     for (const timer of [this.#backoffTimer, this.#heartbeatTimer, this.#offerPauseTimer])
       clearTimeout(timer ?? undefined);
+    this.#progress.close();
     this.#transport.close();
     return this.#outbox.resultCount;
   }
@@ -201,6 +204,7 @@ export class Poller {
     }
     while (!this.#outbox.isEmpty && hasConnection() && !(isSeparate && open.flush > 0))
       this.#send('flush', 0, this.#outbox.take(), []);
+    if (this.#progress.isDue && open.flush === 0 && hasConnection()) this.#send('flush', 0, EMPTY_BATCH, []);
   }
 
   #scheduleHeartbeats(): void {
@@ -269,6 +273,11 @@ export class Poller {
     this.#pollCount += 1;
     const id = `${this.#workerId}-${this.#pollCount}`;
     const freed = kind === 'offer' ? this.#freed.splice(0).slice(-POLL_ITEMS_MAX) : [];
+    // A new leader learns the progress from the heartbeats.
+    for (const job of listed) this.#progress.add(job);
+    const hasProgress = kind === 'heartbeat' || this.#progress.isDue;
+    const reporting = hasProgress ? this.#progress.take(POLL_ITEMS_MAX - batch.results.length) : [];
+    const progress = [...reporting.map(encodeProgress), ...batch.results.flatMap((result) => result.progress ?? [])];
     const fields = JSON.stringify({
       id,
       worker: this.#workerId,
@@ -283,7 +292,9 @@ export class Poller {
       released: omitIfEmpty(batch.released),
       lost: omitIfEmpty(batch.lost),
     });
-    const body = `${fields.slice(0, -1)},"results":[${batch.results.map(({ json }) => json).join()}]}`;
+    const results = batch.results.map(({ json }) => json);
+    const progressField = progress.length === 0 ? '' : `,"progress":[${progress.join()}]`;
+    const body = `${fields.slice(0, -1)}${progressField},"results":[${results.join()}]}`;
     const { node } = this.#failover;
     const onTimeout = (): void =>
       this.#handleFailure(poll, { status: null, code: 'ETIMEDOUT', message: 'the poll timed out' });
@@ -294,6 +305,7 @@ export class Poller {
       take,
       batch,
       listed,
+      reporting,
       freed,
       sentAtMs: performance.now(),
       timeout: setTimeout(onTimeout, timeoutMs),
@@ -325,6 +337,7 @@ export class Poller {
     this.#remove(poll);
     poll.abort();
     this.#outbox.restore(batch);
+    for (const job of poll.reporting) if (this.#running.has(job.lease)) this.#progress.add(job);
     this.#freed = [...poll.freed, ...this.#freed];
     if (poll.take > 0) this.#outbox.addLost(poll.id);
   }
@@ -364,7 +377,7 @@ export class Poller {
       if (tookMs >= HEARTBEAT_CHECK_INTERVAL_MS) defer(() => this.#sendHeartbeats());
     }
     this.#scheduleDispatch();
-    this.#options.onProgress();
+    this.#options.onSettled();
   }
 
   #paceOffers(pauseMs: number): void {
@@ -389,7 +402,7 @@ export class Poller {
     for (const other of this.#polls) if (other.node !== this.#failover.node) this.#abandon(other);
     if (isUnsupported) this.#options.onUnsupported();
     this.#retryAfter(Math.min(backoffMs, shortestLeaseMs(this.#running.values()) / 8));
-    this.#options.onProgress();
+    this.#options.onSettled();
   }
 
   #retryAfter(delayMs: number): void {
@@ -406,7 +419,7 @@ export class Poller {
     const cancellation = new Cancellation();
     const startedAtMs = performance.now();
     this.#freeSlots -= 1;
-    const running = {
+    const running: RunningJob = {
       request: job,
       lease,
       leaseMs,
@@ -414,16 +427,22 @@ export class Poller {
       cancellation,
       isListed: false,
       listedAtMs: startedAtMs,
+      progress: null,
+    };
+    const onProgress = (progress: Progress): void => {
+      running.progress = progress;
+      if (this.#running.has(lease)) this.#progress.add(running);
     };
     this.#running.set(lease, running);
     this.#scheduleHeartbeats();
-    const result = await this.#options.execute(job, cancellation);
+    const result = await this.#options.execute({ ...job, onProgress }, cancellation);
     this.#reportIfBlocked(running);
     this.#running.delete(lease);
     this.#freed.push(lease);
-    this.#outbox.addResult(lease, leaseMs, result, performance.now() - startedAtMs);
+    const unsentProgress = this.#progress.remove(running) ? encodeProgress(running) : undefined;
+    this.#outbox.addResult(lease, leaseMs, result, performance.now() - startedAtMs, unsentProgress);
     this.releaseSlots(1);
-    this.#options.onProgress();
+    this.#options.onSettled();
   }
 }
 

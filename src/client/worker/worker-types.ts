@@ -45,6 +45,7 @@ export interface HandlerFailure {
 export interface ReceivedRun {
   /** The ID of the run, identical for all its attempts. Use it to deduplicate callbacks. */
   readonly id: string;
+  /** The ID of the task. For a job, it is the `id` that `enqueue` returns. */
   readonly taskId: string;
   /** When the run was due. */
   readonly scheduledAt: Date;
@@ -66,9 +67,12 @@ export interface ReceivedRun {
   readonly json: unknown;
   /**
    * Aborts when the attempt has ended without the handler: the run was cancelled or replaced, its lease or deadline
-   * expired, or the timeout of `stop` passed. The slot stays occupied until the handler returns.
+   * expired, or the timeout of `stop` passed, in which case the reason is a `WorkerStoppingError`. The slot stays
+   * occupied until the handler returns.
    */
   readonly signal: AbortSignal;
+  /** Reports progress from 0 to 100 in the background. It extends no deadline, and has no effect behind an endpoint. */
+  readonly progress: (percent: number, message?: string) => void;
 }
 
 /**

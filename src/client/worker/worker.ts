@@ -1,4 +1,5 @@
 import { parseDurationMs, TIMER_MS_MAX } from '../duration.ts';
+import { WorkerStoppingError } from '../errors.ts';
 import { DEFAULT_URL, parseNodeUrls } from '../requests/node-pool.ts';
 import {
   type Cancellation,
@@ -84,7 +85,7 @@ class Worker {
         this.#markReady();
       },
       onUnsupported: () => this.#startFallback(),
-      onProgress: () => this.#notifyWaiters(),
+      onSettled: () => this.#notifyWaiters(),
     });
   }
 
@@ -93,7 +94,7 @@ class Worker {
     this.#poller.drain();
     this.#stopFallback();
     await this.#waitUntil(() => [...this.#handlers.keys()].every(({ isAborted }) => isAborted), timeoutMs);
-    for (const cancellation of this.#handlers.keys()) cancellation.abort('the worker is stopping');
+    for (const cancellation of this.#handlers.keys()) cancellation.abort(new WorkerStoppingError());
     await this.#waitUntil(() => this.#handlers.size === 0, ABORT_GRACE_MS);
     // In a process that lives on, the retry would overlap the handler.
     if (isExiting) {

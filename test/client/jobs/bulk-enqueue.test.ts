@@ -44,12 +44,12 @@ test('an iterable is read a batch at a time, also with call options', async (t) 
   assert.deepEqual(await app.mail.enqueueMany([]), []);
 });
 
-test('large payloads share requests that fit the limit of a node', async (t) => {
+test('large payloads share requests that fit the default limit of nginx', async (t) => {
   const { app, node } = await startApp(t, (jobs) => respondWith(jobs.map(() => ({ id: '1', next_at: null }))));
   const outcomes = await app.mail.enqueueMany(range(40).map(() => ({ data: '€'.repeat(40_000) })));
   assert.deepEqual(new Set(outcomes.map(summarize)), new Set(['1']));
-  assert.equal(node.requests.length, 3);
-  assert.ok(node.requests.every(({ body }) => Buffer.byteLength(body) < 2 * 1_024 * 1_024));
+  assert.equal(node.requests.length, 8);
+  assert.ok(node.requests.every(({ body }) => Buffer.byteLength(body) < 1_024 * 1_024));
 });
 
 test('neither a slow schema nor reuse of the array changes what is sent', async (t) => {

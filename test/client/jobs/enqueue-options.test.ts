@@ -88,3 +88,15 @@ test('an id is declared as generated unless it is the caller’s own, or the ret
   await xcron.enqueue(job, { timeoutMs: 3_600_000 });
   assert.deepEqual(sent, ['true', undefined, undefined]);
 });
+
+test('the retry of a call replaces that of the definition for one job', async (t) => {
+  const { xcron, sent } = await startApp(t);
+  const retry = { attempts: 5, backoff: '1m' };
+  const { job } = xcron.app('shop', { job: defineJob('job', { retry, run() {} }) });
+  await job.enqueue(undefined, { retry: { attempts: 1 } });
+  await job.enqueueMany([{ delay: '1h', retry: { attempts: 2 } }, {}]);
+  assert.deepEqual(
+    sent.map(({ options }) => options),
+    [{ retry: { attempts: 1 } }, { retry: { attempts: 2 } }, { retry }],
+  );
+});

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { type Job, toReceivedRun } from '../../../src/client/worker/worker-job.ts';
 import { Outbox } from '../../../src/client/worker/worker-outbox.ts';
 import { Poller } from '../../../src/client/worker/worker-poller.ts';
 
@@ -13,6 +14,7 @@ interface Poll {
   readonly running?: readonly string[];
   readonly freed?: readonly string[];
   readonly lost?: readonly string[];
+  readonly progress?: readonly { readonly lease: string; readonly percent: number; readonly message?: string }[];
   readonly results: readonly { readonly lease: string }[];
 }
 
@@ -39,11 +41,15 @@ function startPoller(t: TestContext, concurrency: number, leaseMs = 30_000) {
     return promise.then((response) => ({ status: 200, text: () => JSON.stringify(response) }));
   });
   const handlers = new Map<string, () => void>();
+  const started = new Map<string, Job>();
   const builtins = t.mock.method(process, 'getBuiltinModule', () => undefined);
   const poller = new Poller({
     ...{ nodes: ['http://node.invalid'], path: '', token: undefined, concurrency },
-    ...{ onError: assert.fail, onConnected() {}, onUnsupported() {}, onProgress() {} },
-    execute: ({ path }) => new Promise((resolve) => handlers.set(path, () => resolve({ status: 204 }))),
+    ...{ onError: assert.fail, onConnected() {}, onUnsupported() {}, onSettled() {} },
+    execute(job) {
+      started.set(job.path, job);
+      return new Promise((resolve) => handlers.set(job.path, () => resolve({ status: 204 })));
+    },
   });
   builtins.mock.restore();
   t.after(() => poller.close());
@@ -62,7 +68,11 @@ function startPoller(t: TestContext, concurrency: number, leaseMs = 30_000) {
     }
   }
   const countListed = (): number => [...open.keys()].flatMap(({ running = [] }) => running).length;
-  return { node, advance, countListed, finish: (job: number) => handlers.get(`job-${job}`)?.() };
+  function report(job: number, percent: number, message?: string): void {
+    const request = { ...(started.get(`job-${job}`) ?? assert.fail()), headers: {}, body: null };
+    toReceivedRun(request, new AbortController()).progress(percent, message);
+  }
+  return { node, advance, countListed, report, finish: (job: number) => handlers.get(`job-${job}`)?.() };
 }
 
 test('a worker with 1,000 slots lists every job and sends every result with at most four open polls', async (t) => {
@@ -140,4 +150,57 @@ test('the offer of a slot names the job that has freed it, although the result t
       [1, ['job-1'], []],
     ],
   );
+});
+
+test('a worker sends the newest progress four times a second, repeats it in heartbeats, and adds it to the result', async (t) => {
+  const { node, advance, report, finish } = startPoller(t, 1);
+  const takeSent = () => node.polls.splice(0).filter(({ progress }) => progress !== undefined);
+  node.queued = 1;
+  await advance(1_000);
+  for (let percent = 1; percent <= 40; percent += 1) {
+    report(0, percent);
+    await advance(STEP_MS);
+  }
+  await advance(300);
+  assert.deepEqual(
+    takeSent().map(({ wait_ms, running, progress }) => [wait_ms, running, progress?.[0]?.percent]),
+    [1, 11, 21, 31, 40].map((percent) => [0, undefined, percent]),
+  );
+
+  await advance(9_000);
+  assert.deepEqual(
+    takeSent().map(({ running, progress }) => [running, progress]),
+    [[['job-0'], [{ lease: 'job-0', percent: 40 }]]],
+  );
+
+  report(0, -1);
+  await advance(2 * STEP_MS);
+  report(0, 250, `${'a'.repeat(199)}😀`);
+  finish(0);
+  await advance(2 * STEP_MS);
+  report(0, 7);
+  await advance(1_000);
+  assert.deepEqual(
+    takeSent().map(({ results, progress }) => [results.length, progress]),
+    [
+      [0, [{ lease: 'job-0', percent: 0 }]],
+      [1, [{ lease: 'job-0', percent: 100, message: 'a'.repeat(199) }]],
+    ],
+  );
+  assert.throws(() => report(0, Number.NaN), TypeError);
+  assert.throws(() => report(0, 1, {} as never), TypeError);
+});
+
+test('the progress of 1,000 busy jobs arrives in turns, in small polls over four connections', async (t) => {
+  const { node, advance, report } = startPoller(t, 1_001);
+  node.queued = 1_000;
+  await advance(100);
+  for (let round = 0; round < 15; round += 1) {
+    for (let job = 0; job < 1_000; job += 1) report(job, round, '€'.repeat(500));
+    await advance(250);
+  }
+  const reported = new Set(node.polls.flatMap(({ progress = [] }) => progress.map(({ lease }) => lease)));
+  assert.equal(reported.size, 1_000);
+  assert.ok(node.polls.every((poll) => Buffer.byteLength(JSON.stringify(poll)) < 100 * 1_024));
+  assert.ok(node.openPeak <= 4, `${node.openPeak} polls were open`);
 });

@@ -1,0 +1,75 @@
+import { byteLength } from '../byte-length.ts';
+
+const MESSAGE_CHARS_MAX = 200;
+/** What a poll has room for, beside its results and leases. */
+const POLL_BYTES_MAX = 64 * 1_024;
+const SEND_INTERVAL_MS = 250;
+
+export interface Progress {
+  readonly percent: number;
+  readonly message: string | undefined;
+}
+
+export interface ReportingJob {
+  readonly lease: string;
+  /** The newest value. */
+  progress: Progress | null;
+}
+
+/** Validates a handler's arguments, because a node rejects a whole poll if one value is out of range. */
+export function parseProgress(percent: number, message: string | undefined): Progress {
+  if (!Number.isFinite(percent) || typeof (message ?? '') !== 'string')
+    throw new TypeError('progress() needs a finite number from 0 to 100, and optionally a string');
+  // The cut must not leave half of a surrogate pair.
+  const shortened = message?.slice(0, MESSAGE_CHARS_MAX).replace(/[\ud800-\udbff]$/, '');
+  return { percent: Math.min(Math.max(percent, 0), 100), message: shortened };
+}
+
+export const encodeProgress = ({ lease, progress }: ReportingJob): string => JSON.stringify({ lease, ...progress });
+
+/** Holds the jobs whose newest progress is unsent, and limits how often a worker sends it. */
+export class ProgressQueue {
+  readonly #unsent = new Set<ReportingJob>();
+  readonly #onDue: () => void;
+  #pauseTimer: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(onDue: () => void) {
+    this.#onDue = onDue;
+  }
+
+  get isDue(): boolean {
+    return this.#pauseTimer === undefined && this.#unsent.size > 0;
+  }
+
+  add(job: ReportingJob): void {
+    if (job.progress !== null) this.#unsent.add(job);
+    if (this.isDue) this.#onDue();
+  }
+
+  /** Returns whether the job had an unsent value. */
+  remove(job: ReportingJob): boolean {
+    return this.#unsent.delete(job);
+  }
+
+  /** Removes and returns as many jobs as fit into one poll, longest waiting first. */
+  take(countMax: number): readonly ReportingJob[] {
+    const taken: ReportingJob[] = [];
+    let bytes = 0;
+    for (const job of this.#unsent) {
+      bytes += byteLength(encodeProgress(job));
+      if (bytes > POLL_BYTES_MAX || taken.length === countMax) break;
+      this.#unsent.delete(job);
+      taken.push(job);
+    }
+    if (taken.length > 0)
+      this.#pauseTimer ??= setTimeout(() => {
+        this.#pauseTimer = undefined;
+        if (this.isDue) this.#onDue();
+      }, SEND_INTERVAL_MS);
+    return taken;
+  }
+
+  close(): void {
+    clearTimeout(this.#pauseTimer);
+  }
+}
