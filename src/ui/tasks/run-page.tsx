@@ -31,8 +31,8 @@ import { getParentPage } from './task-page.tsx';
 
 /** The run is also polled, because the live event stream may disconnect. */
 const FALLBACK_POLL_INTERVAL_MS = 15_000;
-/** No event announces that a run has left a queue. */
-const QUEUED_POLL_INTERVAL_MS = 1_000;
+/** No event announces that a run has left a queue, or a worker's progress. */
+const ACTIVE_POLL_INTERVAL_MS = 700;
 
 interface RunPageProps {
   readonly page: PageContext;
@@ -57,11 +57,11 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
     fetchedRun.reload();
   };
   useReloadOnEvent(events, (event) => event.task_id === taskId, reload);
-  const isQueued = fetchedRun.value?.queued != null;
+  const isActive = fetchedRun.value?.queued != null || fetchedRun.value?.attempts.at(-1)?.result === 'open';
   useEffect(() => {
-    const timer = isQueued ? setInterval(fetchedRun.reload, QUEUED_POLL_INTERVAL_MS) : undefined;
+    const timer = isActive ? setInterval(fetchedRun.reload, ACTIVE_POLL_INTERVAL_MS) : undefined;
     return () => clearInterval(timer);
-  }, [isQueued, fetchedRun.reload]);
+  }, [isActive, fetchedRun.reload]);
   const isSchedulingPaused = useSchedulingPaused(page);
   const nowMs = useNow();
   const name = task.value === null ? `task ${taskId}` : formatTaskLabel(task.value);

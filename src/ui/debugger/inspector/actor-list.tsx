@@ -16,6 +16,7 @@ import {
   type ActorRow,
   LIST_REFRESH_MS,
   mergeRows,
+  omitNeedlessDetails,
   ROWS_MAX,
   toRunRow,
   toTaskRow,
@@ -65,6 +66,7 @@ export function ActorList({ page, selected, members, targets }: ActorListProps) 
   const urgent = useUrgentRows(page.client, text === '');
   const tasks = text === '' ? mergeRows(urgent.tasks, found.tasks.map(toTaskRow)) : found.tasks.map(toTaskRow);
   const runs = text === '' ? mergeRows(urgent.runs, found.runs) : found.runs.slice(0, ROWS_MAX);
+  const taskRows = [...tasks, ...runs];
   const common = { selected, isSearch: text !== '' };
   return (
     <nav class="card actor-list" aria-label="Actors">
@@ -86,11 +88,18 @@ export function ActorList({ page, selected, members, targets }: ActorListProps) 
           kind="task"
           title="Tasks"
           icon={CalendarClock}
-          rows={text === '' ? tasks : tasks.slice(0, ROWS_MAX)}
+          rows={omitNeedlessDetails(text === '' ? tasks : tasks.slice(0, ROWS_MAX), taskRows)}
           hasMore={found.hasMore || found.tasks.length > ROWS_MAX}
           request={found}
         />
-        <ActorGroup {...common} kind="run" title="Runs" icon={Play} rows={runs} request={found} />
+        <ActorGroup
+          {...common}
+          kind="run"
+          title="Runs"
+          icon={Play}
+          rows={omitNeedlessDetails(runs, taskRows)}
+          request={found}
+        />
         <ActorGroup
           {...common}
           kind="target"
@@ -175,14 +184,16 @@ function ActorGroup(props: ActorGroupProps) {
         {title}
       </h2>
       <ul>
-        {rows.map(({ id, label, suffix, state }) => (
+        {rows.map(({ id, label, detail, suffix, state }) => (
           <li key={id}>
             <a
               href={formatActorLink({ kind, id })}
               title={label}
               aria-current={selected?.kind === kind && selected.id === id}
             >
-              <bdi>{escapeBidiOverrides(label)}</bdi> {suffix === undefined ? null : <span>{suffix}</span>}{' '}
+              <bdi>{escapeBidiOverrides(label)}</bdi>{' '}
+              {detail === undefined ? null : <bdi class="actor-detail">{escapeBidiOverrides(detail)}</bdi>}{' '}
+              {suffix === undefined ? null : <span>{suffix}</span>}{' '}
               <span class="actor-state" data-state-name={state}>
                 {state}
               </span>

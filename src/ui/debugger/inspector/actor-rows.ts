@@ -19,6 +19,8 @@ import { useNamespacedPath, useSelectedNamespace } from '../../components/namesp
 export const ROWS_MAX = 6;
 export const LIST_REFRESH_MS = 5_000;
 const RUNNING_ROWS_MAX = 3;
+const ID_END_CHARS = 5;
+const KEY_END_CHARS = 8;
 /** The states that are listed first, worst first. */
 const URGENT_STATES = ['overdue', 'failing', 'failed', 'unknown', 'blocked', 'waiting to retry', 'queued', 'running'];
 
@@ -27,7 +29,22 @@ export interface ActorRow {
   readonly label: string;
   readonly state: string;
   /** A run number. It stays visible when the label is truncated. */
-  readonly suffix?: string;
+  readonly suffix?: string | undefined;
+  /** Tells the task apart from others with the same label. It stays visible too. */
+  readonly detail?: string | undefined;
+}
+
+/** Returns the end of the task's key or id, because those of one job type begin alike. */
+function formatDetail({ id, key, name }: NamedTask): string {
+  if (key == null || name === null) return `…${id.slice(-ID_END_CHARS)}`;
+  const chars = [...(key.startsWith(`${name}:`) ? key.slice(name.length + 1) : key)];
+  return chars.length > KEY_END_CHARS ? `…${chars.slice(-KEY_END_CHARS).join('')}` : chars.join('');
+}
+
+/** Removes the detail of each row whose label no other task has. */
+export function omitNeedlessDetails(rows: readonly ActorRow[], all: readonly ActorRow[]): readonly ActorRow[] {
+  const isShared = (row: ActorRow) => all.some(({ label, detail }) => label === row.label && detail !== row.detail);
+  return rows.map((row) => (isShared(row) ? row : { ...row, detail: undefined }));
 }
 
 /** The state of the task machine says nothing about the runs: a job is `scheduled` until it is `completed`. */
@@ -42,13 +59,20 @@ function formatTaskState({ state, health = 'healthy', last_run: run, queued }: T
 export const toTaskRow = (task: Task): ActorRow => ({
   id: task.id,
   label: formatTaskLabel(task),
+  detail: formatDetail(task),
   state: formatTaskState(task),
 });
 
 export function toRunRow(task: NamedTask, run: Execution | RecentRun): ActorRow {
   const attempts = typeof run.attempts === 'number' ? run.attempts : run.attempts.length;
   const state = 'queued' in run && run.queued != null ? 'queued' : formatState({ state: run.state, attempts });
-  return { id: `${task.id}/${run.run}`, label: formatTaskLabel(task), suffix: `#${run.run}`, state };
+  return {
+    id: `${task.id}/${run.run}`,
+    label: formatTaskLabel(task),
+    detail: formatDetail(task),
+    suffix: `#${run.run}`,
+    state,
+  };
 }
 
 function toLastRunRow(task: Task): readonly ActorRow[] {
@@ -98,11 +122,7 @@ export function useUrgentRows(client: ApiClient, isEnabled: boolean) {
   }, [client, health]);
   if (!isEnabled) return { tasks: [], runs: [] };
   const running = open.value?.items ?? [];
-  const runningTasks = running.map((run) => ({
-    id: run.task.id,
-    label: formatTaskLabel(run.task),
-    state: toRunRow(run.task, run).state,
-  }));
+  const runningTasks = running.map((run) => ({ ...toRunRow(run.task, run), id: run.task.id, suffix: undefined }));
   return {
     tasks: [...runningTasks, ...affected.map(toTaskRow)],
     runs: [...affected.flatMap(toLastRunRow), ...running.map((run) => toRunRow(run.task, run))],
