@@ -135,9 +135,19 @@ export interface Task {
   /** A text that notifications show beside the name of the task. */
   readonly description: string | null;
   readonly state: TaskState;
+  /** Only for a job: its `state` in `GET /v1/jobs/{id}`. */
+  readonly job_state?:
+    | 'scheduled'
+    | 'queued'
+    | 'running'
+    | 'retrying'
+    | 'paused'
+    | 'succeeded'
+    | 'failed'
+    | 'cancelled';
   /**
-   * The first of these states that applies to the task. A list includes `health`, `health_since`, `health_cause` and
-   * `queued` only if `runs` or `health` was given.
+   * The first of these states that applies to the task. A list includes `job_state`, `health`, `health_since`,
+   * `health_cause` and `queued` only if `runs` or `health` was given.
    */
   readonly health?: HealthState;
   /** When the task entered its health state. Null if it is healthy. */

@@ -4,7 +4,7 @@ import type { NodeContext } from '../replication/node-context.ts';
 import { destinationOf } from '../tasks/callbacks/destination.ts';
 import { jobsResumedAtMs } from '../tasks/cluster/settings.ts';
 import type { AttemptRef, TaskEvent } from '../tasks/evolve/event.ts';
-import type { AttemptWorker, Execution } from '../tasks/execution.ts';
+import type { AttemptWorker, Execution, JobProgress } from '../tasks/execution.ts';
 import type { NotificationFormat } from '../tasks/fields/choices.ts';
 import type { LogDecision } from '../tasks/log/entry.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
@@ -30,6 +30,7 @@ interface DeciderOptions extends Pick<NodeContext, 'core' | 'meta'> {
   readonly httpUrl?: (() => string | null) | null;
   /** Returns the worker that this leader has last seen with an attempt. */
   readonly workerOf?: (attempt: AttemptRef) => AttemptWorker | undefined;
+  readonly progressOf?: (attempt: AttemptRef) => JobProgress | undefined;
   readonly health: { viewOf(definition: Task['definition']): TargetHealthView };
 }
 
@@ -99,7 +100,7 @@ export function createOutcomeDecider(
   options: DeciderOptions,
   appendNotifications: NotificationAppender,
 ): OutcomeDecider {
-  const { core, clock, random, health, meta, isEmbedded, workerOf } = options;
+  const { core, clock, random, health, meta, isEmbedded, workerOf, progressOf } = options;
   return (task, execution, outcome) => {
     const nowMs = clock.nowMs();
     const jitter = random();
@@ -120,13 +121,25 @@ export function createOutcomeDecider(
         : isLeaseReport(outcome)
           ? decideLeaseReport(task, execution, outcome, context)
           : decideOutcome(task, execution, outcome, context);
-    return decisions.map((decision) => {
+    return decisions.map((decided) => {
+      const decision =
+        progressOf && level >= FEATURE_LEVELS.workerProgress ? addProgress(decided, progressOf) : decided;
       const failure = level < FEATURE_LEVELS.attemptWorkers ? undefined : decision.events.find(isAttemptFailure);
       const worker = failure && ((outcome.kind === 'result' && outcome.worker) || workerOf?.(failure));
       const events = worker && decision.events.map((event) => (event === failure ? { ...failure, worker } : event));
       return appendNotifications(events ? { ...decision, events } : decision, task, execution);
     });
   };
+}
+
+/** Progress gets no event of its own. It is stored with a renewal or a failure that is logged anyway. */
+function addProgress(decision: LogDecision, progressOf: NonNullable<DeciderOptions['progressOf']>): LogDecision {
+  const event = decision.events.find((one) => one.type === 'JobAwaited' || isAttemptFailure(one));
+  const last = event && progressOf(event);
+  if (event === undefined || last === undefined) return decision;
+  const word = { progress: last.progress, message: last.message };
+  const added = event.type === 'JobAwaited' ? { word, ...event } : { ...event, lastWord: last };
+  return { ...decision, events: decision.events.map((one) => (one === event ? added : one)) };
 }
 
 const isAttemptFailure = (event: TaskEvent) =>

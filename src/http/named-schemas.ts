@@ -1,6 +1,7 @@
 import type { TSchema } from 'typebox';
 import { clusterProblemSchema, clusterStatusSchema } from '../admin/read-operations.ts';
 import { taskCreateBodySchema, taskUpdateBodySchema } from './requests/task-schema.ts';
+import { jobViewSchema } from './responses/job-json.ts';
 import {
   deadLetterSchema,
   executionSchema,
@@ -34,6 +35,7 @@ const DOMAIN_SCHEMAS: Readonly<Record<string, TSchema>> = {
   ExecutionPage: pageSchema(executionSchema),
   Attempt: getItemSchema(executionSchema.properties.attempts),
   Wait: waitSchema,
+  JobView: jobViewSchema,
   CreateTask: taskCreateBodySchema,
   NewCallback: taskCreateBodySchema.properties.callback,
   NewRetry: taskCreateBodySchema.properties.retry,

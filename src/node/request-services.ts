@@ -2,6 +2,7 @@ import { resolveWithin } from '../base/clock.ts';
 import { ok } from '../base/result.ts';
 import { AdminService } from '../cluster/admin/admin-service.ts';
 import type { Dispatcher } from '../delivery/dispatcher.ts';
+import type { ProgressTracker } from '../delivery/polling/progress-tracker.ts';
 import type { ResultHandler } from '../delivery/result-reporter.ts';
 import type { Leader } from '../leader/leader.ts';
 import type { MemberActorReader } from '../observability/member-actors.ts';
@@ -49,6 +50,7 @@ interface RequestServicesOptions extends NodeContext, Pick<NodeDeps, 'events' | 
   readonly scheduler: Scheduler;
   readonly listWorkers: () => Promise<readonly WorkerProcess[]>;
   readonly readSilentSince: (attempts: readonly AttemptRef[]) => Promise<readonly (number | null)[]>;
+  readonly progress: ProgressTracker;
   readonly dispatcher: Dispatcher;
   readonly leader: Leader;
   readonly resultHandler: ResultHandler;

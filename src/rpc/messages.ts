@@ -7,6 +7,7 @@ import { DECISION_BYTES_MAX, DECISION_CHARS_MAX, ENTRY_BYTES_MAX, ENTRY_DECISION
 import type { AdminOperationOutcome, ClusterOperation } from '../tasks/cluster/operation.ts';
 import type { Command, CommandId } from '../tasks/decide/command.ts';
 import type { AttemptRef } from '../tasks/evolve/event.ts';
+import type { JobProgress } from '../tasks/execution.ts';
 import type { JobOutcome } from '../tasks/runs/job.ts';
 import type { LeaseReport } from '../tasks/runs/lease.ts';
 import type { AttemptOutcome } from '../tasks/runs/outcome.ts';
@@ -68,6 +69,8 @@ export interface QueueQuery {
   readonly leased?: readonly AttemptRef[];
   /** Requests the first tasks of each queue with due runs. A leader before entry version 12 ignores it. */
   readonly wantsSample?: true;
+  /** The attempts whose progress to return. A leader before entry version 13 ignores them. */
+  readonly progressOf?: readonly AttemptRef[];
 }
 export interface QueueQueryResult {
   /** One item for each run: what it waits for, or null if it is not queued. */
@@ -75,6 +78,7 @@ export interface QueueQueryResult {
   readonly depth: number | null;
   readonly silentSinceMs?: readonly (number | null)[];
   readonly sample?: readonly TaskId[];
+  readonly progress?: readonly (JobProgress | null)[];
 }
 
 /** The result of an attempt, from the node that made it. */

@@ -24,8 +24,10 @@ export function decideMissingReport(
   nowMs: number,
   { decideResult, polls, uptime }: MissingReportOptions,
 ): LogDecision | undefined {
-  const { word, startedAtMs, claimedAtMs = 0 } = execution.attempts.at(-1) ?? {};
-  const deadlineAtMs = (word?.atMs ?? startedAtMs ?? claimedAtMs) + getJobDeadlineMs(task.definition);
+  const { word, startedAtMs, claimedAtMs = 0, isPolled, status } = execution.attempts.at(-1) ?? {};
+  // A report restarts the deadline, but the progress of a worker that holds a lease does not.
+  const reportedAtMs = isPolled && status === null ? undefined : word?.atMs;
+  const deadlineAtMs = (reportedAtMs ?? startedAtMs ?? claimedAtMs) + getJobDeadlineMs(task.definition);
   const mayExtend = nowMs < Math.max(deadlineAtMs, uptime.graceSinceMs) + JOB_EXTENSION_MAX_MS;
   const moreTime =
     decideLateRenewal(task, execution, (attempt) => polls?.heartbeats.ageMsOf(attempt), nowMs) ??

@@ -1,4 +1,5 @@
 import type { Clock } from '../base/clock.ts';
+import type { ProgressTracker } from '../delivery/polling/progress-tracker.ts';
 import { featureLevelOf } from '../raft/membership.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import type { LeaderClient } from '../rpc/leader-rpc.ts';
@@ -6,15 +7,18 @@ import type { QueueQuery, QueueQueryResult } from '../rpc/messages.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import type { Projection } from '../store/state/projection.ts';
 import type { AttemptRef } from '../tasks/evolve/event.ts';
-import { type Execution, hasOpenAttempt } from '../tasks/execution.ts';
+import { type Execution, hasOpenAttempt, setProgress } from '../tasks/execution.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import { nextPollAtMs } from '../tasks/occurrences/due-times.ts';
+import { findLeasedAttempt } from '../tasks/runs/lease.ts';
 import { type QueuedStatus, RECORDED_WAIT_MIN_MS } from '../tasks/runs/waits.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import { HEALTH_SAMPLE_SIZE } from './limits.ts';
 
 /** The maximum number of runs in one RPC, so that the response fits into one message. */
 const RUNS_PER_QUERY_MAX = 250;
+/** The same for progress, whose message can have 6 KiB as JSON. */
+const PROGRESS_PER_QUERY_MAX = 100;
 /** A read continues without the leader's response after this time. */
 const QUERY_TIMEOUT_MS = 500;
 
@@ -23,6 +27,7 @@ interface QueueQueriesOptions extends Pick<NodeContext, 'core' | 'leadership' | 
   readonly projection: Pick<Projection, 'readTaskSummaries'>;
   readonly leaderClient: LeaderClient;
   readonly scheduler: Pick<Scheduler, 'status'>;
+  readonly progress: Pick<ProgressTracker, 'get'>;
   readonly readSilentSince: (attempts: readonly AttemptRef[]) => Promise<readonly (number | null)[]>;
 }
 
@@ -64,11 +69,23 @@ export class QueueQueries {
     const silent = new Map<Execution, number>();
     for (let from = 0; from < runs.length; from += RUNS_PER_QUERY_MAX) {
       const batch = runs.slice(from, from + RUNS_PER_QUERY_MAX);
-      const leased = batch.map(({ taskId, run, attempts }) => ({ taskId, run, attempt: attempts.at(-1)?.number ?? 0 }));
+      const leased = batch.map(toLastAttempt);
       const { silentSinceMs = [] } = (await this.#query({ runs: [], leased })) ?? {};
       for (const [at, run] of batch.entries()) if (silentSinceMs[at] != null) silent.set(run, silentSinceMs[at]);
     }
     return silent;
+  }
+
+  async addProgress(runs: readonly Execution[]): Promise<readonly Execution[]> {
+    const open = runs.filter((run) => findLeasedAttempt(run, toLastAttempt(run).attempt) !== undefined);
+    const updated = new Map<Execution, Execution>();
+    for (let from = 0; from < open.length; from += PROGRESS_PER_QUERY_MAX) {
+      const batch = open.slice(from, from + PROGRESS_PER_QUERY_MAX);
+      const { progress = [] } = (await this.#query({ runs: [], progressOf: batch.map(toLastAttempt) })) ?? {};
+      for (const [at, run] of batch.entries())
+        if (progress[at] != null) updated.set(run, setProgress(run, progress[at]));
+    }
+    return runs.map((run) => updated.get(run) ?? run);
   }
 
   async depth(namespace?: string): Promise<number | null> {
@@ -80,12 +97,15 @@ export class QueueQueries {
   }
 
   /** Executes the query on the leader. */
-  async queryLocally({ runs, depthOf, leased, wantsSample }: QueueQuery): Promise<QueueQueryResult> {
-    const { scheduler, readSilentSince } = this.#options;
+  async queryLocally({ runs, depthOf, leased, wantsSample, progressOf }: QueueQuery): Promise<QueueQueryResult> {
+    const { scheduler, readSilentSince, progress } = this.#options;
     return {
       causes: scheduler.status.waitCausesOf(runs.slice(0, RUNS_PER_QUERY_MAX)),
       depth: depthOf === undefined ? null : scheduler.status.queueDepth(depthOf.namespace),
       ...(wantsSample && { sample: scheduler.status.sampleQueues(HEALTH_SAMPLE_SIZE) }),
+      ...(progressOf && {
+        progress: progressOf.slice(0, PROGRESS_PER_QUERY_MAX).map((one) => progress.get(one) ?? null),
+      }),
       ...(leased && { silentSinceMs: await readSilentSince(leased.slice(0, RUNS_PER_QUERY_MAX)) }),
     };
   }
@@ -101,6 +121,12 @@ export class QueueQueries {
     return result.kind === 'answered' && result.response.type === 'queued' ? result.response.result : null;
   }
 }
+
+const toLastAttempt = ({ taskId, run, attempts }: Execution): AttemptRef => ({
+  taskId,
+  run,
+  attempt: attempts.at(-1)?.number ?? 0,
+});
 
 /** Returns when the task's next occurrence or the run's current attempt is due. Null if nothing is to be sent. */
 function dueSinceMs(subject: Task | Execution): number | null {

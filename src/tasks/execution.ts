@@ -155,6 +155,14 @@ export const nominalMsOf = ({ scheduledAtMs, shiftMs = 0 }: Pick<Execution, 'sch
 export const countAttempts = ({ attempts, withheld = 0 }: Execution): number =>
   (attempts.at(-1)?.number ?? 0) - withheld;
 
+/** Returns the run with this progress on its last attempt. */
+export function setProgress(execution: Execution, word: JobProgress): Execution {
+  const attempt = execution.attempts.at(-1);
+  return attempt === undefined
+    ? execution
+    : { ...execution, attempts: execution.attempts.with(-1, { ...attempt, word }) };
+}
+
 export const formatScheduledExecutionId = (taskId: TaskId, scheduledAtMs: number): ExecutionId =>
   `${taskId}-${scheduledAtMs}` as ExecutionId;
 

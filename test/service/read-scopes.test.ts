@@ -14,13 +14,14 @@ const by = { by: 'token' };
 const HIDDEN_COUNT = 424_242;
 /** A cancelled task of each tenant. */
 const endedIds = new Map();
+const jobIds = new Map();
 
 /** Gives the tenant a failed task, a running one that has missed a due time, and settings. Returns their ids. */
 async function populate(namespace, count) {
-  const create = async (key) => {
+  const create = async (key, overrides = {}) => {
     const base = draft({ schedule: '* * * * *', misfire: 'skip' });
     const callback = { ...base.callback, url: `https://${namespace}.example/` };
-    const fields = { ...base, callback, key, namespace, tags: [namespace], limit: 'shared' };
+    const fields = { ...base, callback, key, namespace, tags: [namespace], limit: 'shared', ...overrides };
     return (await node.submit({ type: 'CreateTask', draft: fields, idempotency: null }, by)).task.taskId;
   };
   const running = await create('running');
@@ -39,6 +40,10 @@ async function populate(namespace, count) {
   const cancelled = await create('cancelled');
   await node.submit({ type: 'CancelTask', taskId: cancelled }, by);
   endedIds.set(namespace, cancelled);
+  jobIds.set(
+    namespace,
+    await create('job', { name: 'app:send', callback: { ...draft().callback, url: 'xcron://app/send' } }),
+  );
   await node.operate({ type: 'set-calendar', name: `${namespace}/days`, days: '2027-05-01' }, { by: namespace }, null);
   await node.operate({ type: 'set-quota', namespace, changes: { tasks: count } }, { by: namespace }, null);
   node.queues.push({ namespace, target: `https://${namespace}.example`, depth: count, oldestDueAtMs: 1 });
@@ -70,6 +75,8 @@ function aimAt(namespace, taskId) {
     execution: { taskId, run: 1 },
     executions: { ...page, taskId },
     jobOutcomes: { jobs: [{ taskId: endedIds.get(namespace), run: 1 }] },
+    job: { taskId: jobIds.get(namespace) },
+    jobs: list,
     allExecutions: list,
     deadLetters: page,
     failures: page,
@@ -83,7 +90,7 @@ function aimAt(namespace, taskId) {
 }
 
 /** These only add to tasks and runs that the caller has read, or return no task data. */
-const SHARED = ['taskViews', 'requestRecord', 'barrier', 'queueStatus', 'actors'];
+const SHARED = ['taskViews', 'requestRecord', 'barrier', 'queueStatus', 'withProgress', 'actors'];
 /** These have nothing of a tenant's own. */
 const WITHOUT_OWN_DATA = ['namespaces', 'history'];
 /** Tags do not restrict the settings of a namespace. */

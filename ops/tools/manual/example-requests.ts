@@ -136,7 +136,13 @@ async function sendBulkRequests({ record, advance }: ExampleSession): Promise<vo
     await advance('1s');
   }
   const job = { app: 'shop', job: 'reindex', data: { user: 7 }, key: 'user-7', delay: '1h', max_wait: '6h' };
-  await record({ route: 'enqueueJobs', body: { jobs: [job] } });
+  const { items } = (await record({ route: 'enqueueJobs', body: { jobs: [job] } })) as { items: { id: string }[] };
+  await record({ route: 'readJob', params: items.map(({ id }) => id) });
+  await record({
+    route: 'listJobs',
+    query: 'app=shop&job=reindex&state=scheduled',
+    show: 'items.id items.state next_cursor',
+  });
   const deleted = { id: '132407466439737344', run: 1 };
   await record({ route: 'awaitJobs', query: 'wait=25s', body: { jobs: [deleted] } });
 }

@@ -15,6 +15,7 @@ import { OWN_CLAIMS_PAGE_SIZE, SEEN_POLL_IDS_MAX, VERIFIED_LEASES_MAX } from '..
 import { verifyLease } from '../report-tokens.ts';
 import type { ResultHandler } from '../result-reporter.ts';
 import { type PollQueue, toAttemptRef, type WaitingPoll } from './poll-queue.ts';
+import { ProgressTracker } from './progress-tracker.ts';
 import { WorkerRegistry } from './worker-registry.ts';
 
 interface PollServerOptions extends Pick<NodeContext, 'projection' | 'replica' | 'leadership' | 'clock' | 'failed'> {
@@ -35,6 +36,7 @@ const NOT_LEADING: PollReply = { kind: 'not-leading' };
  */
 export class PollServer {
   readonly workers: WorkerRegistry;
+  readonly progress: ProgressTracker;
   readonly #options: PollServerOptions;
   /** The checks of the leases that waiting polls list, by task. */
   readonly #watchers = new SetMap<TaskId, () => void>();
@@ -48,6 +50,7 @@ export class PollServer {
   constructor(options: PollServerOptions) {
     this.#options = options;
     this.workers = new WorkerRegistry(options.clock);
+    this.progress = new ProgressTracker(options);
   }
 
   /** Resolves to null for a duplicate, which gets no reply. */
@@ -64,8 +67,10 @@ export class PollServer {
     if (!leadership.mayDecide) return NOT_LEADING;
     if (!polls.hasCapacityFor(poll)) return { kind: 'overloaded' };
     polls.recordResults(poll);
-    const committed = this.#commitReports(poll, lost).catch(failed);
     const workerPollId = qualifyPollId(receiver, poll.id);
+    // Before the results and renewals, which store it. A worker has sent newer values than those of a lost poll.
+    if (!this.#wasSeen(workerPollId)) this.#recordProgress(poll);
+    const committed = this.#commitReports(poll, lost).catch(failed);
     const stop = new Set<string>();
     // A worker ends a heartbeat by reporting it as lost. If that report overtakes it, its leases are still renewed.
     const { take, waitMs } = this.#wasSeen(workerPollId) ? { take: 0, waitMs: 0 } : poll;
@@ -79,13 +84,29 @@ export class PollServer {
     return NOT_LEADING;
   }
 
+  #recordProgress({ progress = [], ageMs }: WorkerPoll): void {
+    for (const { lease, percent, message = null } of progress) {
+      const subject = this.#subjectOf(lease);
+      if (subject !== null) this.progress.record(subject, percent, message, ageMs);
+    }
+  }
+
   /** Lists the leases of a poll, except those that this leader has handed out in the worker's namespace. */
-  #listUnconfirmedLeases({ receiver, results, released, running, freed = [] }: WorkerPoll): readonly string[] {
+  #listUnconfirmedLeases({
+    receiver,
+    results,
+    released,
+    running,
+    freed = [],
+    progress = [],
+  }: WorkerPoll): readonly string[] {
     const { namespace } = splitReceiverName(receiver);
-    return [...results.map(({ lease }) => lease), ...released, ...running, ...freed].filter((lease) => {
-      const request = this.#options.polls.findLeased(lease)?.request;
-      return request === undefined || (request.namespace ?? null) !== namespace;
-    });
+    return [...[...results, ...progress].map(({ lease }) => lease), ...released, ...running, ...freed].filter(
+      (lease) => {
+        const request = this.#options.polls.findLeased(lease)?.request;
+        return request === undefined || (request.namespace ?? null) !== namespace;
+      },
+    );
   }
 
   /** A leaked lease must not let a worker complete, release or renew a job of another namespace. */
@@ -101,6 +122,7 @@ export class PollServer {
     return {
       ...poll,
       results: poll.results.filter(({ lease }) => !foreign.has(lease)),
+      progress: poll.progress?.filter(({ lease }) => !foreign.has(lease)),
       freed: poll.freed?.filter((lease) => !foreign.has(lease)),
       released: poll.released.filter((lease) => !foreign.has(lease)),
       running: poll.running.filter((lease) => !foreign.has(lease)),
@@ -261,12 +283,14 @@ export class PollServer {
   }
 
   onApplied({ pairs }: EntryContent, results: readonly ApplyResult[]): void {
-    if (this.#watchers.size === 0) return;
+    if (this.#watchers.size + this.progress.size === 0) return;
     const checks = new Set<() => void>();
     for (const [index, { events }] of pairs.entries())
       for (const event of results[index]?.applied === true ? events : [])
-        if ('taskId' in event && event.type !== 'JobAwaited' && event.type !== 'ExecutionClaimed')
+        if ('taskId' in event && event.type !== 'JobAwaited' && event.type !== 'ExecutionClaimed') {
           for (const recheck of this.#watchers.get(event.taskId)) checks.add(recheck);
+          this.progress.onTaskChanged(event.taskId);
+        }
     for (const recheck of checks) queueMicrotask(recheck);
   }
 }

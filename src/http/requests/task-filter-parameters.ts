@@ -46,7 +46,7 @@ export const QUEUED_DESCRIPTION =
   'One-time jobs that are due, delayed, paused or waiting for a retry. Running and finished jobs do not match.';
 
 /** A query has the flags as text, and a JSON body as booleans. */
-type FilterFields = { readonly [Field in keyof typeof TASK_FILTER_PARAMETERS | 'state']?: string } & {
+type FilterFields = { readonly [Field in keyof typeof TASK_FILTER_PARAMETERS | 'state']?: string | undefined } & {
   readonly [Flag in 'one_time_jobs' | 'queued']?: string | boolean;
 };
 

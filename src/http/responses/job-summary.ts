@@ -26,16 +26,22 @@ export const jobSummarySchema = Type.Optional(
   ),
 );
 
+/** Returns undefined for a task that is no job. */
+export function toJobIdentity({ definition }: Task) {
+  const { name, key = null } = definition;
+  const job = getJobType(definition);
+  if (job === null || name === null) return undefined;
+  const app = name.slice(0, name.indexOf(':'));
+  return { app, name: job, key: key?.startsWith(`${name}:`) ? key.slice(name.length + 1) : key };
+}
+
 /** `next` stands for the run that has not started yet. */
 export function toJobSummary(task: Task, execution: Execution | 'next' | undefined): object | undefined {
-  const { name, key = null } = task.definition;
-  const job = getJobType(task.definition);
-  if (job === null || name === null) return undefined;
+  const identity = toJobIdentity(task);
+  if (identity === undefined) return undefined;
   const payload = execution === undefined ? null : findPayload(task, execution);
   return {
-    app: name.slice(0, name.indexOf(':')),
-    name: job,
-    key: key?.startsWith(`${name}:`) ? key.slice(name.length + 1) : key,
+    ...identity,
     payload: payload?.slice(0, PAYLOAD_PREVIEW_CHARS_MAX).toWellFormed() ?? null,
     payload_truncated: payload !== null && payload.length > PAYLOAD_PREVIEW_CHARS_MAX,
   };

@@ -3,6 +3,7 @@ import { closedObject, countSchema, nullable, timestampOrNull, timestampSchema }
 import { DST_POLICIES } from '../../schedule/types.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { CAUSE_KINDS, HEALTH_STATES } from '../../tasks/health/health-states.ts';
+import { JOB_STATES } from '../../tasks/jobs/job-state.ts';
 import { RUN_WAIT_REASONS, WITHHELD_CAUSES } from '../../tasks/runs/waits.ts';
 import { CALLBACK_METHODS } from '../../tasks/task.ts';
 import { DROPPED_RUNS_LISTED_MAX, FAILING_TASKS_SCAN_MAX } from '../limits.ts';
@@ -149,10 +150,11 @@ export const taskSchema = closedObject({
   }),
   ...tableFields,
   state: taskState,
+  job_state: Type.Optional(enumSchema(JOB_STATES, 'Only for a job: its `state` in `GET /v1/jobs/{id}`.')),
   health: Type.Optional(
     enumSchema(
       HEALTH_STATES,
-      'The first of these states that applies to the task. A list includes `health`, `health_since`, `health_cause` and `queued` only if `runs` or `health` was given.',
+      'The first of these states that applies to the task. A list includes `job_state`, `health`, `health_since`, `health_cause` and `queued` only if `runs` or `health` was given.',
     ),
   ),
   health_since: Type.Optional(timestampOrNull('When the task entered its health state. Null if it is healthy.')),

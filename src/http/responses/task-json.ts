@@ -8,6 +8,7 @@ import type { DraftFields } from '../../tasks/fields/field-types.ts';
 import { extractScheduleRestrictions } from '../../tasks/fields/stored-fields.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { HEALTHY, type TaskHealth } from '../../tasks/health/health.ts';
+import type { JobState } from '../../tasks/jobs/job-state.ts';
 import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
 import { getJobDeadlineMs } from '../../tasks/runs/job.ts';
 import { type QueuedStatus, sumWaits, toWait } from '../../tasks/runs/waits.ts';
@@ -24,16 +25,18 @@ const instantOrNull = (ms: number | null): string => (ms === null ? 'null' : ins
 export function serializeTask(
   task: Task,
   newestRun: Execution | undefined,
-  /** Null omits the health and the queue status. */
+  /** Null omits the health, the queue status and the job's state. */
   health: TaskHealth | null,
   queued: QueuedStatus | null = null,
+  jobState?: JobState,
 ): string {
   const { definition } = task;
   const { schedule, retry } = definition;
+  const jobField = jobState === undefined ? '' : `,"job_state":"${jobState}"`;
   const liveFields =
     health === null
       ? ''
-      : `,${health === HEALTHY ? HEALTHY_MEMBERS : serializeHealth(health)},"queued":${JSON.stringify(toQueuedJson(queued))}`;
+      : `${jobField},${health === HEALTHY ? HEALTHY_MEMBERS : serializeHealth(health)},"queued":${JSON.stringify(toQueuedJson(queued))}`;
   return (
     `{"id":"${task.taskId}","namespace":${JSON.stringify(definition.namespace ?? null)},"key":${JSON.stringify(definition.key ?? null)},"name":${JSON.stringify(definition.name)},"tags":${JSON.stringify(definition.tags)}` +
     `,"schedule":${JSON.stringify(formatSchedule(schedule))},"timezone":${JSON.stringify(getScheduleTimeZone(schedule))}` +

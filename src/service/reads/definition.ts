@@ -39,7 +39,7 @@ export interface ReadSources extends Pick<NodeContext, 'projection' | 'planner' 
   readonly forecast: ForecastCache;
   readonly deadLetterCounts: ResultCache<RunCounts>;
   readonly workers: Pick<WorkerQueries, 'query'>;
-  readonly queues: Pick<QueueQueries, 'statusOf' | 'depth'>;
+  readonly queues: Pick<QueueQueries, 'statusOf' | 'depth' | 'addProgress'>;
   readonly targets: Pick<TargetQueries, 'query'>;
   readonly scheduler: { readonly status: Pick<Scheduler['status'], 'queueStats' | 'connectedWorkers'> };
   readonly statistics: StatisticsCollector;

@@ -15,6 +15,7 @@ import {
 } from './definition.ts';
 import { jobOutcomes } from './job-outcomes.ts';
 import { JOB_READS } from './job-reads.ts';
+import { JOB_VIEW_READS } from './job-views.ts';
 import { RESOURCE_READS } from './resource-stats.ts';
 import { RUN_READS } from './run-reads.ts';
 import { TASK_READS } from './task-reads.ts';
@@ -24,6 +25,7 @@ export const READS = {
   ...TASK_READS,
   ...RUN_READS,
   ...JOB_READS,
+  ...JOB_VIEW_READS,
   ...RESOURCE_READS,
   jobOutcomes,
   /** Reads nothing. Later stale reads and views on this node are at least as recent. */

@@ -1,6 +1,7 @@
 import type { Projection } from '../../store/state/projection.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { TaskHealth } from '../../tasks/health/health.ts';
+import { deriveJobState, type JobState, selectJobRun } from '../../tasks/jobs/job-state.ts';
 import type { EntityRef } from '../../tasks/log/entry.ts';
 import { isVisibleToClients } from '../../tasks/runs/preclaim.ts';
 import type { QueuedStatus } from '../../tasks/runs/waits.ts';
@@ -15,6 +16,15 @@ export interface TaskView {
   readonly health: TaskHealth;
   /** Why the next occurrence is queued, if it is due. */
   readonly queued?: QueuedStatus | null;
+  readonly jobState?: JobState | undefined;
+}
+
+export interface JobView {
+  readonly task: Task;
+  readonly run: number;
+  readonly state: JobState;
+  /** Undefined before the run starts. */
+  readonly execution: Execution | undefined;
 }
 
 /** Whether an unfinished job has no attempt in progress: it has not started, or it waits for a retry. */
@@ -50,8 +60,32 @@ export async function readTaskViews(
   if (refs.length > 0) await projection.load(refs, false);
   const views = await Promise.all(tasks.map((task) => readTaskView(projection, task, count, nowMs)));
   const visible = views.map(({ task }) => task);
+  const jobs = await Promise.all(views.map((view) => toJobView(projection, view, nowMs)));
   const [healths, queued] = await Promise.all([taskHealth.assess(visible), queues.statusOf(visible)]);
-  return views.map((view, at) => ({ ...view, health: healths[at] as TaskHealth, queued: queued[at] ?? null }));
+  return views.map((view, at) => ({
+    ...view,
+    health: healths[at] as TaskHealth,
+    queued: queued[at] ?? null,
+    jobState: jobs[at]?.state,
+  }));
+}
+
+/** Resolves to undefined if the task is no job, or if the run is unknown. */
+export async function readJobView(task: Task, { projection, clock }: ReadSources, run?: number) {
+  const nowMs = clock.nowMs();
+  return toJobView(projection, await readTaskView(projection, task, 1, nowMs), nowMs, run);
+}
+
+async function toJobView(
+  projection: Projection,
+  { task, runs: [newest] }: StoredTaskView,
+  nowMs: number,
+  run = selectJobRun(task),
+): Promise<JobView | undefined> {
+  let execution = run === newest?.run ? newest : undefined;
+  if (run <= task.runCount) execution ??= await projection.readExecution(task.taskId, run);
+  const state = deriveJobState(task, run, execution, nowMs);
+  return state === null ? undefined : { task, run, state, execution };
 }
 
 const newestRunsOf = ({ runCount }: Task, count: number): readonly number[] =>

@@ -73,6 +73,13 @@ export const VIEWS = {
     beforeStart: async (subjects) => subjects.map(() => null),
   }),
 
+  /** The runs with the newest progress of their open attempts. Without a leader, they keep the logged one. */
+  withProgress: defineView({
+    query: (runs: readonly Execution[], { queues }: ReadSources) => queues.addProgress(runs),
+    scope: 'shared',
+    beforeStart: async (runs) => runs,
+  }),
+
   /** The number of due runs in the leader's queues, which have no claim yet. Null if it is not known. */
   queueDepth: defineView({
     query: (namespace: string | undefined, { queues }: ReadSources) => queues.depth(namespace),

@@ -8,6 +8,8 @@ import { buildIndexTags, caseFoldAscii, encodeCalendarAsTag, toTaskLabels } from
 
 export interface TaskFilter extends NameFilter {
   readonly state?: TaskState;
+  /** Scans the index of `state` rather than that of a name or a label, which also has all finished tasks. */
+  readonly usesStateIndex?: boolean;
   readonly tag?: string;
   /** Matches tasks with at least one of these tags. */
   readonly within?: readonly string[];

@@ -1,5 +1,6 @@
 import { castDraft } from 'immer';
 import type { Attempt, BackfillPlan, Execution, ExecutionId, ExecutionState, HandlerError } from '../execution.ts';
+import { setProgress } from '../execution.ts';
 import { transitionExecution } from '../lifecycle.ts';
 import { LATE_AFTER_MS, RETAINED_ATTEMPTS_MAX } from '../limits.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
@@ -87,7 +88,8 @@ export function recordWaits(
   return { ...execution, attempts: execution.attempts.with(-1, recorded) };
 }
 
-export function recordWorker(execution: Execution, { worker }: WorkerField, version: number): Execution {
+export function recordWorker(run: Execution, { worker, lastWord }: WorkerField, version: number): Execution {
+  const execution = lastWord && version >= FEATURE_LEVELS.workerProgress ? setProgress(run, lastWord) : run;
   const attempt = worker && execution.attempts.at(-1);
   if (worker === undefined || attempt === undefined || version < FEATURE_LEVELS.attemptWorkers) return execution;
   return { ...execution, attempts: execution.attempts.with(-1, { ...attempt, worker }) };

@@ -128,6 +128,8 @@ export const FEATURE_LEVELS = {
   receivingEditors: 13,
   /** The notification of a succeeded job has the retention of that job. */
   notificationRetention: 13,
+  /** Renewals and failures record a worker's progress. An older leader would count the deadline from it. */
+  workerProgress: 13,
   /** An attempt records that its worker was stopping. Below this level, it is stored as a snooze. */
   interruptions: 13,
   /** A body can exceed 128 KiB. An older member would drop the messages that carry it. */

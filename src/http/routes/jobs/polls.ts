@@ -54,6 +54,14 @@ const resultSchema = Type.Object({
   ),
 });
 
+const progressSchema = Type.Object({
+  lease: id('The lease of the job.'),
+  percent: Type.Number({ minimum: 0, maximum: 100, description: 'How much is done.' }),
+  message: Type.Optional(
+    nullable('string', `The current step. The first ${JOB_MESSAGE_CHARS_MAX} characters are stored.`),
+  ),
+});
+
 const identitySchema = Type.Object(
   {
     host: Type.Optional(Type.String({ maxLength: 255, description: 'The host name.' })),
@@ -86,6 +94,12 @@ const pollBody = Type.Object({
   running: leases('Renews the leases of running jobs. List each job at least every third of its `lease_ms`.'),
   results: Type.Optional(
     Type.Array(resultSchema, { maxItems: ITEMS_MAX, description: 'The results of finished jobs.' }),
+  ),
+  progress: Type.Optional(
+    Type.Array(progressSchema, {
+      maxItems: ITEMS_MAX,
+      description: 'The newest progress of jobs. It renews no lease.',
+    }),
   ),
   freed: leases('The finished jobs whose slots this poll offers. Their results may be in another poll.'),
   released: leases('Jobs that were received and will not start.'),
@@ -150,12 +164,15 @@ function toWorkerPoll(receiver: string, body: Static<typeof pollBody>): WorkerPo
   // Each listed lease can cost a log event.
   const running = [...new Set(body.running)];
   const results = (body.results ?? []).map(toWorkerResult);
+  const progress = body.progress?.map(({ lease, percent, message }) =>
+    message ? { lease, percent, message: message.slice(0, JOB_MESSAGE_CHARS_MAX) } : { lease, percent },
+  );
   const jobs = body.jobs && [...new Set(body.jobs)].sort();
   const { concurrency = take + running.length } = body;
   const identity = body.identity && { host: body.identity.host, pid: body.identity.pid, sdk: body.identity.sdk };
   const jobSettings = body.job_settings && parseJobSettings(body.job_settings);
   const process = { receiver, worker, identity, concurrency, jobs, jobSettings };
-  return { ...process, id: body.id, take, waitMs, running, results, freed, released, lost };
+  return { ...process, id: body.id, take, waitMs, running, results, progress, freed, released, lost };
 }
 
 function toWorkerResult(result: Static<typeof resultSchema>): WorkerPoll['results'][number] {

@@ -88,12 +88,10 @@ export const listAllExecutionsRoute: ApiRoute = {
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     if (read.value === null) return unavailableError('starting', UNAVAILABLE_RETRY_AFTER_MS);
     const { rows, through } = read.value;
-    const queued = await node.view(
-      'queueStatus',
-      rows.map(({ execution }) => execution),
-    );
+    const runs = rows.map(({ execution }) => execution);
+    const [queued, live] = await Promise.all([node.view('queueStatus', runs), node.view('withProgress', runs)]);
     const items = rows.map(({ task, execution }, index) => ({
-      ...toExecutionJson(execution, queued[index]),
+      ...toExecutionJson(live[index] ?? execution, queued[index]),
       task: toTaskReference(task),
       job: toJobSummary(task, execution),
       target: originOf(task.definition) ?? task.definition.callback.url,

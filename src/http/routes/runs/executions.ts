@@ -43,9 +43,12 @@ const listExecutions: ApiRoute = {
     );
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     if (read.value === undefined) return requestedTaskNotFoundError(request);
-    const queued = await node.view('queueStatus', read.value);
+    const [queued, runs] = await Promise.all([
+      node.view('queueStatus', read.value),
+      node.view('withProgress', read.value),
+    ]);
     return buildPageResponse(
-      [...read.value.entries()],
+      [...runs.entries()],
       limit,
       ([index, execution]) => toExecutionJson(execution, queued[index]),
       ([, { run }]) => encodeExecutionCursor(run),
@@ -137,7 +140,8 @@ async function buildExecutionResponse(
   if ('failed' in execution) return execution;
   const task = await context.node.read('task', taskId, { consistency: 'stale' });
   const [queued = null] = await context.node.view('queueStatus', [execution]);
-  return { status: 200, body: serializeExecutionDetail(execution, task.ok ? task.value : undefined, queued) };
+  const [live = execution] = await context.node.view('withProgress', [execution]);
+  return { status: 200, body: serializeExecutionDetail(live, task.ok ? task.value : undefined, queued) };
 }
 
 const listEvents: ApiRoute = {

@@ -59,15 +59,18 @@ const listRunning: ApiRoute = {
         (namespace === undefined || definition.namespace === namespace) &&
         !(notifications === 'false' && definition.tags.includes(NOTIFICATION_TAG)),
     );
-    const [queued, depth] = await Promise.all([
-      node.view(
-        'queueStatus',
-        runs.map(({ execution }) => execution),
-      ),
+    const executions = runs.map(({ execution }) => execution);
+    const [queued, live, depth] = await Promise.all([
+      node.view('queueStatus', executions),
+      node.view('withProgress', executions.slice(0, limit)),
       node.view('queueDepth', namespace),
     ]);
     const running = queued.filter((status) => status === null).length;
-    const items = runs.slice(0, limit).map((run, index) => toRunWithTaskJson(run, queued[index]));
+    const items = runs
+      .slice(0, limit)
+      .map(({ task, execution }, index) =>
+        toRunWithTaskJson({ task, execution: live[index] ?? execution }, queued[index]),
+      );
     const body = serializeJson({
       items,
       more: read.value.isTruncated || runs.length > limit,

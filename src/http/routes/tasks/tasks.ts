@@ -12,6 +12,7 @@ import { checkConditions } from '../../../tasks/decide/conditions.ts';
 import type { Execution } from '../../../tasks/execution.ts';
 import { assessTaskAlone, HEALTHY } from '../../../tasks/health/health.ts';
 import { HEALTH_STATES, type HealthState } from '../../../tasks/health/health-states.ts';
+import { deriveJobState } from '../../../tasks/jobs/job-state.ts';
 import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification.ts';
 import { nextPollAtMs } from '../../../tasks/occurrences/due-times.ts';
 import type { Task, TaskId, TaskState } from '../../../tasks/task.ts';
@@ -111,14 +112,16 @@ export async function buildTaskResponse(
   return toTaskResponse((available.ok ? available.value[0] : undefined) ?? toFallbackView(task), status, headers);
 }
 
-const toNewTaskView = (task: Task): TaskView =>
-  task.state === 'scheduled' ? { task, runs: [], health: HEALTHY } : toFallbackView(task);
+const toNewTaskView = (task: Task): TaskView => ({
+  ...(task.state === 'scheduled' ? { task, runs: [], health: HEALTHY } : toFallbackView(task)),
+  jobState: deriveJobState(task, 1, undefined, task.createdAtMs) ?? undefined,
+});
 
 /** The view of a task whose runs cannot be read, because the node is stopping. */
 const toFallbackView = (task: Task): TaskView => ({ task, runs: [], health: assessTaskAlone(task) });
 
 function toTaskResponse(view: TaskView, status: number, headers: Headers): ApiResponse {
-  const body = serializeTask(view.task, getLastRun(view), view.health, view.queued);
+  const body = serializeTask(view.task, getLastRun(view), view.health, view.queued, view.jobState);
   return { status, body, headers: { etag: computeTaskEtag(view.task, body), ...headers } };
 }
 
@@ -565,7 +568,7 @@ async function listInBatches<Position>(
 
 /** Serializes a task as a list item, with its recent runs if they were requested. */
 function listedTaskJson(
-  { task, runs: newest, health, queued }: TaskView,
+  { task, runs: newest, health, queued, jobState }: TaskView,
   { runs, showsHealth }: Pick<ListOptions, 'runs' | 'showsHealth'>,
   failingSinceMs?: number,
 ): string {
@@ -579,7 +582,7 @@ function listedTaskJson(
         }),
     ...(failingSinceMs === undefined ? {} : { failing_since: toTimestamp(failingSinceMs) }),
   };
-  const text = serializeTask(task, getLastRun({ task, runs: newest }), showsHealth ? health : null, queued);
+  const text = serializeTask(task, getLastRun({ task, runs: newest }), showsHealth ? health : null, queued, jobState);
   return appendMembers(text, more);
 }
 

@@ -215,6 +215,7 @@ const INDEXES = {
 
 function chooseIndex(filter: TaskFilter, exclusion: JobExclusion): keyof typeof INDEXES {
   if (filter.key !== undefined) return 'key';
+  if (filter.usesStateIndex === true) return 'state';
   if (exclusion === 'small-index') return 'listed';
   const label = LABELS.find((one) => filter[one] !== undefined);
   if (label !== undefined) return label;

@@ -1,0 +1,101 @@
+import { Type } from 'typebox';
+import { closedObject } from '../../../admin/schema-builders.ts';
+import type { JobView } from '../../../service/reads/task-views.ts';
+import { JOB_STATES, type JobState } from '../../../tasks/jobs/job-state.ts';
+import { parseTaskId } from '../../../tasks/task.ts';
+import { LIST_SCAN_MAX, PAGE_CHARS_MAX, PAGE_READ_BATCH_SIZE } from '../../limits.ts';
+import {
+  buildPageQuerySchema,
+  decodeTaskCursor,
+  encodeTaskCursor,
+  parsePageQuery,
+  TASK_PAGE_LIMITS,
+} from '../../requests/pagination.ts';
+import { CONSISTENCY_PARAMETER, parseConsistency } from '../../requests/shared-parameters.ts';
+import { parseTaskFilter, TASK_FILTER_PARAMETERS } from '../../requests/task-filter-parameters.ts';
+import { enumSchema } from '../../requests/task-schema.ts';
+import { apiError, unavailableError } from '../../responses/api-error.ts';
+import { jobViewSchema, serializeJob } from '../../responses/job-json.ts';
+import { RawJson } from '../../responses/raw-json.ts';
+import { pageSchema } from '../../responses/schemas.ts';
+import type { ApiContext, ApiRoute } from '../../route.ts';
+
+async function serializeWithProgress(jobs: readonly JobView[], node: ApiContext['node']): Promise<readonly string[]> {
+  const stored = jobs.flatMap(({ execution }) => execution ?? []);
+  const live = new Map((await node.view('withProgress', stored)).map((execution) => [execution.taskId, execution]));
+  return jobs.map((job) => serializeJob({ ...job, execution: live.get(job.task.taskId) }));
+}
+
+const readJob: ApiRoute = {
+  id: 'readJob',
+  method: 'GET',
+  path: '/v1/jobs/{id}',
+  summary: 'Read the state, progress, result and error of a job',
+  params: { id: Type.String({ description: 'The `id` from `POST /v1/jobs`.' }) },
+  query: closedObject({
+    run: Type.Optional(
+      Type.String({ pattern: '^[1-9][0-9]{0,14}$', description: 'a whole number from 1: the run to describe' }),
+    ),
+    ...CONSISTENCY_PARAMETER,
+  }),
+  success: { status: 200, description: 'The job.', schema: jobViewSchema },
+  errors: ['task_not_found'],
+  async handle({ params, query }, { node }) {
+    const taskId = parseTaskId(params.id ?? '');
+    if (taskId === null) return apiError('task_not_found', 'no job has this id');
+    const run = query.run === undefined ? undefined : Number(query.run);
+    const read = await node.read('job', { taskId, run }, { consistency: parseConsistency(query) });
+    if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+    const [body] = read.value === undefined ? [] : await serializeWithProgress([read.value], node);
+    if (body !== undefined) return { status: 200, body };
+    return apiError('task_not_found', `no job has the id ${taskId}${run === undefined ? '' : ` and a run ${run}`}`);
+  },
+};
+
+const { app, job, tag } = TASK_FILTER_PARAMETERS;
+
+const listJobs: ApiRoute = {
+  id: 'listJobs',
+  method: 'GET',
+  path: '/v1/jobs',
+  summary: 'List jobs with their state, progress, result and error',
+  query: buildPageQuerySchema(TASK_PAGE_LIMITS, {
+    ...{ app, job, tag },
+    state: Type.Optional(enumSchema(JOB_STATES, 'Jobs in this state.')),
+    order: Type.Optional(enumSchema(['oldest', 'newest'], '`oldest` (the default) or `newest` first.')),
+  }),
+  success: {
+    status: 200,
+    description: 'One page. It can be short or empty even if more jobs follow.',
+    schema: pageSchema(jobViewSchema),
+  },
+  errors: ['cursor_refused'],
+  async handle({ query, signal }, { node }) {
+    const state = query.state as JobState | undefined;
+    const parsed = parseTaskFilter({ ...query, state: undefined });
+    if (!parsed.ok) return parsed.error;
+    const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeTaskCursor);
+    if (!page.ok) return page.error;
+    const filter = { ...parsed.value, newestFirst: query.order === 'newest' };
+    const items: RawJson[] = [];
+    let { after } = page.value;
+    let consistency = parseConsistency(query);
+    for (let scanned = 0, chars = 0; scanned < LIST_SCAN_MAX; scanned += PAGE_READ_BATCH_SIZE) {
+      const params = { filter, state, after, limit: PAGE_READ_BATCH_SIZE };
+      const read = await node.read('jobs', params, { consistency, signal });
+      if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+      // Later reads on this node are at least as recent as the first.
+      consistency = 'stale';
+      const jobs = read.value.rows.slice(0, page.value.limit - items.length);
+      for (const text of await serializeWithProgress(jobs, node)) {
+        items.push(new RawJson(text));
+        chars += text.length;
+      }
+      after = jobs.length < read.value.rows.length ? (jobs.at(-1)?.task.taskId ?? null) : read.value.through;
+      if (after === null || items.length === page.value.limit || chars >= PAGE_CHARS_MAX) break;
+    }
+    return { page: { items }, nextCursor: after && encodeTaskCursor(after) };
+  },
+};
+
+export const jobViewRoutes: readonly ApiRoute[] = [listJobs, readJob];
