@@ -91,8 +91,11 @@ export class PayloadRejectedError extends NonRetryableError {
   override readonly name: string = 'PayloadRejectedError';
 }
 
+/** The package must also load where `DOMException` is missing, for example to verify webhooks. */
+const AbortReason: typeof DOMException = globalThis.DOMException ?? Error;
+
 /** The `reason` of a handler's signal after the timeout of `stop`. Like every such reason, it is named `AbortError`. */
-export class WorkerStoppingError extends DOMException {
+export class WorkerStoppingError extends AbortReason {
   static {
     shareErrorClass(WorkerStoppingError, 'WorkerStoppingError');
   }

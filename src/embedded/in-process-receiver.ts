@@ -1,9 +1,11 @@
 import { type Duplex, duplexPair } from 'node:stream';
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { parseDurationMs, TIMER_MS_MAX } from '../client/duration.ts';
+import { WorkerStoppingError } from '../client/errors.ts';
 import { createApp, type WorkerStarter } from '../client/jobs/job-app.ts';
 import { createJobExecutor } from '../client/jobs/job-handler.ts';
 import { createCallbackServer, type Handler } from '../client/worker/receive.ts';
+import { ABORT_GRACE_MS } from '../client/worker/worker.ts';
 import { type Cancellation, deferRunningRuns } from '../client/worker/worker-job.ts';
 import { type CallbackServer, serveCallbacks } from '../client/worker/worker-upgrade.ts';
 import { qualifyReceiverName, type ReceiverRegistry } from '../node/startup/start-node.ts';
@@ -56,15 +58,20 @@ export async function startWithInProcessApps(
     const receiver = qualifyReceiverName(options.namespace, name);
     if (!registry?.hasCapacityFor(receiver)) throw new Error('the node has stopped, or has too many worker slots');
     const execute = deferRunningRuns(createJobExecutor(runJob, onError));
+    const own = new Set<Cancellation>();
     const server = serveCallbacks((job, cancellation) => {
       running.set(cancellation, job.headers['xcron-task-id']);
-      return execute(job, cancellation).finally(() => running.delete(cancellation));
+      own.add(cancellation);
+      return execute(job, cancellation).finally(() => {
+        running.delete(cancellation);
+        own.delete(cancellation);
+      });
     });
     const worker = new InProcessWorker(registry, receiver, server);
     await worker.start(concurrency);
     return {
       ready: Promise.resolve(),
-      stop: async ({ timeout = TIMER_MS_MAX } = {}) => worker.stop(parseDurationMs(timeout, 'the stop timeout')),
+      stop: async ({ timeout = TIMER_MS_MAX } = {}) => worker.stop(parseDurationMs(timeout, 'the stop timeout'), own),
     };
   };
   const client: EmbeddedNode['client'] = {
@@ -104,17 +111,22 @@ class InProcessWorker {
     while (this.#connections.size > this.#registry.slotsOf(this.#receiver)) await setImmediate();
   }
 
-  async stop(timeoutMs: number): Promise<void> {
+  async stop(timeoutMs: number, running: ReadonlySet<Cancellation>): Promise<void> {
     this.#isStopping = true;
     for (const closeWhenIdle of this.#connections.values()) closeWhenIdle();
+    await this.#waitForSlots(timeoutMs);
+    for (const cancellation of running) cancellation.abort(new WorkerStoppingError());
+    await this.#waitForSlots(ABORT_GRACE_MS);
+    for (const connection of this.#connections.keys()) connection.destroy();
+  }
+
+  async #waitForSlots(timeoutMs: number): Promise<void> {
     const timer = new AbortController();
     await Promise.race([
       Promise.all(this.#slots),
       setTimeout(Math.min(timeoutMs, TIMER_MS_MAX), null, { signal: timer.signal }),
     ]);
     timer.abort();
-    // Closing a connection aborts the signal of its job.
-    for (const connection of this.#connections.keys()) connection.destroy();
   }
 
   get #canConnect(): boolean {

@@ -209,8 +209,9 @@ async function respond(request: IncomingMessage, response: ServerResponse, execu
   for await (const chunk of request.setEncoding('utf8')) body += chunk;
   const { method = 'POST', url: path = '/' } = request;
   const job = { method, path, headers: { ...request.headers } as Record<string, string>, body: body || null };
-  const { status, text = '', retryAfterMs, output, deferred, error } = await execute(job, cancellation);
+  const { status, text = '', retryAfterMs, output, deferred, interrupted, error } = await execute(job, cancellation);
   if (deferred) response.setHeader('xcron-deferred', 'yes');
+  if (interrupted) response.setHeader('xcron-interrupted', 'yes');
   for (const [field, value] of Object.entries(error ?? {}))
     response.setHeader(`xcron-error-${field}`, btoa(String.fromCharCode(...new TextEncoder().encode(value))));
   if (retryAfterMs !== undefined) response.setHeader('retry-after', Math.ceil(retryAfterMs / 1_000));

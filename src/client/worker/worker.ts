@@ -16,7 +16,7 @@ import type { ErrorHook, ReceivedRun, ReceiveOptions, Receiving } from './worker
 import { connectSlots } from './worker-upgrade.ts';
 
 /** How long a shutdown waits for handlers whose signals have aborted. */
-const ABORT_GRACE_MS = 1_000;
+export const ABORT_GRACE_MS = 1_000;
 /** How long a shutdown tries to deliver the last results. */
 const FLUSH_TIMEOUT_MS = 5_000;
 const CONCURRENCY_MAX = 1_000_000;

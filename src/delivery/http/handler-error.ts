@@ -22,6 +22,7 @@ export function parseFailureHeaders(
   const error = { errorType: decode('xcron-error-type'), errorStack: decode('xcron-error-stack') };
   return {
     ...(headers['xcron-deferred'] === 'yes' && { isDeferred: true }),
+    ...(headers['xcron-interrupted'] === 'yes' && { isInterrupted: true }),
     ...(error.errorType !== '' && { thrown: sanitizeHandlerError(error, exposed ?? new Map()) }),
   };
 }

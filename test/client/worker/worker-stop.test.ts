@@ -34,6 +34,8 @@ test('only a handler that throws an ordinary error after the stop of its worker 
     [throwing(new NonRetryableError('no')), stop, { status: 422 }],
     [throwing(new SnoozeError('1m')), stop, { status: 503, deferred: true }],
     [afterAbort(() => {}), stop, { status: 204 }],
+    // Like the crontab runner, this handler returns its failure.
+    [{ fetch: async () => new Response('', { status: 500 }) }, stop, {}],
     // A listener may still be running.
     [(_request: unknown, _response: unknown) => {}, stop, {}],
   ];
