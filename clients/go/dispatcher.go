@@ -50,6 +50,7 @@ type dispatcher struct {
 	pollCount      int
 	reports        []pollReport
 	freed          []string // The leases of the finished jobs whose slots have not been offered since.
+	unsentProgress []*job   // The job that has waited longest comes first.
 	hasBacklog     bool     // Whether the last offer got a job for every slot.
 	cursor         int      // Selects the node, and increases with each failover.
 	failures       int
@@ -57,7 +58,7 @@ type dispatcher struct {
 	reportedErrors map[string]bool
 	probeAt        time.Time // When to try polling again. Set only during the fallback.
 
-	offerAt, heartbeatSentAt              time.Time
+	offerAt, heartbeatSentAt, progressAt  time.Time
 	emptyOfferInterval, heartbeatInterval time.Duration
 }
 
@@ -83,7 +84,8 @@ func (d *dispatcher) run() {
 	}
 	d.pollUntil(d.areJobsCancelled, orDefault(d.StopTimeout, forever), nil)
 	for job := range d.jobs {
-		job.cancel()
+		job.isInterrupted.Store(job.run.ctx.Err() == nil)
+		job.cancel(ErrWorkerStopping)
 	}
 	d.pollUntil(func() bool { return len(d.jobs) == 0 }, cancelGrace, nil)
 	areReported := d.abandonJobs()
@@ -197,16 +199,16 @@ func (d *dispatcher) offerSlots() {
 	}
 }
 
-// sendReports sends the remaining reports, or the probe that ends the fallback. It returns the time until the next probe.
+// sendReports sends the remaining reports and progress, or the probe that ends the fallback. It returns the time until that is due.
 func (d *dispatcher) sendReports() time.Duration {
 	for poll := range d.polls {
 		if poll.take == 0 && poll.wait == 0 {
 			return forever
 		}
 	}
-	delay := forever
+	delay := d.untilProgress()
 	if !d.probeAt.IsZero() && !d.isStopping() {
-		delay = time.Until(d.probeAt)
+		delay = shortest(delay, time.Until(d.probeAt))
 	}
 	if len(d.reports) == 0 && delay > 0 {
 		return delay
@@ -286,7 +288,7 @@ func (d *dispatcher) takeReports() (taken []pollReport) {
 	d.reports = trimLost(d.reports, reportsMax)
 	for size := 0; len(d.reports) > 0 && len(taken) < batchMax && size < reportBytesMax; d.reports = d.reports[1:] {
 		taken = append(taken, d.reports[0])
-		size += len(d.reports[0].value)
+		size += len(d.reports[0].value) + len(d.reports[0].progress)
 	}
 	return taken
 }

@@ -19,6 +19,7 @@ type EnqueueOptions struct {
 	IfExists       string `json:"if_exists,omitempty"`       // With "keep", the call changes nothing while the job of Key is unfinished.
 	IdempotencyKey string `json:"idempotency_key,omitempty"` // Creates one job per value for 24 hours, with the first payload.
 	Priority       int    `json:"-"`                         // 1 to 5, most urgent first. It overrides JobOptions.Priority.
+	Retry          *Retry `json:"-"`                         // It replaces JobOptions.Retry.
 	Group          string `json:"group,omitempty"`           // Groups, such as customers, share the slots of the workers fairly.
 }
 
@@ -50,6 +51,7 @@ func (j *JobType[T, R]) encodeItem(data T, options EnqueueOptions) (content []by
 		RequestID string     `json:"request_id"`
 	}{EnqueueOptions: options, App: j.app.name, Delay: formatDelay(options.Delay), MaxWait: formatDelay(options.MaxWait), Options: j.options}
 	item.Options.Priority = orDefault(options.Priority, j.options.Priority)
+	item.Options.Retry = orDefault(options.Retry, j.options.Retry)
 	if !options.At.IsZero() {
 		item.At = At(options.At)
 	}

@@ -11,8 +11,8 @@ import (
 
 const (
 	batchJobsMax  = 125
-	batchBytesMax = 512 << 10 // Half of what nginx accepts by default. A larger job is sent alone.
-	jobBytesMax   = 2 << 20   // A node rejects a larger request, and may reset the connection before it is sent.
+	batchBytesMax = 512 << 10  // Half of what nginx accepts by default. A larger job is sent alone.
+	jobBytesMax   = 1000 << 10 // A job with its options. nginx rejects a request of over 1 MiB by default.
 )
 
 // EnqueueItem has the arguments of one call of Enqueue.

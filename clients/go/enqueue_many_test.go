@@ -75,7 +75,7 @@ func TestEnqueueManySplitsAndIsolatesBadItems(t *testing.T) {
 	deep := json.RawMessage(strings.Repeat("[", 300) + strings.Repeat("]", 300))
 	equal(t, codesOf(job.EnqueueMany(ctx, []EnqueueItem[any]{
 		{Data: 1}, {Data: deep}, {Data: func() {}}, {Options: EnqueueOptions{Cron: "@daily"}},
-		{Data: strings.Repeat("x", 200_000)}, {Data: strings.Repeat("x", 3<<20)}, {Data: 2},
+		{Data: strings.Repeat("x", 800_000)}, {Options: EnqueueOptions{Key: strings.Repeat("x", 1<<20)}}, {Data: 2},
 	})), []string{
 		"<nil>", "json_too_deep", "json: unsupported type: func()", "validation_failed",
 		"callback_body_too_large", "body_too_large", "<nil>",

@@ -1,6 +1,7 @@
 package xcron
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -10,6 +11,9 @@ import (
 
 // ErrGiveUp fails the run without further attempts when a handler returns or wraps it. See also NonRetryable.
 var ErrGiveUp = errors.New("given up")
+
+// ErrWorkerStopping is the context.Cause of a handler that its worker's shutdown has cancelled. It matches context.Canceled.
+var ErrWorkerStopping = fmt.Errorf("the worker is stopping: %w", context.Canceled)
 
 // NonRetryable wraps a handler's error, so that the run fails without further attempts. The result matches ErrGiveUp.
 func NonRetryable(err error) error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"sync/atomic"
 	"time"
 )
 
@@ -15,10 +16,15 @@ type job struct {
 	run         Run
 	startedAt   time.Time
 	renewedAt   time.Time // When the last confirmed heartbeat was sent.
-	cancel      context.CancelFunc
+	cancel      func(cause error)
 	isListed    bool // An open poll lists the lease.
 	isRevoked   bool // The node has ended the attempt, and only waits for the handler to return.
 	resultReady chan jobResult
+
+	// The dispatcher shares these fields with the handler's goroutines.
+	progress         atomic.Pointer[progress] // The newest value.
+	isProgressQueued atomic.Bool
+	isInterrupted    atomic.Bool // The worker's shutdown has cancelled the handler.
 }
 
 func (d *dispatcher) reportIfStuck(j *job) {
@@ -69,7 +75,10 @@ func (d *dispatcher) startJob(j *job, method, path string, header http.Header, b
 	}
 	run, parseErr := parseRun(header, body, path)
 	run.method = method
-	run.ctx, j.cancel = context.WithCancel(valuesOnly{context.Background(), d.ctx})
+	if j.lease != "" {
+		run.onProgress = func(percent int, message string) { d.setProgress(j, percent, message) }
+	}
+	run.ctx, j.cancel = withCancelCause(valuesOnly{context.Background(), d.ctx})
 	j.run, j.startedAt, j.resultReady = run, time.Now(), make(chan jobResult, 1)
 	d.jobs[j], j.renewedAt = true, j.startedAt
 	if earlier := d.executing[run.ID]; earlier != nil {
@@ -95,9 +104,10 @@ func (d *dispatcher) startJob(j *job, method, path string, header http.Header, b
 // finishJob reports the handler's result and frees the slot. It runs on the handler's goroutine.
 func (d *dispatcher) finishJob(j *job, output []byte, err error) {
 	result := jobResult{Status: http.StatusOK, Output: string(output)}
-	isCancelled := false
+	isCancelled, isInterrupted := false, false
 	catchPanic(func() error {
 		isCancelled = j.run.ctx.Err() != nil && (err == nil || errors.Is(err, context.Canceled))
+		isInterrupted = j.isInterrupted.Load() && !errors.Is(err, ErrGiveUp)
 		return nil
 	})
 	if isCancelled {
@@ -109,7 +119,8 @@ func (d *dispatcher) finishJob(j *job, output []byte, err error) {
 			d.reportError(err, &j.run)
 		}
 	}
-	j.cancel()
+	j.cancel(nil)
+	result.Interrupted = isInterrupted && result.Status == http.StatusInternalServerError
 	result.Lease, result.TookMs = j.lease, time.Since(j.startedAt).Milliseconds()
 	j.resultReady <- result
 	d.post(func() {
@@ -122,8 +133,9 @@ func (d *dispatcher) finishJob(j *job, output []byte, err error) {
 			delete(d.executing, j.run.ID)
 		}
 		if j.lease != "" {
-			d.reports = append(d.reports, newPollReport("results", result, j.leaseTime))
-			d.freed = append(d.freed, j.lease)
+			report := newPollReport("results", result, j.leaseTime)
+			report.progress = j.encodeProgress()
+			d.reports, d.freed = append(d.reports, report), append(d.freed, j.lease)
 		}
 	})
 }

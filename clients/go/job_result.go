@@ -16,6 +16,7 @@ type jobResult struct {
 	TookMs       int64        `json:"took_ms"`
 	Output       string       `json:"output,omitempty"`
 	Deferred     bool         `json:"deferred,omitempty"`
+	Interrupted  bool         `json:"interrupted,omitempty"`
 	Error        *errorReport `json:"error,omitempty"`
 }
 

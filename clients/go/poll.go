@@ -26,27 +26,30 @@ type pollReport struct {
 	kind      string // The field of the request: "results", "released" or "lost".
 	value     json.RawMessage
 	leaseTime time.Duration
+	progress  json.RawMessage // The last value of the job, which travels with its result.
 }
 
 func newPollReport(kind string, value any, leaseTime time.Duration) pollReport {
 	encoded, _ := json.Marshal(value) // Strings and results always encode.
-	return pollReport{kind, encoded, leaseTime}
+	return pollReport{kind, encoded, leaseTime, nil}
 }
 
 // poll is a request in flight. A connection of the upgrade protocol counts as a poll that offers one slot.
 type poll struct {
-	id        string
-	take      int
-	wait      time.Duration
-	reports   []pollReport
-	freed     []string
-	jobs      []*job
-	isUpgrade bool
-	cursor    int // The worker's failover cursor when the request started.
-	ctx       context.Context
-	abort     context.CancelFunc
-	isEnding  bool // The worker has asked the node to end this heartbeat.
-	sentAt    time.Time
+	id           string
+	take         int
+	wait         time.Duration
+	reports      []pollReport
+	freed        []string
+	jobs         []*job
+	progress     []json.RawMessage
+	progressJobs []*job // Their values are sent again if the poll fails.
+	isUpgrade    bool
+	cursor       int // The worker's failover cursor when the request started.
+	ctx          context.Context
+	abort        context.CancelFunc
+	isEnding     bool // The worker has asked the node to end this heartbeat.
+	sentAt       time.Time
 }
 
 func (p *poll) isHeartbeat() bool { return p.take == 0 && p.wait > 0 }
@@ -64,6 +67,7 @@ func shortestLease(jobs []*job, reports []pollReport) time.Duration {
 }
 
 func (d *dispatcher) startPoll(p *poll) {
+	d.attachProgress(p)
 	d.pollCount++
 	p.id, p.cursor, p.sentAt = fmt.Sprintf("%s-%d", d.id, d.pollCount), d.cursor, time.Now()
 	p.ctx, p.abort = context.WithCancel(context.Background())
@@ -111,6 +115,12 @@ func (d *dispatcher) sendPoll(client *http.Client, p *poll, node string, resp *p
 	for _, report := range p.reports {
 		values, _ := body[report.kind].([]json.RawMessage)
 		body[report.kind] = append(values, report.value)
+		if report.progress != nil {
+			p.progress = append(p.progress, report.progress)
+		}
+	}
+	if len(p.progress) > 0 {
+		body["progress"] = p.progress
 	}
 	content, _ := json.Marshal(body) // The body has only strings, numbers and valid JSON.
 	// The request must time out early enough for a failover before a lease expires.
@@ -140,6 +150,7 @@ func (d *dispatcher) finishPoll(p *poll, resp pollResponse, err *Error) {
 	if err != nil {
 		d.reports = append(p.reports, d.reports...)
 		d.freed = append(p.freed, d.freed...)
+		d.queueProgress(p.progressJobs)
 		if p.take > 0 && !p.isUpgrade && !err.notSent {
 			d.reports = append(d.reports, newPollReport("lost", p.id, forever))
 		}
@@ -170,7 +181,7 @@ func (d *dispatcher) handleResponse(p *poll, resp pollResponse) {
 					d.reportIfLeaseExpired(job)
 				}
 				job.isRevoked = true
-				job.cancel()
+				job.cancel(nil)
 				go d.reportIfStuck(job)
 			}
 		}

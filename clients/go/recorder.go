@@ -18,10 +18,11 @@ type recordedJob struct {
 	once    sync.Once
 	output  []byte
 	err     error
+	view    rawView // The app's mutex guards it.
 }
 
 // Record makes Enqueue keep the app's jobs in memory until stop is called, for tests without a node. Options are recorded, but
-// have no effect, and neither has Pause. Cancel, CancelQueued and Counts find no job. A job runs once, in RunRecorded or in its Result.
+// have no effect, and neither has Pause. Cancel, CancelQueued, Counts and List find no job. A job runs once, in RunRecorded or in its Result.
 func (a *App) Record() (stop func()) {
 	a.setRecorded([]*recordedJob{})
 	return func() { a.setRecorded(nil) }
@@ -52,11 +53,34 @@ func (a *App) RunRecorded(ctx context.Context) (err error) {
 func (job *recordedJob) run(ctx context.Context) error {
 	body, _ := encodeJSON(job.envelope) // Its data is valid JSON.
 	now := time.Now()
+	job.update(func(view *rawView) { view.State, view.Attempt, view.StartedAt = "running", 1, &now })
 	job.output, job.err = job.app.execute(Run{
 		ID: job.id + "-1", TaskID: job.id, ScheduledAt: now, PlannedAt: now, NominalAt: now, Attempt: 1,
-		Path: "/" + job.Job, Header: http.Header{}, Body: body, ctx: ctx,
+		Path: "/" + job.Job, Header: http.Header{}, Body: body, ctx: ctx, onProgress: job.setProgress,
+	})
+	var failure *JobError
+	if job.err != nil {
+		result, _ := errorResult(job.err)
+		failure = &JobError{result.Error.Type, result.Text, result.Error.Stack}
+	}
+	finishedAt, complete := time.Now(), 100.0
+	job.update(func(view *rawView) {
+		if view.State, view.Error, view.FinishedAt = "failed", failure, &finishedAt; failure == nil {
+			view.State, view.Progress, view.Result = "succeeded", &complete, job.output
+		}
 	})
 	return job.err
+}
+
+func (job *recordedJob) setProgress(percent int, message string) {
+	value := float64(percent)
+	job.update(func(view *rawView) { view.Progress, view.Message = &value, message })
+}
+
+func (job *recordedJob) update(change func(*rawView)) {
+	job.app.mutex.Lock()
+	defer job.app.mutex.Unlock()
+	change(&job.view)
 }
 
 // record keeps an item of POST /v1/jobs in memory. It returns nil if the app is not recording.
@@ -68,8 +92,19 @@ func (j *JobType[T, R]) record(content []byte, options EnqueueOptions) *Enqueued
 	}
 	job := &recordedJob{app: j.app, id: fmt.Sprint(len(j.app.recorded) + 1), options: options}
 	json.Unmarshal(content, &job.envelope) // encodeItem wrote it.
+	job.view = rawView{ID: job.id, Namespace: j.app.client.Namespace, App: j.app.name, Job: j.name, Key: options.Key, Run: 1, State: "queued", CreatedAt: time.Now()}
 	j.app.recorded = append(j.app.recorded, job)
 	return &EnqueuedJob[R]{ID: job.id, recorded: job}
+}
+
+// findRecorded returns nil if the app is not recording, or has no such job.
+func (a *App) findRecorded(id string) *recordedJob {
+	for _, job := range a.listRecorded() {
+		if job.id == id {
+			return job
+		}
+	}
+	return nil
 }
 
 // listRecorded returns nil if the app is not recording.

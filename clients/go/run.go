@@ -22,8 +22,9 @@ type Run struct {
 	Header        http.Header
 	Body          []byte
 
-	method string
-	ctx    context.Context
+	method     string
+	ctx        context.Context
+	onProgress func(percent int, message string)
 }
 
 // Context returns a context that a worker cancels when the handler should stop. It has the values of the worker's context. For

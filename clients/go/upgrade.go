@@ -123,7 +123,7 @@ func (d *dispatcher) handleRequest(connection io.Writer, req upgradeRequest, req
 		case <-keepAlive.C:
 			io.WriteString(connection, "HTTP/1.1 102 Processing\r\n\r\n")
 		case <-requests: // The node sends nothing during a run, so this is the end of the stream.
-			if !d.post(j.cancel) {
+			if !d.post(func() { j.cancel(nil) }) {
 				return false
 			}
 			<-j.resultReady

@@ -22,6 +22,9 @@ test('the Python job API awaits many results together', (t) =>
 test('the Python job API has awaitable calls', (t) =>
   runClientTestSuite(t, 'python', 'python3', '-B', '-W', 'error', 'test_async.py'));
 
+test('Python jobs have views, progress, interruptions and large payloads', (t) =>
+  runClientTestSuite(t, 'python', 'python3', '-B', '-W', 'error', 'test_job_views.py'));
+
 test('Python jobs run in tests without a node', (t) =>
   runClientTestSuite(t, 'python', 'python3', '-B', '-W', 'error', 'test_testing.py'));
 

@@ -1,0 +1,7 @@
+//go:build go1.20
+
+package xcron
+
+import "context"
+
+var withCancelCause = context.WithCancelCause
