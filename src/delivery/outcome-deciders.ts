@@ -3,7 +3,7 @@ import { featureLevelOf } from '../raft/membership.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import { destinationOf } from '../tasks/callbacks/destination.ts';
 import { jobsResumedAtMs } from '../tasks/cluster/settings.ts';
-import type { AttemptRef, TaskEvent } from '../tasks/evolve/event.ts';
+import type { AttemptRef, JobAwaited, TaskEvent } from '../tasks/evolve/event.ts';
 import type { AttemptWorker, Execution, JobProgress } from '../tasks/execution.ts';
 import type { NotificationFormat } from '../tasks/fields/choices.ts';
 import type { LogDecision } from '../tasks/log/entry.ts';
@@ -134,13 +134,14 @@ export function createOutcomeDecider(
 
 /** Progress gets no event of its own. It is stored with a renewal or a failure that is logged anyway. */
 function addProgress(decision: LogDecision, progressOf: NonNullable<DeciderOptions['progressOf']>): LogDecision {
-  const event = decision.events.find((one) => one.type === 'JobAwaited' || isAttemptFailure(one));
+  const event = decision.events.find((one) => isRenewal(one) || isAttemptFailure(one));
   const last = event && progressOf(event);
   if (event === undefined || last === undefined) return decision;
   const word = { progress: last.progress, message: last.message };
-  const added = event.type === 'JobAwaited' ? { word, ...event } : { ...event, lastWord: last };
+  const added = event.type === 'JobAwaited' ? { ...event, word } : { ...event, lastWord: last };
   return { ...decision, events: decision.events.map((one) => (one === event ? added : one)) };
 }
 
+const isRenewal = (event: TaskEvent): event is JobAwaited => 'leasedAtMs' in event;
 const isAttemptFailure = (event: TaskEvent) =>
   event.type === 'AttemptFailed' || event.type === 'ExecutionFailed' || event.type === 'ExecutionDoubted';

@@ -7,8 +7,11 @@ import { createJobExecutor } from '../client/jobs/job-handler.ts';
 import { createCallbackServer, type Handler } from '../client/worker/receive.ts';
 import { ABORT_GRACE_MS } from '../client/worker/worker.ts';
 import { type Cancellation, deferRunningRuns } from '../client/worker/worker-job.ts';
+import type { Progress } from '../client/worker/worker-progress.ts';
 import { type CallbackServer, serveCallbacks } from '../client/worker/worker-upgrade.ts';
+import type { SchedulerNode } from '../node/api.ts';
 import { qualifyReceiverName, type ReceiverRegistry } from '../node/startup/start-node.ts';
+import type { TaskId } from '../tasks/task.ts';
 import type { EmbeddedNode, NodeOptions } from './types.ts';
 
 /** The concurrency of an in-process worker, which equals the default for an HTTP target. */
@@ -16,25 +19,30 @@ const RECEIVER_SLOTS = 64;
 
 type Registry = Pick<ReceiverRegistry, 'join' | 'hasCapacityFor' | 'slotsOf'>;
 
-/** The registry to which a node has connected its `receivers` option. */
-const REGISTRIES = new WeakMap<object, Registry>();
+interface Host {
+  readonly receivers: Registry;
+  readonly node: Pick<SchedulerNode, 'recordProgress'>;
+}
+
+/** The node that has connected each `receivers` option. */
+const HOSTS = new WeakMap<object, Host>();
 
 /**
  * Connects in-process handlers to the embedded node as if they were remote workers, over in-memory streams instead of a
  * port.
  */
 export function connectInProcessReceivers(
-  registry: Registry,
+  host: Host,
   handlers: Readonly<Record<string, Handler>>,
   namespace: string | undefined,
 ): void {
-  REGISTRIES.set(handlers, registry);
+  HOSTS.set(handlers, host);
   for (const [name, handler] of Object.entries(handlers)) {
     const { serve } = createCallbackServer(handler);
     for (let slot = 0; slot < RECEIVER_SLOTS; slot += 1) {
       const [nodeSide, handlerSide] = duplexPair();
       void serve(handlerSide);
-      registry.join(qualifyReceiverName(namespace, name), nodeSide);
+      host.receivers.join(qualifyReceiverName(namespace, name), nodeSide);
     }
   }
 }
@@ -54,15 +62,23 @@ export async function startWithInProcessApps(
   const startWorker: WorkerStarter = async ({ name, concurrency = 1, onError }, runJob) => {
     if (process.versions.deno !== undefined)
       throw new Error('work() cannot use a movable clock on Deno, which lacks in-process workers: use Node.js');
-    const registry = REGISTRIES.get(receivers);
+    const registry = HOSTS.get(receivers)?.receivers;
     const receiver = qualifyReceiverName(options.namespace, name);
     if (!registry?.hasCapacityFor(receiver)) throw new Error('the node has stopped, or has too many worker slots');
     const execute = deferRunningRuns(createJobExecutor(runJob, onError));
     const own = new Set<Cancellation>();
     const server = serveCallbacks((job, cancellation) => {
-      running.set(cancellation, job.headers['xcron-task-id']);
+      const { 'xcron-task-id': taskId, 'webhook-id': runId = '' } = job.headers;
+      running.set(cancellation, taskId);
       own.add(cancellation);
-      return execute(job, cancellation).finally(() => {
+      function onProgress({ percent, message }: Progress): void {
+        // The run may already have its next attempt.
+        if (cancellation.isAborted || !own.has(cancellation)) return;
+        const recorded = HOSTS.get(receivers)?.node.recordProgress(taskId as TaskId, runId, percent, message || null);
+        // It fails only if the node has stopped.
+        recorded?.catch(() => {});
+      }
+      return execute({ ...job, onProgress }, cancellation).finally(() => {
         running.delete(cancellation);
         own.delete(cancellation);
       });

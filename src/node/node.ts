@@ -67,6 +67,7 @@ export class Node implements SchedulerNode {
   submit: SchedulerNode['submit'] = (command, context) => this.#node.requests.commandRouter.write(command, context);
   submitMany: SchedulerNode['submitMany'] = (...args) => this.#node.requests.bulkCommandRouter.write(...args);
   poll: SchedulerNode['poll'] = (...args) => this.#node.pollRelay.poll(...args);
+  recordProgress: SchedulerNode['recordProgress'] = (...args) => this.#node.pollServer.progress.recordByRunId(...args);
   report: SchedulerNode['report'] = (...args) => this.#node.requests.jobReports.handleReport(...args);
   dryRun: SchedulerNode['dryRun'] = (commands, { by }, assumed) => this.#node.requests.dryRun(commands, by, assumed);
   read: SchedulerNode['read'] = (...args) => this.#node.requests.reader.read(...args);

@@ -67,6 +67,7 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
     // The report token itself identifies the run.
     report: (...args) => node.report(...args),
     poll: (...args) => node.poll(...args),
+    recordProgress: (...args) => node.recordProgress(...args),
     submit,
     // Submitted individually, because the tags of each task must be checked.
     submitMany: (commands, context) =>

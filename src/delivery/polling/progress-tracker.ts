@@ -47,6 +47,16 @@ export class ProgressTracker {
     if (this.size > LEASED_JOBS_MAX) this.#delete(this.#entries.values().next().value as Entry);
   }
 
+  /** For a worker without a lease. */
+  async recordByRunId(taskId: TaskId, executionId: string, percent: number, message: string | null): Promise<void> {
+    const { projection } = this.#options;
+    for (const run of (await projection.readTask(taskId))?.openRuns ?? []) {
+      const execution = await projection.readExecution(taskId, run);
+      const attempt = execution?.attempts.at(-1)?.number ?? 0;
+      if (execution?.executionId === executionId) this.record({ taskId, run, attempt }, percent, message);
+    }
+  }
+
   onTaskChanged(taskId: TaskId): void {
     for (const entry of this.#byTask.get(taskId)) this.#deleteIfEnded(entry);
   }

@@ -12,7 +12,7 @@ import { toTimestamp } from './task-json.ts';
 
 const errorSchema = closedObject({
   type: nullable('string', 'The class of the error that the handler threw.'),
-  message: Type.String(),
+  message: Type.String({ description: 'What went wrong.' }),
   stack: nullable('string', 'Its stack and causes.'),
 });
 

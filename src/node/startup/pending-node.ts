@@ -59,6 +59,7 @@ export class PendingNode implements SchedulerNode {
   submitMany: SchedulerNode['submitMany'] = (commands, context) =>
     this.#node?.submitMany(commands, context) ?? Promise.resolve(commands.map(() => STARTING_OUTCOME));
   poll: SchedulerNode['poll'] = (...args) => this.#node?.poll(...args) ?? Promise.resolve(STARTING_OUTCOME);
+  recordProgress: SchedulerNode['recordProgress'] = async (...args) => this.#node?.recordProgress(...args);
   report: SchedulerNode['report'] = (...args) => this.#node?.report(...args) ?? Promise.resolve(STARTING_OUTCOME);
   dryRun: SchedulerNode['dryRun'] = (...args) => this.#node?.dryRun(...args) ?? Promise.resolve(STARTING_READ);
   watchTask: SchedulerNode['watchTask'] = (...args) => this.#node?.watchTask(...args) ?? (() => {});

@@ -2,7 +2,7 @@ import type { ProjectionPage } from '../../store/state/positions.ts';
 import { getTaskComparator, type TaskFilter } from '../../store/state/task-filter.ts';
 import { isInScope } from '../../tasks/access/access-scope.ts';
 import type { JobState } from '../../tasks/jobs/job-state.ts';
-import type { TaskId, TaskState } from '../../tasks/task.ts';
+import type { TaskId } from '../../tasks/task.ts';
 import { defineRead, type PageParams, type ReadContext } from './definition.ts';
 import { narrowFilter } from './scope-rules.ts';
 import { type JobView, readJobView } from './task-views.ts';
@@ -12,13 +12,23 @@ interface JobPageParams extends PageParams<TaskId> {
   readonly state: JobState | undefined;
 }
 
-/** The task states in which an unfinished job can be. Their index has no finished job. */
-const TASK_STATES: Partial<Record<JobState, readonly TaskState[]>> = {
-  scheduled: ['scheduled'],
-  queued: ['scheduled'],
-  retrying: ['scheduled'],
-  running: ['scheduled', 'paused'],
-  paused: ['paused'],
+const SCHEDULED: TaskFilter = { state: 'scheduled', usesStateIndex: true };
+const PAUSED: TaskFilter = { state: 'paused', usesStateIndex: true };
+const UNSUCCESSFUL: readonly TaskFilter[] = [
+  { state: 'completed', skipsSucceeded: true },
+  { state: 'cancelled', skipsSucceeded: true, usesStateIndex: true },
+];
+
+/** The ranges of tasks that contain all jobs in a state. Those of unfinished jobs pass over no finished one. */
+const TASK_RANGES: Record<JobState, readonly TaskFilter[]> = {
+  scheduled: [SCHEDULED],
+  queued: [SCHEDULED],
+  retrying: [SCHEDULED],
+  running: [SCHEDULED, PAUSED],
+  paused: [PAUSED],
+  succeeded: [{ state: 'completed' }, { state: 'cancelled', usesStateIndex: true }],
+  failed: UNSUCCESSFUL,
+  cancelled: UNSUCCESSFUL,
 };
 
 /** Reads of jobs with their derived state. They load no payloads. */
@@ -34,21 +44,23 @@ export const JOB_VIEW_READS = {
     },
   }),
 
-  /** Examines `limit` tasks that match the filter, and returns the jobs among them that have the state. */
+  /** Scans one step of each range for up to `limit` tasks, and returns the jobs among them that have the state. */
   jobs: defineRead({
     async query(params: JobPageParams, context: ReadContext): Promise<ProjectionPage<JobView, TaskId>> {
       const { filter, state, after, limit } = params;
-      const ranges = (state && TASK_STATES[state])?.map((one) => ({ state: one, usesStateIndex: true })) ?? [{}];
-      const reads = ranges.map((range) =>
-        context.projection.listTasks({ ...filter, ...range, omitsPayloads: true }, after, limit, context.signal),
+      const ranges = state === undefined ? [{}] : TASK_RANGES[state];
+      const pages = await Promise.all(
+        ranges.map((range) => context.projection.scanTasks({ ...filter, ...range, omitsPayloads: true }, after, limit)),
       );
-      // A task that is paused between the reads is in both.
-      const found = new Map((await Promise.all(reads)).flat().map((task) => [task.taskId, task]));
       const compare = getTaskComparator(filter);
-      const tasks = [...found.values()].sort((one, other) => compare(one.taskId, other.taskId)).slice(0, limit);
+      const [through = null] = pages.flatMap((page) => page.through ?? []).sort(compare);
+      // A task that changes between the reads is in both.
+      const found = new Map(pages.flatMap(({ rows }) => rows).map((task) => [task.taskId, task]));
+      const tasks = [...found.values()].filter(({ taskId }) => through === null || compare(taskId, through) <= 0);
+      tasks.sort((one, other) => compare(one.taskId, other.taskId));
       const jobs = await Promise.all(tasks.map((task) => readJobView(task, context)));
       const rows = jobs.filter((job) => job !== undefined).filter((job) => job.state === (state ?? job.state));
-      return { rows, through: tasks[limit - 1]?.taskId ?? null };
+      return { rows, through };
     },
     scope: narrowFilter,
     isList: true,

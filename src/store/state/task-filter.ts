@@ -10,6 +10,8 @@ export interface TaskFilter extends NameFilter {
   readonly state?: TaskState;
   /** Scans the index of `state` rather than that of a name or a label, which also has all finished tasks. */
   readonly usesStateIndex?: boolean;
+  /** A hint that the scan may omit tasks whose last run has succeeded. */
+  readonly skipsSucceeded?: boolean;
   readonly tag?: string;
   /** Matches tasks with at least one of these tags. */
   readonly within?: readonly string[];

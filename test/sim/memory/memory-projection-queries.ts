@@ -105,6 +105,10 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
         .filter(({ taskId }) => after === null || getTaskComparator(filter)(taskId, after) > 0)
         .sort((a, b) => getTaskComparator(filter)(a.taskId, b.taskId))
         .slice(0, limit),
+    scanTasks(filter, after, limit) {
+      const rows = this.listTasks(filter, after, limit);
+      return { rows, through: rows[limit - 1]?.taskId ?? null };
+    },
     listExecutions: (taskId, beforeRun, limit) =>
       [...executions.values()]
         .filter((execution) => execution.taskId === taskId && (beforeRun === null || execution.run < beforeRun))

@@ -129,6 +129,8 @@ export class PollingWorker {
       ...{ receiver, id: `${id}-${this.#pollCount}`, worker: id, concurrency: this.#concurrency, take, waitMs },
       ...{ running: this.#listRunning(), results: results.splice(0), released: released.splice(0) },
       lost: lost.splice(0),
+      // Stopped handlers report too. Their leases are not in `running`.
+      progress: [...this.#handlers.keys()].map((lease) => ({ lease, percent: this.#pollCount % 101 })),
       ...(take > 0 && this.#freed && { freed: this.#freed.splice(0) }),
       ...(app && { jobs: app.jobs }),
     };

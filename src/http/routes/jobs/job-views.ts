@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { closedObject } from '../../../admin/schema-builders.ts';
+import { closedObject, optionalText } from '../../../admin/schema-builders.ts';
 import type { JobView } from '../../../service/reads/task-views.ts';
 import { JOB_STATES, type JobState } from '../../../tasks/jobs/job-state.ts';
 import { parseTaskId } from '../../../tasks/task.ts';
@@ -52,15 +52,15 @@ const readJob: ApiRoute = {
   },
 };
 
-const { app, job, tag } = TASK_FILTER_PARAMETERS;
-
 const listJobs: ApiRoute = {
   id: 'listJobs',
   method: 'GET',
   path: '/v1/jobs',
   summary: 'List jobs with their state, progress, result and error',
   query: buildPageQuerySchema(TASK_PAGE_LIMITS, {
-    ...{ app, job, tag },
+    app: TASK_FILTER_PARAMETERS.app,
+    job: optionalText(64, 'Jobs of this type.'),
+    tag: TASK_FILTER_PARAMETERS.tag,
     state: Type.Optional(enumSchema(JOB_STATES, 'Jobs in this state.')),
     order: Type.Optional(enumSchema(['oldest', 'newest'], '`oldest` (the default) or `newest` first.')),
   }),

@@ -59,7 +59,7 @@ export type PageRequest<Position, Filter> = [after: Position | null, limit: numb
  * entity is missed, because a change stays in its layer until its commit is acknowledged, which happens after this
  * response.
  */
-interface MergedQuery<Row, Position, Item> {
+export interface MergedQuery<Row, Position, Item> {
   /** Converts a row, or returns undefined if the entity has an unflushed change. */
   fromFile(row: Row): Item | undefined;
   /**
@@ -80,15 +80,21 @@ export interface PartialRange<Item, Position> {
   readonly through: Position | null;
 }
 
-export async function readMerged<Row, Position, Filter, Item>(
+export const readMerged = <Row, Position, Filter, Item>(
+  ...args: Parameters<typeof readMergedPage<Row, Position, Filter, Item>>
+): Promise<readonly Item[]> => readMergedPage(...args).then(({ rows }) => rows);
+
+/** Stops after `stepsMax` steps, so the page can be short. */
+export async function readMergedPage<Row, Position, Filter, Item>(
   { request }: QueryContext<PageRequest<Position, Filter>, ProjectionPage<Row, Position>>,
   [start, limit, filter]: NoInfer<PageRequest<Position, Filter>>,
   { fromFile, inMemory, position, compare }: MergedQuery<Row, NoInfer<Position>, Item>,
   signal?: AbortSignal,
-): Promise<readonly Item[]> {
+  stepsMax = Number.POSITIVE_INFINITY,
+): Promise<ProjectionPage<Item, Position>> {
   const items: Item[] = [];
   let after = start;
-  while (items.length < limit) {
+  for (let steps = 0; items.length < limit && steps < stepsMax; steps += 1) {
     signal?.throwIfAborted();
     const from = after;
     const through = await request([from, limit - items.length, filter], (step) => {
@@ -107,8 +113,9 @@ export async function readMerged<Row, Position, Filter, Item>(
       items.push(...found);
       return end;
     });
-    if (through === null) break;
     after = through;
+    if (through === null) break;
   }
-  return items.slice(0, limit);
+  const last = items[limit - 1];
+  return { rows: items.slice(0, limit), through: last === undefined ? after : position(last) };
 }

@@ -17,7 +17,14 @@ import { prepareEntityReader, prepareSummaryReader } from '../row-reader.ts';
 import { decodeTask } from '../rows.ts';
 import { createTaskPredicate, getTaskComparator, type TaskFilter } from '../task-filter.ts';
 import { APP_SQL, IS_ONE_TIME_JOB_SQL, JOB_TYPE_SQL } from '../task-target.ts';
-import { defineQuery, type PageRequest, type PartialRange, readMerged } from './query.ts';
+import {
+  defineQuery,
+  type MergedQuery,
+  type PageRequest,
+  type PartialRange,
+  readMerged,
+  readMergedPage,
+} from './query.ts';
 
 type SerializedTask = readonly [taskId: TaskId, status: string, definition: string];
 
@@ -25,26 +32,15 @@ export const TASK_QUERIES = {
   /** A search may scan all tasks. If `signal` aborts, the scan rejects with its reason before the next step. */
   listTasks: defineQuery({
     prepare: createTaskSearch,
-    read(context, filter: TaskFilter, after: TaskId | null, limit: number, signal?: AbortSignal) {
-      const { tasks } = context.overlay;
-      return readMerged(
-        context,
-        [after, limit, filter],
-        {
-          fromFile([taskId, status, definition]) {
-            if (tasks.unflushedChange(taskId) !== undefined) return undefined;
-            const task = decodeTask(taskId, status, definition);
-            if (filter.forChange === true)
-              tasks.cacheLoaded(taskId, { value: task, weight: estimateTaskBytes(task) }, false);
-            return task;
-          },
-          inMemory: (from, through, wanted) => changedTasks(context.overlay, filter, from, through, wanted),
-          position: ({ taskId }) => taskId,
-          compare: getTaskComparator(filter),
-        },
-        signal,
-      );
-    },
+    read: (context, filter: TaskFilter, after: TaskId | null, limit: number, signal?: AbortSignal) =>
+      readMerged(context, [after, limit, filter], mergeTasks(context.overlay, filter), signal),
+  }),
+
+  /** One step of `listTasks`. The page may be short although it is not the last. */
+  scanTasks: defineQuery({
+    prepare: createTaskSearch,
+    read: (context, filter: TaskFilter, after: TaskId | null, limit: number) =>
+      readMergedPage(context, [after, limit, filter], mergeTasks(context.overlay, filter), undefined, 1),
   }),
 
   /** Reads those of the tasks that exist, and caches none. A task may lack its body, headers and former callbacks. */
@@ -63,6 +59,19 @@ export const TASK_QUERIES = {
       ),
   }),
 };
+
+const mergeTasks = (overlay: Overlay, filter: TaskFilter): MergedQuery<SerializedTask, TaskId, Task> => ({
+  fromFile([taskId, status, definition]) {
+    if (overlay.tasks.unflushedChange(taskId) !== undefined) return undefined;
+    const task = decodeTask(taskId, status, definition);
+    if (filter.forChange === true)
+      overlay.tasks.cacheLoaded(taskId, { value: task, weight: estimateTaskBytes(task) }, false);
+    return task;
+  },
+  inMemory: (from, through, wanted) => changedTasks(overlay, filter, from, through, wanted),
+  position: ({ taskId }) => taskId,
+  compare: getTaskComparator(filter),
+});
 
 /**
  * Lists the unflushed tasks in a range. Most imported tasks exist only as text until they are read, so a small page
@@ -252,6 +261,11 @@ function buildScan(filter: TaskFilter, exclusion: JobExclusion): IndexScan {
     conditions.push(
       `EXISTS (SELECT 1 FROM tasks INDEXED BY tasks_by_state
        WHERE tasks.state IN ('scheduled', 'paused') AND tasks.id = walk.id)`,
+    );
+  if (filter.skipsSucceeded === true)
+    conditions.push(
+      `NOT EXISTS (SELECT 1 FROM tasks JOIN executions ON task_id = tasks.id AND executions.state = 'succeeded'
+       AND run = iif(json_valid(status), status ->> '$.runCount', 0) WHERE tasks.id = walk.id)`,
     );
   if ((filter.createdFromMs ?? filter.createdToMs) !== undefined)
     conditions.push(

@@ -9,7 +9,7 @@ import type { TaskId } from '../../../../src/tasks/task.ts';
 import { applyToProjection } from '../../../contract/projection.ts';
 import { createReadOracle, TASK_FILTERS } from '../../../contract/projection-queries.ts';
 import { openMemoryProjection } from '../../../sim/memory/memory-projection.ts';
-import { draft, Scenario } from '../../../tasks/scenario.ts';
+import { draft, responseOutcome, Scenario, START_MS } from '../../../tasks/scenario.ts';
 import { bulkEntry } from '../../projection-bulk.ts';
 import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../../projection-directory.ts';
 
@@ -77,6 +77,29 @@ test('a search by name matches the key of an unnamed task, but only the name of 
   const inFile = await openManualFlushProjection(directory);
   t.after(() => inFile.close());
   assert.deepEqual(await ids(inFile), inMemory);
+});
+
+test('a scan passes over succeeded tasks in the file, and returns where it has stopped', async (t) => {
+  const directory = temporaryDirectory();
+  t.after(() => removeDirectory(directory));
+  const given = new Scenario();
+  const ids = [204, 404, 204, 404].map((status, at) => {
+    given.at(START_MS + at * 60_000).create({ schedule: 'in 5 seconds' });
+    given.after(5_000).claim();
+    given.outcome(1, responseOutcome(status));
+    return given.task.taskId;
+  });
+  const projection = await openManualFlushProjection(directory);
+  for (const [at, content] of given.entries.entries()) await applyToProjection(projection, at + 1, content);
+  await projection.close();
+  const inFile = await openManualFlushProjection(directory);
+  t.after(() => inFile.close());
+  async function scan(after: TaskId | null, limit: number) {
+    const { rows, through } = await inFile.scanTasks({ state: 'completed', skipsSucceeded: true }, after, limit);
+    return [rows.map(({ taskId }) => taskId), through];
+  }
+  assert.deepEqual(await scan(null, 1), [[ids[1]], ids[1]]);
+  assert.deepEqual(await scan(ids[1] ?? null, 2), [[ids[3]], null]);
 });
 
 test('listing many unflushed tasks in bounded steps matches the reference projection', async (t) => {
