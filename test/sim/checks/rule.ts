@@ -52,6 +52,7 @@ export type SimulationRule =
   | 'Replaced Run Ends'
   | 'One Handler A Key'
   | 'Declared Types Only'
+  | 'Progress Extends No Lease'
   | 'Paused Type Waits'
   | 'New Job Overtakes None'
   | 'Failing Jobs Yield'
