@@ -72,6 +72,8 @@ class Client:
     client is thread-safe.
     """
 
+    _is_fake = False  # True inside a FakeQueue.
+
     def __init__(
         self,
         url: str | Sequence[str] | None = None,

@@ -118,6 +118,7 @@ class FakeQueue:
     def __enter__(self) -> FakeQueue:
         self._patches.enter_context(patch.object(Job, "_send", lambda job, entries: self._add_all(job, entries)))
         self._patches.enter_context(patch.object(Client, "_send", self._respond))
+        self._patches.enter_context(patch.object(Client, "_is_fake", True))
         self._patches.enter_context(patch.object(Job, "counts", lambda job: self._count(job)))
         self._patches.enter_context(patch.object(Job, "pause", lambda job: self._paused.add(job._type)))
         self._patches.enter_context(patch.object(Job, "resume", lambda job: self._resume(job)))
