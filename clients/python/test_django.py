@@ -1,43 +1,58 @@
-"""Tests the backend for Django's Tasks framework, with SQLite and the node at XCRON_URL. It needs Django 6."""
+"""Tests the backend for Django's Tasks framework, with SQLite and the node at XCRON_URL."""
 
 import asyncio
 import io
 import logging
 import os
 import signal
+import sys
 import tempfile
 import threading
+import time
 import unittest
 from datetime import datetime, timedelta, timezone
+from importlib import import_module
+from importlib.util import find_spec
+from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import django
+from asgiref.sync import async_to_sync
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management import call_command
-from django.db import connection
-from django.tasks import default_task_backend, task
-from django.tasks.exceptions import TaskResultDoesNotExist
-from django.tasks.signals import task_enqueued, task_finished, task_started
+from django.db import connection, transaction
 from django.test import TestCase, override_settings
 
 import xcron
 from test_xcron import TOKEN, URL, nodes, until
+from xcron._django_commit import _warn_once
+from xcron._django_framework import exceptions, signals
 from xcron.testing import FakeQueue
 
+# If the backport is installed, the tests use it on every version of Django, as Wagtail does.
+framework = import_module("django_tasks" if find_spec("django_tasks") else "django.tasks")
+import_module(f"{framework.__name__}.signals")  # It applies `override_settings` to the backends.
+default_task_backend, task = framework.default_task_backend, framework.task
+DUMMY = f"{'django.tasks' if django.VERSION >= (6, 0) else 'django_tasks'}.backends.dummy.DummyBackend"
 folder = tempfile.TemporaryDirectory(prefix="xcron-django-")
 unittest.addModuleCleanup(folder.cleanup)
 JOBS = {f"{__name__}.report": {"schedule": "0 3 1 1 *"}}
 OPTIONS = {"APP": "shop", "URL": URL, "TOKEN": TOKEN, "JOB_DEFAULTS": {"retry": {"backoff": "100ms"}}, "JOBS": JOBS}
 BACKEND = {"BACKEND": "xcron.django.XcronBackend", "QUEUES": ["default", "Bulk_mail"], "OPTIONS": OPTIONS}
+DATABASES = ("default", "archive")
 settings.configure(
     INSTALLED_APPS=["xcron"],
-    DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": f"{folder.name}/db"}},
-    TASKS={"default": BACKEND, "other": {"BACKEND": "django.tasks.backends.dummy.DummyBackend"}},
+    DATABASES={name: {"ENGINE": "django.db.backends.sqlite3", "NAME": f"{folder.name}/{name}"} for name in DATABASES},
+    TASKS={"default": BACKEND, "other": {"BACKEND": DUMMY}},
 )
 django.setup()
-logging.disable()
-reports: list[int] = []
+for name in ("xcron", "django.tasks", "django_tasks"):
+    logging.getLogger(name).addHandler(logging.NullHandler())
+    logging.getLogger(name).propagate = False
+released = threading.Event()
+reports: list[str] = []
 
 
 @task
@@ -62,9 +77,56 @@ def echo(value: Any) -> Any:
     return value
 
 
+@task(takes_context=True)
+def report(context: Any) -> int:
+    reports.append(context.task_result.id)
+    return len(reports)
+
+
+@task(takes_context=True)
+def own_id(context: Any) -> Any:
+    return context.task_result.id
+
+
 @task
-def report() -> None:
-    reports.append(1)
+def repeat(text: str, times: int) -> str:
+    return text * times
+
+
+@task
+def look_up(depth: int) -> Any:
+    # Python shortens a traceback whose frames repeat one line.
+    if depth % 2:
+        return look_up.func(depth - 1)
+    return look_up.func(depth - 1) if depth else dict[str, int]()["sku"]
+
+
+@task
+async def export() -> None:
+    xcron.current_run().progress(40, "rows")
+    await asyncio.to_thread(released.wait)
+
+
+def with_options(**options: Any) -> Any:
+    return override_settings(TASKS={"default": BACKEND | {"OPTIONS": OPTIONS | options}, "other": {"BACKEND": DUMMY}})
+
+
+def start_worker(test: unittest.TestCase, queue_name: str = "default") -> None:
+    worker = default_task_backend.app(queue_name).worker(sync=False)
+    worker.start()
+    test.addCleanup(worker.stop)
+
+
+def record(test: unittest.TestCase, signal: Any) -> list[Any]:
+    """Returns a list that gets the ID and the status of each result that the signal is sent with."""
+    sent = []
+
+    def receive(task_result: Any, **_: object) -> None:
+        sent.append((task_result.id, task_result.status))
+
+    signal.connect(receive)
+    test.addCleanup(signal.disconnect, receive)
+    return sent
 
 
 def is_finished(result: Any) -> Any:
@@ -85,19 +147,62 @@ class Backend(unittest.TestCase):
                 until(lambda: all(map(is_finished, (added, retried, failed, overdue))))
                 (schedule,) = nodes.list(tag="app:shop")
                 nodes.run(schedule["id"])
-                until(lambda: reports == [1])
+                until(lambda: len(reports) == 1 and report.get_result(reports[0]).is_finished)
+                nodes.run(schedule["id"])
+                until(lambda: len(reports) == 2)
             finally:
                 os.kill(os.getpid(), signal.SIGTERM)
 
         threading.Thread(target=stop_when_finished).start()
-        call_command("xcron_worker", stdout=io.StringIO())
-        self.assertEqual((added.return_value, overdue.return_value, reports), (3, 4, [1]))
+        call_command("xcron_worker", stdout=(output := io.StringIO()))
+        self.assertEqual((added.return_value, overdue.return_value), (3, 4))
+        self.assertEqual([report.get_result(one).return_value for one in reports], [1, 2])
+        self.assertIn(f"{__name__}.add id={added.id} attempt=1 SUCCESSFUL in ", output.getvalue())
+        self.assertIn(f"id={retried.id} attempt=1 FAILED in ", output.getvalue())
         self.assertLessEqual(added.started_at, added.finished_at)
         self.assertEqual((retried.return_value, retried.attempts), ([retried.id, 2], 2))
         self.assertEqual([error.exception_class for error in retried.errors], [ImproperlyConfigured])
         self.assertIn("not yet", retried.errors[0].traceback)
         self.assertEqual((failed.status, failed.attempts), ("FAILED", 1))
         self.assertFalse(any(run["attempts"] for run in nodes.executions(undeclared["id"])))
+
+    @with_options(APP="interrupted", JOB_DEFAULTS={"retry": {"attempts": 1}, "timeout": "1h"})
+    def test_a_second_interrupt_reports_the_running_task(self) -> None:
+        result, stop = export.enqueue(), xcron.Receiver.stop
+        self.addCleanup(released.set)
+        released.clear()
+
+        def interrupt_when_running() -> None:
+            try:
+                until(lambda: (nodes.job_view(result.id) or {"progress": None})["progress"] == 40)
+            finally:
+                os.kill(os.getpid(), signal.SIGINT)
+
+        def interrupt_first_stop(worker: xcron.Receiver, timeout: Any, **options: Any) -> None:
+            if timeout is None:
+                os.kill(os.getpid(), signal.SIGINT)
+            stop(worker, timeout, **options)
+
+        self.addCleanup(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, signal.default_int_handler))
+        threading.Thread(target=interrupt_when_running).start()
+        with patch.object(xcron.Receiver, "stop", interrupt_first_stop):
+            call_command("xcron_worker", "--queue=default", stdout=io.StringIO())
+        self.assertEqual(export.get_result(result.id).status, "FAILED")
+
+    @with_options(APP="failures", JOB_DEFAULTS={"retry": {"attempts": 1}})
+    def test_reports_failures_as_django_does(self) -> None:
+        finished = record(self, signals.task_finished)
+        start_worker(self)
+        shallow, deep, large = look_up.enqueue(0), look_up.enqueue(200), repeat.enqueue("x", 20_000)
+        until(lambda: all(map(is_finished, (shallow, deep, large))))
+        self.assertRegex(shallow.errors[0].traceback, r"(?s)^Traceback .* in _run\n.* in look_up\n.*\nKeyError: 'sku'$")
+        self.assertRegex(deep.errors[0].traceback, r"(?s)^\[truncated\]\n  File .*\nKeyError: 'sku'$")
+        self.assertEqual((large.status, dict(finished)[large.id]), ("FAILED", "FAILED"))
+
+    def test_imports_further_task_modules(self) -> None:
+        Path(folder.name, "chores.py").write_text(f"from {framework.__name__} import task\n@task\ndef sweep(): ...")
+        with patch.object(sys, "path", [folder.name, *sys.path]), with_options(TASK_MODULES=["chores"]):
+            self.assertIn("chores.sweep", default_task_backend.app()._jobs)
 
     def test_stores_the_options_of_a_call(self) -> None:
         at = datetime.now(timezone.utc).replace(microsecond=0) + timedelta(days=1)
@@ -121,20 +226,138 @@ class Backend(unittest.TestCase):
     def test_has_no_result_for_other_ids(self) -> None:
         others = []
         for options in ({"APP": "blog"}, {"NAMESPACE": "staging"}):
-            with override_settings(TASKS={"default": BACKEND | {"OPTIONS": OPTIONS | options}}):
+            with with_options(ENQUEUE_ON_COMMIT=True, **options):
                 others.append(add.enqueue(1).id)
+                with transaction.atomic():
+                    others.append(add.enqueue(1).id)
         plain = nodes.create({"schedule": "0 3 1 1 *", "callback": {"url": "xcron://shop/x", "body": "text"}})
-        for result_id in (*others, plain["id"], "1", "0", "9" * 19, "", "key:a", "../workers"):
+        for result_id in (
+            *others,
+            plain["id"],
+            "1",
+            "0",
+            "1-run-1",
+            "0-0",
+            "a" * 30 + "-default",
+            "9" * 19,
+            "",
+            "key:a",
+            "../workers",
+        ):
             with self.subTest(result_id):
-                self.assertRaises(TaskResultDoesNotExist, default_task_backend.get_result, result_id)
+                self.assertRaises(exceptions.TaskResultDoesNotExist, default_task_backend.get_result, result_id)
 
     def test_names_a_wrong_setting(self) -> None:
         self.assertRaisesRegex(ImproperlyConfigured, "mial", call_command, "xcron_worker", "--queue=mial")
         for options in ({"ULR": URL}, {"JOBS": {"ULR": {"priority": 1}}}):
             with override_settings(TASKS={"default": BACKEND | {"OPTIONS": options}}):
                 self.assertRaisesRegex(ImproperlyConfigured, "ULR", call_command, "xcron_worker")
+        for name in ("ENQUEUE_ON_COMMIT", "TASK_MODULES"):
+            with with_options(**{name: "false"}):
+                self.assertRaisesRegex(ImproperlyConfigured, name, add.enqueue, 1)
 
 
+class Transactions(unittest.TestCase):
+    def setUp(self) -> None:
+        self.app = self.id().rpartition(".test_")[2].replace("_", "-")[:40].strip("-")
+        changed = with_options(APP=self.app, ENQUEUE_ON_COMMIT=True)
+        changed.enable()
+        self.addCleanup(changed.disable)
+
+    def stored(self) -> list[Any]:
+        """Returns the first argument of each job that the node has."""
+        jobs: Any = nodes.list(name=f"{self.app}:")
+        return sorted(job["callback"]["body"]["data"]["args"][0] for job in jobs)
+
+    def test_enqueues_at_the_commit(self) -> None:
+        enqueued, changing = record(self, signals.task_enqueued), [1]
+        with transaction.atomic():
+            result = echo.enqueue(changing)
+            changing.append(2)
+            awaited = async_to_sync(own_id.using(queue_name="Bulk_mail").aenqueue)()
+            self.assertFalse(is_finished(result) or is_finished(awaited))
+            self.assertEqual((result.status, self.stored(), enqueued), ("READY", [], []))
+        self.assertEqual(enqueued, [(result.id, "READY"), (awaited.id, "READY")])
+        start_worker(self)
+        start_worker(self, "Bulk_mail")
+        until(lambda: is_finished(result) and is_finished(awaited))
+        self.assertEqual((result.return_value, awaited.return_value), ([1], awaited.id))
+        self.assertLess(len(awaited.id), 64)
+
+    def test_a_rollback_drops_only_its_own_tasks(self) -> None:
+        with transaction.atomic():
+            echo.enqueue("before")
+            with transaction.atomic():
+                dropped = echo.enqueue("in the savepoint")
+                transaction.set_rollback(True)
+            self.assertRaises(exceptions.TaskResultDoesNotExist, dropped.refresh)
+            transaction.on_commit(lambda: echo.enqueue("in a hook"))
+        with transaction.atomic():
+            echo.enqueue("in the transaction")
+            transaction.set_rollback(True)
+        self.assertEqual(self.stored(), ["before", "in a hook"])
+
+    def test_waits_for_every_database(self) -> None:
+        for rolled_back in (*DATABASES, None):
+            with transaction.atomic("archive"):
+                with transaction.atomic():
+                    echo.enqueue(rolled_back)
+                    transaction.set_rollback(rolled_back == "default")
+                self.assertEqual(self.stored(), [])
+                transaction.set_rollback(rolled_back == "archive", "archive")
+        self.assertEqual(self.stored(), [None])
+
+    def test_does_not_wait_without_autocommit(self) -> None:
+        transaction.set_autocommit(False)
+        self.addCleanup(transaction.set_autocommit, True)
+        with transaction.atomic():
+            echo.enqueue(1)
+        transaction.commit()
+        self.assertEqual(self.stored(), [1])
+
+    def test_validates_before_the_commit(self) -> None:
+        with transaction.atomic():
+            self.assertRaises(TypeError, echo.enqueue, object())
+            self.assertRaisesRegex(xcron.XcronError, "reference", echo.enqueue, "x" * 800_000)
+
+    def test_names_each_lost_task_and_continues(self) -> None:
+        hooks = []
+        jobs = {f"{__name__}.add": {"on_failure": {"url": "not a URL"}}}  # Only the node refuses it.
+        with with_options(APP=self.app, ENQUEUE_ON_COMMIT=True, JOBS=jobs), self.assertLogs("xcron") as logs:
+            with transaction.atomic():
+                first, _, second = add.enqueue(1), echo.enqueue(2), add.enqueue(3)
+                transaction.on_commit(lambda: hooks.append("ran"))
+        self.assertEqual((self.stored(), hooks, len(logs.output)), ([2], ["ran"], 2))
+        for result, line in zip((first, second), logs.output):
+            self.assertRegex(line, rf"^ERROR.* {__name__}.add \(id {result.id}\) may be lost")
+            self.assertEqual((result.status, result.errors[0].exception_class), ("FAILED", xcron.XcronError))
+
+    def test_an_outage_delays_a_commit_by_one_timeout(self) -> None:
+        has_time = []
+
+        def fail(client: xcron.Client, *_: object) -> None:
+            has_time.append(client._deadline() - time.monotonic() > 1800)
+            raise xcron.XcronError("no node responds")
+
+        with with_options(ENQUEUE_ON_COMMIT=True, TIMEOUT=3600), patch.object(xcron.Client, "_send", fail):
+            for count in (3, 1):
+                with transaction.atomic():
+                    for number in range(count):
+                        echo.enqueue(number)
+        self.assertEqual(has_time, [True, False, False, True])
+
+    def test_warns_once_if_the_option_is_unset(self) -> None:
+        _warn_once.cache_clear()
+        with self.assertLogs("xcron") as logs, transaction.atomic():
+            for options, warnings in (({"ENQUEUE_ON_COMMIT": False}, 0), ({}, 1), ({}, 1)):
+                with with_options(APP=self.app, **options):
+                    echo.enqueue(1)
+                self.assertEqual(len(logs.output), warnings)
+            self.assertEqual(self.stored(), [1, 1, 1])
+        self.assertIn("ENQUEUE_ON_COMMIT", logs.output[0])
+
+
+@with_options(ENQUEUE_ON_COMMIT=True)
 class WithoutNode(TestCase):
     def test_runs_a_task_in_the_transaction_of_the_test(self) -> None:
         statuses = []
@@ -142,7 +365,7 @@ class WithoutNode(TestCase):
         def record(task_result: Any, **_: object) -> None:
             statuses.append(task_result.status)
 
-        for one in (task_enqueued, task_started, task_finished):
+        for one in (signals.task_enqueued, signals.task_started, signals.task_finished):
             one.connect(record)
         with FakeQueue() as queue:
             result = add.enqueue(1, second=2)

@@ -5,23 +5,30 @@ import type { TestContext } from 'node:test';
 import { findBlock, openGuideNode, quote } from '../e2e/guide-tokens.ts';
 import { waitFor } from '../harness/wait.ts';
 
-const PAGE = 'docs/django.md';
+export const DJANGO_PAGE = 'docs/django.md';
+
+export function readGuideSettings(url: string, token: string): string {
+  const settings = findBlock(DJANGO_PAGE, 'XcronBackend').replace('http://127.0.0.1:8100', url);
+  return `${settings}\nTASKS["default"]["OPTIONS"]["TOKEN"] = "${token}"\n`;
+}
+
+export const listWorkerArguments = (): readonly string[] =>
+  quote(DJANGO_PAGE, /^python manage\.py (xcron_worker .*)/m).split(' ');
 
 /** Builds the project of the Django guide, and runs a task and a schedule's registration with the guide's token. */
 export async function runDjangoGuide(t: TestContext, python: string): Promise<void> {
   const { url, folder, admin, createNamedToken, write, start, waitForSuccess } = await openGuideNode(t);
-  const token = await createNamedToken(PAGE, 'shop-django');
   const settings = [
     'INSTALLED_APPS = ["shop"]',
-    findBlock(PAGE, 'XcronBackend').replace('http://127.0.0.1:8100', url),
-    `TASKS["default"]["OPTIONS"].update(TOKEN="${token}", JOBS={"shop.tasks.report": {"schedule": "@every 12h"}})`,
+    readGuideSettings(url, await createNamedToken(DJANGO_PAGE, 'shop-django')),
+    'TASKS["default"]["OPTIONS"]["JOBS"] = {"shop.tasks.report": {"schedule": "@every 12h"}}',
   ];
   mkdirSync(join(folder, 'shop'));
   write('settings.py', settings.join('\n'));
   write('shop/__init__.py', '');
-  write('shop/tasks.py', `${findBlock(PAGE, 'def send_receipt')}\n@task\ndef report():\n    ...\n`);
+  write('shop/tasks.py', `${findBlock(DJANGO_PAGE, 'def send_receipt')}\n@task\ndef report():\n    ...\n`);
   const django = (...args: readonly string[]) => start('', python, '-m', 'django', ...args, '--settings=settings');
-  const worker = django(...quote(PAGE, /^python manage\.py (xcron_worker .*)/m).split(' '));
+  const worker = django(...listWorkerArguments());
   const producer = django('shell', '-c', 'from shop.tasks import *; send_receipt.enqueue(7); report.enqueue()');
   assert.equal(await producer.exited, 0, producer.output());
   await waitFor(() => admin.get({ key: 'shop:shop.tasks.report' }), worker.output);

@@ -46,9 +46,19 @@ def _error_result(error: BaseException) -> dict[str, Any]:
         # The innermost frame comes first, so that truncation keeps it.
         stacks += [f"Caused by: {text}" if texts else text, "".join(traceback.format_tb(cause.__traceback__)[::-1])]
         texts.append(text)
-    name = vars(error).get("_xcron_error_type", type(error).__name__)  # The Django backend sets the dotted path.
-    thrown = {"type": name[:100], "stack": _join_within(stacks, "\n", _STACK_BYTES_MAX)}
+    thrown = {"type": type(error).__name__[:100], "stack": _join_within(stacks, "\n", _STACK_BYTES_MAX)}
+    if path := vars(error).get("_xcron_error_type"):  # The Django backend sets it, and returns both fields as they are.
+        thrown = {"type": path, "stack": _format_traceback(error)}
     return {**result, "text": _join_within(texts, ": ", _TEXT_MAX), "error": thrown}
+
+
+def _format_traceback(error: BaseException) -> str:
+    """Has Python's order, and omits whole entries from the start to fit."""
+    entries = traceback.format_exception(type(error), error, error.__traceback__)
+    kept = [_join_within([entry.rstrip("\n")], "", _TEXT_MAX) for entry in entries]
+    while len("\n".join(kept).encode()) > _STACK_BYTES_MAX:
+        kept[:2] = ["[truncated]"]
+    return "\n".join(kept)
 
 
 def _list_causes(error: BaseException, found: list[BaseException]) -> list[BaseException]:

@@ -1,34 +1,49 @@
-"""A backend for the Tasks framework of Django 6. docs/django.md shows how to use it."""
+"""A backend for the Tasks framework of Django 6 and its backport. docs/django.md shows how to use it."""
 
 from __future__ import annotations
 
 import hashlib
 import re
+import secrets
 import sys
 import threading
 import traceback
+from collections.abc import Callable
 from dataclasses import replace
 from datetime import datetime
-from functools import cache
+from functools import cache, partial
+from importlib import import_module
 from typing import Any
 
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
-from django.tasks import Task, TaskContext, TaskResult, TaskResultStatus
-from django.tasks.backends.base import BaseTaskBackend
-from django.tasks.base import TaskError
-from django.tasks.exceptions import TaskResultDoesNotExist
-from django.tasks.signals import task_enqueued, task_finished, task_started
 from django.utils import timezone
-from django.utils.json import normalize_json
 from django.utils.module_loading import autodiscover_modules
 
-from . import App, Client, Job, NonRetryableError, SnoozeError, current_run
+from . import App, Client, Job, JobItem, NonRetryableError, SnoozeError, current_run
+from ._app import _encode_result
+from ._django_commit import _deferred, _DeferredEnqueue, _open_transactions, _warn_once
+from ._django_framework import (
+    BaseTaskBackend,
+    Task,
+    TaskContext,
+    TaskError,
+    TaskResult,
+    TaskResultStatus,
+    exceptions,
+    normalize_json,
+    signals,
+)
 from ._options import _RUN_FIELDS
 
 __all__ = ["XcronBackend"]
 
-_OPTIONS = ("APP", "URL", "TOKEN", "NAMESPACE", "TIMEOUT", "JOB_DEFAULTS", "JOBS")
+_OPTIONS = ("APP", "URL", "TOKEN", "NAMESPACE", "TIMEOUT", "ENQUEUE_ON_COMMIT", "TASK_MODULES", "JOB_DEFAULTS", "JOBS")
+# A result ID is the ID of a job, that of a schedule's run, or one that was chosen before the job existed.
+_JOB_OR_RUN_ID = re.compile(r"(?P<job>[0-9]{1,19})(?P<run>-(run-)?[0-9]{1,16})?")
+_CHOSEN_ID = re.compile(r"(?P<key>(?P<path_hash>[0-9a-f]{10})[0-9a-f]{20})-(?P<queue>.+)")
+# Every other state of a job is READY.
+_STATUSES = {"running": "RUNNING", "succeeded": "SUCCESSFUL", "failed": "FAILED", "cancelled": "FAILED"}
 _ERROR_TYPE_MAX = 100
 _DEFAULT_PRIORITY = 3
 _PRIORITY_MINIMUMS = (50, 1, 0, -49)  # The lowest Django priority of the xcron priorities 1 to 4.
@@ -48,12 +63,16 @@ class XcronBackend(BaseTaskBackend):
         super().__init__(alias, params)
         if unknown := self.options.keys() - _OPTIONS:
             raise ImproperlyConfigured(f"TASKS[{alias!r}] has no option {min(unknown)}: use {', '.join(_OPTIONS)}")
+        if not isinstance(self.options.get("ENQUEUE_ON_COMMIT", False), bool):
+            raise ImproperlyConfigured(f"the option ENQUEUE_ON_COMMIT of TASKS[{alias!r}] must be True or False")
+        if not isinstance(self.options.get("TASK_MODULES", ()), (list, tuple)):
+            raise ImproperlyConfigured(f"the option TASK_MODULES of TASKS[{alias!r}] must be a list of module names")
 
     def app(self, queue_name: str = "default") -> App:
         """Returns the app of a queue. It has every declared task, because `using` can select any queue."""
         if self.queues and queue_name not in self.queues:
             raise ImproperlyConfigured(f"the queue {queue_name} is not in QUEUES: {', '.join(sorted(self.queues))}")
-        for task in _discover_tasks():
+        for task in self._discover_tasks():
             self._job(task, queue_name)
         if unknown := self.options.get("JOBS", {}).keys() - _tasks.keys():
             raise ImproperlyConfigured(f"the option JOBS names {min(unknown)}, which is not a declared task")
@@ -65,11 +84,15 @@ class XcronBackend(BaseTaskBackend):
             client = Client(
                 option("URL"), token=option("TOKEN"), namespace=option("NAMESPACE"), timeout=option("TIMEOUT", 30)
             )
-            name = App(option("APP", "django"), client).name  # A wrong name is refused, and not converted.
-            if queue_name != "default":
-                name = _fit_name(f"{name}--{queue_name}", r"[a-z0-9][a-z0-9-]{0,58}[a-z0-9]")
-            _apps.setdefault(key, App(name, client))
+            _apps.setdefault(key, App(self._app_name(queue_name), client))
         return _apps[key]
+
+    def _app_name(self, queue_name: str) -> str:
+        name = self.options.get("APP", "django")
+        if queue_name == "default":
+            return str(name)
+        # The default app refuses a wrong name, which would otherwise be converted.
+        return _fit_name(f"{self._app('default').name}--{queue_name}", r"[a-z0-9][a-z0-9-]{0,58}[a-z0-9]")
 
     def validate_task(self, task: Task) -> None:
         super().validate_task(task)
@@ -78,7 +101,7 @@ class XcronBackend(BaseTaskBackend):
     def enqueue(self, task: Task, args: Any, kwargs: Any) -> TaskResult:
         self.validate_task(task)
         now, at = timezone.now(), task.run_after
-        call = {
+        call: dict[str, Any] = {
             "args": normalize_json(args),
             "kwargs": normalize_json(kwargs),
             "queue_name": task.queue_name,
@@ -91,57 +114,95 @@ class XcronBackend(BaseTaskBackend):
             priority = _DEFAULT_PRIORITY
         if at is not None and timezone.is_naive(at):
             at = timezone.make_aware(at, timezone.get_default_timezone())
-        if at is not None and at > datetime.now(at.tzinfo):
-            enqueued = job.schedule(call, at=at, priority=priority)
-        else:
-            enqueued = job.enqueue(call, priority=priority)
-        result = self._result(task, enqueued.id, call)
-        task_enqueued.send(type(self), task_result=result)
+        options: dict[str, Any] = {"priority": priority, "at": at if at and at > datetime.now(at.tzinfo) else None}
+        if self._waits_for_commit(job):
+            key = _hash_path(task.module_path) + secrets.token_hex(10)
+            call["id"] = f"{key}-{task.queue_name}"
+            result = self._result(task, call["id"], call)
+            _DeferredEnqueue(job, JobItem(call, key=key, **options), result, partial(self._end_deferral, result))
+            return result
+        result = self._result(task, job._submit(JobItem(call, **options)).id, call)
+        signals.task_enqueued.send(type(self), task_result=result)
         return result
 
-    def get_result(self, result_id: str) -> TaskResult:
-        client = self._app("default").client
-        stored: Any = client.get(str(result_id)) if re.fullmatch(r"[0-9]{1,19}", str(result_id)) else None
-        task, call = self._identify(stored)
-        if task is None:
-            raise TaskResultDoesNotExist(result_id)
-        run: Any = next(client.executions(stored["id"]), None) if stored["run_count"] else None
-        attempts = [one for one in run["attempts"] if one["result"] != "withheld"] if run else []
-        if run and run["ended_at"]:
-            status = TaskResultStatus.SUCCESSFUL if run["state"] == "succeeded" else TaskResultStatus.FAILED
-        elif stored["finished_at"]:
-            status = TaskResultStatus.FAILED
+    def _waits_for_commit(self, job: Job[Any, Any]) -> bool:
+        if job._app.client._is_fake or not _open_transactions():  # The transaction of a TestCase never commits.
+            return False
+        if "ENQUEUE_ON_COMMIT" not in self.options:
+            _warn_once(self.alias)
+        return bool(self.options.get("ENQUEUE_ON_COMMIT"))
+
+    def _end_deferral(self, result: TaskResult, error: Exception | None) -> None:
+        if error is None:
+            signals.task_enqueued.send_robust(type(self), task_result=result)
         else:
-            status = TaskResultStatus.RUNNING if attempts and not attempts[-1]["ended_at"] else TaskResultStatus.READY
+            _fail(result, error)
+
+    def get_result(self, result_id: str) -> TaskResult:
+        result_id, client = str(result_id), self._app("default").client
+        if deferred := _deferred.get(result_id):
+            return replace(deferred.result, errors=[], worker_ids=[])
+        stored, run = self._find(result_id)
+        task, call = self._identify(stored)
+        view: Any = task and client.job_view(stored["id"], run=run and run["run"])
+        if not view:
+            raise exceptions.TaskResultDoesNotExist(result_id)
+        if run is None and stored["run_count"]:
+            run = client._find(f"{client._path(stored['id'])}/executions/{view['run']}")
+        attempts = [one for one in run["attempts"] if one["result"] != "withheld"] if run else []
         return _update(
-            self._result(task, stored["id"], call),
-            status=status,
-            started_at=_local(attempts[0]["started_at"]) if attempts else None,
-            last_attempted_at=_local(attempts[-1]["started_at"]) if attempts else None,
-            finished_at=_local((run and run["ended_at"]) or stored["finished_at"]),
+            self._result(task, result_id, call),
+            status=TaskResultStatus(_STATUSES.get(view["state"], "READY")),
+            started_at=_local(attempts[0]["started_at"] if attempts else view["started_at"]),
+            last_attempted_at=_local(attempts[-1]["started_at"] if attempts else view["started_at"]),
+            finished_at=_local(view["finished_at"]),
             errors=[_stored_error(one) for one in attempts if one["result"] in ("failed", "lost")],
             worker_ids=[one["node_id"] for one in attempts],
-            _return_value=run and run.get("result"),
+            _return_value=view.get("result"),
         )
+
+    def _find(self, result_id: str) -> tuple[Any, Any]:
+        """Returns the stored job, and the run if the ID names one."""
+        client = self._app("default").client
+        if parts := _JOB_OR_RUN_ID.fullmatch(result_id):
+            run = parts["run"] and client._find(f"/v1/executions/{result_id}")
+            return (None if parts["run"] and not run else client.get(parts["job"])), run
+        if (parts := _CHOSEN_ID.fullmatch(result_id)) and (task := self._find_task(_hash_path, parts["path_hash"])):
+            app_name, job_name = self._app_name(parts["queue"]), _job_name(task.module_path)
+            return client.get(f"key:{app_name}:{job_name}:{parts['key']}"), None
+        return None, None
 
     def _identify(self, stored: Any) -> tuple[Task | None, Any]:
         """Returns the declared task and the payload of a stored job, if it belongs to this backend."""
-        body = stored["callback"].get("body") if stored else None
-        call = body.get("data") if isinstance(body, dict) else None
+        body: Any = stored["callback"].get("body") if stored else None
+        call = body.get("data", {}) if isinstance(body, dict) and "job" in body else None
         if not isinstance(call, dict) or stored["namespace"] != self.options.get("NAMESPACE"):
             return None, None
-        queue_name = call.get("queue_name")
+        if (task := self._find_task(_job_name, body["job"])) is None:
+            return None, None
+        queue_name = call.setdefault("queue_name", task.queue_name)  # A schedule runs in the task's own queue.
         if not isinstance(queue_name, str) or (self.queues and queue_name not in self.queues):
             return None, None
-        prefix = f"xcron://{self._app(queue_name).name}/"
-        if not stored["callback"]["url"].startswith(prefix):
-            return None, None
-        name = stored["callback"]["url"].removeprefix(prefix)
-        tasks = list(_tasks.values()) if name in map(_job_name, list(_tasks)) else _discover_tasks()
-        return next((task for task in tasks if _job_name(task.module_path) == name), None), call
+        is_own = stored["callback"]["url"] == f"xcron://{self._app_name(queue_name)}/{body['job']}"
+        return (task, call) if is_own else (None, None)
+
+    def _find_task(self, convert_path: Callable[[str], str], wanted: str) -> Task | None:
+        tasks = list(_tasks.values()) if wanted in map(convert_path, list(_tasks)) else self._discover_tasks()
+        return next((task for task in tasks if convert_path(task.module_path) == wanted), None)
+
+    def _discover_tasks(self) -> list[Task]:
+        """Also finds the tasks of other backends, which `using` can send to this one."""
+        autodiscover_modules("tasks")
+        for name in self.options.get("TASK_MODULES", ()):
+            import_module(name)
+        for module in list(sys.modules.values()):
+            for value in list(getattr(module, "__dict__", {}).values()):
+                if issubclass(type(value), Task):  # `isinstance` would evaluate lazy objects.
+                    _declare(value)
+        return list(_tasks.values())
 
     def _list_queues(self) -> set[str]:
-        return self.queues or {"default", *(task.queue_name for task in _discover_tasks())}
+        return self.queues or {"default", *(task.queue_name for task in self._discover_tasks())}
 
     def _job(self, task: Task, queue_name: str) -> Job[Any, Any]:
         app, path = self._app(queue_name), task.module_path
@@ -162,10 +223,10 @@ class XcronBackend(BaseTaskBackend):
 
     def _run(self, task: Task, call: dict[str, Any]) -> Any:
         run, now = current_run(), timezone.now()
-        result = self._result(task, run.task_id, call)
+        result = self._result(task, call.get("id", run.task_id) if "enqueued_at" in call else run.id, call)
         _update(result, status=TaskResultStatus.RUNNING, started_at=now, last_attempted_at=now)
         result.worker_ids.extend([self._app(call["queue_name"]).name] * run.attempt)
-        task_started.send(type(self), task_result=result)
+        signals.task_started.send(type(self), task_result=result)
         context = [TaskContext(task_result=result)] if task.takes_context else []
         try:
             # An async task sends its queries to this thread, whose connections the worker renews.
@@ -174,16 +235,15 @@ class XcronBackend(BaseTaskBackend):
                 _update(result, _return_value=normalize_json(returned))
             except (TypeError, ValueError) as error:  # A retry would only repeat the effects of the task.
                 raise NonRetryableError(f"the task ran, but its result cannot be stored: {error}") from None
+            _encode_result(result._return_value)  # It fails here, so that `task_finished` has the stored status.
         except SnoozeError:
             raise
         except BaseException as error:
-            path = vars(error)["_xcron_error_type"] = _importable_path(type(error))
-            result.errors.append(TaskError(exception_class_path=path, traceback=traceback.format_exc()))
-            _update(result, status=TaskResultStatus.FAILED, finished_at=timezone.now())
-            task_finished.send_robust(type(self), task_result=result)
+            vars(error)["_xcron_error_type"] = _importable_path(type(error))
+            signals.task_finished.send_robust(type(self), task_result=_fail(result, error))
             raise
         _update(result, status=TaskResultStatus.SUCCESSFUL, finished_at=timezone.now())
-        task_finished.send_robust(type(self), task_result=result)  # A broken receiver must not repeat the task.
+        signals.task_finished.send_robust(type(self), task_result=result)  # A broken receiver must not repeat the task.
         return result.return_value
 
     def _result(self, task: Task, result_id: str, call: dict[str, Any]) -> TaskResult:
@@ -212,14 +272,10 @@ def _declare(task: Task) -> None:
         _tasks[task.module_path] = task
 
 
-def _discover_tasks() -> list[Task]:
-    """Also finds the tasks of other backends, which `using` can send to this one."""
-    autodiscover_modules("tasks")
-    for module in list(sys.modules.values()):
-        for value in list(getattr(module, "__dict__", {}).values()):
-            if issubclass(type(value), Task):  # `isinstance` would evaluate lazy objects.
-                _declare(value)
-    return list(_tasks.values())
+@cache
+def _hash_path(path: str) -> str:
+    """Keeps a result ID short. Stored IDs depend on the result."""
+    return hashlib.sha256(path.encode()).hexdigest()[:10]
 
 
 @cache
@@ -244,6 +300,12 @@ def _importable_path(kind: type) -> str:
     """Returns the first class in the hierarchy that `TaskError.exception_class` can import."""
     paths = (f"{one.__module__}.{one.__name__}" for one in kind.__mro__ if one.__qualname__ == one.__name__)
     return next(path for path in paths if len(path) <= _ERROR_TYPE_MAX)
+
+
+def _fail(result: TaskResult, error: BaseException) -> TaskResult:
+    text = "".join(traceback.format_exception(type(error), error, error.__traceback__))
+    result.errors.append(TaskError(exception_class_path=_importable_path(type(error)), traceback=text))
+    return _update(result, status=TaskResultStatus.FAILED, finished_at=timezone.now())
 
 
 def _stored_error(attempt: Any) -> TaskError:

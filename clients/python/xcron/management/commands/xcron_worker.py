@@ -3,12 +3,13 @@
 import time
 from contextlib import suppress
 from threading import Thread
-from typing import Any
+from typing import Any, Optional
 
 from django.core.management import BaseCommand, CommandError
-from django.tasks import task_backends
 
+from ..._django_framework import TaskResult, signals, task_backends
 from ..._signals import _handle_sigterm
+from ..._worker import Receiver
 from ...django import XcronBackend
 
 
@@ -28,17 +29,33 @@ class Command(BaseCommand):
         apps = [backend.app(name) for name in sorted(set(options["queue"] or backend._list_queues()))]
         workers = [app.worker(concurrency=options["concurrency"], sync=not options["no_sync"]) for app in apps]
         self.stdout.write(f"Serving {', '.join(app.name for app in apps)} with the tasks {', '.join(apps[0]._jobs)}")
-        signals: list[bool] = []
-        with _handle_sigterm(lambda: signals.append(True)), suppress(KeyboardInterrupt):
+        if options["verbosity"] > 0:
+            signals.task_finished.connect(self._print_attempt)
+        sigterms: list[bool] = []
+        with _handle_sigterm(lambda: sigterms.append(True)), suppress(KeyboardInterrupt):
             try:
                 for worker in workers:
                     worker.start()
-                while not signals:
+                while not sigterms:
                     time.sleep(0.1)
-            finally:  # All queues stop at once, so that none takes new jobs while another one waits.
-                arguments = {"timeout": options["stop_timeout"], "exiting": True}
-                stops = [Thread(target=worker.stop, kwargs=arguments, daemon=True) for worker in workers]
-                for stop in stops:
-                    stop.start()
-                for stop in stops:
-                    stop.join()
+            finally:
+                try:
+                    _stop_all(workers, options["stop_timeout"])
+                except KeyboardInterrupt:  # It ends the wait, but the node must still learn about the running tasks.
+                    _stop_all(workers, 0)
+                signals.task_finished.disconnect(self._print_attempt)
+
+    def _print_attempt(self, task_result: TaskResult, **_: object) -> None:
+        seconds = (task_result.finished_at - task_result.last_attempted_at).total_seconds()
+        attempt = f"{task_result.task.module_path} id={task_result.id} attempt={task_result.attempts}"
+        self.stdout.write(f"{attempt} {task_result.status} in {seconds:.3f} s")
+        self.stdout.flush()
+
+
+def _stop_all(workers: list[Receiver], timeout: Optional[float]) -> None:
+    """All queues stop at once, so that none takes new jobs while another one waits."""
+    stops = [Thread(target=worker.stop, args=[timeout], kwargs={"exiting": True}, daemon=True) for worker in workers]
+    for stop in stops:
+        stop.start()
+    for stop in stops:
+        stop.join()
