@@ -438,6 +438,49 @@ export interface Execution {
   } | null;
 }
 
+export interface JobView {
+  /** The id of the task. */
+  readonly id: string;
+  /** The namespace of the task. Null if it has none. */
+  readonly namespace: string | null;
+  /** The worker name. */
+  readonly app: string;
+  /** The job type. */
+  readonly job: string;
+  /** The key with which the job was enqueued. */
+  readonly key: string | null;
+  /** The run that this describes: by default the open or pending one, else the last. */
+  readonly run: number;
+  /**
+   * `scheduled` is due later, `queued` is due and waits, and `retrying` waits after a failed attempt. A job that has
+   * expired or was missed is `failed`.
+   */
+  readonly state: 'scheduled' | 'queued' | 'running' | 'retrying' | 'paused' | 'succeeded' | 'failed' | 'cancelled';
+  /** In percent; 100 after a success. */
+  readonly progress: number | null;
+  /** The message that came with the progress. */
+  readonly message: string | null;
+  /** The attempts that were used. Snoozes and interruptions do not count. */
+  readonly attempt: number;
+  /** The JSON value that a succeeded run returned. Absent if it returned none. */
+  readonly result?: unknown;
+  /** The error of the last failed attempt, or why the job never ran. Null after a success. */
+  readonly error: {
+    /** The class of the error that the handler threw. */
+    readonly type: string | null;
+    /** What went wrong. */
+    readonly message: string;
+    /** Its stack and causes. */
+    readonly stack: string | null;
+  } | null;
+  /** When the job was enqueued. */
+  readonly created_at: string;
+  /** When the first attempt started. */
+  readonly started_at: string | null;
+  /** When the run ended. */
+  readonly finished_at: string | null;
+}
+
 export interface NamedTask {
   /** The id of the task. */
   readonly id: string;

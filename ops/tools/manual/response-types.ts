@@ -21,6 +21,7 @@ const CLIENT_TYPES = {
   Wait: 'readExecution.waits[]',
   Attempt: 'readExecution.attempts[]',
   Execution: 'readExecution',
+  JobView: 'readJob',
   NamedTask: 'listDeadLetters.items[].task',
   ListedExecution: 'listAllExecutions.items[]',
   RunOfTask: 'listDeadLetters.items[]',

@@ -1,5 +1,5 @@
 import { XcronError } from '../errors.ts';
-import type { BulkActionResult, CallOptions, ReadOptions, TaskSelection } from '../types.ts';
+import type { BulkActionResult, CallOptions, JobView, ReadOptions, TaskSelection } from '../types.ts';
 import { CALL_OPTIONS, rejectUnknownOptions } from './enqueue-options.ts';
 import { limitWait, waitForResult } from './job-result.ts';
 import type { TaskClient } from './job-task-client.ts';
@@ -12,24 +12,8 @@ export interface JobCounts extends Readonly<typeof NO_JOBS> {
   readonly partial: boolean;
 }
 
-/** A job as `GET /v1/jobs/{id}` returns it. */
-export interface JobStatus<Result = unknown> {
-  readonly id: string;
-  readonly namespace: string | null;
-  readonly app: string;
-  readonly job: string;
-  readonly key: string | null;
-  readonly run: number;
-  readonly state: 'scheduled' | 'queued' | 'running' | 'retrying' | 'paused' | 'succeeded' | 'failed' | 'cancelled';
-  readonly progress: number | null;
-  readonly message: string | null;
-  readonly attempt: number;
-  readonly result?: Result;
-  readonly error: { readonly type: string | null; readonly message: string; readonly stack: string | null } | null;
-  readonly created_at: string;
-  readonly started_at: string | null;
-  readonly finished_at: string | null;
-}
+/** A job as `GET /v1/jobs/{id}` returns it, with the type of its result. */
+export type JobStatus<Result = unknown> = Omit<JobView, 'result'> & { readonly result?: Result };
 
 /** Selects the jobs of a list. The default order is `oldest`. */
 export interface JobFilter {
