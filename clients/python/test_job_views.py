@@ -34,7 +34,7 @@ class Views(AppTestCase):
         job_id, later = export.enqueue().id, export.schedule(delay="1h").id
         xcron.App(self.app.name, xcron.Client(URL, token=TOKEN, namespace="twin")).job(name="export")(echo).enqueue(1)
         self.start(self.app)
-        for given, shown in [(-1, 0), (40.5, 40), (101, 100)]:
+        for given, shown in [(-1, 0), (40.5, 40.5), (101, 100)]:
             steps.put(given)
             until(lambda: view_of(export, job_id)["progress"] == shown)  # noqa: B023
         view = view_of(export, job_id)

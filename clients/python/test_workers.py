@@ -206,7 +206,7 @@ class Command(AppTestCase):
     def test_the_exit_does_not_wait_for_the_thread_of_a_cancelled_handler(self) -> None:
         job = self.app.job(retry={"attempts": 1})(echo).enqueue("await")
         self.assertEqual(self.work("shop:app", "--stop-timeout", "0", "--no-sync").returncode, 0)
-        self.assertEqual(self.failure_of(job)["status"], 500)
+        self.assertEqual(next(nodes.executions(job.id))["attempts"][0]["result"], "withheld")
 
     def test_a_subclass_can_override_stop_with_one_parameter(self) -> None:
         timeouts = []

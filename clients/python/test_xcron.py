@@ -412,7 +412,7 @@ class Workers(unittest.TestCase):
             until(lambda: len(runs) == 2)
             receiver.stop(0.01)
         self.assertEqual([run.cancelled.is_set() for run in runs], [True, True])
-        self.assertEqual(attempts_of(cooperative), [(500, "the worker stopped before the handler finished")])
+        self.assertEqual(attempts_of(cooperative), [(None, "the worker stopped before the handler finished")])
         self.assertEqual(attempts_of(hanging), [(None, None)])
         self.assertEqual(copy.deepcopy(runs[0]), runs[0])
 

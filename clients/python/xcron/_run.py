@@ -63,7 +63,7 @@ class Run:
             raise TypeError(f"percent must be a finite number, not {percent}")
         if (report := self.__dict__.get("_on_progress")) is not None:
             text = None if message is None else str(message)[:_PROGRESS_MESSAGE_CHARS_MAX]
-            report(int(min(max(percent, 0), 100)), text)
+            report(float(min(max(percent, 0), 100)), text)
 
     def __getstate__(self) -> dict[str, Any]:
         # An event and a worker cannot be pickled or copied.

@@ -331,7 +331,7 @@ class Receiver:
         taken, self._reports = self._reports[:count], self._reports[count:]
         return taken
 
-    def _set_progress(self, job: _Job, percent: int, message: str | None) -> None:
+    def _set_progress(self, job: _Job, percent: float, message: str | None) -> None:
         with self._changed:
             job.progress = {"lease": job.lease, "percent": percent, **({} if message is None else {"message": message})}
             if not self._unsent_progress:

@@ -40,7 +40,7 @@ class RecordedJob:
     _job: Job[Any, Any] = field(repr=False)
     state: Literal["pending", "running", "succeeded", "failed", "cancelled"] = "pending"
     result: Any = None  # As parsed JSON.
-    progress: list[tuple[int, str | None]] = field(default_factory=list)  # Each reported percentage and message.
+    progress: list[tuple[float, str | None]] = field(default_factory=list)  # Each percentage and message.
     _attempts: list[dict[str, Any]] = field(default_factory=list, repr=False)
     _created_at: datetime = field(default_factory=lambda: datetime.now(timezone.utc), repr=False)
 
