@@ -11,7 +11,6 @@ import type { Progress } from '../client/worker/worker-progress.ts';
 import { type CallbackServer, serveCallbacks } from '../client/worker/worker-upgrade.ts';
 import type { SchedulerNode } from '../node/api.ts';
 import { qualifyReceiverName, type ReceiverRegistry } from '../node/startup/start-node.ts';
-import type { TaskId } from '../tasks/task.ts';
 import type { EmbeddedNode, NodeOptions } from './types.ts';
 
 /** The concurrency of an in-process worker, which equals the default for an HTTP target. */
@@ -74,7 +73,7 @@ export async function startWithInProcessApps(
       function onProgress({ percent, message }: Progress): void {
         // The run may already have its next attempt.
         if (cancellation.isAborted || !own.has(cancellation)) return;
-        const recorded = HOSTS.get(receivers)?.node.recordProgress(taskId as TaskId, runId, percent, message || null);
+        const recorded = HOSTS.get(receivers)?.node.recordProgress(runId, percent, message || null);
         // It fails only if the node has stopped.
         recorded?.catch(() => {});
       }

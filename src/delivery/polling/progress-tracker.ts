@@ -47,9 +47,10 @@ export class ProgressTracker {
     if (this.size > LEASED_JOBS_MAX) this.#delete(this.#entries.values().next().value as Entry);
   }
 
-  /** For a worker without a lease. */
-  async recordByRunId(taskId: TaskId, executionId: string, percent: number, message: string | null): Promise<void> {
+  /** For a worker without a lease. The id of a run starts with that of its task. */
+  async recordByRunId(executionId: string, percent: number, message: string | null): Promise<void> {
     const { projection } = this.#options;
+    const taskId = executionId.split('-', 1)[0] as TaskId;
     for (const run of (await projection.readTask(taskId))?.openRuns ?? []) {
       const execution = await projection.readExecution(taskId, run);
       const attempt = execution?.attempts.at(-1)?.number ?? 0;
