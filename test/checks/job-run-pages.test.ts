@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
+import { connect } from '../../src/client/client.ts';
 import { createTask } from '../harness/client.ts';
 import { type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
 import { assertAccessible } from '../ui/accessibility.ts';
@@ -19,6 +20,10 @@ const WORKER = `
     throws() { throw new TypeError('no address', { cause: new RangeError('row 7') }); },
     snoozes() { throw new SnoozeError('10m'); },
     hangs: () => new Promise(() => {}),
+    reports: (run) => new Promise(() => {
+      run.progress(40, '<b>400 rows</b>');
+      process.on('SIGUSR2', () => run.progress(70));
+    }),
   };
   await connect({ url }).app(app, { greet: defineJob('greet', { run: handlers[app] }) }).work();
 `;
@@ -94,6 +99,29 @@ describe('the task page and the run page of a job', () => {
     const { page } = await openJob(t, 'snoozes');
     await assertOnBothPages(page, ['snoozed by its handler']);
     assert.doesNotMatch(await page.getByRole('main').innerText(), /[Bb]ackoff|Error|waiting to retry/);
+  });
+
+  test('follow the progress of a handler', async (t) => {
+    const { page, worker } = await openJob(t, 'reports');
+    await assertOnBothPages(page, ['40 %', '<b>400 rows</b>']);
+    worker.kill('SIGUSR2');
+    await page.getByText('70 %').waitFor();
+  });
+
+  test('the debugger tells the jobs of one type apart, and shows its whole first chart on a laptop', async (t) => {
+    const { id } = await connect({ url: node.url }).enqueue({ app: 'shop', job: 'export' });
+    await connect({ url: node.url }).enqueue({ app: 'shop', job: 'export', key: 'acme' });
+    const { page } = await openPage(t, browser, `${node.url}/debug`, { viewport: { width: 1440, height: 750 } });
+    const tasks = page.getByRole('region', { name: 'Tasks', exact: true });
+    await page.locator('.statechart [data-state="leader"]').waitFor();
+    const hidden = await page.locator('.statechart').evaluate((frame) => ({
+      width: frame.scrollWidth - frame.clientWidth,
+      height: frame.scrollHeight - frame.clientHeight + Math.max(0, frame.getBoundingClientRect().bottom - innerHeight),
+    }));
+    assert.deepEqual(hidden, { width: 0, height: 0 });
+    await page.getByRole('searchbox', { name: 'Search actors' }).fill('shop:export');
+    for (const detail of ['acme', `…${id.slice(-5)}`])
+      await tasks.getByRole('link', { name: `shop:export ${detail}` }).waitFor();
   });
 
   test('warn when the heartbeats stop, also under a leader that never saw the worker', async (t) => {

@@ -1,29 +1,32 @@
-import type { ExecutionState, TaskState } from '../api/responses.ts';
+import type { ExecutionState, Task, TaskState } from '../api/responses.ts';
 
 type Tone = 'good' | 'bad' | 'warn' | 'accent' | 'idle';
+type State = TaskState | ExecutionState | NonNullable<Task['job_state']>;
 
-const TONE_BY_STATE: Readonly<Record<TaskState | ExecutionState, Tone>> = {
+const TONE_BY_STATE: Readonly<Record<State, Tone>> = {
   scheduled: 'accent',
   paused: 'warn',
   completed: 'idle',
   cancelled: 'idle',
   attempting: 'accent',
   running: 'accent',
+  queued: 'accent',
   waiting: 'warn',
+  retrying: 'warn',
   succeeded: 'good',
   failed: 'bad',
   skipped: 'warn',
   unknown: 'bad',
 };
 
-const LABEL_BY_STATE: Partial<Record<TaskState | ExecutionState, string>> = {
+const LABEL_BY_STATE: Partial<Record<State, string>> = {
   attempting: 'running',
   skipped: 'missed',
   waiting: 'waiting to retry',
 };
 
 export interface StateBadgeProps {
-  readonly state: TaskState | ExecutionState;
+  readonly state: State;
   /** The number of attempts of the run. A waiting run with no attempts is not labelled as a retry. */
   readonly attempts?: number | undefined;
 }

@@ -171,7 +171,7 @@ const columnsOf = (
     cell: (task) => (
       <span class="health-cell">
         {task.health === 'healthy' && task.finished_at !== null ? (
-          <StateBadge state={task.state} />
+          <StateBadge state={task.job_state ?? task.state} />
         ) : (
           <HealthBadge health={task.health} />
         )}

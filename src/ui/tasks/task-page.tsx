@@ -95,7 +95,9 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
           ) : (
             <>
               {isFinished && task.health === 'healthy' ? null : <HealthBadge health={task.health} />}
-              {task.state === 'scheduled' || task.state === task.health ? null : <StateBadge state={task.state} />}
+              {task.state === 'scheduled' || task.state === task.health ? null : (
+                <StateBadge state={task.job_state ?? task.state} />
+              )}
             </>
           )
         }

@@ -22,7 +22,17 @@ const RUNNING_ROWS_MAX = 3;
 const ID_END_CHARS = 5;
 const KEY_END_CHARS = 8;
 /** The states that are listed first, worst first. */
-const URGENT_STATES = ['overdue', 'failing', 'failed', 'unknown', 'blocked', 'waiting to retry', 'queued', 'running'];
+const URGENT_STATES = [
+  'overdue',
+  'failing',
+  'failed',
+  'unknown',
+  'blocked',
+  'retrying',
+  'waiting to retry',
+  'queued',
+  'running',
+];
 
 export interface ActorRow {
   readonly id: string;
@@ -47,8 +57,9 @@ export function omitNeedlessDetails(rows: readonly ActorRow[], all: readonly Act
   return rows.map((row) => (isShared(row) ? row : { ...row, detail: undefined }));
 }
 
-/** The state of the task machine says nothing about the runs: a job is `scheduled` until it is `completed`. */
-function formatTaskState({ state, health = 'healthy', last_run: run, queued }: Task): string {
+/** The state of the task machine says nothing about the runs: a task is `scheduled` until it is `completed`. */
+function formatTaskState({ state, job_state, health = 'healthy', last_run: run, queued }: Task): string {
+  if (job_state !== undefined && (health === 'healthy' || state !== 'scheduled')) return job_state;
   if (health === 'failing' && state === 'completed' && run?.state === 'failed') return 'failed';
   if (health !== 'healthy') return health;
   if (state !== 'scheduled') return state;
