@@ -282,7 +282,8 @@ describe('a polling worker', { concurrency: true }, () => {
     await waitFor(() => started === 2);
     await worker.stop({ timeout: '10ms' });
     const [run] = await Array.fromAsync(client.executions(id));
-    assert.deepEqual([run?.attempts[0]?.status, run?.attempts[0]?.excerpt], [500, 'the worker is stopping']);
+    const [attempt] = run?.attempts ?? [];
+    assert.deepEqual([run?.failures, attempt?.interrupted, attempt?.excerpt], [0, true, 'the worker is stopping']);
     // A stopping worker repeats a poll that takes more than two seconds, which happens on a busy machine.
     const errors = worker.errors.filter((error) => !error.endsWith('the poll timed out'));
     assert.deepEqual(errors, ['xcron: the worker stop stopped with unreported runs: 1']);

@@ -28,8 +28,8 @@ test('enqueueMany returns the error of each bad item, and the other items run', 
     /no option timeoutMs/,
     /must be an object/,
     /not a duration/,
-    /data/,
-    /at most 2097152 bytes/,
+    /800002 bytes.*786432/,
+    /3000002 bytes.*786432/,
   ];
   assert.equal(outcomes.length, 3 + expected.length);
   for (const [at, message] of expected.entries()) assert.match((outcomes[3 + at] as Error).message, message);
