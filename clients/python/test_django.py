@@ -28,7 +28,7 @@ from django.test import TestCase, override_settings
 import xcron
 from test_xcron import TOKEN, URL, nodes, until
 from xcron._django_commit import _warn_once
-from xcron._django_framework import exceptions, signals
+from xcron.django import exceptions, signals
 from xcron.testing import FakeQueue
 
 # If the backport is installed, the tests use it on every version of Django, as Wagtail does.

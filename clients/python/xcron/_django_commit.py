@@ -13,7 +13,6 @@ from weakref import WeakValueDictionary
 from django.db import connections
 
 from ._client import _timed_from
-from ._django_framework import TaskResult
 from ._error_reporting import _log
 from ._errors import XcronError
 from ._job import Job, JobItem
@@ -39,9 +38,7 @@ def _warn_once(alias: str) -> None:
 class _DeferredEnqueue:
     """Calls `on_end` with None or the error. It raises nothing, because Django would skip its remaining hooks."""
 
-    def __init__(
-        self, job: Job[Any, Any], item: JobItem[Any], result: TaskResult, on_end: Callable[[Exception | None], None]
-    ) -> None:
+    def __init__(self, job: Job[Any, Any], item: JobItem[Any], result: Any, on_end: Callable[[Any], None]) -> None:
         job._encode(item, None)  # An invalid call fails now, while the transaction can still roll back.
         self.result, self._job, self._item, self._on_end = result, job, item, on_end
         self._deferred_at = time.monotonic()

@@ -13,8 +13,9 @@ from dataclasses import replace
 from datetime import datetime
 from functools import cache, partial
 from importlib import import_module
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
+from django import VERSION
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 from django.utils import timezone
@@ -23,18 +24,18 @@ from django.utils.module_loading import autodiscover_modules
 from . import App, Client, Job, JobItem, NonRetryableError, SnoozeError, current_run
 from ._app import _encode_result
 from ._django_commit import _deferred, _DeferredEnqueue, _open_transactions, _warn_once
-from ._django_framework import (
-    BaseTaskBackend,
-    Task,
-    TaskContext,
-    TaskError,
-    TaskResult,
-    TaskResultStatus,
-    exceptions,
-    normalize_json,
-    signals,
-)
 from ._options import _RUN_FIELDS
+
+if TYPE_CHECKING or VERSION >= (6, 0):  # Here the backport also creates Django's own tasks.
+    from django.tasks import TaskContext, TaskResult, TaskResultStatus, exceptions, signals
+    from django.tasks.backends.base import BaseTaskBackend
+    from django.tasks.base import Task, TaskError
+    from django.utils.json import normalize_json
+else:
+    from django_tasks import TaskContext, TaskResult, TaskResultStatus, exceptions, signals
+    from django_tasks.backends.base import BaseTaskBackend
+    from django_tasks.base import Task, TaskError
+    from django_tasks.utils import normalize_json
 
 __all__ = ["XcronBackend"]
 

@@ -2,15 +2,16 @@
 
 import time
 from contextlib import suppress
+from importlib import import_module
 from threading import Thread
 from typing import Any, Optional
 
+from django import VERSION
 from django.core.management import BaseCommand, CommandError
 
-from ..._django_framework import TaskResult, signals, task_backends
 from ..._signals import _handle_sigterm
 from ..._worker import Receiver
-from ...django import XcronBackend
+from ...django import XcronBackend, signals
 
 
 class Command(BaseCommand):
@@ -24,6 +25,7 @@ class Command(BaseCommand):
         parser.add_argument("--no-sync", action="store_true", help="do not register the schedules")
 
     def handle(self, **options: Any) -> None:
+        task_backends = import_module("django.tasks" if VERSION >= (6, 0) else "django_tasks").task_backends
         if not isinstance(backend := task_backends[options["backend"]], XcronBackend):
             raise CommandError(f"the BACKEND of TASKS[{options['backend']!r}] is not xcron.django.XcronBackend")
         apps = [backend.app(name) for name in sorted(set(options["queue"] or backend._list_queues()))]
@@ -45,7 +47,7 @@ class Command(BaseCommand):
                     _stop_all(workers, 0)
                 signals.task_finished.disconnect(self._print_attempt)
 
-    def _print_attempt(self, task_result: TaskResult, **_: object) -> None:
+    def _print_attempt(self, task_result: Any, **_: object) -> None:
         seconds = (task_result.finished_at - task_result.last_attempted_at).total_seconds()
         attempt = f"{task_result.task.module_path} id={task_result.id} attempt={task_result.attempts}"
         self.stdout.write(f"{attempt} {task_result.status} in {seconds:.3f} s")
