@@ -1,5 +1,5 @@
 import { byteLength } from '../byte-length.ts';
-import { type FieldError, toValidationError } from '../errors.ts';
+import { type FieldError, toValidationError, XcronError } from '../errors.ts';
 import type { JobDefinition } from './job-definition.ts';
 
 /** The callback body of a job. It includes the job name, because a signature covers the body but not the URL. */
@@ -19,7 +19,8 @@ export function checkPayloadSize({ job, data }: Pick<JobEnvelope, 'job' | 'data'
   const bytes = byteLength(JSON.stringify(data) ?? '');
   if (bytes <= PAYLOAD_BYTES_MAX) return;
   const message = `has ${bytes} bytes as JSON, and at most ${PAYLOAD_BYTES_MAX} are allowed; pass a reference instead: docs/jobs.md#large-payloads`;
-  throw toValidationError(`the payload of the job ${job} ${message}`, [{ path: '/data', message }]);
+  const problem = { code: 'callback_body_too_large', status: 413, errors: [{ path: '/data', message }] };
+  throw new XcronError(`the payload of the job ${job} ${message}`, problem);
 }
 
 type ParsedPayload =

@@ -15,7 +15,7 @@ async function connectToRecorder(t: TestContext) {
 test('a payload of 768 KiB is sent, and a larger one is refused without a request', async (t) => {
   const { node, xcron, mail } = await connectToRecorder(t);
   const largest = `${'€'.repeat(262_143)}a`;
-  const refusal = { code: 'validation_failed', message: /786433 bytes.*786432.*docs\/jobs.md#large-payloads/ };
+  const refusal = { code: 'callback_body_too_large', message: /786433 bytes.*786432.*docs\/jobs.md#large-payloads/ };
   await assert.rejects(mail.enqueue(`${largest}a`), refusal);
   await assert.rejects(xcron.enqueue({ app: 'shop', job: 'mail', data: `${largest}a` }), refusal);
   assert.equal(node.requests.length, 0);
