@@ -44,6 +44,11 @@ interface Payload {
   readonly data: Job['data'];
 }
 
+interface FoundTask {
+  readonly queueName: string;
+  readonly task: Task;
+}
+
 type Processor = (job: Job) => Promise<unknown>;
 
 const VENDURE_STATES: Record<JobStatus['state'], JobState> = {
@@ -57,6 +62,7 @@ const VENDURE_STATES: Record<JobStatus['state'], JobState> = {
   cancelled: JobState.CANCELLED,
 };
 const SETTLED_STATES = [JobState.COMPLETED, JobState.FAILED, JobState.CANCELLED];
+const RECENT_TASKS_MAX = 32;
 
 export class XcronStrategy implements InspectableJobQueueStrategy {
   private readonly xcron: Xcron;
@@ -64,6 +70,8 @@ export class XcronStrategy implements InspectableJobQueueStrategy {
   private readonly concurrency: number;
   private readonly stopTimeout: string;
   private readonly workers = new Map<Processor, Receiving>();
+  /** Vendure polls a job for updates, and discards slow responses. With its task at hand, a poll is one request. */
+  private readonly recentTasks = new Map<string, FoundTask>();
   private queueService: JobQueueService | undefined;
 
   constructor({ app = 'vendure', concurrency = 1, stopTimeout = '20s', ...connection }: XcronStrategyOptions = {}) {
@@ -132,7 +140,7 @@ export class XcronStrategy implements InspectableJobQueueStrategy {
 
   async cancelJob(id: ID): Promise<Job | undefined> {
     const found = await this.findTask(id);
-    if (found !== undefined) await this.xcron.cancel(found.task.id);
+    if (found !== undefined) await this.createApp(found.queueName).queue.cancel(String(id));
     return this.findOne(id);
   }
 
@@ -152,14 +160,20 @@ export class XcronStrategy implements InspectableJobQueueStrategy {
   }
 
   /** Vendure's id does not name the queue, so this looks for the key in each. */
-  private async findTask(id: ID): Promise<{ queueName: string; task: Task } | undefined> {
+  private async findTask(id: ID): Promise<FoundTask | undefined> {
+    const recent = this.recentTasks.get(String(id));
+    if (recent !== undefined) return recent;
     const matches = await Promise.all(
       this.listQueueNames().map(async (queueName) => {
         const task = await this.xcron.get({ key: `${this.app}:${queueName}:${id}` });
         return task === null ? undefined : { queueName, task };
       }),
     );
-    return matches.find((match) => match !== undefined);
+    const found = matches.find((match) => match !== undefined);
+    if (found === undefined) return undefined;
+    if (this.recentTasks.size >= RECENT_TASKS_MAX) this.recentTasks.clear();
+    this.recentTasks.set(String(id), found);
+    return found;
   }
 }
 
