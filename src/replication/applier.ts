@@ -14,6 +14,7 @@ import {
   type EntityRef,
   type EntryContent,
   findRejectedIndexes,
+  toPrefetchRef,
 } from '../tasks/log/entry.ts';
 import { decodeEntry } from '../tasks/log/entry-codec.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
@@ -278,7 +279,7 @@ class CommittedEntryReader {
       if (decodedEntry === undefined) break;
       const missing = decodedEntry === null ? [] : projection.findMissing(collectEntityRefs(decodedEntry.content));
       if (refs.length + missing.length > APPLY_PREFETCH_REFS_MAX) break;
-      refs.push(...missing);
+      refs.push(...missing.map(toPrefetchRef));
       chars += decodedEntry?.data.length ?? 0;
       this.#prefetchedThrough = next;
     }

@@ -4,6 +4,9 @@ import type { LeadershipTracker } from '../replication/leadership.ts';
 import { NO_LEADER_WAIT_MS } from '../replication/limits.ts';
 import type { CommandId } from '../tasks/decide/command.ts';
 import {
+  LARGE_RPC_BYTES,
+  LARGE_RPC_RETRY_MS,
+  LARGE_RPCS_IN_FLIGHT_MAX,
   REFUSAL_CACHE_SIZE_MAX,
   REFUSAL_CACHE_TTL_MS,
   RPC_RETRY_MS,
@@ -47,6 +50,8 @@ interface PendingRpc {
   sentTerm: Term | null;
   /** Whether the request was also sent to the leader of an earlier term. */
   sentToEarlierLeader: boolean;
+  /** The monotonic time before which a large request is not sent to the same leader again. */
+  retryAtMs?: number;
 }
 
 export class LeaderClient {
@@ -55,6 +60,8 @@ export class LeaderClient {
   readonly #send: (to: MemberId, message: SizedRpcMessage) => void;
   readonly #pending = new Map<CommandId, PendingRpc>();
   #pendingBytes = 0;
+  /** The pending RPCs that are large, oldest first. */
+  readonly #large: PendingRpc[] = [];
   #retryTimer: Timer | null = null;
   /** The last term whose leader advertised support for bulk writes. */
   #bulkSupportTerm: Term | null = null;
@@ -90,6 +97,7 @@ export class LeaderClient {
       sentToEarlierLeader: false,
     };
     this.#pending.set(rpcId, pending);
+    if (bytes > LARGE_RPC_BYTES) this.#large.push(pending);
     this.#sendRequest(pending);
     this.#scheduleRetry();
     return result;
@@ -106,6 +114,8 @@ export class LeaderClient {
     // ignored once the request has gone to a later leader, which may still execute it.
     if (answer.type === 'not-leading' || this.#pending.get(askId)?.sentTerm !== term) return;
     this.#settle(askId, ({ sentToEarlierLeader }) => ({ kind: 'answered', response: answer, sentToEarlierLeader }));
+    for (const next of this.#large.slice(0, LARGE_RPCS_IN_FLIGHT_MAX))
+      if (next.sentTerm === null) this.#sendRequest(next);
   }
 
   /** Resends pending RPCs to the new leader, or returns them to their callers if this node is now the leader. */
@@ -123,10 +133,11 @@ export class LeaderClient {
 
   #sendRequest(pending: PendingRpc): void {
     const leader = this.#leadership.remoteLeader;
-    if (leader === null) return;
+    if (leader === null || this.#large.indexOf(pending) >= LARGE_RPCS_IN_FLIGHT_MAX) return;
     const { term } = this.#leadership;
     pending.sentToEarlierLeader ||= pending.sentTerm !== null && pending.sentTerm !== term;
     pending.sentTerm = term;
+    if (pending.bytes > LARGE_RPC_BYTES) pending.retryAtMs = this.#clock.monotonicMs() + LARGE_RPC_RETRY_MS;
     this.#send(leader, { note: { ...pending.message, term }, bytes: pending.bytes });
   }
 
@@ -134,7 +145,8 @@ export class LeaderClient {
     if (this.#retryTimer !== null) return;
     this.#retryTimer = this.#clock.setTimer(RPC_RETRY_MS, () => {
       this.#retryTimer = null;
-      for (const pending of this.#pending.values()) this.#sendRequest(pending);
+      const nowMs = this.#clock.monotonicMs();
+      for (const pending of this.#pending.values()) if ((pending.retryAtMs ?? nowMs) <= nowMs) this.#sendRequest(pending);
       if (this.#pending.size > 0) this.#scheduleRetry();
     });
   }
@@ -150,6 +162,8 @@ export class LeaderClient {
       this.#retryTimer = null;
     }
     pending.settle(toResult(pending));
+    const at = this.#large.indexOf(pending);
+    if (at !== -1) this.#large.splice(at, 1);
   }
 }
 

@@ -11,6 +11,11 @@ export const RPC_RETRY_MS = 500;
 /** The maximum number and total size of pending RPCs, both on the calling node and on the leader. */
 export const RPCS_PENDING_MAX = 20_000;
 export const RPCS_PENDING_BYTES_MAX = 128 * 1_024 * 1_024;
+/** Only a few RPCs above this size are on their way at once, or heartbeats and small RPCs would queue behind them. */
+export const LARGE_RPC_BYTES = 384 * 1_024;
+export const LARGE_RPCS_IN_FLIGHT_MAX = 2;
+/** Copies of a large RPC would add to the load that has delayed its response. */
+export const LARGE_RPC_RETRY_MS = 2_500;
 /** How long the leader caches refused RPCs, and how many. No duplicate of an RPC arrives later than this. */
 export const REFUSAL_CACHE_TTL_MS = 60_000;
 export const REFUSAL_CACHE_SIZE_MAX = 10_000;

@@ -1,3 +1,4 @@
+import { hasLargeBody } from '../tasks/callbacks/large-bodies.ts';
 import { NOT_CONNECTED_REASON } from '../tasks/callbacks/receiver.ts';
 import type { Execution } from '../tasks/execution.ts';
 import { OUTAGE_WAIT_MAX_MS } from '../tasks/limits.ts';
@@ -203,9 +204,10 @@ function areOthersWaiting({ task, key: from }: DueRun, key: TargetQueueKey, { qu
 
 /**
  * Makes a job whose key is written often wait for a free slot, once it is first in its queue. An update withdraws a
- * claim that waits for a poll, so the job would never run (J1).
+ * claim that waits for a poll, so the job would never run (J1). So does a large body, which a claim keeps in memory.
  */
 function avoidPrefetch({ task, key: from }: DueRun, key: TargetQueueKey, view: AdmissionView, nowMs: number) {
   const isHot = key.jobType !== null && task.version > 1 && nowMs - task.updatedAtMs < HOT_KEY_WINDOW_MS;
-  return isHot && (needsSlot(from) || !view.queues.hasDue(key)) ? { ...key, needsFreeSlot: true } : key;
+  const isFirst = (): boolean => needsSlot(from) || !view.queues.hasDue(key);
+  return (isHot || hasLargeBody(task)) && isFirst() ? { ...key, needsFreeSlot: true } : key;
 }

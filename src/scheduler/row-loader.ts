@@ -1,5 +1,5 @@
 import type { NodeContext } from '../replication/node-context.ts';
-import { buildRunEntityRefs, type EntityRef } from '../tasks/log/entry.ts';
+import { buildRunEntityRefs, type EntityRef, toPrefetchRef } from '../tasks/log/entry.ts';
 import type { QueuedRef } from './queues/queue-key.ts';
 
 const refsOf = ({ taskId, run }: QueuedRef): readonly EntityRef[] =>
@@ -35,6 +35,11 @@ export class RowLoader {
 
   load(runs: readonly QueuedRef[], done?: () => void): void {
     this.loadEntities(runs.flatMap(refsOf), done);
+  }
+
+  /** Loads the runs, but those with large bodies only if they are among the `needed` ones. */
+  prefetch(runs: readonly QueuedRef[], done?: () => void, needed: readonly QueuedRef[] = []): void {
+    this.loadEntities([...runs.flatMap(refsOf).map(toPrefetchRef), ...needed.flatMap(refsOf)], done);
   }
 
   loadEntities(refs: readonly EntityRef[], done?: () => void): void {

@@ -151,3 +151,19 @@ test('a duplicate of a partly rejected bulk request gets the cached response and
     [partialResult, partialResult],
   );
 });
+
+test('only a few large requests are on their way at once, and small ones overtake the others', (t) => {
+  const sent: string[] = [];
+  const leadership = new LeadershipTracker(systemClock, n1);
+  leadership.setLeader(n2, 2);
+  const client = new LeaderClient(systemClock, leadership, (_, { note }) =>
+    sent.push('askId' in note ? note.askId : ''),
+  );
+  t.after(() => client.stop());
+  const large = { ...request, nodeId: 'x'.repeat(700_000) };
+  for (const id of ['1', '2', '3', '4']) void client.call(id as CommandId, large, 60_000);
+  void client.call('small' as CommandId, request, 60_000);
+  assert.deepEqual(sent.splice(0), ['1', '2', 'small']);
+  client.handleResponse({ kind: 'answer', askId: '2' as CommandId, answer: refused, term: 2 });
+  assert.deepEqual(sent, ['3']);
+});

@@ -368,6 +368,11 @@ export class PollQueue {
     return { ids, settle };
   }
 
+  /** A large job needs a poll of its own, because it would not fit into the response behind other jobs. */
+  closeReservedPolls(receiver: string): void {
+    for (const poll of this.#queues.get(receiver)?.polls ?? []) if (poll.claims.pending > 0) closeForClaims(poll);
+  }
+
   /** Queues a claim. `settled` is called exactly once, and never synchronously. */
   add(receiver: string, claim: Pick<Job, 'request' | 'mayStillSend' | 'settled'>): void {
     const [pollId] = claim.request.lease.poll ?? [];
@@ -580,6 +585,7 @@ function dequeue(job: Job): void {
 
 /** An upper estimate of a request's length as JSON. A control character in the body takes six characters. */
 function estimateChars({ body, url, headers }: Callback): number {
+  if (body !== null && body.length > POLL_REPLY_CHARS_MAX) return Number.POSITIVE_INFINITY;
   let chars = 600 + url.length + JSON.stringify(body).length;
   for (const name in headers) chars += name.length + 2 * (headers[name]?.length ?? 0) + 6;
   return chars;

@@ -9,6 +9,7 @@ import type { NodeContext } from '../../replication/node-context.ts';
 import type { Scheduler } from '../../scheduler/scheduler.ts';
 import type { ProjectionPage } from '../../store/state/positions.ts';
 import type { Projection } from '../../store/state/projection.ts';
+import { isBatchFull } from '../../tasks/callbacks/large-bodies.ts';
 import type { AccessScope } from '../../tasks/decide/command.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import type { QueueQueries } from '../queue-queries.ts';
@@ -110,12 +111,33 @@ export async function joinTasks<Row extends { readonly taskId: TaskId }>(
   projection: Projection,
   found: readonly Row[],
   limit: number,
+  { omitsPayloads = false } = {},
 ): Promise<ProjectionPage<WithTask<Row>, Row>> {
   const taskIds = [...new Set(found.map(({ taskId }) => taskId))];
-  const tasks = new Map(await Promise.all(taskIds.map(async (id) => [id, await projection.readTask(id)] as const)));
+  const read = await (omitsPayloads
+    ? projection.readTaskSummaries(taskIds)
+    : Promise.all(taskIds.map((id) => projection.readTask(id))));
+  const tasks = new Map(read.map((task) => [task?.taskId, task]));
   const rows = found.flatMap((row) => {
     const task = tasks.get(row.taskId);
     return task === undefined ? [] : [{ row, task }];
   });
+  return { rows, through: found[limit - 1] ?? null };
+}
+
+const JOIN_STEP_ROWS = 16;
+
+/** Like `joinTasks`, but ends the page early if the bodies are large. */
+export async function joinTasksUntilFull<Row extends { readonly taskId: TaskId }>(
+  projection: Projection,
+  found: readonly Row[],
+  limit: number,
+): Promise<ProjectionPage<WithTask<Row>, Row>> {
+  const rows: WithTask<Row>[] = [];
+  for (let at = 0; at < found.length; at += JOIN_STEP_ROWS) {
+    const distinct = new Map(rows.map(({ task }) => [task.taskId, task]));
+    if (isBatchFull([...distinct.values()])) return { rows, through: found[at - 1] ?? null };
+    rows.push(...(await joinTasks(projection, found.slice(at, at + JOIN_STEP_ROWS), limit)).rows);
+  }
   return { rows, through: found[limit - 1] ?? null };
 }

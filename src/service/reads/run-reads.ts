@@ -5,7 +5,14 @@ import { isInScope, pickAccessScope } from '../../tasks/access/access-scope.ts';
 import { type Execution, hasOpenAttempt } from '../../tasks/execution.ts';
 import { isVisibleToClients } from '../../tasks/runs/preclaim.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import { defineRead, joinTasks, type PageParams, type ReadContext, type WithTask } from './definition.ts';
+import {
+  defineRead,
+  joinTasks,
+  joinTasksUntilFull,
+  type PageParams,
+  type ReadContext,
+  type WithTask,
+} from './definition.ts';
 import { listAllRuns } from './run-list.ts';
 import { fillPage, requireTaskInScope } from './scope-rules.ts';
 
@@ -58,7 +65,7 @@ export const RUN_READS = {
 
   deadLetters: defineRead({
     async query({ after, limit }: PageParams<DeadLetter>, { projection }: ReadContext): Promise<DeadLetterPage> {
-      const page = await joinTasks(projection, await projection.newestDeadLetters(after, limit), limit);
+      const page = await joinTasksUntilFull(projection, await projection.newestDeadLetters(after, limit), limit);
       const rows = page.rows.map(async ({ row, task }) => {
         const execution = await projection.readExecution(row.taskId, row.run);
         return execution === undefined ? [] : [{ row, task, execution }];
@@ -72,7 +79,7 @@ export const RUN_READS = {
   /** Scans `limit` dead letters, and returns their causes. */
   failures: defineRead({
     query: async ({ after, limit }: PageParams<DeadLetter>, { projection }: ReadContext) =>
-      joinTasks(projection, await projection.newestFailures(after, limit), limit),
+      joinTasks(projection, await projection.newestFailures(after, limit), limit, { omitsPayloads: true }),
     async scope(params, scope, query) {
       const { rows, through } = await query(params);
       return { rows: rows.filter(({ task }) => isInScope(task, scope)), through };
@@ -82,7 +89,7 @@ export const RUN_READS = {
 
   missed: defineRead({
     query: async ({ after, limit }: PageParams<MissedRunsCursor>, { projection }: ReadContext): Promise<MissedPage> =>
-      joinTasks(projection, await projection.newestMissed(after, limit), limit),
+      joinTasks(projection, await projection.newestMissed(after, limit), limit, { omitsPayloads: true }),
     scope: fillPage,
     isList: true,
   }),
@@ -92,7 +99,7 @@ export const RUN_READS = {
     async query(_: undefined, context: ReadContext) {
       const { running, isTruncated } = await scanOpenRuns(context);
       running.sort((one, other) => startTimeOf(one) - startTimeOf(other));
-      const { rows } = await joinTasks(context.projection, running, running.length);
+      const { rows } = await joinTasks(context.projection, running, running.length, { omitsPayloads: true });
       return { runs: rows.map(({ row, task }): ExecutionWithTask => ({ execution: row, task })), isTruncated };
     },
     async scope(params, scope, query) {

@@ -1,6 +1,7 @@
 import type { ProjectionPage } from '../../store/state/positions.ts';
 import type { TaskFilter } from '../../store/state/task-filter.ts';
 import { isInScope } from '../../tasks/access/access-scope.ts';
+import { isBatchFull } from '../../tasks/callbacks/large-bodies.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import type { CallerScope, PageParams, ReadSources, WithTask } from './definition.ts';
 
@@ -69,6 +70,7 @@ export async function fillPage<Position, Params extends PageParams<Position>, It
     from = page.through;
     const last = found[limit - 1];
     if (last !== undefined) return { rows: found.slice(0, limit), through: last.row };
-    if (from === null || scanned >= SCAN_ROWS_MAX) return { rows: found, through: from };
+    const isFull = isBatchFull([...new Set(found.map(({ task }) => task))]);
+    if (from === null || scanned >= SCAN_ROWS_MAX || isFull) return { rows: found, through: from };
   }
 }

@@ -1,11 +1,12 @@
 import type Database from 'better-sqlite3';
 import { unreachable } from '../../base/invariant.ts';
+import { LARGE_BODY_CHARS } from '../../tasks/callbacks/large-bodies.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { hashRow } from './entity-hash.ts';
 import { DOCUMENT_SQL } from './execution-parts.ts';
 import { corruptProjectionError } from './projection-file.ts';
 import { KEY_SCAN_ROWS_MAX, READ_RESPONSE_CHARS_MAX } from './projection-limits.ts';
-import type { FetchedEntity, FetchRef } from './projection-protocol.ts';
+import type { FetchedEntity, FetchRef, FetchResult } from './projection-protocol.ts';
 import { formatRunKey } from './rows.ts';
 
 /**
@@ -69,12 +70,17 @@ export function prepareSummaryReader(database: Database.Database): (taskId: Task
   return (taskId) => select.get(BigInt(taskId)) ?? readEntity({ kind: 'task', taskId });
 }
 
-export function prepareFetch(database: Database.Database): (refs: readonly FetchRef[]) => FetchedEntity[] {
+export function prepareFetch(database: Database.Database): (refs: readonly FetchRef[]) => FetchResult[] {
   const readEntity = prepareEntityReader(database);
+  const findLarge = database.prepare(`SELECT 1 FROM definition_summaries WHERE id = ? AND bytes > ${LARGE_BODY_CHARS}`);
   return (refs) => {
-    const response: FetchedEntity[] = [];
+    const response: FetchResult[] = [];
     let characters = 0;
     for (const ref of refs) {
+      if (ref.kind === 'task' && ref.isPrefetch === true && findLarge.get(BigInt(ref.taskId)) !== undefined) {
+        response.push('skipped');
+        continue;
+      }
       const texts = readEntity(ref);
       response.push(texts);
       for (const text of texts ?? []) characters += text.length;

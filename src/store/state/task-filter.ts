@@ -51,6 +51,8 @@ export interface TaskFilter extends NameFilter {
   readonly forChange?: true;
   /** The tasks may lack their payloads, as with `readTaskSummaries`. Never combine it with `forChange`. */
   readonly omitsPayloads?: true;
+  /** The list may end before its limit, as soon as `isBatchFull` holds. */
+  readonly endsWhenFull?: true;
 }
 
 /** Returns the comparator for the order in which a filter lists tasks. */

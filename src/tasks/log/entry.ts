@@ -208,12 +208,15 @@ function isSatisfied(precondition: Precondition, state: EntityStore): boolean {
  * the entry needs no I/O (I3).
  */
 export type EntityRef =
-  /** `isNew`: an earlier decision of the same entry asks to create the task. */
-  | { readonly kind: 'task'; readonly taskId: TaskId; readonly isNew?: true }
+  /** `isNew`: an earlier decision of the same entry asks to create the task. `isPrefetch`: see `toPrefetchRef`. */
+  | { readonly kind: 'task'; readonly taskId: TaskId; readonly isNew?: true; readonly isPrefetch?: true }
   | { readonly kind: 'execution'; readonly taskId: TaskId; readonly run: number }
   /** All open executions of a task, because cancelling the task ends them. */
   | { readonly kind: 'open-executions'; readonly taskId: TaskId }
   | { readonly kind: 'key'; readonly key: string };
+
+/** Marks an entity that is not needed yet. A load skips such a task if it is large, because it would evict others. */
+export const toPrefetchRef = (ref: EntityRef): EntityRef => (ref.kind === 'task' ? { ...ref, isPrefetch: true } : ref);
 
 /** An execution is always used together with its task. */
 export const buildRunEntityRefs = (taskId: TaskId, run: number): readonly EntityRef[] => [

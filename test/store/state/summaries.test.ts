@@ -8,6 +8,7 @@ import { TaskInventoryCache } from '../../../src/service/reads/task-inventory.ts
 import type { Projection } from '../../../src/store/state/projection.ts';
 import { verifyStateFile } from '../../../src/store/state/projection-verify.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
+import { toPrefetchRef } from '../../../src/tasks/log/entry.ts';
 import { applyToProjection } from '../../contract/projection.ts';
 import { responseOutcome, Scenario } from '../../tasks/scenario.ts';
 import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
@@ -117,4 +118,19 @@ test('a sample of the failing tasks has a share of each namespace, target and er
   const common = Array.from({ length: 10 }, (_, at) => fail({ name: `task ${at}` }, 400));
   const sample = await read(given, (projection) => projection.sampleFailing(8));
   assert.deepEqual(sample.toSorted(), [...rare, ...common.slice(-2)].toSorted());
+});
+
+test('a prefetch skips large tasks, and a list can end when its bodies are large', async () => {
+  const given = new Scenario();
+  const small = given.create({ callback: SMALL }).taskId;
+  const callback = { ...SMALL, body: 'x'.repeat(700_000) };
+  const large = Array.from({ length: 8 }, () => given.create({ callback }).taskId);
+  await write(given);
+  await read(given, async (projection) => {
+    const refs = [...large, small].map((taskId) => ({ kind: 'task', taskId }) as const);
+    await projection.load([...refs.slice(0, 1), ...refs.map(toPrefetchRef)], false);
+    assert.deepEqual(projection.findMissing(refs), refs.slice(1, -1));
+    assert.equal((await projection.listTasks({ endsWhenFull: true }, null, 100)).length, 1 + 6);
+    assert.equal((await projection.listTasks({}, null, 100)).length, 1 + 8);
+  });
 });

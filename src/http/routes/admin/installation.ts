@@ -1,6 +1,7 @@
 import { Type } from 'typebox';
 import { closedObject, nullable } from '../../../admin/schema-builders.ts';
 import { dependsOnTaskId } from '../../../schedule/preview.ts';
+import { isBatchFull } from '../../../tasks/callbacks/large-bodies.ts';
 import { toLimitJson } from '../../../tasks/cluster/named-limits.ts';
 import { getImplicitAnchorMs, getSeed, listUnexportedState } from '../../../tasks/decide/initial-state.ts';
 import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification.ts';
@@ -93,7 +94,11 @@ const listInstallationTasks: ApiRoute = {
     if (cursor !== undefined && after === null)
       return fieldError('cursor_refused', '/cursor', 'must be the next_cursor of the previous page');
     // One scan covers all states, so that it cannot miss a task that is paused or resumed between two pages.
-    const read = await node.read('tasks', { filter: {}, after, limit: TASKS_SCANNED_PER_PAGE }, { signal });
+    const read = await node.read(
+      'tasks',
+      { filter: { endsWhenFull: true }, after, limit: TASKS_SCANNED_PER_PAGE },
+      { signal },
+    );
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const items = read.value
       .filter(({ finishedAtMs, definition }) => finishedAtMs === null && !definition.tags.includes(NOTIFICATION_TAG))
@@ -103,7 +108,7 @@ const listInstallationTasks: ApiRoute = {
         has_next_run: task.nextAtMs !== null,
         not_exported: listUnexportedState(task, clock.nowMs()),
       }));
-    const last = read.value.length < TASKS_SCANNED_PER_PAGE ? undefined : read.value.at(-1);
+    const last = isBatchFull(read.value, TASKS_SCANNED_PER_PAGE) ? read.value.at(-1) : undefined;
     return { page: { items }, nextCursor: last?.taskId ?? null };
   },
 };

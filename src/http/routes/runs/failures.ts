@@ -137,9 +137,11 @@ const listFailureGroups: ApiRoute = {
 
 async function groupJson(node: SchedulerNode, { task, newest, count, firstAtMs }: FailureGroup): Promise<object> {
   const run = await node.read('execution', { taskId: newest.taskId, run: newest.run }, { consistency: 'stale' });
+  // The scan omits payloads.
+  const whole = await node.read('task', task.taskId, { consistency: 'stale' });
   return {
     task: toTaskReference(task),
-    job: toJobSummary(task, run.ok ? run.value : undefined),
+    job: toJobSummary((whole.ok && whole.value) || task, run.ok ? run.value : undefined),
     target: destinationOf(task.definition).target,
     reason: formatFailureReason(newest),
     error_type: newest.errorType ?? undefined,
@@ -328,7 +330,7 @@ function createBulkHandler(type: RunCommandType): ApiRoute['handle'] {
       matched += matching.length;
       below = through;
       const isEnd = below === null || inRange.length < rows.length;
-      // A partial batch means that the scan passed many runs outside the caller's scope, so the request ends here.
+      // A partial batch has large bodies, or has passed many runs outside the caller's scope. The request ends here.
       if (!isEnd && scanned < limit && rows.length === batchSize) continue;
       return respond(isEnd ? null : below);
     }

@@ -5,6 +5,7 @@ import type { ReadOutcome } from '../../../rpc/outcomes.ts';
 import { isQueued } from '../../../service/reads/task-views.ts';
 import type { ProjectionPage } from '../../../store/state/positions.ts';
 import type { TaskFilter } from '../../../store/state/task-filter.ts';
+import { isBatchFull } from '../../../tasks/callbacks/large-bodies.ts';
 import type {
   CancelTask,
   PauseTask,
@@ -242,7 +243,7 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
       const [failure] = failures;
       const hasUnknownOutcome = outcomes.some(({ outcome }) => outcome.outcome === 'unknown');
       if (failure !== undefined && done === 0 && !hasUnknownOutcome) return failure.error;
-      // A short batch that is not the last one has reached the scan limit of the health filter.
+      // A short batch that is not the last one has large bodies, or has reached the scan limit of the health filter.
       scanned = batch.ok && batch.value.rows.length >= batchSize ? scanned + batchSize : limit;
       if (listed.ok) after = listed.value.through;
       const isEnd = listed.ok && after === null;
@@ -322,9 +323,15 @@ async function readBatch(
   if (health !== undefined)
     return node.read('tasksByHealth', { state: health, filter: criteria, after, limit: count }, { signal });
   const read = await (ids === undefined
-    ? node.read('tasks', { filter: { ...criteria, forChange: true }, after, limit: count }, { signal })
+    ? node.read(
+        'tasks',
+        { filter: { ...criteria, forChange: true, endsWhenFull: true }, after, limit: count },
+        { signal },
+      )
     : readTasksById(node, ids, after, count));
-  return read.ok ? { ok: true, value: { rows: read.value, through: read.value[count - 1]?.taskId ?? null } } : read;
+  if (!read.ok) return read;
+  const last = isBatchFull(read.value, count) ? read.value.at(-1) : undefined;
+  return { ok: true, value: { rows: read.value, through: last?.taskId ?? null } };
 }
 
 /** Reads the next batch of the given tasks in ID order. Tasks that do not exist are skipped. */

@@ -7,6 +7,7 @@ import { isQueued, type TaskView } from '../../../service/reads/task-views.ts';
 import type { DuePosition, ProjectionPage } from '../../../store/state/positions.ts';
 import type { FailingTask } from '../../../store/state/queries/failures.ts';
 import type { TaskFilter } from '../../../store/state/task-filter.ts';
+import { isBatchFull } from '../../../tasks/callbacks/large-bodies.ts';
 import type { CancelTask, PauseTask, ResumeTask } from '../../../tasks/decide/command.ts';
 import { checkConditions } from '../../../tasks/decide/conditions.ts';
 import type { Execution } from '../../../tasks/execution.ts';
@@ -19,6 +20,7 @@ import type { Task, TaskId, TaskState } from '../../../tasks/task.ts';
 import { TASK_KEY_CHARS_MAX, TASK_KEY_REF_PATTERN } from '../../../tasks/task-name.ts';
 import {
   FAILING_TASKS_SCAN_MAX,
+  LARGE_TASKS_READ_BATCH_SIZE,
   LIST_SCAN_MAX,
   PAGE_CHARS_MAX,
   PAGE_READ_BATCH_SIZE,
@@ -402,7 +404,11 @@ async function listPage(
     for (;;) {
       // Read one extra task to detect whether another page follows.
       const batchSize = Math.min(limit - items.length + 1, PAGE_READ_BATCH_SIZE);
-      const read = await node.read('tasks', { filter, after, limit: batchSize }, { consistency, signal });
+      const read = await node.read(
+        'tasks',
+        { filter: { ...filter, endsWhenFull: true }, after, limit: batchSize },
+        { consistency, signal },
+      );
       if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
       // The tasks were just read on this node, so a stale read of their runs is current enough.
       const views = await node.read(
@@ -425,7 +431,7 @@ async function listPage(
         after = one.task.taskId;
         items.push(new RawJson(text));
       }
-      if (read.value.length < batchSize) return { page: { items }, nextCursor: null };
+      if (!isBatchFull(read.value, batchSize)) return { page: { items }, nextCursor: null };
       if (responseBudget.isFull) return backpressureError();
     }
   } finally {
@@ -537,13 +543,19 @@ async function listInBatches<Position>(
   const items: RawJson[] = [];
   let [chars, scanned] = [0, 0];
   let position = after;
+  let batchSizeMax = PAGE_READ_BATCH_SIZE;
   try {
     for (;;) {
-      const batchSize = Math.min(PAGE_READ_BATCH_SIZE, limit - items.length);
+      const batchSize = Math.min(batchSizeMax, limit - items.length);
       const batch = await read(position, batchSize);
       if (!batch.ok) return unavailableError(batch.reason, batch.retryAfterMs);
       const { rows, through } = batch.value;
       const tasks = rows.map(({ task }) => task);
+      // A page can only end after a whole batch.
+      if (batchSize > LARGE_TASKS_READ_BATCH_SIZE && isBatchFull(tasks)) {
+        batchSizeMax = LARGE_TASKS_READ_BATCH_SIZE;
+        continue;
+      }
       // The tasks were just read on this node, so a stale read of their runs is current enough.
       const views = await node.read('taskViews', { tasks, runs: Math.max(1, runs) }, { consistency: 'stale' });
       if (!views.ok) return unavailableError(views.reason, views.retryAfterMs);

@@ -73,6 +73,8 @@ export interface MergedQuery<Row, Position, Item> {
   ): Iterable<Item> | PartialRange<Item, Position>;
   position(item: Item): Position;
   compare(a: Position, b: Position): number;
+  /** Ends the list before its limit. */
+  isFull?(items: readonly Item[]): boolean;
 }
 
 export interface PartialRange<Item, Position> {
@@ -88,7 +90,7 @@ export const readMerged = <Row, Position, Filter, Item>(
 export async function readMergedPage<Row, Position, Filter, Item>(
   { request }: QueryContext<PageRequest<Position, Filter>, ProjectionPage<Row, Position>>,
   [start, limit, filter]: NoInfer<PageRequest<Position, Filter>>,
-  { fromFile, inMemory, position, compare }: MergedQuery<Row, NoInfer<Position>, Item>,
+  { fromFile, inMemory, position, compare, isFull }: MergedQuery<Row, NoInfer<Position>, Item>,
   signal?: AbortSignal,
   stepsMax = Number.POSITIVE_INFINITY,
 ): Promise<ProjectionPage<Item, Position>> {
@@ -114,7 +116,7 @@ export async function readMergedPage<Row, Position, Filter, Item>(
       return end;
     });
     after = through;
-    if (through === null) break;
+    if (through === null || isFull?.(items) === true) break;
   }
   const last = items[limit - 1];
   return { rows: items.slice(0, limit), through: last === undefined ? after : position(last) };

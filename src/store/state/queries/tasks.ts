@@ -1,4 +1,5 @@
 import type Database from 'better-sqlite3';
+import { isBatchFull } from '../../../tasks/callbacks/large-bodies.ts';
 import { matchesTarget } from '../../../tasks/callbacks/target-filter.ts';
 import { getRequiredName, getRequiredNamePart, NO_JOB_TYPE } from '../../../tasks/jobs/name-filter.ts';
 import type { Task, TaskId } from '../../../tasks/task.ts';
@@ -71,6 +72,7 @@ const mergeTasks = (overlay: Overlay, filter: TaskFilter): MergedQuery<Serialize
   inMemory: (from, through, wanted) => changedTasks(overlay, filter, from, through, wanted),
   position: ({ taskId }) => taskId,
   compare: getTaskComparator(filter),
+    isFull: (found) => filter.endsWhenFull === true && isBatchFull(found),
 });
 
 /**
