@@ -5,7 +5,7 @@ import type { Writable } from 'node:stream';
 import type { SecureContextOptions } from 'node:tls';
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify';
 import type { Logger } from 'pino';
-import type { Clock } from '../base/clock.ts';
+import { type Clock, waitForNextTurn } from '../base/clock.ts';
 import { invariant } from '../base/invariant.ts';
 import { detectEncoding } from '../text/text-encoding.ts';
 import { ANONYMOUS_CALLER, type Authenticator, type AuthResult, type Caller } from './auth/authenticate.ts';
@@ -24,6 +24,7 @@ import {
   CONNECTION_CHECK_INTERVAL_MS,
   CONNECTION_SHARES,
   type ConnectionLimits,
+  IMMEDIATE_BODY_BYTES_MAX,
   REQUEST_BODY_BYTES_MAX,
   REQUEST_HEAD_BYTES_MAX,
   REQUEST_HEADERS_MAX,
@@ -263,7 +264,7 @@ export function createApp(options: AppOptions): App {
   };
 
   const registerRoutes = (scope: FastifyInstance, open: boolean): void => {
-    registerJsonParser(scope);
+    registerJsonParser(scope, options.clock);
     scope.addHook('onRequest', (request, reply, done) => {
       const { raw } = request;
       const refusal = authenticator.validateHead(raw);
@@ -464,7 +465,8 @@ const selectBodyParser = ({ path, isBulk, bodyLimits }: ApiRoute): FastPathRoute
  * Registers the parser for application/json, which HTML forms cannot send, and for the merge-patch type on PATCH. All
  * other content types get a 415.
  */
-function registerJsonParser(app: FastifyInstance): void {
+function registerJsonParser(app: FastifyInstance, clock: Clock): void {
+  let largeBodyTurn = Promise.resolve();
   app.removeAllContentTypeParsers();
   app.decorateRequest('json', null);
   app.decorateRequest('file', undefined);
@@ -478,10 +480,17 @@ function registerJsonParser(app: FastifyInstance): void {
       // Each route decides whether its body is optional.
       if (bytes.length === 0) return done(null, undefined);
       const { route } = request.routeOptions.config;
-      const parsed = route === undefined ? parseJsonBody(bytes) : selectBodyParser(route)(bytes);
-      if (!parsed.ok) return done(new ApiFailure(parsed.error));
-      request.json = parsed.value;
-      done(null, parsed.value.value);
+      const parse = () => {
+        const parsed = route === undefined ? parseJsonBody(bytes) : selectBodyParser(route)(bytes);
+        if (!parsed.ok) return done(new ApiFailure(parsed.error));
+        request.json = parsed.value;
+        done(null, parsed.value.value);
+      };
+      if (bytes.length <= IMMEDIATE_BODY_BYTES_MAX) return parse();
+      largeBodyTurn = largeBodyTurn
+        .then(() => waitForNextTurn(clock))
+        .then(parse)
+        .catch(done);
     },
   );
 }

@@ -7,6 +7,8 @@ import { EXCLUDED_DAY_ITEMS_MAX } from '../tasks/limits.ts';
 export const REQUEST_BODY_BYTES_MAX = 1_024 * 1_024;
 /** Maximum body size of a bulk request. Parsing such a body blocks the event loop for roughly ten milliseconds. */
 export const BULK_BODY_BYTES_MAX = 2 * 1_024 * 1_024;
+/** Larger bodies are handled one per event loop iteration, because many at once would delay heartbeats. */
+export const IMMEDIATE_BODY_BYTES_MAX = 256 * 1_024;
 export const BULK_TASKS_MAX = 1_000;
 /**
  * Number of tasks that a bulk request validates and submits before it yields to other requests. A batch also shares one

@@ -146,7 +146,8 @@ export class LeaderClient {
     this.#retryTimer = this.#clock.setTimer(RPC_RETRY_MS, () => {
       this.#retryTimer = null;
       const nowMs = this.#clock.monotonicMs();
-      for (const pending of this.#pending.values()) if ((pending.retryAtMs ?? nowMs) <= nowMs) this.#sendRequest(pending);
+      for (const pending of this.#pending.values())
+        if ((pending.retryAtMs ?? nowMs) <= nowMs) this.#sendRequest(pending);
       if (this.#pending.size > 0) this.#scheduleRetry();
     });
   }

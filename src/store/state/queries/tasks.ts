@@ -72,7 +72,7 @@ const mergeTasks = (overlay: Overlay, filter: TaskFilter): MergedQuery<Serialize
   inMemory: (from, through, wanted) => changedTasks(overlay, filter, from, through, wanted),
   position: ({ taskId }) => taskId,
   compare: getTaskComparator(filter),
-    isFull: (found) => filter.endsWhenFull === true && isBatchFull(found),
+  isFull: (found) => filter.endsWhenFull === true && isBatchFull(found),
 });
 
 /**

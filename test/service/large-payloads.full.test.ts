@@ -34,7 +34,7 @@ test('the largest payload survives a replacement, keep, an edit and the retry of
 
   const json = { callback: { body: { job: 'send', data: largest('dd'), validated: true } } };
   assert.equal((await request('PATCH', `/v1/tasks/${id}`, { json })).status, 200);
-  assert.equal((await request('POST', `/v1/tasks/${id}/executions/2/retry`)).status, 200);
+  assert.equal((await request('POST', `/v1/tasks/${id}/executions/2/retry`)).status, 202);
   assert.equal(markOf(await take()), 'dd');
   assert.deepEqual(cluster.failures, []);
 });
