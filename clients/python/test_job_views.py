@@ -51,6 +51,8 @@ class Views(AppTestCase):
             return [listed == [await export.aget(int(job_id))], await export.aresult(job_id, 60)]
 
         self.assertEqual(asyncio.run(read()), [True, {"sent_at": "never"}])
+        self.assertEqual(export.get(f" {job_id}\n"), export.get(job_id))
+        self.assertRaisesRegex(TypeError, "string or an integer", export.get, float(job_id))
         other = self.app.job(echo)
         for wrong in (job_id, "1", "", "results", "9" * 19):
             self.assertIsNone(other.get(wrong))
@@ -59,14 +61,14 @@ class Views(AppTestCase):
     def test_the_retry_of_a_call_applies_and_a_failure_keeps_its_progress(self) -> None:
         @self.app.job(retry={"attempts": 5, "backoff": "10m"})
         def charge() -> None:
-            xcron.current_run().progress(10)
-            xcron.current_run().progress(70, "card")
             xcron.current_run().progress(float("nan"))
+            xcron.current_run().progress(70, "card")
+            xcron.current_run().progress("80")  # type: ignore[arg-type]
 
         self.assertRaisesRegex(ValueError, "retry.attempts", lambda: charge.enqueue(retry={"attempts": 0}))
         self.start(self.app)
         job_id = charge.enqueue(retry={"attempts": 1, "backoff": 1}).id
-        self.assertRaisesRegex(xcron.JobFailedError, "TypeError: percent must be a finite", charge.result, job_id, 60)
+        self.assertRaisesRegex(xcron.JobFailedError, "TypeError: percent must be a number", charge.result, job_id, 60)
         view = view_of(charge, job_id)
         self.assertEqual((view["state"], view["progress"], view["message"]), ("failed", 70, "card"))
 

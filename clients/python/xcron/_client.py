@@ -106,7 +106,10 @@ class Client:
 
     def job_view(self, job_id: str | int, run: int | None = None) -> JobView | None:
         """Returns the state of a job of any type, or None if it does not exist. `run` selects a run of a schedule."""
-        if re.fullmatch("[0-9]{1,19}", str(job_id)) is None:
+        if not isinstance(job_id, (str, int)):
+            raise TypeError(f"the ID of a job must be a string or an integer, not {job_id!r}")
+        job_id = str(job_id).strip()
+        if re.fullmatch("[0-9]{1,19}", job_id) is None:
             return None
         query = "" if run is None else f"?run={run:d}"
         with _naming_required_version():

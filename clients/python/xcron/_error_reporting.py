@@ -26,6 +26,8 @@ def _log_error(error: BaseException, run: Run | None) -> None:
         _log.warning("%s", error)
     elif isinstance(error, PayloadRejectedError):
         _log.warning("run %s needs another version of the worker: %s", run.id, error)
+    elif run.interrupted:
+        _log.warning("run %s ended with %r, because its worker is stopping", run.id, error)
     else:
         _log.error("run %s failed in attempt %d of %s", run.id, run.attempt, run.job or run.path, exc_info=error)
 

@@ -59,11 +59,11 @@ class Run:
 
     def progress(self, percent: float, message: str | None = None) -> None:
         """Reports progress from 0 to 100 without waiting for the node. It does nothing for an HTTP callback."""
-        if not math.isfinite(percent):
-            raise TypeError(f"percent must be a finite number, not {percent}")
+        if isinstance(percent, (str, bytes, type(None))):
+            raise TypeError(f"percent must be a number, not {percent!r}")
         if (report := self.__dict__.get("_on_progress")) is not None:
             text = None if message is None else str(message)[:_PROGRESS_MESSAGE_CHARS_MAX]
-            report(float(min(max(percent, 0), 100)), text)
+            report(0.0 if math.isnan(percent) else float(min(max(percent, 0), 100)), text)
 
     def __getstate__(self) -> dict[str, Any]:
         # An event and a worker cannot be pickled or copied.

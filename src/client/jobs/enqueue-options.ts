@@ -90,6 +90,7 @@ function formatId(option: string, id: unknown): string | undefined {
 
 /** Without this check, JavaScript callers would lose a misspelt key or a delay without any error. */
 export function rejectUnknownOptions(method: string, options: object | undefined, allowed: readonly string[]): void {
+  if (typeof options === 'string') throw new TypeError(`${method}() takes an object with ${allowed.join(', ')}`);
   const unknown = Object.keys(options ?? {}).find((option) => !allowed.includes(option));
   if (unknown !== undefined)
     throw new TypeError(`${method}() has no option ${unknown}; allowed: ${allowed.join(', ')}`);

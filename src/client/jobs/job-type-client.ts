@@ -65,14 +65,14 @@ export function createJobTypeClient(
     item.job === job && item.namespace === (namespace ?? null);
 
   async function get(id: string, options?: ReadOptions): Promise<JobStatus | null> {
-    if (typeof id !== 'string') throw new TypeError('the id of a job must be a string, because a number rounds it');
-    const status = /^\d{1,19}$/.test(id) ? await readJob(id, options) : null;
+    if (typeof id !== 'string') throw new TypeError(`the id of a job must be a string, but its type is ${typeof id}`);
+    const status = /^\d{1,19}$/.test(id.trim()) ? await readJob(id.trim(), options) : null;
     return status?.app === app && isOwn(status) ? status : null;
   }
 
   async function waitById(id: string, signal: AbortSignal): Promise<unknown> {
     const status = await get(id, { signal });
-    if (status !== null) return waitForResult(client, id, status.run, signal);
+    if (status !== null) return waitForResult(client, status.id, status.run, signal);
     const message = `${app}:${job} has no job with the id ${id}, or retention has deleted it`;
     throw new XcronError(message, { code: 'task_not_found', status: 404, task_id: id });
   }

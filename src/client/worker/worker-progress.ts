@@ -16,13 +16,13 @@ export interface ReportingJob {
   progress: Progress | null;
 }
 
-/** Validates a handler's arguments, because a node rejects a whole poll if one value is out of range. */
+/** A node rejects a whole poll if one value is out of range. The 0 / 0 of an empty job counts as 0, and does not fail it. */
 export function parseProgress(percent: number, message: string | undefined): Progress {
-  if (!Number.isFinite(percent) || typeof (message ?? '') !== 'string')
-    throw new TypeError('progress() needs a finite number from 0 to 100, and optionally a string');
+  if (typeof percent !== 'number' || typeof (message ?? '') !== 'string')
+    throw new TypeError(`progress() needs a number and optionally a string, not ${typeof percent}, ${typeof message}`);
   // The cut must not leave half of a surrogate pair.
   const shortened = message?.slice(0, MESSAGE_CHARS_MAX).replace(/[\ud800-\udbff]$/, '');
-  return { percent: Math.min(Math.max(percent, 0), 100), message: shortened };
+  return { percent: Math.min(Math.max(percent || 0, 0), 100), message: shortened };
 }
 
 export const encodeProgress = ({ lease, progress }: ReportingJob): string => JSON.stringify({ lease, ...progress });

@@ -4,6 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type Job, toReceivedRun } from '../../../src/client/worker/worker-job.ts';
 import { Outbox } from '../../../src/client/worker/worker-outbox.ts';
 import { Poller } from '../../../src/client/worker/worker-poller.ts';
+import { parseProgress } from '../../../src/client/worker/worker-progress.ts';
 
 const STEP_MS = 25;
 
@@ -187,7 +188,8 @@ test('a worker sends the newest progress four times a second, repeats it in hear
       [1, [{ lease: 'job-0', percent: 100, message: 'a'.repeat(199) }]],
     ],
   );
-  assert.throws(() => report(0, Number.NaN), TypeError);
+  assert.deepEqual(parseProgress(0 / 0, undefined), { percent: 0, message: undefined });
+  assert.throws(() => report(0, '40' as never), /not string/);
   assert.throws(() => report(0, 1, {} as never), TypeError);
 });
 
