@@ -24,3 +24,13 @@ test('an at_most_once job that a stopping worker has interrupted fails', async (
   assert.deepEqual((await poll({ take: 1, waitMs: 5_000 })).jobs, []);
   assert.equal((await readRun(id)).state, 'failed');
 });
+
+test('J2: an instant has started after an interruption', async (t) => {
+  const { clock, take, poll, toResult, request } = await startPolledCluster(t, ['n1']);
+  const json = { jobs: [{ app: 'mail', job: 'send', key: 'k', at: new Date(clock.nowMs()).toISOString() }] };
+  const [{ id }] = (await request('POST', '/v1/jobs', { json })).json.items;
+  await poll({ results: [{ ...toResult(await take(), 500), isInterrupted: true }] });
+  await request('DELETE', `/v1/tasks/${id}`);
+  await request('POST', '/v1/jobs', { json });
+  assert.deepEqual((await poll({ take: 1, waitMs: 10_000 })).jobs, []);
+});

@@ -94,11 +94,11 @@ function planInstant(
   return ok(planChange(task, draft, schedule, { ...inheritMemory(task), earlierRuns: task.runCount }));
 }
 
-/** A handler has run before a snooze, but not before a worker rejects the payload. */
+/** A handler has run before a snooze or an interruption, but not before a worker rejects the payload. */
 function mayHaveStarted(run: Execution): boolean {
   const { attempts, withheld = 0 } = run;
   if (run.trigger !== 'schedule' || withheld !== attempts.at(-1)?.number) return !isUnsent(run);
-  return attempts.some(({ deferred }) => deferred === 'snoozed');
+  return attempts.some(({ deferred }) => deferred === 'snoozed' || deferred === 'interrupted');
 }
 
 /** Plans a call that runs the job now or after a delay. It always leaves a run that has not been claimed (J1). */
