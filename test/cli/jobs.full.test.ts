@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { type TestContext, test } from 'node:test';
 import { connect, defineJob, type JobRun, SnoozeError } from '../../src/client/client.ts';
 import { startNode } from '../../src/embedded/embedded.ts';
@@ -56,6 +57,25 @@ test('a terminal shows jobs without HTTP terms, and a pipe keeps its format', as
 
   for (const command of ['status', 'task list', `task history ${bad}`, 'target list', 'cluster history'])
     for (const line of (await shown(command)).out.split('\n')) assert.ok(line.length <= WIDTH, line);
+});
+
+test('a terminal shows an interrupted attempt as such, and not as an error', async (t) => {
+  const { client, url, stop } = await startNode({});
+  t.after(stop);
+  const started = Promise.withResolvers<void>();
+  async function run({ signal }: JobRun<undefined>) {
+    started.resolve();
+    await once(signal, 'abort');
+    throw signal.reason;
+  }
+  const app = client.app('shop', { mail: defineJob('mail', { run }) });
+  const worker = await app.work({ onError: () => {} });
+  const { id } = await app.mail.enqueue(undefined);
+  await started.promise;
+  await worker.stop({ timeout: '1ms' });
+  const { shown } = connectCli(url);
+  assert.match((await shown(`task history ${id}`)).out, / interrupted/);
+  assert.doesNotMatch((await shown(`task get ${id}`)).out, /^error /m);
 });
 
 test('status exits with 5 if the namespace has incidents', async (t) => {

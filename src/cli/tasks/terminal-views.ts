@@ -36,10 +36,13 @@ export function readTerminalTask(json: unknown): TaskView {
   };
 }
 
+const isInterrupted = (attempt: unknown): boolean => getJsonField(attempt, 'interrupted') === true;
+
 export function readTerminalExecution(json: unknown, isJob: boolean): ExecutionView {
   const execution = readExecution(json);
   const attempts = execution.attempts.map((view, index) => {
     const attempt = getArrayField(json, 'attempts')[index];
+    if (isInterrupted(attempt)) return { ...view, result: 'interrupted', response: '' };
     const deferred = getStringField(attempt, 'deferred');
     if (deferred !== '') return { ...view, result: deferred === 'snoozed' ? deferred : 'deferred', response: '' };
     return isJob && view.result !== 'open' ? { ...view, response: formatJobError(attempt) } : view;
@@ -91,7 +94,8 @@ export async function fetchJobRows(task: TaskView, taskText: string, client: Api
   const [runText = '{}'] = extractRawJsonItems(runs.text, ['items']);
   const [run] = readPage(runs.json).items;
   const attempt = getArrayField(run, 'attempts').findLast(
-    (one) => getStringField(one, 'result') !== 'open' && getStringField(one, 'deferred') !== 'snoozed',
+    (one) =>
+      getStringField(one, 'result') !== 'open' && getStringField(one, 'deferred') !== 'snoozed' && !isInterrupted(one),
   );
   return [
     ...payload,
