@@ -3,7 +3,7 @@ import { closedObject, optionalText } from '../../../admin/schema-builders.ts';
 import type { JobView } from '../../../service/reads/task-views.ts';
 import { JOB_STATES, type JobState } from '../../../tasks/jobs/job-state.ts';
 import { parseTaskId } from '../../../tasks/task.ts';
-import { LIST_SCAN_MAX, PAGE_CHARS_MAX, PAGE_READ_BATCH_SIZE } from '../../limits.ts';
+import { PAGE_READ_BATCH_SIZE } from '../../limits.ts';
 import {
   buildPageQuerySchema,
   decodeTaskCursor,
@@ -16,7 +16,7 @@ import { parseTaskFilter, TASK_FILTER_PARAMETERS } from '../../requests/task-fil
 import { enumSchema } from '../../requests/task-schema.ts';
 import { apiError, unavailableError } from '../../responses/api-error.ts';
 import { jobViewSchema, serializeJob } from '../../responses/job-json.ts';
-import { RawJson } from '../../responses/raw-json.ts';
+import { collectPage } from '../../responses/page-collector.ts';
 import { pageSchema } from '../../responses/schemas.ts';
 import type { ApiContext, ApiRoute } from '../../route.ts';
 
@@ -70,31 +70,27 @@ const listJobs: ApiRoute = {
     schema: pageSchema(jobViewSchema),
   },
   errors: ['cursor_refused'],
-  async handle({ query, signal }, { node }) {
+  async handle({ query, signal }, { node, responseBudget }) {
     const state = query.state as JobState | undefined;
     const parsed = parseTaskFilter({ ...query, state: undefined });
     if (!parsed.ok) return parsed.error;
     const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeTaskCursor);
     if (!page.ok) return page.error;
     const filter = { ...parsed.value, newestFirst: query.order === 'newest' };
-    const items: RawJson[] = [];
-    let { after } = page.value;
     let consistency = parseConsistency(query);
-    for (let scanned = 0, chars = 0; scanned < LIST_SCAN_MAX; scanned += PAGE_READ_BATCH_SIZE) {
-      const params = { filter, state, after, limit: PAGE_READ_BATCH_SIZE };
-      const read = await node.read('jobs', params, { consistency, signal });
+    return collectPage(responseBudget, page.value, encodeTaskCursor, async (after, itemsMax) => {
+      const read = await node.read(
+        'jobs',
+        { filter, state, after, limit: PAGE_READ_BATCH_SIZE },
+        { consistency, signal },
+      );
       if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
       // Later reads on this node are at least as recent as the first.
       consistency = 'stale';
-      const jobs = read.value.rows.slice(0, page.value.limit - items.length);
-      for (const text of await serializeWithProgress(jobs, node)) {
-        items.push(new RawJson(text));
-        chars += text.length;
-      }
-      after = jobs.length < read.value.rows.length ? (jobs.at(-1)?.task.taskId ?? null) : read.value.through;
-      if (after === null || items.length === page.value.limit || chars >= PAGE_CHARS_MAX) break;
-    }
-    return { page: { items }, nextCursor: after && encodeTaskCursor(after) };
+      const jobs = read.value.rows.slice(0, itemsMax);
+      const through = jobs.length < read.value.rows.length ? (jobs.at(-1)?.task.taskId ?? null) : read.value.through;
+      return { texts: await serializeWithProgress(jobs, node), through, scanned: PAGE_READ_BATCH_SIZE };
+    });
   },
 };
 

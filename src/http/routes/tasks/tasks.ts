@@ -70,6 +70,7 @@ import {
 } from '../../responses/api-error.ts';
 import type { ErrorCode } from '../../responses/error-catalogue.ts';
 import { toJobSummary } from '../../responses/job-summary.ts';
+import { collectPage } from '../../responses/page-collector.ts';
 import { appendMembers, RawJson } from '../../responses/raw-json.ts';
 import { taskPageSchema, taskSchema } from '../../responses/schemas.ts';
 import { serializeTask, summarizeRun, toTimestamp } from '../../responses/task-json.ts';
@@ -533,49 +534,34 @@ function listByNextRun(context: ApiContext, options: ListOptions, after: DuePosi
   return listInBatches(context, options, after, read, encodeDueCursor);
 }
 
-async function listInBatches<Position>(
+function listInBatches<Position>(
   { node, responseBudget }: ApiContext,
   { limit, runs, health, showsHealth, requiresQueued }: ListOptions,
   after: Position | null,
   read: BatchReader<Position>,
   cursorOf: (position: Position) => string,
 ): Promise<PageResponse | ApiError> {
-  const items: RawJson[] = [];
-  let [chars, scanned] = [0, 0];
-  let position = after;
   let batchSizeMax = PAGE_READ_BATCH_SIZE;
-  try {
-    for (;;) {
-      const batchSize = Math.min(batchSizeMax, limit - items.length);
-      const batch = await read(position, batchSize);
-      if (!batch.ok) return unavailableError(batch.reason, batch.retryAfterMs);
-      const { rows, through } = batch.value;
-      const tasks = rows.map(({ task }) => task);
-      // A page can only end after a whole batch.
-      if (batchSize > LARGE_TASKS_READ_BATCH_SIZE && isBatchFull(tasks)) {
-        batchSizeMax = LARGE_TASKS_READ_BATCH_SIZE;
-        continue;
-      }
-      // The tasks were just read on this node, so a stale read of their runs is current enough.
-      const views = await node.read('taskViews', { tasks, runs: Math.max(1, runs) }, { consistency: 'stale' });
-      if (!views.ok) return unavailableError(views.reason, views.retryAfterMs);
-      for (const [at, one] of views.value.entries()) {
-        if ((health !== undefined && one.health.state !== health) || (requiresQueued && !isQueued(one))) continue;
-        const text = listedTaskJson(one, { runs, showsHealth }, rows[at]?.failingSinceMs);
-        chars += text.length;
-        responseBudget.add(text.length);
-        items.push(new RawJson(text));
-      }
-      position = through;
-      scanned += batch.value.isAtScanLimit === true ? LIST_SCAN_MAX : batchSize;
-      const isPageDone = items.length >= limit || chars >= PAGE_CHARS_MAX || scanned >= LIST_SCAN_MAX;
-      if (position === null || isPageDone)
-        return { page: { items }, nextCursor: position === null ? null : cursorOf(position) };
-      if (responseBudget.isFull) return backpressureError();
+  return collectPage(responseBudget, { limit, after }, cursorOf, async (position, itemsMax) => {
+    const batchSize = Math.min(batchSizeMax, itemsMax);
+    const batch = await read(position, batchSize);
+    if (!batch.ok) return unavailableError(batch.reason, batch.retryAfterMs);
+    const { rows, through, isAtScanLimit } = batch.value;
+    const tasks = rows.map(({ task }) => task);
+    // A page can only end after a whole batch.
+    if (batchSize > LARGE_TASKS_READ_BATCH_SIZE && isBatchFull(tasks)) {
+      batchSizeMax = LARGE_TASKS_READ_BATCH_SIZE;
+      return 'repeat';
     }
-  } finally {
-    responseBudget.add(-chars);
-  }
+    // The tasks were just read on this node, so a stale read of their runs is current enough.
+    const views = await node.read('taskViews', { tasks, runs: Math.max(1, runs) }, { consistency: 'stale' });
+    if (!views.ok) return unavailableError(views.reason, views.retryAfterMs);
+    const texts = views.value.flatMap((one, at) => {
+      if ((health !== undefined && one.health.state !== health) || (requiresQueued && !isQueued(one))) return [];
+      return listedTaskJson(one, { runs, showsHealth }, rows[at]?.failingSinceMs);
+    });
+    return { texts, through, scanned: isAtScanLimit === true ? LIST_SCAN_MAX : batchSize };
+  });
 }
 
 /** Serializes a task as a list item, with its recent runs if they were requested. */

@@ -1,0 +1,48 @@
+import type { ResponseBufferBudget } from '../connections/backpressure.ts';
+import { LIST_SCAN_MAX, PAGE_CHARS_MAX } from '../limits.ts';
+import type { PageResponse } from '../route.ts';
+import { type ApiError, backpressureError } from './api-error.ts';
+import { RawJson } from './raw-json.ts';
+
+interface Batch<Position> {
+  /** The matching items as JSON. */
+  readonly texts: readonly string[];
+  /** Where the next batch starts. Null at the end of the list. */
+  readonly through: Position | null;
+  readonly scanned: number;
+}
+
+/**
+ * Reads batches until the page is full or at its scan limit, in which case its cursor continues the scan. If `read`
+ * returns `repeat`, it is called again for the same position.
+ */
+export async function collectPage<Position>(
+  budget: ResponseBufferBudget,
+  { limit, after }: { readonly limit: number; readonly after: Position | null },
+  cursorOf: (position: Position) => string,
+  read: (after: Position | null, itemsMax: number) => Promise<Batch<Position> | ApiError | 'repeat'>,
+): Promise<PageResponse | ApiError> {
+  const items: RawJson[] = [];
+  let [chars, scanned] = [0, 0];
+  let position = after;
+  try {
+    for (;;) {
+      const batch = await read(position, limit - items.length);
+      if (batch === 'repeat') continue;
+      if ('failed' in batch) return batch;
+      for (const text of batch.texts) {
+        chars += text.length;
+        budget.add(text.length);
+        items.push(new RawJson(text));
+      }
+      position = batch.through;
+      scanned += batch.scanned;
+      if (position === null) return { page: { items }, nextCursor: null };
+      if (items.length >= limit || chars >= PAGE_CHARS_MAX || scanned >= LIST_SCAN_MAX)
+        return { page: { items }, nextCursor: cursorOf(position) };
+      if (budget.isFull) return backpressureError();
+    }
+  } finally {
+    budget.add(-chars);
+  }
+}
