@@ -143,7 +143,8 @@ export class ProposalQueue {
         entryBytes += size;
         taken += 1;
       }
-      bytes += entryBytes;
+      // An entry with a large body takes as long as a full turn.
+      bytes += entryBytes > DECISION_CHARS_MAX ? TURN_BYTES_MAX : entryBytes;
       this.#pendingChars -= entryBytes;
       proposals.push(this.#createEntry(this.#pending.slice(from, taken), atMs));
     }

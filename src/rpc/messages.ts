@@ -415,7 +415,7 @@ function bytesOfMessage(message: Message): number {
   switch (message.type) {
     case 'append':
       return message.entries.reduce(
-        (sum, { data }) => sum + ENTRY_FRAME_BYTES + bytesOfText(data),
+        (sum, { data }) => sum + ENTRY_FRAME_BYTES + Math.min(data.length * BYTES_PER_CHAR_MAX, LARGEST_ENTRY_BYTES),
         MESSAGE_FRAME_BYTES,
       );
     case 'snapshot-chunk':
@@ -479,7 +479,7 @@ export function* splitIntoBatches(
 /** The space for one Raft message without a large entry. */
 const MESSAGE_BYTES_MAX = BATCH_BYTES_MAX - BATCH_FRAME_BYTES - MESSAGE_FRAME_BYTES;
 const ENTRY_HEADER_CHARS = 64;
-/** The longest entry whose size is estimated, with the commas between its decisions. A longer one has one decision. */
+/** The longest entry with several decisions, including the commas between them. */
 const ENTRY_CHARS_MAX = Math.max(ENTRY_BYTES_MAX, DECISION_CHARS_MAX) + ENTRY_DECISIONS_MAX + ENTRY_HEADER_CHARS;
 const LARGEST_ENTRY_BYTES = Math.max(ENTRY_CHARS_MAX * BYTES_PER_CHAR_MAX, DECISION_BYTES_MAX + ENTRY_HEADER_CHARS);
 invariant(

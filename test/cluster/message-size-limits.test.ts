@@ -129,6 +129,13 @@ test('the largest append fits in one batch, whatever characters it contains', ()
   }
 });
 
+test('a turn writes only one entry with a large body', () => {
+  const scenario = new Scenario().create({ callback: { ...draft().callback, body: 'x'.repeat(400_000) } });
+  const queue = new ProposalQueue(() => ENTRY_VERSION);
+  for (const decision of new Array(3).fill(scenario.entries[0]?.pairs[0])) queue.add(decision, () => {}, 'client');
+  assert.equal(queue.takeBatch(0).decisions, 1);
+});
+
 test('the largest task of entry version 10 fits in a log entry and in an RPC message', () => {
   const scenario = new Scenario();
   const body = `"${'\\'.repeat(128 * 1_024 - 2)}"`;

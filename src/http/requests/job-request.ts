@@ -109,10 +109,10 @@ export function createJobParser(
         const draft = { ...shared, callback: { ...shared.callback, body }, ...(group && { group }) };
         return ok(key === undefined ? draft : { ...draft, key: formatTaskKey(item, key) });
       }
-      const parsed = parseTask(toTaskBody(item, body));
+      const parsed = parseTask(toTaskBody(item));
       if (!parsed.ok) return parsed;
       drafts.set(shape, parsed.value.draft);
-      return ok(parsed.value.draft);
+      return ok({ ...parsed.value.draft, callback: { ...parsed.value.draft.callback, body } });
     });
 }
 
@@ -196,7 +196,8 @@ function buildCallbackBody({ job, validated }: JobItem, data: string | null): st
   return `{"job":"${job}"${data === null ? '' : `,"data":${data}`}${validated ? ',"validated":true' : ''}}`;
 }
 
-function toTaskBody(item: JobItem, body: string): JsonBody {
+/** Omits the payload, which has been checked already. */
+function toTaskBody(item: JobItem): JsonBody {
   const { app, job, key, group, at, delay, cron, timezone, url = `${formatReceiverUrl(app)}/${job}` } = item;
   const value = {
     ...item.options,
@@ -207,11 +208,9 @@ function toTaskBody(item: JobItem, body: string): JsonBody {
     ...(at === undefined ? {} : { if_past: item.if_past ?? 'run' }),
     ...(timezone === undefined ? {} : { timezone }),
     ...(group === undefined ? {} : { group }),
+    callback: { url },
   };
-  return {
-    value: { ...value, callback: { url, body: { job, data: item.data } } },
-    text: `{"callback":{"url":${JSON.stringify(url)},"body":${body}},${JSON.stringify(value).slice(1)}`,
-  };
+  return { value, text: JSON.stringify(value) };
 }
 
 export function toJobError(error: ApiError, item: JobItem): ApiError {

@@ -1,5 +1,6 @@
 import { InvariantBroken, invariant } from '../../base/invariant.ts';
 import type { LogIndex } from '../../raft/types.ts';
+import { hasLargeBody } from '../../tasks/callbacks/large-bodies.ts';
 import type { EntityStore, IdempotencyRecord, StateMeta } from '../../tasks/entities.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { EntityRef } from '../../tasks/log/entry.ts';
@@ -666,10 +667,12 @@ const ATTEMPT_BYTES = 200;
 const KEY_BYTES = 200;
 const NUMBER_BYTES = 8;
 
-export function estimateTaskBytes({ definition, records, openRuns }: Task): number {
+export function estimateTaskBytes(task: Task): number {
+  const { definition, records, openRuns } = task;
   const { callback, tags, name } = definition;
   let bytes = TASK_BYTES + records.length * RECORD_BYTES + openRuns.length * NUMBER_BYTES;
-  bytes += callback.url.length + (callback.body?.length ?? 0) + (name?.length ?? 0);
+  // One character beyond Latin-1 makes V8 store the whole text with two bytes per character.
+  bytes += callback.url.length + (callback.body?.length ?? 0) * (hasLargeBody(task) ? 2 : 1) + (name?.length ?? 0);
   for (const tag of tags) bytes += tag.length;
   for (const header in callback.headers) bytes += header.length + (callback.headers[header]?.length ?? 0);
   return bytes;
