@@ -2,7 +2,7 @@ import { byteLength } from '../byte-length.ts';
 
 const MESSAGE_CHARS_MAX = 200;
 /** What a poll has room for, beside its results and leases. */
-const POLL_BYTES_MAX = 32 * 1_024;
+const POLL_BYTES_MAX = 64 * 1_024;
 const SEND_INTERVAL_MS = 250;
 
 export interface Progress {
