@@ -2,6 +2,7 @@ import type { Clock } from '../base/clock.ts';
 import { Heap } from '../collections/heap-and-queue.ts';
 import { YoungGenerationMap } from '../collections/young-map.ts';
 import type { Projection } from '../store/state/projection.ts';
+import { hasLargeBody } from '../tasks/callbacks/large-bodies.ts';
 import type { AttemptRef, TaskEvent } from '../tasks/evolve/event.ts';
 import { getNamespacedKey, type NamespacedKey } from '../tasks/namespaced-key.ts';
 import { getLeaseMs } from '../tasks/runs/job.ts';
@@ -21,11 +22,15 @@ interface RunningJobsOptions {
   readonly scanner: Pick<DueScanner, 'refresh'>;
 }
 
+/** A large job takes a whole poll. If it counted as one job, small jobs would also get only one per poll. */
+const LARGE_JOB_WEIGHT = 8;
+
 interface RunningJob {
   readonly taskId: TaskId;
   readonly run: number;
   readonly queue: TargetQueueKey;
   readonly share: GroupShare;
+  readonly weight: number;
   /** Whether its work can outlast its handler, until a report. */
   readonly isReported: boolean;
   /** The attempt that a worker that polls may be running. */
@@ -60,18 +65,15 @@ export class RunningJobs {
   }
 
   /** Counts a claim, unless it is for an HTTP target. The caller must `remove` it if the claim is rejected. */
-  add(
-    { taskId, definition }: Task,
-    run: number,
-    queue: TargetQueueKey,
-    handedOut: number | null = null,
-  ): RunningJob | undefined {
+  add(task: Task, run: number, queue: TargetQueueKey, handedOut: number | null = null): RunningJob | undefined {
     const { shares } = this.#options;
+    const { taskId, definition } = task;
     if (queue.app === null) return undefined;
     const share = shares.acquire(queue.app, queue.jobType, definition.group);
     const isReported = definition.completion !== undefined;
-    const job = { taskId, run, queue, share, isReported, handedOut, isCounted: true, stopping: null };
-    shares.onStarted(share, queue.lane === 'failing', queue.kind === 'retry');
+    const weight = hasLargeBody(task) ? LARGE_JOB_WEIGHT : 1;
+    const job = { taskId, run, queue, share, weight, isReported, handedOut, isCounted: true, stopping: null };
+    shares.onStarted(share, queue.lane === 'failing', queue.kind === 'retry', weight);
     this.#byTask.set(taskId, [...this.#jobsOf(taskId), job]);
     return job;
   }
@@ -187,7 +189,7 @@ export class RunningJobs {
   }
 
   #uncount(job: RunningJob): void {
-    if (job.isCounted) this.#options.shares.onEnded(job.share, job.queue.lane === 'failing');
+    if (job.isCounted) this.#options.shares.onEnded(job.share, job.queue.lane === 'failing', job.weight);
     job.isCounted = false;
   }
 

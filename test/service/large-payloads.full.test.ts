@@ -55,6 +55,18 @@ test('a large job behind a small one waits for the next poll, and is not claimed
   for (const id of ids) assert.equal((await readRun(id)).attempts.length, 1);
 });
 
+test('small jobs fill a poll while a large job runs, although more large ones wait', async (t) => {
+  const { enqueue, poll, clock } = await start(t, ['n1']);
+  const large = { job: 'large', data: 'll'.repeat(100_000) };
+  const takeMarks = async () => (await poll({ take: 8, concurrency: 16, waitMs: 1_000 })).jobs.map(markOf).join();
+  await enqueue(large, large, large);
+  assert.equal(await takeMarks(), 'll');
+  await enqueue(...new Array(20).fill({ data: 'ss' }));
+  await clock.advance(10);
+  assert.equal(await takeMarks(), new Array(8).fill('ss').join());
+  assert.equal(await takeMarks(), 'll');
+});
+
 test('lists of large jobs have short pages, and omit none', async (t) => {
   const { enqueue, request, take, poll, toResult } = await start(t, ['n1']);
   const job = { data: 'x'.repeat(700_000), options: { retry: { attempts: 1 } } };

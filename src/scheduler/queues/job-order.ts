@@ -6,7 +6,7 @@ import type { QueueKey } from './queue-key.ts';
  *
  * 1. The `failing` lane yields while it has more than half of the app's running jobs. At half, it gets every other slot.
  * 2. The most urgent priority.
- * 3. The job type with the fewest running jobs. Ties take turns.
+ * 3. The job type with the fewest running jobs, where a large job counts as several. Ties take turns.
  * 4. Within it, the group with the fewest. Ties take turns, and so do the retries and first attempts of a group.
  * 5. The earliest due time.
  */

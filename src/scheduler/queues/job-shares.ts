@@ -70,9 +70,9 @@ export class JobShares {
     if (type.app.types.size === 0) this.#apps.delete(type.app.name);
   }
 
-  onStarted(share: GroupShare, isFailing: boolean, isRetry: boolean): void {
+  onStarted(share: GroupShare, isFailing: boolean, isRetry: boolean, weight = 1): void {
     const { type } = share;
-    addRunning(share, isFailing, 1);
+    addRunning(share, isFailing, 1, weight);
     this.#sequence += 1;
     share.turn = this.#sequence;
     type.turn = this.#sequence;
@@ -86,8 +86,8 @@ export class JobShares {
     if (type !== undefined) type.turn = ++this.#sequence;
   }
 
-  onEnded(share: GroupShare, isFailing: boolean): void {
-    addRunning(share, isFailing, -1);
+  onEnded(share: GroupShare, isFailing: boolean, weight = 1): void {
+    addRunning(share, isFailing, -1, weight);
   }
 
   #typeOf(appName: string, name: string | null): TypeShare {
@@ -108,10 +108,10 @@ export class JobShares {
   }
 }
 
-function addRunning(share: GroupShare, isFailing: boolean, change: 1 | -1): void {
+function addRunning(share: GroupShare, isFailing: boolean, change: 1 | -1, weight: number): void {
   const { type } = share;
-  share.running += change;
-  type.running += change;
+  share.running += change * weight;
+  type.running += change * weight;
   type.app.running += change;
   if (isFailing) type.app.failing += change;
 }
