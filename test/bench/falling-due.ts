@@ -7,18 +7,19 @@ import { BULK_BATCH_SIZE } from './queue-process.ts';
 export const BODY = { hello: 'world', n: 12345 };
 export const YEAR_MS = 365 * 86_400_000;
 
-/** Creates tasks with due times `intervalMs` apart, and resolves to the number created per second. */
+/** Creates tasks with due times `intervalMs` apart, rounded up to `precisionMs`, and resolves to the number created per second. */
 export async function createBulkTasks(
   node: Pick<NodeProcess, 'port'>,
   count: number,
   url: (dueAtMs: number) => string,
   dueAtMs: number,
   intervalMs = 0,
+  precisionMs = 1,
 ) {
   const startedAtMs = performance.now();
   for (let from = 0; from < count; from += BULK_BATCH_SIZE) {
     const tasks = Array.from({ length: Math.min(BULK_BATCH_SIZE, count - from) }, (_, at) => {
-      const dueMs = dueAtMs + (from + at) * intervalMs;
+      const dueMs = Math.ceil((dueAtMs + (from + at) * intervalMs) / precisionMs) * precisionMs;
       return { schedule: new Date(dueMs).toISOString(), callback: { url: url(dueMs), body: BODY } };
     });
     const { statusCode, body } = await request(`http://127.0.0.1:${node.port}/v1/tasks/bulk`, {

@@ -7,11 +7,12 @@ import { createBulkTasks, createDueSoon, YEAR_MS } from './falling-due.ts';
 import { readMetric } from './measuring.ts';
 import { startBenchCluster, startBenchNode } from './own-servers.ts';
 
-/**
- * Measures callback lateness under normal load, during a bulk import, during backups, and when the leader is killed.
- */
+/** Measures callback lateness after a warm-up: undisturbed, or during an import, backups and the leader's death. */
 const PER_SECOND = 500;
-const SECONDS = 60;
+/** Three nodes on two cores wait for a core at higher rates, which would be measured instead. */
+const CLUSTER_PER_SECOND = 100;
+const WARM_UP_SECONDS = 6;
+const SECONDS = 20;
 /** Long enough for one node to create a million tasks. */
 const IMPORT_SECONDS = 110;
 const IMPORTED_MAX = 1_000_000;
@@ -46,38 +47,46 @@ async function killLeader([leader]: readonly NodeProcess[]): Promise<string> {
   return 'while the leader was killed';
 }
 
-async function measure(
-  nodes: readonly NodeProcess[],
-  target: BenchTarget,
-  disturb: Disturbance,
-  seconds: number = SECONDS,
-): Promise<void> {
-  const [leader] = nodes;
-  if (leader === undefined) return;
-  const count = PER_SECOND * seconds;
+interface Load {
+  readonly perSecond: number;
+  readonly seconds: number;
+  /** `createTask` and cron lines are due on whole seconds. */
+  readonly precisionMs: 1 | 1_000;
+}
+
+async function measure(nodes: readonly NodeProcess[], target: BenchTarget, load: Load, disturb?: Disturbance) {
+  const [leader] = nodes as [NodeProcess];
+  const { perSecond, seconds, precisionMs } = load;
+  const count = perSecond * seconds;
   const all = target.waitForCalls(count);
   const dueAtMs = await createDueSoon((atMs) =>
-    createBulkTasks(leader, count, (atDueMs) => `${target.origin}/${atDueMs}`, atMs, 1_000 / PER_SECOND),
+    createBulkTasks(leader, count, (atDueMs) => `${target.origin}/${atDueMs}`, atMs, 1_000 / perSecond, precisionMs),
   );
   await pause(Math.max(0, dueAtMs - Date.now()));
   const abort = new AbortController();
-  const disturbed = disturb(nodes, target, abort.signal);
+  const disturbed = disturb?.(nodes, target, abort.signal);
   const { medianLateMs, p99LateMs } = await all;
   abort.abort();
-  console.log(`| ${nodes.length} | ${await disturbed} | ${medianLateMs.toFixed(1)} ms | ${p99LateMs.toFixed(1)} ms |`);
+  const label = (await disturbed) ?? (precisionMs === 1 ? 'spread out' : 'on whole seconds');
+  return `| ${nodes.length} | ${perSecond} | ${label} | ${medianLateMs.toFixed(1)} ms | ${p99LateMs.toFixed(1)} ms |`;
 }
 
-export async function benchLateness(): Promise<void> {
+export async function benchLateness(isDisturbed: boolean): Promise<void> {
   if (!(await ensureSystemTools([NATS_SERVER], localMachine, 'the bench needs'))) throw new Error('no nats-server');
-  console.log(`${PER_SECOND} callbacks a second for ${SECONDS} s, or ${IMPORT_SECONDS} while tasks are imported\n`);
-  console.log('| nodes | | late in the median | 99 of 100 at most |\n|---|---|---|---|');
-  const undisturbed: Disturbance = async () => 'undisturbed';
+  console.log('| nodes | callbacks a second | | median lateness | p99 |\n|---|---|---|---|---|');
   for (const start of [startBenchNode, startBenchCluster]) {
     await using cleanup = new AsyncDisposableStack();
     const target = await startTarget(cleanup);
     const nodes = await start(cleanup);
-    await measure(nodes, target, undisturbed);
-    await measure(nodes, target, importTasks, IMPORT_SECONDS);
-    await measure(nodes, target, nodes.length > 1 ? killLeader : backUp);
+    const perSecond = nodes.length > 1 ? CLUSTER_PER_SECOND : PER_SECOND;
+    const load: Load = { perSecond, seconds: SECONDS, precisionMs: 1 };
+    await measure(nodes, target, { ...load, perSecond: PER_SECOND, seconds: WARM_UP_SECONDS });
+    if (isDisturbed) {
+      console.log(await measure(nodes, target, { ...load, seconds: IMPORT_SECONDS }, importTasks));
+      console.log(await measure(nodes, target, load, nodes.length > 1 ? killLeader : backUp));
+    } else {
+      console.log(await measure(nodes, target, load));
+      console.log(await measure(nodes, target, { ...load, precisionMs: 1_000 }));
+    }
   }
 }

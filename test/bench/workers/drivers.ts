@@ -15,8 +15,9 @@ interface Enqueued {
 /** One queue, through the calls that an application uses. */
 export interface QueueDriver {
   enqueue(payload: Payload): Promise<Enqueued>;
-  /** Enqueues the jobs with the indexes below `count`, for a product whose single calls are too slow to fill a queue. */
-  enqueueInBulk?(count: number): Promise<number>;
+  enqueueMany(payloads: readonly Payload[]): Promise<unknown>;
+  /** Its single calls are too slow to fill a queue. */
+  readonly prefersBulk?: true;
   enqueueWithKey(payload: Payload, key: string): Promise<Enqueued>;
   /** Replaces the payload of the key's job, and moves it an hour ahead. */
   debounce(payload: Payload, key: string): Promise<Enqueued>;
@@ -43,6 +44,12 @@ export async function openXcron(root: string, url: string, name: string, groups?
   return {
     enqueue: (payload) =>
       app.job.enqueue(payload, groups === undefined ? undefined : { group: `customer-${payload.index % groups}` }),
+    async enqueueMany(payloads) {
+      // An older baseline has no bulk call.
+      const jobs = await (app.job.enqueueMany?.(payloads.map((data) => ({ data }))) ??
+        Promise.all(payloads.map((data) => app.job.enqueue(data))));
+      for (const one of jobs) if (one instanceof Error) throw one;
+    },
     enqueueWithKey: (payload, key) => app.job.enqueue(payload, { key }),
     debounce: (payload, key) => app.job.schedule(payload, { key, debounce: `${DEBOUNCE_MS / 1_000}s` }),
     async startWorker(concurrency, handle) {
@@ -62,6 +69,7 @@ export function openBullMq(folder: string, port: number, name: string): QueueDri
   const queue = new Queue(name, { connection });
   return {
     enqueue: (payload) => queue.add('job', payload, {}),
+    enqueueMany: (payloads) => queue.addBulk(payloads.map((data) => ({ name: 'job', data, opts: {} }))),
     enqueueWithKey: (payload, id) => queue.add('job', payload, { deduplication: { id } }),
     debounce: (payload, id) =>
       queue.add('job', payload, {

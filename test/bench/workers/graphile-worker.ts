@@ -1,6 +1,5 @@
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { addInBatches } from '../queue-process.ts';
 import { DEBOUNCE_MS, type Payload, type QueueDriver } from './drivers.ts';
 import { CALLERS } from './workloads.ts';
 
@@ -61,11 +60,8 @@ export async function connectGraphileWorker(
     const completedBefore = await readCompleted();
     return {
       enqueue: (payload) => utils.addJob(name, payload),
-      enqueueInBulk(count) {
-        let index = 0;
-        const createJob = (): object => ({ identifier: name, payload: { index: index++ } });
-        return addInBatches(count, (length) => utils.addJobs(Array.from({ length }, createJob)));
-      },
+      enqueueMany: (payloads) => utils.addJobs(payloads.map((payload) => ({ identifier: name, payload }))),
+      prefersBulk: true,
       enqueueWithKey: (payload, jobKey) => utils.addJob(name, payload, { jobKey }),
       debounce: (payload, key) =>
         utils.addJob(name, payload, { jobKey: `${name}-${key}`, runAt: new Date(Date.now() + DEBOUNCE_MS) }),

@@ -63,6 +63,7 @@ export function listRows(scale: number): readonly Row[] {
     { ...mixed, goal: '≥ 0.85' },
     { ...delay, goal: '≤ 1.5' },
     row('one-caller', '`enqueue`, one caller', calls('enqueue', 1)),
+    row('bulk', '`enqueueMany`, one caller', { kind: 'bulk', count: scaled(15_000) }),
     row('keyed', '`enqueue` with a key', calls('keyed')),
     row('debounce', `\`debounce\`, ${DEBOUNCE_KEYS} keys`, calls('debounce')),
     { ...onSlowDisk(enqueue), goal: '≥ 1.1' },

@@ -1,11 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { median } from '../measuring.ts';
+import { addInBatches } from '../queue-process.ts';
 import type { Payload, QueueDriver } from './drivers.ts';
 
 export type Workload =
   | CallsWorkload
   /** `preload` is a `fill` that is not measured, and may therefore use bulk calls. */
-  | { readonly kind: 'fill' | 'preload' | 'mixed' | 'delay'; readonly count: number }
+  | { readonly kind: 'fill' | 'preload' | 'bulk' | 'mixed' | 'delay'; readonly count: number }
   /** Runs the jobs that `fill` or `preload` has left in the same queue. */
   | { readonly kind: 'drain'; readonly count: number; readonly concurrency: number; readonly jobMs: number };
 
@@ -34,7 +35,9 @@ export function measure(driver: QueueDriver, workload: Workload): Promise<number
     case 'fill':
       return measureFill(driver, workload.count);
     case 'preload':
-      return driver.enqueueInBulk?.(workload.count) ?? enqueueAll(driver, workload.count);
+      return (driver.prefersBulk ? measureBulk : enqueueAll)(driver, workload.count);
+    case 'bulk':
+      return measureBulk(driver, workload.count);
     case 'drain':
       return measureDrain(driver, workload.count, workload.concurrency, workload.jobMs);
     case 'mixed':
@@ -84,6 +87,14 @@ async function measureCalls(
 async function measureFill(driver: QueueDriver, count: number): Promise<number> {
   const startedAtMs = performance.now();
   await enqueueAll(driver, count);
+  return (count * 1_000) / (performance.now() - startedAtMs);
+}
+
+/** One caller enqueues the jobs in batches. */
+async function measureBulk(driver: QueueDriver, count: number): Promise<number> {
+  const startedAtMs = performance.now();
+  let index = 0;
+  await addInBatches(count, (length) => driver.enqueueMany(Array.from({ length }, () => ({ index: index++ }))));
   return (count * 1_000) / (performance.now() - startedAtMs);
 }
 
