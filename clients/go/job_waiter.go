@@ -13,8 +13,8 @@ const (
 	awaitedJobsMax = 2000 // The maximum of POST /v1/jobs/results.
 	// How many long polls there may be in addition to those that the number of jobs requires.
 	spareResultPolls = 2
-	// A larger poll waits longer, so that waiting costs the same for any size.
-	resultWaitPerJob = 10 * time.Millisecond
+	// A larger poll waits longer, so that it is repeated less often. The largest waits 10 s, which proxies allow.
+	resultWaitPerJob = 5 * time.Millisecond
 	resultWaitMin    = 2 * time.Second
 	// While all long polls are in use, new jobs share one poll with this wait.
 	shortResultWait  = 50 * time.Millisecond

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -156,6 +157,10 @@ func sendOnce(
 		resp.Body.Close()
 	}
 	if err != nil {
+		if ctx.Err() == context.DeadlineExceeded {
+			// The idle connections may be dead too, and each would cost another timeout.
+			client.CloseIdleConnections()
+		}
 		apiErr := unreachable(node, err)
 		apiErr.notSent = !isConnected.Load()
 		return nil, apiErr
@@ -177,21 +182,46 @@ func sendOnce(
 func parseError(status int, text []byte, node string) *Error {
 	var apiErr Error
 	if json.Unmarshal(text, &apiErr) != nil || apiErr.Detail == "" {
-		apiErr = Error{Code: "not_reached", Detail: fmt.Sprintf("the server at %s (status %d) is not an xcron node", node, status)}
+		apiErr = Error{Code: "not_reached", Detail: describeForeignResponse(node, status)}
 	}
 	apiErr.Status = status
 	return &apiErr
 }
 
-// httpClient closes idle connections before the node does, which is after 30 s. It does not follow redirects: nodes never
-// redirect, so a redirect comes from another server, and following it could leak the token.
-var httpClient = func() *http.Client {
-	transport := http.DefaultTransport.(*http.Transport).Clone()
+// describeForeignResponse describes a response that is not in the format of a node, such as the error page of a proxy.
+func describeForeignResponse(node string, status int) string {
+	switch status {
+	case 502, 503:
+		return fmt.Sprintf("%s responded with %d: no node is reachable behind this proxy", node, status)
+	case 504:
+		return fmt.Sprintf("%s responded with 504: no node responded in time behind this proxy", node)
+	}
+	return fmt.Sprintf("the server at %s (status %d) is not an xcron node", node, status)
+}
+
+// httpClient does not follow redirects: nodes never redirect, so a redirect comes from another server, and following it could
+// leak the token.
+var httpClient = &http.Client{
+	Transport:     newTransport(http.DefaultTransport),
+	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+}
+
+// newTransport keeps the proxy and the certificates of base, unless a wrapper hides them. It closes idle connections before
+// the node does. It uses only HTTP/1.1, because a dead HTTP/2 connection survives the timeouts of its requests.
+func newTransport(base http.RoundTripper) *http.Transport {
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSHandshakeTimeout: 10 * time.Second}
+	if plain, isPlain := base.(*http.Transport); isPlain {
+		transport = plain.Clone()
+	}
 	transport.IdleConnTimeout = 20 * time.Second
 	transport.MaxIdleConnsPerHost = 100
-	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	return &http.Client{Transport: transport, CheckRedirect: noRedirect}
-}()
+	transport.ForceAttemptHTTP2 = false
+	transport.TLSNextProto = map[string]func(string, *tls.Conn) http.RoundTripper{}
+	if transport.TLSClientConfig != nil {
+		transport.TLSClientConfig.NextProtos = nil
+	}
+	return transport
+}
 
 var (
 	nodeURL       = regexp.MustCompile(`(?i)^https?://[^/]`)

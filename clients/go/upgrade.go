@@ -3,7 +3,6 @@ package xcron
 import (
 	"bufio"
 	"context"
-	"crypto/tls"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -24,15 +23,10 @@ const (
 // The interval at which a worker that uses the upgrade protocol tries polling again.
 var probeInterval = 10 * time.Second
 
-// newUpgradeClient returns a client that uses only HTTP/1.1, because HTTP/2 has no Upgrade header.
+// newUpgradeClient returns a client that keeps no idle connection.
 func newUpgradeClient() *http.Client {
 	client := newWorkerClient(1)
-	transport := client.Transport.(*http.Transport)
-	transport.DisableKeepAlives, transport.ForceAttemptHTTP2 = true, false
-	transport.TLSNextProto = map[string]func(string, *tls.Conn) http.RoundTripper{}
-	if transport.TLSClientConfig != nil {
-		transport.TLSClientConfig.NextProtos = nil
-	}
+	client.Transport.(*http.Transport).DisableKeepAlives = true
 	return client
 }
 

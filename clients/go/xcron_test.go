@@ -351,11 +351,11 @@ func Test503IsRetriedOnlyIfUnexecutedOrIdempotent(t *testing.T) {
 	equal(t, must(via(proxy.URL).Create(ctx, yearly)).State, "scheduled")
 }
 
-func TestHeartbeatsRenewTheLeaseOverHTTP2(t *testing.T) {
+func TestHeartbeatsRenewTheLeaseOverHTTP1(t *testing.T) {
 	var heartbeats atomic.Int64
 	address := serveHTTP2(t, func(response http.ResponseWriter, request *http.Request) {
 		body, _ := io.ReadAll(request.Body)
-		if request.ProtoMajor == 2 && bytes.Contains(body, []byte(`"running":["`)) {
+		if request.ProtoMajor == 1 && bytes.Contains(body, []byte(`"running":["`)) {
 			heartbeats.Add(1)
 		}
 		request.Body = io.NopCloser(bytes.NewReader(body))

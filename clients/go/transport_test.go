@@ -1,0 +1,59 @@
+package xcron
+
+import (
+	"crypto/tls"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+func TestOneTimeoutDiscardsAllSilentConnections(t *testing.T) {
+	const count = 5
+	var known sync.Map
+	var isSilent atomic.Bool
+	var lost atomic.Int64
+	var arrived sync.WaitGroup
+	arrived.Add(count)
+	client := &Client{URL: serveHTTP2(t, func(response http.ResponseWriter, request *http.Request) {
+		if !isSilent.Load() {
+			known.Store(request.RemoteAddr, true)
+			arrived.Done()
+			arrived.Wait()
+		} else if _, isOld := known.Load(request.RemoteAddr); isOld {
+			lost.Add(1)
+			<-request.Context().Done()
+		}
+		io.WriteString(response, "{}")
+	}), TryTimeout: time.Minute}
+	errs := make(chan error)
+	for index := 0; index < count; index++ {
+		go func() { errs <- client.Call(ctx, "GET", "/tasks", nil, nil, true) }()
+	}
+	for index := 0; index < count; index++ {
+		equal(t, <-errs, nil)
+	}
+	isSilent.Store(true)
+	client.TryTimeout = time.Second
+	equal(t, client.Call(ctx, "GET", "/tasks", nil, nil, true), nil)
+	equal(t, lost.Load() <= 1, true)
+}
+
+func TestTransportKeepsDefaultSettingsAndAcceptsAWrapper(t *testing.T) {
+	base := &http.Transport{TLSClientConfig: &tls.Config{ServerName: "private"}}
+	equal(t, newTransport(base).TLSClientConfig.ServerName, "private")
+	equal(t, newTransport(struct{ http.RoundTripper }{base}).Proxy != nil, true)
+}
+
+func TestGatewayErrorNamesTheProxy(t *testing.T) {
+	proxy := httptest.NewServer(http.HandlerFunc(func(response http.ResponseWriter, _ *http.Request) {
+		http.Error(response, "<html>", 504)
+	}))
+	defer proxy.Close()
+	err := (&Client{URL: proxy.URL}).Call(ctx, "POST", "/tasks", nil, nil, false)
+	equal(t, strings.Contains(err.Error(), "no node responded in time behind this proxy"), true)
+}
