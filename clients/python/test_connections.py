@@ -6,6 +6,7 @@ import copy
 import json
 import os
 import pickle
+import select
 import shutil
 import socket
 import ssl
@@ -17,6 +18,7 @@ import unittest
 import warnings
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from http.client import HTTPResponse
 from http.server import ThreadingHTTPServer
 from typing import Any
@@ -92,6 +94,36 @@ class Connections(unittest.TestCase):
             finally:
                 os._exit(3)
         self.assertEqual(os.waitpid(pid, 0)[1], 0)
+
+    def test_a_proxy_tunnels_calls_and_polls(self) -> None:
+        tunnels: list[tuple[str, str]] = []
+
+        class Proxy(SilentHandler):
+            def do_CONNECT(self) -> None:
+                tunnels.append((self.path, self.headers["proxy-authorization"]))
+                with socket.create_connection(("127.0.0.1", int(self.path.split(":")[1]))) as node, suppress(OSError):
+                    self.wfile.write(b"HTTP/1.1 200 OK\r\n\r\n")
+                    peers = {node: self.connection, self.connection: node}
+                    while data := (source := select.select(list(peers), [], [])[0][0]).recv(65536):
+                        peers[source].sendall(data)
+
+        proxy = ThreadingHTTPServer(("127.0.0.1", 0), Proxy)
+        threading.Thread(target=proxy.serve_forever, args=(0.01,), daemon=True).start()
+        self.addCleanup(proxy.server_close)
+        self.addCleanup(proxy.shutdown)
+        direct = self.post()
+        self.client = xcron.Client(self.url, proxy=f" me:p%40ss@127.0.0.1:{proxy.server_port}\n")
+        self.assertTrue(direct != self.post() == self.post())
+        self.assertEqual(tunnels, [(self.url.split("//")[1], "Basic bWU6cEBzcw==")])
+        self.should_respond = lambda: False
+        app = xcron.App("shop", self.client)
+        app.job(name="mail")(lambda: None)
+        worker = app.worker(on_error=lambda *_: None)
+        worker.start()
+        self.addCleanup(worker.stop)
+        until(lambda: len(tunnels) > 1)
+        for wrong in ("socks5://proxy:1080", "http://me:secret@proxy:port", "http://"):
+            self.assertRaisesRegex(ValueError, "^proxy is not the URL", xcron.Client, proxy=wrong)
 
     def test_calls_and_copies_of_a_client_share_a_connection(self) -> None:
         self.post()

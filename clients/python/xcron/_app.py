@@ -196,6 +196,7 @@ class _AppWorker(Receiver):
     def __init__(self, app: App, *, sync: bool = True, **options: Any) -> None:
         super().__init__(app.name, self._run_job, url=app.client._nodes, namespace=app.client._namespace, **options)
         self._headers = app.client._headers
+        self._proxy = app.client._proxy
         self._app = app
         for job in app._jobs.values():
             _ = job._payload_type  # An annotation that cannot be resolved fails here, and not in every run.

@@ -18,7 +18,16 @@ from ._encoding import _encode_json
 from ._errors import XcronError
 from ._options import _format_options
 from ._pool import _acquire
-from ._transport import _authorization, _connect, _idempotency, _parse_nodes, _path_prefix, _request_id, _send_once
+from ._transport import (
+    _authorization,
+    _connect,
+    _idempotency,
+    _parse_nodes,
+    _parse_proxy,
+    _path_prefix,
+    _request_id,
+    _send_once,
+)
 from ._types import Duration, Execution, Failure, Instant, JobView, NewTask, Task, _Id
 
 # The error codes with which a node responds 503 before it executes a request.
@@ -69,10 +78,11 @@ class Client:
     Without a URL, the client uses the nodes in XCRON_URL or XCRON_SERVER. With several URLs, it fails over to the next
     node when one does not respond. `timeout` limits a call including its retries, in seconds. `try_timeout` limits each
     request to a node: a healthy node responds within 5 seconds, even if only to report that there is no leader. The
-    client is thread-safe.
+    client is thread-safe. `proxy` is the URL of an outbound HTTP proxy, which the workers of its apps use too.
     """
 
     _is_fake = False  # True inside a FakeQueue.
+    _proxy: str | None = None  # A client that an older version has pickled has none.
 
     def __init__(
         self,
@@ -82,8 +92,10 @@ class Client:
         namespace: str | None = None,
         timeout: Duration = 30,
         try_timeout: Duration = 6,
+        proxy: str | None = None,
     ) -> None:
         self._nodes = _parse_nodes(url)
+        self._proxy = _parse_proxy(proxy)
         self._first = 0
         self._headers = _authorization(token)
         self._namespace = namespace
@@ -249,11 +261,12 @@ class Client:
         while True:
             at = self._first
             node = self._nodes[at]
-            idle = _acquire(node) if may_reuse else None
+            idle = _acquire((node, self._proxy)) if may_reuse else None
             may_reuse = False
             limit = max(0.001, min(self._try_timeout + wait, deadline - time.monotonic()))
             try:
-                return _send_once(idle or _connect(node, limit), node, limit, method, path, content, sent)
+                connection = idle or _connect(node, self._proxy, limit)
+                return _send_once(connection, node, self._proxy, limit, method, path, content, sent)
             except XcronError as error:
                 if idle is not None and isinstance(error.__cause__, (ConnectionError, SSLEOFError)):
                     # The node is probably healthy, so try a new connection at once. It may have executed this copy.

@@ -18,7 +18,7 @@ from ._errors import XcronError
 
 _POLL_JOBS_MAX = 2000  # The maximum of `POST /v1/jobs/results`.
 _SPARE_POLLS = 2  # How many long polls there may be in addition to those that the number of jobs requires.
-_WAIT_MS_PER_JOB = 10  # A larger poll waits longer, so that waiting costs the same for any size.
+_WAIT_MS_PER_JOB = 5  # A larger poll is repeated less often. The largest waits 10 s, which proxies allow.
 _WAIT_MS_MIN = 2000
 _SHORT_WAIT_MS = 50  # While all long polls are in use, new jobs share one poll with this wait.
 _RETRY_SECONDS = 1

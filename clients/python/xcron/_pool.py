@@ -11,17 +11,17 @@ from ssl import SSLWantReadError
 _IDLE_SECONDS_MAX = 20  # By default, a node closes an idle connection after 75 s.
 _idle_max = 32
 
-# The process id, node and release time of each connection, oldest first. Popping an entry acquires the connection.
+# The process id, route (node and proxy) and release time of each connection, oldest first. Popping one acquires it.
 # That is atomic, so there is no lock that a forked child or a signal handler could find held.
-_idle: dict[HTTPConnection, tuple[int, str, float]] = {}
+_idle: dict[HTTPConnection, tuple[int, tuple[str, str | None], float]] = {}
 
 
-def _acquire(node: str) -> HTTPConnection | None:
-    """Returns the most recently used connection to this node that is still open."""
-    for connection, (pid, its_node, released_at) in reversed(_idle.copy().items()):
+def _acquire(route: tuple[str, str | None]) -> HTTPConnection | None:
+    """Returns the most recently used connection on this route that is still open."""
+    for connection, (pid, its_route, released_at) in reversed(_idle.copy().items()):
         # A server that forks in C, such as uWSGI, may not run the fork handlers.
         is_usable = pid == os.getpid() and time.monotonic() - released_at < _IDLE_SECONDS_MAX
-        if (its_node == node or not is_usable) and _idle.pop(connection, None) is not None:
+        if (its_route == route or not is_usable) and _idle.pop(connection, None) is not None:
             if is_usable and _is_open(connection):
                 return connection
             connection.close()
@@ -37,8 +37,8 @@ def _is_open(connection: HTTPConnection) -> bool:
     return False
 
 
-def _release(node: str, connection: HTTPConnection) -> None:
-    _idle[connection] = (os.getpid(), node, time.monotonic())
+def _release(route: tuple[str, str | None], connection: HTTPConnection) -> None:
+    _idle[connection] = (os.getpid(), route, time.monotonic())
     _trim(_idle_max)
 
 

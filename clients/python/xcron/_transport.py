@@ -6,10 +6,12 @@ import json
 import os
 import re
 import time
+from base64 import b64encode
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from typing import Any
-from urllib.parse import urlsplit
+from urllib.parse import unquote, urlsplit
 
 from ._encoding import _parse_times
 from ._errors import XcronError
@@ -24,6 +26,17 @@ def _parse_nodes(url: str | Sequence[str] | None) -> Sequence[str]:
         if re.match("https?://[^/]", node, re.IGNORECASE) is None:
             raise ValueError(f"{node!r} is not the URL of a node: write http://127.0.0.1:8000, for example")
     return nodes
+
+
+def _parse_proxy(proxy: str | None) -> str | None:
+    """Accepts the values of HTTPS_PROXY, which may be empty or lack the scheme. The error omits a possible password."""
+    if not (proxy := (proxy or "").strip()):
+        return None
+    parts = urlsplit(proxy if "://" in proxy else f"http://{proxy}")
+    with suppress(ValueError):  # The port is not a number.
+        if parts.scheme == "http" and parts.hostname and parts.port != 0:
+            return parts.geturl()
+    raise ValueError("proxy is not the URL of an HTTP proxy: write http://proxy.example:3128, for example")
 
 
 def _path_prefix(namespace: str | None) -> str:
@@ -50,24 +63,33 @@ def _idempotency() -> Mapping[str, str]:
     return {"idempotency-key": _request_id()}
 
 
-def _connection(node: str, timeout: float) -> HTTPConnection:
+def _connection(node: str, proxy: str | None, timeout: float) -> HTTPConnection:
     parts = urlsplit(node)
-    return (HTTPSConnection if parts.scheme == "https" else HTTPConnection)(parts.netloc, timeout=timeout)
+    kind = HTTPSConnection if parts.scheme == "https" else HTTPConnection
+    if proxy is None:
+        return kind(parts.netloc, timeout=timeout)
+    via = urlsplit(proxy)
+    connection = kind(via.hostname or "", via.port or 80, timeout=timeout)
+    login = b64encode(unquote(f"{via.username}:{via.password or ''}").encode()).decode()
+    connection.set_tunnel(parts.netloc, headers={"proxy-authorization": f"Basic {login}"} if via.username else {})
+    return connection
 
 
-def _connect(node: str, timeout: float) -> HTTPConnection:
-    connection = _connection(node, timeout)
+def _connect(node: str, proxy: str | None, timeout: float) -> HTTPConnection:
+    connection = _connection(node, proxy, timeout)
     try:
         connection.connect()  # This sets TCP_NODELAY.
-    except OSError as error:
+    except (OSError, HTTPException) as error:
         connection.close()
-        raise XcronError(f"no xcron node is reachable at {node}: {error}", was_sent=False) from error
+        via = "" if proxy is None else f" through the proxy {connection.host}:{connection.port}"
+        raise XcronError(f"no xcron node is reachable at {node}{via}: {error}", was_sent=False) from error
     return connection
 
 
 def _send_once(
     connection: HTTPConnection,
     node: str,
+    proxy: str | None,
     timeout: float,
     method: str,
     path: str,
@@ -91,7 +113,7 @@ def _send_once(
         raise XcronError(f"the node at {node} did not respond: {error}") from error
     finally:
         if is_reusable:
-            _release(node, connection)
+            _release((node, proxy), connection)
         else:
             connection.close()
     if response.status >= 300:
@@ -107,4 +129,7 @@ def _parse_error(status: int, text: bytes, node: str) -> XcronError:
         problem = json.loads(text)
         return XcronError(problem["detail"], {**problem, "status": status})
     except (ValueError, TypeError, KeyError):
+        if status in (502, 503, 504):
+            cause = "no node responded in time" if status == 504 else "no node is reachable"
+            return XcronError(f"{node} responded with {status}: {cause} behind this proxy", {"status": status})
         return XcronError(f"the server at {node} (status {status}) is not an xcron node", {"status": status})

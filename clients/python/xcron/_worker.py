@@ -45,7 +45,7 @@ from ._poll import (
 )
 from ._run import Run, _parse_run
 from ._signals import _handle_sigterm
-from ._transport import _authorization, _connection, _parse_error, _parse_nodes, _path_prefix
+from ._transport import _authorization, _connection, _parse_error, _parse_nodes, _parse_proxy, _path_prefix
 from ._types import Duration
 from ._upgrade import _IDLE_TIMEOUT_SECONDS, _NOT_STARTED_RESPONSE, _UPGRADE_CHECK_INTERVAL_SECONDS, _send_keep_alives
 
@@ -115,6 +115,7 @@ class Receiver:
         at_once: int = 1,
         on_error: Callable[[BaseException, Run | None], None] | None = None,
         loop: asyncio.AbstractEventLoop | None = None,
+        proxy: str | None = None,
     ) -> None:
         self._concurrency = at_once if concurrency is None else concurrency
         if self._concurrency < 1:
@@ -122,6 +123,7 @@ class Receiver:
         self._work = work
         self._on_error = on_error or _log_error
         self._nodes = _parse_nodes(url)
+        self._proxy = _parse_proxy(proxy)
         self._path = f"{_path_prefix(namespace)}/receivers/{quote(name, safe='')}"
         self._headers = _authorization(token)
         self._id = uuid.uuid4().hex
@@ -444,7 +446,7 @@ class Receiver:
             connection = self._idle_connections.pop()[0] if can_reuse else None
         try:
             if connection is None:
-                connection = _connection(node, timeout)
+                connection = _connection(node, self._proxy, timeout)
                 connection.connect()
             connection.sock.settimeout(poll.wait + timeout)
             with self._changed:

@@ -39,7 +39,8 @@ else:
 
 __all__ = ["XcronBackend"]
 
-_OPTIONS = ("APP", "URL", "TOKEN", "NAMESPACE", "TIMEOUT", "ENQUEUE_ON_COMMIT", "TASK_MODULES", "JOB_DEFAULTS", "JOBS")
+_CLIENT_OPTIONS = ("URL", "TOKEN", "NAMESPACE", "TIMEOUT", "PROXY")
+_OPTIONS = ("APP", *_CLIENT_OPTIONS, "ENQUEUE_ON_COMMIT", "TASK_MODULES", "JOB_DEFAULTS", "JOBS")
 # A result ID is the ID of a job, that of a schedule's run, or one that was chosen before the job existed.
 _JOB_OR_RUN_ID = re.compile(r"(?P<job>[0-9]{1,19})(?P<run>-(run-)?[0-9]{1,16})?")
 _CHOSEN_ID = re.compile(r"(?P<key>(?P<path_hash>[0-9a-f]{10})[0-9a-f]{20})-(?P<queue>.+)")
@@ -83,7 +84,11 @@ class XcronBackend(BaseTaskBackend):
         key, option = (self.alias, repr(self.options), queue_name), self.options.get
         if key not in _apps:
             client = Client(
-                option("URL"), token=option("TOKEN"), namespace=option("NAMESPACE"), timeout=option("TIMEOUT", 30)
+                option("URL"),
+                token=option("TOKEN"),
+                namespace=option("NAMESPACE"),
+                timeout=option("TIMEOUT", 30),
+                proxy=option("PROXY"),
             )
             _apps.setdefault(key, App(self._app_name(queue_name), client))
         return _apps[key]
