@@ -15,6 +15,14 @@ export interface Problem {
   readonly task_id?: string;
 }
 
+export const isGatewayStatus = (status: number): boolean => status >= 502 && status <= 504;
+
+/** Describes a response that is not in the format of a node, such as the error page of a proxy. */
+export const describeForeignResponse = (server: string, status: number): string =>
+  isGatewayStatus(status)
+    ? `${server} responded with ${status}: no node ${status === 504 ? 'responded in time' : 'is reachable'} behind this proxy`
+    : `the server at ${server} (status ${status}) is not an xcron node`;
+
 /** Thrown if a node rejects the request, or if no node can be reached. */
 export class XcronError extends Error {
   static {

@@ -43,7 +43,7 @@ export interface JobClient<Input = unknown, Result = unknown> extends JobTypeCli
   cancel(key: string, options?: CallOptions): Promise<boolean>;
 }
 
-export interface WorkOptions extends Pick<ReceiveOptions, 'concurrency' | 'onError'> {
+export interface WorkOptions extends Pick<ReceiveOptions, 'concurrency' | 'onError' | 'useFetch'> {
   /** False does not register the schedules. A token of the role `receiver` is not allowed to register them. */
   readonly sync?: boolean | undefined;
 }
@@ -106,7 +106,7 @@ export function createApp<Jobs extends AppJobs>(
   const methods: AppMethods = {
     sync: (options = {}) => syncSchedules(schedules, options),
     async work({ sync = true, ...options } = {}) {
-      rejectUnknownOptions('work', options, ['concurrency', 'onError', 'sync']);
+      rejectUnknownOptions('work', options, ['concurrency', 'onError', 'sync', 'useFetch']);
       if (endpoint !== undefined)
         throw new TypeError(`the app ${name} has an endpoint, so a worker would get no jobs: use handler() and sync()`);
       const { concurrency = 1 } = options;

@@ -13,6 +13,7 @@ export interface PollerOptions {
   /** The path of the worker name, such as `/v1/receivers/billing`. */
   readonly path: string;
   readonly token: string | undefined;
+  readonly useFetch?: boolean | undefined;
   readonly concurrency: number;
   readonly jobs?: readonly string[] | undefined;
   readonly jobSettings?: object | undefined;
@@ -132,7 +133,7 @@ export class Poller {
 
   constructor(options: PollerOptions) {
     this.#options = options;
-    this.#transport = createTransport(options.token);
+    this.#transport = createTransport(options.token, options.useFetch);
     this.#failover = new Failover(options.nodes, options.onError);
     this.#freeSlots = options.concurrency;
     this.#scheduleDispatch();

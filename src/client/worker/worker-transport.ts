@@ -1,6 +1,6 @@
 import type { Agent, RequestOptions } from 'node:http';
 import { tryParseJson } from '../../text/try-parse-json.ts';
-import type { Problem } from '../errors.ts';
+import { isGatewayStatus, type Problem } from '../errors.ts';
 import { findBuiltin } from '../node-builtins.ts';
 
 export interface RequestFailure {
@@ -19,14 +19,14 @@ export interface Transport {
   close(): void;
 }
 
-/** Uses `node:http` on Node, where it is twice as fast as `fetch`, and `fetch` elsewhere. */
-export function createTransport(token: string | undefined): Transport {
+/** Uses `node:http` on Node, where it is twice as fast as `fetch`, and `fetch` elsewhere or on request. */
+export function createTransport(token: string | undefined, useFetch = false): Transport {
   const headers = {
     'content-type': 'application/json',
     ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
   };
   const hasNativeFetch = 'Bun' in globalThis || 'Deno' in globalThis || 'WebSocketPair' in globalThis;
-  return (hasNativeFetch ? null : createNodeTransport(headers)) ?? createFetchTransport(headers);
+  return (useFetch || hasNativeFetch ? null : createNodeTransport(headers)) ?? createFetchTransport(headers);
 }
 
 const createFetchTransport = (headers: Readonly<Record<string, string>>): Transport => ({
@@ -101,6 +101,7 @@ export const toNetworkFailure = ({
 });
 
 export function toHttpFailure(status: number, text: string): RequestFailure {
-  const { code, detail = text.slice(0, 200) } = (tryParseJson(text) ?? {}) as Problem;
+  const fallback = isGatewayStatus(status) ? 'from a proxy, which got no response from a node' : text.slice(0, 200);
+  const { code, detail = fallback } = (tryParseJson(text) ?? {}) as Problem;
   return { status, code, message: `${status} ${detail}` };
 }

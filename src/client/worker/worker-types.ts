@@ -18,6 +18,8 @@ export interface ReceiveOptions {
   readonly jobs?: readonly string[] | undefined;
   /** The `retry` and `timeout` of up to 200 job types, for the notifications that name them. */
   readonly jobSettings?: Readonly<Record<string, object>> | undefined;
+  /** Polls with the global `fetch`, so that its outbound proxy and its dispatcher apply. It costs more CPU time. */
+  readonly useFetch?: boolean | undefined;
   /** @deprecated Use `concurrency`, which takes precedence. */
   readonly atOnce?: number;
   /**

@@ -78,6 +78,7 @@ class Worker {
       jobs: options.jobs,
       jobSettings: options.jobSettings,
       sdk: options.sdk,
+      useFetch: options.useFetch,
       execute: this.#execute,
       onError: this.#onError,
       onConnected: () => {
