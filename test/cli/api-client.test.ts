@@ -3,7 +3,8 @@ import { once } from 'node:events';
 import { stat } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { test } from 'node:test';
-import { createApiClient } from '../../src/cli/client/api-client.ts';
+import { createApiClient, sendWithRetries } from '../../src/cli/client/api-client.ts';
+import { runCliInProcess, startFakeNode } from './cli-harness.ts';
 
 test('a command that computes for longer than the keep-alive timeout sends its next request on a new connection', async (t) => {
   const clientPorts = new Set();
@@ -28,4 +29,26 @@ test('a command that computes for longer than the keep-alive timeout sends its n
   assert.equal((await client.send({ method: 'POST', path: '/', body: '{}' })).ok, true);
 
   assert.equal(clientPorts.size, 2);
+});
+
+for (const status of [502, 503, 504])
+  test(`only an idempotent request is retried after a gateway's ${status}`, async (t) => {
+    const statuses = [status, status, 200];
+    const node = await startFakeNode(t, () => ({ status: statuses.shift() ?? 500, body: '{"items":[]}' }));
+    const client = createApiClient({ server: node.url, token: null, namespace: null });
+    const request = { method: 'POST', path: '/', body: '{}' } as const;
+    assert.equal((await sendWithRetries(client, request, false)).response.ok, false);
+    assert.equal(node.requests.length, 1);
+    const { response, mayHaveExecuted } = await sendWithRetries(client, request);
+    assert.deepEqual([response.ok, mayHaveExecuted], [true, true]);
+  });
+
+test('job enqueue --wait polls for 10 s at a time, and outlasts the retries of one request', async (t) => {
+  const node = await startFakeNode(t, () => {
+    const count = node.requests.length;
+    const item = count === 1 ? { id: '7', run: 1 } : { outcome: 'succeeded', result: 42 };
+    return count > 1 && count < 8 ? { status: 504 } : { status: 200, body: JSON.stringify({ items: [item] }) };
+  });
+  const { code, out } = await runCliInProcess(['job', 'enqueue', 'shop:mail', '--wait', '--server', node.url]);
+  assert.deepEqual([code, out, node.requests.at(-1)?.url], [0, '42', '/v1/jobs/results?wait=10s']);
 });

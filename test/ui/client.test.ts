@@ -58,7 +58,7 @@ describe('the dashboard API client', () => {
     assert.equal(unreachable.ok ? '' : unreachable.problem.kind, 'unreachable');
     const proxy = clientOf(() => new Response('<html>Bad gateway', { status: 502 }));
     const result = await proxy.client.get('v1/tasks');
-    assert.equal(result.ok ? '' : result.problem.title, 'The node responded with status 502');
+    assert.equal(result.ok ? '' : result.problem.title, 'The proxy responded with status 502');
     const empty = clientOf(() => new Response('<html>hello', { status: 200 }));
     assert.equal((await empty.client.get('v1/tasks')).ok, false);
   });

@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
+import { describeForeignResponse, isGatewayStatus } from '../../client/errors.ts';
 import { createNodePool, parseNodeUrls } from '../../client/requests/node-pool.ts';
 import { type CopyOutcome, RequestCopies } from '../../client/requests/request-id.ts';
 import { addNamespaceToPath } from '../../http/namespaces.ts';
@@ -38,6 +39,8 @@ export interface ApiFailure {
   readonly retryAfterMs: number | null;
   /** The node does not accept this caller, so every other request would fail in the same way. */
   readonly affectsAllRequests: boolean;
+  /** A proxy has responded instead of a node, possibly after it has forwarded the request. */
+  readonly isGatewayError?: true;
 }
 
 interface ResponseHead {
@@ -249,18 +252,11 @@ function interpretResponse(
     return { ok: true, status, text, json, replayed: response.headers['idempotent-replayed'] === 'true' };
   const problem = readProblem(json);
   if (problem === null) {
-    // A proxy in front of the node may report that the node is down in its own error format.
-    if (status === 502 || status === 503)
-      return createFailure(
-        EXIT_CODES.unavailable,
-        `${server} responded with ${status}: no node is reachable behind this proxy`,
-      );
+    const description = describeForeignResponse(server, status);
+    if (!isGatewayStatus(status)) return createFailure(EXIT_CODES.unavailable, `${description}; ${SERVER_HINT}`);
     if (status === 504 && isWrite)
-      return createFailure(EXIT_CODES.unknown, formatUnknownOutcome(`${server} responded with 504`));
-    return createFailure(
-      EXIT_CODES.unavailable,
-      `the server at ${server} (status ${status}) is not an xcron node; ${SERVER_HINT}`,
-    );
+      return { ...createFailure(EXIT_CODES.unknown, formatUnknownOutcome(description)), isGatewayError: true };
+    return { ...createFailure(EXIT_CODES.unavailable, description), isGatewayError: true };
   }
   const message = formatProblem(problem);
   if (status === 401) {
@@ -420,7 +416,7 @@ const RETRY_AFTER_MS_MAX = 5_000;
 const INITIAL_BACKOFF_MS = 50;
 
 /**
- * Sends a request, and retries with exponential backoff while the node is busy or an election is in progress.
+ * Sends a request, and retries with exponential backoff while the node is busy, an election runs or a proxy fails.
  * `isIdempotent` states that a retry is harmless if an earlier attempt was executed but its response was lost.
  * `mayHaveExecuted` reports that this may have happened.
  */
@@ -431,14 +427,18 @@ export async function sendWithRetries(
   copies = createRequestCopies(),
 ): Promise<{ readonly response: ApiResponse; readonly mayHaveExecuted: boolean }> {
   let unknown: ApiFailure | undefined;
+  let mayHaveExecuted = false;
   for (let attempt = 1; ; attempt += 1) {
     const response = await client.send(request, copies);
-    if (response.ok || response.retryAfterMs === null || attempt === ATTEMPTS_MAX) {
+    const isGatewayRetry = !response.ok && response.isGatewayError === true && isIdempotent;
+    if (response.ok || (response.retryAfterMs === null && !isGatewayRetry) || attempt === ATTEMPTS_MAX) {
       const isUnavailable = !response.ok && response.exit === EXIT_CODES.unavailable;
-      return { response: isUnavailable ? (unknown ?? response) : response, mayHaveExecuted: unknown !== undefined };
+      return { response: isUnavailable ? (unknown ?? response) : response, mayHaveExecuted };
     }
     if (response.exit === EXIT_CODES.unknown && !isIdempotent) return { response, mayHaveExecuted: true };
     if (response.exit === EXIT_CODES.unknown) unknown = response;
-    await delay(Math.min(RETRY_AFTER_MS_MAX, Math.max(response.retryAfterMs, INITIAL_BACKOFF_MS * 2 ** (attempt - 1))));
+    mayHaveExecuted ||= classifyCopy(response) === 'unknown';
+    const backoffMs = INITIAL_BACKOFF_MS * 2 ** (attempt - 1);
+    await delay(Math.min(RETRY_AFTER_MS_MAX, Math.max(response.retryAfterMs ?? 0, backoffMs)));
   }
 }

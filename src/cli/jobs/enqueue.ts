@@ -15,6 +15,9 @@ export interface EnqueueOptions
   readonly wait?: true;
 }
 
+/** Enough for a node to restart, and for its proxy to notice that. */
+const GATEWAY_OUTAGE_MS_MAX = 60_000;
+
 export async function enqueueJob(job: string, options: EnqueueOptions, context: CommandContext): Promise<ExitCode> {
   const { terminal } = context;
   const client = openClient(options, context);
@@ -49,9 +52,11 @@ async function printResult(
   { json }: OutputOptions,
   { terminal }: CommandContext,
 ): Promise<ExitCode> {
-  const [path, body] = ['/v1/jobs/results?wait=20s', JSON.stringify({ jobs: [job] })];
-  for (;;) {
+  const [path, body] = ['/v1/jobs/results?wait=10s', JSON.stringify({ jobs: [job] })];
+  for (let respondedAtMs = performance.now(); ; ) {
     const { response } = await sendWithRetries(client, { method: 'POST', path, body, expectedField: 'items' });
+    if (!response.ok && response.isGatewayError && performance.now() - respondedAtMs < GATEWAY_OUTAGE_MS_MAX) continue;
+    respondedAtMs = performance.now();
     // The job exists, so the exit code must not imply that nothing was executed.
     if (!response.ok) return printFailure(terminal, { ...response, exit: EXIT_CODES.unknown }, 'no result yet');
     const [item] = readPage(response.json).items;

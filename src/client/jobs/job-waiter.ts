@@ -6,8 +6,8 @@ import type { EndedJob, JobWaiter } from './job-task-client.ts';
 const POLL_JOBS_MAX = 2_000;
 /** How many long polls there may be in addition to those that the number of jobs requires. */
 const SPARE_POLLS = 2;
-/** A larger poll waits longer, so that waiting costs the same for any size. */
-const WAIT_MS_PER_JOB = 10;
+/** A larger poll waits longer, so that it is repeated less often. The largest waits 10 s, which proxies allow. */
+const WAIT_MS_PER_JOB = 5;
 const WAIT_MS_MIN = 2_000;
 /** While all long polls are in use, new jobs share one poll with this wait. It is the longest that they are queued. */
 const SHORT_WAIT_MS = 50;

@@ -1,10 +1,10 @@
 import { tryParseJson } from '../../text/try-parse-json.ts';
 import { TIMER_MS_MAX } from '../duration.ts';
-import { type Problem, XcronError } from '../errors.ts';
+import { describeForeignResponse, type Problem, XcronError } from '../errors.ts';
 import type { CallOptions } from '../types.ts';
 import type { NodeAttempt, NodePool } from './node-pool.ts';
 import { type CopyOutcome, RequestCopies } from './request-id.ts';
-import { postDirectly, type TextResponse } from './transport.ts';
+import { postDirectly, type TextResponse, waitForSocketClose } from './transport.ts';
 
 /**
  * The client's retry loop: sends a request to the nodes, with exponential backoff, until it succeeds, fails permanently
@@ -110,10 +110,11 @@ export function createRequestSender({
     } catch (error) {
       return new XcronError(`no xcron node is reachable at ${node}`, {}, error);
     }
+    await waitForSocketClose();
     const json = tryParseJson(text);
     if (response.status < 300 && json !== undefined) return { json, headers: response.headers };
     const problem: Problem = typeof json === 'object' && json !== null ? json : {};
-    const detail = problem.detail ?? `the server at ${node} (status ${response.status}) is not an xcron node`;
+    const detail = problem.detail ?? describeForeignResponse(node, response.status);
     const isUnknownRoute = problem.code === 'route_not_found' || problem.code === 'method_not_allowed';
     if (isUnknownRoute && method === 'GET' && /\/jobs(?:\/\d|\?)/.test(path))
       return new XcronError(`this call needs a node of 0.4.0, but the node at ${node} is older`, problem);

@@ -77,6 +77,17 @@ export function postDirectly(
   }).finally(() => signal.removeEventListener('abort', onAbort));
 }
 
+const defer = globalThis.process?.versions?.undici?.startsWith('7.') ? findBuiltin('node:timers')?.setImmediate : null;
+
+/**
+ * Undici 7 closes an origin's pool when its last socket closes, even if the next request is already queued. The socket
+ * of that request then closes the next pool, so each call of a loop would open a connection. A proxy need not announce
+ * that it closes a socket, so every response waits: the next turn of the event loop reads the end of the stream, and
+ * reports the closed socket after its immediates.
+ */
+export const waitForSocketClose = (): Promise<void> | null =>
+  defer ? new Promise((resolve) => defer(() => defer(() => defer(resolve)))) : null;
+
 function findHeader(rawHeaders: readonly unknown[], name: string): string | null {
   const at = rawHeaders.findIndex((one, index) => index % 2 === 0 && String(one).toLowerCase() === name);
   return at < 0 ? null : String(rawHeaders[at + 1]);

@@ -103,7 +103,7 @@ export function problemFromResponse(status: number, body: unknown, hadToken: boo
     title:
       typeof details.title === 'string' && details.title !== ''
         ? details.title
-        : `The node responded with status ${status}`,
+        : `The ${status >= 502 && status <= 504 ? 'proxy' : 'node'} responded with status ${status}`,
     detail: typeof details.detail === 'string' ? details.detail : '',
     code,
     status,

@@ -237,7 +237,7 @@ describe('exit codes and error messages of the CLI', () => {
       3,
       /responded with 502: no node is reachable behind this proxy/,
     ],
-    ['a proxy timeout', { status: 504, body: '<html>' }, 4, 3, /50[24]|not an xcron node/],
+    ['a proxy timeout', { status: 504, body: '<html>' }, 4, 3, /504: no node responded in time behind this proxy/],
     ['another web server', { status: 200, body: '<html>' }, 3, 3, /is not an xcron node/],
     ['"xcron listen"', { status: 200, body: '{}' }, 3, 3, /is not an xcron node/],
     ['a redirect', { status: 302, headers: { location: 'http://127.0.0.1:1/' } }, 3, 3, /is not an xcron node/],

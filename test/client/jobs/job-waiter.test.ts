@@ -43,7 +43,7 @@ test('10,000 calls that are added one by one share a few polls, and each job is 
   }
   assert.ok(sent.ids < 50_000, `${sent.ids} ids`);
   for (const _ of [1, 2, 3]) await endPolls((poll) => poll.respond());
-  assert.ok([...polls].every(({ waitMs }) => waitMs >= 2_000));
+  assert.ok([...polls].every(({ waitMs }) => waitMs >= 2_000 && waitMs <= 10_000));
   while (polls.size > 0) await endPolls(succeed);
   assert.deepEqual(await Promise.all(results), [...results.keys()]);
   assert.ok(sent.pollsMax <= 8, `${sent.pollsMax} polls`);

@@ -1,12 +1,14 @@
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type AddressInfo, connect as connectTcp, createServer as createTcpServer, type Server } from 'node:net';
 import { type TestContext, test } from 'node:test';
+import { promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { Agent, type Dispatcher, MockAgent, ProxyAgent, setGlobalDispatcher } from 'undici';
-import { connect, type XcronError } from '../../../src/client/client.ts';
+import { connect, defineJob, type XcronError } from '../../../src/client/client.ts';
 import { parseFastPathHead } from '../../../src/http/connections/fast-path.ts';
 import { type RecordedRequest, startFakeNode } from '../../cli/cli-harness.ts';
 import { createAuthority } from '../../delivery/http/self-signed.ts';
@@ -148,4 +150,39 @@ test('an abort or a timeout ends a request to a silent node', async (t) => {
     xcron.enqueue(job, { timeoutMs: 20 }),
     ({ code, cause }: XcronError) => code === 'not_reached' && (cause as Error).name === 'TimeoutError',
   );
+});
+
+for (const isAnnounced of [true, false])
+  for (const options of [undefined, { timeoutMs: 30_000 }])
+    test(`a loop of ${options ? 'single' : 'batched'} calls reconnects once after ${isAnnounced ? 'an announced' : 'an unannounced'} close`, async (t) => {
+      // In a process of its own, the loop uses Node's undici instead of the one that this file imports.
+      let [connections, requests] = [0, 0];
+      const server = createServer((request, response) => {
+        const isLast = ++requests === 3;
+        if (isLast && isAnnounced) response.setHeader('connection', 'close');
+        request.resume().on('end', () => response.end(accepted.body, () => isLast && request.socket.end()));
+      }).on('connection', () => connections++);
+      const script = `
+        const { connect } = await import('${import.meta.resolve('../../../src/client/client.ts')}');
+        const xcron = connect({ url: '${await listen(t, server)}' });
+        for (let count = 0; count < 40; count++) await xcron.enqueue(${JSON.stringify(job)}, ${JSON.stringify(options)});`;
+      await promisify(execFile)(process.execPath, ['--input-type=module', '-e', script]);
+      // An unannounced close can also arrive just as the next request starts, which costs one more connection.
+      assert.ok(connections >= 2 && connections <= (isAnnounced ? 2 : 3), `${connections} connections`);
+    });
+
+test('the error page of a gateway is reported as such', async (t) => {
+  const node = await startFakeNode(t, () => ({ status: 504, body: '<html>' }));
+  await assert.rejects(connect({ url: node.url }).run('1', { timeoutMs: 2_000 }), /504: no node responded in time/);
+});
+
+test('a worker with useFetch polls through the global dispatcher', async (t) => {
+  const authority = createAuthority('private');
+  const node = await startFakeNode(t, () => ({ status: 200, body: '{"jobs":[]}' }), authority.issue('localhost'));
+  useDispatcher(t, new Agent({ connect: { ca: authority.cert } }));
+  const failure = Promise.withResolvers<never>();
+  const app = connect({ url: node.url }).app('shop', { mail: defineJob('mail', { run() {} }) });
+  const worker = await app.work({ useFetch: true, sync: false, onError: failure.reject });
+  await Promise.race([worker.ready, failure.promise]).finally(() => worker.stop());
+  assert.ok(node.requests.every(usedFetch));
 });
