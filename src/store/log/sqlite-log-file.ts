@@ -115,7 +115,8 @@ const SYNCHRONOUS_FULL = 2;
 function preallocate(wal: string, bytes: number): void {
   const handle = openSync(wal, 'a+', 0o600);
   try {
-    const zeros = Buffer.alloc(1024 * 1024);
+    // Linux can cache a large write as one unit (a large folio), and charges all of it to each commit that changes it.
+    const zeros = Buffer.alloc(16 * 1024);
     for (let size = fstatSync(handle).size; size < bytes; )
       size += writeSync(handle, zeros, 0, Math.min(zeros.length, bytes - size));
     fsyncSync(handle);
