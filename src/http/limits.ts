@@ -33,11 +33,9 @@ export const JSON_MEMBERS_MAX = 64;
 /** Maximum combined size of the request line and headers. node:http enforces it, and the response is a 431. */
 export const REQUEST_HEAD_BYTES_MAX = 16 * 1_024;
 export const REQUEST_HEADERS_MAX = 100;
-/**
- * Maximum combined size of the request line and headers on the fast path (`fast-path.ts`). Larger requests go to
- * node:http.
- */
-export const FAST_PATH_HEAD_BYTES_MAX = 2_048;
+/** Requests with a larger head or body go to node:http instead of the fast path (`fast-path.ts`). */
+export const FAST_PATH_HEAD_BYTES_MAX = 12 * 1_024;
+export const FAST_PATH_BODY_BYTES_MAX = 64 * 1_024;
 export const URL_CHARS_MAX = 4_096;
 
 export const TASK_NAME_CHARS_MAX = 200;

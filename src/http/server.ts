@@ -147,6 +147,7 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
     serializeResponse: createResponseSerializer(clock, limits.keepAliveMs),
     isClosing: () => closing,
     toHttp: (socket) => toHttp.call(server, socket),
+    rejectTruncated: (socket) => server.emit('clientError', new Error('the body is incomplete'), socket),
   });
   server.removeListener(connectionEvent, toHttp).on(connectionEvent, fastPath.accept);
   let pollTimer: Timer | null = null;

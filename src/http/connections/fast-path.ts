@@ -5,7 +5,7 @@ import { invariant } from '../../base/invariant.ts';
 import type { Result } from '../../base/result.ts';
 import type { Authenticator, Caller } from '../auth/authenticate.ts';
 import { authorize } from '../auth/authorize.ts';
-import { FAST_PATH_HEAD_BYTES_MAX, REQUEST_BODY_BYTES_MAX, REQUEST_HEADERS_MAX } from '../limits.ts';
+import { FAST_PATH_BODY_BYTES_MAX, FAST_PATH_HEAD_BYTES_MAX, REQUEST_HEADERS_MAX } from '../limits.ts';
 import type { JsonBody } from '../requests/json-body.ts';
 import type { ApiError } from '../responses/api-error.ts';
 import { type HandlerDeps, handleRequest } from '../responses/respond.ts';
@@ -19,9 +19,9 @@ import {
 import { getReadSignal } from './read-signal.ts';
 
 /**
- * The HTTP fast path, for connections that carry only simple requests: a POST to a simple path, with known headers,
- * that arrives in a single read. The usual code authenticates, validates and handles the request, but without
- * node:http's parser, request object and response object. That saves 6 µs out of 30.
+ * The HTTP fast path, for connections that carry only simple requests: a POST to a simple path, whose head arrives in
+ * a single read. The usual code authenticates, validates and handles the request, but without node:http's
+ * parser, request object and response object. That saves 6 µs out of 30.
  *
  * At the first request that does not qualify or must be rejected, the connection and its unprocessed bytes are handed
  * to node:http permanently. Rejections are therefore written in only one place.
@@ -29,7 +29,7 @@ import { getReadSignal } from './read-signal.ts';
 interface FastPath {
   accept(socket: Socket): void;
   /**
-   * Called periodically. Hands connections that have sent no data to node:http, which times them out, and closes
+   * Called periodically. Hands connections that await a request to node:http, which times them out, and closes
    * connections that exceeded the keep-alive timeout.
    */
   poll(): void;
@@ -51,14 +51,19 @@ interface FastPathOptions {
   readonly isClosing: () => boolean;
   /** Hands a connection to node:http. */
   readonly toHttp: (socket: Socket) => void;
+  /** Responds as node:http does when a client half-closes the connection in the middle of a body. */
+  readonly rejectTruncated: (socket: Socket) => void;
 }
 
 interface FastConnection {
   readonly socket: Socket;
   /** The time at which the connection became idle, or null while a request is in flight. */
   idleSinceMs: number | null;
-  isUnused: boolean;
-  /** Accepted since the last poll, so its first request may not have been read yet. */
+  /** A request that waits for the rest of its body, or for the leader to confirm its token. */
+  held: Buffer | null;
+  /** Whether the connection is unused or holds a request. */
+  isWaiting: boolean;
+  /** Whether the wait began after the last poll. */
   isNew: boolean;
   fallBack(): void;
 }
@@ -76,17 +81,18 @@ export function createFastPath(options: FastPathOptions): FastPath {
       const nowMs = clock.monotonicMs();
       for (const connection of connections.values()) {
         if (connection.isNew) connection.isNew = false;
-        else if (connection.isUnused) connection.fallBack();
+        else if (connection.isWaiting) connection.fallBack();
         else if (connection.idleSinceMs !== null && nowMs - connection.idleSinceMs > keepAliveMs)
           connection.socket.destroy();
       }
     },
     isBusy(socket) {
-      return connections.get(socket)?.idleSinceMs === null;
+      const connection = connections.get(socket);
+      return connection !== undefined && (connection.idleSinceMs === null || connection.held !== null);
     },
     closeIdle() {
       for (const connection of connections.values()) {
-        if (connection.isUnused) connection.fallBack();
+        if (connection.isWaiting) connection.fallBack();
         else if (connection.idleSinceMs !== null) connection.socket.destroy();
       }
     },
@@ -109,20 +115,37 @@ function attach(socket: Socket, connections: Map<Socket, FastConnection>, option
   const connection: FastConnection = {
     socket,
     idleSinceMs: clock.monotonicMs(),
-    isUnused: true,
+    held: null,
+    isWaiting: true,
     isNew: true,
-    fallBack: () => fallBack(null),
+    fallBack: () => fallBack(connection.held),
   };
 
   function fallBack(received: Buffer | null): void {
     connections.delete(socket);
+    connection.held = null;
     socket.off('data', onData).off('end', end).off('error', ignore).off('close', untrack);
     if (received !== null) socket.unshift(received);
     toHttp(socket);
     socket.resume();
   }
 
-  function acceptHead(received: Buffer): boolean {
+  function hold(received: Buffer): true {
+    if (!connection.isWaiting) connection.isNew = true;
+    connection.isWaiting = true;
+    connection.held = received;
+    return true;
+  }
+
+  function onTokenChecked(isAccepted: boolean): void {
+    if (connection.held === null || !socket.writable) return;
+    socket.resume();
+    if (!isAccepted || !tryServe(connection.held)) connection.fallBack();
+  }
+
+  /** Returns a promise if the leader must confirm the token first. */
+  function acceptHead(received: Buffer): boolean | Promise<boolean> {
+    caller = null;
     head = parseFastPathHead(received);
     const [, namespace] = NAMESPACE_IN_PATH.exec(head?.path ?? '') ?? [];
     params = namespace === undefined ? NO_PARAMS : { namespace };
@@ -130,27 +153,29 @@ function attach(socket: Socket, connections: Map<Socket, FastConnection>, option
     if (head === null || fastRoute === undefined) return false;
     const requestHead = { url: head.path, headers: head.headers, rawHeaders: head.rawHeaders };
     const authResult = authenticator.validateHead(requestHead) ?? authenticator.authenticate(requestHead);
-    // A token that must be verified with the leader does not qualify for the fast path.
-    if (authResult instanceof Promise || 'failed' in authResult) return false;
+    if (authResult instanceof Promise) return authResult.then((result) => !('failed' in result));
+    if ('failed' in authResult) return false;
     caller = authResult;
     return authorize(fastRoute.route, caller, { params, query: NO_PARAMS }) === null;
   }
 
-  /** Handles the request if it qualifies for the fast path. Returns false, without executing it, if it does not. */
+  /** Handles or holds the request. Returns false, without executing it, if it does not qualify for the fast path. */
   function tryServe(received: Buffer): boolean {
     if (isClosing() || !socket.writable || socket.writableLength > 0) return false;
     const isCachedHead = head !== null && startsWithBytes(received, head.bytes) && caller?.isStillValid() === true;
-    if (!isCachedHead && !acceptHead(received)) return false;
-    if (
-      head === null ||
-      fastRoute === undefined ||
-      caller === null ||
-      received.length !== head.bytes.length + head.bodyBytes
-    )
-      return false;
+    const isAccepted = isCachedHead || acceptHead(received);
+    if (isAccepted instanceof Promise) {
+      socket.pause();
+      void isAccepted.then(onTokenChecked);
+      return hold(received);
+    }
+    if (!isAccepted || head === null || fastRoute === undefined || caller === null) return false;
+    const missingBytes = head.bytes.length + head.bodyBytes - received.length;
+    if (missingBytes !== 0) return missingBytes > 0 && hold(received);
     const json = fastRoute.parse(received.subarray(head.bytes.length));
     if (!json.ok || !fastRoute.isValid(json.value.value)) return false;
-    connection.isUnused = false;
+    connection.held = null;
+    connection.isWaiting = false;
     connection.idleSinceMs = null;
     const signal = getReadSignal(fastRoute.route, NO_PARAMS, json.value, socket);
     const request = { params, query: NO_PARAMS, headers: head.headers, json: json.value, signal };
@@ -158,7 +183,8 @@ function attach(socket: Socket, connections: Map<Socket, FastConnection>, option
     return true;
   }
 
-  function onData(received: Buffer): void {
+  function onData(chunk: Buffer): void {
+    const received = connection.held === null ? chunk : Buffer.concat([connection.held, chunk]);
     if (connection.idleSinceMs === null) {
       // The client is pipelining. The first chunk is buffered here, and the rest stays in the socket.
       pipelined = pipelined === null ? received : Buffer.concat([pipelined, received]);
@@ -170,14 +196,20 @@ function attach(socket: Socket, connections: Map<Socket, FastConnection>, option
     invariant(!isStreamingResponse(response), 'I10', 'a fast-path request never gets a streaming response');
     connection.idleSinceMs = clock.monotonicMs();
     if (!socket.writable) return;
-    const closing = isClosing();
+    const closing = isClosing() || head?.isLast === true;
     socket.write(serializeResponse(response, closing));
-    if (closing) socket.end();
+    if (head?.isLast === true) socket.pause().destroySoon();
+    else if (closing) socket.end();
     else if (pipelined !== null) fallBack(pipelined);
   }
 
   // As in node:http, a client that half-closes the connection gets no response to its in-flight request.
-  const end = (): void => void socket.end();
+  function end(): void {
+    const heldBytes = connection.held?.length ?? Infinity;
+    connection.held = null;
+    if (head !== null && heldBytes < head.bytes.length + head.bodyBytes) options.rejectTruncated(socket);
+    else socket.end();
+  }
   const ignore = (): void => {};
   const untrack = (): void => void connections.delete(socket);
 
@@ -204,7 +236,7 @@ export const isFastPathRoute = (route: ApiRoute): boolean =>
   route.isPublic === undefined;
 
 /**
- * The head of a POST in its simplest form: every header is known and appears once on one line, Content-Length is set,
+ * The head of a POST in its simplest form: every header appears once on one line, Content-Length is set,
  * and nothing affects message framing (RFC 9112). All other requests go to node:http, so the two parsers can never
  * disagree about where a request ends (request smuggling).
  */
@@ -213,37 +245,27 @@ interface FastPathRequestHead {
   readonly bytes: Buffer;
   readonly path: string;
   readonly bodyBytes: number;
+  /** Whether the client asks to close the connection after the response, as nginx does by default. */
+  readonly isLast: boolean;
   readonly headers: IncomingHttpHeaders;
   /** Header names and values, alternating. */
   readonly rawHeaders: readonly string[];
 }
 
 const HEAD_END = '\r\n\r\n';
-const REQUEST_LINE = /^POST (\/[\w./~-]*) HTTP\/1\.1$/;
-const HEADER_LINE = /^([A-Za-z-]+): ?([\x21-\x7e](?:[\x20-\x7e]*[\x21-\x7e])?)$/;
+const REQUEST_LINE = /^POST (\/[\w./~-]*) HTTP\/(1\.[01])$/;
+const HEADER_LINE = /^([\w.-]+): ?((?:[\x21-\x7e](?:[\x20-\x7e]*[\x21-\x7e])?)?)$/;
 const CONTENT_LENGTH_PATTERN = /^[1-9][0-9]{0,8}$/;
-const ALLOWED_HEADERS: ReadonlySet<string> = new Set([
-  'accept',
-  'accept-encoding',
-  'accept-language',
-  'authorization',
-  'connection',
-  'content-length',
-  'content-type',
-  'host',
-  'idempotency-key',
-  'origin',
-  'user-agent',
-  'xcron-generated-ids',
-  'xcron-request-id',
-]);
+const CONTENT_TYPE_PATTERN = /^application\/json(?:; ?charset=utf-8)?$/i;
+/** Headers that node:http or app.ts act on in a POST. Only code that both paths share reads the others. */
+const FULL_PATH_HEADERS = new Set(['content-encoding', 'expect', 'proxy-connection', 'transfer-encoding', 'upgrade']);
 
 /** Parses a request head. Returns null if it is incomplete or does not qualify for the fast path. */
 export function parseFastPathHead(received: Buffer): FastPathRequestHead | null {
   const end = received.indexOf(HEAD_END);
   if (end < 0 || end > FAST_PATH_HEAD_BYTES_MAX) return null;
   const [first = '', ...lines] = received.toString('latin1', 0, end).split('\r\n');
-  const [, path] = REQUEST_LINE.exec(first) ?? [];
+  const [, path, version] = REQUEST_LINE.exec(first) ?? [];
   if (path === undefined || lines.length > REQUEST_HEADERS_MAX) return null;
   const headers: Record<string, string> = {};
   const rawHeaders: string[] = [];
@@ -251,15 +273,17 @@ export function parseFastPathHead(received: Buffer): FastPathRequestHead | null 
     const [, name, value] = HEADER_LINE.exec(line) ?? [];
     if (name === undefined || value === undefined) return null;
     const lowerName = name.toLowerCase();
-    if (!ALLOWED_HEADERS.has(lowerName) || headers[lowerName] !== undefined) return null;
+    if (FULL_PATH_HEADERS.has(lowerName) || headers[lowerName] !== undefined) return null;
     headers[lowerName] = value;
     rawHeaders.push(name, value);
   }
-  const { host, connection = 'keep-alive', 'content-type': type, 'content-length': length = '' } = headers;
-  if (host === undefined || connection.toLowerCase() !== 'keep-alive' || type !== 'application/json') return null;
-  if (!CONTENT_LENGTH_PATTERN.test(length) || Number(length) > REQUEST_BODY_BYTES_MAX) return null;
+  const { host, connection = 'keep-alive', 'content-type': type = '', 'content-length': length = '' } = headers;
+  const isLast = connection.toLowerCase() === 'close';
+  if (!isLast && (version !== '1.1' || connection.toLowerCase() !== 'keep-alive')) return null;
+  if (host === undefined || !CONTENT_TYPE_PATTERN.test(type)) return null;
+  if (!CONTENT_LENGTH_PATTERN.test(length) || Number(length) > FAST_PATH_BODY_BYTES_MAX) return null;
   const bytes = Buffer.from(received.subarray(0, end + HEAD_END.length));
-  return { bytes, path, bodyBytes: Number(length), headers, rawHeaders };
+  return { bytes, path, bodyBytes: Number(length), isLast, headers, rawHeaders };
 }
 
 export const startsWithBytes = (received: Buffer, bytes: Buffer): boolean =>

@@ -92,8 +92,8 @@ for (const [name, lines, token] of [
         for (const path of PATHS)
           for (const body of BODIES) {
             const bytes = request(path, Buffer.from(body, body.includes('\xff') ? 'latin1' : 'utf8'), lines);
-            // A request that arrives in two parts falls back to node:http.
-            const slow = await sendRaw(port, bytes.subarray(0, -1), bytes.subarray(-1));
+            // A head that arrives in two parts falls back to node:http.
+            const slow = await sendRaw(port, bytes.subarray(0, 1), bytes.subarray(1));
             const fast = await sendRaw(port, bytes);
             if (name === 'a key') assert.equal(fast.slice(0, 12), slow.slice(0, 12));
             else assert.equal(maskVolatile(fast), maskVolatile(slow), `${path} ${body}`);
@@ -232,13 +232,13 @@ const unsupportedHeads: readonly (readonly [string, Buffer])[] = [
   ['no body', replaceLine(3, 'content-length: 0')],
   ['a body that is too large', replaceLine(3, 'content-length: 99999999')],
   ['another content type', replaceLine(2, 'content-type: text/plain')],
-  ['a type with a charset', replaceLine(2, 'content-type: application/json; charset=utf-8')],
+  ['another charset', replaceLine(2, 'content-type: application/json; charset=iso-8859-1')],
   ['chunked encoding', withHeader('transfer-encoding: chunked')],
   ['an expectation', withHeader('expect: 100-continue')],
   ['an upgrade', withHeader('upgrade: h2c')],
   ['an encoded body', withHeader('content-encoding: gzip')],
-  ['connection: close', withHeader('connection: close')],
-  ['an unknown header', withHeader('x-custom: 1')],
+  ['a connection option', withHeader('connection: keep-alive, te')],
+  ['Proxy-Connection', withHeader('proxy-connection: close')],
   ['a header named __proto__', withHeader('__proto__: 1')],
   ['a folded line', withHeader(' folded')],
   ['a space before the colon', withHeader('accept : a')],
@@ -246,7 +246,7 @@ const unsupportedHeads: readonly (readonly [string, Buffer])[] = [
   ['a bare carriage return', withHeader('accept: a\rb')],
   ['a NUL', withHeader('accept: a\0b')],
   ['non-ASCII bytes', withHeader('accept: \u00e9')],
-  ['an empty value', withHeader('accept:')],
+  ['an empty name', withHeader(': a')],
   ['a long head', withHeader(`accept: ${'a'.repeat(FAST_PATH_HEAD_BYTES_MAX)}`)],
 ];
 for (const [name, received] of unsupportedHeads) {
@@ -264,7 +264,7 @@ test('jobs take the fast path, also in a namespace, and get the responses of nod
     t.after(() => unsubscribe('http.server.request.start', count));
     for (const path of JOB_PATHS) {
       const bytes = request(path, Buffer.from('{"jobs":[{"app":"mail","job":"send","at":"2099-01-01T00:00:00Z"},{}]}'));
-      const slow = await sendRaw(port, bytes.subarray(0, -1), bytes.subarray(-1));
+      const slow = await sendRaw(port, bytes.subarray(0, 1), bytes.subarray(1));
       slowRequests = 0;
       assert.equal(maskVolatile(await sendRaw(port, bytes)), maskVolatile(slow), path);
       assert.equal(slowRequests, path.includes('/-/') ? 1 : 0, path);
