@@ -105,6 +105,12 @@ export function openStateFile(path: string): Database.Database {
       const { index, meta } = readStateFileMetadata(database, path);
       rebuildStaleDerivedTables(database, index);
       updatePrunableIndex(database, decodeMeta(meta));
+      try {
+        // Linux caches a WAL that it has read from disk in large units, and would charge a whole unit to each commit.
+        database.pragma('wal_checkpoint(TRUNCATE)');
+      } catch {
+        // The WAL stays valid, and a node must also start on a full disk.
+      }
       return database;
     } catch (error) {
       database.close();
