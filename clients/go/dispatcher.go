@@ -222,7 +222,7 @@ func (d *dispatcher) sendHeartbeats() time.Duration {
 	next, interval := forever, d.heartbeatInterval
 	var jobs []*job
 	for job := range d.jobs {
-		if job.lease == "" || job.isListed || job.isRevoked {
+		if job.lease == "" || d.polls[job.heartbeat] || job.isRevoked {
 			continue
 		}
 		delay, age := shortest(heartbeatDelay, job.leaseTime/4), time.Since(job.startedAt)
@@ -242,24 +242,23 @@ func (d *dispatcher) sendHeartbeats() time.Duration {
 		}
 		jobs = jobs[len(batch):]
 		for p := range d.polls {
-			if p.isHeartbeat() && d.countRunning(p.jobs)+len(batch) <= batchMax {
+			if p.isHeartbeat() && d.countRunning(p)+len(batch) <= batchMax {
 				return d.endHeartbeat(p, batch)
 			}
 		}
-		for _, job := range batch {
-			job.isListed = true
-		}
 		d.heartbeatSentAt = time.Now()
 		d.heartbeatInterval = longest(heartbeatIntervalMin, time.Duration(len(batch))*heartbeatIntervalPerJob)
-		// A node requires a heartbeat after a third of the lease, and ignores one before a quarter.
-		d.startPoll(&poll{wait: shortest(pollWait, shortestLease(batch, nil)/10*3), jobs: batch})
+		d.startPoll(&poll{wait: heartbeatWait(shortestLease(batch, nil)), jobs: batch})
 	}
 	return d.sendHeartbeats()
 }
 
-func (d *dispatcher) countRunning(jobs []*job) (count int) {
-	for _, job := range jobs {
-		if d.jobs[job] {
+// A node requires a heartbeat after a third of the lease, and ignores one before a quarter.
+func heartbeatWait(lease time.Duration) time.Duration { return shortest(pollWait, lease/10*3) }
+
+func (d *dispatcher) countRunning(heartbeat *poll) (count int) {
+	for job := range d.jobs {
+		if job.heartbeat == heartbeat {
 			count++
 		}
 	}

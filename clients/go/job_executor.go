@@ -17,8 +17,8 @@ type job struct {
 	startedAt   time.Time
 	renewedAt   time.Time // When the last confirmed heartbeat was sent.
 	cancel      func(cause error)
-	isListed    bool // An open poll lists the lease.
-	isRevoked   bool // The node has ended the attempt, and only waits for the handler to return.
+	heartbeat   *poll // The last poll that has listed or watched the lease. It may have ended.
+	isRevoked   bool  // The node has ended the attempt, and only waits for the handler to return.
 	resultReady chan jobResult
 
 	// The dispatcher shares these fields with the handler's goroutines.

@@ -72,6 +72,9 @@ func (d *dispatcher) startPoll(p *poll) {
 	p.id, p.cursor, p.sentAt = fmt.Sprintf("%s-%d", d.id, d.pollCount), d.cursor, time.Now()
 	p.ctx, p.abort = context.WithCancel(context.Background())
 	d.polls[p] = true
+	for _, job := range p.jobs {
+		job.heartbeat = p
+	}
 	node, client := d.nodes[d.cursor%len(d.nodes)], d.client
 	go func() {
 		var resp pollResponse
@@ -91,7 +94,9 @@ type pollResponse struct {
 		LeaseMs                   int64 `json:"lease_ms"`
 		Headers                   map[string]string
 	}
-	Stop []string
+	Stop      []string
+	WatchedBy string `json:"watched_by"`
+	Relist    bool
 }
 
 func (d *dispatcher) sendPoll(client *http.Client, p *poll, node string, resp *pollResponse) *Error {
@@ -108,6 +113,9 @@ func (d *dispatcher) sendPoll(client *http.Client, p *poll, node string, resp *p
 	}
 	if d.jobSettings != nil && len(d.jobTypes) <= declaringJobsMax {
 		body["job_settings"] = d.jobSettings
+	}
+	if p.isHeartbeat() {
+		body["watch_new_jobs"] = true
 	}
 	if len(p.freed) > 0 {
 		body["freed"] = p.freed
@@ -144,9 +152,6 @@ func (d *dispatcher) authorize(header http.Header) http.Header {
 func (d *dispatcher) finishPoll(p *poll, resp pollResponse, err *Error) {
 	defer p.abort()
 	delete(d.polls, p)
-	for _, job := range p.jobs {
-		job.isListed = false
-	}
 	if err != nil {
 		d.reports = append(p.reports, d.reports...)
 		d.freed = append(p.freed, d.freed...)
@@ -168,18 +173,20 @@ func (d *dispatcher) handleResponse(p *poll, resp pollResponse) {
 	if p.take > 0 {
 		d.hasBacklog = len(resp.Jobs) == p.take
 	}
-	d.pace(p, len(resp.Jobs)+len(resp.Stop) == 0 && !p.isEnding)
+	d.pace(p, len(resp.Jobs)+len(resp.Stop) == 0 && !p.isEnding && !resp.Relist)
+	var watcher *poll
 	for other := range d.polls {
+		if other.id == resp.WatchedBy {
+			watcher = other
+		}
 		if other.isUpgrade {
 			other.abort()
 		}
 	}
 	for _, lease := range resp.Stop {
-		for _, job := range p.jobs {
+		for job := range d.jobs {
 			if job.lease == lease && !job.isRevoked {
-				if d.jobs[job] {
-					d.reportIfLeaseExpired(job)
-				}
+				d.reportIfLeaseExpired(job)
 				job.isRevoked = true
 				job.cancel(nil)
 				go d.reportIfStuck(job)
@@ -195,6 +202,10 @@ func (d *dispatcher) handleResponse(p *poll, resp pollResponse) {
 			header.Set(name, value)
 		}
 		job := &job{lease: received.Lease, leaseTime: time.Duration(received.LeaseMs) * time.Millisecond}
+		// A short lease cannot wait for the heartbeat after this one.
+		if watcher != nil && watcher.wait <= heartbeatWait(job.leaseTime) {
+			job.heartbeat = watcher
+		}
 		if !d.startJob(job, received.Method, received.Path, header, []byte(received.Body)) {
 			d.reports = append(d.reports, newPollReport("released", job.lease, job.leaseTime))
 		}

@@ -1,6 +1,7 @@
 import { parseArgs } from 'node:util';
 import { parseOrPrintUsage } from './options.ts';
 import { measure as awaitedResults } from './scale/scenarios/awaited-results.ts';
+import { measure as busySlots } from './scale/scenarios/busy-slots.ts';
 import { measure as failingRestart } from './scale/scenarios/failing-restart.ts';
 import { measure as largeResults } from './scale/scenarios/large-results.ts';
 import { measure as leaderChange } from './scale/scenarios/leader-change.ts';
@@ -13,6 +14,7 @@ import type { ScaleScenario } from './scale/usage.ts';
 /** Measures what many jobs, workers and waiting clients cost a node. `--scale` multiplies their numbers. */
 const SCENARIOS = new Map<string, ScaleScenario>([
   ['awaited-results', awaitedResults],
+  ['busy-slots', busySlots],
   ['failing-restart', failingRestart],
   ['large-results', largeResults],
   ['leader-change', leaderChange],

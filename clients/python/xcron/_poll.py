@@ -34,7 +34,7 @@ class _Job:
     lease_seconds: float = math.inf
     started_at: float = field(default_factory=time.monotonic)
     renewed_at: float = field(default_factory=time.monotonic)  # When the worker last tried to renew the lease.
-    is_listed: bool = False  # An open poll lists the lease.
+    heartbeat_id: str | None = None  # The last poll that has listed or watched the lease. It may have ended.
     is_revoked: bool = False  # The node has ended the attempt, or the worker has abandoned it.
     progress: dict[str, Any] | None = None  # The newest value, as an item of a poll.
     task: asyncio.Task[Any] | None = None
@@ -88,8 +88,14 @@ def _count_within(values: Iterable[object], bytes_max: int) -> int:
     return sum(1 for _ in takewhile(lambda size: size <= bytes_max, sizes))
 
 
-def _parse_poll_response(status: int, text: bytes, node: str) -> tuple[Sequence[_Job], set[str]]:
-    """Returns the new jobs and the leases to stop."""
+class _PollResponse(NamedTuple):
+    jobs: Sequence[_Job]
+    revoked: set[str]
+    watched_by: str | None
+    must_relist: bool
+
+
+def _parse_poll_response(status: int, text: bytes, node: str) -> _PollResponse:
     if status == 200:
         with suppress(ValueError, TypeError, KeyError):
             response = json.loads(text)
@@ -101,5 +107,5 @@ def _parse_poll_response(status: int, text: bytes, node: str) -> tuple[Sequence[
                 )
                 for job in response["jobs"]
             ]
-            return jobs, set(response["stop"])
+            return _PollResponse(jobs, set(response["stop"]), response.get("watched_by"), bool(response.get("relist")))
     raise _parse_error(status, text, node)

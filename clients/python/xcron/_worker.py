@@ -52,6 +52,8 @@ from ._upgrade import _IDLE_TIMEOUT_SECONDS, _NOT_STARTED_RESPONSE, _UPGRADE_CHE
 _POLL_WAIT_SECONDS = 10
 # A job needs a heartbeat once it is this old. Shorter jobs cost no extra request.
 _HEARTBEAT_DELAY_SECONDS = 0.5
+# A node requires a heartbeat after a third of the lease, and ignores one before a quarter.
+_HEARTBEAT_LEASE_SHARE = 0.3
 # A node checks every listed lease, so the minimum interval of heartbeats grows with their number.
 _HEARTBEAT_INTERVAL_SECONDS = 0.2
 _HEARTBEAT_INTERVAL_PER_JOB_SECONDS = 0.001
@@ -290,7 +292,8 @@ class Receiver:
 
     def _send_heartbeats(self, now: float) -> float:
         """Lists each long job in an open poll, which renews its lease. Returns when the next job needs a poll."""
-        jobs = [job for job in self._jobs if job.lease is not None and not job.is_listed and not job.is_revoked]
+        open_ids = {poll.id for poll in self._polls}
+        jobs = [job for job in self._jobs if job.lease and job.heartbeat_id not in open_ids and not job.is_revoked]
         delays = {job: min(_HEARTBEAT_DELAY_SECONDS, job.lease_seconds / 4) for job in jobs}
         due_at = min((job.started_at + delay for job, delay in delays.items()), default=math.inf)
         interval = min([self._heartbeat_interval, *(job.lease_seconds / 8 for job in jobs)])
@@ -301,16 +304,14 @@ class Receiver:
         for start in range(0, len(jobs), _BATCH_MAX):
             batch = jobs[start : start + _BATCH_MAX]
             for poll in self._polls:
-                if poll.is_heartbeat and len(self._jobs.intersection(poll.jobs)) + len(batch) <= _BATCH_MAX:
+                running = sum(job.heartbeat_id == poll.id for job in self._jobs)
+                if poll.is_heartbeat and running + len(batch) <= _BATCH_MAX:
                     return self._end_heartbeat(poll, batch, now)
-            for job in batch:
-                job.is_listed = True
             self._heartbeat_sent_at = now
             self._heartbeat_interval = max(
                 _HEARTBEAT_INTERVAL_SECONDS, len(batch) * _HEARTBEAT_INTERVAL_PER_JOB_SECONDS
             )
-            # A node requires a heartbeat after a third of the lease, and ignores one before a quarter.
-            wait = min(_POLL_WAIT_SECONDS, *(job.lease_seconds * 0.3 for job in batch))
+            wait = min(_POLL_WAIT_SECONDS, *(job.lease_seconds * _HEARTBEAT_LEASE_SHARE for job in batch))
             self._start_poll(_Poll(wait=wait, jobs=batch))
         return self._send_heartbeats(now)
 
@@ -357,6 +358,8 @@ class Receiver:
     def _start_poll(self, poll: _Poll) -> None:
         if not poll.is_upgrade:
             self._attach_progress(poll)
+        for job in poll.jobs:
+            job.heartbeat_id = poll.id
         poll.cursor = self._cursor
         self._polls.add(poll)
         threading.Thread(target=self._run_poll, args=(poll,), daemon=True).start()
@@ -374,8 +377,6 @@ class Receiver:
         if poll not in self._polls:
             return
         self._polls.remove(poll)
-        for job in poll.jobs:
-            job.is_listed = False
         if not is_confirmed:
             self._reports[:0] = poll.reports
             self._freed[:0] = poll.freed
@@ -470,6 +471,8 @@ class Receiver:
             "wait_ms": math.ceil(poll.wait * 1000),
             "running": [job.lease for job in poll.jobs],
         }
+        if poll.is_heartbeat:
+            body["watch_new_jobs"] = True
         if poll.freed:
             body["freed"] = poll.freed
         if progress := [*poll.progress.values(), *(report.progress for report in poll.reports if report.progress)]:
@@ -484,7 +487,7 @@ class Receiver:
             headers = {"content-type": "application/json", **self._headers}
             connection.request("POST", f"{urlsplit(node).path}{self._path}/poll", json.dumps(body).encode(), headers)
             response = connection.getresponse()
-            jobs, revoked = _parse_poll_response(response.status, response.read(), node)
+            jobs, revoked, watched_by, must_relist = _parse_poll_response(response.status, response.read(), node)
         except Exception:
             connection.close()
             raise
@@ -498,17 +501,21 @@ class Receiver:
             self._reset_failures()
             if poll.take > 0:
                 self._has_backlog = len(jobs) == poll.take
-            self._pace(poll, is_empty=not (jobs or revoked or poll.is_ending))
+            self._pace(poll, is_empty=not (jobs or revoked or poll.is_ending or must_relist))
             if self._probe_at is not None:
                 self._probe_at = None
                 for upgrade in [one for one in self._polls if one.is_upgrade]:
                     self._abort(upgrade)
-            for job in poll.jobs:
-                if job.lease in revoked:
+            for job in self._jobs if revoked else ():
+                if job.lease in revoked and not job.is_revoked:
                     job.is_revoked = True
                     job.cancel()
                     threading.Thread(target=self._report_if_stuck, args=(job,), daemon=True).start()
+            watcher = next((one for one in self._polls if one.id == watched_by), None)
             for job in jobs:
+                # A short lease cannot wait for the heartbeat after this one.
+                if watcher is not None and watcher.wait <= job.lease_seconds * _HEARTBEAT_LEASE_SHARE:
+                    job.heartbeat_id = watcher.id
                 if not self._start_job(job):
                     self._reports.append(_Report("released", job.lease, job.lease_seconds))
 

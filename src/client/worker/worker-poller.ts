@@ -37,6 +37,8 @@ interface LeasedJob extends Job {
 interface PollResponse {
   readonly jobs: readonly LeasedJob[];
   readonly stop?: readonly string[];
+  readonly watched_by?: string;
+  readonly relist?: boolean;
 }
 
 interface RunningJob extends ReportingJob {
@@ -44,8 +46,8 @@ interface RunningJob extends ReportingJob {
   readonly leaseMs: number;
   readonly startedAtMs: number;
   readonly cancellation: Cancellation;
-  /** Whether an open heartbeat lists the job. */
-  isListed: boolean;
+  /** The last heartbeat that has listed or watched the job. It may have ended. */
+  heartbeat: OpenPoll | undefined;
   /** When the job started or was last listed. */
   listedAtMs: number;
 }
@@ -61,6 +63,7 @@ interface OpenPoll {
   readonly id: string;
   readonly node: string;
   readonly take: number;
+  readonly waitMs: number;
   readonly batch: OutboxBatch;
   readonly listed: readonly RunningJob[];
   readonly reporting: readonly ReportingJob[];
@@ -223,8 +226,8 @@ export class Poller {
     const { sentAtMs, intervalMs } = this.#lastHeartbeat;
     if (nowMs - sentAtMs < Math.min(intervalMs, shortestLeaseMs(this.#running.values()) / 8)) return;
     const unlisted = [...this.#running.values()].filter(
-      ({ isListed, cancellation, startedAtMs, leaseMs }) =>
-        !isListed &&
+      ({ heartbeat, cancellation, startedAtMs, leaseMs }) =>
+        !(heartbeat && this.#polls.has(heartbeat)) &&
         !cancellation.isAborted &&
         nowMs - startedAtMs >= Math.min(HEARTBEAT_CHECK_INTERVAL_MS, leaseMs / 8),
     );
@@ -237,8 +240,10 @@ export class Poller {
 
   /** Sends a heartbeat for these jobs. If an open one has room for them, ends it instead, so that the next lists all. */
   #list(jobs: readonly RunningJob[], nowMs: number): void {
-    const filterRunning = ({ listed }: OpenPoll) =>
-      listed.filter(({ lease, cancellation }) => this.#running.has(lease) && !cancellation.isAborted);
+    const filterRunning = (poll: OpenPoll) =>
+      [...this.#running.values()].filter(
+        ({ heartbeat, cancellation }) => heartbeat === poll && !cancellation.isAborted,
+      );
     const previous = [...this.#polls].find(
       (poll) => poll.kind === 'heartbeat' && filterRunning(poll).length + jobs.length <= POLL_ITEMS_MAX,
     );
@@ -289,6 +294,7 @@ export class Poller {
       take,
       wait_ms: waitMs,
       running: omitIfEmpty(listed.map(({ lease }) => lease)),
+      watch_new_jobs: kind === 'heartbeat' || undefined,
       freed: omitIfEmpty(freed),
       released: omitIfEmpty(batch.released),
       lost: omitIfEmpty(batch.lost),
@@ -304,6 +310,7 @@ export class Poller {
       id,
       node,
       take,
+      waitMs,
       batch,
       listed,
       reporting,
@@ -320,7 +327,7 @@ export class Poller {
       this.#lastHeartbeat = { sentAtMs: poll.sentAtMs, intervalMs: listed.length * HEARTBEAT_INTERVAL_PER_JOB_MS };
     for (const job of listed) {
       this.#reportIfBlocked(job);
-      job.isListed = true;
+      job.heartbeat = poll;
       job.listedAtMs = poll.sentAtMs;
     }
   }
@@ -330,7 +337,6 @@ export class Poller {
     clearTimeout(poll.timeout);
     this.#openCount[poll.kind] -= 1;
     this.#freeSlots += poll.take;
-    for (const job of poll.listed) job.isListed = false;
   }
 
   /** Aborts a poll whose response will never be read, and queues its contents again. */
@@ -354,7 +360,7 @@ export class Poller {
     else this.#handleFailure(poll, toHttpFailure(reply.status, reply.text));
   }
 
-  #handleResponse(poll: OpenPoll, { jobs, stop = [] }: PollResponse): void {
+  #handleResponse(poll: OpenPoll, { jobs, stop = [], watched_by: watchedBy, relist }: PollResponse): void {
     this.#remove(poll);
     this.#failover.recordSuccess(poll.node);
     if (!this.#isConnected) {
@@ -365,15 +371,16 @@ export class Poller {
     for (const job of poll.listed) if (this.#running.has(job.lease)) this.#reportIfBlocked(job);
     for (const lease of stop)
       this.#running.get(lease)?.cancellation.abort('the run was cancelled or replaced, or its attempt timed out');
+    const watcher = watchedBy === undefined ? undefined : [...this.#polls].find(({ id }) => id === watchedBy);
     for (const job of jobs) {
       // A handler can stop the worker while the other jobs of its response have not started.
-      if (this.#state === 'running') void this.#run(job);
+      if (this.#state === 'running') void this.#run(job, watcher);
       else this.#outbox.addReleased(job.lease);
     }
     const tookMs = performance.now() - poll.sentAtMs;
     if (poll.kind === 'offer') this.#paceOffers(jobs.length === 0 ? this.#emptyOfferIntervalMs - tookMs : 0);
     if (poll.kind === 'heartbeat') {
-      if (stop.length === 0 && !poll.isEnding) this.#lastHeartbeat.intervalMs = EMPTY_POLL_INTERVAL_MS_MAX;
+      if (stop.length === 0 && !poll.isEnding && !relist) this.#lastHeartbeat.intervalMs = EMPTY_POLL_INTERVAL_MS_MAX;
       // The connection is free for the next request only after this callback.
       if (tookMs >= HEARTBEAT_CHECK_INTERVAL_MS) defer(() => this.#sendHeartbeats());
     }
@@ -415,7 +422,7 @@ export class Poller {
     }, delayMs);
   }
 
-  async #run(job: LeasedJob): Promise<void> {
+  async #run(job: LeasedJob, watcher: OpenPoll | undefined): Promise<void> {
     const { lease, lease_ms: leaseMs } = job;
     const cancellation = new Cancellation();
     const startedAtMs = performance.now();
@@ -426,7 +433,8 @@ export class Poller {
       leaseMs,
       startedAtMs,
       cancellation,
-      isListed: false,
+      // A short lease cannot wait for the heartbeat after this one.
+      heartbeat: watcher && watcher.waitMs <= leaseMs * HEARTBEAT_LEASE_SHARE ? watcher : undefined,
       listedAtMs: startedAtMs,
       progress: null,
     };

@@ -28,6 +28,19 @@ export type PollRoute = Pick<WaitingPoll, 'relay' | 'isReachable'> & { readonly 
 
 type ClaimsByPoll = Map<string, readonly AttemptRef[]>;
 
+/** A waiting poll, which ends as soon as a lease that it watches has ended. */
+interface Watcher {
+  readonly poll: WorkerPoll;
+  readonly watches: Set<Watch>;
+  readonly stop: (lease: string) => void;
+}
+
+interface Watch {
+  readonly watcher: Watcher;
+  readonly lease: string;
+  readonly subject: AttemptRef;
+}
+
 const NOT_LEADING: PollReply = { kind: 'not-leading' };
 
 /**
@@ -38,8 +51,9 @@ export class PollServer {
   readonly workers: WorkerRegistry;
   readonly progress: ProgressTracker;
   readonly #options: PollServerOptions;
-  /** The checks of the leases that waiting polls list, by task. */
-  readonly #watchers = new SetMap<TaskId, () => void>();
+  readonly #watches = new SetMap<TaskId, Watch>();
+  /** The newest waiting heartbeat with `watchesNewJobs` of each worker process. */
+  readonly #newJobWatchers = new Map<string, Watcher>();
   /** Each heartbeat lists all leases of its worker again, and checking their signatures would take a tenth of its time. */
   readonly #verified = createLruMap<string, AttemptRef>(VERIFIED_LEASES_MAX);
   /** The ids of polls that were executed or abandoned, in two generations. Messages can be duplicated or reordered. */
@@ -75,11 +89,11 @@ export class PollServer {
     // A worker ends a heartbeat by reporting it as lost. If that report overtakes it, its leases are still renewed.
     const { take, waitMs } = this.#wasSeen(workerPollId) ? { take: 0, waitMs: 0 } : poll;
     const isWaiting = take + waitMs + poll.running.length > 0;
-    const { jobs, index } = isWaiting
+    const { jobs, ...rest } = isWaiting
       ? await this.#wait(poll, { ...route, ids: [pollId, workerPollId], receiver, take, waitMs }, stop)
       : { jobs: [], index: replica.appliedIndex };
     // If the term has ended, claims that name this poll may still commit. The relay's retry releases them.
-    if ((await committed) && leadership.mayDecide) return { kind: 'polled', jobs, stop: [...stop], index };
+    if ((await committed) && leadership.mayDecide) return { kind: 'polled', jobs, stop: [...stop], ...rest };
     polls.release(jobs.map(({ lease }) => lease.id));
     return NOT_LEADING;
   }
@@ -157,33 +171,70 @@ export class PollServer {
     const { polls, replica, failed } = this.#options;
     const onEnded = polls.recordPoll(poll);
     const registration = this.workers.recordPoll(poll);
-    const { promise, resolve } = Promise.withResolvers<{ jobs: readonly LeasedRequest[]; index: number }>();
-    const end = polls.wait({
-      ...waiting,
-      jobs: poll.jobs,
-      respond: (jobs) => resolve({ jobs, index: replica.appliedIndex }),
-    });
-    const watches = poll.running.map((lease) => {
+    const { promise, resolve } = Promise.withResolvers<Omit<Extract<PollReply, { kind: 'polled' }>, 'kind' | 'stop'>>();
+    const workerKey = `${poll.receiver} ${poll.worker}`;
+    const respond = (jobs: readonly LeasedRequest[]): void => {
+      for (const watch of watcher.watches) this.#unwatch(watch);
+      if (this.#newJobWatchers.get(workerKey) === watcher) this.#newJobWatchers.delete(workerKey);
+      // In the turn of the handout, so that no cancellation can come between them.
+      resolve({ jobs, index: replica.appliedIndex, watchedBy: this.#watchNewJobs(workerKey, jobs) });
+    };
+    const end = polls.wait({ ...waiting, jobs: poll.jobs, respond });
+    const onLeaseEnded = (lease: string): void => {
+      stop.add(lease);
+      end();
+    };
+    const watcher: Watcher = { poll, watches: new Set(), stop: onLeaseEnded };
+    if (poll.watchesNewJobs && waiting.waitMs > 0) this.#newJobWatchers.set(workerKey, watcher);
+    const checks = poll.running.map(async (lease) => {
       const subject = this.#subjectOf(lease);
-      if (subject !== null) registration.hold(lease, subject);
-      const check = async (mayRenew: boolean): Promise<void> => {
-        if (subject === null ? !(await this.#confirmLeadership()) : await this.#isHeld(lease, subject, mayRenew))
-          return;
-        stop.add(lease);
-        end();
-      };
-      const recheck = (): void => void check(false).catch(failed);
-      if (subject !== null) this.#watchers.add(subject.taskId, recheck);
-      return { subject, recheck, checked: check(true).catch(failed) };
+      if (subject !== null) {
+        registration.hold(lease, subject);
+        this.#watch({ watcher, lease, subject });
+      }
+      const isHeld = subject === null ? !(await this.#confirmLeadership()) : await this.#isHeld(lease, subject, true);
+      if (!isHeld) onLeaseEnded(lease);
     });
+    const checked = Promise.all(checks).catch(failed);
     const response = await promise;
-    for (const { subject, recheck } of watches) if (subject !== null) this.#watchers.delete(subject.taskId, recheck);
-    if (watches.length > 0) await Promise.all(watches.map(({ checked }) => checked));
+    if (checks.length > 0) await checked;
     for (const job of response.jobs) registration.hold(job.lease.id, toAttemptRef(job));
     this.workers.forgetLeases(stop);
     registration.end(response.jobs.length + poll.running.length);
     onEnded(response.jobs.length);
     return response;
+  }
+
+  /**
+   * Adds jobs to the heartbeat that their worker has open, and returns its id. That heartbeat then ends as soon as one
+   * of these leases does, or as soon as this leader stops watching them. The worker's next one lists them.
+   */
+  #watchNewJobs(workerKey: string, jobs: readonly LeasedRequest[]): string | undefined {
+    const watcher = this.#newJobWatchers.get(workerKey);
+    if (watcher === undefined || jobs.length === 0) return undefined;
+    for (const job of jobs) this.#watch({ watcher, lease: job.lease.id, subject: toAttemptRef(job) });
+    // A copy of the heartbeat would not watch them, so it must not wait.
+    this.#markSeen(qualifyPollId(watcher.poll.receiver, watcher.poll.id));
+    return watcher.poll.id;
+  }
+
+  #watch(watch: Watch): void {
+    this.#watches.add(watch.subject.taskId, watch);
+    watch.watcher.watches.add(watch);
+  }
+
+  #unwatch(watch: Watch): void {
+    this.#watches.delete(watch.subject.taskId, watch);
+    watch.watcher.watches.delete(watch);
+  }
+
+  /** A worker needs no `stop` for its own result, except to end a poll that would have nothing left to watch. */
+  #unwatchFinished({ worker }: WorkerPoll, lease: string, taskId: TaskId): void {
+    for (const watch of this.#watches.get(taskId)) {
+      const { poll, watches } = watch.watcher;
+      const isOwn = watch.lease === lease && poll.worker === worker;
+      if (isOwn && (poll.watchesNewJobs || watches.size > 1)) this.#unwatch(watch);
+    }
   }
 
   /** Returns whether the lease is still valid, and renews it if needed. */
@@ -227,6 +278,7 @@ export class PollServer {
       const subject = this.#subjectOf(lease);
       if (subject === null) continue;
       finished.push(subject);
+      this.#unwatchFinished(poll, lease, subject.taskId);
       onResult(result);
       const worker = result.status < 300 ? undefined : this.workers.identify(poll);
       commits.push(resultHandler.decide({ ...subject, outcome: { kind: 'result', ...result, worker } }));
@@ -283,15 +335,19 @@ export class PollServer {
   }
 
   onApplied({ pairs }: EntryContent, results: readonly ApplyResult[]): void {
-    if (this.#watchers.size + this.progress.size === 0) return;
-    const checks = new Set<() => void>();
+    if (this.#watches.size + this.progress.size === 0) return;
+    const changed = new Set<Watch>();
     for (const [index, { events }] of pairs.entries())
       for (const event of results[index]?.applied === true ? events : [])
         if ('taskId' in event && event.type !== 'JobAwaited' && event.type !== 'ExecutionClaimed') {
-          for (const recheck of this.#watchers.get(event.taskId)) checks.add(recheck);
+          for (const watch of this.#watches.get(event.taskId)) changed.add(watch);
           this.progress.onTaskChanged(event.taskId);
         }
-    for (const recheck of checks) queueMicrotask(recheck);
+    for (const watch of changed) queueMicrotask(() => void this.#recheck(watch).catch(this.#options.failed));
+  }
+
+  async #recheck({ watcher, lease, subject }: Watch): Promise<void> {
+    if (!(await this.#isHeld(lease, subject, false))) watcher.stop(lease);
   }
 }
 

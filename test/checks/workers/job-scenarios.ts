@@ -291,6 +291,19 @@ export const JOB_SCENARIOS: Readonly<Record<string, Scenario>> = {
     assert.equal((await worker.waitForEvent('abort')).id, worker.starts[0]?.id);
   },
 
+  'cancel: a new job is aborted without a new heartbeat': async (t, testbed, command) => {
+    const queue = testbed.createQueue(t, command, INTERCEPTED);
+    const worker = queue.startWorker({ concurrency: 2 });
+    // The first renewal is logged when a heartbeat begins, which then waits for nine seconds.
+    await queue.expectHeartbeat(await queue.enqueue('/hold', { timeout: '30s' }), Date.now(), 30_000);
+    const hasEndedHeartbeat = testbed.interceptor.inject(queue.name, { loses: 'request', body: /"lost"/ });
+    const cancelled = await queue.enqueue('/hold', { timeout: '30s' });
+    await worker.waitForEvent('start', 2);
+    await testbed.request('DELETE', `/v1/tasks/${cancelled}`);
+    assert.equal((await worker.waitForEvent('abort')).id, worker.starts[1]?.id);
+    assert.equal(hasEndedHeartbeat(), false);
+  },
+
   'a worker with one slot on a follower runs each job of a backlog once, as attempt 1': async (t, testbed, command) => {
     const queue = testbed.createQueue(t, command);
     const leader = await testbed.waitForLeader();

@@ -13,6 +13,7 @@ interface Poll {
   readonly take: number;
   readonly wait_ms: number;
   readonly running?: readonly string[];
+  readonly watch_new_jobs?: boolean;
   readonly freed?: readonly string[];
   readonly lost?: readonly string[];
   readonly progress?: readonly { readonly lease: string; readonly percent: number; readonly message?: string }[];
@@ -26,7 +27,8 @@ function startPoller(t: TestContext, concurrency: number, leaseMs = 30_000) {
   t.mock.timers.enable({ apis: ['setTimeout'] });
   t.mock.method(performance, 'now', () => nowMs);
   const open = new Map<Poll, (response: object) => void>();
-  const node = { polls: [] as Poll[], queued: 0, openPeak: 0, aborts: 0, waits: true, endsLostPolls: true };
+  const behavior = { waits: true, endsLostPolls: true, leaseMs, nameWatcher: (): string | undefined => undefined };
+  const node = { polls: [] as Poll[], queued: 0, openPeak: 0, aborts: 0, ...behavior };
   function respond(poll: Poll, fields: object = {}): void {
     open.get(poll)?.({ jobs: [], stop: [], ...fields });
     open.delete(poll);
@@ -57,7 +59,8 @@ function startPoller(t: TestContext, concurrency: number, leaseMs = 30_000) {
   function handOut(poll: Poll): void {
     const leases = Array.from({ length: Math.min(poll.take, node.queued) }, () => `job-${jobCount++}`);
     node.queued -= leases.length;
-    if (leases.length > 0) respond(poll, { jobs: leases.map((lease) => ({ lease, lease_ms: leaseMs, path: lease })) });
+    const jobs = leases.map((lease) => ({ lease, lease_ms: node.leaseMs, path: lease }));
+    if (jobs.length > 0) respond(poll, { jobs, watched_by: node.nameWatcher() });
   }
   async function advance(ms: number): Promise<void> {
     for (const untilMs = nowMs + ms; nowMs < untilMs; ) {
@@ -73,7 +76,7 @@ function startPoller(t: TestContext, concurrency: number, leaseMs = 30_000) {
     const request = { ...(started.get(`job-${job}`) ?? assert.fail()), headers: {}, body: null };
     toReceivedRun(request, new AbortController()).progress(percent, message);
   }
-  return { node, advance, countListed, report, finish: (job: number) => handlers.get(`job-${job}`)?.() };
+  return { node, advance, respond, countListed, report, finish: (job: number) => handlers.get(`job-${job}`)?.() };
 }
 
 test('a worker with 1,000 slots lists every job and sends every result with at most four open polls', async (t) => {
@@ -113,6 +116,35 @@ test('a heartbeat that does not end is aborted within a third of the lease of a 
   node.queued = 1;
   await advance(2_000);
   assert.equal(countListed(), 2);
+});
+
+/** A worker runs one job, and then gets another, which its first heartbeat watches. */
+async function startWatchedJob(t: TestContext, leaseMs: number, isOvertaken = false) {
+  const started = startPoller(t, 2);
+  const { node, advance, respond } = started;
+  node.queued = 1;
+  await advance(1_500);
+  const heartbeat = node.polls.find((poll) => poll.watch_new_jobs) ?? assert.fail();
+  if (isOvertaken) respond(heartbeat, { stop: ['job-1'] });
+  await advance(300);
+  Object.assign(node, { queued: 1, leaseMs, nameWatcher: () => heartbeat.id });
+  await advance(900);
+  return { ...started, heartbeat };
+}
+
+test('a job that the open heartbeat watches is listed only in the next one', async (t) => {
+  const { advance, countListed } = await startWatchedJob(t, 30_000);
+  assert.equal(countListed(), 1);
+  await advance(7_000);
+  assert.equal(countListed(), 2);
+});
+
+test('a watched job is listed early if its lease is too short for the open heartbeat', async (t) => {
+  assert.equal((await startWatchedJob(t, 6_000)).countListed(), 2);
+});
+
+test('a watched job is listed early if its stop has overtaken it', async (t) => {
+  assert.equal((await startWatchedJob(t, 30_000, true)).countListed(), 2);
 });
 
 test('a worker sends about one offer and one heartbeat a second to a node that does not wait', async (t) => {

@@ -62,7 +62,7 @@ export class PollingWorker {
   readonly #concurrency: number;
   /** Whether reports travel in separate polls, as with the SDKs during a backlog. */
   readonly #separatesReports: boolean;
-  /** Released SDKs do not name the jobs that have freed their slots. Null for such a worker. */
+  /** Released SDKs neither name the jobs that have freed their slots nor watch new jobs. Null for such a worker. */
   readonly #freed: string[] | null;
   readonly #handlers = new Map<string, Handler>();
   readonly #open = new Set<OpenPoll>();
@@ -132,6 +132,7 @@ export class PollingWorker {
       // Stopped handlers report too. Their leases are not in `running`.
       progress: [...this.#handlers.keys()].map((lease) => ({ lease, percent: this.#pollCount % 101 })),
       ...(take > 0 && this.#freed && { freed: this.#freed.splice(0) }),
+      ...(take === 0 && waitMs > 0 && this.#freed && { watchesNewJobs: true }),
       ...(app && { jobs: app.jobs }),
     };
     const open: OpenPoll = { poll, sentAtMs: world.nowMs, disconnect: () => {} };
@@ -193,6 +194,8 @@ export class PollingWorker {
     if (outcome.outcome !== 'polled' || !this.#close(open)) return;
     const { checker } = this.#options;
     checker.onResponse(open.poll, open.sentAtMs, outcome.stop);
+    const watcher = [...this.#open].find(({ poll }) => poll.id === outcome.watchedBy);
+    if (watcher !== undefined) for (const { lease } of outcome.jobs) checker.onWatched(watcher.poll, lease);
     for (const lease of outcome.stop) {
       const handler = this.#handlers.get(lease);
       if (handler === undefined) continue;

@@ -92,6 +92,9 @@ const pollBody = Type.Object({
   take: count(ITEMS_MAX, 'The number of free slots.'),
   wait_ms: count(25_000, 'How long to wait for jobs, or for a listed lease to end.'),
   running: leases('Renews the leases of running jobs. List each job at least every third of its `lease_ms`.'),
+  watch_new_jobs: Type.Optional(
+    Type.Boolean({ description: 'With `take: 0`, also waits for the end of the leases that `worker` gets meanwhile.' }),
+  ),
   results: Type.Optional(
     Type.Array(resultSchema, { maxItems: ITEMS_MAX, description: 'The results of finished jobs.' }),
   ),
@@ -135,7 +138,9 @@ export const pollReceiverRoute: ApiRoute = {
     description: 'New jobs, and the leases of the jobs that have to stop.',
     schema: Type.Object({
       jobs: Type.Array(jobSchema, { description: 'At most `take` jobs.' }),
-      stop: Type.Array(Type.String(), { description: 'The listed leases that have ended.' }),
+      stop: Type.Array(Type.String(), { description: 'The listed or watched leases that have ended.' }),
+      watched_by: Type.Optional(Type.String({ description: 'The id of the open poll that watches these jobs.' })),
+      relist: Type.Optional(Type.Boolean({ description: 'A failover has ended the watch. List all jobs again now.' })),
     }),
   },
   errors: ['feature_level_too_low'],
@@ -155,7 +160,8 @@ export const pollReceiverRoute: ApiRoute = {
         'a member of the cluster still runs a version without polling: finish the upgrade first',
       );
     const jobs = polled.jobs.map(({ lease, leaseMs, ...request }) => ({ lease, lease_ms: leaseMs, ...request }));
-    return { status: 200, body: JSON.stringify({ jobs, stop: polled.stop }) };
+    const { stop, watchedBy, mustRelist } = polled;
+    return { status: 200, body: JSON.stringify({ jobs, stop, watched_by: watchedBy, relist: mustRelist }) };
   },
 };
 
@@ -172,7 +178,8 @@ function toWorkerPoll(receiver: string, body: Static<typeof pollBody>): WorkerPo
   const identity = body.identity && { host: body.identity.host, pid: body.identity.pid, sdk: body.identity.sdk };
   const jobSettings = body.job_settings && parseJobSettings(body.job_settings);
   const process = { receiver, worker, identity, concurrency, jobs, jobSettings };
-  return { ...process, id: body.id, take, waitMs, running, results, progress, freed, released, lost };
+  const watch = body.watch_new_jobs && take === 0 && worker !== '' && { watchesNewJobs: true };
+  return { ...process, ...watch, id: body.id, take, waitMs, running, results, progress, freed, released, lost };
 }
 
 function toWorkerResult(result: Static<typeof resultSchema>): WorkerPoll['results'][number] {
