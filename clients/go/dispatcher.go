@@ -13,6 +13,8 @@ const (
 	// A node checks every listed lease, so the minimum interval of heartbeats grows with their number.
 	heartbeatIntervalMin    = 200 * time.Millisecond
 	heartbeatIntervalPerJob = time.Millisecond
+	// After a job this long, a commit delays the next one too little to justify a separate poll for the result.
+	longJob = time.Second
 	// A job waits at most this long, or a quarter of its lease, for the previous heartbeat to end.
 	unlistedMax = 10 * time.Second
 	// The interval of polls that a busy node returns empty without waiting. For offers, it doubles up to the maximum.
@@ -51,7 +53,7 @@ type dispatcher struct {
 	reports        []pollReport
 	freed          []string // The leases of the finished jobs whose slots have not been offered since.
 	unsentProgress []*job   // The job that has waited longest comes first.
-	hasBacklog     bool     // Whether the last offer got a job for every slot.
+	hasBacklog     bool     // Whether the last offer got a job for every slot, and no long job has ended since.
 	cursor         int      // Selects the node, and increases with each failover.
 	failures       int
 	resumeAt       time.Time

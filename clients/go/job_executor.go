@@ -133,6 +133,9 @@ func (d *dispatcher) finishJob(j *job, output []byte, err error) {
 			delete(d.executing, j.run.ID)
 		}
 		if j.lease != "" {
+			if time.Since(j.startedAt) >= longJob {
+				d.hasBacklog = false
+			}
 			report := newPollReport("results", result, j.leaseTime)
 			report.progress = j.encodeProgress()
 			d.reports, d.freed = append(d.reports, report), append(d.freed, j.lease)

@@ -58,6 +58,8 @@ _HEARTBEAT_LEASE_SHARE = 0.3
 _HEARTBEAT_INTERVAL_SECONDS = 0.2
 _HEARTBEAT_INTERVAL_PER_JOB_SECONDS = 0.001
 _PROGRESS_INTERVAL_SECONDS = 0.25
+# After a job this long, a commit delays the next one too little to justify a separate poll for the result.
+_LONG_JOB_SECONDS = 1
 # A job waits at most this long, or a quarter of its lease, for the previous heartbeat to end.
 _UNLISTED_MAX_SECONDS = 10
 # The interval of polls that a busy node returns empty without waiting. For offers, it doubles up to the maximum.
@@ -145,7 +147,7 @@ class Receiver:
         self._freed: list[str] = []  # The leases of the finished jobs whose slots have not been offered since.
         self._unsent_progress: dict[_Job, None] = {}  # The job that has waited longest comes first.
         self._progress_at = 0.0  # When progress may be sent again.
-        self._has_backlog = False  # Whether the last offer got a job for every slot.
+        self._has_backlog = False  # Whether the last offer got a job for every slot, and no long job has ended since.
         self._offer_at = 0.0
         self._empty_offer_interval = _EMPTY_POLL_INTERVAL_MIN_SECONDS
         self._heartbeat_sent_at = 0.0
@@ -571,7 +573,10 @@ class Receiver:
 
     def _add_result(self, job: _Job, result: dict[str, Any]) -> None:
         if job.lease is not None:
-            value = {"lease": job.lease, "took_ms": round((time.monotonic() - job.started_at) * 1000), **result}
+            took = time.monotonic() - job.started_at
+            if took >= _LONG_JOB_SECONDS:
+                self._has_backlog = False
+            value = {"lease": job.lease, "took_ms": round(took * 1000), **result}
             self._reports.append(_Report("results", value, job.lease_seconds, job.progress))
             self._unsent_progress.pop(job, None)
             self._freed.append(job.lease)

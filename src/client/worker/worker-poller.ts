@@ -92,6 +92,8 @@ const OFFERS_MAX = 2;
 const OFFERS_AND_FLUSHES_MAX = 3;
 /** Beyond this many waiting results, offers carry them even during a backlog, so that jobs cannot outrun the commits. */
 const UNSENT_RESULTS_MAX = 250;
+/** After a job this long, a commit delays the next one too little to justify a separate poll for the result. */
+const LONG_JOB_MS = 1_000;
 /** A job is first listed after one to two intervals, so short jobs need no heartbeat. */
 const HEARTBEAT_CHECK_INTERVAL_MS = 200;
 /** A node checks every listed lease, so the minimum interval of heartbeats grows with their number. */
@@ -125,7 +127,7 @@ export class Poller {
   #freeSlots: number;
   #pollCount = 0;
   #isConnected = false;
-  /** Whether the last offer got a job for every slot. */
+  /** Whether the last offer got a job for every slot, and no long job has ended since. */
   #hasBacklog = false;
   #isDispatchScheduled = false;
   #backoffTimer: Timer | null = null;
@@ -449,7 +451,9 @@ export class Poller {
     this.#running.delete(lease);
     this.#freed.push(lease);
     const unsentProgress = this.#progress.remove(running) ? encodeProgress(running) : undefined;
-    this.#outbox.addResult(lease, leaseMs, result, performance.now() - startedAtMs, unsentProgress);
+    const tookMs = performance.now() - startedAtMs;
+    if (tookMs >= LONG_JOB_MS) this.#hasBacklog = false;
+    this.#outbox.addResult(lease, leaseMs, result, tookMs, unsentProgress);
     this.releaseSlots(1);
     this.#options.onSettled();
   }

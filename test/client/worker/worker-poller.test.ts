@@ -185,6 +185,15 @@ test('the offer of a slot names the job that has freed it, although the result t
   );
 });
 
+test('the result of a long job travels with the offer of its slot, even during a backlog', async (t) => {
+  const { node, advance, finish } = startPoller(t, 1);
+  node.queued = 10;
+  await advance(1_500);
+  finish(0);
+  await advance(100);
+  assert.equal(node.polls.find(({ results }) => results.length > 0)?.take, 1);
+});
+
 test('a worker sends the newest progress four times a second, repeats it in heartbeats, and adds it to the result', async (t) => {
   const { node, advance, report, finish } = startPoller(t, 1);
   const takeSent = () => node.polls.splice(0).filter(({ progress }) => progress !== undefined);
