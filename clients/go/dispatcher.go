@@ -222,9 +222,13 @@ func (d *dispatcher) sendReports() time.Duration {
 // sendHeartbeats lists each long job in an open poll, which renews its lease. It returns the time until the next job needs one.
 func (d *dispatcher) sendHeartbeats() time.Duration {
 	next, interval := forever, d.heartbeatInterval
+	isOpen := map[string]bool{}
+	for p := range d.polls {
+		isOpen[p.id] = true
+	}
 	var jobs []*job
 	for job := range d.jobs {
-		if job.lease == "" || d.polls[job.heartbeat] || job.isRevoked {
+		if job.lease == "" || isOpen[job.heartbeatID] || job.isRevoked {
 			continue
 		}
 		delay, age := shortest(heartbeatDelay, job.leaseTime/4), time.Since(job.startedAt)
@@ -260,7 +264,7 @@ func heartbeatWait(lease time.Duration) time.Duration { return shortest(pollWait
 
 func (d *dispatcher) countRunning(heartbeat *poll) (count int) {
 	for job := range d.jobs {
-		if job.heartbeat == heartbeat {
+		if job.heartbeatID == heartbeat.id {
 			count++
 		}
 	}

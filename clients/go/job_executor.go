@@ -17,8 +17,8 @@ type job struct {
 	startedAt   time.Time
 	renewedAt   time.Time // When the last confirmed heartbeat was sent.
 	cancel      func(cause error)
-	heartbeat   *poll // The last poll that has listed or watched the lease. It may have ended.
-	isRevoked   bool  // The node has ended the attempt, and only waits for the handler to return.
+	heartbeatID string // The last poll that has listed or watched the lease. A pointer would let a stuck job retain all later ones.
+	isRevoked   bool   // The node has ended the attempt, and only waits for the handler to return.
 	resultReady chan jobResult
 
 	// The dispatcher shares these fields with the handler's goroutines.

@@ -73,16 +73,16 @@ func (d *dispatcher) startPoll(p *poll) {
 	p.ctx, p.abort = context.WithCancel(context.Background())
 	d.polls[p] = true
 	for _, job := range p.jobs {
-		job.heartbeat = p
+		job.heartbeatID = p.id
 	}
-	node, client := d.nodes[d.cursor%len(d.nodes)], d.client
+	node := d.nodes[d.cursor%len(d.nodes)]
 	go func() {
 		var resp pollResponse
 		var err *Error
 		if p.isUpgrade {
 			err = d.serveUpgrade(p, node)
 		} else {
-			err = d.sendPoll(client, p, node, &resp)
+			err = d.sendPoll(p, node, &resp)
 		}
 		d.post(func() { d.finishPoll(p, resp, err) })
 	}()
@@ -99,7 +99,7 @@ type pollResponse struct {
 	Relist    bool
 }
 
-func (d *dispatcher) sendPoll(client *http.Client, p *poll, node string, resp *pollResponse) *Error {
+func (d *dispatcher) sendPoll(p *poll, node string, resp *pollResponse) *Error {
 	running := make([]string, len(p.jobs))
 	for index, job := range p.jobs {
 		running[index] = job.lease
@@ -138,7 +138,7 @@ func (d *dispatcher) sendPoll(client *http.Client, p *poll, node string, resp *p
 	}
 	req := request{method: "POST", path: d.path + "/poll"}
 	header := d.authorize(http.Header{"Content-Type": {"application/json"}})
-	_, err := sendOnce(p.ctx, client, p.wait+margin, node, req, header, content, resp)
+	_, err := sendOnce(p.ctx, d.client, p.wait+margin, node, req, header, content, resp)
 	return err
 }
 
@@ -204,7 +204,7 @@ func (d *dispatcher) handleResponse(p *poll, resp pollResponse) {
 		job := &job{lease: received.Lease, leaseTime: time.Duration(received.LeaseMs) * time.Millisecond}
 		// A short lease cannot wait for the heartbeat after this one.
 		if watcher != nil && watcher.wait <= heartbeatWait(job.leaseTime) {
-			job.heartbeat = watcher
+			job.heartbeatID = watcher.id
 		}
 		if !d.startJob(job, received.Method, received.Path, header, []byte(received.Body)) {
 			d.reports = append(d.reports, newPollReport("released", job.lease, job.leaseTime))
@@ -254,9 +254,8 @@ func (d *dispatcher) failOver(p *poll, err *Error) {
 		}
 	}
 	if err.Status == 0 {
-		// An HTTP/2 connection survives the timeout of a request even if it is dead, so later polls use new connections.
+		// The idle connections may be dead too, and each would cost another timeout.
 		d.client.CloseIdleConnections()
-		d.client = newWorkerClient(d.Concurrency)
 	}
 	if d.failures%len(d.nodes) == 0 {
 		backoff := 100 * time.Millisecond

@@ -46,8 +46,8 @@ interface RunningJob extends ReportingJob {
   readonly leaseMs: number;
   readonly startedAtMs: number;
   readonly cancellation: Cancellation;
-  /** The last heartbeat that has listed or watched the job. It may have ended. */
-  heartbeat: OpenPoll | undefined;
+  /** The last poll that has listed or watched the job. A reference would let a stuck job keep all later ones in memory. */
+  heartbeatId: string | undefined;
   /** When the job started or was last listed. */
   listedAtMs: number;
 }
@@ -227,9 +227,10 @@ export class Poller {
     const nowMs = performance.now();
     const { sentAtMs, intervalMs } = this.#lastHeartbeat;
     if (nowMs - sentAtMs < Math.min(intervalMs, shortestLeaseMs(this.#running.values()) / 8)) return;
+    const openIds = new Set<string | undefined>([...this.#polls].map(({ id }) => id));
     const unlisted = [...this.#running.values()].filter(
-      ({ heartbeat, cancellation, startedAtMs, leaseMs }) =>
-        !(heartbeat && this.#polls.has(heartbeat)) &&
+      ({ heartbeatId, cancellation, startedAtMs, leaseMs }) =>
+        !openIds.has(heartbeatId) &&
         !cancellation.isAborted &&
         nowMs - startedAtMs >= Math.min(HEARTBEAT_CHECK_INTERVAL_MS, leaseMs / 8),
     );
@@ -244,7 +245,7 @@ export class Poller {
   #list(jobs: readonly RunningJob[], nowMs: number): void {
     const filterRunning = (poll: OpenPoll) =>
       [...this.#running.values()].filter(
-        ({ heartbeat, cancellation }) => heartbeat === poll && !cancellation.isAborted,
+        ({ heartbeatId, cancellation }) => heartbeatId === poll.id && !cancellation.isAborted,
       );
     const previous = [...this.#polls].find(
       (poll) => poll.kind === 'heartbeat' && filterRunning(poll).length + jobs.length <= POLL_ITEMS_MAX,
@@ -329,7 +330,7 @@ export class Poller {
       this.#lastHeartbeat = { sentAtMs: poll.sentAtMs, intervalMs: listed.length * HEARTBEAT_INTERVAL_PER_JOB_MS };
     for (const job of listed) {
       this.#reportIfBlocked(job);
-      job.heartbeat = poll;
+      job.heartbeatId = id;
       job.listedAtMs = poll.sentAtMs;
     }
   }
@@ -436,7 +437,7 @@ export class Poller {
       startedAtMs,
       cancellation,
       // A short lease cannot wait for the heartbeat after this one.
-      heartbeat: watcher && watcher.waitMs <= leaseMs * HEARTBEAT_LEASE_SHARE ? watcher : undefined,
+      heartbeatId: watcher && watcher.waitMs <= leaseMs * HEARTBEAT_LEASE_SHARE ? watcher.id : undefined,
       listedAtMs: startedAtMs,
       progress: null,
     };

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
+import { type Mock, type TestContext, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { type Job, toReceivedRun } from '../../../src/client/worker/worker-job.ts';
 import { Outbox } from '../../../src/client/worker/worker-outbox.ts';
 import { Poller } from '../../../src/client/worker/worker-poller.ts';
@@ -59,7 +61,7 @@ function startPoller(t: TestContext, concurrency: number, leaseMs = 30_000) {
   function handOut(poll: Poll): void {
     const leases = Array.from({ length: Math.min(poll.take, node.queued) }, () => `job-${jobCount++}`);
     node.queued -= leases.length;
-    const jobs = leases.map((lease) => ({ lease, lease_ms: node.leaseMs, path: lease }));
+    const jobs = leases.map((lease) => ({ lease, lease_ms: node.leaseMs, path: lease, headers: {} }));
     if (jobs.length > 0) respond(poll, { jobs, watched_by: node.nameWatcher() });
   }
   async function advance(ms: number): Promise<void> {
@@ -76,7 +78,11 @@ function startPoller(t: TestContext, concurrency: number, leaseMs = 30_000) {
     const request = { ...(started.get(`job-${job}`) ?? assert.fail()), headers: {}, body: null };
     toReceivedRun(request, new AbortController()).progress(percent, message);
   }
-  return { node, advance, respond, countListed, report, finish: (job: number) => handlers.get(`job-${job}`)?.() };
+  function finish(job: number): void {
+    handlers.get(`job-${job}`)?.();
+    handlers.delete(`job-${job}`);
+  }
+  return { node, started, advance, respond, countListed, report, finish };
 }
 
 test('a worker with 1,000 slots lists every job and sends every result with at most four open polls', async (t) => {
@@ -145,6 +151,25 @@ test('a watched job is listed early if its lease is too short for the open heart
 
 test('a watched job is listed early if its stop has overtaken it', async (t) => {
   assert.equal((await startWatchedJob(t, 30_000, true)).countListed(), 2);
+});
+
+test('a cancelled handler that hangs keeps no later job in memory', async (t) => {
+  const { node, started, advance, respond, finish } = startPoller(t, 3);
+  node.queued = 2;
+  await advance(1_000);
+  respond(node.polls.findLast((poll) => poll.watch_new_jobs) ?? assert.fail(), { stop: ['job-0'] });
+  node.queued = 1;
+  await advance(1_500);
+  const headers = new WeakRef(started.get('job-2')?.headers ?? assert.fail());
+  started.clear();
+  finish(1);
+  finish(2);
+  await advance(11_000);
+  // The recorded calls of mocks refer to their callers.
+  for (const mocked of [fetch, performance.now]) (mocked as Mock<() => never>).mock.resetCalls();
+  setFlagsFromString('--expose-gc');
+  runInNewContext('gc')();
+  assert.equal(headers.deref(), undefined);
 });
 
 test('a worker sends about one offer and one heartbeat a second to a node that does not wait', async (t) => {
