@@ -8,7 +8,7 @@ const STEPS = 12_000;
  * With seed 41, paced claims miss their polls. Seed 86 once fired the timer of a deadline ahead of the wall clock. Seeds 5
  * and 10 fail if a finished job still counts for its limit or its type (Q12).
  */
-const PINNED = [5, 10, 41, 86];
+const PINNED = [5, 10, 20, 41, 86];
 
 async function assertSeedPasses(seed: number): Promise<void> {
   const { failure, counts } = await simulatePolling({ seed, steps: STEPS });
