@@ -6,7 +6,7 @@ import { hasJobApp, hasQueueApp, simulatePolling } from './nodes/simulate-pollin
 const STEPS = 12_000;
 /**
  * With seed 41, paced claims miss their polls. Seed 86 once fired the timer of a deadline ahead of the wall clock. Seeds 5
- * and 10 fail if a finished job still counts for its limit or its type (Q12).
+ * and 10 fail if a finished job still counts for its limit or its type (Q12), and seed 20 if no heartbeat watches new jobs.
  */
 const PINNED = [5, 10, 20, 41, 86];
 
