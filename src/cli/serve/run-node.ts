@@ -19,6 +19,7 @@ import {
 } from '../../server/config/listen-address.ts';
 import type { SettingValues } from '../../server/config/settings.ts';
 import { createDiskFullAlert } from '../../server/disk-full-alert.ts';
+import { superviseNatsServer } from '../../server/nats-server.ts';
 import { prettyPrintLogLine } from '../../server/node-log.ts';
 import { DISK_POLL_INTERVAL_MS, diagnoseStorageError, isDiskFullError } from '../../server/storage-failure.ts';
 import { type PackageManifest, readPackageManifest } from '../../server/version.ts';
@@ -51,8 +52,17 @@ interface RunNodeOptions {
  * Runs a node until a stop signal arrives. During graceful shutdown, the node first finishes its in-flight callbacks,
  * which /readyz reports, and then closes the port.
  */
-export async function runNode(...args: Parameters<typeof runWithRestarts>): Promise<ExitCode> {
-  const code = await runWithRestarts(...args);
+export async function runNode(
+  values: SettingValues,
+  peering: PeeringSettings | null,
+  terminal: Terminal,
+  prewarmed: PrewarmedResources,
+  options: RunNodeOptions = {},
+): Promise<ExitCode> {
+  const natsServer = { stop: async () => {} };
+  const code = await runWithRestarts(values, peering, terminal, prewarmed, options, natsServer);
+  // The server outlasts restarts of the node inside this process, and stops after the node has closed its connections.
+  await natsServer.stop();
   scheduleForcedExit(code);
   return code;
 }
@@ -62,7 +72,8 @@ async function runWithRestarts(
   peering: PeeringSettings | null,
   terminal: Terminal,
   prewarmed: PrewarmedResources,
-  { companion, diskPollIntervalMs = DISK_POLL_INTERVAL_MS }: RunNodeOptions = {},
+  { companion, diskPollIntervalMs = DISK_POLL_INTERVAL_MS }: RunNodeOptions,
+  natsServer: { stop: () => Promise<void> },
 ): Promise<ExitCode> {
   const log = createProcessLogger(values.logLevel, values.nodeId, terminal);
   let recordExit: (reason: string) => void = () => {};
@@ -105,6 +116,14 @@ async function runWithRestarts(
   // must not hold the directory lock.
   const listenError = await probeListenAddress(values.httpHost, values.httpPort);
   if (listenError !== null) return printListenError(listenError);
+  if (values.natsServerConfig !== null) {
+    const started = await superviseNatsServer(values.natsServerConfig, log);
+    if (!started.ok) {
+      terminal.err(`xcron: ${started.error}`);
+      return EXIT_CODES.usage;
+    }
+    natsServer.stop = started.value;
+  }
   const manifest = readPackageManifest();
   const diskAlert = createDiskFullAlert(values, log);
   void stopSignal.then(diskAlert.close);

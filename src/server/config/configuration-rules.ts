@@ -47,6 +47,7 @@ export function validateSettingCombinations(values: SettingValues): string[] {
     const clusterSettings = [peers.length > 0 && 'peers', join && 'join', role === 'worker' && 'role = "worker"'];
     for (const setting of clusterSettings.filter((one) => one !== false))
       problems.push(`${setting} needs other nodes, which are reached through NATS: also give --nats-url`);
+    if (values.natsServerConfig !== null) problems.push('nats_server_config runs a NATS server: also give --nats-url');
     if (natsEvents) problems.push('nats_events publishes events to NATS: also give --nats-url');
   }
   // The cluster bootstraps only when all listed nodes are present. With a wrong or duplicate name, they would wait

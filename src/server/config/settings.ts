@@ -288,6 +288,9 @@ export const SETTINGS = {
     [],
     'NATS servers through which the nodes of a cluster communicate; without them, this node runs in single-node mode',
   ),
+  natsServerConfig: file(
+    "configuration file with which this node runs its machine's nats-server; list that server first in nats_url",
+  ),
   natsEvents: setting(
     booleanType,
     false,

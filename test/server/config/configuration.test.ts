@@ -75,6 +75,7 @@ describe('configuration sources', () => {
       natsSeed: ['s', 't', 'u'],
       natsSeedFile: ['s1', 's2', 's3'],
       natsCredsFile: ['c1', 'c2', 'c3'],
+      natsServerConfig: ['s1', 's2', 's3'],
       natsCaFile: ['a1', 'a2', 'a3'],
       natsCertFile: ['e1', 'e2', 'e3'],
       natsKeyFile: ['k1', 'k2', 'k3'],

@@ -1,0 +1,107 @@
+import { spawn } from 'node:child_process';
+import { dirname, resolve } from 'node:path';
+import { createInterface } from 'node:readline';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Logger } from 'pino';
+import { ok, type Result, refused } from '../base/result.ts';
+import { escapeControlCharacters } from '../text/untrusted-text.ts';
+import { findNatsServer, type NatsServerProgram } from './nats-server-program.ts';
+
+const START_TIMEOUT_MS = 30_000;
+const KILL_GRACE_MS = 3_000;
+/** The server of a node that has just been killed may still hold the ports. */
+const PORT_WAIT_MS = 2_000;
+const RETRY_MIN_MS = 100;
+const RETRY_MAX_MS = 10_000;
+const LOG_LINES_PER_MINUTE = 20;
+const LINE_CHARS_MAX = 400;
+
+/** The shell becomes the server. Its subshell kills both when the input ends, as it does when the node dies. */
+const WATCHDOG_SCRIPT = `exec 3<&0
+(trap '' HUP INT TERM; read -r line <&3; kill -KILL 0) 2>/dev/null &
+exec "$@" 3<&-`;
+
+/** Starts this machine's nats-server, and restarts it whenever it exits. Returns the function that stops it. */
+export async function superviseNatsServer(config: string, log: Logger): Promise<Result<() => Promise<void>, string>> {
+  const program = findNatsServer(process.env);
+  if (!program.ok) return program;
+  const logProblem = createProblemLogger(log);
+  const start = () => spawnServer(program.value, resolve(config), logProblem);
+  let server = start();
+  for (const giveUpAtMs = performance.now() + PORT_WAIT_MS; !(await server.started); server = start()) {
+    const cause = await server.exited;
+    const isPortInUse = cause.includes('address already in use');
+    if (!isPortInUse) return refused(`nats-server cannot start: ${cause}; check "nats-server -t -c ${config}"`);
+    if (performance.now() >= giveUpAtMs)
+      return refused(
+        `nats-server cannot start: ${cause}. If this node is not running already, stop the program that uses the port. ` +
+          `Debian's package starts a server of its own: run "systemctl disable --now nats-server"`,
+      );
+    await pause(RETRY_MIN_MS);
+  }
+  log.info({ version: program.value.version }, 'nats-server has started');
+  let isStopping = false;
+  const restartOnExit = async (delayMs: number): Promise<void> => {
+    const startedAtMs = performance.now();
+    const cause = await server.exited;
+    if (isStopping) return;
+    const waitMs = performance.now() - startedAtMs > RETRY_MAX_MS ? RETRY_MIN_MS : delayMs;
+    log.error({ cause, restart_in_ms: waitMs }, 'nats-server has exited');
+    await pause(waitMs, undefined, { ref: false });
+    if (isStopping) return;
+    server = start();
+    void restartOnExit(Math.min(2 * waitMs, RETRY_MAX_MS));
+  };
+  void restartOnExit(RETRY_MIN_MS);
+  return ok(async () => {
+    isStopping = true;
+    server.child.kill('SIGINT');
+    setTimeout(() => server.child.kill('SIGKILL'), KILL_GRACE_MS).unref();
+    await server.exited;
+  });
+}
+
+/** `started` tells whether the server has opened its ports, and `exited` resolves with the cause. */
+function spawnServer({ file, env }: NatsServerProgram, config: string, logProblem: (line: string) => void) {
+  // The flags override the file, so that the log goes to stderr. In its own process group, the server gets no Ctrl-C.
+  const args = ['-c', WATCHDOG_SCRIPT, 'sh', file, '-c', config, '--log=', '--syslog=false', '--remote_syslog='];
+  const child = spawn('/bin/sh', args, { cwd: dirname(config), env, detached: true });
+  const started = Promise.withResolvers<boolean>();
+  const exited = Promise.withResolvers<string>();
+  const timeout = setTimeout(() => child.kill('SIGKILL'), START_TIMEOUT_MS);
+  void started.promise.then(() => clearTimeout(timeout));
+  void exited.promise.then(() => started.resolve(false));
+  let fatalError: string | undefined;
+  let readyMessage = 'Server is ready';
+  child.on('error', (error) => exited.resolve(`${error.message}, in ${dirname(config)}`));
+  child.on('close', (status, signal) => exited.resolve(fatalError ?? `it ended with ${signal ?? `status ${status}`}`));
+  // Without a free file descriptor, the child has no streams.
+  if (child.pid === undefined) return { child, started: started.promise, exited: exited.promise };
+  child.stdout.resume();
+  createInterface(child.stderr).on('line', (line) => {
+    // An error in the configuration has no level.
+    const [, level = 'FTL', text = line] = /\[(INF|DBG|TRC|WRN|ERR|FTL)\] +(.*)/.exec(line) ?? [];
+    // The port for routes opens after the server has reported that it is ready.
+    if (text.startsWith('Cluster:')) readyMessage = 'Listening for route connections';
+    if (text.startsWith(readyMessage)) started.resolve(true);
+    if (level === 'FTL' && text !== '') fatalError ??= redact(text);
+    if (level === 'WRN' || level === 'ERR') logProblem(redact(text));
+  });
+  return { child, started: started.promise, exited: exited.promise };
+}
+
+/** The server quotes parts of its configuration and of what clients send, which can be secrets (invariant I11). */
+function redact(text: string): string {
+  const redacted = text.replace(/["'].*["']/, '(not shown)').replace(/\/\/\S*@/g, '//');
+  return escapeControlCharacters(redacted.slice(0, LINE_CHARS_MAX));
+}
+
+/** Limits the rate, because anyone who reaches the server's ports can cause errors. */
+function createProblemLogger(log: Logger): (problem: string) => void {
+  let [count, resetAtMs] = [0, 0];
+  return (problem) => {
+    if (performance.now() >= resetAtMs) [count, resetAtMs] = [0, performance.now() + 60_000];
+    count += 1;
+    if (count <= LOG_LINES_PER_MINUTE) log.warn({ problem }, 'nats-server reports a problem');
+  };
+}
