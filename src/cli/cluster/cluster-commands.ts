@@ -9,6 +9,7 @@ import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } fro
 import { type ApiClient, createPeerClient } from '../client/api-client.ts';
 import { addServerOptions, openClient, printFailure, type ServerOptions } from '../client/server-options.ts';
 import { getJsonField, getStringField } from '../client/task-responses.ts';
+import type { InitOptions } from './init.ts';
 import { formatProblem } from './status.ts';
 
 /**
@@ -16,7 +17,17 @@ import { formatProblem } from './status.ts';
  * here, except for those of `xcron target`.
  */
 export function addClusterCommands(program: Command, run: ActionRunner): void {
-  const cluster = program.command('cluster').description('inspect and operate a running cluster');
+  const cluster = program.command('cluster').description('prepare, inspect and operate a cluster');
+  cluster
+    .command('init')
+    .description('write a folder with the settings, certificates and secrets of each machine of a new cluster')
+    .argument('<NAME=HOST...>', 'the name and address of each of 3, 5 or 7 machines, such as n1=10.0.0.1')
+    .option('--dir <DIR>', 'where to write the folders', '.')
+    .option('--from <DIR>', 'keep the CA and secrets of this operator folder, to renew certificates or change a host')
+    .option('--plain-http', 'serve the API without TLS; NATS still uses TLS')
+    .action((machines: string[], options: InitOptions) =>
+      run(async ({ terminal }) => (await import('./init.ts')).initCluster(machines, options, terminal)),
+    );
 
   const addSubcommand = (name: string, description: string): Command =>
     addServerOptions(cluster.command(name)).description(description).option('--json', "print the API's JSON");

@@ -20,6 +20,7 @@ import { CrontabFiles } from './crontab-files.ts';
 import { toOwnerTag } from './line-schedules.ts';
 import { type Crontab, toCrontab, toYearBounds } from './load-crontab.ts';
 import { generateToken, readOrCreateToken, TOKEN_FILE_NAME } from './node-token.ts';
+import { trustOwnIssuer } from './own-issuer.ts';
 
 const EMBEDDED_APP = 'cron';
 const APP_CHARS_MAX = TAG_CHARS_MAX - toOwnerTag('').length;
@@ -97,6 +98,7 @@ async function runWithEmbeddedNode(options: CronOptions, context: CommandContext
   const withToken = { ...configuration, values: { ...values, apiToken: token } };
   const nodeCode = await startCheckedNode(withToken, context, async (url) => {
     if (tokenFile !== null) terminal.out(`sign in with the token in ${tokenFile}, which is also the --api-token-file`);
+    trustOwnIssuer(values);
     // A certificate names the advertised host, and rarely the loopback address.
     const server = url.startsWith('https:') ? (values.httpUrl ?? url) : url;
     runnerCode = await run(createApiClient({ server, token, namespace }), values.peers.length === 0 && !values.join);

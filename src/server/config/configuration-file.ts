@@ -1,10 +1,18 @@
 import { networkInterfaces } from 'node:os';
+import { dirname, resolve } from 'node:path';
 import { parse, TomlDate, TomlError } from 'smol-toml';
 import { ok, type Result, refused } from '../../base/result.ts';
 import { formatNameSuggestion, normalizeToml, suggestTomlFix } from '../../text/did-you-mean.ts';
 import { UNDECODABLE_MARKER } from '../../text/text-encoding.ts';
 import { escapeControlCharacters, truncateText } from '../../text/untrusted-text.ts';
-import { getSetting, indexSettingsByTomlKey, SETTING_NAMES, type SettingName, toTomlKey } from './settings.ts';
+import {
+  getSetting,
+  indexSettingsByTomlKey,
+  isLocalPath,
+  SETTING_NAMES,
+  type SettingName,
+  toTomlKey,
+} from './settings.ts';
 
 /**
  * The settings read from xcron.toml, as strings. This module checks only the keys and types; the values are validated
@@ -28,7 +36,9 @@ export interface RawSetting {
 }
 
 const KEY_SHOWN_CHARS_MAX = 64;
-const KEYS = SETTING_NAMES.map(toTomlKey);
+/** Not a setting: it makes the paths in this file relative to its directory, instead of the working directory. */
+const RELATIVE_PATHS = 'paths_relative_to_file';
+const KEYS = [...SETTING_NAMES.map(toTomlKey), RELATIVE_PATHS];
 /** Normalizes a key, so that `HTTP-Port`, `httpPort` and `XCRON_HTTP_PORT` all match `http_port`. */
 const normalizeKey = (key: string): string =>
   key
@@ -84,9 +94,16 @@ export function readConfigurationFile(path: string, text: string): FileSettings 
       const read = toSettingText(value, name, rawValues.get(name));
       if (read.ok) rawValues.set(name, { text: read.value, from });
       else problems.push(`${from}: ${shown} ${read.error}`);
+    } else if (key === RELATIVE_PATHS) {
+      if (typeof value !== 'boolean')
+        problems.push(`${from}: ${key} is ${describeType(value)}; allowed: true or false`);
     } else if (obsoleteNote === undefined) {
       problems.push(`${from}: unknown key ${shown}${suggestKey(key)}; allowed: ${KEYS.join(', ')}`);
     }
+  }
+  if (keys.some(([key, value]) => key === RELATIVE_PATHS && value === true)) {
+    for (const [name, { text: given, from }] of rawValues)
+      if (given !== '' && isLocalPath(name, given)) rawValues.set(name, { text: resolve(dirname(path), given), from });
   }
   return { path, rawValues, notes, problems, newNodeErrors };
 }

@@ -428,6 +428,10 @@ export const SETTING_NAMES = Object.keys(SETTINGS) as readonly SettingName[];
  */
 export const getSetting = (name: SettingName): Setting<unknown> => SETTINGS[name];
 
+/** Whether a value of a setting names a local file or directory. */
+export const isLocalPath = (name: SettingName, text: string): boolean =>
+  name === 'backupTo' ? parseBackupLocation(text)?.kind === 'path' : getSetting(name).read === path.read;
+
 export const isSecretSetting = (name: SettingName): boolean => getSetting(name).secret === true;
 
 /** The released names of settings that were renamed. They keep working, and are not documented. */

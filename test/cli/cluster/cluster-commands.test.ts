@@ -15,10 +15,10 @@ test('CLI commands and admin operations correspond one to one', () => {
   const program = new Command();
   addClusterCommands(program, async () => {});
   const commands = program.commands[0]?.commands.map((command) => command.name()) ?? [];
-  // These three operations are exposed as `xcron target set`, `list` and `retry`.
+  // These three operations are exposed as `xcron target set`, `list` and `retry`. `init` needs no node.
   assert.deepEqual(
     [...commands, 'set-target', 'targets', 'retry-target'].toSorted(),
-    ADMIN_OPERATIONS.map(({ name }) => name).toSorted(),
+    [...ADMIN_OPERATIONS.map(({ name }) => name), 'init'].toSorted(),
   );
 });
 

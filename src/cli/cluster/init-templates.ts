@@ -1,0 +1,115 @@
+import { isIP } from 'node:net';
+import { isLoopbackHost } from '../../server/config/configuration-rules.ts';
+import { SETTINGS } from '../../server/config/settings.ts';
+import { formatAddress, type Machine, OPERATOR, PORTS } from './init-machines.ts';
+
+export interface ClusterPlan {
+  readonly machines: readonly Machine[];
+  readonly scheme: 'http' | 'https';
+}
+
+export const SUBJECT_PREFIX = `xcron.${SETTINGS.cluster.fallback}`;
+
+export const quoteForShell = (text: string): string =>
+  /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
+const formatList = (items: readonly string[]): string => `[${items.map((item) => `"${item}"`).join(', ')}]`;
+const listUrls = (scheme: string, machines: readonly Machine[], port: number): readonly string[] =>
+  machines.map(({ host }) => `${scheme}://${formatAddress(host, port)}`);
+
+/** A host's address may belong to a NAT gateway, so nodes listen on all. Loopback addresses can share a machine. */
+function chooseListenHost(host: string): string {
+  if (isLoopbackHost(host)) return host;
+  return isIP(host) === 6 ? '::' : '0.0.0.0';
+}
+
+export const formatNodeSettings = ({ name, host }: Machine, { machines, scheme }: ClusterPlan): string => `\
+# Start this node on ${host}: xcron serve --config xcron.toml
+paths_relative_to_file = true
+node_id = "${name}"
+peers = ${formatList(machines.map((machine) => machine.name))}
+data_dir = "data"
+cluster_secret_file = "cluster-secret"
+
+http_host = "${chooseListenHost(host)}"
+http_port = ${PORTS.api}
+http_url = "${scheme}://${formatAddress(host, PORTS.api)}"
+api_token_file = "api-token"
+${scheme === 'https' ? 'tls_cert = "cert.pem"\ntls_key = "key.pem"\n' : ''}
+nats_server_config = "nats-server.conf"
+nats_url = ${formatList(listUrls('tls', [{ name, host }, ...machines.filter((other) => other.name !== name)], PORTS.nats))}
+nats_ca_file = "ca.pem"
+nats_seed_file = "nats-seed"
+`;
+
+/** The permissions of ops/nats/nodes.conf. A test keeps the two equal. */
+export function listPermissions(user: string): { publish: readonly string[]; subscribe: readonly string[] } {
+  const prefix = (...subjects: string[]): string[] => subjects.map((subject) => `${SUBJECT_PREFIX}.${subject}`);
+  if (user === OPERATOR)
+    return { publish: [...prefix('ops.>'), '$SRV.>'], subscribe: [...prefix('events.>'), '_INBOX.>'] };
+  return {
+    publish: prefix(`raft.0.*.${user}`, `bulk.0.*.${user}`, 'events.>'),
+    subscribe: [
+      ...prefix(`raft.0.${user}.*`, 'raft.0.all.*', `bulk.0.${user}.*`),
+      '$SRV.>',
+      ...prefix('ops.*.*', `ops.*.node.${user}.*`, 'ops.*.all.*'),
+    ],
+  };
+}
+
+const formatUser = ([user, publicKey]: readonly [string, string]): string => `\
+      # ${user}
+      {
+        nkey: ${publicKey}
+        permissions {
+          publish: ${formatList(listPermissions(user).publish)}
+          subscribe: ${formatList(listPermissions(user).subscribe)}${user === OPERATOR ? '' : '\n          allow_responses: true'}
+        }
+      }`;
+
+export function formatNatsSettings(own: Machine, plan: ClusterPlan, publicKeys: ReadonlyMap<string, string>): string {
+  const others = plan.machines.filter(({ name }) => name !== own.name);
+  return `\
+# The node starts this server, with this folder as its working directory.
+server_name: "${own.name}"
+listen: "${formatAddress(chooseListenHost(own.host), PORTS.nats)}"
+tls { cert_file: "cert.pem", key_file: "key.pem" }
+
+cluster {
+  name: xcron
+  listen: "${formatAddress(chooseListenHost(own.host), PORTS.routes)}"
+  # Only the addresses in the certificates may be announced to servers and clients.
+  advertise: "${formatAddress(own.host, PORTS.routes)}"
+  no_advertise: true
+  # Both ends of a route need a certificate from this CA.
+  tls { cert_file: "cert.pem", key_file: "key.pem", ca_file: "ca.pem", verify: true }
+  routes: ${formatList(listUrls('nats', others, PORTS.routes))}
+}
+
+ping_interval: "2s"
+ping_max: 2
+write_deadline: "5s"
+max_payload: 1MB
+
+accounts {
+  XCRON {
+    users: [
+${[...publicKeys].map(formatUser).join('\n')}
+    ]
+  }
+}
+`;
+}
+
+/** Bash and zsh tell a sourced file its path. Other shells use the path at which the folder was written. */
+export const formatOperatorVariables = ({ machines, scheme }: ClusterPlan, folder: string): string => `\
+# Sets the variables for the xcron and nats commands. Load it with: . operator/env
+operator=$(CDPATH= cd -- "$(dirname -- "\${BASH_SOURCE:-$0}")" >/dev/null && pwd)
+[ -f "$operator/nats-seed" ] || operator=${quoteForShell(folder)}
+export XCRON_SERVER='${listUrls(scheme, machines, PORTS.api).join(',')}'
+export XCRON_URL="$XCRON_SERVER"
+export XCRON_API_TOKEN="$(cat "$operator/api-token")"
+export NODE_EXTRA_CA_CERTS="$operator/ca.pem"
+export NATS_URL='${listUrls('tls', machines, PORTS.nats).join(',')}'
+export NATS_CA="$operator/ca.pem"
+export NATS_NKEY="$operator/nats-seed"
+`;
