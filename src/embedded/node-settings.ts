@@ -66,6 +66,7 @@ export function resolveEmbeddedSettings(options: NodeOptions): EmbeddedNodeSetti
     const option = Object.entries(SETTING_ALIASES).find(([, aliased]) => aliased === name)?.[0];
     if (name === undefined) problems.push(`unknown setting ${key}${formatNameSuggestion(key, [...keys.keys()])}`);
     else if (option !== undefined) problems.push(`${key} must be set with the option ${option}`);
+    else if (name === 'natsServerConfig') problems.push(`${key} works only with xcron serve and xcron cron`);
     else set(name, key, value);
   }
   const loaded = loadConfiguration({

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { resolve } from 'node:path';
 import { ok, type Result, refused } from '../base/result.ts';
 
-/** The first version with message headers and no-responders replies, which the admin service uses (NATS ADR-4). */
+/** Failover needs no-responders replies, and the admin service headers (nats.docs, release_notes/whats_new_22.md). */
 const VERSION_MIN = { major: 2, minor: 2 };
 const VERSION_TIMEOUT_MS = 10_000;
 const INSTALL_HINT =

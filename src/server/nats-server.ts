@@ -8,6 +8,8 @@ import { escapeControlCharacters } from '../text/untrusted-text.ts';
 import { findNatsServer, type NatsServerProgram } from './nats-server-program.ts';
 
 const START_TIMEOUT_MS = 30_000;
+/** The port for routes, if there is one, opens after the server has reported that it is ready. */
+const ROUTE_PORT_WAIT_MS = 1_000;
 const KILL_GRACE_MS = 3_000;
 /** The server of a node that has just been killed may still hold the ports. */
 const PORT_WAIT_MS = 2_000;
@@ -72,7 +74,6 @@ function spawnServer({ file, env }: NatsServerProgram, config: string, logProble
   void started.promise.then(() => clearTimeout(timeout));
   void exited.promise.then(() => started.resolve(false));
   let fatalError: string | undefined;
-  let readyMessage = 'Server is ready';
   child.on('error', (error) => exited.resolve(`${error.message}, in ${dirname(config)}`));
   child.on('close', (status, signal) => exited.resolve(fatalError ?? `it ended with ${signal ?? `status ${status}`}`));
   // Without a free file descriptor, the child has no streams.
@@ -81,9 +82,8 @@ function spawnServer({ file, env }: NatsServerProgram, config: string, logProble
   createInterface(child.stderr).on('line', (line) => {
     // An error in the configuration has no level.
     const [, level = 'FTL', text = line] = /\[(INF|DBG|TRC|WRN|ERR|FTL)\] +(.*)/.exec(line) ?? [];
-    // The port for routes opens after the server has reported that it is ready.
-    if (text.startsWith('Cluster:')) readyMessage = 'Listening for route connections';
-    if (text.startsWith(readyMessage)) started.resolve(true);
+    if (text.startsWith('Server is ready')) setTimeout(started.resolve, ROUTE_PORT_WAIT_MS, true).unref();
+    if (text.startsWith('Listening for route connections')) started.resolve(true);
     if (level === 'FTL' && text !== '') fatalError ??= redact(text);
     if (level === 'WRN' || level === 'ERR') logProblem(redact(text));
   });
@@ -92,6 +92,7 @@ function spawnServer({ file, env }: NatsServerProgram, config: string, logProble
 
 /** The server quotes parts of its configuration and of what clients send, which can be secrets (invariant I11). */
 function redact(text: string): string {
+  if (text.startsWith('Error listening on ')) return text;
   const redacted = text.replace(/["'].*["']/, '(not shown)').replace(/\/\/\S*@/g, '//');
   return escapeControlCharacters(redacted.slice(0, LINE_CHARS_MAX));
 }

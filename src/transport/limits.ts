@@ -47,6 +47,8 @@ export const RAFT_PING_INTERVAL_MS = 1_000;
 export const PING_INTERVAL_MS = 4_000;
 export const MISSED_PINGS_MAX = 2;
 export const CONNECT_TIMEOUT_MS = 2_000;
+/** How often a node that uses another machine's server tries its own. */
+export const RETURN_INTERVAL_MS = 2_000;
 /** Delay before the node retries a subscription that the server denied. */
 export const SUBSCRIBE_RETRY_MS = 2_000;
 /** How long after the server's last denial a node assumes that publishing is still denied. */

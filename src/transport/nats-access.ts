@@ -7,6 +7,8 @@ import { CONNECT_TIMEOUT_MS, MISSED_PINGS_MAX, PING_INTERVAL_MS } from './limits
  */
 export interface NatsConnectionConfig extends NatsSecrets {
   readonly servers: readonly string[];
+  /** The first server runs on this machine, and fails together with the node. The others are only fallbacks. */
+  readonly prefersFirst?: boolean;
   /** Starts TLS before the server's INFO message, instead of after it. */
   readonly tlsFirst?: boolean;
   /** Returns the current credential and certificates. It is called before each connect. */

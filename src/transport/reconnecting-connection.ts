@@ -1,11 +1,12 @@
 import dns from 'node:dns';
 import { connect, type Msg, type NatsConnection, type Subscription } from 'nats';
-import type { Clock, Timer } from '../base/clock.ts';
+import { type Clock, sleep, type Timer } from '../base/clock.ts';
 import {
   CLOSE_FLUSH_TIMEOUT_MS,
   CONNECT_TIMEOUT_MS,
   RECONNECT_JITTER_MS,
   RECONNECT_WAIT_MS,
+  RETURN_INTERVAL_MS,
   SUBSCRIBE_RETRY_MS,
 } from './limits.ts';
 import { buildConnectionOptions, extractServerHost, type NatsConnectionConfig } from './nats-access.ts';
@@ -42,12 +43,15 @@ export class ReconnectingConnection {
   #connection: NatsConnection | null = null;
   #subscriptionSet: SubscriptionSet | null = null;
   #closing = false;
+  #isReturning = false;
   #reportedReason = '';
   #backoff: { readonly timer: Timer; readonly end: () => void } | null = null;
 
   constructor(options: ReconnectingOptions) {
     this.#options = options;
-    this.#servers = shuffle(options.access.servers).map((url) => ({
+    const { servers, prefersFirst } = options.access;
+    const ordered = prefersFirst ? [...servers.slice(0, 1), ...shuffle(servers.slice(1))] : shuffle(servers);
+    this.#servers = ordered.map((url) => ({
       url,
       triedAtMs: Number.NEGATIVE_INFINITY,
       lastError: '',
@@ -89,6 +93,8 @@ export class ReconnectingConnection {
       if (this.#closing) return;
       server.triedAtMs = this.#options.clock.monotonicMs();
       server.lastError = await this.#runConnection(server.url);
+      if (this.#isReturning) [server.lastError, attempt] = ['this node returns to its own server', -1];
+      this.#isReturning = false;
       this.#reportDisconnect();
     }
   }
@@ -114,6 +120,8 @@ export class ReconnectingConnection {
       this.#reportedReason = '';
       for (const server of this.#servers) server.lastError = '';
       connected(connection, url);
+      const [first = url] = access.servers;
+      if (access.prefersFirst && url !== first) void this.#returnTo(first, connection);
       return await ended;
     } catch (error) {
       return describeNatsError(error) + (connection === null ? suggestTlsFirst(error, access) : '');
@@ -123,6 +131,24 @@ export class ReconnectingConnection {
       this.#connection = null;
       void connection?.close();
     }
+  }
+
+  /** Closes the connection to a fallback after two successful probes, so that the server at `url` has its routes. */
+  async #returnTo(url: string, fallback: NatsConnection): Promise<void> {
+    const { access, name, clock } = this.#options;
+    for (let successes = 0; successes < 2; ) {
+      await sleep(clock, RETURN_INTERVAL_MS);
+      if (fallback.isClosed()) return;
+      successes = await resolveServer(extractServerHost(url))
+        .then(() => connect(buildConnectionOptions(access, url, name)))
+        .then((probe) => probe.close())
+        .then(() => successes + 1)
+        .catch(() => 0);
+    }
+    await this.#withTimeout(CLOSE_FLUSH_TIMEOUT_MS, fallback.flush()).catch(() => {});
+    if (fallback.isClosed()) return;
+    this.#isReturning = true;
+    await fallback.close();
   }
 
   /** Watches a connection's status events until it closes, and returns the reason. */

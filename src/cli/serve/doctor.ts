@@ -32,6 +32,7 @@ import { getCertificateFiles } from '../../server/config/configuration-rules.ts'
 import { describeListenError, formatHttpUrl, probeListenAddress } from '../../server/config/listen-address.ts';
 import { findPathMistake } from '../../server/config/new-node-checks.ts';
 import type { SettingValues } from '../../server/config/settings.ts';
+import { findNatsServer } from '../../server/nats-server-program.ts';
 import { createBackupDestination } from '../../server/scheduled-backups.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
@@ -92,6 +93,7 @@ export async function runDoctor(flags: NodeFlags, { terminal, environment }: Com
     await checkClock(),
     checkTimeZones(environment),
     ...(certificate === null ? [] : [checkCertificate(certificate)]),
+    ...(configuration.values.natsServerConfig === null ? [] : [checkNatsServer(environment)]),
     ...(await checkBackups(configuration.values, environment)),
     ...(await checkPort(configuration.values)),
   ];
@@ -106,6 +108,13 @@ function checkSqlite(): CheckResult {
   return support.ok
     ? checkResult('SQLite', 'ok', support.value)
     : checkResult('SQLite', 'failed', `${support.error.message}. ${support.error.remedy}`, EXIT_CODES.storage);
+}
+
+function checkNatsServer(environment: CommandContext['environment']): CheckResult {
+  const program = findNatsServer(environment);
+  return program.ok
+    ? checkResult('nats-server', 'ok', program.value.version)
+    : checkResult('nats-server', 'failed', program.error, EXIT_CODES.usage);
 }
 
 function checkCertificate(files: CertificateFiles): CheckResult {

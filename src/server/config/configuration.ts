@@ -337,6 +337,7 @@ export function loadPeeringSettings(
     access: {
       tlsFirst: values.natsTlsFirst,
       servers: values.natsUrl,
+      ...(values.natsServerConfig === null ? {} : { prefersFirst: true }),
       credential: credentialOf(values, creds),
       tls: Object.keys(tls).length === 0 ? null : tls,
     },
