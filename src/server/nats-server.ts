@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -25,6 +26,7 @@ exec "$@" 3<&-`;
 
 /** Starts this machine's nats-server, and restarts it whenever it exits. Returns the function that stops it. */
 export async function superviseNatsServer(config: string, log: Logger): Promise<Result<() => Promise<void>, string>> {
+  if (!existsSync(config)) return refused(`nats_server_config = "${escapeControlCharacters(config)}" does not exist`);
   const program = findNatsServer(process.env);
   if (!program.ok) return program;
   const logProblem = createProblemLogger(log);

@@ -116,6 +116,12 @@ test('the server gets no variables of the node, and its errors quote no configur
   assert.match(output, /nats-server cannot start: .*\(not shown\) on line 4/);
 });
 
+test('a missing configuration file ends the start', async () => {
+  const machine = await prepareMachine();
+  rmSync(machine.config);
+  assert.match((await run('serve', machine)).output, /nats_server_config = .* does not exist/);
+});
+
 test('serve and doctor say how to install a missing or an old program', async () => {
   const machine = await prepareMachine();
   const old = join(root, 'old');
