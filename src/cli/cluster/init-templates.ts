@@ -42,7 +42,7 @@ nats_seed_file = "nats-seed"
 `;
 
 /** The permissions of ops/nats/nodes.conf. A test keeps the two equal. */
-export function listPermissions(user: string): { publish: readonly string[]; subscribe: readonly string[] } {
+function listPermissions(user: string): { publish: readonly string[]; subscribe: readonly string[] } {
   const prefix = (...subjects: string[]): string[] => subjects.map((subject) => `${SUBJECT_PREFIX}.${subject}`);
   if (user === OPERATOR)
     return { publish: [...prefix('ops.>'), '$SRV.>'], subscribe: [...prefix('events.>'), '_INBOX.>'] };
@@ -109,7 +109,8 @@ export XCRON_SERVER='${listUrls(scheme, machines, PORTS.api).join(',')}'
 export XCRON_URL="$XCRON_SERVER"
 export XCRON_API_TOKEN="$(cat "$operator/api-token")"
 export NODE_EXTRA_CA_CERTS="$operator/ca.pem"
-export NATS_URL='${listUrls('tls', machines, PORTS.nats).join(',')}'
+# Without the slashes, the nats command rejects a list that starts with an IPv6 address.
+export NATS_URL='${listUrls('tls', machines, PORTS.nats).join('/,')}/'
 export NATS_CA="$operator/ca.pem"
 export NATS_NKEY="$operator/nats-seed"
 `;
