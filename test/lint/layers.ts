@@ -67,7 +67,7 @@ export const LAYER_RULES: Readonly<Record<string, LayerRule>> = {
   client: {
     values: [],
     types: [],
-    packages: ['node:diagnostics_channel', 'node:http', 'node:https', 'node:os', 'node:stream'],
+    packages: ['node:diagnostics_channel', 'node:http', 'node:https', 'node:os', 'node:stream', 'node:timers'],
   },
   webhook: { values: [], types: [], packages: 'any' },
   // Runs in the browser, and only talks to the node over HTTP.
@@ -165,6 +165,9 @@ export const IMPORT_EXCEPTIONS: Readonly<Record<string, string>> = {
   'src/store/state/task-filter.ts → src/tasks/jobs/name-filter.ts': 'tasks and runs match names with one predicate',
   'src/store/state/queries/* → src/tasks/jobs/name-filter.ts':
     'a search scans for the name that the predicate requires',
+  'src/store/state/* → src/tasks/callbacks/large-bodies.ts': 'the cache and prefetching treat large bodies apart',
+  'src/store/state/queries/tasks.ts → src/tasks/callbacks/large-bodies.ts':
+    'a list and its reader agree on when a batch is full',
   'src/store/state/compact-run.ts → src/tasks/execution.ts': 'a compact run omits the id that its due time implies',
   'src/store/state/projection-flush.ts → src/tasks/retention/run-conversion.ts':
     'the watermark decides the form of a row',

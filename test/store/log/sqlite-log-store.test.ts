@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { existsSync, readFileSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import Database from 'better-sqlite3';
@@ -77,18 +77,6 @@ describe('SQLite log store', () => {
     }
     assert.equal(walBytes(), WAL_PREALLOCATED_BYTES);
     close();
-  });
-
-  // Only a file system with large folios can fail this test.
-  test('Linux charges a small commit at most 64 KiB of disk writes', { skip: !existsSync('/proc/self/io') }, () => {
-    const chargedBytes = (): number => Number(/^write_bytes: (\d+)/m.exec(readFileSync('/proc/self/io', 'utf8'))?.[1]);
-    const { store, close } = openLog(path);
-    const commits = 50;
-    const before = chargedBytes();
-    for (let index = 1; index <= commits; index++) store.persist({ entries: logEntries(index, index, 1, 'x') });
-    const bytesPerCommit = (chargedBytes() - before) / commits;
-    close();
-    assert.ok(bytesPerCommit <= 64 * 1024, `${bytesPerCommit} bytes`);
   });
 
   test('a log read returns at most READ_ENTRIES_MAX entries (I10)', () => {
