@@ -1,13 +1,13 @@
-import { X509Certificate } from 'node:crypto';
-import { lstatSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { randomBytes, X509Certificate } from 'node:crypto';
+import { lstatSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { nkeys } from 'nats';
 import { readSmallTextFile } from '../../server/config/read-text-file.ts';
 import { SETTINGS } from '../../server/config/settings.ts';
+import { withTempDir } from '../../store/temp-dir.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
 import { printUsageError } from '../client/server-options.ts';
-import { generateToken } from '../cron/node-token.ts';
 import type { Terminal } from '../terminal.ts';
 import { createAuthority, createNodeCertificate } from './init-certificates.ts';
 import { OPERATOR, PORTS, parseMachines } from './init-machines.ts';
@@ -30,26 +30,31 @@ export interface InitOptions {
 /** The text of each file, by folder and file name. */
 type Folders = ReadonlyMap<string, Readonly<Record<string, string>>>;
 
+const generateSecret = (): string => randomBytes(32).toString('hex');
+
 /** Runs `xcron cluster init`, which writes either all folders or none. */
-export function initCluster(args: readonly string[], options: InitOptions, terminal: Terminal): ExitCode {
+export async function initCluster(
+  args: readonly string[],
+  options: InitOptions,
+  terminal: Terminal,
+): Promise<ExitCode> {
   const machines = parseMachines(args);
   if (!machines.ok) return printUsageError(terminal, machines.error);
   const plan: ClusterPlan = { machines: machines.value, scheme: options.plainHttp ? 'http' : 'https' };
   const paths = [...plan.machines.map(({ name }) => name), OPERATOR].map((name) => join(options.dir, name));
-  let scratch: string | undefined;
   try {
     const existing = paths.find((path) => lstatSync(path, { throwIfNoEntry: false }));
     if (existing !== undefined) throw new Error(`${existing} already exists: choose another directory with --dir`);
     mkdirSync(options.dir, { recursive: true, mode: 0o700 });
-    scratch = mkdtempSync(join(options.dir, '.xcron-init-'));
-    const folders = generateFolders(plan, options, scratch);
-    writeFolders(folders, scratch, options.dir);
-    for (const line of formatNextSteps(plan, options, folders).split('\n')) terminal.out(escapeControlCharacters(line));
+    await withTempDir(join(options.dir, '.xcron-init-'), async (scratch) => {
+      const folders = generateFolders(plan, options, scratch);
+      const nextSteps = formatNextSteps(plan, options, folders);
+      writeFolders(folders, scratch, options.dir);
+      for (const line of nextSteps.split('\n')) terminal.out(escapeControlCharacters(line));
+    });
     return EXIT_CODES.done;
   } catch (error) {
     return printUsageError(terminal, `no folder was written: ${escapeControlCharacters((error as Error).message)}`);
-  } finally {
-    if (scratch !== undefined) rmSync(scratch, { recursive: true, force: true });
   }
 }
 
@@ -65,8 +70,8 @@ function generateFolders(plan: ClusterPlan, { dir, from }: InitOptions, scratch:
   const authority = cert && key ? { cert, key } : createAuthority(scratch);
   const shared = {
     'ca.pem': authority.cert,
-    'api-token': readKept('api-token', SETTINGS.apiToken.read) ?? generateToken(),
-    'cluster-secret': readKept('cluster-secret', SETTINGS.clusterSecret.read) ?? generateToken(),
+    'api-token': readKept('api-token', SETTINGS.apiToken.read) ?? generateSecret(),
+    'cluster-secret': readKept('cluster-secret', SETTINGS.clusterSecret.read) ?? generateSecret(),
   };
   const loadSeed = (file: string): string =>
     readKept(file, SETTINGS.natsSeed.read, false) ?? Buffer.from(nkeys.createUser().getSeed()).toString();
