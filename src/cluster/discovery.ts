@@ -8,6 +8,7 @@ import {
   startBootstrap,
 } from '../raft/bootstrap.ts';
 import type { ClusterId, Configuration, InstanceId, NodeId } from '../raft/types.ts';
+import { PEER_STATUS_TTL_MS } from '../rpc/limits.ts';
 import { getMaxPayloadWarning } from '../transport/counts.ts';
 import type { Transport } from '../transport/transport.ts';
 import { DISCOVERY_INTERVAL_MS } from './limits.ts';
@@ -37,6 +38,8 @@ export interface DiscoveredCluster {
 export interface Discovery {
   /** Resolves to the cluster, or to null if discovery was stopped. */
   readonly found: Promise<DiscoveredCluster | null>;
+  /** The listed peers from which no message has arrived recently. */
+  silentPeers(): readonly NodeId[];
   stop(): void;
 }
 
@@ -48,6 +51,7 @@ export function discoverCluster(options: DiscoveryOptions): Discovery {
   const { self, peers, wants, featureLevel, transport, clock, digest, onWaiting } = options;
   const bootstrap = startBootstrap(self, peers, wants, featureLevel);
   const { promise, resolve } = Promise.withResolvers<DiscoveredCluster | null>();
+  const heardAtMs = new Map(peers.filter((peer) => peer !== self.nodeId).map((peer) => [peer, -Infinity]));
   let timer: Timer | null = null;
   let awaited = '';
   let ended = false;
@@ -87,11 +91,14 @@ export function discoverCluster(options: DiscoveryOptions): Discovery {
     onDiscovery(message) {
       const request = parseDiscoveryMessage(message);
       if (request === null || ended) return;
+      if (heardAtMs.has(request.nodeId)) heardAtMs.set(request.nodeId, clock.monotonicMs());
       onDiscoveryMessage(bootstrap, request);
       checkOutcome();
     },
   });
   broadcast();
   checkOutcome();
-  return { found: promise, stop: () => finish(null) };
+  const silentPeers = () =>
+    [...heardAtMs].flatMap(([peer, atMs]) => (clock.monotonicMs() - atMs < PEER_STATUS_TTL_MS ? [] : [peer]));
+  return { found: promise, silentPeers, stop: () => finish(null) };
 }

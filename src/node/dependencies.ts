@@ -61,6 +61,8 @@ export interface NodeSettings {
   /** These two return null while the process is starting. */
   readonly readHost?: () => HostStatus | null;
   readonly checkBackups?: () => readonly ProblemCheck[] | null;
+  /** Returns why peers are missing, as warnings for the health report. */
+  readonly peerWarnings?: () => readonly string[];
   /** The watchdog URL, which is pinged every minute while callbacks can be sent. */
   readonly heartbeatUrl?: string | null;
   /** The format of the notifications sent to `onFailureUrl`, `onTargetUrl` and `onProblemUrl`. */

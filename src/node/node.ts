@@ -2,8 +2,9 @@ import { buildClusterStatus, type ClusterStatus } from '../cluster/status.ts';
 import type { EventFeed } from '../observability/events/event-feed.ts';
 import { collectMetrics, type NodeMetrics } from '../observability/metrics.ts';
 import type { Tracer } from '../observability/tracer.ts';
+import { allMemberIds } from '../raft/membership.ts';
 import type { ChangeOutcome, MembershipChange, TransferOutcome } from '../raft/ports.ts';
-import type { NodeId } from '../raft/types.ts';
+import { extractNodeId, type MemberId, type NodeId } from '../raft/types.ts';
 import type { TokenVerifier } from '../service/token-authenticator.ts';
 import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
 import type { SchedulerNode } from './api.ts';
@@ -120,8 +121,15 @@ export class Node implements SchedulerNode {
       this.#node.clockMonitor.warnings,
       this.#node.stateRepair.warnings,
       failureDetector.warnings(core),
+      this.#deps.peerWarnings?.() ?? [],
     ];
     return buildHealth(lifecycle.state, lifecycle.failure, waiting, ...warningLists);
+  }
+
+  missingPeers(): readonly string[] {
+    const { core, peers, peerStatuses } = this.#node;
+    const isPresent = (member: MemberId) => peerStatuses.get(member).alive || peers.failureDetector.isAlive(member);
+    return allMemberIds(core.configuration).flatMap((member) => (isPresent(member) ? [] : [extractNodeId(member)]));
   }
 
   status(): ClusterStatus {

@@ -110,6 +110,7 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
       return node.tokens;
     },
     health: () => node.health(),
+    missingPeers: () => node.missingPeers(),
     status() {
       const { quotas = {}, pausedJobs = {}, problems, ...status } = node.status();
       return {

@@ -114,6 +114,7 @@ async function openResources(
   };
   const peering = options.peering && (await enableCredentialReload(options.peering, systemClock, log));
   let node: SchedulerNode;
+  let peerWarnings: readonly string[] = [];
   let bound: BoundAddress | null = null;
   if (values.secretsDir !== null && !existsSync(values.secretsDir))
     log.warn(
@@ -171,6 +172,7 @@ async function openResources(
     // The server and the backup scheduler are created after the node, but before the port is bound.
     readHost: () => bound && { disk: sampleDisk(), certificateExpiresAtMs: server.certificateExpiresAtMs?.() ?? null },
     checkBackups: () => (bound === null ? null : (backups?.check() ?? [])),
+    peerWarnings: () => peerWarnings,
     heartbeatUrl: values.heartbeatUrl,
     notificationFormat: values.notificationFormat,
     prewarmed,
@@ -238,6 +240,13 @@ async function openResources(
     resources.addListener(() => operations.close());
     const events = await startNatsEventPublisher(node, values, peering, log);
     resources.addListener(() => events?.close());
+  }
+  if (peering !== null && values.natsServerConfig !== null) {
+    const { diagnosePeers } = await import('./peer-diagnosis.ts');
+    const stopping = new AbortController();
+    const report = (causes: readonly string[]) => (peerWarnings = causes);
+    void diagnosePeers({ node, access: peering.access, config: values.natsServerConfig, report, log }, stopping.signal);
+    resources.addService(() => stopping.abort());
   }
   const migration = await startLegacyMigration({ node, clock, log, values, rules });
   resources.addService(() => migration?.stop());

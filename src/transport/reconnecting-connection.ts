@@ -282,7 +282,7 @@ class SubscriptionSet {
  */
 const serverLookups = new Map<string, Promise<void>>();
 
-function resolveServer(hostname: string): Promise<void> {
+export function resolveServer(hostname: string): Promise<void> {
   const inFlight = serverLookups.get(hostname);
   if (inFlight !== undefined) return inFlight;
   const { promise, resolve, reject } = Promise.withResolvers<void>();

@@ -249,6 +249,7 @@ function formatStatusSummary(json: unknown): readonly string[] {
     getJsonField(json, 'ready') === true
       ? 'ready'
       : `not ready: ${reason === '' ? formatField('state') : escapeControlCharacters(reason)}`,
+    ...toArray(getJsonField(json, 'warnings')).map((text) => `warning: ${escapeControlCharacters(String(text))}`),
   ];
 }
 

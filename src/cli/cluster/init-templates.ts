@@ -38,6 +38,8 @@ ${scheme === 'https' ? 'tls_cert = "cert.pem"\ntls_key = "key.pem"\n' : ''}
 nats_server_config = "nats-server.conf"
 nats_url = ${formatList(listUrls('tls', [{ name, host }, ...machines.filter((other) => other.name !== name)], PORTS.nats))}
 nats_ca_file = "ca.pem"
+nats_cert_file = "cert.pem"
+nats_key_file = "key.pem"
 nats_seed_file = "nats-seed"
 `;
 

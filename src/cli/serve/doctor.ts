@@ -36,6 +36,7 @@ import { findNatsServer } from '../../server/nats-server-program.ts';
 import { createBackupDestination } from '../../server/scheduled-backups.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { trustOwnIssuer } from './own-issuer.ts';
 import { loadConfigurationOrReport } from './print-problems.ts';
 
 interface CheckResult {
@@ -301,11 +302,13 @@ async function checkPort(values: SettingValues): Promise<readonly CheckResult[]>
   const error = await probeListenAddress(host, port);
   const where = formatHttpUrl(host, port, getCertificateFiles(values) !== null);
   if (error === null) return [checkResult('port', 'ok', port === 0 ? `any free port on ${host}` : `${where} is free`)];
-  const nodeWarnings = error.code === 'EADDRINUSE' ? await fetchNodeWarnings(`${where}${basePath}`) : null;
+  // The certificates of `xcron cluster init` name the advertised host.
+  const url = (values.natsServerConfig === null ? null : values.httpUrl) ?? `${where}${basePath}`;
+  const nodeWarnings = error.code === 'EADDRINUSE' ? await fetchNodeWarnings(url, values) : null;
   if (nodeWarnings === null)
     return [checkResult('port', 'failed', describeListenError(error, host, port), EXIT_CODES.usage)];
-  const calendarWarnings = await fetchCalendarWarnings(`${where}${basePath}`, values.apiToken);
-  const problems = await fetchProblems(`${where}${basePath}`, values.apiToken);
+  const calendarWarnings = await fetchCalendarWarnings(url, values.apiToken);
+  const problems = await fetchProblems(url, values.apiToken);
   return [
     checkResult('port', 'warning', `an xcron node is already running at ${where}`),
     ...nodeWarnings.map((message) => checkResult('running node', 'warning', message)),
@@ -318,8 +321,9 @@ async function checkPort(values: SettingValues): Promise<readonly CheckResult[]>
  * Fetches the errors and warnings that a node reports at /readyz, which needs no token. Returns null if no node runs at
  * this URL.
  */
-async function fetchNodeWarnings(url: string): Promise<readonly string[] | null> {
+async function fetchNodeWarnings(url: string, values: SettingValues): Promise<readonly string[] | null> {
   try {
+    if (values.natsServerConfig !== null) trustOwnIssuer(values);
     const response = await fetch(`${url}/readyz`, {
       signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
       redirect: 'manual',

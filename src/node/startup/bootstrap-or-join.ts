@@ -33,6 +33,7 @@ interface BootstrapOrJoinOptions {
   readonly peering: PeeringOptions;
   readonly featureLevel: number;
   readonly events: NodeEvents;
+  readonly peerWarnings: (() => readonly string[]) | undefined;
   /** Creates the transport. `clusterId` returns null until the cluster has been discovered. */
   readonly connect: (clusterId: () => ClusterId | null) => Transport;
   /** Starts the node once its cluster is known. */
@@ -72,6 +73,8 @@ export function bootstrapOrJoin(options: BootstrapOrJoinOptions): SchedulerNode 
     }),
     cancel: discovery.stop,
     describeWait: () => describeDiscoveryWait(peering, awaited, transport),
+    missingPeers: discovery.silentPeers,
+    peerWarnings: options.peerWarnings,
     metrics: () => createEmptyMetrics(transport.counts()),
     status: () => createInitialStatus(directory.identity),
     tracer: new Tracer(directory.identity.nodeId, clock),

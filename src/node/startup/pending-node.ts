@@ -19,6 +19,8 @@ interface PendingNodeOptions {
   cancel(): void;
   /** Describes what the node is waiting for. */
   describeWait(): string;
+  missingPeers?(): readonly string[];
+  readonly peerWarnings?: (() => readonly string[]) | undefined;
   /** Returns the metrics of a node that has done nothing yet. */
   metrics(): NodeMetrics;
   status(): ClusterStatus;
@@ -81,6 +83,7 @@ export class PendingNode implements SchedulerNode {
   backUp: SchedulerNode['backUp'] = () => this.#node?.backUp() ?? Promise.resolve(refused(NOT_STARTED_MESSAGE));
   waitUntilIdle: SchedulerNode['waitUntilIdle'] = (untilMs) =>
     this.#node?.waitUntilIdle(untilMs) ?? Promise.resolve(null);
+  missingPeers = (): readonly string[] => this.#node?.missingPeers() ?? this.#options.missingPeers?.() ?? [];
   status = (): ClusterStatus => this.#node?.status() ?? this.#options.status();
   metrics = (): NodeMetrics => this.#node?.metrics() ?? this.#options.metrics();
 
@@ -101,7 +104,9 @@ export class PendingNode implements SchedulerNode {
   health(): NodeHealth {
     if (this.#node !== null) return this.#node.health();
     if (this.#ended !== null) return { ...this.#ended, ready: false };
-    return { state: 'booting', ready: false, reason: this.#options.describeWait() };
+    const warnings = this.#options.peerWarnings?.() ?? [];
+    const reason = this.#options.describeWait();
+    return { state: 'booting', ready: false, reason, ...(warnings.length === 0 ? {} : { warnings }) };
   }
 
   stop(): Promise<void> {

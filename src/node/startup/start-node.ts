@@ -97,14 +97,14 @@ async function startWithoutState(
 
 async function startWithStores(options: StartNodeOptions, opened: OpenedStores): Promise<SchedulerNode> {
   const { directory, log, projection } = opened;
-  const { peering, events, featureLevel = ENTRY_VERSION } = options;
+  const { peering, events, peerWarnings, featureLevel = ENTRY_VERSION } = options;
   const start = (transport: Transport): SchedulerNode => createAndStartNode(options, opened, transport);
   try {
     const connect = peering === null ? null : await loadNatsConnector(peering, opened);
     const isSingleNode = peering === null || (peering.peers.length === 0 && peering.wants === 'found');
     if (isLogUninitialized(log)) {
       if (peering !== null && connect !== null && !isSingleNode)
-        return bootstrapOrJoin({ opened, peering, featureLevel, events, connect, start });
+        return bootstrapOrJoin({ opened, peering, featureLevel, events, peerWarnings, connect, start });
       bootstrapSingleNode(opened, featureLevel);
     }
     const transport = connect?.(() => directory.identity.clusterId) ?? noopTransport;

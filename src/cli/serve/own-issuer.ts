@@ -4,7 +4,7 @@ import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import type { SettingValues } from '../../server/config/settings.ts';
 
 /**
- * Lets a runner verify its embedded node, if the CA for NATS has also issued the certificate for HTTPS, as with
+ * Lets a command verify its machine's node, if the CA for NATS has also issued the certificate for HTTPS, as with
  * `xcron cluster init`. The effect is that of NODE_EXTRA_CA_CERTS, which cannot be set in a running process.
  */
 export function trustOwnIssuer({ tlsCert, natsCaFile }: SettingValues): void {

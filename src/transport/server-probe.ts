@@ -1,0 +1,40 @@
+import { once } from 'node:events';
+import net from 'node:net';
+import tls from 'node:tls';
+import { CONNECT_TIMEOUT_MS } from './limits.ts';
+import { extractServerHost, type NatsSecrets } from './nats-access.ts';
+import { resolveServer } from './reconnecting-connection.ts';
+
+export type ProbeResult =
+  | { readonly kind: 'unreachable' | 'noHandshake' | 'untrusted'; readonly code: string | undefined }
+  /** `name` is the node that a certificate from the trusted CA was issued to. Null without TLS. */
+  | { readonly kind: 'open' | 'wrongHost'; readonly name: string | null };
+
+/** Connects to a port of a NATS server and reads its certificate. It sends nothing but the TLS handshake. */
+export async function probeServer(url: URL, secrets: NatsSecrets['tls'], tlsFirst: boolean): Promise<ProbeResult> {
+  const [host, signal] = [extractServerHost(url.href), AbortSignal.timeout(CONNECT_TIMEOUT_MS)];
+  let kind: 'unreachable' | 'noHandshake' = 'unreachable';
+  try {
+    await Promise.race([resolveServer(host), once(signal, 'abort')]);
+    if (signal.aborted) return { kind, code: 'EAI_AGAIN' };
+    const socket = net
+      .connect({ host, port: Number(url.port), signal })
+      .on('error', () => {})
+      .unref();
+    await once(socket, 'connect', { signal });
+    if (secrets === null) return { kind: 'open', name: null };
+    kind = 'noHandshake';
+    if (!tlsFirst) await once(socket, 'data', { signal });
+    // The result of the verification is read below.
+    const secure = tls.connect({ ...secrets, socket, host, rejectUnauthorized: false }).on('error', () => {});
+    await once(secure, 'secureConnect', { signal });
+    const name = String(secure.getPeerCertificate().subject?.CN ?? '').replace(/^xcron node /, '');
+    // After an abrupt close, the server would log a failed handshake.
+    secure.resume().end();
+    if (secure.authorized) return { kind: 'open', name };
+    const code = String(secure.authorizationError);
+    return code === 'ERR_TLS_CERT_ALTNAME_INVALID' ? { kind: 'wrongHost', name } : { kind: 'untrusted', code };
+  } catch (error) {
+    return { kind, code: (error as NodeJS.ErrnoException).code };
+  }
+}
