@@ -2,9 +2,9 @@ import { randomBytes, X509Certificate } from 'node:crypto';
 import { lstatSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { nkeys } from 'nats';
+import { createTempDir } from '../../recovery/offline-commands.ts';
 import { readSmallTextFile } from '../../server/config/read-text-file.ts';
 import { SETTINGS } from '../../server/config/settings.ts';
-import { withTempDir } from '../../store/temp-dir.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
 import { printUsageError } from '../client/server-options.ts';
@@ -33,11 +33,7 @@ type Folders = ReadonlyMap<string, Readonly<Record<string, string>>>;
 const generateSecret = (): string => randomBytes(32).toString('hex');
 
 /** Runs `xcron cluster init`, which writes either all folders or none. */
-export async function initCluster(
-  args: readonly string[],
-  options: InitOptions,
-  terminal: Terminal,
-): Promise<ExitCode> {
+export function initCluster(args: readonly string[], options: InitOptions, terminal: Terminal): ExitCode {
   const machines = parseMachines(args);
   if (!machines.ok) return printUsageError(terminal, machines.error);
   const plan: ClusterPlan = { machines: machines.value, scheme: options.plainHttp ? 'http' : 'https' };
@@ -46,12 +42,15 @@ export async function initCluster(
     const existing = paths.find((path) => lstatSync(path, { throwIfNoEntry: false }));
     if (existing !== undefined) throw new Error(`${existing} already exists: choose another directory with --dir`);
     mkdirSync(options.dir, { recursive: true, mode: 0o700 });
-    await withTempDir(join(options.dir, '.xcron-init-'), async (scratch) => {
-      const folders = generateFolders(plan, options, scratch);
+    const scratch = createTempDir(join(options.dir, '.xcron-init-'));
+    try {
+      const folders = generateFolders(plan, options, scratch.path);
       const nextSteps = formatNextSteps(plan, options, folders);
-      writeFolders(folders, scratch, options.dir);
+      writeFolders(folders, scratch.path, options.dir);
       for (const line of nextSteps.split('\n')) terminal.out(escapeControlCharacters(line));
-    });
+    } finally {
+      scratch.remove();
+    }
     return EXIT_CODES.done;
   } catch (error) {
     return printUsageError(terminal, `no folder was written: ${escapeControlCharacters((error as Error).message)}`);
