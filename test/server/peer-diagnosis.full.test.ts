@@ -1,17 +1,18 @@
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { captureChildOutput, spawnNode } from '../harness/node-process.ts';
 import { runXcron } from '../harness/run-xcron.ts';
 import { waitFor } from '../harness/wait.ts';
 
-/** The ports of `xcron cluster init` are fixed, so each test has its own loopback addresses. Only Linux has them. */
-const options = { skip: process.platform !== 'linux' };
+// The ports of `xcron cluster init` are fixed, so each test has its own loopback addresses, which needs Linux.
+
 const { XCRON_NATS_SERVER } = process.env;
 
 async function prepareCluster(t: TestContext, thirdHost?: string) {
@@ -22,7 +23,7 @@ async function prepareCluster(t: TestContext, thirdHost?: string) {
   t.after(async () => {
     for (const node of nodes) node.process.kill('SIGKILL');
     await Promise.all(nodes.map(({ ended }) => ended));
-    rmSync(root, { recursive: true, force: true });
+    removeOwn(root);
   });
   const init = async (directory: string) => {
     const machines = hosts.map((host, at) => `n${at + 1}=${host}`);
@@ -49,7 +50,7 @@ async function prepareCluster(t: TestContext, thirdHost?: string) {
   return { root, hosts, init, edit, start, showStatus };
 }
 
-test('a node names a closed port and a folder of another init, until the cluster has formed', options, async (t) => {
+test('a node names a closed port and a folder of another init, until the cluster has formed', async (t) => {
   const { root, hosts, init, start, showStatus } = await prepareCluster(t);
   await init('other');
   const [first, foreign] = [start('n1'), start('other/n3')];
@@ -75,7 +76,7 @@ test('a node names a closed port and a folder of another init, until the cluster
   await waitFor(async () => (await showStatus()).includes(silent), showStatus);
 });
 
-test('every node names the machine that runs the folder of another', options, async (t) => {
+test('every node names the machine that runs the folder of another', async (t) => {
   const { root, hosts, edit, start } = await prepareCluster(t);
   cpSync(join(root, 'n1'), join(root, 'copy'), { recursive: true });
   // On a machine of its own, the copy would listen on all addresses.
@@ -88,7 +89,7 @@ test('every node names the machine that runs the folder of another', options, as
   }
 });
 
-test('a node names a closed route port, and a port on which another program listens', options, async (t) => {
+test('a node names a closed route port, and a port on which another program listens', async (t) => {
   const { hosts, edit, start } = await prepareCluster(t);
   const other = createServer((socket) => socket.resume().on('error', () => {})).listen(4222, hosts[2]);
   t.after(() => void other.close());
@@ -100,7 +101,7 @@ test('a node names a closed route port, and a port on which another program list
   await first.logs(`${hosts[2]}:4222 is open, but does not respond like a NATS server`);
 });
 
-test('a node names a host that does not resolve', options, async (t) => {
+test('a node names a host that does not resolve', async (t) => {
   const { start } = await prepareCluster(t, 'n3.invalid');
   await start('n1').logs('the name n3.invalid does not resolve');
 });
