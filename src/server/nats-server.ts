@@ -1,10 +1,11 @@
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { dirname, resolve } from 'node:path';
+import { basename, dirname, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Logger } from 'pino';
 import { ok, type Result, refused } from '../base/result.ts';
+import { shellQuote } from '../text/shell-quote.ts';
 import { escapeControlCharacters } from '../text/untrusted-text.ts';
 import { findNatsServer, type NatsServerProgram } from './nats-server-program.ts';
 
@@ -34,8 +35,8 @@ export async function superviseNatsServer(config: string, log: Logger): Promise<
   let server = start();
   for (const giveUpAtMs = performance.now() + PORT_WAIT_MS; !(await server.started); server = start()) {
     const cause = await server.exited;
-    const isPortInUse = cause.includes('address already in use');
-    if (!isPortInUse) return refused(`nats-server cannot start: ${cause}; check "nats-server -t -c ${config}"`);
+    if (!cause.includes('address already in use'))
+      return refused(`nats-server cannot start: ${cause}; check it with: ${formatCheck(program.value.file, config)}`);
     if (performance.now() >= giveUpAtMs)
       return refused(
         `nats-server cannot start: ${cause}. If this node is not running already, stop the program that uses the port. ` +
@@ -64,6 +65,10 @@ export async function superviseNatsServer(config: string, log: Logger): Promise<
     await server.exited;
   });
 }
+
+/** Paths in the configuration are relative to its directory. */
+const formatCheck = (program: string, config: string): string =>
+  `cd ${shellQuote(dirname(config))} && ${shellQuote(program)} -t -c ${shellQuote(basename(config))}`;
 
 /** `started` tells whether the server has opened its ports, and `exited` resolves with the cause. */
 function spawnServer({ file, env }: NatsServerProgram, config: string, logProblem: (line: string) => void) {

@@ -1,7 +1,6 @@
-import { isIP } from 'node:net';
 import { ok, type Result, refused } from '../../base/result.ts';
 import { extractUrlHost } from '../../server/config/configuration-rules.ts';
-import { isWildcardHost } from '../../server/config/listen-address.ts';
+import { formatAddress, isWildcardHost } from '../../server/config/listen-address.ts';
 import { SETTINGS } from '../../server/config/settings.ts';
 import { escapeControlCharacters, truncateText } from '../../text/untrusted-text.ts';
 
@@ -15,8 +14,6 @@ export const OPERATOR = 'operator';
 export const PORTS = { api: 8000, nats: 4222, routes: 6222 } as const;
 const CLUSTER_SIZES = [3, 5, 7];
 const SHOWN_CHARS_MAX = 80;
-
-export const formatAddress = (host: string, port: number): string => `${isIP(host) === 6 ? `[${host}]` : host}:${port}`;
 
 /** Parses NAME=HOST arguments. Accepted names and hosts need no escaping in TOML, NATS, OpenSSL or shell syntax. */
 export function parseMachines(args: readonly string[]): Result<readonly Machine[], string> {

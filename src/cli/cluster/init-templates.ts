@@ -1,7 +1,9 @@
 import { isIP } from 'node:net';
 import { isLoopbackHost } from '../../server/config/configuration-rules.ts';
+import { formatAddress } from '../../server/config/listen-address.ts';
 import { SETTINGS } from '../../server/config/settings.ts';
-import { formatAddress, type Machine, OPERATOR, PORTS } from './init-machines.ts';
+import { shellQuote } from '../../text/shell-quote.ts';
+import { type Machine, OPERATOR, PORTS } from './init-machines.ts';
 
 export interface ClusterPlan {
   readonly machines: readonly Machine[];
@@ -10,8 +12,6 @@ export interface ClusterPlan {
 
 export const SUBJECT_PREFIX = `xcron.${SETTINGS.cluster.fallback}`;
 
-export const quoteForShell = (text: string): string =>
-  /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
 const formatList = (items: readonly string[]): string => `[${items.map((item) => `"${item}"`).join(', ')}]`;
 const listUrls = (scheme: string, machines: readonly Machine[], port: number): readonly string[] =>
   machines.map(({ host }) => `${scheme}://${formatAddress(host, port)}`);
@@ -106,7 +106,7 @@ ${[...publicKeys].map(formatUser).join('\n')}
 export const formatOperatorVariables = ({ machines, scheme }: ClusterPlan, folder: string): string => `\
 # Sets the variables for the xcron and nats commands. Load it with: . operator/env
 operator=$(CDPATH= cd -- "$(dirname -- "\${BASH_SOURCE:-$0}")" >/dev/null && pwd)
-[ -f "$operator/nats-seed" ] || operator=${quoteForShell(folder)}
+[ -f "$operator/nats-seed" ] || operator=${shellQuote(folder)}
 export XCRON_SERVER='${listUrls(scheme, machines, PORTS.api).join(',')}'
 export XCRON_URL="$XCRON_SERVER"
 export XCRON_API_TOKEN="$(cat "$operator/api-token")"

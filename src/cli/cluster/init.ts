@@ -5,6 +5,7 @@ import { nkeys } from 'nats';
 import { createTempDir } from '../../recovery/offline-commands.ts';
 import { readSmallTextFile } from '../../server/config/read-text-file.ts';
 import { SETTINGS } from '../../server/config/settings.ts';
+import { shellQuote } from '../../text/shell-quote.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
 import { printUsageError } from '../client/server-options.ts';
@@ -16,7 +17,6 @@ import {
   formatNatsSettings,
   formatNodeSettings,
   formatOperatorVariables,
-  quoteForShell,
   SUBJECT_PREFIX,
 } from './init-templates.ts';
 
@@ -58,11 +58,13 @@ export function initCluster(args: readonly string[], options: InitOptions, termi
 }
 
 function generateFolders(plan: ClusterPlan, { dir, from }: InitOptions, scratch: string): Folders {
-  const readKept = (file: string, isValid: (text: string) => unknown, isRequired = true): string | undefined => {
+  const readKept = (file: string, isValid: (text: string) => unknown): string | undefined => {
     if (from === undefined) return undefined;
     const text = readSmallTextFile(join(from, file))?.trim();
-    if (text === undefined ? !isRequired : isValid(text)) return text;
-    throw new Error(`${join(from, file)} is missing or damaged: --from needs the operator folder of an earlier init`);
+    if (text !== undefined && isValid(text)) return text;
+    throw new Error(
+      `${join(from, file)} is missing or damaged: --from needs the operator folder of an init with the same names`,
+    );
   };
   const cert = readKept('ca.pem', (text) => text.includes('-----END CERTIFICATE-----'));
   const key = readKept('ca-key.pem', (text) => text.includes('PRIVATE KEY-----'));
@@ -73,7 +75,7 @@ function generateFolders(plan: ClusterPlan, { dir, from }: InitOptions, scratch:
     'cluster-secret': readKept('cluster-secret', SETTINGS.clusterSecret.read) ?? generateSecret(),
   };
   const loadSeed = (file: string): string =>
-    readKept(file, SETTINGS.natsSeed.read, false) ?? Buffer.from(nkeys.createUser().getSeed()).toString();
+    readKept(file, SETTINGS.natsSeed.read) ?? Buffer.from(nkeys.createUser().getSeed()).toString();
   const nodes = plan.machines.map((machine) => ({ ...machine, seed: loadSeed(`nats-seed-${machine.name}`) }));
   const operator = { name: OPERATOR, seed: loadSeed('nats-seed') };
   const publicKeys = new Map<string, string>(
@@ -131,7 +133,7 @@ Wrote ${[...folders.keys()].map((folder) => `${folder}/`).join(', ')} in ${resol
 2. Copy each folder to its machine, install nats-server there, and start the node:
 ${machines.map(({ name, host }) => `     xcron serve --config ${name}/xcron.toml    # on ${host}`).join('\n')}
 3. In another shell, check the cluster and move its leadership:
-     . ${quoteForShell(resolve(dir, OPERATOR, 'env'))}
+     . ${shellQuote(resolve(dir, OPERATOR, 'env'))}
      xcron cluster status
      nats request ${SUBJECT_PREFIX}.ops.admin.transfer '{}'
 

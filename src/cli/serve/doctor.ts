@@ -323,7 +323,7 @@ async function checkPort(values: SettingValues): Promise<readonly CheckResult[]>
  */
 async function fetchNodeWarnings(url: string, values: SettingValues): Promise<readonly string[] | null> {
   try {
-    if (values.natsServerConfig !== null) trustOwnIssuer(values);
+    trustOwnIssuer(values);
     const response = await fetch(`${url}/readyz`, {
       signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
       redirect: 'manual',

@@ -1,7 +1,9 @@
 import { createServer, isIPv6 } from 'node:net';
 
 export const formatHttpUrl = (host: string, port: number, isSecure = false): string =>
-  `${isSecure ? 'https' : 'http'}://${isIPv6(host) ? `[${host}]` : host}:${port}`;
+  `${isSecure ? 'https' : 'http'}://${formatAddress(host, port)}`;
+
+export const formatAddress = (host: string, port: number): string => `${isIPv6(host) ? `[${host}]` : host}:${port}`;
 
 const WILDCARDS: ReadonlySet<string> = new Set(['0.0.0.0', '::', '[::]']);
 /**
@@ -35,7 +37,7 @@ export async function probeListenAddress(host: string, port: number): Promise<No
 
 /** Explains why the port cannot be bound, and suggests a remedy. */
 export function describeListenError(error: NodeJS.ErrnoException, host: string, port: number): string {
-  const address = `${isIPv6(host) ? `[${host}]` : host}:${port}`;
+  const address = formatAddress(host, port);
   switch (error.code) {
     case 'EADDRINUSE':
       return `${address} is in use by another process; stop that process, or use another port (--http-port)`;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { X509Certificate } from 'node:crypto';
-import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { randomInt, X509Certificate } from 'node:crypto';
+import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { createTemporaryDirectory, runCliInProcess, runCliProcess, spawnCli } from '../cli-harness.ts';
@@ -46,13 +46,31 @@ test('nothing is written if a folder exists or openssl is missing', async (t) =>
   assert.deepEqual(readdirSync(dir), ['n3']);
 });
 
+test('--from refuses to replace a NATS login, which the other servers would not know', async (t) => {
+  const [old, renewed] = [createTemporaryDirectory(t), createTemporaryDirectory(t)];
+  await init(old);
+  rmSync(join(old, 'operator/nats-seed-n2'));
+  assert.match((await init(renewed, '--from', join(old, 'operator'))).err, /nats-seed-n2 is missing or damaged/);
+  assert.deepEqual(readdirSync(renewed), []);
+});
+
 test('a runner trusts the certificate of its embedded node', { timeout: 60_000 }, async (t) => {
-  const dir = createTemporaryDirectory(t);
-  await init(dir);
-  writeFileSync(join(dir, 'crontab'), '0 9 * * * date\n');
-  const tls = ['--tls-cert', 'n1/cert.pem', '--tls-key', 'n1/key.pem', '--nats-ca-file', 'n1/ca.pem'];
-  await spawnCli(t, ['cron', 'crontab', '--http-port', '0', ...tls], { directory: dir }).waitForOutput(
-    'out',
-    /is registered/,
-  );
+  const directory = createTemporaryDirectory(t);
+  // The ports are fixed, so the test has its own loopback addresses.
+  const network = `127.${randomInt(1, 255)}.${randomInt(255)}`;
+  await runCliInProcess(['cluster', 'init', ...[1, 2, 3].map((at) => `n${at}=${network}.${at}`), '--dir', directory]);
+  writeFileSync(join(directory, 'crontab'), '0 9 * * * date\n');
+  const args = ['cron', 'crontab', '--config', 'n1/xcron.toml', '--peers', 'n1'];
+  const environment = { XCRON_NATS_SERVER: process.env.XCRON_NATS_SERVER ?? '' };
+  await spawnCli(t, args, { directory, environment }).waitForOutput('out', /is registered/);
+});
+
+test('a runner without NATS does not read nats_ca_file', { timeout: 60_000 }, async (t) => {
+  const directory = createTemporaryDirectory(t);
+  await init(directory);
+  writeFileSync(join(directory, 'crontab'), '0 9 * * * date\n');
+  const tls = ['--tls-cert', 'n1/cert.pem', '--tls-key', 'n1/key.pem', '--nats-ca-file', 'missing.pem'];
+  const environment = { NODE_EXTRA_CA_CERTS: join(directory, 'n1/ca.pem') };
+  const runner = spawnCli(t, ['cron', 'crontab', '--http-port', '0', ...tls], { directory, environment });
+  await runner.waitForOutput('out', /is registered/);
 });

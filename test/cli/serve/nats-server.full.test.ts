@@ -6,6 +6,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
+import { removeOwn } from '../../../ops/tools/remove-own.mjs';
 import { findNatsServer } from '../../../src/server/nats-server-program.ts';
 import { tryCreateTask, YEARLY_TASK } from '../../harness/client.ts';
 import { type NodeProcess, startNodeProcess } from '../../harness/node-process.ts';
@@ -14,10 +15,9 @@ import { runXcron } from '../../harness/run-xcron.ts';
 import { until } from '../../harness/wait.ts';
 
 const program = findNatsServer(process.env);
-const skip = program.ok ? false : program.error;
 const environment = { PATH: process.env.PATH ?? '', XCRON_NATS_SERVER: program.ok ? program.value.file : '' };
 const root = mkdtempSync(join(tmpdir(), 'xcron-nats-server-'));
-after(() => rmSync(root, { recursive: true, force: true }));
+after(() => removeOwn(root));
 
 /** Writes a folder for each machine of a cluster. */
 async function prepareMachines(count: number, extraConfig = '') {
@@ -63,7 +63,7 @@ const findServer = (machine: Machine) => listProcesses(machine).find(([pid, grou
 const listConnections = (node: NodeProcess): number[] =>
   [...node.output().matchAll(/:(\d+)","msg":"connected to NATS"/g)].map(([, port]) => Number(port));
 
-test('a node restarts after kill -9, keeps its server from a second process, and stops it', { skip }, async (t) => {
+test('a node restarts after kill -9, keeps its server from a second process, and stops it', async (t) => {
   const machine = await prepareMachine();
   await (await start(t, machine)).kill('SIGKILL');
   const node = await start(t, machine);
@@ -78,7 +78,7 @@ test('a node restarts after kill -9, keeps its server from a second process, and
   assert.deepEqual(listProcesses(machine), []);
 });
 
-test('nodes use their own servers, and return to them after a restart', { skip }, async (t) => {
+test('nodes use their own servers, and return to them after a restart', async (t) => {
   const machines = await prepareMachines(3);
   const nodes = await Promise.all(machines.map((machine) => start(t, machine)));
   assert.deepEqual(
@@ -99,7 +99,7 @@ test('nodes use their own servers, and return to them after a restart', { skip }
   );
 });
 
-test('a route port that is in use ends the start', { skip }, async (t) => {
+test('a route port that is in use ends the start', async (t) => {
   const machine = await prepareMachine();
   const stranger = createServer((socket) => socket.destroy()).listen(machine.port + 1, '127.0.0.1');
   t.after(() => stranger.close());
@@ -109,11 +109,12 @@ test('a route port that is in use ends the start', { skip }, async (t) => {
   assert.match(output, new RegExp(`${machine.port + 1}.*address already in use.*systemctl disable`));
 });
 
-test('the server gets no variables of the node, and its errors quote no configuration', { skip }, async () => {
+test('the server gets no variables of the node, and its errors quote no configuration', async () => {
   const machine = await prepareMachine('authorization { token: $XCRON_API_TOKEN }');
   const { code, output } = await run('serve', machine, { XCRON_API_TOKEN: 'a'.repeat(32) });
   assert.equal(code, 2);
   assert.match(output, /nats-server cannot start: .*\(not shown\) on line 4/);
+  assert.match(output, /check it with: cd '.*a machine \w+' && \S+ -t -c nats-server\.conf/);
 });
 
 test('a missing configuration file ends the start', async () => {

@@ -239,7 +239,7 @@ describe('invalid configuration is rejected with a specific message', () => {
     [{ flags: { nodeId: '\u001b[2J' } }, /^node_id = "\\u\{1b\}\[2J"/],
     [
       tomlSource('http_prot = 1'),
-      /^\.\/xcron\.toml:1: unknown key http_prot \(did you mean http_port\?\); allowed: node_id, .*log_level$/,
+      /^\.\/xcron\.toml:1: unknown key http_prot \(did you mean http_port\?\); allowed: node_id, .*log_level, paths_relative_to_file$/,
     ],
     [tomlSource('\n[server]\nport = 1'), /^\.\/xcron\.toml:3: unknown key server\.port; allowed/],
     [tomlSource('a = 1\nb = 2'), /unknown key a;/],
