@@ -104,12 +104,14 @@ function redact(text: string): string {
   return escapeControlCharacters(redacted.slice(0, LINE_CHARS_MAX));
 }
 
-/** Limits the rate, because anyone who reaches the server's ports can cause errors. */
+/** Omits repetitions, which differ only in ports and ids. Limits the rate, because any client can cause errors. */
 function createProblemLogger(log: Logger): (problem: string) => void {
-  let [count, resetAtMs] = [0, 0];
+  let [logged, resetAtMs] = [new Set<string>(), 0];
   return (problem) => {
-    if (performance.now() >= resetAtMs) [count, resetAtMs] = [0, performance.now() + 60_000];
-    count += 1;
-    if (count <= LOG_LINES_PER_MINUTE) log.warn({ problem }, 'nats-server reports a problem');
+    if (performance.now() >= resetAtMs) [logged, resetAtMs] = [new Set(), performance.now() + 60_000];
+    const kind = problem.replace(/:\d+/g, '');
+    if (logged.has(kind) || logged.size === LOG_LINES_PER_MINUTE) return;
+    logged.add(kind);
+    log.warn({ problem }, 'nats-server reports a problem');
   };
 }
