@@ -35,6 +35,7 @@ export async function openSink(
     status: 200,
     delayMs: 0,
   }),
+  host = '127.0.0.1',
 ): Promise<Sink> {
   const all: ReceivedCallback[] = [];
   const taskIds = new Set<string>();
@@ -67,9 +68,9 @@ export async function openSink(
       else setTimeout(end, delayMs).unref();
     });
   });
-  await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening));
+  await new Promise<void>((listening) => server.listen(0, host, listening));
   return {
-    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    url: `http://${host}:${(server.address() as AddressInfo).port}`,
     received: all,
     taskIds,
     byIdentity,

@@ -55,7 +55,7 @@ const QUIET_FAULTS = ['lost-wal', 'damaged-task', 'wrong-clock'];
 /** Further seeds, upgrades from older releases, and slow checks of deployments. Every other check is in CI. */
 const RELEASE_CHECKS = [
   ...['properties', 'simulated-nodes', 'simulator', 'kills', 'older-releases'],
-  ...['workers', 'package', 'nats-servers', 'kubernetes', 'monitoring'],
+  ...['workers', 'package', 'nats-servers', 'three-machines', 'kubernetes', 'monitoring'],
   ...['runbook', 'recipes', 'containers', 'helm', 'image', 'backups', 'vendure', 'wagtail'],
 ];
 
@@ -105,6 +105,13 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
       name: 'package',
       lane: 'waits',
       command: checkTests('package', 'client-package', 'programs'),
+      usesPackage: true,
+    },
+    {
+      name: 'three-machines',
+      lane: 'waits',
+      command: checkTests('three-machines'),
+      needs: [GO, OPENSSL],
       usesPackage: true,
     },
     { name: 'kills', lane: 'waits', command: checkTests('kills') },

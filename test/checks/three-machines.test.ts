@@ -1,0 +1,61 @@
+/** Follows docs/high-availability.md with the installed package, on hosts in network namespaces. */
+import assert from 'node:assert/strict';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, mkdtempSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { test } from 'node:test';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
+import { findProgram } from '../../ops/tools/system-tools.ts';
+import { ROOT } from '../support/project-files.ts';
+import { ensurePackage } from './built-package.ts';
+import { cleanEnvironment } from './clean-environment.ts';
+
+const NATS_CLI_MODULE = 'github.com/nats-io/natscli/nats@v0.5.0';
+const NATS_CLI_CACHE = join(ROOT, 'node_modules', '.cache', 'natscli');
+/** When the first process of these namespaces ends, the kernel removes all their processes and interfaces. */
+const NAMESPACES = ['--net', '--pid', '--mount-proc', '--kill-child'];
+/** A run that reaches this timeout is hung. */
+const TIMEOUT_MS = 900_000;
+
+function findSkipReason(): string | false {
+  const missing = ['unshare', 'nsenter', 'ip', 'tcpdump'].filter((program) => findProgram(program) === null);
+  if (missing.length > 0) return `not installed: ${missing.join(', ')}`;
+  const probe = spawnSync('unshare', [...NAMESPACES, 'ip', 'link', 'add', 'type', 'bridge'], { encoding: 'utf8' });
+  if (probe.status !== 0) return `network namespaces are not available: ${probe.stderr.trim()}`;
+  return (findProgram('nats') ?? findProgram('go')) === null && 'neither nats nor go is installed';
+}
+
+/** Returns the directory of the `nats` command. If that is not on PATH, Go builds it once. */
+function ensureNatsCli(): string {
+  const installed = findProgram('nats');
+  if (installed !== null) return dirname(installed);
+  if (!existsSync(join(NATS_CLI_CACHE, 'nats')))
+    execFileSync('go', ['install', NATS_CLI_MODULE], { env: { ...process.env, GOBIN: NATS_CLI_CACHE } });
+  return NATS_CLI_CACHE;
+}
+
+test('three machines, prepared by xcron cluster init', { skip: findSkipReason() }, (context) => {
+  const directory = mkdtempSync(join(tmpdir(), 'xcron-three-machines-'));
+  context.diagnostic(`logs of the nodes, if the test fails: ${directory}`);
+  const env = cleanEnvironment([join(directory, 'node_modules', '.bin'), ensureNatsCli()]);
+  const install = ['install', '--prefix', directory, '--no-audit', '--no-fund', '--prefer-offline', ensurePackage()];
+  execFileSync('npm', install, { cwd: directory, env });
+
+  const scenario = [
+    process.execPath,
+    '--test-reporter=spec',
+    '--test-force-exit',
+    join(import.meta.dirname, 'three-machines', 'scenario-process.ts'),
+  ];
+  // The shell stays the first process, and reaps the orphans of killed nodes.
+  const { status } = spawnSync('unshare', [...NAMESPACES, 'bash', '-c', '"$@"; exit', 'bash', ...scenario], {
+    cwd: directory,
+    env: { ...env, HOME: directory },
+    stdio: 'inherit',
+    timeout: TIMEOUT_MS,
+    killSignal: 'SIGKILL',
+  });
+  assert.equal(status, 0);
+  removeOwn(directory);
+});
