@@ -168,8 +168,10 @@ async function runWithRestarts(
       hasRun = true;
       const url = `${formatLocalClientUrl(bound, getCertificateFiles(values) !== null)}${values.httpBasePath}`;
       for (const line of formatStartupBanner(bound, url, values, manifest)) terminal.out(line);
-      if (companion === undefined) for (const line of formatFirstTaskHint(url, values, manifest)) terminal.out(line);
-      else if (!isStopRequested) {
+      // `cluster init` has printed the first steps, which need the operator's credentials.
+      if (companion === undefined && values.natsServerConfig === null)
+        for (const line of formatFirstTaskHint(url, values, manifest)) terminal.out(line);
+      else if (companion !== undefined && !isStopRequested) {
         isAccompanied = true;
         void companion(url).then(() => {
           isAccompanied = false;
@@ -236,7 +238,7 @@ function formatStartupBanner(
   return [
     `xcron ${manifest.version}: node ${values.nodeId} listens on ${formatHttpUrl(address.host, address.port, isSecure)}${values.httpBasePath}`,
     `data in ${resolve(values.dataDir)}`,
-    `dashboard at ${url}/`,
+    `dashboard at ${(values.natsServerConfig === null ? null : values.httpUrl) ?? url}/`,
   ];
 }
 
