@@ -40,7 +40,7 @@ async function collectExamples(): Promise<ReadonlyMap<string, ExampleRequest>> {
     await script({
       async record(example) {
         examples.set(example.route, example);
-        return { data: { task_id: '1' } };
+        return { data: { task_id: '1' }, items: [{ id: '1' }] };
       },
       advance: async () => {},
       put: async () => {},
@@ -69,6 +69,7 @@ function deriveRequests(
 ): readonly TenantRequest[] {
   const values: Readonly<Record<string, readonly string[]>> = {
     task_id: ['key:report', ...foreign.tasks],
+    id: foreign.tasks,
     execution_id: foreign.runs,
     run: ['1'],
     name: [example?.params?.[0] ?? 'holidays', 'days', `${other}%2Fdays`],

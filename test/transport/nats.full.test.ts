@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { type NatsServer, startNatsServer } from '../../ops/tools/nats-server.ts';
 import type { MemberId } from '../../src/raft/types.ts';
-import { SEND_BUFFER_BYTES_MAX } from '../../src/transport/limits.ts';
+import { FRAME_BYTES_MAX, SEND_BUFFER_BYTES_MAX } from '../../src/transport/limits.ts';
 import { batchOf, recordTransport, transportContract } from '../contract/transport.ts';
 import { until } from '../harness/wait.ts';
 import { openNatsNetwork, waitUntilConnected } from './nats-network.ts';
@@ -109,7 +109,7 @@ describe('frames that cannot be sent', () => {
     const [first, second] = [await network.join('n1'), await network.join('n2')];
     const [n1, n2] = [recordTransport(first, N1), recordTransport(second, N2)];
     try {
-      first.send(N2, batchOf([], ['x'.repeat(1_024 * 1_024)]));
+      first.send(N2, batchOf([], ['x'.repeat(FRAME_BYTES_MAX)]));
       assert.deepEqual([n1.unreachable, first.counts().lost['too-large']], [[N2], 1]);
       first.send(N2, batchOf([], ['small']));
       await until(
