@@ -31,17 +31,18 @@ const HOSTS = new WeakMap<object, Host>();
  * port.
  */
 export function connectInProcessReceivers(
-  host: Host,
+  registry: Registry,
   handlers: Readonly<Record<string, Handler>>,
   namespace: string | undefined,
+  node: Host['node'],
 ): void {
-  HOSTS.set(handlers, host);
+  HOSTS.set(handlers, { receivers: registry, node });
   for (const [name, handler] of Object.entries(handlers)) {
     const { serve } = createCallbackServer(handler);
     for (let slot = 0; slot < RECEIVER_SLOTS; slot += 1) {
       const [nodeSide, handlerSide] = duplexPair();
       void serve(handlerSide);
-      host.receivers.join(qualifyReceiverName(namespace, name), nodeSide);
+      registry.join(qualifyReceiverName(namespace, name), nodeSide);
     }
   }
 }

@@ -91,7 +91,7 @@ async function runInDirectory(
       ...(clockInternals === undefined ? {} : { clock: clockInternals.clock }),
     });
     if (!opened.ok) throw new Error(describeListenError(opened.error, values.httpHost, httpPort));
-    connectInProcessReceivers(opened.value, options.receivers ?? {}, options.namespace);
+    connectInProcessReceivers(opened.value.receivers, options.receivers ?? {}, options.namespace, opened.value.node);
     return opened.value;
   };
   /** Restarts the node on the same port, because the host program keeps using its client. */

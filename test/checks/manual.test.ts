@@ -147,6 +147,8 @@ function writeCommandStubs(bin: string): void {
     npm: `[ "$1 $2 $3" = "run sim --" ] || exit 2\nshift 3\n${run(join(ROOT, 'test/sim/main.ts'))} "$@"`,
     nats: `${run(join(ROOT, 'test', 'e2e', 'nats-process.ts'))} "$@"`,
     crontab: `printf '%s\\n' '# mine' '*/5 * * * * /usr/bin/backup --all' '@daily report'`,
+    // A block that changes the machine needs a directive. Without one, it must fail before it has any effect.
+    ...Object.fromEntries(['apt', 'systemctl', 'useradd'].map((name) => [name, `echo "${name} is not run"; exit 1`])),
   };
   mkdirSync(bin, { recursive: true });
   for (const [name, script] of Object.entries(scripts)) {

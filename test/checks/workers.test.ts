@@ -68,8 +68,8 @@ function listCases(commands: ReadonlyMap<string, Command>, released: Command | n
   for (const [title, scenario] of Object.entries(JOB_SCENARIOS))
     for (const [language, command] of commands) cases.push([`${language}: ${title}`, scenario, command]);
   for (const [language, command] of commands) {
-    const protocol = language === 'Go' ? 'HTTP/2.0' : 'HTTP/1.1';
-    cases.push([`${language}: the worker polls all nodes over HTTPS and ${protocol}`, testProtocol(protocol), command]);
+    // Over HTTP/2, which nginx offers, a timeout would not close a silent connection.
+    cases.push([`${language}: the worker polls all nodes over HTTPS and HTTP/1.1`, testProtocol('HTTP/1.1'), command]);
     if (released !== null)
       cases.push([
         `${language}: the worker shares its name with a released one`,
