@@ -78,6 +78,8 @@ describe('the npm package', () => {
       (path) =>
         !PACKAGED.test(path) &&
         !LINKED_PAGES.test(path) &&
+        // The packaged manual links to its examples.
+        !path.startsWith('docs/examples/') &&
         !OPERATIONS.test(path) &&
         !CLIENTS.test(path) &&
         !LAUNCHER.test(path) &&
