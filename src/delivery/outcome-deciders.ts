@@ -138,7 +138,7 @@ function addProgress(decision: LogDecision, progressOf: NonNullable<DeciderOptio
   const last = event && progressOf(event);
   if (event === undefined || last === undefined) return decision;
   const word = { progress: last.progress, message: last.message };
-  const added = event.type === 'JobAwaited' ? { ...event, word } : { ...event, lastWord: last };
+  const added = event.type === 'JobAwaited' ? { ...event, word } : { ...event, lastProgress: last };
   return { ...decision, events: decision.events.map((one) => (one === event ? added : one)) };
 }
 

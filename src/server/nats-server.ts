@@ -70,7 +70,7 @@ export async function superviseNatsServer(config: string, log: Logger): Promise<
 const formatCheck = (program: string, config: string): string =>
   `cd ${shellQuote(dirname(config))} && ${shellQuote(program)} -t -c ${shellQuote(basename(config))}`;
 
-/** `started` tells whether the server has opened its ports, and `exited` resolves with the cause. */
+/** `started` resolves to whether the server has opened its ports, and `exited` resolves with the cause. */
 function spawnServer({ file, env }: NatsServerProgram, config: string, logProblem: (line: string) => void) {
   // The flags override the file, so that the log goes to stderr. In its own process group, the server gets no Ctrl-C.
   const args = ['-c', WATCHDOG_SCRIPT, 'sh', file, '-c', config, '--log=', '--syslog=false', '--remote_syslog='];

@@ -277,7 +277,7 @@ export interface WorkerField {
   /** The worker that had the failed attempt. Since entry version 12. */
   readonly worker?: AttemptWorker;
   /** The last progress that it has reported. Since entry version 13. */
-  readonly lastWord?: JobProgress;
+  readonly lastProgress?: JobProgress;
 }
 interface NotifiedFlag {
   /** A notification was created together with this event. Since entry version 8. */

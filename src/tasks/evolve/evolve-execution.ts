@@ -88,8 +88,8 @@ export function recordWaits(
   return { ...execution, attempts: execution.attempts.with(-1, recorded) };
 }
 
-export function recordWorker(run: Execution, { worker, lastWord }: WorkerField, version: number): Execution {
-  const execution = lastWord && version >= FEATURE_LEVELS.workerProgress ? setProgress(run, lastWord) : run;
+export function recordWorker(run: Execution, { worker, lastProgress }: WorkerField, version: number): Execution {
+  const execution = lastProgress && version >= FEATURE_LEVELS.workerProgress ? setProgress(run, lastProgress) : run;
   const attempt = worker && execution.attempts.at(-1);
   if (worker === undefined || attempt === undefined || version < FEATURE_LEVELS.attemptWorkers) return execution;
   return { ...execution, attempts: execution.attempts.with(-1, { ...attempt, worker }) };

@@ -15,7 +15,7 @@ export interface Host {
   readonly address: string;
   /** The command that runs its arguments on this host. */
   readonly enter: readonly string[];
-  /** Drops all packets of the host without telling either side, as a broken switch does. */
+  /** Drops all packets of the host without notifying either side, as a broken switch does. */
   cutOff(): void;
   reconnect(): void;
 }

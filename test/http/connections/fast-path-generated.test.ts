@@ -117,7 +117,7 @@ function createCertificate(t: TestContext): Certificate {
   return read.value;
 }
 
-/** Returns a function that tells how many requests node:http has parsed. */
+/** Returns a function that returns how many requests node:http has parsed. */
 function countFullPathRequests(t: TestContext): () => number {
   const onRequest = t.mock.fn();
   subscribe('http.server.request.start', onRequest);

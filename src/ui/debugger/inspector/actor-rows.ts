@@ -40,7 +40,7 @@ export interface ActorRow {
   readonly state: string;
   /** A run number. It stays visible when the label is truncated. */
   readonly suffix?: string | undefined;
-  /** Tells the task apart from others with the same label. It stays visible too. */
+  /** Distinguishes the task from others with the same label. It stays visible too. */
   readonly detail?: string | undefined;
 }
 
