@@ -44,6 +44,7 @@ interface AttemptOptions {
   readonly secrets: SecretStore;
   readonly connectMsMax: number;
   readonly responseBytesMax: number;
+  readonly successBytesMax: number;
   readonly mayStillSend: () => boolean;
   readonly onTransition: ((transition: AttemptTransition) => void) | undefined;
   /** The clock for the `webhook-timestamp` header, if it differs from `clock`. */
@@ -217,7 +218,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     if (this.#compressed === null) this.#excerpt ??= createExcerptReader();
     (this.#compressed ?? this.#excerpt)?.append(chunk);
     this.#result?.append(chunk);
-    if (this.#bodyBytes > this.#options.responseBytesMax) {
+    if (this.#isOverReadLimit) {
       this.#finishWithResponse(false);
       controller.abort(new Error('the response body exceeds the read limit'));
     }
@@ -271,11 +272,18 @@ export class Attempt implements Dispatcher.DispatchHandler {
     return this.#status < 300;
   }
 
+  get #isOverReadLimit(): boolean {
+    return this.#bodyBytes > (this.#isSuccess ? this.#options.successBytesMax : this.#options.responseBytesMax);
+  }
+
   /**
    * Builds the response excerpt. Secrets are redacted before truncation, because a partial secret would not be found.
    */
   #excerptOf(body: string | null): string | null {
-    const lines = [this.#redirectUrl === null ? [] : `Redirects to ${this.#redirectUrl}`, body ?? []].flat();
+    const lines: string[] = [];
+    if (this.#redirectUrl !== null) lines.push(`Redirects to ${this.#redirectUrl}`);
+    if (this.#isSuccess && this.#isOverReadLimit) lines.push(describeCut(this.#options.successBytesMax));
+    if (body !== null) lines.push(body);
     if (lines.length === 0) return null;
     return truncateToBytes(
       this.#redact(lines.join('\n')),
@@ -410,6 +418,11 @@ function transitionsFrom(state: AttemptState): Transitions {
 /** Returns null if the machine does not accept the event in this state. */
 export const nextAttemptState = (state: AttemptState, event: AttemptEvent['type']): AttemptState | null =>
   TRANSITION_TABLE[state][event] ?? null;
+
+const BYTES_PER_MIB = 1_024 * 1_024;
+
+const describeCut = (bytesMax: number): string =>
+  `The response was cut after ${bytesMax / BYTES_PER_MIB} MiB, so the target may not have finished.`;
 
 /** A 2xx response with this header and the value `json` has the run's result as its body. */
 const RESULT_HEADER = 'xcron-result';

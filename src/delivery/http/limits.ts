@@ -52,8 +52,14 @@ export interface SenderLimits {
    * old server after a DNS change.
    */
   readonly connectionAgeMsMax: number;
-  /** How much of a response body is read before the connection is closed. */
+  /** How much of an error response, or of the response to a probe, is read before the connection is closed. */
   readonly responseBytesMax: number;
+  /**
+   * The same for a 2xx response to a callback, in bytes as received. It is far above any log, because a target may stop
+   * its work when the client disconnects, as PHP does by default (`ignore_user_abort`). The attempt still succeeds, and
+   * its excerpt says that the response was cut.
+   */
+  readonly successBytesMax: number;
   /** The maximum size of the response headers. Exceeding it is the error `response_invalid`. */
   readonly responseHeadBytesMax: number;
 }
@@ -72,6 +78,7 @@ export const SENDER_LIMITS: Omit<SenderLimits, 'lookupsMax'> = {
   keepAliveMsMax: 30_000,
   connectionAgeMsMax: 300_000,
   responseBytesMax: 64 * 1_024,
+  successBytesMax: 64 * 1_024 * 1_024,
   responseHeadBytesMax: 64 * 1_024,
 };
 

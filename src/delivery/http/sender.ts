@@ -232,6 +232,8 @@ export function createSender(options: SenderOptions): Sender & { readonly counts
       secrets,
       connectMsMax: limits.connectMsMax,
       responseBytesMax: limits.responseBytesMax,
+      // A probe has no task, and needs only the status. A long page must not make a health check time out.
+      successBytesMax: request.taskId === '' ? limits.responseBytesMax : limits.successBytesMax,
       mayStillSend: item.mayStillSend,
       onTransition: options.onTransition,
       timestampMs: options.timestampMs,
