@@ -490,6 +490,8 @@ export interface NamedTask {
   readonly key: string | null;
   /** The name of the task. */
   readonly name: string | null;
+  /** The callback URL without its query, and with `*` for ids. Only for a task that has neither a name nor a key. */
+  readonly route?: string;
   readonly state: TaskState;
 }
 

@@ -162,7 +162,7 @@ describe('the dashboard, full checks', () => {
     await sendJson('POST', `${node.url}/v1/tasks/${id}/run`, { body: { only: 'once' } });
     const { page, pageErrors } = await openPage(t, browser, `${node.url}/#/tasks/${id}`);
     await page.getByRole('link', { name: 'Run 1', exact: true }).click();
-    await page.getByRole('heading', { name: `Run 1 of ${id}` }).waitFor();
+    await page.getByRole('heading', { name: `Run 1 of ${callback.url}` }).waitFor();
     await page.getByText('"only": "once"').waitFor();
     await page.getByText(/^Started manually at .+ later\.$/).waitFor();
     await page.getByRole('button', { name: 'Retry' }).click();

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import type { Browser } from 'playwright-core';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
+import { startCallbackTarget } from '../embedded/callback-target.ts';
 import { createTask, sendJson, YEARLY_TASK } from '../harness/client.ts';
 import { type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
 import { openSink } from '../harness/sink.ts';
@@ -109,6 +110,30 @@ describe('the dashboard in a browser', () => {
     await page.getByRole('button', { name: /^Retry now/ }).click();
     await page.getByRole('cell', { name: 'HTTP 200' }).waitFor();
     await page.getByText('Queued runs will be sent').waitFor({ state: 'hidden' });
+    assert.deepEqual(pageErrors, []);
+  });
+
+  test('the page of an unnamed task is enough to find and fix a wrong method', async (t) => {
+    const target = await startCallbackTarget();
+    target.respond = ({ method }) => (method === 'GET' ? 200 : 405);
+    t.after(() => target.close());
+    const callback = { url: `${target.url}/cron/a1b2?token=abc` };
+    const { taskId } = await createTask(open.url, { schedule: YEARLY_TASK.schedule, callback });
+    await sendJson('POST', `${open.url}/v1/tasks/${taskId}/run`);
+    const { page, pageErrors } = await openPage(t, browser, `${open.url}/#/runs?task=${taskId}`);
+    const label = `${target.url}/cron/*`;
+    await page.getByRole('link', { name: label, exact: true }).click();
+    await page.getByRole('heading', { name: label, exact: true, level: 1 }).waitFor();
+    const cause = page.getByText('Run 1 used a method that the target does not accept');
+    await cause.waitFor();
+    await assertAccessible(page, 'a task with a diagnosis');
+    await page.getByRole('link', { name: 'Edit' }).click();
+    await page.getByLabel('Method').selectOption('GET');
+    await page.getByRole('button', { name: 'Save the changes' }).click();
+    await page.getByRole('button', { name: 'Run now' }).click();
+    await page.getByRole('region', { name: 'Latest attempt' }).getByText('succeeded with 200').waitFor();
+    assert.equal(await cause.count(), 0);
+    await page.getByRole('link', { name: 'Edit' }).waitFor({ state: 'hidden' });
     assert.deepEqual(pageErrors, []);
   });
 

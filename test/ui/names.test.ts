@@ -20,6 +20,18 @@ test('counts and milliseconds are formatted compactly', () => {
   assert.deepEqual([0, 999, 1_500, 90_000].map(formatMilliseconds), ['0 ms', '999 ms', '1.5 s', '1.5 min']);
 });
 
+test('a task without a name or key is labelled by its masked route', () => {
+  const task = { id: '1', key: null, name: null };
+  const labelOf = (url: string) => formatTaskLabel({ ...task, callback: { url } });
+  assert.equal(labelOf('https://ann:pw@shop.example/cron/a1b2c3/run?token=abc#x'), 'https://shop.example/cron/*/run');
+  assert.equal(labelOf('https://shop.example/cron?token=$' + '{secret:CRON}'), 'https://shop.example/cron');
+  assert.equal(labelOf('xcron://shop/orders/17?token=abc'), 'xcron://shop/orders/*');
+  assert.equal(labelOf('shop example?token=abc'), '1');
+  assert.equal(formatTaskLabel({ ...task, route: 'https://shop.example/cron' }), 'https://shop.example/cron');
+  assert.equal(formatTaskLabel(task), '1');
+  assert.equal(formatTaskLabel({ ...task, key: 'cleanup', callback: { url: 'https://shop.example/' } }), 'cleanup');
+});
+
 test('a task label is prefixed with the task’s namespace', () => {
   const task = { id: '1', key: 'cleanup', name: null };
   const labels = [null, undefined, 'mail'].map((namespace) => formatTaskLabel({ ...task, namespace }));

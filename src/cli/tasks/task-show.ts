@@ -3,7 +3,8 @@ import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { formatFieldValue } from '../../tasks/fields/field-codecs.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { formatCommandResult } from '../../tasks/jobs/command-result.ts';
-import { isPathOfOrigin, parseTargetKeys, targetCoversUrl } from '../../tasks/retries/outage.ts';
+import { isPathOfOrigin, maskUrl, parseTargetKeys, targetCoversUrl } from '../../tasks/retries/outage.ts';
+import { type DiagnosedRun, diagnoseRuns } from '../../tasks/runs/diagnosis.ts';
 import { formatTable } from '../../text/table.ts';
 import { escapeControlCharacters, truncateText } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
@@ -12,6 +13,7 @@ import { type OutputOptions, openClient, printFailure, printJson, printUsageErro
 import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
 import {
   type ExecutionView,
+  getArrayField,
   getJsonField,
   getStringField,
   readExecution,
@@ -99,9 +101,10 @@ export async function listTasks(options: ListOptions, context: CommandContext): 
 const formatCell = (value: string, fallback: string): string =>
   value === '' ? fallback : escapeControlCharacters(value);
 
-/** Formats the name of a task, prefixed with its namespace if the list spans several namespaces. */
-function formatTaskName({ namespace, name, key }: TaskView, selectedNamespace: string | null): string {
-  const shown = formatCell(truncateText(name === '' && key !== '' ? `key:${key}` : name, NAME_SHOWN_CHARS_MAX), '-');
+/** Formats the name, key or route of a task, prefixed with its namespace if the list spans several namespaces. */
+function formatTaskName({ namespace, name, key, url }: TaskView, selectedNamespace: string | null): string {
+  const label = name || (key === '' ? (maskUrl(url) ?? '') : `key:${key}`);
+  const shown = formatCell(truncateText(label, NAME_SHOWN_CHARS_MAX), '-');
   return namespace === '' || selectedNamespace !== null ? shown : `${escapeControlCharacters(namespace)}/${shown}`;
 }
 
@@ -244,7 +247,8 @@ export async function showHistory(
   const page = readPage(response.json);
   const task = await client.send({ method: 'GET', path: buildTaskPath(id) });
   const isPiped = terminal.width === undefined;
-  const isJob = !isPiped && task.ok && parseWorkerTarget(readTask(task.json).url) !== null;
+  const hasWorker = task.ok && parseWorkerTarget(readTask(task.json).url) !== null;
+  const isJob = !isPiped && hasWorker;
   const executions = page.items.map((item) => (isPiped ? readExecution(item) : readTerminalExecution(item, isJob)));
   const lines = formatTable(
     [
@@ -278,8 +282,8 @@ export async function showHistory(
   if (output !== null) terminal.err(indentLines(`Run ${getStringField(newest, 'run')}, ${output}`));
   const reason = describeLatestFailure(page.items);
   if (reason !== null) terminal.err(reason);
-  if (executions.some(({ attempts }) => attempts.some(({ response }) => TIMEOUT_ERRORS.has(response))))
-    terminal.err(TIMEOUT_HINT);
+  const diagnosis = hasWorker ? null : describeDiagnosis(page.items);
+  if (diagnosis !== null) terminal.err(diagnosis);
   return EXIT_CODES.done;
 }
 
@@ -304,10 +308,16 @@ function describeLatestFailure(executions: readonly unknown[]): string | null {
   return null;
 }
 
-const TIMEOUT_ERRORS: ReadonlySet<string> = new Set(['headers_timeout', 'total_timeout']);
-/** The target is unaware of the timeout, so it may repeat the entire job on each attempt. */
-const TIMEOUT_HINT =
-  'Some attempts took longer than the timeout of the task, and their work may be done again: increase the timeout (xcron task update ID --timeout 10m), or let the target report when it is done (--completion report).';
+function describeDiagnosis(executions: readonly unknown[]): string | null {
+  const runs = executions.map((execution) => ({
+    run: Number(getStringField(execution, 'run')),
+    attempts: getArrayField(execution, 'attempts') as DiagnosedRun['attempts'],
+  }));
+  const diagnosis = diagnoseRuns(runs);
+  if (diagnosis === null) return null;
+  const { run, cause, remedy, options } = diagnosis;
+  return `Run ${run} ${cause}. ${remedy}\nFor example: xcron task update ID ${options}`;
+}
 
 /** Formats one row for the execution and its first attempt, and one row for each further attempt. */
 function formatHistoryRows(execution: ExecutionView): readonly (readonly string[])[] {

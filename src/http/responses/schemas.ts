@@ -99,6 +99,12 @@ export const taskReferenceSchema = closedObject({
   namespace,
   key: nullable('string', 'The key of the task.'),
   name: nullable('string', 'The name of the task.'),
+  route: Type.Optional(
+    Type.String({
+      description:
+        'The callback URL without its query, and with `*` for ids. Only for a task that has neither a name nor a key.',
+    }),
+  ),
   state: taskState,
 });
 

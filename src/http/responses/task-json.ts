@@ -10,6 +10,7 @@ import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { HEALTHY, type TaskHealth } from '../../tasks/health/health.ts';
 import type { JobState } from '../../tasks/jobs/job-state.ts';
 import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
+import { maskUrl } from '../../tasks/retries/outage.ts';
 import { getJobDeadlineMs } from '../../tasks/runs/job.ts';
 import { type QueuedStatus, sumWaits, toWait } from '../../tasks/runs/waits.ts';
 import type { Callback, Task, TaskDefinition, TaskId, TaskRecord } from '../../tasks/task.ts';
@@ -144,13 +145,11 @@ export function toOriginalApiTaskJson(requestedId: TaskId, task: Task): object {
 }
 
 /** The fields that identify the task of a run in a response. */
-export const toTaskReference = ({ taskId, definition, state }: Task) => ({
-  id: taskId,
-  namespace: definition.namespace ?? null,
-  key: definition.key ?? null,
-  name: definition.name,
-  state,
-});
+export function toTaskReference({ taskId, definition, state }: Task) {
+  const { namespace = null, key = null, name, callback } = definition;
+  const route = name === null && key === null ? maskUrl(callback.url) : null;
+  return { id: taskId, namespace, key, name, ...(route === null ? {} : { route }), state };
+}
 
 /** Maps field names in commands to field names in the API. */
 const API_FIELD_NAMES: ReadonlyMap<string, string> = new Map(

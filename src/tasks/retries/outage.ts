@@ -39,6 +39,7 @@ const NO_RESPONSE = new Set(['headers_timeout', 'total_timeout', 'connection_clo
 const GATEWAY_TIMEOUTS = new Set([504, 524]);
 
 export const isUnreachable = (error: string): boolean => UNREACHABLE.has(error);
+export const isGatewayTimeout = (status: number): boolean => GATEWAY_TIMEOUTS.has(status);
 export const isGatewayError = (status: number): boolean =>
   (status >= 502 && status <= 504) || (status >= 520 && status <= 530);
 
@@ -53,7 +54,7 @@ export function classifyTargetFailure(failure: Pick<Attempt, 'isAway' | 'status'
   const { status, error } = failure;
   if (failure.isAway !== true) return null;
   if (status === null) return UNREACHABLE.has(error ?? '') ? 'unreachable' : 'no_response';
-  return GATEWAY_TIMEOUTS.has(status) ? 'no_response' : 'unavailable';
+  return isGatewayTimeout(status) ? 'no_response' : 'unavailable';
 }
 
 interface Failure {
@@ -83,6 +84,12 @@ export function parseTargetKeys(url: string): {
   const origin = app === undefined ? urlOrigin : formatReceiverUrl(app);
   return { origin, path: `${origin}${normalizePathIds(pathname)}`, location: `${origin}${pathname}` };
 }
+
+/**
+ * Returns the route of a URL, which can be shown because it omits the query and masks likely tokens in the path.
+ * Returns null if the URL is malformed, which older versions allowed.
+ */
+export const maskUrl = (url: string): string | null => (URL.canParse(url) ? parseTargetKeys(url).path : null);
 
 /** Whether an outage of `target` makes runs with this URL wait. */
 export function targetCoversUrl(target: string, url: string): boolean {

@@ -1,17 +1,24 @@
+import { maskUrl } from '../../tasks/retries/outage.ts';
+
 export interface LabelledTask {
   readonly id: string;
   /** Null if the task has no namespace. Older nodes omit this field. */
   readonly namespace?: string | null;
   readonly key: string | null;
   readonly name: string | null;
+  /** A complete task has a callback, and a reference to a task may have a route. */
+  readonly callback?: { readonly url: string };
+  readonly route?: string;
 }
 
 /**
- * Returns a task's display name, falling back to its key, because applications often create tasks without a name. The
- * namespace is prefixed, because names and keys can repeat across namespaces.
+ * Returns a task's display name, falling back to its key and then its route, because applications often create tasks
+ * without a name. The namespace is prefixed, because names and keys can repeat across namespaces.
  */
-export const formatTaskLabel = ({ id, namespace, key, name }: LabelledTask): string =>
-  `${namespace == null ? '' : `${namespace}/`}${name ?? key ?? id}`;
+export function formatTaskLabel({ id, namespace, key, name, callback, route }: LabelledTask): string {
+  const label = name ?? key ?? (callback === undefined ? route : maskUrl(callback.url)) ?? id;
+  return namespace == null ? label : `${namespace}/${label}`;
+}
 
 /** Matches bidi control characters and letters of right-to-left scripts (Unicode Standard Annex #9). */
 const RTL_OR_BIDI_CONTROL =

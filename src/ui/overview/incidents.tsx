@@ -6,7 +6,7 @@ import type { HealthReport, Incident, Task } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { Button } from '../components/button.tsx';
 import { HealthBadge } from '../components/health-badge.tsx';
-import { escapeBidiOverrides } from '../components/names.ts';
+import { escapeBidiOverrides, formatTaskLabel } from '../components/names.ts';
 import { formatCount } from '../components/numbers.ts';
 import { Panel } from '../components/panel.tsx';
 import { SkeletonLines } from '../components/placeholders.tsx';
@@ -117,10 +117,9 @@ function PausedMark({ client, taskId }: { readonly client: ApiClient; readonly t
 
 function AffectedTasks({ client, incident }: { readonly client: ApiClient; readonly incident: Incident }) {
   const { kind, tasks, task_count } = incident;
-  // The jobs of one type all have the same name.
-  const named = tasks
-    .filter((task, at) => task.name === null || at === tasks.findIndex(({ name }) => name === task.name))
-    .slice(0, NAMED_TASKS_MAX);
+  // The jobs of one type share their label, and so do the unnamed tasks of one route.
+  const labels = tasks.map(formatTaskLabel);
+  const named = tasks.filter((task, at) => at === labels.indexOf(formatTaskLabel(task))).slice(0, NAMED_TASKS_MAX);
   return (
     <span class="incident-tasks">
       {named.map((task) => (

@@ -1,6 +1,7 @@
 import { ChartNoAxesGantt, Reply, Send, Workflow } from 'lucide-preact';
 import { useEffect, useState } from 'preact/hooks';
 import { destinationOf } from '../../tasks/callbacks/destination.ts';
+import { diagnoseRuns } from '../../tasks/runs/diagnosis.ts';
 import type { ApiClient } from '../api/client.ts';
 import { prettyPrintJson } from '../api/json-text.ts';
 import type { RequestProblem } from '../api/problem.ts';
@@ -21,6 +22,7 @@ import { deriveRunPath } from '../debugger/statechart/run-path.ts';
 import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { inspectorUrl, runUrl } from '../route.ts';
+import { DiagnosisAlert } from './diagnosis-alert.tsx';
 import { AttemptList, NextAttempt, RunBadge, TriggerBadges } from './executions.tsx';
 import { getJobPayload, JobHeartbeats, JsonPanel, PriorityAndGroup } from './job-panels.tsx';
 import { describeRunStart } from './run-delays.ts';
@@ -109,6 +111,7 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
       </PageHeader>
       <ProblemAlert problem={problem} />
       {isOpen && isSchedulingPaused ? <SchedulingPausedAlert /> : null}
+      <DiagnosisAlert diagnosis={isJob ? null : diagnoseRuns([execution])} />
       <PriorityAndGroup task={task.value} />
       <JobHeartbeats client={client} task={task.value} runs={[execution]} />
       <Panel title="Timeline" icon={ChartNoAxesGantt} note="Waits are summed per reason">

@@ -21,14 +21,15 @@ interface TaskActionsProps {
   readonly task: TaskWithBody;
   /** The run of a one-time task that has started. */
   readonly onlyRun: Execution | undefined;
+  readonly isFailing: boolean;
   /** Called after an action, because the task may have changed. */
   readonly onDone: () => void;
 }
 
 type Action = { readonly label: string } & ({ readonly href: string } | { readonly onClick: () => void });
 
-/** Shows the two most likely actions of a task as buttons, and the rest in a menu. */
-export function TaskActions({ client, task, onlyRun, onDone }: TaskActionsProps) {
+/** Shows the two most likely actions of a task as buttons, and the rest in a menu. A failing task also shows Edit. */
+export function TaskActions({ client, task, onlyRun, isFailing, onDone }: TaskActionsProps) {
   const [problem, setProblem] = useState<RequestProblem | null>(null);
   const [busy, setBusy] = useState(false);
   const [statusText, setStatusText] = useState('');
@@ -57,6 +58,7 @@ export function TaskActions({ client, task, onlyRun, onDone }: TaskActionsProps)
   const isInProgress = onlyRun?.ended_at === null;
   const cancel = isOpen && { label: 'Cancel the task', onClick: () => setDialog('cancel') };
   const run = mayRun && post(isOpen ? 'Run now' : 'Run again', '/run', 'Run started.');
+  const edit = isOpen && { label: 'Edit', href: `#/tasks/${task.id}/edit` };
   // In order of likelihood. A one-time task that is in progress is more often cancelled than run a second time.
   const actions: readonly Action[] = [
     mayRun && onlyRun !== undefined && isRetryable(onlyRun) && post('Retry', `${runPath}/retry`, 'Retry requested.'),
@@ -69,7 +71,7 @@ export function TaskActions({ client, task, onlyRun, onDone }: TaskActionsProps)
     state === 'scheduled' && post('Pause', '/pause', 'Paused. No runs start until you resume it.'),
     state === 'paused' && post('Resume', '/resume', 'Resumed.'),
     isInProgress && cancel,
-    isOpen && { label: 'Edit', href: `#/tasks/${task.id}/edit` },
+    edit,
     { label: 'Duplicate', href: `#/new?like=${task.id}` },
     mayRun &&
       nextAt !== null &&
@@ -77,9 +79,10 @@ export function TaskActions({ client, task, onlyRun, onDone }: TaskActionsProps)
     mayRun && { label: 'Custom run or backfill …', onClick: () => setDialog('run') },
     isInProgress ? run : cancel,
   ].filter((action) => action !== false);
-  const controls = actions.map(({ label, ...action }, at) => {
-    const style = ['button button-main', 'button'][at] ?? 'button button-plain';
-    return 'href' in action ? (
+  const buttons = actions.filter((action, at) => at < 2 || (isFailing && action === edit));
+  const menuItems = actions.filter((action) => !buttons.includes(action));
+  const renderAction = ({ label, ...action }: Action, style: string) =>
+    'href' in action ? (
       <a key={label} class={style} href={action.href}>
         {label}
       </a>
@@ -88,12 +91,13 @@ export function TaskActions({ client, task, onlyRun, onDone }: TaskActionsProps)
         {label}
       </button>
     );
-  });
   return (
     <div class="stack">
       <div class="buttons">
-        {controls.slice(0, 2)}
-        {controls.length > 2 ? <Menu label="More actions">{controls.slice(2)}</Menu> : null}
+        {buttons.map((action, at) => renderAction(action, at === 0 ? 'button button-main' : 'button'))}
+        {menuItems.length === 0 ? null : (
+          <Menu label="More actions">{menuItems.map((action) => renderAction(action, 'button button-plain'))}</Menu>
+        )}
       </div>
       <div class="small quiet said" role="status">
         {statusText}

@@ -537,6 +537,10 @@ function NameFields({
 
 /** The retry and delivery fields, whose defaults suit most tasks. */
 function PolicyFields({ form, change, problems }: FieldsProps) {
+  const timeoutHint =
+    parseWorkerTarget(form.url.trim()) === null
+      ? 'Allow for the longest run. After a timeout, the target may keep working while a retry starts the work again.'
+      : 'The lease of a worker, which its heartbeats renew.';
   const policies = (
     [
       ['attempts', 'Attempts', '/retry/attempts'],
@@ -545,7 +549,7 @@ function PolicyFields({ form, change, problems }: FieldsProps) {
       ['timeout', 'Timeout per attempt', '/timeout'],
     ] as const
   ).map(([name, label, path]) => (
-    <FormField key={name} label={label} problem={problems[path]}>
+    <FormField key={name} label={label} problem={problems[path]} hint={name === 'timeout' ? timeoutHint : undefined}>
       {(control) => (
         <input {...control} value={form[name]} onInput={(event) => change({ [name]: event.currentTarget.value })} />
       )}
@@ -561,7 +565,7 @@ function PolicyFields({ form, change, problems }: FieldsProps) {
         hint={
           form.delivery === 'at_most_once'
             ? 'Never sent twice. If the outcome cannot be determined after a crash, the run ends as “unknown”.'
-            : 'After a crash, a callback may be sent again with the same webhook-id.'
+            : 'After an error, a timeout or a crash, a callback may be sent again with the same webhook-id.'
         }
       >
         {(control) => (

@@ -1,6 +1,7 @@
 import { CalendarClock, History } from 'lucide-preact';
 import { useEffect } from 'preact/hooks';
 import { destinationOf } from '../../tasks/callbacks/destination.ts';
+import { diagnoseRuns } from '../../tasks/runs/diagnosis.ts';
 import {
   type Execution,
   type PaginatedResponse,
@@ -27,6 +28,7 @@ import { useTitle } from '../components/title.ts';
 import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { inspectorUrl, taskListUrl } from '../route.ts';
+import { DiagnosisAlert } from './diagnosis-alert.tsx';
 import { RunBadge } from './executions.tsx';
 import { HeatMapPanel } from './heat-map.tsx';
 import {
@@ -78,6 +80,8 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
   const isOneOff = task.timezone === null && parseOneOffScheduleMs(task.schedule) !== null;
   const isJob = destinationOf(task).kind === 'worker';
   const latestRuns = runs.value?.items ?? [];
+  const diagnosis = isJob ? null : diagnoseRuns(latestRuns);
+  const isFailing = ['overdue', 'failing'].includes(task.health) || downTarget !== undefined || diagnosis !== null;
   // Once a one-time task has started, its run says more than its own state.
   const onlyRun = isOneOff && task.next_at === null ? latestRuns[0] : undefined;
   // The runs are fetched separately and may lag behind the task, so `last_run` decides.
@@ -103,7 +107,7 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
         }
         description={<ScheduleSummary task={task} description={isOneOff ? undefined : preview?.text} />}
       >
-        <TaskActions client={client} task={task} onlyRun={onlyRun} onDone={reload} />
+        <TaskActions client={client} task={task} onlyRun={onlyRun} isFailing={isFailing} onDone={reload} />
       </PageHeader>
       <ProblemAlert problem={problem} />
       {isRunGone ? (
@@ -112,6 +116,7 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
         </Alert>
       ) : null}
       <TaskStatus task={task} runs={latestRuns} />
+      <DiagnosisAlert diagnosis={diagnosis} />
       <JobHeartbeats client={client} task={task} runs={latestRuns} />
       {isSchedulingPaused && task.health_cause?.kind !== 'scheduling_paused' ? <SchedulingPausedAlert /> : null}
       {downTarget === undefined ? null : (

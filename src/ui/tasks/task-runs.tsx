@@ -1,4 +1,5 @@
 import { ChartColumn, List, Send } from 'lucide-preact';
+import { hasTargetOutcome } from '../../tasks/runs/diagnosis.ts';
 import type { ApiClient } from '../api/client.ts';
 import { type Execution, parseRunResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
@@ -44,19 +45,22 @@ export function TaskRuns({ client, taskId, runs, hasRun, isPaused, isJob }: Task
   );
 }
 
-/** Shows the error, the progress or the result of the latest attempt. */
+/** Shows the response, the error, the progress or the result of the latest attempt. */
 function LatestAttempt({ client, runs, isPaused, isJob }: Omit<TaskRunsProps, 'taskId' | 'hasRun'>) {
   const isInformative = ({ result, report, deferred }: Execution['attempts'][number]): boolean =>
     (result !== 'withheld' || deferred !== undefined) && (result !== 'open' || report !== null);
   const execution = runs.find(({ attempts }) => attempts.some(isInformative));
   const attempt = execution?.attempts.findLast(isInformative);
   if (execution === undefined || attempt === undefined) return null;
-  if (attempt.result === 'succeeded')
-    return 'result' in execution ? <RunResult client={client} run={execution} /> : null;
+  if (attempt.result === 'succeeded' && 'result' in execution) return <RunResult client={client} run={execution} />;
+  if (attempt.result === 'succeeded' && isJob) return null;
+  // The entry that records why a run was given up would otherwise hide the last response.
+  const lastResponse = attempt.result === 'failed' ? execution.attempts.findLast(hasTargetOutcome) : undefined;
+  const shown = execution.attempts.filter((one) => one === lastResponse || one === attempt);
   const link = <a href={runUrl(execution.task_id, execution.run)}>Open run {execution.run}</a>;
   return (
     <Panel title="Latest attempt" icon={Send} actions={link} isPadded>
-      <AttemptList attempts={[attempt]} isJob={isJob} />
+      <AttemptList attempts={shown} isJob={isJob} />
       <NextAttempt execution={execution} isPaused={isPaused} isJob={isJob} />
     </Panel>
   );

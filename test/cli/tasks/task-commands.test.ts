@@ -286,9 +286,9 @@ describe('task list, get, history', () => {
     );
     assert.equal(code, 0);
     assert.deepEqual(out.split('\n'), [
-      'ID                  STATE      NEXT                      SCHEDULE     NAME                HEALTH   LAST RUN',
-      '289057701458138645  scheduled  2027-01-01T09:00:00.000Z  0 9 * * 1-5  \\u{1b}[2Jx\\u{202e}  failing  failed 503',
-      '2                   scheduled  -                         0 9 * * 1-5  -                   -        -',
+      'ID                  STATE      NEXT                      SCHEDULE     NAME                    HEALTH   LAST RUN',
+      '289057701458138645  scheduled  2027-01-01T09:00:00.000Z  0 9 * * 1-5  \\u{1b}[2Jx\\u{202e}      failing  failed 503',
+      '2                   scheduled  -                         0 9 * * 1-5  http://127.0.0.1:9000/  -        -',
     ]);
     assert.equal(node.requests[0]?.url, '/v1/tasks?state=paused&runs=1&tag=a+b&name=n&limit=2');
   });
@@ -434,6 +434,24 @@ describe('task list, get, history', () => {
     const attempts = [{ number: 1, result: 'failed', status: null, error: 'headers_timeout' }];
     const node = await startFakeNode(t, () => page([JSON.stringify({ id: '1-2', run: 7, attempts })]));
     assert.match((await runCliInProcess(['task', 'history', '1', '--server', node.url])).err, /--timeout 10m/);
+  });
+
+  test('task history names the cause and the remedy of a status, but not for a worker', async (t) => {
+    const attempts = [{ number: 1, result: 'failed', status: 405, error: null }];
+    const historyOf = async (url: string) => {
+      const body = JSON.stringify({ items: [{ id: '1-2', run: 7, attempts }], callback: { url } });
+      const node = await startFakeNode(t, () => ok(body));
+      return (await runCliInProcess(['task', 'history', '1', '--server', node.url])).err;
+    };
+    assert.match(await historyOf('https://shop.example/'), /^Run 7 used a method .*\n.* task update ID --method GET$/);
+    assert.equal(await historyOf('xcron://shop/mail'), '');
+  });
+
+  test('task list labels a task without a name or key by its masked route', async (t) => {
+    const task = { id: '1', name: null, key: null, callback: { url: 'https://shop.example/cron/a1b2?token=abc' } };
+    const node = await startFakeNode(t, () => page([JSON.stringify(task)]));
+    const { out } = await runCliInProcess(['task', 'list', '--server', node.url]);
+    assert.match(out, / https:\/\/shop\.example\/cron\/\* /);
   });
 });
 

@@ -1,0 +1,107 @@
+import { isGatewayTimeout } from '../retries/outage.ts';
+
+/** The likely cause of an HTTP task's failures, and its remedy. The dashboard and `xcron task history` show it. */
+export interface Diagnosis {
+  /** The run that shows the problem. */
+  readonly run: number;
+  /** Continues a sentence that begins with "Run 7". */
+  readonly cause: string;
+  readonly remedy: string;
+  /** An example of the options of `xcron task update` that apply the remedy. */
+  readonly options: string;
+}
+
+/** An attempt as the API shows it. */
+interface DiagnosedAttempt {
+  readonly task_version: number;
+  readonly result: string;
+  readonly status: number | null;
+  readonly error: string | null;
+}
+
+export interface DiagnosedRun {
+  readonly run: number;
+  readonly attempts: readonly DiagnosedAttempt[];
+}
+
+type Advice = Omit<Diagnosis, 'run'>;
+
+const TIMEOUT: Advice = {
+  cause: 'took longer than the task’s timeout',
+  remedy:
+    'The target may keep working, and each retry starts the work again. Raise the timeout above the time that the work takes, or let the target report when it is done (completion: report).',
+  options: '--timeout 10m',
+};
+
+const PROXY_TIMEOUT: Advice = {
+  cause: 'timed out at a proxy in front of the target',
+  remedy:
+    'The target may keep working, and each retry starts the work again. Raise the proxy’s timeout, or let the target respond at once and report when it is done (completion: report).',
+  options: '--completion report',
+};
+
+const WRONG_METHOD: Advice = {
+  cause: 'used a method that the target does not accept',
+  remedy: 'Change the task’s method. The default is POST, but many cron URLs accept only GET.',
+  options: '--method GET',
+};
+
+const REFUSED_CREDENTIALS: Advice = {
+  cause: 'was denied access by the target',
+  remedy:
+    'The credentials are probably missing or wrong. Check the token in the task’s URL or authorization header, and whether a firewall blocks the request.',
+  options: "--header 'authorization: Bearer TOKEN'",
+};
+
+const REDIRECT: Advice = {
+  cause: 'was redirected, and xcron does not follow redirects',
+  remedy:
+    'Change the task’s URL to the destination that the response names, and keep the query. If that is a login or start page, check the credentials and the method instead.',
+  options: '--url URL',
+};
+
+/** RFC 9110 §15.4. The other 3xx statuses name no single destination. */
+const REDIRECT_STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
+/** The errors of an entry in the attempt list that only records why xcron gave up on the run. */
+const GIVE_UP_ERRORS: ReadonlySet<string | null> = new Set(['target_down', 'given_up']);
+
+function adviseOn({ status, error }: DiagnosedAttempt): Advice | null {
+  if (error === 'headers_timeout' || error === 'total_timeout') return TIMEOUT;
+  if (status === null) return null;
+  if (isGatewayTimeout(status)) return PROXY_TIMEOUT;
+  if (status === 405) return WRONG_METHOD;
+  if (status === 401 || status === 403) return REFUSED_CREDENTIALS;
+  return REDIRECT_STATUSES.has(status) ? REDIRECT : null;
+}
+
+/** Whether the attempt tried to reach the target, and its outcome is known. */
+export const hasTargetOutcome = ({ result, error }: DiagnosedAttempt): boolean =>
+  result === 'succeeded' || (result === 'failed' && !GIVE_UP_ERRORS.has(error));
+
+/**
+ * Diagnoses the latest outcome in `runs`, which are sorted newest first. After a success, it looks for a run whose work
+ * was repeated. Returns null if there is no problem, or no likely cause.
+ */
+export function diagnoseRuns(runs: readonly DiagnosedRun[]): Diagnosis | null {
+  const run = runs.find(({ attempts }) => attempts.some(hasTargetOutcome));
+  const latest = run?.attempts.findLast(hasTargetOutcome);
+  if (run === undefined || latest === undefined) return null;
+  if (latest.result === 'succeeded') return findRepeatedWork(runs, latest.task_version);
+  const advice = adviseOn(latest);
+  return advice === null ? null : { run: run.run, ...advice };
+}
+
+/** Ignores the timeouts of other versions of the task, because an update may have fixed their cause. */
+function findRepeatedWork(runs: readonly DiagnosedRun[], taskVersion: number): Diagnosis | null {
+  for (const { run, attempts } of runs) {
+    if (attempts.at(-1)?.result !== 'succeeded') continue;
+    const advice = attempts
+      .filter((attempt) => attempt.task_version === taskVersion)
+      .map(adviseOn)
+      .findLast((one) => one === TIMEOUT || one === PROXY_TIMEOUT);
+    if (advice == null) continue;
+    const cause = `succeeded only after an attempt ${advice.cause}, so its work was probably done twice`;
+    return { ...advice, run, cause };
+  }
+  return null;
+}
