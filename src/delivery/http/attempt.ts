@@ -13,6 +13,7 @@ import { buildRequestHeaders } from './callback-headers.ts';
 import { CompressedExcerptReader } from './compressed-excerpt.ts';
 import type { Connection } from './connection-pools.ts';
 import { parseFailureHeaders } from './handler-error.ts';
+import { extractVisibleText, HTML_SOURCE_BYTES_MAX, isHtml } from './html-text.ts';
 import { interpolateAndSign, needsSecrets } from './interpolate-secrets.ts';
 import { type ExposedSecrets, redactMessage, redactResult } from './redact-secrets.ts';
 import {
@@ -85,6 +86,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
   #retryMs: number | null = null;
   #excerpt: ExcerptReader | null = null;
   #compressed: CompressedExcerptReader | null = null;
+  #isHtml = false;
   #result: ResultReader | null = null;
   /** The location of a redirect, which is not followed. */
   #redirectUrl: string | null = null;
@@ -199,6 +201,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#options.connection.onResponseHeaders(headers);
     this.#status = statusCode;
     this.#compressed = CompressedExcerptReader.forEncoding(headers['content-encoding']);
+    this.#isHtml = isHtml(headers['content-type']);
     this.#isDeclined = this.#options.connection.isReceiver === true && headers['xcron-begun'] === 'no';
     if (this.#isSuccess) {
       if (headers[RESULT_HEADER] === 'json') this.#result = new ResultReader();
@@ -215,7 +218,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     if (this.#isFinished) return;
     this.#bodyBytes += chunk.length;
     // Most successful responses have no body, so they need no reader.
-    if (this.#compressed === null) this.#excerpt ??= createExcerptReader();
+    if (this.#compressed === null) this.#excerpt ??= createExcerptReader(this.#keptBytesMax);
     (this.#compressed ?? this.#excerpt)?.append(chunk);
     this.#result?.append(chunk);
     if (this.#isOverReadLimit) {
@@ -272,6 +275,11 @@ export class Attempt implements Dispatcher.DispatchHandler {
     return this.#status < 300;
   }
 
+  /** How much of the body the excerpt is built from. */
+  get #keptBytesMax(): number {
+    return this.#isHtml ? HTML_SOURCE_BYTES_MAX : RESPONSE_EXCERPT_BYTES_MAX;
+  }
+
   get #isOverReadLimit(): boolean {
     return this.#bodyBytes > (this.#isSuccess ? this.#options.successBytesMax : this.#options.responseBytesMax);
   }
@@ -283,7 +291,8 @@ export class Attempt implements Dispatcher.DispatchHandler {
     const lines: string[] = [];
     if (this.#redirectUrl !== null) lines.push(`Redirects to ${this.#redirectUrl}`);
     if (this.#isSuccess && this.#isOverReadLimit) lines.push(describeCut(this.#options.successBytesMax));
-    if (body !== null) lines.push(body);
+    const text = this.#isHtml && body !== null ? extractVisibleText(body, this.#exposedSecrets) : body;
+    if (text !== null) lines.push(text);
     if (lines.length === 0) return null;
     return truncateToBytes(
       this.#redact(lines.join('\n')),
@@ -304,7 +313,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     // The outcome is decided, so later events are ignored while the body is decoded off the event loop.
     this.#isFinished = true;
     this.#compressed
-      .text()
+      .text(this.#keptBytesMax)
       .then((body) => this.#finish(this.#buildResponseOutcome(body), complete))
       .catch(this.#options.broken);
   }

@@ -8,7 +8,7 @@ import {
   createInflateRaw,
   createZstdDecompress,
 } from 'node:zlib';
-import { createExcerptReader, RESPONSE_EXCERPT_BYTES_MAX } from './response.ts';
+import { createExcerptReader } from './response.ts';
 
 /** The limit for compressed data, including the output of an outer coding. */
 const COMPRESSED_BYTES_MAX = 65_536;
@@ -59,18 +59,18 @@ export class CompressedExcerptReader {
     this.#bytes += kept.length;
   }
 
-  /** Resolves to the start of the decoded body, or to null if there was no body. */
-  async text(): Promise<string | null> {
+  /** Resolves to the first `textBytesMax` bytes of the decoded body, or to null if there was no body. */
+  async text(textBytesMax: number): Promise<string | null> {
     const received = Buffer.concat(this.#chunks);
     if (received.length === 0) return null;
     let decoded: Buffer | null = received;
     for (const [at, createDecoder] of this.#decoders.entries()) {
-      const bytesMax = at === this.#decoders.length - 1 ? RESPONSE_EXCERPT_BYTES_MAX : COMPRESSED_BYTES_MAX;
+      const bytesMax = at === this.#decoders.length - 1 ? textBytesMax : COMPRESSED_BYTES_MAX;
       if (decoded !== null) decoded = await decodePrefix(createDecoder(decoded), decoded, bytesMax);
     }
     // A proxy may have decoded the body and kept the header.
     if (decoded === null && !isUtf8(received)) return '(the compressed body cannot be decoded)';
-    const reader = createExcerptReader();
+    const reader = createExcerptReader(textBytesMax);
     reader.append(decoded ?? received);
     return reader.text(false);
   }

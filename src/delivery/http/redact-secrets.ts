@@ -144,7 +144,7 @@ const ESCAPE =
 const UNFINISHED = /(?:%[\da-f]?|\\(?:u\{?[\da-f]{0,6}|x[\da-f]?)?|&#?[\da-z]{0,9})$/i;
 
 /** The named HTML entities for ASCII characters. */
-const ENTITIES: Readonly<Record<string, string>> = {
+export const ASCII_ENTITIES: Readonly<Record<string, string>> = {
   ...{ amp: '&', lt: '<', gt: '>', quot: '"', apos: "'", sol: '/', bsol: '\\', plus: '+', equals: '=', num: '#' },
   ...{ excl: '!', dollar: '$', percnt: '%', lpar: '(', rpar: ')', ast: '*', comma: ',', period: '.', colon: ':' },
   ...{ semi: ';', quest: '?', commat: '@', lsqb: '[', lbrack: '[', rsqb: ']', rbrack: ']', hat: '^', lowbar: '_' },
@@ -196,5 +196,5 @@ function decodeEscape([, percent, unit, point, byte, hex, decimal, name = '']: R
   const code =
     decimal === undefined ? Number.parseInt(percent ?? unit ?? point ?? byte ?? hex ?? '', 16) : Number(decimal);
   // Code points above U+FFFF stay encoded, because no header can contain them.
-  return code <= 0xffff ? String.fromCharCode(code) : (ENTITIES[name.toLowerCase()] ?? null);
+  return code <= 0xffff ? String.fromCharCode(code) : (ASCII_ENTITIES[name.toLowerCase()] ?? null);
 }

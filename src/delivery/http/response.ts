@@ -207,16 +207,16 @@ export interface ExcerptReader {
 
 /**
  * Keeps the first bytes of a body and decodes them as UTF-8. Invalid bytes become U+FFFD, and a character that crosses
- * the limit is dropped. The result again has at most RESPONSE_EXCERPT_BYTES_MAX bytes, because U+FFFD is longer than the byte
- * that it replaces. Control characters are kept, since JSON can express them.
+ * the limit is dropped. The result is again cut to `bytesMax`, because U+FFFD is longer than the byte that it replaces.
+ * Control characters are kept, since JSON can express them.
  */
-export function createExcerptReader(): ExcerptReader {
+export function createExcerptReader(bytesMax: number = RESPONSE_EXCERPT_BYTES_MAX): ExcerptReader {
   const kept: Uint8Array[] = [];
   let keptBytes = 0;
   let isTruncated = false;
   return {
     append(chunk) {
-      const remaining = RESPONSE_EXCERPT_BYTES_MAX - keptBytes;
+      const remaining = bytesMax - keptBytes;
       if (chunk.length > remaining) isTruncated = true;
       if (remaining === 0 || chunk.length === 0) return;
       // undici reuses the memory of its chunks, so the bytes are copied.
@@ -227,7 +227,7 @@ export function createExcerptReader(): ExcerptReader {
       if (keptBytes === 0) return null;
       const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
       const text = decoder.decode(Buffer.concat(kept), { stream: isTruncated || !complete });
-      return truncateToBytes(text, RESPONSE_EXCERPT_BYTES_MAX);
+      return truncateToBytes(text, bytesMax);
     },
   };
 }
