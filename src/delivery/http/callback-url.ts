@@ -54,11 +54,7 @@ export function parseCallbackUrl(text: string): Result<CallbackUrl, CallbackUrlE
     return refuse('callback_url_scheme', `${protocol}// cannot be called; http:// and https:// are allowed`);
   }
   if (url.username !== '' || url.password !== '') {
-    // The URL is not repeated in the message, because it contains a secret (invariant I11).
-    return refuse(
-      'callback_url_credentials',
-      'a user name or password in the URL is not allowed; use an authorization header',
-    );
+    return refuse('callback_url_credentials', HAS_CREDENTIALS);
   }
   if (url.href.length > CALLBACK_URL_CHARS_MAX) return refuseTooLong(url.href.length);
   const port = url.port === '' ? (protocol === 'https:' ? 443 : 80) : Number(url.port);
@@ -72,6 +68,11 @@ function describeMalformed(text: string): string {
   const [, port] = /^[^?#]*?:[/\\]*[^/\\?#]*:([0-9]+)(?=[/\\?#]|$)/.exec(text) ?? [];
   return Number(port) > PORT_MAX ? `port ${Number(port)} is out of range; 1 to ${PORT_MAX} are allowed` : NOT_ABSOLUTE;
 }
+
+/** The user name has a placeholder too, because some services take a token in its place (invariant I11). */
+const HAS_CREDENTIALS =
+  'a user name or password in the URL is not allowed; send the header "authorization: Basic CREDENTIALS" instead, ' +
+  "where CREDENTIALS is the output of: printf %s 'USER:PASSWORD' | base64";
 
 const PORT_MAX = 65_535;
 const NOT_ABSOLUTE = 'not an absolute URL such as https://example.com/hook';

@@ -86,9 +86,13 @@ test('a malformed callback URL, another scheme, credentials or port 0 is rejecte
   assert.equal(resultCodeOf('http://a:0/'), 'callback_url_port');
 });
 
-test('the error for a URL with credentials does not include the password', () => {
-  const checked = checkCallbackUrl('http://user:hunter2@example.com/', strict);
-  assert.ok(!checked.ok && !checked.error.message.includes('hunter2'));
+test('the error for a URL with credentials shows the header to use, and never the credentials', () => {
+  const messages = ['user:hunter2', 'hunter2', ':other'].map((credentials) => {
+    const checked = checkCallbackUrl(`http://${credentials}@example.com/`, strict);
+    return checked.ok ? '' : checked.error.message;
+  });
+  assert.equal(new Set(messages).size, 1, 'the message depends on the credentials');
+  assert.match(messages[0] ?? '', /"authorization: Basic CREDENTIALS".*'USER:PASSWORD' \| base64$/);
 });
 
 test('the URL length limit applies to the percent-encoded form', () => {
