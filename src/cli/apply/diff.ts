@@ -42,12 +42,12 @@ function flattenFields(json: string, changed: readonly string[]): ReadonlyMap<st
     else if (value !== null) values.set(path, String(value));
   };
   const task = JSON.parse(json) as JsonObject;
-  const { body: _, ...request } = isJsonObject(task.callback) ? task.callback : {};
+  const { body: _, method = TASK_FIELD_DEFAULTS.method, ...request } = isJsonObject(task.callback) ? task.callback : {};
   const withDefaults: JsonObject = {
     ...TASK_FIELD_DEFAULTS,
     ...task,
     retry: { ...(TASK_FIELD_DEFAULTS.retry as object), ...(task.retry as object | undefined) },
-    callback: { method: TASK_FIELD_DEFAULTS.method, ...request },
+    callback: { method: String(method).toUpperCase(), ...request },
   };
   for (const field of changed) add(field, withDefaults[field] ?? null);
   const body = extractRawJson(json, ['callback', 'body']);

@@ -98,6 +98,12 @@ const formatAllowedValues = (values: unknown): string =>
   Array.isArray(values) ? values.map((value) => JSON.stringify(value)).join(', ') : '';
 
 /**
+ * A schema keyword that converts a string to uppercase, in place, before `enum` checks it. A pattern could accept any
+ * letter case too, but clients that are generated from /openapi.json would lose the list of values.
+ */
+export const UPPERCASE_KEYWORD = 'x-uppercase';
+
+/**
  * Fastify's validator compiler for bodies and queries. Validators are compiled lazily: compiling all of them cost 0.1 s
  * of CPU at every startup, mostly for routes that a node never serves. Timestamps, header names and cross-field rules
  * are validated by the code that reads them, which gives better error messages.
@@ -120,7 +126,20 @@ const compile = compilerOf()(
       code: { optimize: false },
       validateFormats: false,
     },
-    onCreate: (ajv) => ajv.removeKeyword('propertyNames').removeKeyword('minProperties'),
+    onCreate(ajv) {
+      ajv.removeKeyword('propertyNames').removeKeyword('minProperties');
+      ajv.addKeyword({
+        keyword: UPPERCASE_KEYWORD,
+        before: 'enum',
+        modifying: true,
+        schema: false,
+        validate(value: unknown, place?: { parentData: object; parentDataProperty: string | number }) {
+          if (typeof value === 'string' && place !== undefined)
+            Reflect.set(place.parentData, place.parentDataProperty, value.toUpperCase());
+          return true;
+        },
+      });
+    },
   },
 );
 
