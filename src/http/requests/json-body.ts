@@ -11,6 +11,8 @@ import { escapeJsonPointer } from './schema-validation.ts';
 export interface JsonBody {
   readonly text: string;
   readonly value: unknown;
+  /** The `/v1` fields that the parser of the createTask API has dropped, such as `callback.method`. */
+  readonly ignoredFields?: readonly string[];
 }
 
 const BYTE_ORDER_MARK = 0xfeff;

@@ -3,6 +3,7 @@ import { extractRawJson } from '../../text/json-span.ts';
 import { findJsonSyntaxError } from '../../text/json-syntax-error.ts';
 import type { ApiError } from '../responses/api-error.ts';
 import { type JsonBody, parseJsonBody } from './json-body.ts';
+import { taskCreateBodySchema } from './task-schema.ts';
 
 /**
  * Parses bodies of the createTask API as leniently as the original xcron, which was written in Go: field names are
@@ -21,8 +22,30 @@ export function parseOriginalApiBody(bytes: Buffer): Result<JsonBody, ApiError> 
   const { text, value } = body.value;
   if (hasOnlyKnownFields(value, FIELD_NAMES)) return body;
   const normalized = normalizeFields(text, value, [], FIELD_NAMES);
-  return ok({ text: normalized, value: JSON.parse(normalized) });
+  return ok({ text: normalized, value: JSON.parse(normalized), ignoredFields: listIgnoredFields(value) });
 }
+
+/** The fields of a task in `/v1` and of its callback. Either level has both, since `method` is often misplaced. */
+const V1_FIELD_NAMES: readonly string[] = [
+  ...Object.keys(taskCreateBodySchema.properties),
+  ...Object.keys(taskCreateBodySchema.properties.callback.properties),
+];
+
+function listIgnoredFields(value: unknown): readonly string[] {
+  if (!isObject(value)) return [];
+  const callback = value[findKey(value, 'callback') ?? 'callback'];
+  const ofCallback = isObject(callback) ? listV1Fields(callback, CALLBACK_FIELD_NAMES) : [];
+  return [...listV1Fields(value, FIELD_NAMES), ...ofCallback.map((name) => `callback.${name}`)];
+}
+
+function listV1Fields(object: object, usedNames: readonly string[]): readonly string[] {
+  const names = new Set(Object.keys(object).map((key) => key.toLowerCase()));
+  return V1_FIELD_NAMES.filter((name) => names.has(name) && !usedNames.includes(name));
+}
+
+/** Prefers the exact name, and otherwise takes the last key that differs from it only in letter case. */
+const findKey = (object: object, name: string): string | undefined =>
+  Object.hasOwn(object, name) ? name : Object.keys(object).findLast((key) => key.toLowerCase() === name);
 
 const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
@@ -43,9 +66,7 @@ function parseIgnoringTrailingText(bytes: Buffer): Result<JsonBody, ApiError> {
 function normalizeFields(text: string, value: unknown, path: readonly string[], names: readonly string[]): string {
   if (!isObject(value) || hasOnlyKnownFields(value, names)) return extractRawJson(text, path) ?? '';
   const members = names.flatMap((name) => {
-    const actualName = Object.hasOwn(value, name)
-      ? name
-      : Object.keys(value).findLast((key) => key.toLowerCase() === name);
+    const actualName = findKey(value, name);
     if (actualName === undefined) return [];
     const at = [...path, actualName];
     return `${JSON.stringify(name)}:${name === 'callback' ? normalizeFields(text, value[actualName], at, CALLBACK_FIELD_NAMES) : extractRawJson(text, at)}`;

@@ -254,6 +254,19 @@ for (const [name, received] of unsupportedHeads) {
     assert.equal(parseFastPathHead(received), null));
 }
 
+test('the fast path warns about ignored fields, and accepts a method in lowercase', (t) =>
+  withListeningServer(async (port) => {
+    const onSlowRequest = t.mock.fn();
+    subscribe('http.server.request.start', onSlowRequest);
+    t.after(() => unsubscribe('http.server.request.start', onSlowRequest));
+    const callback = { url: 'https://example.com/', method: 'get' };
+    const post = (path: string, body: object) => sendRaw(port, request(path, Buffer.from(JSON.stringify(body))));
+    const original = await post('/xcron/createTask', { type: 1, format: '@daily', callback });
+    assert.match(original, /"code":0,.*"warnings":\["callback\.method was ignored/);
+    assert.match(await post('/v1/tasks', { schedule: '@daily', callback }), /"method":"GET"/);
+    assert.equal(onSlowRequest.mock.callCount(), 0);
+  }));
+
 test('jobs take the fast path, also in a namespace, and get the responses of node:http', (t) =>
   withListeningServer(async (port, { node }) => {
     let slowRequests = 0;

@@ -17,13 +17,13 @@ import type { ApiResponse, ApiRoute } from '../../route.ts';
 
 /**
  * The original API (createTask, deleteTask, queryTask). It responds with status 200 and the envelope `{uuid, code,
- * message?, data?}`.
+ * message?, data?, warnings?}`.
  */
 export const ORIGINAL_API_PREFIX = '/xcron/';
 
-const envelope = (data: object): ApiResponse => ({
+const envelope = (data: object, warnings: readonly string[] = []): ApiResponse => ({
   status: 200,
-  body: serializeJson({ uuid: randomUUID(), code: 0, data }),
+  body: serializeJson({ uuid: randomUUID(), code: 0, data, ...(warnings.length === 0 ? {} : { warnings }) }),
 });
 
 /**
@@ -57,6 +57,16 @@ const envelopeSchema = (data: Parameters<typeof Type.Object>[0]) =>
     data: Type.Optional(Type.Object(data)),
   });
 
+const createdSchema = Type.Object({
+  ...envelopeSchema({ task_id: TASK_ID }).properties,
+  warnings: Type.Optional(
+    Type.Array(Type.String(), { description: 'One for each `/v1` field that was ignored. Absent if there is none.' }),
+  ),
+});
+
+const describeIgnoredField = (field: string): string =>
+  `${field} was ignored: createTask reads only type, format, callback.url and callback.body; use POST /v1/tasks`;
+
 const createTask: ApiRoute = {
   id: 'originalCreateTask',
   method: 'POST',
@@ -64,7 +74,7 @@ const createTask: ApiRoute = {
   summary: 'Create a task (createTask API)',
   body: originalApiCreateBodySchema,
   headers: [IDEMPOTENCY_HEADER],
-  success: { status: 200, description: 'Created.', schema: envelopeSchema({ task_id: TASK_ID }) },
+  success: { status: 200, description: 'Created.', schema: createdSchema },
   errors: [
     'schedule_refused',
     'instant_past',
@@ -88,7 +98,7 @@ const createTask: ApiRoute = {
       requestContext,
     );
     if (outcome.outcome !== 'committed') return toOriginalFieldNames(submitOutcomeToApiError(outcome));
-    return envelope({ task_id: outcome.task.taskId });
+    return envelope({ task_id: outcome.task.taskId }, json.ignoredFields?.map(describeIgnoredField));
   },
 };
 

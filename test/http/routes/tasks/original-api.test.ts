@@ -16,6 +16,27 @@ test('createTask returns the ID of the created task', async () => {
   assert.notEqual(jsonBodyOf(again).uuid, jsonBodyOf(response).uuid);
 });
 
+test('createTask lists the /v1 fields that it ignores, and neither uses nor refuses them', async () => {
+  const { inject, node } = createTestServer();
+  const create = async (json: object): Promise<unknown> => {
+    const response = await inject('POST', '/xcron/createTask', { json });
+    assertEnvelope(response, 0);
+    assert.doesNotMatch(response.text, /hunter2/);
+    return (jsonBodyOf(response).warnings as string[] | undefined)?.map((warning) => warning.split(' was ignored')[0]);
+  };
+  assert.equal(await create(TASK), undefined);
+  assert.equal(await create({ ...TASK, hunter2: 1, callback: { URL: TASK.callback.url, data: 1 } }), undefined);
+  const callback = { ...TASK.callback, Method: 'GET', headers: { authorization: 'Bearer hunter2' } };
+  assert.deepEqual(await create({ type: 1, format: TASK.format, Callback: callback, timeout: '5m', Timeout: 7 }), [
+    'timeout',
+    'callback.method',
+    'callback.headers',
+  ]);
+  assert.deepEqual(await create({ ...TASK, name: 7, method: 'GET' }), ['name', 'method']);
+  const [plain, ...others] = node.submitted.map(({ draft }) => draft);
+  assert.deepEqual(others, [plain, plain, plain]);
+});
+
 test('createTask stores the callback body byte for byte', async () => {
   const { inject, node } = createTestServer();
   const text = `{"type":1,"format":"* * * * *","callback":{"body":"no","url":"https://example.com/",\n "body" : ${BODY} } }`;
