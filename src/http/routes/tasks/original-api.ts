@@ -2,6 +2,12 @@ import { randomUUID } from 'node:crypto';
 import { Type } from 'typebox';
 import { closedObject } from '../../../admin/schema-builders.ts';
 import { ok, type Result, refused } from '../../../base/result.ts';
+import { destinationOf } from '../../../tasks/callbacks/destination.ts';
+import type { TaskDraft } from '../../../tasks/decide/command.ts';
+import { parseDraftSchedule } from '../../../tasks/decide/decide.ts';
+import { DEFAULT_ATTEMPT_TIMEOUT_MS } from '../../../tasks/limits.ts';
+import { ENTRY_VERSION } from '../../../tasks/log/entry-version.ts';
+import { CRON_TIMEOUT_RUNS, computeCronTimeoutMs } from '../../../tasks/runs/attempt-timeout.ts';
 import { parseTaskId, type TaskId } from '../../../tasks/task.ts';
 import { extractRawJson } from '../../../text/json-span.ts';
 import type { JsonBody } from '../../requests/json-body.ts';
@@ -13,7 +19,7 @@ import { type ApiError, apiError, submitOutcomeToApiError, unavailableError } fr
 import { ERROR_CATALOGUE, type ErrorCode } from '../../responses/error-catalogue.ts';
 import { serializeJson } from '../../responses/raw-json.ts';
 import { toOriginalApiTaskJson } from '../../responses/task-json.ts';
-import type { ApiResponse, ApiRoute } from '../../route.ts';
+import type { ApiContext, ApiResponse, ApiRoute } from '../../route.ts';
 
 /**
  * The original API (createTask, deleteTask, queryTask). It responds with status 200 and the envelope `{uuid, code,
@@ -87,20 +93,40 @@ const createTask: ApiRoute = {
     'idempotency_key_reused',
     'outcome_unknown',
   ],
-  async handle({ json, headers }, { node, rules, defaults, requestContext }) {
+  async handle({ json, headers }, context) {
+    const { node, rules, defaults, requestContext } = context;
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
     const idempotency = parseIdempotencyKey(headers['idempotency-key'], 'POST /xcron/createTask', json.text);
     if (!idempotency.ok) return idempotency.error;
     const draft = draftOriginalApiTask(json, defaults, rules);
     if (!draft.ok) return toOriginalFieldNames(draft.error);
-    const outcome = await node.submit(
-      { type: 'CreateTask', draft: { ...draft.value, ...parseTraceHeaders(headers) }, idempotency: idempotency.value },
-      requestContext,
-    );
+    const create = (fields: TaskDraft) =>
+      node.submit(
+        { type: 'CreateTask', draft: { ...fields, ...parseTraceHeaders(headers) }, idempotency: idempotency.value },
+        requestContext,
+      );
+    const timed = addCronTimeout(draft.value, context);
+    let outcome = await create(timed);
+    // A member of release 0.1.0 cannot store a timeout, and the client has not asked for one.
+    if (timed !== draft.value && outcome.outcome === 'refused' && outcome.refusal.code === 'feature_level_too_low')
+      outcome = await create(draft.value);
     if (outcome.outcome !== 'committed') return toOriginalFieldNames(submitOutcomeToApiError(outcome));
     return envelope({ task_id: outcome.task.taskId }, json.ignoredFields?.map(describeIgnoredField));
   },
 };
+
+const UNIX_TIMESTAMP = /^\d+$/;
+
+/** createTask has no field for a timeout, so a recurring HTTP task gets the time until its next run. */
+function addCronTimeout(draft: TaskDraft, { node: { planner }, clock }: ApiContext): TaskDraft {
+  if (UNIX_TIMESTAMP.test(draft.schedule) || destinationOf({ callback: draft.callback }).kind !== 'http') return draft;
+  const nowMs = clock.nowMs();
+  // The task has no id yet, which only seeds `H`. The leader reports an invalid schedule.
+  const schedule = parseDraftSchedule(draft, '1', { nowMs, planner, level: ENTRY_VERSION });
+  if (!schedule.ok || schedule.value.kind === 'once') return draft;
+  const timeoutMs = computeCronTimeoutMs(schedule.value, nowMs, CRON_TIMEOUT_RUNS, planner);
+  return timeoutMs === DEFAULT_ATTEMPT_TIMEOUT_MS ? draft : { ...draft, timeoutMs };
+}
 
 /** Renames `/schedule` to `/format` in field errors, to match the original API. */
 function toOriginalFieldNames(error: ApiError): ApiError {

@@ -1,0 +1,44 @@
+import type { Schedule } from '../../schedule/types.ts';
+import { destinationOf } from '../callbacks/destination.ts';
+import type { Attempt, Execution } from '../execution.ts';
+import { CRON_TIMEOUT_MAX_MS, DEFAULT_ATTEMPT_TIMEOUT_MS } from '../limits.ts';
+import type { SchedulePlanner } from '../occurrences/due-times.ts';
+import type { Task } from '../task.ts';
+
+/** How many runs decide the timeout that a task stores. That covers an hour of intervals longer than five minutes. */
+export const CRON_TIMEOUT_RUNS = 12;
+
+/**
+ * A cron job may work until its next run, but for at least the default timeout and at most CRON_TIMEOUT_MAX_MS. Returns
+ * the shortest such time among the first `runs` runs from `fromMs` on.
+ */
+export function computeCronTimeoutMs(
+  schedule: Schedule,
+  fromMs: number,
+  runs: number,
+  planner: SchedulePlanner,
+): number {
+  let timeoutMs = CRON_TIMEOUT_MAX_MS;
+  let dueAtMs = planner.nextFireMs(schedule, fromMs - 1);
+  for (let run = 0; run < runs && dueAtMs !== null && timeoutMs > DEFAULT_ATTEMPT_TIMEOUT_MS; run += 1) {
+    const nextAtMs = planner.nextFireMs(schedule, dueAtMs);
+    if (nextAtMs !== null) timeoutMs = Math.min(timeoutMs, nextAtMs - dueAtMs);
+    dueAtMs = nextAtMs;
+  }
+  return Math.max(timeoutMs, DEFAULT_ATTEMPT_TIMEOUT_MS);
+}
+
+/**
+ * Returns the timeout of a run's open attempt. If the default was too short for a recurring HTTP task, the run's further
+ * attempts get the cron timeout. A manual run gets that of the task's next scheduled run.
+ */
+export function getAttemptTimeoutMs({ definition }: Task, execution: Execution, planner: SchedulePlanner): number {
+  const { timeoutMs, schedule } = definition;
+  if (timeoutMs !== undefined) return timeoutMs;
+  const isExtended =
+    schedule.kind !== 'once' && execution.attempts.some(hasTimedOut) && destinationOf(definition).kind === 'http';
+  return isExtended ? computeCronTimeoutMs(schedule, execution.scheduledAtMs, 1, planner) : DEFAULT_ATTEMPT_TIMEOUT_MS;
+}
+
+/** More time would not help a connection that cannot be made. */
+const hasTimedOut = ({ error }: Attempt): boolean => error === 'headers_timeout' || error === 'total_timeout';
