@@ -68,3 +68,7 @@ export const OBSERVED_TARGET_CHARS_MAX = 300;
 
 /** The number of stored runs that one entry converts to the compact form. A batch ends with a whole task. */
 export const RUN_CONVERSION_BATCH_ROWS = 10_000;
+/** How many tasks are checked for stalled runs at once. */
+export const STALL_CHECK_PAGE_SIZE = 32;
+/** How long the alert of a stalled run is postponed during a pause or a rolling upgrade. */
+export const STALL_CHECK_POSTPONE_MS = 300_000;

@@ -54,6 +54,7 @@ export class Node implements SchedulerNode {
       projection: this.#deps.projection,
       services: leader.services,
       retention: this.#node.retention,
+      stallMonitor: this.#node.stallMonitor,
       replica,
       leadership,
       clock,

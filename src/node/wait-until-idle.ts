@@ -3,6 +3,7 @@ import type { ResultHandler } from '../delivery/result-reporter.ts';
 import type { OutageNotifier } from '../leader/outage-notifier.ts';
 import type { Retention } from '../leader/retention.ts';
 import type { ServiceRunner } from '../leader/service-runner.ts';
+import type { StallMonitor } from '../leader/stall-monitor.ts';
 import type { SuccessMonitor } from '../leader/success-monitor.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
@@ -14,6 +15,7 @@ interface IdleWaiterOptions extends Pick<NodeContext, 'projection' | 'replica' |
   readonly retention: Retention;
   readonly notifier: OutageNotifier;
   readonly successMonitor: SuccessMonitor;
+  readonly stallMonitor: StallMonitor;
   readonly dispatcher: Dispatcher;
   readonly resultHandler: ResultHandler;
 }
@@ -43,15 +45,17 @@ export class IdleWaiter {
   async waitUntilIdle(untilMs: number): Promise<number | null> {
     const { projection, replica, leadership, clock, scheduler, services, notifier, successMonitor, dispatcher } =
       this.#options;
+    const { stallMonitor } = this.#options;
     const isBusy = (): boolean =>
       scheduler.isBusy ||
       services.isRunning(notifier.name) ||
       services.isRunning(successMonitor.name) ||
+      services.isRunning(stallMonitor.name) ||
       dispatcher.inFlightCount > 0;
     for (let wasBusy = true; wasBusy; ) {
       // The barrier forces a turn, which claims the due runs.
       await replica.readBarrier();
-      wasBusy = isBusy();
+      wasBusy = isBusy() || stallMonitor.isDue();
       while (isBusy() && leadership.mayDecide) {
         dispatcher.flushResults();
         await this.#sleep();
@@ -65,7 +69,7 @@ export class IdleWaiter {
       ? Math.ceil(clock.nowMs() + Math.max(1, services.msUntilRun(notifier.name)))
       : null;
     const nextAtMs = Math.min(
-      ...[next?.dueAtMs, scheduler.nextUnblockAtMs, recoveryAtMs, successMonitor.nextAtMs].map(
+      ...[next?.dueAtMs, scheduler.nextUnblockAtMs, recoveryAtMs, successMonitor.nextAtMs, stallMonitor.nextAtMs].map(
         (atMs) => atMs ?? Number.POSITIVE_INFINITY,
       ),
     );

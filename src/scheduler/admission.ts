@@ -111,6 +111,7 @@ export function admit(due: DueRun, view: AdmissionView, context: EvaluationConte
     ...context,
     awaySinceMs: Math.max(breaker.sinceMs, due.resumedAtMs),
     waitsUntilMs: Math.max(due.resumedAtMs + OUTAGE_WAIT_MAX_MS, graceUntilMs),
+    downReason: breaker.reason,
     hasNoWorker,
   });
   if (verdict.kind === 'ends') return { ...verdict, kind: 'decide' };

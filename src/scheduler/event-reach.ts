@@ -27,6 +27,7 @@ export const EVENT_REACH: ReachByType = {
   HistoryPruned: 'task',
   SuccessExpected: 'task',
   SuccessMissed: 'task',
+  RunStalled: 'task',
   DueTimeHurried: 'task',
   DueTimesSkipped: 'task',
   RunPutOff: 'task',

@@ -1,4 +1,4 @@
-import { SLOW_REQUEST_THRESHOLD_MS } from '../delivery/http/slots.ts';
+import { LANE_CHECK_INTERVAL_MS, SLOW_REQUEST_THRESHOLD_MS } from '../delivery/http/slots.ts';
 import { destinationOf } from '../tasks/callbacks/destination.ts';
 import type { TaskEvent } from '../tasks/evolve/event.ts';
 import { DEFAULT_ATTEMPT_TIMEOUT_MS } from '../tasks/limits.ts';
@@ -15,6 +15,7 @@ export class LaneTracker {
   /** Origins that have had a slow response since the last `review`. */
   readonly #slowTargets = new Set<string>();
   #reviewedAtMs = Number.NEGATIVE_INFINITY;
+  #checkedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: LaneParts, context: Pick<SchedulerContext, 'projection' | 'clock'>) {
     this.#parts = parts;
@@ -39,6 +40,7 @@ export class LaneTracker {
   review(): void {
     const { projection, clock } = this.#context;
     const { limiter, router, rows } = this.#parts;
+    if (clock.monotonicMs() - this.#checkedAtMs >= LANE_CHECK_INTERVAL_MS) this.#recordHangingRequests();
     if (this.#slowTargets.size === 0 || clock.monotonicMs() - this.#reviewedAtMs < LANE_REVIEW_INTERVAL_MS) return;
     this.#reviewedAtMs = clock.monotonicMs();
     limiter.moveToSlowLane(this.#slowTargets, (taskId) => {
@@ -46,6 +48,24 @@ export class LaneTracker {
       return other !== undefined && router.slotKey(other.definition, 'first_attempt').lane === 'slow paths';
     });
     this.#slowTargets.clear();
+  }
+
+  /**
+   * A path of unknown speed counts as slow before its request ends, as it does at the sender. Only the oldest claim of
+   * a target is evidence, because the others may still be queued there.
+   */
+  #recordHangingRequests(): void {
+    const { projection, clock } = this.#context;
+    const { limiter, speeds, rows } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    this.#checkedAtMs = nowMs;
+    for (const [target, { taskId, slot }] of limiter.findOldestClaims('other paths')) {
+      const durationMs = nowMs - (slot?.sinceMs ?? nowMs);
+      const task = rows.isLoaded({ taskId, run: null }) ? projection.entities.task(taskId) : undefined;
+      if (task === undefined || durationMs < SLOW_REQUEST_THRESHOLD_MS) continue;
+      speeds.record(target, task.definition.callback.url, durationMs, nowMs);
+      this.#slowTargets.add(target);
+    }
   }
 }
 

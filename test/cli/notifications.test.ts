@@ -107,7 +107,7 @@ test('notifications through the command line', async (t) => {
       const [callback, notification] = target.received.slice(-2);
       assert.equal(callback?.headers['user-agent'], header.split(': ')[1]);
       assert.deepEqual(JSON.parse(String(notification?.body)), {
-        text: `Task ${escaped} has failed: the target responded with 400`,
+        text: `Task ${escaped} (127.0.0.1:${target.port}/bad) has failed: the target responded with 400`,
       });
     }
   });

@@ -129,11 +129,12 @@ describe('success deadlines (expect)', () => {
     await put('paused', { ...notifyFields, schedule: '0 6 * * *', expect: { succeeded_by: '07:00' } });
     await client().pause({ key: 'paused' });
     await clock.advance('2027-03-02T08:00:00Z');
-    assert.deepEqual(notifications.splice(0), ['Task paused has not succeeded by 07:00: it is paused']);
+    const route = `${new URL(target.url).host}/paused`;
+    assert.deepEqual(notifications.splice(0), [`Task paused (${route}) has not succeeded by 07:00: it is paused`]);
     await client().update({ key: 'paused' }, { name: 'repaired' });
     await client().resume({ key: 'paused' });
     await clock.advance('2027-03-03T08:00:00Z');
-    assert.deepEqual(notifications, ['Task repaired has recovered']);
+    assert.deepEqual(notifications, [`Task repaired (${route}) has recovered`]);
   });
 
   test('after weeks of downtime, a missed success deadline is notified and recorded only once', async (t) => {

@@ -48,8 +48,8 @@ export class LocalQueues {
     });
   }
 
-  #laneOf(origin: string, { limit, callback }: TaskDefinition): string | undefined {
-    return limit ?? this.#speeds.laneOf(origin, callback.url, this.#time.nowMs);
+  #laneOf(origin: string, { limit, callback, timeoutMs }: TaskDefinition): string | undefined {
+    return limit ?? this.#speeds.laneOf(origin, callback.url, this.#time.nowMs, timeoutMs);
   }
 
   #startNext(): void {

@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { PathLatencyTracker, SLOW_REQUEST_THRESHOLD_MS, TRACKED_PATHS_MAX } from '../../src/delivery/http/slots.ts';
 import { DEFAULT_TARGET_CONCURRENCY, TARGET_QUEUED_CLAIMS_MAX } from '../../src/scheduler/limits.ts';
+import { startCallbackTarget } from '../embedded/callback-target.ts';
 import { createTaskOn, withNode } from '../harness/running-node.ts';
 import { until } from '../harness/wait.ts';
 
@@ -17,14 +18,16 @@ test('runs for a URL path use the slow queue until the path responds quickly, an
   speeds.record('http://a', 'http://a/report?of=3', SLOW_REQUEST_THRESHOLD_MS - 1, 1_000);
   assert.deepEqual(lanesAt(1_000), [undefined, undefined, 'other paths']);
   assert.equal(speeds.laneOf('http://b', 'http://b/', 1_000), undefined, 'no other path needs its slots');
-  speeds.record('http://a', 'http://a/', 0, 11_000);
+  speeds.record('http://a', 'http://a/', 0, 71_000);
   assert.deepEqual(
-    lanesAt(13_000),
+    lanesAt(73_000),
     [undefined, undefined, undefined],
     'next to slow paths, it counts as fast for longer',
   );
-  speeds.record('http://a', 'http://a/', 0, 61_000);
-  assert.deepEqual(lanesAt(61_000), ['other paths', 'other paths', undefined], 'it may hang by now');
+  speeds.record('http://a', 'http://a/', 0, 302_000);
+  assert.deepEqual(lanesAt(302_000), ['other paths', 'other paths', undefined], 'it may hang by now');
+  assert.deepEqual(lanesAt(600_000), ['other paths', 'other paths', undefined], 'the slow path may still be hanging');
+  assert.equal(speeds.laneOf('http://b', 'http://b/', 1_000, 60_000), 'other paths', 'it could hold its slot for long');
 });
 
 test('a new path is slow if paths that differ only in ids, or its siblings, were slow', () => {
@@ -105,3 +108,29 @@ for (const [paths, pathOf] of [
       server.close();
     }
   });
+
+test('tasks with a long timeout that hang on an idle host do not hold up a path that was never called', async (t) => {
+  const target = await startCallbackTarget();
+  const released = Promise.withResolvers<number>();
+  target.respond = ({ path }) => (path === '/calm' ? 204 : released.promise);
+  t.after(() => target.close());
+  await withNode(async (node) => {
+    const create = (path: string) =>
+      createTaskOn(node, {
+        schedule: String(Date.now()),
+        timeoutMs: 600_000,
+        callback: { url: `${target.url}${path}`, method: 'POST', headers: {}, body: null },
+      });
+    try {
+      const count = 2 * (DEFAULT_TARGET_CONCURRENCY + TARGET_QUEUED_CLAIMS_MAX);
+      await Promise.all(Array.from({ length: count }, () => create('/hangs')));
+      await create('/calm');
+      await until(
+        () => target.received.some(({ path }) => path === '/calm'),
+        () => `${target.received.length} hang`,
+      );
+    } finally {
+      released.resolve(204);
+    }
+  });
+});

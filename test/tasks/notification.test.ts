@@ -102,7 +102,10 @@ test('no failure notification is created when a notification’s own delivery fa
   given.common = { url: NOTIFY_URL, format: 'chat' };
   const notification = given.fire(responseOutcome(500));
   assert.ok(notification !== null);
-  assert.match(given.state.task(notification)?.definition.callback.body ?? '', /^{"text":"Task \d+ has failed: the/);
+  assert.match(
+    given.state.task(notification)?.definition.callback.body ?? '',
+    /^{"text":"Task \d+ \(127.0.0.1:9000\/\) has failed: the/,
+  );
   given.taskId = notification;
   given.claim();
   assert.equal(given.end(1, responseOutcome(404)), null);
@@ -188,15 +191,21 @@ test('a notification uses its configured headers, and the chat format sends one 
   };
   assert.deepEqual(notificationAfter(responseOutcome(503)), [
     chat.headers,
-    { text: 'Task Report has failed: the target responded with 503' },
+    { text: 'Task Report (127.0.0.1:9000/) has failed: the target responded with 503' },
   ]);
-  assert.deepEqual(notificationAfter(responseOutcome(200)), [chat.headers, { text: 'Task Report has recovered' }]);
-  assert.deepEqual(notificationAfter(responseOutcome(200)), [{}, { text: 'Task Report has succeeded' }]);
+  assert.deepEqual(notificationAfter(responseOutcome(200)), [
+    chat.headers,
+    { text: 'Task Report (127.0.0.1:9000/) has recovered' },
+  ]);
+  assert.deepEqual(notificationAfter(responseOutcome(200)), [
+    {},
+    { text: 'Task Report (127.0.0.1:9000/) has succeeded' },
+  ]);
   const atMostOnce = createMinutelyTask({ onFailure: chat, delivery: 'at_most_once', key: 'report' });
   const notification = atMostOnce.state.task(atMostOnce.fire(LOST) ?? ('0' as TaskId));
   assert.match(
     notification?.definition.callback.body ?? '',
-    /Task report may have failed: it is unknown whether .*node_lost/,
+    /Task report \(127.0.0.1:9000\/\) may have failed: it is unknown whether .*node_lost/,
   );
 });
 
@@ -207,5 +216,8 @@ test('a chat message names the namespace of its task', () => {
     namespace: 'shop',
   });
   const notification = given.state.task(given.fire(responseOutcome(400)) ?? ('0' as TaskId));
-  assert.match(notification?.definition.callback.body ?? '', /"Task Report in namespace shop has failed/);
+  assert.match(
+    notification?.definition.callback.body ?? '',
+    /"Task Report in namespace shop \(127.0.0.1:9000\/\) has failed/,
+  );
 });

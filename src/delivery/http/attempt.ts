@@ -6,6 +6,7 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import { InvariantBroken } from '../../base/invariant.ts';
 import type { CallbackRequest } from '../../rpc/callback-request.ts';
 import { RESULT_BYTES_MAX } from '../../tasks/limits.ts';
+import { formatRedirect } from '../../tasks/runs/attempt-errors.ts';
 import type { WorkerFailure } from '../../tasks/runs/outcome.ts';
 import type { CallbackErrorCode, CallbackOutcome, WithheldReason } from './callback.ts';
 import { classifyCallbackError, formatErrorDetail } from './callback-error.ts';
@@ -108,6 +109,10 @@ export class Attempt implements Dispatcher.DispatchHandler {
 
   get state(): AttemptState {
     return this.#state;
+  }
+
+  get runningMs(): number {
+    return this.#options.clock.monotonicMs() - this.#startedMs;
   }
 
   start(): void {
@@ -259,7 +264,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
   }
 
   get #endedAtMs(): number {
-    return this.#startedAtMs + Math.round(this.#options.clock.monotonicMs() - this.#startedMs);
+    return this.#startedAtMs + Math.round(this.runningMs);
   }
 
   #fail(event: AttemptEvent['type'], error: CallbackErrorCode, detail: string, sent = this.#state !== 'waiting'): void {
@@ -289,7 +294,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
    */
   #excerptOf(body: string | null): string | null {
     const lines: string[] = [];
-    if (this.#redirectUrl !== null) lines.push(`Redirects to ${this.#redirectUrl}`);
+    if (this.#redirectUrl !== null) lines.push(formatRedirect(this.#redirectUrl));
     if (this.#isSuccess && this.#isOverReadLimit) lines.push(describeCut(this.#options.successBytesMax));
     const text = this.#isHtml && body !== null ? extractVisibleText(body, this.#exposedSecrets) : body;
     if (text !== null) lines.push(text);

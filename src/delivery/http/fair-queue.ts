@@ -1,5 +1,5 @@
 import { YoungGenerationMap } from '../../collections/young-map.ts';
-import { countFreeTargetSlots } from './slots.ts';
+import { countFreeTargetSlots, laneShareOf } from './slots.ts';
 
 /**
  * The sender's local fair queue, which decides which attempt gets the next free slot. Each target has a FIFO queue, and
@@ -16,6 +16,8 @@ interface FairQueue<T> {
   take(): T | null;
   /** Frees a slot of the target. */
   release(origin: string, limit?: string): void;
+  /** Moves a slot to another lane, unless that lane has its whole share of the target. Returns whether it did. */
+  move(origin: string, from: string, to: string): boolean;
   /** Re-evaluates a target whose concurrency may have increased. */
   refresh(origin: string): void;
   /** Returns the number of items of one target, in flight and queued together. */
@@ -49,8 +51,16 @@ export function createFairQueue<T>(limits: {
   const ready = new Set<string>();
   let inFlight = 0;
 
+  const slotsOf = (origin: string): number => limits.concurrencyOf?.(origin) ?? limits.perTargetMax;
+
+  function openLane(target: Target<T>, limit: string): LaneQueue<T> {
+    const lane = target.lanes.get(limit) ?? { waiting: new YoungGenerationMap<string, T>(), inFlight: 0 };
+    target.lanes.set(limit, lane);
+    return lane;
+  }
+
   function nextLane(origin: string, target: Target<T>): [string, LaneQueue<T>] | null {
-    const slots = limits.concurrencyOf?.(origin) ?? limits.perTargetMax;
+    const slots = slotsOf(origin);
     for (const [limit, lane] of target.lanes) {
       const inLane = limit === DEFAULT_LANE ? null : lane.inFlight;
       const free = countFreeTargetSlots({ slots, inFlight: target.inFlight, inLane });
@@ -76,12 +86,7 @@ export function createFairQueue<T>(limits: {
         target = { lanes: new Map(), inFlight: 0 };
         targets.set(origin, target);
       }
-      let lane = target.lanes.get(limit);
-      if (lane === undefined) {
-        lane = { waiting: new YoungGenerationMap(), inFlight: 0 };
-        target.lanes.set(limit, lane);
-      }
-      lane.waiting.set(key, item);
+      openLane(target, limit).waiting.set(key, item);
       updateReadiness(origin, target);
     },
     remove(origin, key, limit = DEFAULT_LANE) {
@@ -125,6 +130,17 @@ export function createFairQueue<T>(limits: {
       inFlight -= 1;
       removeIfEmpty(target, limit, lane);
       updateReadiness(origin, target);
+    },
+    move(origin, from, to) {
+      const target = targets.get(origin);
+      const lane = target?.lanes.get(from);
+      if (target === undefined || lane === undefined) return false;
+      if ((target.lanes.get(to)?.inFlight ?? 0) >= laneShareOf(slotsOf(origin))) return false;
+      lane.inFlight -= 1;
+      openLane(target, to).inFlight += 1;
+      removeIfEmpty(target, from, lane);
+      updateReadiness(origin, target);
+      return true;
     },
     refresh(origin) {
       const target = targets.get(origin);

@@ -18,7 +18,7 @@ import { type ConnectorOptions, createGuardedConnector } from './guarded-connect
 import { computeDnsLookupConcurrency, SENDER_LIMITS, type SenderLimits, validateSenderLimits } from './limits.ts';
 import type { ReceiverRegistry } from './receivers.ts';
 import { EMPTY_SECRET_STORE, type SecretStore } from './secrets.ts';
-import { computeSlotsPerNode, PathLatencyTracker } from './slots.ts';
+import { computeSlotsPerNode, LANE_CHECK_INTERVAL_MS, PathLatencyTracker, SLOW_REQUEST_THRESHOLD_MS } from './slots.ts';
 
 /**
  * The HTTP sender. It accepts attempts, queues them fairly per target, enforces the concurrency limits, and runs each
@@ -151,6 +151,8 @@ export function createSender(options: SenderOptions): Sender & { readonly counts
   /** The waiting attempts, by the length of their timeout. Each map is therefore in deadline order. */
   const shortWaits = new YoungGenerationMap<string, AcceptedAttempt>();
   const longWaits = new YoungGenerationMap<string, AcceptedAttempt>();
+  /** Set while attempts wait behind paths of unknown speed. */
+  let laneTimer: Timer | null = null;
   let closed: Promise<void> | null = null;
   let drained: (() => void) | null = null;
 
@@ -162,7 +164,11 @@ export function createSender(options: SenderOptions): Sender & { readonly counts
   function settle(item: AcceptedAttempt, outcome: CallbackOutcome): void {
     clearDeadline(item);
     accepted.delete(item.request.key);
-    if (accepted.size === 0) setWaitTimer(null);
+    if (accepted.size === 0) {
+      setWaitTimer(null);
+      laneTimer?.cancel();
+      laneTimer = null;
+    }
     try {
       item.settled(outcome);
     } finally {
@@ -191,7 +197,7 @@ export function createSender(options: SenderOptions): Sender & { readonly counts
   function laneOf({ kind, origin }: CallbackUrl, request: CallbackRequest): string | undefined {
     // A worker sets its own concurrency, so it needs no lanes to protect its slots.
     if (kind === 'worker') return undefined;
-    return request.limit ?? speeds.laneOf(origin, request.url, clock.monotonicMs());
+    return request.limit ?? speeds.laneOf(origin, request.url, clock.monotonicMs(), request.timeoutMs);
   }
 
   function startNext(): void {
@@ -279,11 +285,28 @@ export function createSender(options: SenderOptions): Sender & { readonly counts
     startNext();
     if (item.attempt !== null) return;
     item.queued = { sinceMs: clock.monotonicMs(), isNodeFull: queue.inFlight >= limits.inFlightMax };
+    if (item.lane === 'other paths') laneTimer ??= clock.setTimer(LANE_CHECK_INTERVAL_MS, moveSlowAttempts);
     const isShort = request.atMostOnce || request.report !== undefined || url.kind === 'worker';
     const waitMs = isShort ? limits.atMostOnceWaitMsMax : limits.waitMsMax;
     item.waitsUntilMs = clock.monotonicMs() + waitMs;
     (isShort ? shortWaits : longWaits).set(request.key, item);
     if (waitTimer === null || item.waitsUntilMs < waitTimer.atMs) setWaitTimer(item.waitsUntilMs);
+  }
+
+  /** A request may hang for minutes, so its path counts as slow before it ends. That frees the lane for other paths. */
+  function moveSlowAttempts(): void {
+    const nowMs = clock.monotonicMs();
+    let isAnyWaiting = false;
+    for (const item of accepted.values()) {
+      const { attempt, lane, url, request } = item;
+      if (lane !== 'other paths') continue;
+      isAnyWaiting ||= attempt === null;
+      if (attempt === null || attempt.runningMs < SLOW_REQUEST_THRESHOLD_MS) continue;
+      speeds.record(url.origin, request.url, attempt.runningMs, nowMs);
+      if (queue.move(url.origin, lane, 'slow paths')) item.lane = 'slow paths';
+    }
+    laneTimer = isAnyWaiting ? clock.setTimer(LANE_CHECK_INTERVAL_MS, moveSlowAttempts) : null;
+    startNext();
   }
 
   /** Sets the timer for queue timeouts, or cancels it if `atMs` is null. */

@@ -1,3 +1,4 @@
+import { CRON_TIMEOUT_MAX_MS, DEFAULT_ATTEMPT_TIMEOUT_MS } from '../../tasks/limits.ts';
 import { normalizePathIds } from '../../tasks/retries/outage.ts';
 
 /** How a target's slots are divided. The leader applies these rules to claims, and each sender to its requests. */
@@ -23,7 +24,7 @@ export const countFreeTargetSlots = ({ slots, inFlight, inLane }: TargetLoad): n
 /**
  * A lane may hold three quarters of the slots that other lanes leave, so some slots stay free with any number of lanes.
  */
-const laneShareOf = (available: number): number => Math.max(1, Math.floor((3 / 4) * available));
+export const laneShareOf = (available: number): number => Math.max(1, Math.floor((3 / 4) * available));
 
 /**
  * A latency class of paths. Requests in a lane may use only part of the origin's slots, so that other paths are not
@@ -33,17 +34,21 @@ export type LatencyLane = 'slow paths' | 'other paths';
 
 /** A request that takes this long counts as slow. A target that is merely busy responds sooner. */
 export const SLOW_REQUEST_THRESHOLD_MS = 5_000;
+/** How often requests in flight are compared with that threshold. */
+export const LANE_CHECK_INTERVAL_MS = 500;
 /** A target that responds within this time frees its slots almost immediately. */
 const INSTANT_REQUEST_MS = 500;
-/** How long a path counts as fast after a request that was not slow. */
-const FAST_TTL_MS = 10_000;
+/** How long an origin counts as responsive after such a response. */
+const INSTANT_TTL_MS = 10_000;
+/** How long a path counts as fast after a request that was not slow. It covers a task that runs every minute. */
+const FAST_TTL_MS = 70_000;
 /**
  * How long a path counts as fast while its origin has slow paths. It is long, so that an infrequent task stays isolated
  * from the slow paths.
  */
 const FAST_TTL_WITH_SLOW_PATHS_MS = 300_000;
-/** How long an origin counts as having slow paths. This is longer than the default request timeout. */
-const SLOW_TTL_MS = 60_000;
+/** How long an origin counts as having slow paths. This is longer than any timeout that a task gets by default. */
+const SLOW_TTL_MS = CRON_TIMEOUT_MAX_MS + 30_000;
 /**
  * After this many consecutive new paths of a family (paths that differ only in ids) were slow, the next new path of
  * that family is presumed slow.
@@ -57,7 +62,8 @@ const TOUCH_INTERVAL_MS = 1_000;
 /**
  * Assigns paths to lanes by their recent latency (a bulkhead). Otherwise hundreds of tasks with hanging paths would
  * repeatedly take all slots of their origin. A recently fast path may use all slots. Slow paths get a separate lane,
- * which leaves slots to others. While the origin has fast paths, paths of unknown speed get such a lane too.
+ * which leaves slots to others. While the origin has fast paths, paths of unknown speed get such a lane too. So do those
+ * with a long timeout, which could otherwise hold all slots for minutes.
  */
 export class PathLatencyTracker {
   /** When each path and origin was last fast, or slow. Oldest first. */
@@ -67,7 +73,7 @@ export class PathLatencyTracker {
   /** Per path family (see `pathFamilyOf`): the number of consecutive new paths that were slow. */
   readonly #slowFamilies = new Map<string, number>();
 
-  /** Records the duration of a request that ended at `nowMs`, by the monotonic clock. */
+  /** Records the duration of a request until `nowMs`, by the monotonic clock. A slow one need not have ended. */
   record(origin: string, url: string, durationMs: number, nowMs: number): void {
     const path = pathOf(url);
     if (durationMs >= SLOW_REQUEST_THRESHOLD_MS) {
@@ -85,7 +91,7 @@ export class PathLatencyTracker {
   }
 
   /** Returns the lane for requests to this URL, or undefined if they may use all slots. */
-  laneOf(origin: string, url: string, nowMs: number): LatencyLane | undefined {
+  laneOf(origin: string, url: string, nowMs: number, timeoutMs = DEFAULT_ATTEMPT_TIMEOUT_MS): LatencyLane | undefined {
     const path = pathOf(url);
     if (this.#slow.has(path)) return 'slow paths';
     const hasSlowPaths = this.#slow.size > 0 && ageMs(this.#slow, slowKeyOf(origin), nowMs) < SLOW_TTL_MS;
@@ -94,12 +100,13 @@ export class PathLatencyTracker {
     // URLs with an id are often called only once.
     const isNew = this.#slowFamilies.size > 0 && !this.#fast.has(path);
     if (isNew && (this.#slowFamilies.get(pathFamilyOf(path) ?? '') ?? 0) >= SLOW_FAMILY_THRESHOLD) return 'slow paths';
-    return ageMs(this.#fast, origin, nowMs) < fastTtlMs ? 'other paths' : undefined;
+    const mustLeaveSlots = timeoutMs > DEFAULT_ATTEMPT_TIMEOUT_MS || ageMs(this.#fast, origin, nowMs) < fastTtlMs;
+    return mustLeaveSlots ? 'other paths' : undefined;
   }
 
   /** Whether this origin has recently responded within half a second. */
   isResponsive(origin: string, nowMs: number): boolean {
-    return ageMs(this.#instantOrigins, origin, nowMs) < FAST_TTL_MS + TOUCH_INTERVAL_MS;
+    return ageMs(this.#instantOrigins, origin, nowMs) < INSTANT_TTL_MS + TOUCH_INTERVAL_MS;
   }
 }
 

@@ -1,6 +1,7 @@
 import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import { countAttempts, type Execution } from '../../tasks/execution.ts';
 import { type BacklogAlert, getBacklogAlert } from '../../tasks/notifications/notification.ts';
+import { mayAlertOnStall } from '../../tasks/notifications/stalled-runs.ts';
 import type { SchedulePlanner } from '../../tasks/occurrences/due-times.ts';
 import { supersededAtMs } from '../../tasks/retries/backlog-policy.ts';
 import { classifyTargetFailure } from '../../tasks/retries/outage.ts';
@@ -20,10 +21,10 @@ import {
   FLAP_WINDOW_MS,
   ROUTE_DOWN_FAILURES,
   RUN_SPECIFIC_FAILURES_MAX,
+  STALL_CHECK_DELAY_MS,
   TRACKED_FAILING_TASKS_MAX,
 } from '../limits.ts';
-import { PositionHeap } from '../queues/position-heap.ts';
-import { NO_ENTRY, PositionStore } from '../queues/position-store.ts';
+import { PositionTimers } from '../queues/position-timers.ts';
 import {
   formatPositionKey,
   type QueuedRef,
@@ -79,8 +80,9 @@ export class RetryQueues {
   /**
    * The deadlines at which queued runs expire or become stale. The scheduler handles them even in a blocked queue.
    */
-  readonly #deadlineStore = new PositionStore();
-  #deadlines = new PositionHeap(this.#deadlineStore);
+  readonly #deadlines = new PositionTimers();
+  /** When the leader next checks a recurring task for a stalled run (`leader/stall-monitor.ts`). */
+  readonly stallChecks = new PositionTimers();
   readonly #wakes = new Map<string, WakeUp>();
   readonly #activeWakes = new Set<WakeUp>();
   /** Per run: its consecutive failures despite successes on its route in between. */
@@ -102,7 +104,9 @@ export class RetryQueues {
     const { queues, health, planner } = this.#options;
     const { taskId, run, nextAttemptAtMs, scheduledAtMs, attempts } = execution;
     const last = attempts.at(-1);
-    const use = isAwaitingRetry(execution) ? health.track(task.definition, nowMs) : undefined;
+    if (!isAwaitingRetry(execution)) return false;
+    this.#scheduleStallCheck(task, nowMs);
+    const use = health.track(task.definition, nowMs);
     if (use === undefined || last === undefined || nextAttemptAtMs === null) return false;
     const isExempt = isExemptFromRetryBudget(task, execution);
     // A detour through the queue would make a new leader read the rows of a large backlog once more.
@@ -119,7 +123,7 @@ export class RetryQueues {
       finalAttemptAtMs(task, execution),
       isTargetFailure ? supersededAtMs(task, execution, planner) : Number.POSITIVE_INFINITY,
     ];
-    this.#setDeadline(position, Math.min(...deadlines.filter((atMs) => !isChecked || atMs > nowMs)));
+    this.#deadlines.set(position, Math.min(...deadlines.filter((atMs) => !isChecked || atMs > nowMs)));
     if (isTargetFailure) this.#watch(position, task, execution, use.route, waitStartedAtMs(execution));
     // The target recovered while this request was in flight, or before this node had read the run.
     if (isWakeable && !isChecked && use.wokenAtMs > last.claimedAtMs) this.wake([use], nowMs);
@@ -150,6 +154,7 @@ export class RetryQueues {
     execution: Execution | undefined,
     holder: CircuitBreaker | JobHold,
     untilMs: number,
+    nowMs: number,
   ): void {
     const { gate, sinceMs } = holder;
     const breaker = holder instanceof CircuitBreaker ? holder : null;
@@ -173,7 +178,8 @@ export class RetryQueues {
     const dueAtMs = Math.min(position.dueAtMs, placeAtMs);
     this.#options.queues.put(key, { ...position, dueAtMs }, 'pinned');
     updateOldest(gate, execution?.scheduledAtMs ?? dueAtMs);
-    this.#setDeadline(position, untilMs);
+    this.#deadlines.set(position, untilMs);
+    this.#scheduleStallCheck(task, nowMs);
     if (breaker === null) this.#watched.delete(formatPositionKey(position));
     else this.#watch({ ...position, dueAtMs }, task, execution, breaker, Math.max(dueAtMs, sinceMs));
   }
@@ -187,7 +193,7 @@ export class RetryQueues {
 
   /** Drops the deadline and the trial permit of a run that was claimed or has ended. */
   forget(position: QueuedRef): void {
-    this.#setDeadline(position, Number.POSITIVE_INFINITY);
+    this.#deadlines.set(position, Number.POSITIVE_INFINITY);
     if (this.#trials.size > 0) this.#trials.delete(formatPositionKey(position));
   }
 
@@ -247,8 +253,7 @@ export class RetryQueues {
 
   /** Returns when `advance` next has work to do. */
   nextAtMs(nowMs: number): number {
-    let nextMs =
-      this.#deadlines.size === 0 ? Number.POSITIVE_INFINITY : this.#deadlineStore.dueAtMs(this.#deadlines.head);
+    let nextMs = this.#deadlines.nextAtMs;
     for (const { budget } of this.#activeWakes) nextMs = Math.min(nextMs, budget.nextAtMs(nowMs));
     return nextMs;
   }
@@ -256,10 +261,7 @@ export class RetryQueues {
   /** Releases woken retries, and calls `recheck` for each waiting run whose deadline has passed. */
   advance(nowMs: number, recheck: (position: QueuePosition) => void): void {
     const { queues } = this.#options;
-    for (let count = 0; count < CLAIM_BATCH_SIZE && this.#deadlines.size > 0; count += 1) {
-      const position = this.#deadlineStore.position(this.#deadlines.head);
-      if (position.dueAtMs > nowMs) break;
-      this.#setDeadline(position, Number.POSITIVE_INFINITY);
+    for (const position of this.#deadlines.takeDue(nowMs, CLAIM_BATCH_SIZE)) {
       const queued = queues.find(position.taskId, position.run);
       if (queued?.key.gate != null) recheck({ ...position, dueAtMs: Math.min(queued.position.dueAtMs, nowMs) });
     }
@@ -302,8 +304,8 @@ export class RetryQueues {
   }
 
   clear(): void {
-    this.#deadlineStore.clear();
-    this.#deadlines = new PositionHeap(this.#deadlineStore);
+    this.#deadlines.clear();
+    this.stallChecks.clear();
     for (const all of [this.#wakes, this.#activeWakes, this.#ownFailures, this.#trials, this.#watched]) all.clear();
   }
 
@@ -327,13 +329,9 @@ export class RetryQueues {
     else this.#watched.delete(formatPositionKey(position));
   }
 
-  #setDeadline(position: QueuedRef, atMs: number): void {
-    const existing = this.#deadlineStore.find(position.taskId, position.run);
-    if (existing !== NO_ENTRY) {
-      this.#deadlines.remove(existing);
-      this.#deadlineStore.delete(existing);
-    }
-    if (Number.isFinite(atMs)) this.#deadlines.push(this.#deadlineStore.add({ ...position, dueAtMs: atMs }, 0));
+  #scheduleStallCheck(task: Task, nowMs: number): void {
+    const ref = { taskId: task.taskId, run: null };
+    if (mayAlertOnStall(task) && !this.stallChecks.has(ref)) this.stallChecks.set(ref, nowMs + STALL_CHECK_DELAY_MS);
   }
 }
 

@@ -241,6 +241,16 @@ export interface DeadlineWatch {
 export interface SuccessMissed extends AttemptRef, NotifiedFlag {
   readonly type: 'SuccessMissed';
 }
+/**
+ * A run of a recurring task has been failing or held for an hour, and is still being retried. The run may not have
+ * started. The other fields describe its last failure. Since entry version 14.
+ */
+export interface RunStalled extends AttemptRef, NotifiedFlag, Pick<HandlerError, 'errorType'> {
+  readonly type: 'RunStalled';
+  readonly status: number | null;
+  readonly error: string | null;
+  readonly excerpt: string | null;
+}
 /** Consumes a due time: starts an execution, claims its first attempt, and sets the task's next due time. */
 export interface ExecutionClaimed extends Claim {
   readonly type: 'ExecutionClaimed';
@@ -526,6 +536,7 @@ export type TaskEvent =
   | ExecutionRevived
   | SuccessExpected
   | SuccessMissed
+  | RunStalled
   | DueTimeHurried
   | RunPutOff
   | ExecutionFellDue

@@ -14,11 +14,12 @@
  * - 11: one sender per target, claims that name a poll, and the distinction between returned and lost claims
  * - 12: request ids, and the time zone and `dst` policy of an interval
  * - 13: a task's description and start deadline, editor tokens that receive runs, and the retention of notifications
+ * - 14: alerts about runs that are still being retried
  *
  * Task fields declare their own version (fields/task-fields.ts). The leader only writes entries that every member can
  * read, which is the feature level of the current configuration.
  */
-export const ENTRY_VERSION = 13;
+export const ENTRY_VERSION = 14;
 /** The entry version that every released xcron can read. Older versions are no longer written. */
 export const FIRST_RELEASED_ENTRY_VERSION = 7;
 
@@ -134,4 +135,6 @@ export const FEATURE_LEVELS = {
   interruptions: 13,
   /** A body can exceed 128 KiB. An older member would drop the messages that carry it. */
   largePayloads: 13,
+  /** A recurring task alerts while its run is still being retried. */
+  stallAlerts: 14,
 } as const;

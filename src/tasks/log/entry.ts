@@ -258,7 +258,8 @@ export function collectEntityRefs(content: EntryContent): readonly EntityRef[] {
       if (event.type === 'ExecutionsWithdrawn' || event.type === 'RunsReplaced')
         refs.push(...event.runs.flatMap((run) => buildRunEntityRefs(event.taskId, run)));
       // The run may not have started, but consumers of the log still look it up.
-      if (event.type === 'SuccessMissed') refs.push(...buildRunEntityRefs(event.taskId, event.run));
+      if (event.type === 'SuccessMissed' || event.type === 'RunStalled')
+        refs.push(...buildRunEntityRefs(event.taskId, event.run));
       if (event.type === 'SuccessExpected' && event.keepsDueThroughMs !== undefined)
         refs.push({ kind: 'key', key: encodeDeadlineRowKey(event.taskId) });
       if (event.type === 'TaskCancelled') refs.push({ kind: 'open-executions', taskId: event.taskId });

@@ -1,9 +1,10 @@
-import { originOf } from '../callbacks/destination.ts';
+import { destinationOf, originOf } from '../callbacks/destination.ts';
 import type { AccessScope } from '../decide/command.ts';
 import type {
   ExecutionDoubted,
   ExecutionFailed,
   ExecutionSucceeded,
+  RunStalled,
   SuccessMissed,
   TaskCreated,
   TaskEvent,
@@ -17,7 +18,8 @@ import { DEFAULT_RETRY_POLICY } from '../limits.ts';
 import type { LogDecision, Precondition } from '../log/entry.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import { inheritJobRetention } from '../retention/job-retention.ts';
-import { formatErrorMessage } from '../runs/attempt-errors.ts';
+import { maskUrl } from '../retries/outage.ts';
+import { findRedirectUrl, formatErrorMessage } from '../runs/attempt-errors.ts';
 import type { EndedRun } from '../runs/unsent-runs.ts';
 import type { Callback, Task, TaskDefinition, TaskId } from '../task.ts';
 import { buildDiscordMessage, buildSlackMessage } from './chat-message.ts';
@@ -42,7 +44,7 @@ interface NotificationContext {
   readonly httpUrl?: (() => string | null) | null | undefined;
 }
 
-type RunEndEvent = ExecutionSucceeded | ExecutionFailed | ExecutionDoubted | SuccessMissed;
+type RunEndEvent = ExecutionSucceeded | ExecutionFailed | ExecutionDoubted | SuccessMissed | RunStalled;
 
 /** The tag that every notification task has, so that notifications can be listed. */
 export const NOTIFICATION_TAG = 'xcron:notice';
@@ -63,6 +65,7 @@ const STATE_BY_EVENT = {
   ExecutionFailed: 'failed',
   ExecutionDoubted: 'unknown',
   SuccessMissed: 'failed',
+  RunStalled: 'failed',
 } as const;
 
 export function addNotifications(
@@ -115,12 +118,15 @@ function groupMessage(
   const { url, format = 'json', headers, isDefault } = call;
   if (groups === undefined || format === 'json' || !isGroupable(task, end, call)) return null;
   const { namespace, name, signature } = task.definition;
-  const error = end.type === 'ExecutionFailed' ? end.errorType || (end.error ?? end.status) : null;
+  const error = hasFailure(end) ? end.errorType || (end.error ?? end.status) : null;
   const key = JSON.stringify([namespace, url, format, headers, signature, isDefault, name, end.type, error]);
   return groups.add(key, end, nowMs, nextTaskId);
 }
 
 const isRunEndEvent = (event: TaskEvent): event is RunEndEvent => event.type in STATE_BY_EVENT;
+
+const hasFailure = (end: RunEndEvent): end is ExecutionFailed | RunStalled =>
+  end.type === 'ExecutionFailed' || end.type === 'RunStalled';
 
 interface NotificationRequest extends NotificationRecipient {
   readonly isRecovery?: true;
@@ -169,8 +175,8 @@ export interface BacklogAlert {
 }
 
 /**
- * Returns null for a task whose due times are skipped during an outage: one of its runs fails after an hour, so no
- * separate alert is needed.
+ * Returns null for a task whose due times are skipped during an outage. After an hour, one of its runs fails or counts as
+ * stalled, so no separate alert is needed.
  */
 export function getBacklogAlert(definition: TaskDefinition, hasStarted: boolean): BacklogAlert | null {
   const { onFailure, schedule, misfire } = definition;
@@ -214,7 +220,12 @@ function buildRunNotification(
   }
   const { count, sinceMs, dueAtMs } = summary;
   const since = `${new Date(sinceMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
-  const failed = end.type === 'ExecutionDoubted' ? 'may have failed' : 'have failed';
+  const failed =
+    end.type === 'RunStalled'
+      ? 'have been failing'
+      : end.type === 'ExecutionDoubted'
+        ? 'may have failed'
+        : 'have failed';
   const failures = `${failed} since ${since}. The latest: ${describeFailure(end)}`;
   const jobs = `${count} jobs of type ${definition.name}${formatNamespace(definition)}`;
   // The jobs can have different tags, and a token for one of them must not read the error of another.
@@ -328,6 +339,7 @@ function bodyOf(
     type: `execution.${isRecovery === true ? 'recovered' : state}`,
     task: { id: taskId, namespace, key, name, tags, description },
     execution: { id: executionId, run, state, scheduled_at: scheduled, attempts: attemptsOf(execution, end) },
+    ...(end.type === 'RunStalled' ? { retrying: true } : {}),
     reason: reasonOf(end),
     error: thrownErrorOf(end),
     response: !('status' in end) || end.status === null ? null : { status: end.status, excerpt: end.excerpt },
@@ -335,11 +347,14 @@ function bodyOf(
 }
 
 const thrownErrorOf = (end: RunEndEvent) =>
-  end.type === 'ExecutionFailed' && end.errorType ? { type: end.errorType, message: end.excerpt ?? '' } : null;
+  hasFailure(end) && end.errorType ? { type: end.errorType, message: end.excerpt ?? '' } : null;
 
 function describeFailure(end: RunEndEvent): string | null {
   const thrown = thrownErrorOf(end);
-  return thrown === null ? reasonOf(end) : formatErrorMessage(thrown.type, thrown.message);
+  if (thrown !== null) return formatErrorMessage(thrown.type, thrown.message);
+  const redirectUrl = hasFailure(end) ? findRedirectUrl(end) : null;
+  const destination = redirectUrl === null ? null : formatMaskedRoute(redirectUrl);
+  return destination === null ? reasonOf(end) : `${reasonOf(end)}, a redirect to ${destination}`;
 }
 
 const formatNamespace = ({ namespace }: TaskDefinition): string =>
@@ -352,12 +367,24 @@ function formatTaskLabel({ taskId, definition }: Task): string {
   return `${label}${formatNamespace(definition)}`;
 }
 
+/** The name of a job or a crontab line already says where it runs. */
+function formatTarget(definition: TaskDefinition): string | null {
+  const { kind, job } = destinationOf(definition);
+  return kind === 'http' && job === null ? formatMaskedRoute(definition.callback.url) : null;
+}
+
+/** Omits the scheme, as alerts about targets do. */
+const formatMaskedRoute = (url: string): string | null => maskUrl(url)?.replace(/^https?:\/\//, '') ?? null;
+
 function textOf(subject: Task, run: EndedRun, end: RunEndEvent, { isRecovery }: NotificationRequest): string {
   const { definition, state } = subject;
-  const task = `Task ${formatTaskLabel(subject)}${definition.description ? ` (${definition.description})` : ''}`;
+  const details = [definition.description, formatTarget(definition)].filter(Boolean).join(', ');
+  const task = `Task ${formatTaskLabel(subject)}${details === '' ? '' : ` (${details})`}`;
   if (end.type === 'ExecutionSucceeded') return `${task} ${isRecovery === true ? 'has recovered' : 'has succeeded'}`;
   if (end.type === 'SuccessMissed')
     return `${task} has not succeeded ${formatSuccessDeadline(definition.expect)}${state === 'paused' ? ': it is paused' : ''}`;
+  if (end.type === 'RunStalled')
+    return `${task} has been failing for an hour, and is still being retried: ${describeFailure(end)}`;
   const ended = end.type === 'ExecutionFailed' ? 'has failed' : 'may have failed';
   const attempts = attemptsOf(run, end);
   return `${task} ${ended}${attempts > 1 ? ` after ${attempts} attempts` : ''}: ${describeFailure(end)}`;

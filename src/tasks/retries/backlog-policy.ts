@@ -14,9 +14,9 @@ import {
 import type { ClaimContext } from '../runs/claim.ts';
 import { decideExpiry } from '../runs/expiry.ts';
 import { startDeadlineAtMs } from '../runs/start-deadline.ts';
-import { failUnsentRun, type RunEndDecision } from '../runs/unsent-runs.ts';
+import { type ExpiryCause, failUnsentRun, type RunEndDecision } from '../runs/unsent-runs.ts';
 import type { Task } from '../task.ts';
-import { classifyTargetFailure } from './outage.ts';
+import { classifyTargetFailure, describeOutageWait } from './outage.ts';
 import { findOutageSkipRecord } from './recorded-outages.ts';
 import {
   hasDefaultAttempts,
@@ -32,6 +32,8 @@ import {
  */
 export interface BacklogContext extends ClaimContext {
   readonly awaySinceMs: number;
+  /** The last status or error of the circuit breaker. */
+  readonly downReason?: string;
   /** No worker is connected for the receiver. Its runs wait for a day, regardless of their retry policy. */
   readonly hasNoWorker?: boolean;
   /** Set if workers are connected, but none of them declares this job type. */
@@ -167,7 +169,7 @@ function decideDueTime(task: Task, dueAtMs: number, context: BacklogContext): Ba
   const failsAtMs = failsAtDeadline && task.definition.misfire !== 'all' ? nextFailureMs(task, dueAtMs, context) : null;
   if (context.nowMs < (failsAtMs ?? untilMs)) return { kind: 'waits', untilMs: failsAtMs ?? untilMs };
   if (!failsAtDeadline) return PASSES;
-  const ended = failUnsentRun(task, undefined, context, targetDownCauseOf(context));
+  const ended = failUnsentRun(task, undefined, context, targetDownCauseOf(context, undefined));
   if (ended === null) return PASSES;
   if (failsAtMs === null) return { kind: 'ends', ...ended };
   const runEvents = ended.decision.events.filter(({ type }) => type !== 'DueTimesSkipped');
@@ -233,7 +235,7 @@ function failWaitingRun(
   context: BacklogContext,
   before: readonly DueTimesSkipped[] = [],
 ): BacklogVerdict {
-  const ended = failUnsentRun(task, execution, context, targetDownCauseOf(context));
+  const ended = failUnsentRun(task, execution, context, targetDownCauseOf(context, execution));
   if (ended === null) return PASSES;
   return endRunWithEvents(ended, [...before, ...ended.decision.events]);
 }
@@ -258,11 +260,12 @@ const createSkipEvent = (
   awaySinceMs,
 });
 
-const targetDownCauseOf = ({ awaySinceMs, undeclaredJob }: BacklogContext) =>
-  ({
-    error: 'target_down',
-    detail:
-      undeclaredJob !== undefined
-        ? `the run waited for a worker that declares the job ${undeclaredJob}`
-        : `the run waited for its target, which has been down since ${new Date(awaySinceMs).toISOString()}`,
-  }) as const;
+function targetDownCauseOf(context: BacklogContext, execution: Execution | undefined): ExpiryCause {
+  const { awaySinceMs, undeclaredJob, downReason } = context;
+  const failed = execution?.attempts.findLast(({ result }) => result === 'failed');
+  const detail =
+    undeclaredJob === undefined
+      ? describeOutageWait(awaySinceMs, downReason ?? failed?.error ?? failed?.status ?? undefined)
+      : `the run waited for a worker that declares the job ${undeclaredJob}`;
+  return { error: 'target_down', detail };
+}

@@ -10,6 +10,10 @@ export interface Outage {
   readonly reason: string;
 }
 
+/** Explains why a run was not sent. `reason` is the last status or error, if it is known. */
+export const describeOutageWait = (sinceMs: number, reason: string | number | undefined): string =>
+  `the run waited for its target, which has been down since ${new Date(sinceMs).toISOString()}${reason ? ` (${reason})` : ''}`;
+
 /** A target that has recovered from an outage. */
 export interface TargetRecovery extends Outage {
   readonly backAtMs: number;

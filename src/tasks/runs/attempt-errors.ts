@@ -1,4 +1,4 @@
-import type { AttemptWorker } from '../execution.ts';
+import type { Attempt, AttemptWorker } from '../execution.ts';
 
 /** The description of each attempt error code. A newer node may send codes that are not listed here. */
 const ERROR_LABELS: Readonly<Record<string, string>> = {
@@ -26,6 +26,17 @@ const ERROR_LABELS: Readonly<Record<string, string>> = {
 
 export const describeAttemptError = (error: string): string =>
   Object.hasOwn(ERROR_LABELS, error) ? (ERROR_LABELS[error] ?? error) : error;
+
+const REDIRECT_PREFIX = 'Redirects to ';
+
+/** The first line of the excerpt of a redirect. */
+export const formatRedirect = (url: string): string => `${REDIRECT_PREFIX}${url}`;
+
+export function findRedirectUrl({ status, excerpt }: Pick<Attempt, 'status' | 'excerpt'>): string | null {
+  const isRedirect = status !== null && status >= 300 && status < 400;
+  if (!isRedirect || !excerpt?.startsWith(REDIRECT_PREFIX)) return null;
+  return excerpt.slice(REDIRECT_PREFIX.length).split('\n', 1)[0] ?? null;
+}
 
 export const describeWorker = ({ host, pid }: AttemptWorker): string =>
   `${host || 'an unknown host'}${pid === null ? '' : ` (pid ${pid})`}`;

@@ -14,7 +14,7 @@ export interface RunEndDecision {
   readonly run: EndedRun;
 }
 
-interface ExpiryCause {
+export interface ExpiryCause {
   readonly error: 'target_down' | 'given_up';
   readonly detail: string;
 }

@@ -13,6 +13,7 @@ export const RELEASED_VERSIONS = [
   { commit: '887c302e', entryVersion: 10 },
   { commit: '33c9af71', entryVersion: 11 },
   { commit: 'b186a1a8', entryVersion: 12 },
+  { commit: 'e4e40c04', entryVersion: 13 },
 ] as const;
 
 /** Returns the reason why the released versions cannot be checked out from this clone, or undefined if they can. */

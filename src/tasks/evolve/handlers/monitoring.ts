@@ -13,6 +13,7 @@ export const monitoringHandlers = {
     state.putTask({ ...task, records: appendRecord(buildTaskHistory(task), { atMs, type, by }) });
     if (isTold === true) markFailureNotified(state, taskId);
   },
+  RunStalled: (state, { taskId }) => markFailureNotified(state, taskId),
   TargetsChanged: onMeta(applyTargetChanges),
   OutagesObserved: onMeta(applyObservedOutages),
   WaitingTold: onMeta(recordBacklogNotified),

@@ -1,0 +1,108 @@
+import { destinationOf } from '../callbacks/destination.ts';
+import type { RunStalled } from '../evolve/event.ts';
+import { type Execution, formatScheduledExecutionId, hasOpenAttempt } from '../execution.ts';
+import { STALL_ALERT_AFTER_MS } from '../limits.ts';
+import type { LogDecision, Precondition } from '../log/entry.ts';
+import { nextPollAtMs } from '../occurrences/due-times.ts';
+import { describeOutageWait, type Outage } from '../retries/outage.ts';
+import { waitStartedAtMs } from '../retries/retry-policy.ts';
+import type { EndedRun } from '../runs/unsent-runs.ts';
+import type { Task } from '../task.ts';
+
+/**
+ * A run of a recurring task is stalled if it has been failing, or held by a circuit breaker, for an hour. It keeps
+ * retrying, so an infrequent task would not alert until a day later. A success, an update and a resume restart the hour.
+ */
+
+export interface StallFacts {
+  readonly openRuns: readonly Execution[];
+  /** The outage for which a circuit breaker holds the task's runs. */
+  readonly outage: Pick<Outage, 'sinceMs' | 'reason'> | null;
+  /** When the jobs of the task's app were last resumed. */
+  readonly resumedAtMs: number;
+}
+
+export interface Stall {
+  /** When the run counts as stalled, if nothing changes until then. */
+  readonly atMs: number;
+  readonly run: EndedRun;
+  /** The caller adds the notification. */
+  readonly decision: LogDecision;
+}
+
+export const mayAlertOnStall = ({ definition, state, failureTold }: Task): boolean =>
+  definition.schedule.kind !== 'once' && state === 'scheduled' && failureTold !== true;
+
+/** Returns the run that stalls first, or null if no run is failing or held. */
+export function findFirstStall(task: Task, facts: StallFacts): Stall | null {
+  if (!mayAlertOnStall(task)) return null;
+  const fromMs = Math.max(task.updatedAtMs, task.lastSuccessMs ?? 0, facts.resumedAtMs);
+  const stalls = [
+    ...facts.openRuns.map((execution) => findFailingRun(task, execution, fromMs)),
+    ...facts.openRuns.map((execution) => findHeldRun(task, execution, fromMs, facts)),
+    findHeldDueTime(task, fromMs, facts),
+  ].filter((stall) => stall !== null);
+  return stalls.toSorted((a, b) => a.atMs - b.atMs)[0] ?? null;
+}
+
+function findFailingRun(task: Task, execution: Execution, fromMs: number): Stall | null {
+  // A worker, or a target that reports its result, may work on one attempt for hours.
+  const isWorker = destinationOf(task.definition).kind === 'worker';
+  if (execution.state === 'running' || (isWorker && hasOpenAttempt(execution))) return null;
+  const startMs = Math.max(fromMs, waitStartedAtMs(execution));
+  const failed = execution.attempts.filter(
+    ({ result, endedAtMs }) => result === 'failed' && (endedAtMs ?? 0) >= startMs,
+  );
+  const [first] = failed;
+  const last = failed.at(-1);
+  if (first === undefined || last === undefined) return null;
+  const hasDroppedFailures = first === execution.attempts[0] && first.number > 1;
+  const sinceMs = hasDroppedFailures ? startMs : (first.endedAtMs ?? startMs);
+  const { status, error, excerpt, errorType } = last;
+  return stallOfRun(task, execution, sinceMs, { status, error, excerpt, ...(errorType && { errorType }) });
+}
+
+function findHeldRun(task: Task, execution: Execution, fromMs: number, { outage }: StallFacts): Stall | null {
+  if (outage === null || execution.state !== 'waiting') return null;
+  const sinceMs = Math.max(fromMs, waitStartedAtMs(execution), outage.sinceMs);
+  return stallOfRun(task, execution, sinceMs, causeOfOutage(outage));
+}
+
+/** A due time that is held has no run yet. The alert names the run that it will get. */
+function findHeldDueTime(task: Task, fromMs: number, { outage }: StallFacts): Stall | null {
+  const { taskId, nextAtMs, runCount } = task;
+  if (outage === null || nextAtMs === null) return null;
+  const run = { executionId: formatScheduledExecutionId(taskId, nextAtMs), run: runCount + 1, scheduledAtMs: nextAtMs };
+  const sinceMs = Math.max(fromMs, nextPollAtMs(task) ?? nextAtMs, outage.sinceMs);
+  const isWaiting: Precondition = { type: 'task-due', taskId, dueAtMs: nextAtMs };
+  return createStall(task, run, sinceMs, isWaiting, { attempt: 0, ...causeOfOutage(outage) });
+}
+
+type StallCause = Pick<RunStalled, 'status' | 'error' | 'excerpt' | 'errorType'>;
+
+const causeOfOutage = ({ sinceMs, reason }: NonNullable<StallFacts['outage']>): StallCause => ({
+  status: null,
+  error: 'target_down',
+  excerpt: describeOutageWait(sinceMs, reason),
+});
+
+function stallOfRun(task: Task, execution: Execution, sinceMs: number, cause: StallCause): Stall {
+  const { taskId, run, attempts } = execution;
+  const isOpen: Precondition = { type: 'executions-open', taskId, runs: [run] };
+  return createStall(task, execution, sinceMs, isOpen, { attempt: attempts.at(-1)?.number ?? 0, ...cause });
+}
+
+function createStall(
+  { taskId, version }: Task,
+  run: EndedRun,
+  sinceMs: number,
+  isUnfinished: Precondition,
+  fields: StallCause & Pick<RunStalled, 'attempt'>,
+): Stall {
+  const decision: LogDecision = {
+    requires: [{ type: 'task-version', taskId, version }, isUnfinished],
+    events: [{ type: 'RunStalled', taskId, run: run.run, ...fields }],
+    by: 'schedule',
+  };
+  return { atMs: sinceMs + STALL_ALERT_AFTER_MS, run, decision };
+}
