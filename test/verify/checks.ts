@@ -56,7 +56,7 @@ const QUIET_FAULTS = ['lost-wal', 'damaged-task', 'wrong-clock'];
 const RELEASE_CHECKS = [
   ...['properties', 'simulated-nodes', 'simulator', 'kills', 'older-releases'],
   ...['workers', 'package', 'nats-servers', 'three-machines', 'kubernetes', 'monitoring'],
-  ...['runbook', 'recipes', 'containers', 'helm', 'image', 'backups', 'vendure', 'wagtail'],
+  ...['runbook', 'recipes', 'containers', 'helm', 'image', 'backups', 'vendure', 'wagtail', 'endpoints'],
 ];
 
 /** Within a lane, checks start in this order. The longest come first, so that the lanes end together. */
@@ -98,6 +98,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     },
     { name: 'vendure', lane: 'waits', command: checkTests('vendure') },
     { name: 'wagtail', lane: 'waits', command: checkTests('wagtail'), lock: CONDA_CACHE },
+    { name: 'endpoints', lane: 'waits', command: checkTests('endpoints') },
     { name: 'recipes', lane: 'waits', command: checkTests('recipes'), usesPackage: true },
     { name: 'manual', lane: 'waits', command: checkTests('manual') },
     { name: 'runbook', lane: 'waits', command: checkTests('runbook'), usesPackage: true },

@@ -1,0 +1,4 @@
+<?php
+require __DIR__ . '/blog/wp-load.php';
+
+echo get_post_status((int) $_GET['id']);
