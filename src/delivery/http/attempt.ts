@@ -293,16 +293,14 @@ export class Attempt implements Dispatcher.DispatchHandler {
    * Builds the response excerpt. Secrets are redacted before truncation, because a partial secret would not be found.
    */
   #excerptOf(body: string | null): string | null {
+    const bytesMax = this.#isSuccess ? SUCCESS_EXCERPT_BYTES_MAX : RESPONSE_EXCERPT_BYTES_MAX;
     const lines: string[] = [];
     if (this.#redirectUrl !== null) lines.push(formatRedirect(this.#redirectUrl));
     if (this.#isSuccess && this.#isOverReadLimit) lines.push(describeCut(this.#options.successBytesMax));
-    const text = this.#isHtml && body !== null ? extractVisibleText(body, this.#exposedSecrets) : body;
+    const text = this.#isHtml && body !== null ? extractVisibleText(body, this.#exposedSecrets, bytesMax) : body;
     if (text !== null) lines.push(text);
     if (lines.length === 0) return null;
-    return truncateToBytes(
-      this.#redact(lines.join('\n')),
-      this.#isSuccess ? SUCCESS_EXCERPT_BYTES_MAX : RESPONSE_EXCERPT_BYTES_MAX,
-    );
+    return truncateToBytes(this.#redact(lines.join('\n')), bytesMax);
   }
 
   #finishWithResponse(complete: boolean): void {

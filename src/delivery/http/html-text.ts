@@ -1,5 +1,5 @@
 import { ASCII_ENTITIES, type ExposedSecrets, redactSecrets } from './redact-secrets.ts';
-import { RESPONSE_EXCERPT_BYTES_MAX, truncateToBytes } from './response.ts';
+import { truncateToBytes } from './response.ts';
 
 /** How much of an HTML response is searched for text. The message of an error page often follows its style sheet. */
 export const HTML_SOURCE_BYTES_MAX = 65_536;
@@ -8,18 +8,19 @@ export const isHtml = (contentType: string | readonly string[] | undefined): boo
   contentType !== undefined && /^text\/html\s*(?:[;,]|$)/i.test(String(contentType));
 
 /**
- * Returns the start of a page's visible text, or null if it has none. Secrets are redacted from the source first,
- * because decoding changes one that looks like markup. The caller must redact the result too, because decoding joins a
- * secret that tags have split.
+ * Returns the first `bytesMax` bytes of a page's visible text, or null if it has none. Secrets are redacted from the
+ * source first, because decoding changes one that looks like markup. The caller must redact the result too, because
+ * decoding joins a secret that tags have split.
  */
-export function extractVisibleText(source: string, exposed: ExposedSecrets | null): string | null {
-  const text = (exposed === null ? source : redactSecrets(source, exposed))
+export function extractVisibleText(source: string, exposed: ExposedSecrets | null, bytesMax: number): string | null {
+  const start = source.slice(0, findTextEnd(source, bytesMax));
+  const text = (exposed === null ? start : redactSecrets(start, exposed))
     .replace(MARKUP, (_markup, _hidden, tag: string | undefined) => separatorOf(tag))
     .replace(CHARACTER_REFERENCE, decodeReference)
     // Line breaks are kept, because PHP labels plain text as HTML by default.
     .replace(/\s+/g, (spaces) => (spaces.includes('\n') ? '\n' : ' '))
     .trim();
-  return text === '' ? null : truncateToBytes(text, RESPONSE_EXCERPT_BYTES_MAX);
+  return text === '' ? null : truncateToBytes(text, bytesMax);
 }
 
 const COMMENT = /<!--.*?(?:-->|$)/;
@@ -45,6 +46,22 @@ function separatorOf(tag = ''): string {
 
 const CHARACTER_REFERENCE = /&(?:#(\d{1,7}|x[\da-f]{1,6})|([a-z]{2,8}));/gi;
 const CODE_POINT_MAX = 0x10ffff;
+
+/** Up to 64 characters of a word. It does not end inside a surrogate pair. */
+const WORD = /(\S[^\s<&]{0,63}[\udc00-\udfff]?)/;
+const TOKEN = new RegExp([MARKUP, CHARACTER_REFERENCE, WORD].map(({ source }) => source).join('|'), 'gis');
+
+/** Returns an offset before which the source has `charsMin` visible characters, or else the length of the source. */
+function findTextEnd(source: string, charsMin: number): number {
+  let chars = 0;
+  for (const match of source.matchAll(TOKEN)) {
+    const [token, _hidden, _tag, digits, name, word] = match;
+    const isReference = digits !== undefined || name !== undefined;
+    chars += isReference ? decodeReference(token, digits, name).trim().length : (word?.length ?? 0);
+    if (chars >= charsMin) return match.index + token.length;
+  }
+  return source.length;
+}
 
 /** The names that are common in error pages. Any other stays as it is written. */
 const ENTITIES: ReadonlyMap<string, string> = new Map(

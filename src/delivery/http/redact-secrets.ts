@@ -119,8 +119,8 @@ function buildFailureTable(text: string): Int32Array {
 interface UnescapedText {
   readonly text: string;
   /** The start and end offset of each character in the original. */
-  readonly from: readonly number[];
-  readonly to: readonly number[];
+  readonly from: Int32Array;
+  readonly to: Int32Array;
   /** The offset of a truncated escape at the end of the text, or else the length of the text. */
   readonly unfinishedAt: number;
 }
@@ -151,45 +151,75 @@ export const ASCII_ENTITIES: Readonly<Record<string, string>> = {
   ...{ grave: '`', lcub: '{', lbrace: '{', verbar: '|', vert: '|', rcub: '}', rbrace: '}', tab: '\t', nbsp: ' ' },
 };
 
+const BACKSLASH = 0x5c;
+const PERCENT = 0x25;
+const SEMICOLON = 0x3b;
+const CLOSING_BRACE = 0x7d;
+const AMPERSAND = 0x26;
+const PLUS = 0x2b;
+const SPACE = 0x20;
+
 /**
  * Decodes JSON, HTML and URL escapes. A decoded character may complete another escape, as in `%252F`. Each decoding
- * shortens the text, so the total work is linear.
+ * shortens the text, so the total work is linear. It works on character codes, because the text can be a whole page.
  */
 function decodeEscapes(text: string): UnescapedText {
-  const characters: string[] = [];
-  const from: number[] = [];
-  const to: number[] = [];
+  const codes = new Uint16Array(text.length);
+  const from = new Int32Array(text.length);
+  const to = new Int32Array(text.length);
+  let length = 0;
   /** The last offset at which an escape may have begun. */
-  let openedAt = Number.NEGATIVE_INFINITY;
-  const drop = (count: number): number => {
-    const begin = from[from.length - count] ?? 0;
-    for (const list of [characters, from, to]) list.length -= count;
-    return begin;
-  };
+  let openedAt = -ESCAPE_CHARS_MAX;
   for (let at = 0; at < text.length; at += 1) {
-    let character: string | null = text.charAt(at);
+    let code: number | null = text.charCodeAt(at);
     let begin = at;
-    while (character !== null) {
+    while (code !== null) {
       // Only `u` and `x` start a longer escape. Before any other character, the backslash is dropped.
-      if (characters.at(-1) === '\\' && !/[ux]/.test(character)) {
-        const backslashAt = drop(1);
-        if (!/\w/.test(character)) begin = backslashAt;
-        openedAt = Number.NEGATIVE_INFINITY;
+      if (length > 0 && codes[length - 1] === BACKSLASH && !/[ux]/.test(String.fromCharCode(code))) {
+        length -= 1;
+        if (!/\w/.test(String.fromCharCode(code))) begin = from[length] ?? 0;
+        openedAt = -ESCAPE_CHARS_MAX;
       }
       // In form encoding, a plus is a space.
-      characters.push(character === '+' ? ' ' : character);
-      from.push(begin);
-      to.push(at + 1);
-      if (character === '%' || character === '&' || character === '\\') openedAt = characters.length;
-      character = null;
-      if (characters.length - openedAt >= ESCAPE_CHARS_MAX) break;
-      const match = ESCAPE.exec(characters.slice(-ESCAPE_CHARS_MAX).join(''));
-      character = match === null ? null : decodeEscape(match);
-      if (match !== null && character !== null) begin = drop(match[0].length);
+      codes[length] = code === PLUS ? SPACE : code;
+      from[length] = begin;
+      to[length] = at + 1;
+      length += 1;
+      if (code === PERCENT || code === AMPERSAND || code === BACKSLASH) openedAt = length;
+      if (length - openedAt >= ESCAPE_CHARS_MAX || !mayEndWithEscape(codes, length)) break;
+      const match = ESCAPE.exec(tailOf(codes, length));
+      code = match === null ? null : (decodeEscape(match)?.charCodeAt(0) ?? null);
+      if (match === null || code === null) break;
+      length -= match[0].length;
+      begin = from[length] ?? 0;
     }
   }
-  const unfinished = UNFINISHED.exec(characters.slice(-ESCAPE_CHARS_MAX).join(''))?.[0] ?? '';
-  return { text: characters.join(''), from, to, unfinishedAt: characters.length - unfinished.length };
+  const unfinished = UNFINISHED.exec(tailOf(codes, length))?.[0] ?? '';
+  return { text: toText(codes.subarray(0, length)), from, to, unfinishedAt: length - unfinished.length };
+}
+
+/** A cheap test that most characters fail. An escape ends with a delimiter, or is `%41`, `\x41` or `\u0041`. */
+function mayEndWithEscape(codes: Uint16Array, length: number): boolean {
+  const last = codes[length - 1];
+  if (last === SEMICOLON || last === CLOSING_BRACE) return true;
+  return codes[length - 3] === PERCENT || codes[length - 4] === BACKSLASH || codes[length - 6] === BACKSLASH;
+}
+
+function tailOf(codes: Uint16Array, length: number): string {
+  let tail = '';
+  for (let at = Math.max(0, length - ESCAPE_CHARS_MAX); at < length; at += 1)
+    tail += String.fromCharCode(codes[at] ?? 0);
+  return tail;
+}
+
+/** The number of a call's arguments is limited. */
+const CODES_PER_CALL = 4_096;
+
+function toText(codes: Uint16Array): string {
+  let text = '';
+  for (let at = 0; at < codes.length; at += CODES_PER_CALL)
+    text += Reflect.apply(String.fromCharCode, null, codes.subarray(at, at + CODES_PER_CALL));
+  return text;
 }
 
 function decodeEscape([, percent, unit, point, byte, hex, decimal, name = '']: RegExpExecArray): string | null {

@@ -66,13 +66,13 @@ test('markup is removed, and text that only resembles it stays', () => {
     ['&#xD800;&#0;&#9999999;&#065;', '\ufffd\ufffd\ufffdA'],
     ...['<', '</', '<p', '<p class="b', '<!-- b', '<style', '<style>b'].map((cut) => [`a${cut}`, 'a'] as const),
   ];
-  for (const [source, text] of cases) assert.equal(extractVisibleText(source, null), text, source);
+  for (const [source, text] of cases) assert.equal(extractVisibleText(source, null, 1_024), text, source);
 });
 
 test('markup that is never closed is scanned once', () => {
   // At this size, a quadratic scan would take hours.
   for (const piece of ['<a ', '<!--', '<script>', '<style></style ', '<a b="', '<a b=   ', '<!'])
-    assert.equal(extractVisibleText(`a${piece.repeat(300_000)}`, null), 'a', piece);
+    assert.equal(extractVisibleText(`a${piece.repeat(300_000)}`, null, 1_024), 'a', piece);
 });
 
 test('a secret is redacted from HTML before and after it is decoded', async (t) => {
@@ -100,4 +100,24 @@ test('a limit that cuts a secret leaves no part of it', async (t) => {
     const excerpt = await readExcerpt(t, `${'x'.repeat(bytesMax - 8)}open<i>-sesame-now`, { secret, status });
     assert.match(excerpt ?? '', /^x+(\$\{secret)?$/);
   }
+});
+
+test('the scan ends once it has enough text, which white space and markup do not count towards', () => {
+  // Only the part of the source that is redacted can make this secret appear as its reference.
+  const exposed = new Map([['token', ['x'.repeat(300)]]]);
+  assert.equal(extractVisibleText(`a ${'x'.repeat(300)} b`, exposed, 1_024), `a ${REFERENCE} b`);
+  assert.equal(extractVisibleText(`a ${'x'.repeat(300)} b`, exposed, 200), 'a');
+  assert.equal(extractVisibleText(`${'<p>&nbsp; \n'.repeat(500)}${'&lt;'.repeat(500)}`, null, 200), '<'.repeat(200));
+});
+
+test('wherever the scan ends, it leaves no part of a secret and no half of a character', async (t) => {
+  const secret = 'open<sesame>now-or-never';
+  const exposed = new Map([['token', [secret]]]);
+  for (const shown of [secret, 'open&lt;sesame&gt;now-or-never', encodeURIComponent(secret)])
+    for (let bytesMax = 1; bytesMax < 100; bytesMax += 1)
+      assert.doesNotMatch(extractVisibleText(`${'.'.repeat(58)}${shown}`, exposed, bytesMax) ?? '', /open|ses|now/);
+  const long = new Map([['token', ['x'.repeat(127)]]]);
+  assert.equal(extractVisibleText(`${'x'.repeat(127)}😀😀`, long, 100), `${REFERENCE}😀`);
+  const split = `${'x'.repeat(190)}<b>open</b>-<b>sesame</b>-<b>now</b>`;
+  assert.equal(await readExcerpt(t, split, { secret: 'open-sesame-now', status: 200 }), 'x'.repeat(190));
 });
