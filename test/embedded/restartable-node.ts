@@ -4,16 +4,22 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { NewTask } from '../../src/client/types.ts';
-import { type EmbeddedNode, movableClock, startNode } from '../../src/embedded/embedded.ts';
+import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 import { startCallbackTarget } from './callback-target.ts';
 
-/** Starts an embedded node with a movable clock, and a callback target. `stopUntil` simulates downtime of the node. */
-export async function startRestartableNode(t: TestContext, startsAt: string) {
+/**
+ * Starts an embedded node with a movable clock, and a callback target. `stopUntil` simulates downtime of the node.
+ * `firstSettings` apply until then.
+ */
+export async function startRestartableNode(
+  t: TestContext,
+  startsAt: string,
+  firstSettings: Readonly<Record<string, number>> = {},
+) {
   const clock = movableClock(startsAt);
   const target = await startCallbackTarget();
   const dataDir = mkdtempSync(join(tmpdir(), 'xcron-off-'));
-  const open = (): Promise<EmbeddedNode> => startNode({ clock, dataDir });
-  let node = await open();
+  let node = await startNode({ clock, dataDir, settings: firstSettings });
   t.after(async () => {
     await node.stop();
     await target.close();
@@ -29,7 +35,7 @@ export async function startRestartableNode(t: TestContext, startsAt: string) {
     async stopUntil(instant: string) {
       await node.stop();
       await clock.advance(instant);
-      node = await open();
+      node = await startNode({ clock, dataDir });
     },
   };
 }

@@ -8,8 +8,13 @@ const MONDAY = '2027-03-01T08:00:00Z';
 const WEEKLY = '0 8 * * 1';
 
 /** `answer` is a status, `hang`, or `refuse` for a closed port. */
-async function setUp(t: TestContext, answer: number | 'hang' | 'refuse', fields: object = {}, format = 'json') {
-  const fixture = await startRestartableNode(t, '2027-03-01T07:59:00Z');
+async function setUp(
+  t: TestContext,
+  answer: number | 'hang' | 'refuse',
+  fields: object = {},
+  { format = 'json', settings = {} } = {},
+) {
+  const fixture = await startRestartableNode(t, '2027-03-01T07:59:00Z', settings);
   const { clock, target, client } = fixture;
   const alerts = [];
   target.respond = ({ body }) => {
@@ -91,6 +96,29 @@ describe('a run of a recurring task that keeps failing', () => {
     assert.equal((await Array.fromAsync(client().executions(task.id)))[0]?.state, 'failed');
   });
 
+  test('a restart does not delay the alert until a distant retry', async (t) => {
+    const { clock, alerts, stopUntil } = await setUp(t, 500, { retry: { backoff: '12h', backoff_max: '12h' } });
+    await clock.advance('2027-03-01T08:30:00Z');
+    await stopUntil('2027-03-01T08:40:00Z');
+    await clock.advance('2027-03-01T09:05:00Z');
+    assert.deepEqual(
+      alerts.map(({ minutes }) => minutes),
+      [60],
+    );
+  });
+
+  test('the alert waits until every member can apply it', async (t) => {
+    const { clock, alerts, stopUntil } = await setUp(t, 502, {}, { settings: { feature_level: 13 } });
+    await clock.advance('2027-03-01T10:00:00Z');
+    assert.equal(alerts.length, 0);
+    await stopUntil('2027-03-01T10:01:00Z');
+    await clock.advance('10m');
+    assert.deepEqual(
+      alerts.map(({ retrying }) => retrying),
+      [true],
+    );
+  });
+
   test('a run that is held before its first attempt alerts with the error of the target', async (t) => {
     const { clock, client, alerts, port } = await setUp(t, 'refuse');
     for (let count = 0; count < 12; count += 1)
@@ -148,7 +176,7 @@ for (const [answer, ending] of [
   [302, 'has failed: the target responded with 302, a redirect to HOST/login/*'],
 ] as const)
   test(`a chat message about a ${answer} names the masked target`, async (t) => {
-    const { clock, alerts, task, port } = await setUp(t, answer, {}, 'chat');
+    const { clock, alerts, task, port } = await setUp(t, answer, {}, { format: 'chat' });
     await clock.advance('70m');
     const expected = `Task ${task.id} (HOST/cron/*) ${ending}`.replaceAll('HOST', `127.0.0.1:${port}`);
     assert.deepEqual(
