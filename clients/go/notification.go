@@ -22,6 +22,7 @@ type Notification struct {
 		Type    string `json:"type"`
 		Message string `json:"message"`
 	} `json:"error"` // It is zero unless the handler has returned an error.
+	Retrying bool    `json:"retrying"` // The run has been failing for an hour, and is still being retried.
 	Reason   string  `json:"reason"`
 	Response Attempt `json:"response"` // It has only the status and the excerpt, and is zero without a response.
 	Text     string  `json:"text"`     // Only in a notification that is not about a run.
