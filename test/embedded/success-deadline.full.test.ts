@@ -102,7 +102,8 @@ describe('success deadlines (expect)', () => {
     await put('minutely', { ...more, schedule: '* * * * *', expect: { succeeded_by: '07:00' } });
     await put('once-more', { ...within, max_runs: 1 });
     await put('deleted', within);
-    await clock.advance('2027-03-02T05:30:00Z');
+    // An hour of failures before the deadline would cause an alert of its own.
+    await clock.advance('2027-03-02T06:15:00Z');
     failing = ['/minutely', '/deleted'];
     // One success before the deadline is enough, although many runs have failed since.
     await clock.advance('2027-03-02T07:01:00Z');
