@@ -8,6 +8,16 @@ import { findPathThatOthersCanWrite } from './path-ownership.ts';
 /** Debian's rule for /etc/cron.d, which excludes the backups of editors and package managers (cron(8)). */
 const FILE_NAME = /^[\w-]+$/;
 const STABLE_CHECKS = 2;
+/** One minute. `generate > crontab` leaves the file empty for as long as the generator needs for its first line. */
+const STABLE_CHECKS_IF_EMPTY = 12;
+
+interface SeenFile {
+  readonly state: string;
+  /** How many checks have found the file unchanged. */
+  checks: number;
+  /** The number of such checks at which the file is read. */
+  requiredChecks: number;
+}
 
 /** Keeps the last good version of each file that the arguments name, directly or as a directory. */
 export class CrontabFiles {
@@ -15,8 +25,8 @@ export class CrontabFiles {
   readonly #options: CronOptions;
   readonly #print: (message: string) => void;
   readonly #used = new Map<string, CrontabFile>();
-  /** The state of each file at the last check, and how many checks have found it unchanged. */
-  readonly #seen = new Map<string, { readonly state: string; readonly checks: number }>();
+  /** Each file as the last check found it. */
+  readonly #seen = new Map<string, SeenFile>();
 
   constructor(paths: readonly string[], options: CronOptions, print: (message: string) => void) {
     this.#paths = paths.map((path) => join(path).replace(/(?<=.)\/$/, ''));
@@ -31,7 +41,7 @@ export class CrontabFiles {
   /** Reads every file, and returns the paths of those that cannot be used. */
   load(): readonly string[] {
     return this.#list().filter((path) => {
-      this.#seen.set(path, { state: describeState(path), checks: STABLE_CHECKS });
+      this.#seen.set(path, { state: describeState(path), checks: STABLE_CHECKS, requiredChecks: STABLE_CHECKS });
       return !this.#read(path, false);
     });
   }
@@ -42,10 +52,13 @@ export class CrontabFiles {
     const paths = this.#list();
     for (const path of this.#seen.keys()) if (!paths.includes(path)) this.#seen.delete(path);
     for (const path of paths) {
-      const [state, last] = [describeState(path), this.#seen.get(path)];
-      const checks = last?.state === state ? last.checks + 1 : 0;
-      this.#seen.set(path, { state, checks });
-      if (checks === STABLE_CHECKS) this.#read(path, true);
+      const state = describeState(path);
+      const seen = this.#seen.get(path);
+      if (seen?.state !== state) this.#seen.set(path, { state, checks: 0, requiredChecks: STABLE_CHECKS });
+      else {
+        seen.checks += 1;
+        if (seen.checks === seen.requiredChecks) this.#read(path, true);
+      }
     }
     return !this.isUsing(before);
   }
@@ -95,9 +108,17 @@ export class CrontabFiles {
           `is not ${isArgument ? 'reloaded without SIGHUP' : 'loaded'}: users other than root can write to ${writable}`,
         );
       const text = readSmallTextFile(path) ?? '';
-      if (isAutomatic && (text === used || describeState(path) !== this.#seen.get(path)?.state)) return true;
-      if (isAutomatic && !text.endsWith('\n'))
-        return refuse('is not reloaded without SIGHUP: it does not end in a newline, so it may be incomplete');
+      const seen = this.#seen.get(path);
+      if (isAutomatic) {
+        if (text === used || describeState(path) !== seen?.state) return true;
+        const isComplete = text.endsWith('\n');
+        if (!isComplete && text.trim() !== '')
+          return refuse('is not reloaded without SIGHUP: it does not end in a newline, so it may be incomplete');
+        if (!isComplete && seen.checks < STABLE_CHECKS_IF_EMPTY) {
+          seen.requiredChecks = STABLE_CHECKS_IF_EMPTY;
+          return refuse('is empty, so it may be incomplete: it is reloaded if it stays empty for a minute');
+        }
+      }
       const entries = checkCrontabFile(path, text, this.#options, this.#print);
       if (entries === null)
         return used === undefined && isArgument ? false : refuse('is not loaded because of its errors');

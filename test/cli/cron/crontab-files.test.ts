@@ -47,7 +47,6 @@ test('a changed file is reloaded once it has been unchanged for two checks', (t)
 
 for (const [text, message] of [
   ['@daily clean /srv', /^a is not reloaded without SIGHUP: it does not end in a newline/],
-  ['', /does not end in a newline/],
   ['61 * * * * bad\n', /^a:1: .*a is not loaded because of its errors; the previous one stays in use$/],
   [null, /^a does not exist; the previous one stays in use$/],
 ] as const)
@@ -60,6 +59,26 @@ for (const [text, message] of [
     assert.match(messages.join(), message);
     assert.equal(messages.join().match(/stays in use/g)?.length, 1);
   });
+
+for (const text of ['', '\uFEFF', ' '])
+  test(`the lines of an emptied file stop after twelve checks: ${JSON.stringify(text)}`, (t) => {
+    const { files, write, commands, messages } = open(t, { a: '@daily one\n' }, 'a');
+    write('a', text);
+    const changes = Array.from({ length: 30 }, () => files.check());
+    assert.deepEqual([changes.indexOf(true), changes.lastIndexOf(true), commands()], [12, 12, []]);
+    assert.deepEqual(messages.slice(1), ['warning: a has no commands to run']);
+    assert.match(messages[0], /^a is empty, .* for a minute; the previous one stays in use$/);
+    assert.deepEqual(toCrontab(files.files, ok('UTC'), OPTIONS, () => {}).value.lines, []);
+  });
+
+test('a file that is empty while it is rewritten keeps its lines', (t) => {
+  const { files, write, commands, checkThrice } = open(t, { a: '@daily one\n' }, 'a');
+  write('a', '');
+  for (let check = 0; check < 12; check += 1) assert.equal(files.check(), false);
+  assert.deepEqual(commands(), ['one']);
+  write('a', '@daily two\n');
+  assert.deepEqual([checkThrice().at(-1), commands()], [true, ['two']]);
+});
 
 test('a swapped symbolic link is reloaded', (t) => {
   const { files, path, commands, checkThrice } = open(t, { old: '@daily one\n', new: '@daily two\n' }, 'link');
