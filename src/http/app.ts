@@ -101,7 +101,7 @@ export function createApp(options: AppOptions): App {
     isClosing,
     certificate,
   } = options;
-  const malformed = createMalformedRequestHandler();
+  const malformed = createMalformedRequestHandler(options.clock);
   const http = {
     maxHeaderSize: REQUEST_HEAD_BYTES_MAX,
     headersTimeout: limits.headMs,
@@ -130,7 +130,8 @@ export function createApp(options: AppOptions): App {
   // node:http silently drops headers beyond its limit. Allowing one extra header lets the server detect the excess and
   // reject the request.
   app.server.maxHeadersCount = REQUEST_HEADERS_MAX + 1;
-  app.server.on('request', malformed.track);
+  // This runs before Fastify's listener, which can reach the handler synchronously.
+  app.server.prependListener('request', malformed.track);
   handleExpectAndConnect(app.server);
 
   const errorFormatOf = (request: FastifyRequest): ErrorFormat =>
@@ -186,6 +187,7 @@ export function createApp(options: AppOptions): App {
         ...(query === undefined ? {} : { querystring: query }),
       },
       handler(request, reply) {
+        if (malformed.isRejected(request.raw)) return void reply.hijack();
         const params = request.params as Readonly<Record<string, string>>;
         const queryParams = request.query as Readonly<Record<string, string>>;
         const apiRequest: ApiRequest = {

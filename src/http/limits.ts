@@ -131,7 +131,7 @@ export interface ConnectionLimits {
   readonly openMax: number;
   /**
    * Timeout for receiving the request head; `requestMs` is the timeout for the entire request. On timeout, the server
-   * responds with 408 and closes the connection.
+   * responds with 408, unless the connection is unused, and closes it.
    */
   readonly headMs: number;
   readonly requestMs: number;

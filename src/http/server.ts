@@ -149,7 +149,7 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
     toHttp: (socket) => toHttp.call(server, socket),
     rejectTruncated: (socket) => server.emit('clientError', new Error('the body is incomplete'), socket),
   });
-  server.removeListener(connectionEvent, toHttp).on(connectionEvent, fastPath.accept);
+  server.removeListener(connectionEvent, toHttp);
   let pollTimer: Timer | null = null;
   /** Schedules the next connection check. The timer runs only while connections are open. */
   const schedulePoll = (): void => {
@@ -165,12 +165,15 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
       const idle = findConnectionToEvict(open, (candidate) => fastPath.isBusy(candidate) || isBusy(candidate));
       if (idle === null) {
         const detail = `all ${limits.openMax} connections are busy`;
+        // No parser gets this socket, so a request that has already arrived is discarded and not executed.
+        socket.on('error', () => socket.destroy()).resume();
         closeWithError(socket, apiError('too_many_connections', detail));
-      } else {
-        open.delete(idle);
-        idle.destroy();
+        return;
       }
+      open.delete(idle);
+      idle.destroy();
     }
+    fastPath.accept(socket);
     open.add(socket);
     if (!closing) schedulePoll();
     socket.once('close', () => open.delete(socket));

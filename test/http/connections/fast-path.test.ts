@@ -162,7 +162,7 @@ test('a pipelined request waits for the response to the previous request', () =>
     assert.equal(node.tasks.size, 4);
   }));
 
-test('a connection that sends nothing gets a 408, and an idle keep-alive connection is closed', () =>
+test('an unused connection is closed without a response, and so is an idle keep-alive connection', () =>
   withListeningServer(
     async (port) => {
       const unused = connect(port, '127.0.0.1');
@@ -174,7 +174,7 @@ test('a connection that sends nothing gets a 408, and an idle keep-alive connect
       idle.write(request('/xcron/createTask', Buffer.from(BODIES[0] ?? '')));
       idle.resume();
       await Promise.all([once(unused, 'close'), once(idle, 'close')]);
-      assert.match(text, /^HTTP\/1\.1 408 /);
+      assert.equal(text, '');
     },
     { headMs: 100, requestMs: 200, keepAliveMs: 100 },
   ));
