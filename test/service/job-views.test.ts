@@ -62,6 +62,16 @@ test('a job has one state in its view, in the list and in its task', async (t) =
   assert.partialDeepStrictEqual(await read(ids.scheduled), { attempt: 0, error: null, finished_at: null });
 });
 
+test('the jobs of a paused type keep their state, in the list and in the counts', async (t) => {
+  const { enqueue, list, request, clock } = await start(t, ['n1']);
+  await request('POST', '/v1/cluster/pause-jobs', { json: { app: 'mail', job: 'send' } });
+  const id = await enqueue();
+  await clock.advance(2_000);
+  assert.deepEqual([await list('state=queued'), await list('state=paused')], [[id], []]);
+  const [type] = (await request('GET', '/v1/job-types')).json.items;
+  assert.partialDeepStrictEqual(type, { paused: true, counts: { queued: 1, paused: 0 } });
+});
+
 test('a job that expires has failed without an attempt', async (t) => {
   const { enqueue, read, clock } = await start(t, ['n1']);
   const id = await enqueue({ give_up_after: '1m' });

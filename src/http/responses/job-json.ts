@@ -3,7 +3,9 @@ import { closedObject, countSchema, nullable, timestampOrNull, timestampSchema }
 import type { JobView } from '../../service/reads/task-views.ts';
 import { type Attempt, countAttempts, type Execution } from '../../tasks/execution.ts';
 import { JOB_STATES } from '../../tasks/jobs/job-state.ts';
+import { RETAINED_ATTEMPTS_MAX } from '../../tasks/limits.ts';
 import { describeAttemptError } from '../../tasks/runs/attempt-errors.ts';
+import { listInterruptions } from '../../tasks/runs/interruptions.ts';
 import { enumSchema } from '../requests/task-schema.ts';
 import { toJobIdentity } from './job-summary.ts';
 import { optionalRawJson, serializeJson } from './raw-json.ts';
@@ -25,11 +27,16 @@ export const jobViewSchema = closedObject({
   run: countSchema('The run that this describes: by default the open or pending one, else the last.'),
   state: enumSchema(
     JOB_STATES,
-    '`scheduled` is due later, `queued` is due and waits, and `retrying` waits after a failed attempt. A job that has expired or was missed is `failed`.',
+    '`scheduled` is due later, `queued` is due and waits, and `retrying` waits after a failed attempt. `paused` is paused individually: a pause of the job type changes no state. A job that has expired or was missed is `failed`.',
   ),
   progress: Type.Unsafe<number | null>({ type: ['number', 'null'], description: 'In percent; 100 after a success.' }),
   message: nullable('string', 'The message that came with the progress.'),
   attempt: countSchema('The attempts that were used. Snoozes and interruptions do not count.'),
+  interruptions: Type.Optional(
+    countSchema(
+      `How often in a row a stopping worker has interrupted the handler, among the ${RETAINED_ATTEMPTS_MAX} attempts that are retained. Absent if it is 0.`,
+    ),
+  ),
   result: executionSchema.properties.result,
   error: Type.Unsafe({
     ...errorSchema,
@@ -46,6 +53,7 @@ export function serializeJob(job: JobView): string {
   const { app, name, key } = toJobIdentity(task) ?? {};
   const word = state === 'succeeded' ? { progress: 100, message: null } : execution?.attempts.at(-1)?.word;
   const first = execution?.attempts.find(hasStarted);
+  const interruptions = execution === undefined ? 0 : listInterruptions(execution).length;
   return serializeJson({
     id: task.taskId,
     namespace: task.definition.namespace ?? null,
@@ -53,6 +61,7 @@ export function serializeJob(job: JobView): string {
     progress: word?.progress ?? null,
     message: word?.message ?? null,
     attempt: execution === undefined ? 0 : countUsedAttempts(execution),
+    ...(interruptions === 0 ? {} : { interruptions }),
     result: optionalRawJson(execution?.output),
     error: state === 'succeeded' ? null : describeFailure(job),
     created_at: toTimestamp(task.createdAtMs),

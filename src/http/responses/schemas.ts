@@ -174,6 +174,9 @@ export const taskSchema = closedObject({
         heartbeats_stopped: Type.Boolean({
           description: 'For `no_worker`: true if the worker of a running job has stopped polling.',
         }),
+        interrupted: Type.Boolean({
+          description: 'For `failed_runs`: true if stopping workers have interrupted the job repeatedly.',
+        }),
       },
       required: ['kind', 'name'],
       additionalProperties: false,

@@ -58,6 +58,7 @@ function serializeHealth({ state, sinceMs, problems: [problem] }: TaskHealth): s
     kind: problem.cause.kind,
     name: problem.cause.limit ?? problem.cause.target,
     heartbeats_stopped: problem.cause.isSilent,
+    interrupted: problem.cause.isInterrupted,
   };
   return serializeMembers({ health: state, health_since: toTimestamp(sinceMs), health_cause: cause ?? null });
 }

@@ -207,7 +207,7 @@ export class TaskHealthReader {
         if (health.problems.length > 0) tasks.push({ task: stripTask(batch[index] as Task), health });
     }
     const hasBlockedClaims = tasks.some(({ health }) =>
-      health.problems.some(({ cause }) => cause.kind === 'target_concurrency' || cause.isSilent),
+      health.problems.some(({ cause }) => cause.kind === 'target_concurrency' || cause.isSilent || cause.isInterrupted),
     );
     return {
       tasks,

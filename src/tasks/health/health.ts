@@ -3,6 +3,7 @@ import { NOT_CONNECTED_REASON, resolveCallbackUrl } from '../callbacks/receiver.
 import { type Execution, hasOpenAttempt } from '../execution.ts';
 import {
   BLOCKED_AFTER_MS,
+  FAILING_AFTER_INTERRUPTIONS,
   NO_FREE_SLOT_RETRY_MS,
   TASK_HISTORY_RECORDS_MAX,
   WORKER_SILENT_AFTER_MS,
@@ -10,6 +11,7 @@ import {
 import { nextDeadlineWatch } from '../notifications/success-deadline.ts';
 import { nextPollAtMs, type SchedulePlanner } from '../occurrences/due-times.ts';
 import { isPathOfOrigin, isUnreachable, type Outage, parseTargetKeys } from '../retries/outage.ts';
+import { listInterruptions } from '../runs/interruptions.ts';
 import type { QueuedStatus, WaitReason } from '../runs/waits.ts';
 import type { Task } from '../task.ts';
 import { isFailedAttempt, listFailingRuns } from './failing-run.ts';
@@ -28,6 +30,8 @@ export interface HealthCause {
   readonly errorType?: string | undefined;
   /** For `no_worker`: the job is running, but its heartbeats have stopped. */
   readonly isSilent?: true;
+  /** For `failed_runs`: no attempt has failed, but the job outlasts its workers. */
+  readonly isInterrupted?: true;
 }
 
 /** One reason why a task is not healthy. */
@@ -45,7 +49,7 @@ export interface TaskHealth {
   readonly state: HealthState;
   /** Null for a healthy task. */
   readonly sinceMs: number | null;
-  /** The first problem determines the state. A missed deadline and stopped heartbeats can accompany another one. */
+  /** The first problem determines the state. Missed deadlines, interruptions and stopped heartbeats accompany others. */
   readonly problems: readonly HealthProblem[];
   /** The number of runs that have been held back for longer than the grace period, among those that were read. */
   readonly queued: number;
@@ -76,9 +80,12 @@ export function assessHealth(task: Task, facts: HealthFacts): TaskHealth {
   if (task.state === 'cancelled') return HEALTHY;
   const held = listHeldRuns(task, facts);
   const blocked = findBlocked(task, held, facts);
+  const failing = findFailing(task, blocked, facts);
   const problems = [
     findOverdue(task, facts),
-    findFailing(task, blocked, facts) ?? blocked,
+    failing,
+    findInterrupted(task, facts),
+    failing === null ? blocked : null,
     findSilent(task, facts),
   ].filter((problem) => problem !== null);
   const [worst] = problems;
@@ -153,6 +160,21 @@ const isDismissed = (task: Task, { state }: Execution, { runs }: HealthFacts): b
   task.state === 'completed' &&
   (state === 'skipped' || state === 'cancelled') &&
   runs.every(({ run }) => run !== task.runCount);
+
+/** Interruptions use no attempt, so a job that outlasts every worker would restart for days without any failure. */
+function findInterrupted({ state, definition, openRuns }: Task, { runs }: HealthFacts): HealthProblem | null {
+  if (state === 'paused') return null;
+  const open = runs.filter(({ run, deferral }) => deferral !== undefined && openRuns.includes(run));
+  const starts = open
+    .map(listInterruptions)
+    .filter(({ length }) => length >= FAILING_AFTER_INTERRUPTIONS)
+    .flatMap(([first]) => first?.endedAtMs ?? []);
+  if (starts.length === 0) return null;
+  const job = destinationOf(definition).job?.name;
+  const target = originOf(definition);
+  const cause = createCause('failed_runs', { target, detail: 'interrupted', job, isInterrupted: true });
+  return { state: 'failing', sinceMs: Math.min(...starts), cause };
+}
 
 /** Whether a worker that polls may have held the run for long enough that its heartbeats are missing. */
 export function mayBeSilent({ attempts }: Execution, nowMs: number): boolean {

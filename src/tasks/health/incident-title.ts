@@ -11,6 +11,7 @@ interface ReportedIncident {
   readonly job?: string;
   readonly error_type?: string;
   readonly heartbeats_stopped?: boolean;
+  readonly interrupted?: boolean;
   readonly task_count: number;
   readonly tasks: readonly {
     readonly id: string;
@@ -56,7 +57,8 @@ export function formatIncident(incident: ReportedIncident): string {
   }
 }
 
-function describeFailure({ cause, job, error_type }: ReportedIncident): string | null {
+function describeFailure({ cause, job, error_type, interrupted }: ReportedIncident): string | null {
+  if (interrupted) return 'repeatedly interrupted by stopping workers';
   if (error_type !== undefined) return error_type;
   // The status of a job is only a detail of the worker protocol.
   if (cause === null || (job !== undefined && cause.startsWith('HTTP '))) return null;

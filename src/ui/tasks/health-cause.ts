@@ -9,7 +9,7 @@ export interface Subject {
 
 /** Describes why a task is not healthy, as the parts of one phrase. */
 export function describeHealthCause(cause: NonNullable<Task['health_cause']>): readonly (string | Subject)[] {
-  const { kind, name, heartbeats_stopped } = cause;
+  const { kind, name, heartbeats_stopped, interrupted } = cause;
   const named = (noun: string, subject: Subject['kind'] = 'target'): readonly (string | Subject)[] =>
     name === null ? [`its ${noun}`] : [`${noun} `, { kind: subject, label: name }];
   switch (kind) {
@@ -20,6 +20,7 @@ export function describeHealthCause(cause: NonNullable<Task['health_cause']>): r
     case 'no_worker':
       return [...named('worker'), heartbeats_stopped ? ' sends no heartbeats for a running job' : ' is not connected'];
     case 'failed_runs':
+      if (interrupted) return ['its workers keep stopping before the job finishes'];
       return parseWorkerTarget(name)
         ? ['the latest attempt failed']
         : ['the latest request to ', ...named('target'), ' failed'];

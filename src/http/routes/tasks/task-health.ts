@@ -25,6 +25,9 @@ export const incidentSchema = closedObject({
   heartbeats_stopped: Type.Optional(
     Type.Boolean({ description: 'For `no_worker`: true if the worker of a running job has stopped polling.' }),
   ),
+  interrupted: Type.Optional(
+    Type.Boolean({ description: 'For `failed_runs`: true if stopping workers have interrupted the job repeatedly.' }),
+  ),
   since: timestampSchema('When the outage began, or the first task was affected.'),
   task_count: countSchema('The number of affected tasks.'),
   blocked: countSchema('How many of them are held back, but have not failed.'),
@@ -37,13 +40,14 @@ export const healthReportSchema = closedObject({
   tasks: closedObject({
     total: countSchema('All tasks, including finished ones, but without notification tasks.'),
     overdue: countSchema('Tasks that have not succeeded since they missed a success deadline.'),
-    failing: countSchema('Tasks that have not succeeded since an attempt failed.'),
+    failing: countSchema('Tasks that have not succeeded since an attempt failed, or are interrupted repeatedly.'),
     blocked: countSchema('Tasks with a due run that is held back, or a job whose heartbeats have stopped.'),
     paused: countSchema('Paused tasks that are neither overdue nor failing.'),
     healthy: countSchema('All other tasks.'),
   }),
   incidents: Type.Array(incidentSchema, {
-    description: 'Worst first. A task that is overdue, or whose heartbeats have stopped, can be part of several.',
+    description:
+      'Worst first. A task that is overdue or interrupted, or whose heartbeats have stopped, can be part of several.',
   }),
   problems: clusterProblemsSchema,
   truncated: Type.Boolean({
@@ -109,6 +113,7 @@ const toIncidentJson = ({
   job: cause.job,
   error_type: cause.errorType,
   heartbeats_stopped: cause.isSilent,
+  interrupted: cause.isInterrupted,
   since: toTimestamp(sinceMs),
   task_count: taskCount,
   blocked: blockedCount,
