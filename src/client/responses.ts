@@ -173,6 +173,8 @@ export interface Task {
     readonly name: string | null;
     /** For `no_worker`: true if the worker of a running job has stopped polling. */
     readonly heartbeats_stopped?: boolean;
+    /** For `failed_runs`: true if stopping workers have interrupted the job repeatedly. */
+    readonly interrupted?: boolean;
   } | null;
   /** Increases each time a client changes the task. It is part of the ETag. */
   readonly version: number;
@@ -452,8 +454,8 @@ export interface JobView {
   /** The run that this describes: by default the open or pending one, else the last. */
   readonly run: number;
   /**
-   * `scheduled` is due later, `queued` is due and waits, and `retrying` waits after a failed attempt. A job that has
-   * expired or was missed is `failed`.
+   * `scheduled` is due later, `queued` is due and waits, and `retrying` waits after a failed attempt. `paused` is
+   * paused individually: a pause of the job type changes no state. A job that has expired or was missed is `failed`.
    */
   readonly state: 'scheduled' | 'queued' | 'running' | 'retrying' | 'paused' | 'succeeded' | 'failed' | 'cancelled';
   /** In percent; 100 after a success. */
@@ -462,6 +464,11 @@ export interface JobView {
   readonly message: string | null;
   /** The attempts that were used. Snoozes and interruptions do not count. */
   readonly attempt: number;
+  /**
+   * How often in a row a stopping worker has interrupted the handler, among the 20 attempts that are retained. Absent
+   * if it is 0.
+   */
+  readonly interruptions?: number;
   /** The JSON value that a succeeded run returned. Absent if it returned none. */
   readonly result?: unknown;
   /** The error of the last failed attempt, or why the job never ran. Null after a success. */
@@ -837,6 +844,8 @@ export interface Incident {
   readonly error_type?: string;
   /** For `no_worker`: true if the worker of a running job has stopped polling. */
   readonly heartbeats_stopped?: boolean;
+  /** For `failed_runs`: true if stopping workers have interrupted the job repeatedly. */
+  readonly interrupted?: boolean;
   /** When the outage began, or the first task was affected. */
   readonly since: string;
   /** The number of affected tasks. */
@@ -868,7 +877,7 @@ export interface HealthReport {
     readonly total: number;
     /** Tasks that have not succeeded since they missed a success deadline. */
     readonly overdue: number;
-    /** Tasks that have not succeeded since an attempt failed. */
+    /** Tasks that have not succeeded since an attempt failed, or are interrupted repeatedly. */
     readonly failing: number;
     /** Tasks with a due run that is held back, or a job whose heartbeats have stopped. */
     readonly blocked: number;
@@ -877,7 +886,7 @@ export interface HealthReport {
     /** All other tasks. */
     readonly healthy: number;
   };
-  /** Worst first. A task that is overdue, or whose heartbeats have stopped, can be part of several. */
+  /** Worst first. A task that is overdue or interrupted, or whose heartbeats have stopped, can be part of several. */
   readonly incidents: readonly Incident[];
   /** The cluster problems, oldest first. Absent for a scoped token, and below feature level 11. */
   readonly problems?: readonly ClusterProblem[];
