@@ -78,7 +78,7 @@ const othersOf = (cluster: MemoryCluster, { nodeId }: ClusterNode): readonly Clu
   cluster.nodes().filter((one) => one.nodeId !== nodeId);
 
 const countCreations = (node: ClusterNode): number =>
-  node.entries().flatMap((text) => [...decodeCreatedTasks(text)]).length;
+  node.entries().flatMap((text) => [...decodeCreatedTasks(text, 0)]).length;
 
 const waitForNewLeader = (cluster: MemoryCluster, time: VirtualTime, oldLeader: ClusterNode): Promise<void> =>
   time.until(

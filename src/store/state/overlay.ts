@@ -140,7 +140,8 @@ export function createOverlay(options: OverlayOptions): Overlay {
       unfinishedTasks.onTaskChanged(undefined, task);
       jobs.onTaskChanged(undefined, task);
       if (task.definition.key !== undefined) newKeyedTasks += 1;
-      creating ??= new EntryCreations();
+      // A clock correction changes the log time within an entry. The tasks before it then remain objects.
+      if (creating?.createdAtMs !== task.createdAtMs) creating = new EntryCreations(task.createdAtMs);
       tasks.set(task.taskId, creating.add(task));
     },
     putTask(task) {
@@ -494,9 +495,11 @@ function createCollection<V, N>(
  * would cost more than anything else except socket writes (decision 0009). The worker thread also builds the rows from
  * this text.
  */
-interface Creations {
+export interface Creations {
   /** The text of the log entry. Null until the entry is applied, and afterwards if the caller did not pass the text. */
   readonly entry: string | null;
+  /** The log time at which the tasks were created, which can differ from the time in the text. */
+  readonly createdAtMs: number;
   /** None of these tasks is due before this time. */
   readonly dueFromMs: number;
 }
@@ -519,13 +522,18 @@ interface TaskChangeInfo {
 /** A task that is due within this time after its creation will be needed again soon, so it stays materialized. */
 const DUE_SOON_MS = 10_000;
 
-/** The tasks that one entry creates. */
+/** The tasks that one entry creates at the same log time. */
 class EntryCreations implements Creations {
   entry: string | null = null;
+  readonly createdAtMs: number;
   dueFromMs = Number.POSITIVE_INFINITY;
   readonly #note: TaskChangeInfo = { definitionChanged: true, resumed: false, createdBy: this };
   #releasable: CreatedTask[] = [];
   #materialized: Map<string, Task> | null = null;
+
+  constructor(createdAtMs: number) {
+    this.createdAtMs = createdAtMs;
+  }
 
   add(task: Task): EntityChange<Task, TaskChangeInfo> {
     const created = new CreatedTask(task, this, this.#note);
@@ -547,7 +555,7 @@ class EntryCreations implements Creations {
     invariant(this.entry !== null, 'I4', `task ${taskId} was released before its entry was applied`);
     if (this.#materialized === null) {
       this.#materialized = new Map();
-      for (const task of decodeCreatedTasks(this.entry)) this.#materialized.set(task.taskId, task);
+      for (const task of decodeCreatedTasks(this.entry, this.createdAtMs)) this.#materialized.set(task.taskId, task);
     }
     const task = this.#materialized.get(taskId);
     invariant(task !== undefined, 'I4', `the entry that created task ${taskId} does not name it`);

@@ -10,7 +10,7 @@ import {
   readLastIncludedAt,
   StorageFailed,
 } from '../log/log-store.ts';
-import type { FrozenOverlay, Overlay } from './overlay.ts';
+import type { Creations, FrozenOverlay, Overlay } from './overlay.ts';
 import type { ProjectionClient } from './projection-client.ts';
 import {
   ENTITIES_PER_CLOCK_CHECK,
@@ -21,7 +21,7 @@ import {
   OVERLAY_BACKPRESSURE_FACTOR,
   OVERLAY_FLUSH_THRESHOLD_BYTES,
 } from './projection-limits.ts';
-import type { FlushSlice, OpenedStateMetadata } from './projection-protocol.ts';
+import type { CreatedTasks, FlushSlice, OpenedStateMetadata } from './projection-protocol.ts';
 import { toExecutionRow, toTaskRow } from './row-columns.ts';
 import { encodeIdempotencyRecord, encodeMeta, type ProjectionCounts, parseRunKey } from './rows.ts';
 
@@ -299,14 +299,15 @@ export function* toFlushSlices(frozen: FrozenOverlay): Generator<FlushSlice> {
     yield* yieldIfFull();
   }
   // The text of an entry is sent only once, even if some of the tasks that it created have changed since.
-  const created = new Map<string, TaskId[]>();
+  const created = new Map<Creations, CreatedTasks & { readonly taskIds: TaskId[] }>();
   for (const [taskId, change] of frozen.tasks) {
     const { note } = change;
-    const entry = note.createdBy?.entry ?? null;
-    if (entry !== null) {
-      const taskIds = created.get(entry);
-      if (taskIds === undefined) created.set(entry, [taskId as TaskId]);
-      else taskIds.push(taskId as TaskId);
+    const { createdBy } = note;
+    if (createdBy?.entry != null) {
+      const { entry, createdAtMs } = createdBy;
+      const group = created.get(createdBy);
+      if (group === undefined) created.set(createdBy, { entry, createdAtMs, taskIds: [taskId as TaskId] });
+      else group.taskIds.push(taskId as TaskId);
       continue;
     }
     const { value } = change;
@@ -319,10 +320,10 @@ export function* toFlushSlices(frozen: FrozenOverlay): Generator<FlushSlice> {
     rows += 1;
     yield* yieldIfFull();
   }
-  for (const [entry, taskIds] of created) {
-    slice.createdTasks.push({ entry, taskIds });
-    characters += entry.length;
-    rows += taskIds.length;
+  for (const group of created.values()) {
+    slice.createdTasks.push(group);
+    characters += group.entry.length;
+    rows += group.taskIds.length;
     yield* yieldIfFull();
   }
   for (const [key, { value }] of frozen.keys) {

@@ -170,11 +170,11 @@ export function createProjectionWrites(
 
   /**
    * Builds the rows of new tasks from the text of the log entry. The rows equal those that the main thread would send,
-   * because its state was built from the same text (invariant I4).
+   * because its state was built from the same text and time (invariant I4).
    */
-  function putCreated({ entry, taskIds }: CreatedTasks): void {
+  function putCreated({ entry, createdAtMs, taskIds }: CreatedTasks): void {
     const wanted = new Set(taskIds);
-    for (const task of decodeCreatedTasks(entry)) {
+    for (const task of decodeCreatedTasks(entry, createdAtMs)) {
       if (!wanted.delete(task.taskId)) continue;
       if (isNew(task.taskId)) addTask(task);
       else putTask(toTaskRow(task, true));

@@ -362,11 +362,11 @@ function expandSuccess(succeeded: CompactSuccess['succeeded']): LogDecision {
 
 /**
  * Yields all tasks that an entry creates. The entry was applied earlier, and this function does not check whether its
- * decisions were accepted.
+ * decisions were accepted. `createdAtMs` is the log time at which they were applied. The text does not determine it,
+ * because an entry's own time can be earlier, and a decision in the entry can set the log time back.
  */
-export function* decodeCreatedTasks(entryText: string): Generator<Task> {
-  const { atMs, pairs } = readEntry(entryText);
-  for (const { events, by } of pairs) {
-    for (const event of events) if (event.type === 'TaskCreated') yield createTask(event, by, atMs);
+export function* decodeCreatedTasks(entryText: string, createdAtMs: number): Generator<Task> {
+  for (const { events, by } of readEntry(entryText).pairs) {
+    for (const event of events) if (event.type === 'TaskCreated') yield createTask(event, by, createdAtMs);
   }
 }

@@ -4,10 +4,12 @@ import { createOverlay } from '../../../src/store/state/overlay.ts';
 import { toFlushSlices } from '../../../src/store/state/projection-flush.ts';
 import type { SqliteProjection } from '../../../src/store/state/sqlite-projection.ts';
 import { EMPTY_META } from '../../../src/tasks/entities.ts';
-import { applyEntry, type EntryContent } from '../../../src/tasks/log/entry.ts';
+import { applyEntry, type EntryContent, type LogDecision } from '../../../src/tasks/log/entry.ts';
 import { encodeEntry } from '../../../src/tasks/log/entry-codec.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from '../../../src/tasks/log/entry-version.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
-import { applyToProjection, referenceHash } from '../../contract/projection.ts';
+import { applyToProjection, referenceHash, replayEntries } from '../../contract/projection.ts';
+import { openMemoryProjection } from '../../sim/memory/memory-projection.ts';
 import { responseOutcome, Scenario } from '../../tasks/scenario.ts';
 import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
 
@@ -87,6 +89,34 @@ describe('lazy materialization of new tasks in the overlay', () => {
       assert.deepEqual(await projection.readTask(scenario.taskId), scenario.task);
     });
 
+  const STEP_MS = 4_000;
+  const correction = (fromMs: number, toMs: number): LogDecision => ({
+    requires: [],
+    events: [{ type: 'ClockJumped', fromMs, toMs }],
+    by: 'test',
+  });
+  for (const [name, v, correctedAt] of [
+    ['in the oldest version that allows it', FEATURE_LEVELS.clockJumps, null],
+    ['in the current version', ENTRY_VERSION, null],
+    ['with a clock correction before its creations', ENTRY_VERSION, 0],
+    ['with a clock correction between its creations', ENTRY_VERSION, 1],
+    ['with a clock correction after its creations', ENTRY_VERSION, 2],
+  ] as const)
+    test(`the tasks of an entry that is older than the log time are rebuilt as they were applied, ${name}`, async () => {
+      const scenario = new Scenario().create({ schedule: '0 0 1 1 *' }).create({ schedule: '0 0 1 1 *' });
+      const pairs = scenario.entries.flatMap((one) => one.pairs);
+      const taskIds = pairs.flatMap(({ events }) => events.flatMap((one) => ('taskId' in one ? [one.taskId] : [])));
+      const atMs = scenario.task.createdAtMs;
+      if (correctedAt !== null) pairs.splice(correctedAt, 0, correction(atMs + STEP_MS, atMs));
+      const later = emptyEntry(atMs + STEP_MS);
+      const entries = [later, { v, atMs, pairs }, later, later];
+      const reference = openMemoryProjection();
+      await replayEntries(reference, entries);
+      await replayEntries(projection, entries);
+      for (const taskId of taskIds) assert.deepEqual(projection.entities.task(taskId), reference.entities.task(taskId));
+      assert.deepEqual(await projection.stateHash(), await reference.stateHash());
+    });
+
   test('a task creation that was rejected when its log entry was applied is not written to the state', async () => {
     const { entry } = buildCreation('0 0 1 1 *');
     // The second decision fails its precondition, because the task is no longer new.
@@ -120,7 +150,7 @@ describe('lazy materialization of new tasks in the overlay', () => {
     const slices = [...toFlushSlices(overlay.freeze())];
     assert.deepEqual(
       slices.flatMap(({ createdTasks }) => createdTasks),
-      [{ entry: encodeEntry(entry), taskIds: taskIds.filter((_, at) => at % 2 === 1) }],
+      [{ entry: encodeEntry(entry), createdAtMs: entry.atMs, taskIds: taskIds.filter((_, at) => at % 2 === 1) }],
     );
     assert.deepEqual(
       slices.flatMap(({ tasks }) => tasks.map(({ taskId }) => taskId)),
