@@ -20,6 +20,12 @@ for (const [seed, steps, found] of PINNED)
     assert.equal(failure, null, `npm run sim -- --nodes --seed ${seed} --steps ${steps}: ${failure?.message}`);
   });
 
+test('node simulation, seed 33: the states stay equal although entries are older than the log time', async () => {
+  const { failure, counts } = await simulateNodes({ seed: 33, steps: 12_000 });
+  assert.equal(failure, null, `npm run sim -- --nodes --seed 33 --steps 12000: ${failure?.message}`);
+  assert.ok((counts.postdatedTasks ?? 0) > 0);
+});
+
 for (const seed of [4, 12])
   test(`node simulation, seed ${seed}: members with different election timeouts keep every guarantee`, async () => {
     const { failure } = await simulateNodes({ seed, steps: 30_000 }, { mixedTimeouts: true });

@@ -51,7 +51,7 @@ const checkTests = (...names: readonly string[]) => tests(...names.map((name) =>
 const CONDA_CACHE = 'node_modules/.cache/conda-tools';
 /** This seed covers many kinds of fault in half a minute. */
 const FAULTS_SEED = 35;
-const QUIET_FAULTS = ['lost-wal', 'damaged-task', 'wrong-clock'];
+const QUIET_FAULTS = ['lost-wal', 'damaged-task', 'wrong-clock', 'clock-steps'];
 /** Further seeds, upgrades from older releases, and slow checks of deployments. Every other check is in CI. */
 const RELEASE_CHECKS = [
   ...['properties', 'simulated-nodes', 'simulator', 'kills', 'older-releases'],

@@ -1,4 +1,5 @@
 import { idleCpuScenario } from './at-rest.ts';
+import { clockStepsScenario } from './clock-steps.ts';
 import { crontabScenario } from './crontab.ts';
 import { corruptByteScenario } from './damaged-places.ts';
 import { corruptTaskScenario } from './damaged-task.ts';
@@ -38,4 +39,5 @@ export const SCENARIOS: readonly Scenario[] = [
   corruptTaskScenario,
   corruptByteScenario,
   wrongClockScenario,
+  clockStepsScenario,
 ];

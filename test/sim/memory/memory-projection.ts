@@ -1,5 +1,6 @@
 import { InvariantBroken, invariant } from '../../../src/base/invariant.ts';
 import type { LogIndex } from '../../../src/raft/types.ts';
+import type { Random } from '../../../src/sim/random.ts';
 import {
   type LastIncluded,
   type LastIncludedSource,
@@ -28,6 +29,7 @@ import type { EntityRef } from '../../../src/tasks/log/entry.ts';
 import { hasCompactRuns } from '../../../src/tasks/retention/run-conversion.ts';
 import { isLaterTaskId, type Task, type TaskState } from '../../../src/tasks/task.ts';
 import { createMemoryQueries, toAsyncQueries } from './memory-projection-queries.ts';
+import { StoreMirror } from './store-mirror.ts';
 
 /**
  * An in-memory substitute for state.db. It outlives the projection that wrote it, so a simulated crash loses only
@@ -69,7 +71,14 @@ export interface MemoryProjectionOptions {
   readonly delay?: () => Promise<void>;
   /** Evicts all entities on each flush, like a small cache, so that they must be loaded again before use. */
   readonly evictsOnFlush?: boolean;
+  /**
+   * If set, every change also passes through the production store's overlay and row encodings. The disk then holds what
+   * they rebuild, and so does the memory for the entities that this generator evicts.
+   */
+  readonly evictionRandom?: Random;
 }
+
+const EVICTION_CHANCE = 0.5;
 
 /** Opens a projection backed by Maps, for tests and the simulator. It has no timers and flushes only on request. */
 export function openMemoryProjection(options: MemoryProjectionOptions = {}): Projection & {
@@ -93,7 +102,11 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
   );
   const keys = createEntityTable(disk.keys, evictsOnFlush, keyHash);
 
-  const entities: EntityStore = {
+  const { evictionRandom } = options;
+  const mirror = evictionRandom && new StoreMirror(start);
+  const isEvicted = (): boolean => evictionRandom?.chance(EVICTION_CHANCE) === true;
+
+  const objects: EntityStore = {
     task: (taskId) => tasks.get(taskId),
     addTask: (task) => change(() => tasks.put(task.taskId, task)),
     putTask: (task) => change(() => tasks.put(task.taskId, task)),
@@ -110,6 +123,7 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
         meta = changed;
       }),
   };
+  const entities = mirror?.attachTo(objects) ?? objects;
   function change(make: () => void): void {
     betweenEntries = false;
     make();
@@ -148,13 +162,18 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
     if (failure !== undefined) throw failure;
     invariant(betweenEntries, 'I4', `a flush would write half of the entry after ${appliedIndex}`);
     // The data is captured now and written after the delay. A crash in between loses it, as with a real disk.
+    const stored = mirror?.flush();
     const frozen = {
       index: appliedIndex,
-      meta,
+      meta: stored?.meta ?? meta,
       lastIncluded: log === undefined ? null : readLastIncludedAt(log, appliedIndex),
       refused: refused.serialize(appliedIndex),
     };
-    const writes = [tasks.freeze(), executions.freeze(), keys.freeze()];
+    const writes = [
+      tasks.freeze(isEvicted, stored?.tasks),
+      executions.freeze(isEvicted, stored?.executions),
+      keys.freeze(isEvicted, stored?.keys),
+    ];
     const generation = replacements;
     await delay();
     throwIfDiskFailed('flush the projection');
@@ -206,10 +225,11 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
     },
     findMissing: (refs) => refs.filter(isMissing),
     load: (refs) => afterDelay(() => loadIntoCache(refs)),
-    markApplied(index) {
+    markApplied(index, entry) {
       invariant(index > appliedIndex, 'I4', `entry ${index} is applied after ${appliedIndex}`);
       appliedIndex = index;
       betweenEntries = true;
+      for (const task of mirror?.markApplied(index, entry) ?? []) if (isEvicted()) tasks.put(task.taskId, task);
     },
     flush,
     async waitForCapacity() {
@@ -269,6 +289,7 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
       executions.replaceAll(copy.executions);
       keys.replaceAll(copy.keys);
       ({ index: appliedIndex, meta } = copy);
+      mirror?.reset({ appliedIndex, meta });
       betweenEntries = true;
       replacements += 1;
     },
@@ -296,9 +317,9 @@ interface EntityTable<V> {
   replaceAll(stored: ReadonlyMap<string, V>): void;
   /**
    * Captures the pending changes. The returned function writes them to the disk and returns the change in the state
-   * hash.
+   * hash. The `stored` form of an entity replaces it on the disk, and in memory if it is evicted.
    */
-  freeze(): () => bigint;
+  freeze(isEvicted: () => boolean, stored?: ReadonlyMap<string, V>): () => bigint;
 }
 
 function createEntityTable<V>(
@@ -335,8 +356,9 @@ function createEntityTable<V>(
       changed = new Set();
       resident.clear();
     },
-    freeze() {
-      const frozen = [...changed].map((key) => [key, all.get(key)] as const);
+    freeze(isEvicted, stored) {
+      const frozen = [...changed].map((key) => [key, (stored ?? all).get(key)] as const);
+      for (const [key, value] of stored ?? []) if (isEvicted()) all.set(key, value);
       changed = new Set();
       resident.clear();
       return () => {

@@ -1,6 +1,7 @@
 import { CLOCK_SAMPLE_TTL_MS, CLOCK_SAMPLE_WINDOW_MS } from '../../../src/replication/limits.ts';
 import type { Random } from '../../../src/sim/random.ts';
 import type { NodeWorld } from './node-world.ts';
+import { buildCreateTask } from './random-actor.ts';
 
 /** Simulates wall clocks that jump and are later corrected, on one node or on all nodes together. */
 
@@ -54,4 +55,55 @@ export function scheduleNodeClockJumps(world: NodeWorld, random: Random, isStopp
     world.queue.after(CLOCK_SAMPLE_TTL_MS + 3 * CLOCK_SAMPLE_WINDOW_MS, jump);
   };
   world.queue.after(random.between(INTERVAL_MS_MIN, INTERVAL_MS_MAX), jump);
+}
+
+const SLOW_LEADERS_ONE_IN = 5;
+const LAG_MS_MAX = 5_000;
+const LAG_INTERVAL_MS_MIN = 2_000;
+const LAG_INTERVAL_MS_MAX = 8_000;
+const TASKS_PER_LAG = 6;
+const TASK_DELAY_MS_MAX = 12_000;
+
+export const hasSlowLeaders = (seed: number): boolean => seed % SLOW_LEADERS_ONE_IN === 3;
+
+/**
+ * Steps the followers' clocks back by up to a few seconds each, and often stops the leader, so that a node with a
+ * slower clock succeeds it. No correction is logged for such a small step: entries are just older than the log time.
+ */
+export function scheduleSlowLeaders(world: NodeWorld, random: Random, isStopped: () => boolean): void {
+  const later = (run: () => void): void => {
+    world.queue.after(random.between(LAG_INTERVAL_MS_MIN, LAG_INTERVAL_MS_MAX), run);
+  };
+  // The other workloads create most of their tasks before the first step.
+  let created = 0;
+  const createTask = (): void => {
+    if (isStopped()) return;
+    created += 1;
+    const dueAt = new Date(Math.round(world.nowMs + random.between(LAG_MS_MAX, TASK_DELAY_MS_MAX)));
+    void world.leader?.process?.node.submit(buildCreateTask(`lag${created}`, dueAt.toISOString()), { by: `lag${created}` });
+  };
+  const lag = (): void => {
+    if (isStopped()) return;
+    const { leader, hosts } = world;
+    const isUpgrading = hosts.some(({ isReleased }) => isReleased);
+    if (leader === null || world.exemptions.excuse('noClockStepDuringUpgrade', isUpgrading)) {
+      later(lag);
+      return;
+    }
+    for (const host of hosts) {
+      if (host === leader && world.shape.voters > 1) continue;
+      const byMs = -random.below(LAG_MS_MAX);
+      world.wallOffsetMs[host.number] = byMs;
+      world.note(host, 'clock jumps', byMs, 0);
+    }
+    if (random.chance(0.5)) world.stopGracefully(leader, random.between(0, LAG_INTERVAL_MS_MIN));
+    for (let count = 0; count < TASKS_PER_LAG; count += 1) world.queue.after(random.below(LAG_MS_MAX), createTask);
+    later(correct);
+  };
+  const correct = (): void => {
+    if (isStopped()) return;
+    world.wallOffsetMs.fill(0);
+    later(lag);
+  };
+  later(lag);
 }

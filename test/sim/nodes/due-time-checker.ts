@@ -120,7 +120,8 @@ export class DueTimeChecker {
         this.#onReplanned(event, atMs);
         return;
       case 'TaskPaused':
-        Object.assign(this.#task(event.taskId), { state: 'paused', pausedAtMs: atMs });
+        // After a small backward clock step, runs between the entry's time and the log time were due before the pause.
+        Object.assign(this.#task(event.taskId), { state: 'paused', pausedAtMs: Math.max(atMs, logTimeMs) });
         return;
       case 'TaskResumed':
         this.#endPause(event.taskId, atMs);

@@ -34,6 +34,8 @@ export interface NodeProcessDeps {
   readonly queue: ConstructorParameters<typeof SlowLog>[2];
   /** Evicts all entities on each flush, like a small cache. */
   readonly evictsOnFlush: boolean;
+  /** Chooses the entities that the store rebuilds from their stored form. */
+  readonly evictionRandom: Random;
   /** If true, writes take time. Otherwise each write is durable when the call returns, as in production. */
   readonly slowDisk: boolean;
   readonly compacts: boolean;
@@ -75,6 +77,7 @@ export class NodeProcess implements HostedProcess {
     const opened = openMemoryProjection({
       disk: disk.state,
       evictsOnFlush: world.evictsOnFlush,
+      evictionRandom: world.evictionRandom,
       delay: createDiskDelay(host, world.random),
     });
     const log = openMemoryLogStore(disk.log, { onLostTail: 'recover', state: opened });
@@ -207,8 +210,8 @@ export class NodeProcess implements HostedProcess {
   #observe(projection: Projection, world: NodeProcessDeps): Projection {
     const observed: Projection = Object.create(projection, {
       markApplied: {
-        value: (index: LogIndex): void => {
-          projection.markApplied(index);
+        value: (index: LogIndex, text?: string): void => {
+          projection.markApplied(index, text);
           const [entry] = this.#log.read(index, 1);
           if (entry !== undefined && this.#isAlive) world.applied(index, entry, this);
         },

@@ -84,7 +84,7 @@ export class NodeWorld implements FaultyWorld {
    * failure.
    */
   violation: unknown = null;
-  readonly counts = { removed: 0, stopped: 0, elections: 0, batches: 0, compared: 0, failStops: 0 };
+  readonly counts = { removed: 0, stopped: 0, elections: 0, batches: 0, compared: 0, failStops: 0, postdatedTasks: 0 };
   /** When each host last received a leader's response to one of its reads. */
   readonly readAnsweredAtMs = new Map<NodeHost, number>();
   /** The error of each node's wall clock. */
@@ -94,6 +94,7 @@ export class NodeWorld implements FaultyWorld {
    */
   aheadMs = 0;
   readonly #random: Random;
+  readonly #evictionRandom: Random;
   readonly #drawElectionTimeoutMs: () => number;
   readonly #file: TraceFile | null;
   readonly #configurations = new Map<MemberId, Configuration[]>();
@@ -108,6 +109,7 @@ export class NodeWorld implements FaultyWorld {
     this.trace = createSimulationTrace(file);
     this.shape = clusterShapeOf(seed);
     this.#random = createRandom(seed, 'node');
+    this.#evictionRandom = createRandom(seed, 'evictions');
     const { nodes, voters } = this.shape;
     this.wallOffsetMs = Array.from({ length: nodes }, () => 0);
     this.network = createNetwork(nodes, this.queue, createRandom(seed, 'network'), (to, incarnation, message) =>
@@ -218,6 +220,7 @@ export class NodeWorld implements FaultyWorld {
       featureLevel: hostFeatureLevel(host),
       clock,
       random: this.#random,
+      evictionRandom: this.#evictionRandom,
       queue: this.queue,
       send: {
         send: (to, batch) => this.#send(host, to, { kind: 'batch', from: member, to, batch }),
@@ -369,6 +372,7 @@ export class NodeWorld implements FaultyWorld {
   }
 
   #onCommittedEvent(event: TaskEvent, atMs: number, by: string): void {
+    if (event.type === 'TaskCreated' && atMs < this.committed.logTimeMs) this.counts.postdatedTasks += 1;
     this.dueTimes.apply(event, by, atMs, this.latestMs + this.shape.lookAheadMs, this.committed.logTimeMs);
     if (event.type === 'ClockJumped' && event.toMs < event.fromMs)
       this.deliveries.excuseSentPreclaims(event.fromMs, ({ nodeId, incarnation }) => {

@@ -12,7 +12,12 @@ import {
 import { checkAudit } from './audit-checker.ts';
 import { BulkCreateWorkload } from './bulk-create-workload.ts';
 import { ClientWorkload } from './client-workload.ts';
-import { scheduleClusterClockJumps, scheduleNodeClockJumps } from './clock-jumps.ts';
+import {
+  hasSlowLeaders,
+  scheduleClusterClockJumps,
+  scheduleNodeClockJumps,
+  scheduleSlowLeaders,
+} from './clock-jumps.ts';
 import { ConcurrencyWorkload } from './concurrency-workload.ts';
 import { KeyedTaskWorkload } from './keyed-task-workload.ts';
 import { ManualRunWorkload } from './manual-run-workload.ts';
@@ -63,7 +68,8 @@ export async function simulateNodes(
   const operator = new SimulatedOperator(world, seed, operations, planned.length, keepFaults ?? null);
   let isStopped = false;
   const together = createRandom(seed, 'clocks together');
-  if (together.chance(CLUSTER_CLOCK_JUMP_SHARE)) scheduleClusterClockJumps(world, together, () => isStopped);
+  if (hasSlowLeaders(seed)) scheduleSlowLeaders(world, createRandom(seed, 'slow leaders'), () => isStopped);
+  else if (together.chance(CLUSTER_CLOCK_JUMP_SHARE)) scheduleClusterClockJumps(world, together, () => isStopped);
   else scheduleNodeClockJumps(world, createRandom(seed, 'clocks'), () => isStopped);
   watchReadiness(world);
   scheduleOutboundPartitions(world, createRandom(seed, 'silent nodes'), () => isStopped);
