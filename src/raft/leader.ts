@@ -7,6 +7,7 @@ import {
   CONFLICT_STEPS_MAX,
   IDLE_AFTER_HEARTBEATS,
   IDLE_HEARTBEAT_FACTOR,
+  LARGE_APPEND_BYTES_MIN,
   REMOVED_PEER_GRACE_TIMEOUTS,
   RESEND_AFTER_HEARTBEATS,
 } from './limits.ts';
@@ -16,6 +17,7 @@ import {
   becomeProbe,
   becomeSnapshot,
   createProgress,
+  isLargeAppendInTransit,
   mayAppend,
   type Progress,
   recordAck,
@@ -117,6 +119,8 @@ function checkQuorum(ctx: StepEffects, leading: LeaderState): void {
  */
 function resendOnTimeout(core: RaftCore, progress: Progress): void {
   if (progress.waitingSinceMs === null) return;
+  // A copy would queue behind the original and delay the later appends, which would then be resent as well.
+  if (isLargeAppendInTransit(progress)) progress.waitingSinceMs = core.monotonicMs;
   if (core.monotonicMs - progress.waitingSinceMs < RESEND_AFTER_HEARTBEATS * core.timings.heartbeatMs) return;
   if (progress.snapshot !== null) resendSnapshot(progress.snapshot);
   // A lost probe reveals nothing about the match index, so it is repeated at the same index.
@@ -190,6 +194,7 @@ function sendAppend(ctx: StepEffects, leading: LeaderState, peer: MemberId, prog
   if (entries.length > 0 || progress.state === 'probe') {
     const bytes = entries.reduce((sum, entry) => sum + entry.data.length, 0);
     recordSent(progress, lastIndex, bytes, ctx.nowMs);
+    if (bytes >= LARGE_APPEND_BYTES_MIN) progress.largeAppendRound = core.round;
   }
   return entries.length > 0;
 }

@@ -44,6 +44,8 @@ export const REMOVED_PEER_GRACE_TIMEOUTS = 4;
  * If a peer does not respond for this many heartbeat intervals, its in-flight messages are presumed lost and resent.
  */
 export const RESEND_AFTER_HEARTBEATS = 4;
+/** On a slow link, an append of this size may still be in transit when its resend is due. */
+export const LARGE_APPEND_BYTES_MIN = 64 * 1_024;
 /**
  * A peer is promoted, or receives the leadership, only if it has responded within this many heartbeat intervals. A long
  * election timeout must not make a dead peer eligible.

@@ -28,6 +28,8 @@ export interface Progress {
   commitSent: LogIndex;
   /** When the leader started waiting for a response. It resends after a timeout. */
   waitingSinceMs: number | null;
+  /** The heartbeat round in which the latest large append was sent, or null if there has been none. */
+  largeAppendRound: number | null;
   /** Whether the peer has sent a message since the last quorum check (thesis §6.2). */
   active: boolean;
   /**
@@ -85,6 +87,7 @@ export const createProgress = (nextIndex: LogIndex, nowMs: number): Progress => 
   inFlightBytes: 0,
   commitSent: 0,
   waitingSinceMs: nowMs,
+  largeAppendRound: null,
   active: true,
   lastContactAtMs: nowMs,
   hasResponded: false,
@@ -110,6 +113,13 @@ export function recordContact(progress: Progress, nowMs: number): void {
  */
 export const isRecentlyActive = (progress: Progress, nowMs: number, withinMs: number): boolean =>
   nowMs - progress.lastContactAtMs < withinMs;
+
+/**
+ * Whether a large append may still be on its way. Heartbeats queue behind appends, so the append has arrived or been
+ * lost once the peer responds to a later round.
+ */
+export const isLargeAppendInTransit = ({ largeAppendRound, ackedRound }: Progress): boolean =>
+  largeAppendRound !== null && ackedRound <= largeAppendRound;
 
 export const mayAppend = (progress: Progress): boolean =>
   progress.state === 'replicate'
