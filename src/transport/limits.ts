@@ -40,13 +40,19 @@ export const RECONNECT_JITTER_MS = 150;
  */
 export const RECONNECT_GRACE_MS = 2 * (RECONNECT_WAIT_MS + RECONNECT_JITTER_MS);
 /**
- * A connection is closed after two missed pings. Raft must detect a hung broker quickly. Snapshots, operators and event
- * subscribers can wait longer, and each ping wakes an idle node twice.
+ * A connection is closed after two missed pings without any message. Raft must detect a hung broker quickly. Snapshots,
+ * operators and event subscribers can wait longer, and each ping wakes an idle node twice.
  */
 export const RAFT_PING_INTERVAL_MS = 1_000;
 export const PING_INTERVAL_MS = 4_000;
 export const MISSED_PINGS_MAX = 2;
+/** A connection is closed after this many missed pings even if messages arrive: the server sends, but does not read. */
+export const OUTSTANDING_PINGS_MAX = 15;
 export const CONNECT_TIMEOUT_MS = 2_000;
+/** A node that is short of CPU extends its connect timeout up to this. */
+export const CONNECT_TIMEOUT_MS_MAX = 20_000;
+/** A node may be short of CPU if its event loop was busy for this long during one attempt to connect. */
+export const CONNECT_BUSY_MS_MIN = 500;
 /** How often a node that uses another machine's server tries its own. */
 export const RETURN_INTERVAL_MS = 2_000;
 /** Delay before the node retries a subscription that the server denied. */

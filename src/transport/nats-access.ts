@@ -1,5 +1,5 @@
 import { type ConnectionOptions, credsAuthenticator, nkeyAuthenticator, type TlsOptions } from 'nats';
-import { CONNECT_TIMEOUT_MS, MISSED_PINGS_MAX, PING_INTERVAL_MS } from './limits.ts';
+import { OUTSTANDING_PINGS_MAX, PING_INTERVAL_MS } from './limits.ts';
 
 /**
  * The NATS server addresses and this node's credentials. The secrets are in plain text and must never be logged
@@ -37,6 +37,7 @@ export function buildConnectionOptions(
   access: NatsConnectionConfig,
   server: string,
   name: string,
+  timeoutMs: number,
   pingIntervalMs = PING_INTERVAL_MS,
 ): ConnectionOptions {
   const secrets = access.reload?.() ?? access;
@@ -48,10 +49,10 @@ export function buildConnectionOptions(
     name,
     noEcho: true,
     // The timeout applies to the DNS lookup, and then again to each resolved address.
-    timeout: CONNECT_TIMEOUT_MS,
+    timeout: timeoutMs,
     reconnect: false,
     pingInterval: pingIntervalMs,
-    maxPingOut: MISSED_PINGS_MAX,
+    maxPingOut: OUTSTANDING_PINGS_MAX,
     // Ignore servers that the server advertises: they may need other credentials, and were not validated with the
     // node's configuration.
     ignoreClusterUpdates: true,

@@ -3,7 +3,10 @@ import { connect, type Msg, type NatsConnection, type Subscription } from 'nats'
 import { type Clock, sleep, type Timer } from '../base/clock.ts';
 import {
   CLOSE_FLUSH_TIMEOUT_MS,
+  CONNECT_BUSY_MS_MIN,
   CONNECT_TIMEOUT_MS,
+  CONNECT_TIMEOUT_MS_MAX,
+  MISSED_PINGS_MAX,
   RECONNECT_JITTER_MS,
   RECONNECT_WAIT_MS,
   RETURN_INTERVAL_MS,
@@ -15,7 +18,7 @@ export interface ReconnectingOptions {
   readonly access: NatsConnectionConfig;
   /** The connection name shown in the server's monitoring. */
   readonly name: string;
-  /** The connection is closed if two pings are still outstanding when the third is due. */
+  /** The connection is closed if the server sends nothing from one ping until the third is due. */
   readonly pingIntervalMs?: number;
   readonly clock: Clock;
   readonly subscriptions: readonly SubscriptionSpec[];
@@ -32,6 +35,14 @@ export interface ReconnectingOptions {
   readonly permitted: (what: string) => void;
 }
 
+interface ServerState {
+  readonly url: string;
+  triedAtMs: number;
+  lastError: string;
+  /** The timeout of the next attempt. */
+  timeoutMs: number;
+}
+
 /**
  * Keeps this node connected to one of the NATS servers. The NATS client's built-in reconnect is disabled: when a
  * connection closes, this class connects to the next server and resubscribes. That way no state carries over from the
@@ -39,7 +50,7 @@ export interface ReconnectingOptions {
  */
 export class ReconnectingConnection {
   readonly #options: ReconnectingOptions;
-  readonly #servers: { readonly url: string; triedAtMs: number; lastError: string }[];
+  readonly #servers: ServerState[];
   #connection: NatsConnection | null = null;
   #subscriptionSet: SubscriptionSet | null = null;
   #closing = false;
@@ -55,6 +66,7 @@ export class ReconnectingConnection {
       url,
       triedAtMs: Number.NEGATIVE_INFINITY,
       lastError: '',
+      timeoutMs: CONNECT_TIMEOUT_MS,
     }));
     void this.#runConnectLoop();
   }
@@ -92,7 +104,7 @@ export class ReconnectingConnection {
       await this.#sleep(nextAttemptMs - this.#options.clock.monotonicMs());
       if (this.#closing) return;
       server.triedAtMs = this.#options.clock.monotonicMs();
-      server.lastError = await this.#runConnection(server.url);
+      server.lastError = await this.#runConnection(server);
       if (this.#isReturning) [server.lastError, attempt] = ['this node returns to its own server', -1];
       this.#isReturning = false;
       this.#reportDisconnect();
@@ -100,31 +112,40 @@ export class ReconnectingConnection {
   }
 
   /** Connects to a server, and resolves with the reason when the connection fails or ends. */
-  async #runConnection(url: string): Promise<string> {
+  async #runConnection(server: ServerState): Promise<string> {
     const { access, name, pingIntervalMs, clock, subscriptions, connected, permitted } = this.#options;
     let connection: NatsConnection | null = null;
     let subscriptionSet: SubscriptionSet | null = null;
+    const { url, timeoutMs } = server;
+    const loopAtStart = performance.eventLoopUtilization();
     try {
-      await this.#withTimeout(CONNECT_TIMEOUT_MS, resolveServer(extractServerHost(url)));
-      connection = await connect(buildConnectionOptions(access, url, name, pingIntervalMs));
+      await this.#withTimeout(timeoutMs, resolveServer(extractServerHost(url)));
+      connection = await connect(buildConnectionOptions(access, url, name, timeoutMs, pingIntervalMs));
       subscriptionSet = new SubscriptionSet(connection, subscriptions, clock, (subject) =>
         permitted(`subscription ${subject}`),
       );
       const ended = this.#watchStatus(connection, subscriptionSet);
       // Wait until the server has processed the subscriptions, so that a connected node can both send and receive.
-      await this.#withTimeout(CONNECT_TIMEOUT_MS, Promise.race([connection.flush(), ended]));
+      await this.#withTimeout(timeoutMs, Promise.race([connection.flush(), ended]));
       if (this.#closing) return '';
       if (connection.isClosed()) return await ended;
       this.#connection = connection;
       this.#subscriptionSet = subscriptionSet;
       this.#reportedReason = '';
-      for (const server of this.#servers) server.lastError = '';
+      for (const each of this.#servers) {
+        each.lastError = '';
+        each.timeoutMs = CONNECT_TIMEOUT_MS;
+      }
       connected(connection, url);
       const [first = url] = access.servers;
       if (access.prefersFirst && url !== first) void this.#returnTo(first, connection);
       return await ended;
     } catch (error) {
-      return describeNatsError(error) + (connection === null ? suggestTlsFirst(error, access) : '');
+      const busyMs = performance.eventLoopUtilization(loopAtStart).active;
+      server.timeoutMs = computeConnectTimeoutMs(busyMs);
+      const reason = describeNatsError(error);
+      if (busyMs >= CONNECT_BUSY_MS_MIN && isSilence(error)) return `${reason} (this node may be short of CPU)`;
+      return reason + (connection === null ? suggestTlsFirst(error, access) : '');
     } finally {
       void subscriptionSet?.drain();
       this.#subscriptionSet = null;
@@ -136,14 +157,17 @@ export class ReconnectingConnection {
   /** Closes the connection to a fallback after two successful probes, so that the server at `url` has its routes. */
   async #returnTo(url: string, fallback: NatsConnection): Promise<void> {
     const { access, name, clock } = this.#options;
+    let timeoutMs = CONNECT_TIMEOUT_MS;
     for (let successes = 0; successes < 2; ) {
       await sleep(clock, RETURN_INTERVAL_MS);
       if (fallback.isClosed()) return;
+      const loopAtStart = performance.eventLoopUtilization();
       successes = await resolveServer(extractServerHost(url))
-        .then(() => connect(buildConnectionOptions(access, url, name)))
+        .then(() => connect(buildConnectionOptions(access, url, name, timeoutMs)))
         .then((probe) => probe.close())
         .then(() => successes + 1)
         .catch(() => 0);
+      timeoutMs = computeConnectTimeoutMs(performance.eventLoopUtilization(loopAtStart).active);
     }
     await this.#withTimeout(CLOSE_FLUSH_TIMEOUT_MS, fallback.flush()).catch(() => {});
     if (fallback.isClosed()) return;
@@ -154,6 +178,7 @@ export class ReconnectingConnection {
   /** Watches a connection's status events until it closes, and returns the reason. */
   async #watchStatus(connection: NatsConnection, subscriptionSet: SubscriptionSet): Promise<string> {
     let reason = 'the connection was lost';
+    const isHung = createHangDetector(connection);
     for await (const status of connection.status()) {
       const violation = parsePermissionViolation(status);
       if (violation !== null) {
@@ -161,6 +186,11 @@ export class ReconnectingConnection {
         this.#options.refused(`${violation.operation} ${violation.subject}`);
       } else if ('error' in status) reason = describeNatsError(status.error);
       else if (String(status.type) === 'staleConnection') reason = NO_RESPONSE;
+      else if (status.type === 'ping' && isHung(status.pendingPings)) {
+        reason = NO_RESPONSE;
+        // The client's reconnect is disabled, so this only drops the socket. `close` would wait for unsent data.
+        void connection.reconnect().catch(() => {});
+      }
     }
     return reason;
   }
@@ -186,6 +216,30 @@ export class ReconnectingConnection {
     await promise;
     this.#backoff = null;
   }
+}
+
+/**
+ * The timeout that follows an attempt during which the event loop was busy for `busyMs`. TLS and the login's signature
+ * cost about 0.1 s of CPU time for each connection, which takes a starved process seconds. A node that only waited for
+ * a hung server keeps its short timeout.
+ */
+const computeConnectTimeoutMs = (busyMs: number): number =>
+  Math.min(CONNECT_TIMEOUT_MS + 2 * Math.round(busyMs), CONNECT_TIMEOUT_MS_MAX);
+
+/**
+ * Returns a function to call whenever a ping is due, with the number of outstanding pings including that one. The client
+ * counts only pongs (heartbeats.js), but on a slow link a pong waits behind the messages that prove the server alive.
+ */
+function createHangDetector(connection: NatsConnection): (pendingPings: number) => boolean {
+  let lastMessageCount = 0;
+  let silentIntervals = 0;
+  return (pendingPings) => {
+    const messageCount = connection.stats().inMsgs;
+    const isSilent = pendingPings > 1 && messageCount === lastMessageCount;
+    silentIntervals = isSilent ? silentIntervals + 1 : 0;
+    lastMessageCount = messageCount;
+    return silentIntervals >= MISSED_PINGS_MAX;
+  };
 }
 
 /** Shuffles the server list, so that nodes do not all start with the same server. */
@@ -326,15 +380,15 @@ function describeNatsError(error: unknown): string {
   return known ?? codes[0] ?? (isSafeMessage ? error.message : error.name);
 }
 
+const isSilence = (error: unknown): boolean =>
+  error instanceof Error && (error.name === 'TimeoutError' || error.message === CLOSED_SILENTLY);
+
 /**
  * A TLS-first server waits silently for the client's handshake, until one of the two times out. Any other server sends
  * plain text first, which is not a valid TLS record.
  */
 function suggestTlsFirst(error: unknown, { tlsFirst = false }: NatsConnectionConfig): string {
-  if (!tlsFirst) {
-    const isSilent = error instanceof Error && (error.name === 'TimeoutError' || error.message === CLOSED_SILENTLY);
-    return isSilent ? ' (if it expects the TLS handshake first, set --nats-tls-first)' : '';
-  }
+  if (!tlsFirst) return isSilence(error) ? ' (if it expects the TLS handshake first, set --nats-tls-first)' : '';
   const isPlainText = /^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/.test(describeNatsError(error));
   return isPlainText ? ' (it does not start with a TLS handshake: remove --nats-tls-first)' : '';
 }

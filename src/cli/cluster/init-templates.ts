@@ -74,7 +74,9 @@ export function formatNatsSettings(own: Machine, plan: ClusterPlan, publicKeys: 
 # The node starts this server, with this folder as its working directory.
 server_name: "${own.name}"
 listen: "${formatAddress(chooseListenHost(own.host), PORTS.nats)}"
-tls { cert_file: "cert.pem", key_file: "key.pem" }
+# A node that is short of CPU needs more than the default of two seconds for each of these steps.
+tls { cert_file: "cert.pem", key_file: "key.pem", timeout: 10 }
+authorization { timeout: 20 }
 
 cluster {
   name: xcron
@@ -83,7 +85,7 @@ cluster {
   advertise: "${formatAddress(own.host, PORTS.routes)}"
   no_advertise: true
   # Both ends of a route need a certificate from this CA.
-  tls { cert_file: "cert.pem", key_file: "key.pem", ca_file: "ca.pem", verify: true }
+  tls { cert_file: "cert.pem", key_file: "key.pem", ca_file: "ca.pem", verify: true, timeout: 10 }
   routes: ${formatList(listUrls('nats', others, PORTS.routes))}
 }
 
