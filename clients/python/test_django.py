@@ -297,6 +297,25 @@ class Transactions(unittest.TestCase):
             transaction.set_rollback(True)
         self.assertEqual(self.stored(), ["before", "in a hook"])
 
+    def test_a_manual_savepoint_keeps_its_tasks_like_any_hook(self) -> None:
+        hooks = []
+        with transaction.atomic():
+            savepoint = transaction.savepoint()
+            echo.enqueue("sent")
+            transaction.on_commit(lambda: hooks.append("ran"))
+            transaction.savepoint_rollback(savepoint)
+        self.assertEqual((self.stored(), hooks), (["sent"], ["ran"]))
+
+    def test_run_after_becomes_a_delay_so_that_the_retention_applies(self) -> None:
+        at = datetime.now(timezone.utc) + timedelta(days=3650)
+        with patch.object(xcron.Job, "_submit", autospec=True, side_effect=xcron.Job._submit) as submit:
+            with transaction.atomic():
+                result = echo.using(run_after=at).enqueue(1)
+        self.assertEqual(submit.call_args.args[1]._options.keys(), {"delay"})
+        stored: Any = next(nodes.list(name=f"{self.app}:"))
+        self.assertTrue(at - timedelta(milliseconds=1) <= stored["next_at"] < at + timedelta(hours=1))
+        self.assertEqual(echo.get_result(result.id).task.run_after, at)
+
     def test_waits_for_every_database(self) -> None:
         for rolled_back in (*DATABASES, None):
             with transaction.atomic("archive"):

@@ -35,6 +35,14 @@ def _warn_once(alias: str) -> None:
     _log.warning("a task was enqueued inside a transaction, so it can run before the commit: %s", remedy)
 
 
+def _with_delay(item: JobItem[Any]) -> JobItem[Any]:
+    """Replaces `at`, because a node keeps a job with a key and an instant for days, regardless of its `retention`."""
+    options = dict(item._options)
+    if (at := options.pop("at", None)) is not None and (seconds := at.timestamp() - time.time()) > 0:
+        options["delay"] = f"{math.ceil(seconds * 1000)}ms"
+    return JobItem(item.data, key=item.key, **options)
+
+
 class _DeferredEnqueue:
     """Calls `on_end` with None or the error. It raises nothing, because Django would skip its remaining hooks."""
 
@@ -70,7 +78,7 @@ class _DeferredEnqueue:
             started_at -= max(0, self._job._app.client._timeout - _BRIEF_TRY_SECONDS)
         try:
             with _timed_from(started_at):
-                self._job._submit(self._item)
+                self._job._submit(_with_delay(self._item))
             _outage.seen_at = -math.inf
         except XcronError as error:
             if error.status is None or error.status >= 500 or error.status == 429:
