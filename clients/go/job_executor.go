@@ -17,8 +17,9 @@ type job struct {
 	startedAt   time.Time
 	renewedAt   time.Time // When the last confirmed heartbeat was sent.
 	cancel      func(cause error)
-	heartbeatID string // The last poll that has listed or watched the lease. A pointer would let a stuck job retain all later ones.
-	isRevoked   bool   // The node has ended the attempt, and only waits for the handler to return.
+	handlerCtx  *handlerContext // Wraps run.ctx.
+	heartbeatID string          // The last poll that has listed or watched the lease. A pointer would let a stuck job retain all later ones.
+	isRevoked   bool            // The node has ended the attempt, and only waits for the handler to return.
 	resultReady chan jobResult
 
 	// The dispatcher shares these fields with the handler's goroutines.
@@ -79,6 +80,7 @@ func (d *dispatcher) startJob(j *job, method, path string, header http.Header, b
 		run.onProgress = func(percent int, message string) { d.setProgress(j, percent, message) }
 	}
 	run.ctx, j.cancel = withCancelCause(valuesOnly{context.Background(), d.ctx})
+	j.handlerCtx = &handlerContext{Context: run.ctx}
 	j.run, j.startedAt, j.resultReady = run, time.Now(), make(chan jobResult, 1)
 	d.jobs[j], j.renewedAt = true, j.startedAt
 	if earlier := d.executing[run.ID]; earlier != nil {
@@ -88,6 +90,7 @@ func (d *dispatcher) startJob(j *job, method, path string, header http.Header, b
 		return true
 	}
 	d.executing[run.ID] = j
+	run.ctx = j.handlerCtx
 	go func() {
 		var output []byte
 		err := errors.New("the handler called runtime.Goexit")
@@ -106,12 +109,13 @@ func (d *dispatcher) finishJob(j *job, output []byte, err error) {
 	result := jobResult{Status: http.StatusOK, Output: string(output)}
 	isCancelled, isInterrupted := false, false
 	catchPanic(func() error {
-		isCancelled = j.run.ctx.Err() != nil && (err == nil || errors.Is(err, context.Canceled))
+		mayHaveReturnedEarly := err == nil && j.handlerCtx.isObserved.Load()
+		isCancelled = j.run.ctx.Err() != nil && (mayHaveReturnedEarly || errors.Is(err, context.Canceled))
 		isInterrupted = j.isInterrupted.Load() && !errors.Is(err, ErrGiveUp)
 		return nil
 	})
 	if isCancelled {
-		// A cancelled handler may have returned early, so its run must not count as succeeded.
+		// The handler may not have finished its work, so its run must not count as succeeded.
 		result = jobResult{Status: http.StatusInternalServerError, Text: "the worker stopped before the handler finished"}
 	} else if err != nil {
 		result, err = errorResult(err)

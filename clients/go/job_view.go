@@ -19,6 +19,8 @@ type JobView[R any] struct {
 	Job       string `json:"job"`
 	Key       string `json:"key"`
 	Run       int    `json:"run"` // The open or pending run, or else the last one.
+	// The run that Result awaits: the follow-up of a running key, if it has one. Zero from older nodes.
+	ResultRun int `json:"result_run"`
 	// "scheduled", "queued", "running", "retrying", "paused", "succeeded", "failed" or "cancelled".
 	State      string     `json:"state"`
 	Progress   *float64   `json:"progress"` // In percent.
@@ -75,7 +77,8 @@ func (j *JobType[T, R]) Result(ctx context.Context, id string) (R, error) {
 	if err != nil {
 		return view.Result, err
 	}
-	return (&EnqueuedJob[R]{ID: id, client: j.app.client, run: view.Run, recorded: j.app.findRecorded(id)}).Result(ctx)
+	run := orDefault(view.ResultRun, view.Run)
+	return (&EnqueuedJob[R]{ID: id, client: j.app.client, run: run, recorded: j.app.findRecorded(id)}).Result(ctx)
 }
 
 // List calls fn for every job of this type that matches the filter, until fn returns an error.

@@ -92,7 +92,7 @@ func (j *JobType[T, R]) record(content []byte, options EnqueueOptions) *Enqueued
 	}
 	job := &recordedJob{app: j.app, id: fmt.Sprint(len(j.app.recorded) + 1), options: options}
 	json.Unmarshal(content, &job.envelope) // encodeItem wrote it.
-	job.view = rawView{ID: job.id, Namespace: j.app.client.Namespace, App: j.app.name, Job: j.name, Key: options.Key, Run: 1, State: "queued", CreatedAt: time.Now()}
+	job.view = rawView{ID: job.id, Namespace: j.app.client.Namespace, App: j.app.name, Job: j.name, Key: options.Key, Run: 1, ResultRun: 1, State: "queued", CreatedAt: time.Now()}
 	j.app.recorded = append(j.app.recorded, job)
 	return &EnqueuedJob[R]{ID: job.id, recorded: job}
 }

@@ -80,6 +80,10 @@ func (c *Client) send(ctx context.Context, req request, result any) (http.Header
 		// A proxy can respond with 503 after it has forwarded the request, so the status alone proves nothing.
 		wasRejected := notExecutedCodes[apiErr.Code] || apiErr.Status == 429 || apiErr.notSent
 		isUnknown := apiErr.Status == 0 || apiErr.Status == 502 || apiErr.Status == 503 || apiErr.Status == 504
+		// A token can be revoked between two copies, so its rejection says nothing about the earlier one.
+		if unknown != nil && (apiErr.Status == 401 || apiErr.Status == 403) {
+			return nil, unknown
+		}
 		if !wasRejected && !(isUnknown && isRepeatable) {
 			return nil, apiErr
 		}
@@ -180,6 +184,10 @@ func sendOnce(
 }
 
 func parseError(status int, text []byte, node string) *Error {
+	// A node or a proxy can respond with 408 although the request was executed, so it counts as a lost response.
+	if status == http.StatusRequestTimeout {
+		return &Error{Code: "not_reached", Detail: fmt.Sprintf("the request to %s timed out (status 408)", node)}
+	}
 	var apiErr Error
 	if json.Unmarshal(text, &apiErr) != nil || apiErr.Detail == "" {
 		apiErr = Error{Code: "not_reached", Detail: describeForeignResponse(node, status)}

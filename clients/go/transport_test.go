@@ -57,3 +57,16 @@ func TestGatewayErrorNamesTheProxy(t *testing.T) {
 	err := (&Client{URL: proxy.URL}).Call(ctx, "POST", "/tasks", nil, nil, false)
 	equal(t, strings.Contains(err.Error(), "no node responded in time behind this proxy"), true)
 }
+
+func TestWriteThatMayHaveTakenEffectIsNotReportedAsRefused(t *testing.T) {
+	var count atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(response http.ResponseWriter, _ *http.Request) {
+		http.Error(response, `{"code": "refused", "detail": "refused"}`, []int{408, 408, 401, 401}[count.Add(1)-1])
+	}))
+	defer server.Close()
+	client := &Client{URL: server.URL}
+	err := client.Call(ctx, "POST", "/tasks", nil, nil, false)
+	equal(t, []any{IsCode(err, "not_reached"), WasSent(err), count.Load()}, []any{true, true, int64(1)})
+	equal(t, IsCode(client.Call(ctx, "POST", "/tasks", nil, nil, true), "not_reached"), true)
+	equal(t, hasStatus(client.Call(ctx, "POST", "/tasks", nil, nil, true), 401), true)
+}

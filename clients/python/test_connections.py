@@ -25,7 +25,7 @@ from typing import Any
 from unittest.mock import patch
 
 import xcron
-from test_xcron import SilentHandler, until
+from test_xcron import SilentHandler, serving, until
 from xcron import _pool
 
 
@@ -211,6 +211,22 @@ post()"""
         command = [sys.executable, "-B", "-X", "dev", "-c", program]
         ended = subprocess.run(command, cwd=os.path.dirname(os.path.abspath(__file__)), capture_output=True)
         self.assertEqual((ended.returncode, ended.stderr, len(self.requests)), (0, b"", 2))
+
+
+class UnknownOutcomes(unittest.TestCase):
+    def test_a_write_that_may_have_taken_effect_is_not_reported_as_refused(self) -> None:
+        statuses = [408, 408, 401, 401]
+
+        class Node(SilentHandler):
+            def do_POST(self) -> None:
+                self.read_body()
+                self.respond(statuses.pop(0), b'{"code": "refused", "detail": "refused"}')
+
+        with serving(Node) as url:
+            for repeatable, status, left in [(False, None, 3), (True, None, 1), (True, 401, 0)]:
+                with self.assertRaises(xcron.XcronError) as raised:
+                    xcron.Client(url).call("POST", "/v1/tasks", {}, repeatable=repeatable)
+                self.assertEqual((raised.exception.status, len(statuses)), (status, left))
 
 
 @unittest.skipUnless(shutil.which("openssl"), "needs openssl")

@@ -5,6 +5,7 @@ import json
 import pickle
 import threading
 import unittest
+from contextlib import suppress
 from queue import SimpleQueue
 from typing import Any, cast
 
@@ -169,6 +170,42 @@ class Interruptions(AppTestCase):
         self.assertEqual(interrupted, [False, True, True, True, True])
         results = [next(nodes.executions(one.id))["attempts"][0]["result"] for one in jobs]
         self.assertEqual(results, ["withheld", "withheld", "withheld", "failed", "failed"])
+
+    def test_a_handler_that_returns_succeeds_unless_it_has_seen_the_cancellation(self) -> None:
+        started = threading.Semaphore(0)
+
+        def outlast_stop() -> xcron.Run:
+            run = xcron.current_run()
+            self.assertFalse(run.cancelled.is_set() or run.cancelled.wait(0) or run.interrupted)
+            started.release()
+            threading.Event.wait(run.cancelled)  # The worker does not notice this read.
+            return run
+
+        @self.app.job(retry={"attempts": 1})
+        def read(name: str) -> bool:
+            run = outlast_stop()
+            return run.cancelled.is_set() if name == "cancelled" else name == "interrupted" and run.interrupted
+
+        @self.app.job(retry={"attempts": 1})
+        async def catch() -> None:
+            started.release()
+            with suppress(asyncio.CancelledError):
+                await asyncio.sleep(600)
+
+        @self.app.job(retry={"attempts": 1})
+        async def block() -> None:
+            outlast_stop()
+
+        worker = self.app.worker(concurrency=5)
+        worker.start()
+        self.addCleanup(worker.stop, 0)
+        jobs = [read.enqueue("nothing"), read.enqueue("cancelled"), read.enqueue("interrupted"), catch.enqueue()]
+        self.assertTrue(all(started.acquire(timeout=60) for _ in jobs))
+        jobs.append(block.enqueue())  # It blocks the event loop, so it starts last.
+        self.assertTrue(started.acquire(timeout=60))
+        worker.stop(0)
+        results = [next(nodes.executions(one.id))["attempts"][0]["result"] for one in jobs]
+        self.assertEqual(results, ["succeeded", "withheld", "withheld", "withheld", "succeeded"])
 
 
 class LargePayloads(AppTestCase):

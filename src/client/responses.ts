@@ -454,6 +454,11 @@ export interface JobView {
   /** The run that this describes: by default the open or pending one, else the last. */
   readonly run: number;
   /**
+   * The run to await with `POST /v1/jobs/results`: the follow-up of a running key, if it has one. Older nodes omit it;
+   * use `run` then.
+   */
+  readonly result_run?: number;
+  /**
    * `scheduled` is due later, `queued` is due and waits, and `retrying` waits after a failed attempt. `paused` is
    * paused individually: a pause of the job type changes no state. A job that has expired or was missed is `failed`.
    */

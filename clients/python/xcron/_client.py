@@ -281,7 +281,7 @@ class Client:
                 backoff = min(0.2 * 2 ** (attempts // len(self._nodes)), 2)
                 if not (was_rejected or (is_unknown and repeatable)) or time.monotonic() + backoff >= deadline:
                     # That the last copy was not executed says nothing about an earlier one.
-                    if was_rejected and unknown is not None:
+                    if (was_rejected or error.status in (401, 403)) and unknown is not None:
                         raise unknown from error
                     raise
                 # This copy may still be executed, so the node must record the next response even if nothing changes.

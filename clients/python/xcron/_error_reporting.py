@@ -26,7 +26,7 @@ def _log_error(error: BaseException, run: Run | None) -> None:
         _log.warning("%s", error)
     elif isinstance(error, PayloadRejectedError):
         _log.warning("run %s needs another version of the worker: %s", run.id, error)
-    elif run.interrupted:
+    elif run._is_worker_stopping:
         _log.warning("run %s ended with %r, because its worker is stopping", run.id, error)
     else:
         _log.error("run %s failed in attempt %d of %s", run.id, run.attempt, run.job or run.path, exc_info=error)

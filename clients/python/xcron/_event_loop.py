@@ -22,10 +22,17 @@ async def _resolve(returned: object) -> object:
 async def _await_handler(job: _Job, returned: object) -> tuple[object, BaseException | None]:
     """Returns the handler's exception instead of raising it, because SystemExit would stop the event loop."""
     job.task = asyncio.current_task()
-    if job.task is not None and job.run.cancelled.is_set():
-        job.task.cancel()
+    if job.run._cancellation.is_requested:
+        job.cancel_task_soon()
+
+    async def resolve() -> object:
+        try:
+            return await _resolve(returned)
+        finally:
+            job.task = None  # A cancellation during the cleanup would repeat a job that has done its work.
+
     try:
-        return await _await_with_connections(_resolve(returned)), None
+        return await _await_with_connections(resolve()), None
     except BaseException as error:
         return None, error
 

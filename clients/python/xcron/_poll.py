@@ -41,13 +41,22 @@ class _Job:
     result: Future[dict[str, Any]] = field(default_factory=Future)
 
     def cancel(self, *, is_worker_stopping: bool = False) -> None:
-        if not self.run.cancelled.is_set():
+        if not self.run._cancellation.is_requested:
             if is_worker_stopping:
                 vars(self.run)["_is_interrupted"] = True
             self.run.cancelled.set()
-            if self.task is not None:
-                with suppress(RuntimeError):  # The event loop may be closed.
-                    self.task.get_loop().call_soon_threadsafe(self.task.cancel)
+            self.cancel_task_soon()
+
+    def cancel_task_soon(self) -> None:
+        if (task := self.task) is not None:
+            with suppress(RuntimeError):  # The event loop may be closed.
+                task.get_loop().call_soon_threadsafe(self._cancel_task, task)
+
+    def _cancel_task(self, task: asyncio.Task[Any]) -> None:
+        """A handler that has not returned by now gets a CancelledError, which it may catch."""
+        if task is self.task:
+            self.run._cancellation.is_seen = True
+            task.cancel()
 
 
 class _Report(NamedTuple):

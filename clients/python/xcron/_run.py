@@ -14,6 +14,7 @@ from datetime import datetime
 from functools import cached_property
 from typing import Any, cast
 
+from ._cancellation import _Cancellation
 from ._encoding import _parse_time
 
 _current_run: ContextVar[Run] = ContextVar("xcron.current_run")
@@ -50,12 +51,24 @@ class Run:
     @cached_property
     def cancelled(self) -> threading.Event:
         """A worker sets this event when the handler should stop. It is never set for an HTTP callback."""
-        return cast(threading.Event, self.__dict__.setdefault("cancelled", threading.Event()))
+        return cast(threading.Event, self.__dict__.setdefault("cancelled", _Cancellation()))
 
     @property
     def interrupted(self) -> bool:
         """Whether `cancelled` was set because the worker is stopping, and not because the node ended the attempt."""
+        if self._is_worker_stopping:
+            self._cancellation.is_seen = True
+            return True
+        return False
+
+    @property
+    def _is_worker_stopping(self) -> bool:
+        """Like `interrupted`, for the worker's own reads."""
         return "_is_interrupted" in self.__dict__
+
+    @property
+    def _cancellation(self) -> _Cancellation:
+        return cast(_Cancellation, self.cancelled)
 
     def progress(self, percent: float, message: str | None = None) -> None:
         """Reports progress from 0 to 100 without waiting for the node. It does nothing for an HTTP callback."""

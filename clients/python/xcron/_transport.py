@@ -125,6 +125,9 @@ def _send_once(
 
 
 def _parse_error(status: int, text: bytes, node: str) -> XcronError:
+    # A node or a proxy can respond with 408 although the request was executed, so it counts as a lost response.
+    if status == 408:
+        return XcronError(f"the request to {node} timed out (status 408)")
     try:
         problem = json.loads(text)
         return XcronError(problem["detail"], {**problem, "status": status})

@@ -195,7 +195,11 @@ class _JobError(TypedDict):
     stack: str | None
 
 
-class JobView(_Result):
+class _ResultRun(TypedDict, total=False):
+    result_run: int  # The run that `result` awaits: the follow-up of a running key, if any. Older nodes omit it.
+
+
+class JobView(_Result, _ResultRun):
     id: str
     namespace: str | None
     app: str

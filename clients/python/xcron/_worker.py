@@ -95,7 +95,7 @@ def _detach_executor_threads() -> None:
 
 def _mark_interruption(result: dict[str, Any], run: Run) -> dict[str, Any]:
     """Marks the failure of a handler that has ended, so that it uses no attempt. Other statuses keep their meaning."""
-    return {**result, "interrupted": True} if run.interrupted and result["status"] == 500 else result
+    return {**result, "interrupted": True} if run._is_worker_stopping and result["status"] == 500 else result
 
 
 class Receiver:
@@ -212,7 +212,9 @@ class Receiver:
             self._poll_until(lambda: self._is_stopping, lambda: math.inf)
             for poll in [poll for poll in self._polls if poll.take > 0]:
                 self._abort(poll)
-            self._poll_until(lambda: all(job.run.cancelled.is_set() for job in self._jobs), lambda: self._cancel_at)
+            self._poll_until(
+                lambda: all(job.run._cancellation.is_requested for job in self._jobs), lambda: self._cancel_at
+            )
             cancelled = list(self._jobs)
             for job in cancelled:
                 job.cancel(is_worker_stopping=True)
@@ -598,18 +600,19 @@ class Receiver:
 
     def _execute(self, job: _Job) -> dict[str, Any]:
         """Calls the handler, and returns the result for the node."""
+        cancellation = job.run._cancellation
         try:
             returned = self._await(job, self._work(job.run))
-            if not job.run.cancelled.is_set():
+            if not cancellation.is_seen:
                 return self._success_result(returned)
         except SnoozeError as snooze:
             return _error_result(snooze)
         except BaseException as error:
-            if not (job.run.cancelled.is_set() and isinstance(error, (asyncio.CancelledError, CancelledError))):
+            if not (cancellation.is_requested and isinstance(error, (asyncio.CancelledError, CancelledError))):
                 result = _mark_interruption(_error_result(error), job.run)  # The stop may begin during `on_error`.
                 self._report_error(error, job.run)
                 return result
-        # A cancelled handler may have returned early, so its run must not count as succeeded.
+        # A handler that has seen its cancellation may have returned early, so its run must not count as succeeded.
         return _mark_interruption({"status": 500, "text": _CANCELLED_TEXT}, job.run)
 
     def _await(self, job: _Job, returned: object) -> object:

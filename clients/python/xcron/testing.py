@@ -85,7 +85,7 @@ class RecordedJob:
         percent, message = self.progress[-1] if self.progress else (None, None)
         view: dict[str, Any] = dict(zip(("namespace", "app", "job"), self._job._type))
         view |= {"id": self.id, "key": self.request.get("key"), "run": 1, "attempt": len(self._attempts)}
-        view |= {"state": self.state, "progress": percent, "message": message, "error": None}
+        view |= {"result_run": 1, "state": self.state, "progress": percent, "message": message, "error": None}
         view |= {"created_at": self._created_at, "started_at": first.get("started_at")}
         if self.state == "pending":
             view["state"] = "queued" if self._is_due() else "scheduled"

@@ -3,7 +3,7 @@ import { type Problem, XcronError } from '../errors.ts';
 import type { JobReceipt } from '../jobs/job-task-client.ts';
 import { nativeSetImmediate } from '../set-immediate.ts';
 import type { CallOptions, Task } from '../types.ts';
-import { type ClientRequest, isRetryable, type JsonResponse } from './retry.ts';
+import { type ClientRequest, concernsOnlyThisCopy, isRetryable, type JsonResponse } from './retry.ts';
 import { isFetchInstrumented } from './transport.ts';
 
 /**
@@ -19,7 +19,7 @@ export interface CreateRequest {
 }
 
 interface PendingCreate<Created> extends CreateRequest {
-  readonly resolve: (created: Created | null) => void;
+  readonly resolve: (item: ItemResult<Created>) => void;
   readonly reject: (error: unknown) => void;
 }
 
@@ -69,10 +69,12 @@ const affectsAllJobs = (error: unknown): boolean =>
 /** Defers a function to the end of the current event loop iteration. */
 const defer: (run: () => void) => unknown = nativeSetImmediate ?? queueMicrotask;
 
-/**
- * Adds a create to the current batch. Resolves to null if the caller must send an individual request.
- */
-type BatchedCreate<Created> = (creation: CreateRequest, shared?: JobCallOptions) => Promise<Created | null>;
+/** Adds a create to the current batch. Calls `sendAlone` if it needs an individual request. */
+type BatchedCreate<Created> = (
+  creation: CreateRequest,
+  sendAlone: () => Promise<Created>,
+  shared?: JobCallOptions,
+) => Promise<Created>;
 
 export const createTaskBatcher = (path: string, call: RequestSender): BatchedCreate<Task> =>
   createBatcher(async (creations) => {
@@ -113,13 +115,14 @@ export function createJobSender(
     }
   }
   const sendInBatch = createBatcher(post);
-  return async (job, options) => {
+  return (job, options) => {
     const deadlineMs = performance.now() + timeoutMs;
-    const batched = options === undefined || options.onFailure ? await sendInBatch(job, options) : null;
-    if (batched !== null) return batched;
-    const [item] = await post([job], options ?? { timeoutMs: Math.max(1, deadlineMs - performance.now()) });
-    if (item?.created?.id !== undefined) return item.created;
-    throw new XcronError(item?.error?.detail ?? 'the server at the URL is not an xcron node', item?.error ?? {});
+    async function sendAlone(): Promise<JobReceipt> {
+      const [item] = await post([job], options ?? { timeoutMs: Math.max(1, deadlineMs - performance.now()) });
+      if (item?.created?.id !== undefined) return item.created;
+      throw new XcronError(item?.error?.detail ?? 'the server at the URL is not an xcron node', item?.error ?? {});
+    }
+    return options === undefined || options.onFailure ? sendInBatch(job, sendAlone, options) : sendAlone();
   };
 }
 
@@ -156,24 +159,33 @@ function createBatcher<Created>(
         return;
       }
     }
-    for (const [at, { resolve, reject }] of creations.entries()) {
-      const { created = null, error } = items[at] ?? {};
-      const refusal = error === undefined ? null : new XcronError(error.detail ?? '', error);
-      if (refusal === null || isRetryable(refusal, true)) resolve(created);
-      else reject(refusal);
-    }
+    for (const [at, { resolve }] of creations.entries()) resolve(items[at] ?? {});
   }
 
-  return (creation, shared) => {
+  return async (creation, sendAlone, shared) => {
     const context = shared ?? readOpenTelemetryContext();
     // The context of any other tracer is not readable, so each create needs its own request.
     if (
       (!shared && creation.text.length > BATCHABLE_TASK_CHARS_MAX) ||
       (context === undefined && isFetchInstrumented())
     )
-      return Promise.resolve(null);
-    return new Promise((resolve, reject) => enqueue(context, { ...creation, resolve, reject }, shared));
+      return sendAlone();
+    const { created, error } = await new Promise<ItemResult<Created>>((resolve, reject) =>
+      enqueue(context, { ...creation, resolve, reject }, shared),
+    );
+    if (error === undefined) return created ?? sendAlone();
+    return retryAlone(new XcronError(error.detail ?? '', error), sendAlone);
   };
+}
+
+/** Repeats an item that has failed temporarily. If its outcome is unknown, a retry that is not executed leaves it so. */
+async function retryAlone<Created>(first: XcronError, sendAlone: () => Promise<Created>): Promise<Created> {
+  if (!isRetryable(first, true)) throw first;
+  try {
+    return await sendAlone();
+  } catch (last) {
+    throw last instanceof XcronError && concernsOnlyThisCopy(last) && !concernsOnlyThisCopy(first) ? first : last;
+  }
 }
 
 const OPEN_TELEMETRY_API = Symbol.for('opentelemetry.js.api.1');

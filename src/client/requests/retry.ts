@@ -111,6 +111,8 @@ export function createRequestSender({
       return new XcronError(`no xcron node is reachable at ${node}`, {}, error);
     }
     await waitForSocketClose();
+    // A node or a proxy can respond with 408 although the request was executed, so it counts as a lost response.
+    if (response.status === 408) return new XcronError(`the request to ${node} timed out (status 408)`, {});
     const json = tryParseJson(text);
     if (response.status < 300 && json !== undefined) return { json, headers: response.headers };
     const problem: Problem = typeof json === 'object' && json !== null ? json : {};
@@ -147,9 +149,13 @@ const isNotExecuted = ({ status, code, cause }: XcronError): boolean =>
   status === 429 ||
   (status === null && systemErrorCodeOf(cause) === 'ECONNREFUSED');
 
+/** Whether an error says nothing about earlier copies of its request. A token can be revoked between two copies. */
+export const concernsOnlyThisCopy = (error: XcronError): boolean =>
+  isNotExecuted(error) || error.status === 401 || error.status === 403;
+
 function classifyCopy(result: JsonResponse | XcronError): CopyOutcome {
   if (!(result instanceof XcronError)) return 'succeeded';
-  if (isNotExecuted(result)) return 'not-executed';
+  if (concernsOnlyThisCopy(result)) return 'not-executed';
   return isRetryable(result, true) ? 'unknown' : 'refused';
 }
 

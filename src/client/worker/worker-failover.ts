@@ -7,7 +7,9 @@ const BACKOFF_MS_MAX = 2_000;
 const TRANSIENT_FAILURE_MS = 3_000;
 
 const isTransient = ({ status, code }: RequestFailure): boolean =>
-  status === null ? code === 'ECONNRESET' || code === 'EPIPE' || code === 'UND_ERR_SOCKET' : status >= 502;
+  status === null
+    ? code === 'ECONNRESET' || code === 'EPIPE' || code === 'UND_ERR_SOCKET'
+    : status === 408 || status >= 502;
 
 /** Selects the node that a worker uses, computes the backoff after a failure, and reports each failure once. */
 export class Failover {

@@ -2,7 +2,7 @@ import { Type } from 'typebox';
 import { closedObject, countSchema, nullable, timestampOrNull, timestampSchema } from '../../admin/schema-builders.ts';
 import type { JobView } from '../../service/reads/task-views.ts';
 import { type Attempt, countAttempts, type Execution } from '../../tasks/execution.ts';
-import { JOB_STATES } from '../../tasks/jobs/job-state.ts';
+import { JOB_STATES, selectResultRun } from '../../tasks/jobs/job-state.ts';
 import { RETAINED_ATTEMPTS_MAX } from '../../tasks/limits.ts';
 import { describeAttemptError } from '../../tasks/runs/attempt-errors.ts';
 import { listInterruptions } from '../../tasks/runs/interruptions.ts';
@@ -25,6 +25,11 @@ export const jobViewSchema = closedObject({
   job: Type.String({ description: 'The job type.' }),
   key: nullable('string', 'The key with which the job was enqueued.'),
   run: countSchema('The run that this describes: by default the open or pending one, else the last.'),
+  result_run: Type.Optional(
+    countSchema(
+      'The run to await with `POST /v1/jobs/results`: the follow-up of a running key, if it has one. Older nodes omit it; use `run` then.',
+    ),
+  ),
   state: enumSchema(
     JOB_STATES,
     '`scheduled` is due later, `queued` is due and waits, and `retrying` waits after a failed attempt. `paused` is paused individually: a pause of the job type changes no state. A job that has expired or was missed is `failed`.',
@@ -57,7 +62,9 @@ export function serializeJob(job: JobView): string {
   return serializeJson({
     id: task.taskId,
     namespace: task.definition.namespace ?? null,
-    ...{ app, job: name, key, run, state },
+    ...{ app, job: name, key, run },
+    result_run: selectResultRun(task),
+    state,
     progress: word?.progress ?? null,
     message: word?.message ?? null,
     attempt: execution === undefined ? 0 : countUsedAttempts(execution),

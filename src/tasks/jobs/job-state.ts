@@ -1,7 +1,7 @@
 import type { Execution } from '../execution.ts';
 import { nextPollAtMs } from '../occurrences/due-times.ts';
 import { getCurrentRun, type Task } from '../task.ts';
-import { getJobType } from './job-type.ts';
+import { getJobType, isOneTimeJob } from './job-type.ts';
 
 /** The state of a job as applications see it. The task alone is `scheduled` until it is `completed`. */
 export const JOB_STATES = [
@@ -19,6 +19,10 @@ export type JobState = (typeof JOB_STATES)[number];
 /** The run that stands for a job: the open or pending one, else the last. */
 export const selectJobRun = (task: Task): number =>
   task.openRuns.at(-1) ?? (task.finishedAtMs === null ? getCurrentRun(task) : Math.max(task.runCount, 1));
+
+/** The first run that can have the result of a job's newest payload. A schedule always has a later run. */
+export const selectResultRun = (task: Task): number =>
+  isOneTimeJob(task) && task.finishedAtMs === null ? getCurrentRun(task) : selectJobRun(task);
 
 /** Returns the state of one run of a job. Null if the task is no job, has no such run, or has lost its outcome. */
 export function deriveJobState(

@@ -25,9 +25,11 @@ export type Call =
   /** The reply has a `Receipt` or a `CallError` for each item. */
   | { readonly method: 'enqueueMany'; readonly job: JobName; readonly items: readonly BatchItem[] }
   | { readonly method: 'result'; readonly handle: number; readonly timeoutMs: number | undefined }
+  | { readonly method: 'resultById'; readonly job: JobName; readonly id: string }
   /** Awaits the results of all handles of the program concurrently. */
   | { readonly method: 'results' }
   | { readonly method: 'cancel'; readonly job: JobName; readonly key: string }
+  | { readonly method: 'cancelQueued'; readonly job: JobName }
   | { readonly method: 'sync'; readonly prune: boolean }
   | { readonly method: 'work'; readonly sync: boolean; readonly stopTimeoutMs: number | undefined };
 
@@ -68,6 +70,10 @@ export class App {
     return this.#call({ method: 'result', handle, timeoutMs });
   }
 
+  resultById(job: JobName, id: string): Promise<unknown> {
+    return this.#call({ method: 'resultById', job, id });
+  }
+
   results(): Promise<readonly unknown[]> {
     return this.#call({ method: 'results' });
   }
@@ -79,6 +85,10 @@ export class App {
 
   cancel(job: JobName, key: string): Promise<boolean> {
     return this.#call({ method: 'cancel', job, key });
+  }
+
+  cancelQueued(job: JobName): Promise<number> {
+    return this.#call({ method: 'cancelQueued', job });
   }
 
   /** Resolves to the task keys by what happened to them, sorted and without the empty lists. */

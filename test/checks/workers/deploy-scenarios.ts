@@ -62,6 +62,19 @@ export const DEPLOY_SCENARIOS: Readonly<Record<string, Scenario>> = {
     assert.deepEqual([previous.starts, next.starts], [['render 1'], ['render 2']]);
   },
 
+  'a job that finishes just after the stop timeout runs once': async (t, testbed, command) => {
+    const queue = testbed.createQueue(t, command);
+    const producer = queue.startApp();
+    const worker = await queue.startApp().work({ stopTimeoutMs: 100 });
+    await producer.enqueue('act', { action: 'hold', text: 'aborted' });
+    const job = await producer.enqueue('act', { action: 'outlast', text: 'finished' });
+    await worker.process.waitForEvent('start', 2);
+    await worker.stop();
+    const { state, attempts } = await queue.waitForRun(job.id, (run) => run.attempts[0]?.result !== 'open');
+    assert.deepEqual([state, attempts.length], ['succeeded', 1]);
+    assert.equal(await producer.result(job), 'finished');
+  },
+
   'sync registers the schedules, and prunes only removed ones of its namespace': async (t, testbed, command) => {
     const queue = testbed.createQueue(t, command);
     const [legacy, report] = [`${queue.name}:legacy`, `${queue.name}:report`];

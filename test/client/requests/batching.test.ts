@@ -81,6 +81,23 @@ test('a batched create with an unknown outcome is retried with its own idempoten
   assert.equal(api.node.tasks.size, 2);
 });
 
+test('the outcome of a batched job stays unknown if its retry is not executed', async (t) => {
+  const items = [
+    { error: { code: 'outcome_unknown', status: 504, detail: 'the leader has changed' } },
+    { error: { code: 'no_leader', status: 503, detail: 'there is no leader' } },
+  ];
+  const node = await startFakeNode(t, () =>
+    node.requests.length === 1
+      ? { status: 200, body: JSON.stringify({ items }) }
+      : problemResponse(401, 'unauthorized', 'the token was revoked'),
+  );
+  const xcron = connect({ url: node.url });
+  await Promise.all([
+    assert.rejects(xcron.enqueue({ app: 'shop', job: 'mail' }), { code: 'outcome_unknown' }),
+    assert.rejects(xcron.enqueue({ app: 'shop', job: 'mail' }), { code: 'unauthorized' }),
+  ]);
+});
+
 test('putAll writes many tasks in one call and returns a result for each', async (t) => {
   const { xcron } = await connectTestClient(t);
   const all = [task({ key: 'a' }), task({ schedule: 'never' }), task()];

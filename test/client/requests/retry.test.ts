@@ -98,3 +98,13 @@ test('creates in one tick keep their own traceparent under any other tracer', as
     names.map((name) => `${name}: ${name}`),
   );
 });
+
+test('a write that may have taken effect is not reported as refused', async (t) => {
+  const statuses = [408, 408, 401, 401];
+  const node = await startFakeNode(t, () => problemResponse(statuses.shift() ?? 500, 'refused', 'refused'));
+  const xcron = connect({ url: node.url });
+  await assert.rejects(xcron.skip('1'), { code: 'not_reached', status: null });
+  assert.equal(node.requests.length, 1);
+  await assert.rejects(xcron.cancel('1'), { code: 'not_reached', status: null });
+  await assert.rejects(xcron.cancel('1'), { status: 401 });
+});

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/signal"
 	"strconv"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -20,7 +21,7 @@ type object = map[string]any
 
 type call struct {
 	Method, Job, Key, IfPast, Delay, Debounce, MaxWait, Cron, Timezone string
-	IfExists, IdempotencyKey, Group                                    string
+	IfExists, IdempotencyKey, Group, ID                                string
 	Data                                                               json.RawMessage
 	At                                                                 time.Time
 	Handle, TimeoutMs, StopTimeoutMs, Priority                         int
@@ -47,6 +48,7 @@ var (
 	version, _ = strconv.Atoi(os.Args[3])
 	jobs       = map[string]func(context.Context, call) (any, error){}
 	handles    []*xcron.EnqueuedJob[any]
+	hasAborted atomic.Bool
 )
 
 func printEvent(event object) {
@@ -75,11 +77,18 @@ func act(ctx context.Context, job *xcron.Job[action]) (any, error) {
 	if job.Data.Action == "hang" && job.Attempt == 1 {
 		time.Sleep(time.Hour)
 	}
+	if job.Data.Action == "outlast" {
+		for !hasAborted.Load() {
+			time.Sleep(50 * time.Millisecond)
+		}
+		return job.Data.Text, nil
+	}
 	for job.Data.Action == "hold" && !isFinished() && ctx.Err() == nil {
 		time.Sleep(50 * time.Millisecond)
 	}
 	if ctx.Err() != nil {
 		printEvent(object{"event": "abort"})
+		hasAborted.Store(true)
 	}
 	return job.Data.Text, ctx.Err()
 }
@@ -107,6 +116,12 @@ func define[T any](name string, handler func(context.Context, *xcron.Job[T]) (an
 	jobs[name] = func(ctx context.Context, c call) (any, error) {
 		if c.Method == "cancel" {
 			return job.Cancel(ctx, c.Key)
+		}
+		if c.Method == "cancelQueued" {
+			return job.CancelQueued(ctx)
+		}
+		if c.Method == "resultById" {
+			return job.Result(ctx, c.ID)
 		}
 		if c.Method == "enqueue" {
 			item := toItem[T](c)

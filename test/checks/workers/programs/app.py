@@ -7,6 +7,7 @@ import re
 import select
 import signal
 import sys
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
@@ -20,6 +21,7 @@ import xcron
 version = int(version_text)
 app = xcron.App(name, xcron.Client(url, namespace=namespace or None))
 handles = []
+has_aborted = threading.Event()
 
 
 class PaymentError(Exception):
@@ -67,7 +69,10 @@ def act(data: Action):
     while data.action == "hold" and not is_finished():
         if xcron.current_run().cancelled.wait(0.05):
             print_event("abort")
+            has_aborted.set()
             break
+    while data.action == "outlast" and not has_aborted.is_set():
+        time.sleep(0.05)
     return data.text
 
 
@@ -142,6 +147,10 @@ def execute(method, job=None, data=None, key=None, **call):
         return [describe(outcome) for outcome in jobs[job].enqueue_many(items)]
     if method == "result":
         return handles[call["handle"]].result(call["timeoutMs"] / 1000 if "timeoutMs" in call else None)
+    if method == "resultById":
+        return jobs[job].result(call["id"])
+    if method == "cancelQueued":
+        return jobs[job].cancel_queued()
     if method == "results":
         with ThreadPoolExecutor(len(handles)) as threads:
             return list(threads.map(xcron.EnqueuedJob.result, handles))

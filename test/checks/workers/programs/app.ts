@@ -13,6 +13,7 @@
  * | `ended` | Only in version 3. Has a schedule that has ended |
  * | `notified` | Only in version 4, as the `on_failure` of `act`. Prints a `notification` |
  *
+ * The action `outlast` ignores its cancellation, and returns after another handler has been aborted.
  * In version 4, `act` has a lease of an hour, and a middleware prints the outcome of each attempt.
  */
 import { existsSync, writeSync } from 'node:fs';
@@ -46,6 +47,8 @@ class PaymentError extends Error {
 
 const print = (event: object): unknown => writeSync(1, `${JSON.stringify(event)}\n`);
 
+let hasAborted = false;
+
 async function act({ id, attempt, signal, data }: JobRun<{ action: string; text: string }>): Promise<string> {
   const { action, text } = data;
   const isFinished = (): boolean => existsSync(`${id}-${attempt}`);
@@ -58,7 +61,12 @@ async function act({ id, attempt, signal, data }: JobRun<{ action: string; text:
   if (action === 'retry-after') throw new RetryAfterError('10m');
   if (action === 'hang' && attempt === 1) await sleep(3_600_000);
   while (action === 'hold' && !isFinished() && !signal.aborted) await sleep(50);
-  if (signal.aborted) print({ event: 'abort', id, attempt, text });
+  while (action === 'outlast' && !hasAborted) await sleep(50);
+  if (action === 'hold' && signal.aborted) {
+    print({ event: 'abort', id, attempt, text });
+    hasAborted = true;
+    throw signal.reason;
+  }
   return text;
 }
 
@@ -134,6 +142,10 @@ async function execute(call: Call): Promise<unknown> {
     }
     case 'result':
       return handles[call.handle]?.result({ timeoutMs: call.timeoutMs });
+    case 'resultById':
+      return (app[call.job] as JobClient).result(call.id);
+    case 'cancelQueued':
+      return (app[call.job] as JobClient).cancelQueued();
     case 'results':
       return Promise.all(handles.map((handle) => handle.result()));
     case 'cancel':
