@@ -168,8 +168,10 @@ export interface ResultHandlerOptions
 
 const isClaimReturn = ({ kind }: AttemptReport['outcome']): boolean => kind === 'withheld' || kind === 'released';
 
-const isNotificationConflict = (outcome: ProposeOutcome): boolean =>
-  outcome.kind === 'not-applied' && ['failure-untold', 'failure-told', 'task-due'].includes(outcome.failed.type);
+/** Whether the attempt is still open, but the state has changed what follows from its result. */
+const hasOtherConsequences = (outcome: ProposeOutcome): boolean =>
+  outcome.kind === 'not-applied' &&
+  ['failure-untold', 'failure-told', 'task-due', 'replacement-exists'].includes(outcome.failed.type);
 
 /** Routes the result of an attempt to the leader, and on the leader decides and proposes its consequences (I3). */
 export class ResultHandler {
@@ -231,12 +233,12 @@ export class ResultHandler {
       const outcomes: ProposeOutcome[] = [];
       const settle = (outcome: ProposeOutcome): void => {
         if (outcomes.push(outcome) < decisions.length) return;
-        // Another execution of the task ended concurrently and changed its notification state first, or the summary of
-        // its failures was claimed. Decide again after the whole entry is applied.
+        // Another execution of the task ended concurrently and changed its notification state first, the summary of its
+        // failures was claimed, or the run's replacement was cancelled. Decide again after the whole entry is applied.
         // A result or a returned claim is also decided again if a lease renewal or a cancellation came first.
         const { kind } = report.outcome;
         const isOvertaken = (kind === 'result' || isClaimReturn(report.outcome)) && outcomes[0]?.kind === 'not-applied';
-        if (isOvertaken || outcomes.some(isNotificationConflict))
+        if (isOvertaken || outcomes.some(hasOtherConsequences))
           resolve(Promise.resolve().then(() => this.#decide(report)));
         else resolve(outcomes.every(({ kind }) => kind === 'applied' || kind === 'not-applied'));
       };

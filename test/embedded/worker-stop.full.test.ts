@@ -35,3 +35,35 @@ for (const kind of ['a polling worker', "the test clock's worker"])
     await assert.rejects(charge.result(), { name: 'JobFailedError' });
     assert.deepEqual([reasons, started.slice(2)], [[true, true], [index.id]]);
   });
+
+for (const [size, padding] of [
+  ['small', ''],
+  ['large', 'x'.repeat(5_000)],
+])
+  test(`a deploy after cancelQueued() does not drop a running job with a key and a ${size} payload`, async (t) => {
+    const node = await startNode({ log() {} });
+    t.after(node.stop);
+    const started: string[] = [];
+    async function run({ data, signal }) {
+      if (started.push(data.cart) > 1) return data.cart;
+      await once(signal, 'abort');
+      throw signal.reason;
+    }
+    const app = node.client.app('shop', { price: defineJob('price', { run }) });
+    const worker = await app.work();
+    const job = await app.price.enqueue({ cart: 'old', padding }, { key: 'cart' });
+    await until(
+      () => started.length === 1,
+      () => 'the job has not started',
+    );
+    await app.price.enqueue({ cart: 'new', padding }, { key: 'cart' });
+    assert.equal(await app.price.cancelQueued(), 1);
+    await worker.stop({ timeout: 0 });
+    await app.work();
+    if (size === 'small') assert.equal(await job.result(), 'old');
+    else {
+      await assert.rejects(job.result(), { name: 'JobFailedError' });
+      assert.equal((await node.client.execution(job.id, 1))?.state, 'failed');
+    }
+    assert.deepEqual(started, size === 'small' ? ['old', 'old'] : ['old']);
+  });

@@ -9,6 +9,7 @@ import { parseSimFlags, type SimFlags, USAGE } from './flags.ts';
 import { MUTANTS } from './mutants.ts';
 import { type MutantDetection, testMutants } from './mutation-gate.ts';
 import { simulateEdits } from './owners/simulate-edits.ts';
+import { simulateFollowUps } from './owners/simulate-follow-ups.ts';
 import { OWNER_COUNT, simulateOwners } from './owners/simulate-owners.ts';
 import { simulateRequests } from './requests/simulate-requests.ts';
 import { runSeeds } from './seed-runner.ts';
@@ -136,7 +137,10 @@ async function runEdits(flags: SimFlags): Promise<number> {
   const exempted: ExemptionCounts[] = [];
   let failed = 0;
   for (const seed of selectSeeds(flags)) {
-    const { violations, counts, days, exemptions } = await simulateEdits(seed);
+    const { days, exemptions, ...edits } = await simulateEdits(seed);
+    const followUps = await simulateFollowUps(seed);
+    const violations = [...edits.violations, ...followUps.violations];
+    const counts = { ...edits.counts, ...followUps.counts };
     exempted.push(exemptions);
     seeds += 1;
     totalDays += days;

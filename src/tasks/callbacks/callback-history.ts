@@ -60,6 +60,13 @@ export function callbackAtLastAttempt(
   return next === undefined ? definition.callback : (next.sent?.callback ?? null);
 }
 
+/** Whether the task has the callback that the run was claimed with. Giving up on a run claims it without sending it. */
+export function hasCallbackOfRun(task: Task, execution: Execution): boolean {
+  const attempts = execution.attempts.filter(({ error, startedAtMs }) => error === null || startedAtMs !== null);
+  const own = callbackAtLastAttempt(task, { ...execution, attempts });
+  return own !== null && serializeCallback(own) === serializeCallback(task.definition.callback);
+}
+
 const serializeCallback = ({ url, method, headers, body, isText }: Callback): string =>
   JSON.stringify([url, method, Object.entries(headers).sort(([one], [other]) => (one < other ? -1 : 1)), body, isText]);
 

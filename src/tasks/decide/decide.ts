@@ -2,6 +2,7 @@ import { unreachable } from '../../base/invariant.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
 import type { DstPolicy, OccurrenceSpan, Schedule, ScheduleRestrictionsInput } from '../../schedule/types.ts';
 import { checkScope } from '../access/access-scope.ts';
+import { hasCallbackOfRun } from '../callbacks/callback-history.ts';
 import { destinationOf } from '../callbacks/destination.ts';
 import { downgradeTraceContext } from '../callbacks/trace-context.ts';
 import type { StateMeta } from '../entities.ts';
@@ -38,6 +39,7 @@ import {
 import { carryOverScheduleState, isSameSchedule, isSameSeries } from '../occurrences/same-schedule.ts';
 import { listOverdueOccurrences, splitOverdue } from '../occurrences/schedule-change.ts';
 import { becameDueWhilePaused, isFutureRun, mayBePreclaimed } from '../runs/preclaim.ts';
+import { hasLostReplacement } from '../runs/replaced-runs.ts';
 import type { DueSpan, Task, TaskDefinition, TaskId, TaskState } from '../task.ts';
 import {
   type ChangeCommand,
@@ -364,14 +366,13 @@ function requireKeyOwnership({ taskId, definition, finishedAtMs }: Task): readon
   return finishedAtMs === null || key === null ? [] : [{ type: 'has-task-key', key, taskId }];
 }
 
-function mayBeRetried(
-  { run }: RetryRun,
-  { definition: { schedule }, nextAtMs, lastScheduledAtMs }: Task,
-  open: readonly Execution[],
-  { level }: DecisionContext,
-): boolean {
+function mayBeRetried({ run }: RetryRun, task: Task, open: readonly Execution[], { level }: DecisionContext): boolean {
+  const { nextAtMs, lastScheduledAtMs } = task;
+  const { schedule } = task.definition;
   const execution = open.find((one) => one.run === run);
   if (execution === undefined) return false;
+  // The task has the payload of a call that was cancelled (J7).
+  if (hasLostReplacement(task, execution) && !hasCallbackOfRun(task, execution)) return false;
   if (schedule.kind === 'once' && execution.trigger === 'schedule') {
     // With `if_past`, the run of an instant can be due later than that instant.
     const currentDueMs = Math.max(schedule.atMs, nextAtMs ?? lastScheduledAtMs ?? 0);

@@ -23,6 +23,8 @@ import { getNamedInstantMs } from './job-type.ts';
  * - J4: a replaced run is not retried (replaced-runs.ts).
  * - J5: the runs of a key do not overlap while the lease holds (`overlap: queue`, and running-jobs.ts).
  * - J6: retention deletes a job early only if J2 does not need it, and no run has failed (retention/job-retention.ts).
+ * - J7: a started run is withdrawn as replaced only while its replacement exists, and never runs with the payload of a
+ *   replacement that was cancelled (replaced-runs.ts).
  */
 type EnqueuePlan =
   | { readonly kind: 'create'; readonly draft: TaskDraft; readonly memory: KeyMemory }

@@ -25,7 +25,3 @@ export function decideCancelFollowUp(task: Task, started: Execution, by: string)
   ];
   return { requires, events, by };
 }
-
-/** Whether the run that replaced this one was cancelled. A failure of this one must then leave a dead letter. */
-export const hasLostFollowUp = ({ nextAtMs, definition: { schedule } }: Task, { scheduledAtMs }: Execution): boolean =>
-  nextAtMs === null && schedule.kind === 'once' && schedule.atMs === scheduledAtMs;

@@ -14,7 +14,7 @@
  * - 11: one sender per target, claims that name a poll, and the distinction between returned and lost claims
  * - 12: request ids, and the time zone and `dst` policy of an interval
  * - 13: a task's description and start deadline, editor tokens that receive runs, and the retention of notifications
- * - 14: alerts about runs that are still being retried
+ * - 14: alerts about runs that are still being retried, and the precondition `replacement-exists`
  *
  * Task fields declare their own version (fields/task-fields.ts). The leader only writes entries that every member can
  * read, which is the feature level of the current configuration.
@@ -137,4 +137,6 @@ export const FEATURE_LEVELS = {
   largePayloads: 13,
   /** A recurring task alerts while its run is still being retried. */
   stallAlerts: 14,
+  /** The withdrawal of a replaced run checks that its replacement still exists. */
+  checkedReplacements: 14,
 } as const;

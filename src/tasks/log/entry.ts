@@ -8,6 +8,7 @@ import { hasOpenAttempt } from '../execution.ts';
 import type { NamespacedKey } from '../namespaced-key.ts';
 import { encodeDeadlineRowKey } from '../notifications/monitored-tasks.ts';
 import { findRecordedOutage } from '../retries/recorded-outages.ts';
+import { hasLostReplacement } from '../runs/replaced-runs.ts';
 import { isLaterTaskId, type TaskId } from '../task.ts';
 import { encodeTaskKeyRowKey } from '../task-key.ts';
 import { FEATURE_LEVELS } from './entry-version.ts';
@@ -112,6 +113,8 @@ export type Precondition =
   | { readonly type: 'failure-told'; readonly taskId: TaskId }
   /** The run has failed permanently and has not been retried. */
   | { readonly type: 'run-failed'; readonly taskId: TaskId; readonly run: number }
+  /** The run that has replaced this one was neither cancelled nor skipped. Since entry version 14. */
+  | { readonly type: 'replacement-exists'; readonly taskId: TaskId; readonly run: number }
   /** The list of cluster problems has not changed. Since entry version 11. */
   | { readonly type: 'problems-at-revision'; readonly revision: number }
   /** An outage of this target is recorded in the state, or is not, as `isKnown` specifies. Since entry version 9. */
@@ -184,6 +187,11 @@ function isSatisfied(precondition: Precondition, state: EntityStore): boolean {
     }
     case 'run-failed':
       return state.execution(precondition.taskId, precondition.run)?.state === 'failed';
+    case 'replacement-exists': {
+      const task = state.task(precondition.taskId);
+      const execution = state.execution(precondition.taskId, precondition.run);
+      return task !== undefined && execution !== undefined && !hasLostReplacement(task, execution);
+    }
     case 'failure-untold':
       return state.task(precondition.taskId)?.failureTold !== true;
     case 'failure-told':
@@ -226,10 +234,14 @@ export const buildRunEntityRefs = (taskId: TaskId, run: number): readonly Entity
 
 type RunPrecondition = Extract<
   Precondition,
-  { readonly type: 'attempt-due' | 'attempt-open' | 'job-open' | 'run-failed' }
+  { readonly type: 'attempt-due' | 'attempt-open' | 'job-open' | 'run-failed' | 'replacement-exists' }
 >;
 const isRunPrecondition = (one: Precondition): one is RunPrecondition =>
-  one.type === 'attempt-due' || one.type === 'attempt-open' || one.type === 'job-open' || one.type === 'run-failed';
+  one.type === 'attempt-due' ||
+  one.type === 'attempt-open' ||
+  one.type === 'job-open' ||
+  one.type === 'run-failed' ||
+  one.type === 'replacement-exists';
 
 export function collectEntityRefs(content: EntryContent): readonly EntityRef[] {
   const refs: EntityRef[] = [];

@@ -1,7 +1,6 @@
 import { destinationOf } from '../callbacks/destination.ts';
 import type { AttemptFailed, AttemptMeasurement, ExecutionFailed } from '../evolve/event.ts';
 import { type Attempt, countAttempts, type Execution } from '../execution.ts';
-import { hasLostFollowUp } from '../jobs/follow-up.ts';
 import {
   BACKOFF_FACTOR,
   DEFAULT_RETRY_POLICY,
@@ -15,6 +14,7 @@ import {
 } from '../limits.ts';
 import { isKeyFailureDue } from '../notifications/failing-keys.ts';
 import { runExpiresAtMs } from '../occurrences/due-times.ts';
+import { hasLostReplacement } from '../runs/replaced-runs.ts';
 import type { RetryPolicy, Task } from '../task.ts';
 import { classifyTargetFailure, type FailureKind } from './outage.ts';
 
@@ -101,7 +101,7 @@ export function decideRetry(
   const nextAttemptAtMs = nowMs + (plan?.delayMs ?? 0);
   const isExhausted = plan === null || (!plan.isFree && execution.failures + 1 >= task.definition.retry.attempts);
   const failsForKey =
-    execution.isReplaced === true && (isKeyFailureDue(task, nowMs) || hasLostFollowUp(task, execution));
+    execution.isReplaced === true && (isKeyFailureDue(task, nowMs) || hasLostReplacement(task, execution));
   if (isExhausted || failsForKey || nextAttemptAtMs >= runExpiresAtMs(task, execution))
     return { type: 'ExecutionFailed', ...measured };
   return { type: 'AttemptFailed', ...measured, nextAttemptAtMs, ...(plan.isFree ? { isFree: true } : {}) };

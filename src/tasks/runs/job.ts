@@ -11,7 +11,7 @@ import type { LogDecision, Precondition } from '../log/entry.ts';
 import { decideRetry, type OutcomeContext } from '../retries/retry-policy.ts';
 import type { Task, TaskDefinition } from '../task.ts';
 import { decideLostAttempt } from './lost-attempts.ts';
-import { withdrawIfReplaced } from './replaced-runs.ts';
+import { endAttemptOfRun } from './replaced-runs.ts';
 
 /**
  * Asynchronous jobs: the target accepts a run and reports its result later. No node is involved while the target works,
@@ -60,9 +60,9 @@ export function decideJobOutcome(
   const attempt = lastAttempt?.number ?? 0;
   const attemptRef = { taskId, run, attempt };
   const times = { startedAtMs: lastAttempt?.startedAtMs ?? lastAttempt?.claimedAtMs ?? nowMs, endedAtMs: nowMs };
+  const isOpen = outcome.kind === 'silent' ? requireExpiredJob(execution) : requireOpenJob(execution);
   const toDecision = (event: LogDecision['events'][number]): LogDecision => ({
-    requires: [outcome.kind === 'silent' ? requireExpiredJob(execution) : requireOpenJob(execution)],
-    events: withdrawIfReplaced(execution, event),
+    ...endAttemptOfRun(task, execution, isOpen, event, context),
     by: 'job',
   });
   if (outcome.kind === 'silent') {

@@ -122,22 +122,26 @@ export function decideLeaseReport(
   context: OutcomeContext,
 ): readonly LogDecision[] {
   const { nowMs, level = 0 } = context;
-  const requires = [requireOpenJob(execution)];
   const attempt = execution.attempts.at(-1) as Attempt;
   if (report.kind === 'heartbeat')
-    return [{ requires, events: [createRenewal(task, execution, nowMs, report.startedAtMs)], by: 'job' }];
+    return [
+      {
+        requires: [requireOpenJob(execution)],
+        events: [createRenewal(task, execution, nowMs, report.startedAtMs)],
+        by: 'job',
+      },
+    ];
   if (report.kind === 'released') {
     if (attempt.startedAtMs !== null || (execution.state === 'running' && level < FEATURE_LEVELS.boundClaims))
       return [];
     const withheld = { kind: 'withheld', changed: true, cause: 'worker_declined' } as const;
-    return decideOutcome(task, execution, withheld, context).map((decision) => ({ ...decision, requires }));
+    return decideOutcome(task, execution, withheld, context);
   }
   const { tookMs, ...result } = report;
   const isAccepted = task.definition.completion === 'report' && result.status < 300;
   const startedAtMs = Math.min(attempt.startedAtMs ?? nowMs, Math.max(attempt.claimedAtMs, nowMs - tookMs));
   const outcome = { ...result, kind: 'response', startedAtMs, endedAtMs: nowMs } as const;
-  const decisions = decideOutcome(task, execution, isAccepted ? { ...outcome, isAccepted } : outcome, context);
-  return decisions.map((decision, at) => (at === 0 ? { ...decision, requires } : decision));
+  return decideOutcome(task, execution, isAccepted ? { ...outcome, isAccepted } : outcome, context);
 }
 
 /** Records that the claim of a cancelled run had not started (cancelled-claims.ts). */

@@ -10,10 +10,10 @@ import { isTargetFailure } from '../retries/outage.ts';
 import { decideRetry, type OutcomeContext } from '../retries/retry-policy.ts';
 import type { Task } from '../task.ts';
 import { decideDeferral } from './deferral.ts';
-import { createJobAwaited } from './job.ts';
+import { createJobAwaited, requireOpenJob } from './job.ts';
 import { decideLostAttempt } from './lost-attempts.ts';
 import { isPreclaimed } from './preclaim.ts';
-import { withdrawIfReplaced } from './replaced-runs.ts';
+import { endAttemptOfRun } from './replaced-runs.ts';
 import { capWaits, type StoredWait, type WithheldCause } from './waits.ts';
 
 /** The result of an attempt, as observed by its sender. */
@@ -79,9 +79,9 @@ export function decideOutcome(
   const { taskId, run } = execution;
   const event = toOutcomeEvent(task, execution, { taskId, run, attempt }, outcome, context);
   const waits = senderWaitsOf(execution, outcome, context);
+  const ended = waits === null ? event : { ...event, ...waits };
   const result: LogDecision = {
-    requires: [{ type: 'attempt-open', taskId, run, attempt }],
-    events: withdrawIfReplaced(execution, waits === null ? event : { ...event, ...waits }),
+    ...endAttemptOfRun(task, execution, requireOpenJob(execution), ended, context),
     by: 'dispatch',
   };
   if (outcome.kind !== 'response' || outcome.status !== GONE || event.type === 'AttemptWithheld') return [result];

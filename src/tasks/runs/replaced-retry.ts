@@ -3,15 +3,24 @@ import type { LogDecision } from '../log/entry.ts';
 import { mustFailIfReplaced } from '../notifications/failing-keys.ts';
 import type { Task } from '../task.ts';
 import type { ClaimContext } from './claim.ts';
-import { decideWithdrawRetry } from './replaced-runs.ts';
-import { failUnsentRun } from './unsent-runs.ts';
+import { decideWithdrawRetry, hasLostReplacement, LOST_REPLACEMENT_CAUSE } from './replaced-runs.ts';
+import { type ExpiryCause, failUnsentRun } from './unsent-runs.ts';
 
-/** Ends a replaced run that is still waiting, without sending it (J4). It fails if its key keeps failing. */
+/**
+ * Ends a replaced run that is still waiting, without sending it (J4). It fails if its key keeps failing, or if nothing
+ * replaces it anymore (J7).
+ */
 export function decideReplacedRetry(task: Task, execution: Execution, context: ClaimContext): LogDecision {
+  const cause = findFailureCause(task, execution, context.nowMs);
+  const failed = cause === null ? null : failUnsentRun(task, execution, context, cause);
+  return failed?.decision ?? decideWithdrawRetry(execution, context.level);
+}
+
+function findFailureCause(task: Task, execution: Execution, nowMs: number): ExpiryCause | null {
+  if (hasLostReplacement(task, execution)) return LOST_REPLACEMENT_CAUSE;
   const last = execution.attempts.findLast(({ result }) => result === 'failed');
-  if (last === undefined || !mustFailIfReplaced(task, execution, context.nowMs)) return decideWithdrawRetry(execution);
+  if (last === undefined || !mustFailIfReplaced(task, execution, nowMs)) return null;
   const reason = [last.error ?? `status ${last.status}`, last.excerpt].filter(Boolean).join(': ');
   const detail = `the runs of this key have been failing for an hour or more, most recently with ${reason}`;
-  const failed = failUnsentRun(task, execution, context, { error: 'given_up', detail });
-  return failed?.decision ?? decideWithdrawRetry(execution);
+  return { error: 'given_up', detail };
 }

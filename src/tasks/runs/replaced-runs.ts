@@ -1,32 +1,85 @@
-import type { ExecutionsWithdrawn, TaskEvent } from '../evolve/event.ts';
+import { hasCallbackOfRun } from '../callbacks/callback-history.ts';
+import type { AttemptFailed, AttemptLost, AttemptWithheld, TaskEvent } from '../evolve/event.ts';
 import type { Execution } from '../execution.ts';
-import type { LogDecision } from '../log/entry.ts';
+import type { LogDecision, Precondition } from '../log/entry.ts';
+import { FEATURE_LEVELS } from '../log/entry-version.ts';
+import type { Task } from '../task.ts';
 
 /**
  * Replaced runs: runs of a one-time task that has since been moved to another instant. An attempt that is already in
- * flight completes, but is not retried.
+ * flight completes, but is not retried (J4).
+ *
+ * Such a run is withdrawn only while its replacement exists (J7). If that was cancelled or skipped, a run that was
+ * interrupted restarts with its own payload. If the task no longer has that payload, the run fails.
  */
 
-const RETRY_EVENT_TYPES: ReadonlySet<TaskEvent['type']> = new Set(['AttemptFailed', 'AttemptLost', 'AttemptWithheld']);
+/** Whether the run that replaced this one was cancelled or skipped. A precondition depends on this rule. */
+export const hasLostReplacement = (task: Task, { isReplaced, run, scheduledAtMs }: Execution): boolean => {
+  const { schedule } = task.definition;
+  if (isReplaced !== true || task.nextAtMs !== null || schedule.kind !== 'once') return false;
+  return schedule.atMs === scheduledAtMs || task.runCount === run;
+};
 
-/**
- * Returns the event that ends an attempt. If the task was rescheduled during the attempt, an `ExecutionsWithdrawn`
- * event follows and cancels the retry.
- */
-export function withdrawIfReplaced({ taskId, run, isReplaced }: Execution, event: TaskEvent): readonly TaskEvent[] {
-  if (isReplaced !== true || !RETRY_EVENT_TYPES.has(event.type)) return [event];
-  return [
-    event,
-    { type: 'ExecutionsWithdrawn', taskId, runs: [run], takenThroughMs: null } satisfies ExecutionsWithdrawn,
-  ];
+/** The task keeps the settings of the replacement, which must not weaken `at_most_once`. */
+function mayRestart(task: Task, execution: Execution): boolean {
+  const claimedAtMs = execution.attempts.at(-1)?.claimedAtMs ?? 0;
+  const hasOtherDelivery = task.records.some(
+    ({ atMs, changed }) => atMs >= claimedAtMs && changed?.includes('delivery'),
+  );
+  return hasLostReplacement(task, execution) && hasCallbackOfRun(task, execution) && !hasOtherDelivery;
 }
 
-/** Whether a replaced run still waits (J4): its result was decided just before the update, or its key keeps failing. */
-export const isReplacedRetry = ({ isReplaced, state, revivedAtMs }: Execution): boolean =>
-  isReplaced === true && state === 'waiting' && revivedAtMs === undefined;
+export const LOST_REPLACEMENT_CAUSE = {
+  error: 'given_up',
+  detail:
+    'the run did not finish, and cannot restart because a later call replaced it and was then cancelled or skipped',
+} as const;
 
-export const decideWithdrawRetry = ({ taskId, run, attempts }: Execution): LogDecision => ({
-  requires: [{ type: 'attempt-due', taskId, run, attempt: (attempts.at(-1)?.number ?? 0) + 1 }],
-  events: [{ type: 'ExecutionsWithdrawn', taskId, runs: [run], takenThroughMs: null }],
-  by: 'schedule',
-});
+const isRequeue = (event: TaskEvent): event is AttemptFailed | AttemptLost | AttemptWithheld =>
+  event.type === 'AttemptFailed' || event.type === 'AttemptLost' || event.type === 'AttemptWithheld';
+
+/** Completes the decision that ends an attempt with `event`, so that it does not requeue a replaced run. */
+export function endAttemptOfRun(
+  task: Task,
+  execution: Execution,
+  isOpen: Precondition,
+  event: TaskEvent,
+  { nowMs, level = 0 }: { readonly nowMs: number; readonly level?: number },
+): Omit<LogDecision, 'by'> {
+  if (execution.isReplaced !== true || !isRequeue(event) || mayRestart(task, execution))
+    return { requires: [isOpen], events: [event] };
+  if (!hasLostReplacement(task, execution)) return withdraw(execution, isOpen, [event], level);
+  const { taskId, run, attempt } = event;
+  const { error, detail: excerpt } = LOST_REPLACEMENT_CAUSE;
+  const startedAtMs = execution.attempts.at(-1)?.claimedAtMs ?? nowMs;
+  const failure = { taskId, run, attempt, startedAtMs, endedAtMs: nowMs, status: null, error, excerpt };
+  return { requires: [isOpen], events: [{ type: 'ExecutionFailed', ...failure }] };
+}
+
+/**
+ * Whether a replaced run waits and has to end: its result was decided just before the update, or its key keeps
+ * failing.
+ */
+export function isReplacedRetry(task: Task, execution: Execution): boolean {
+  const { isReplaced, state, revivedAtMs } = execution;
+  return isReplaced === true && state === 'waiting' && revivedAtMs === undefined && !mayRestart(task, execution);
+}
+
+export function decideWithdrawRetry(execution: Execution, level = 0): LogDecision {
+  const { taskId, run, attempts } = execution;
+  const isWaiting = { type: 'attempt-due', taskId, run, attempt: (attempts.at(-1)?.number ?? 0) + 1 } as const;
+  return { ...withdraw(execution, isWaiting, [], level), by: 'schedule' };
+}
+
+function withdraw(
+  { taskId, run }: Execution,
+  isCurrent: Precondition,
+  before: readonly TaskEvent[],
+  level: number,
+): Omit<LogDecision, 'by'> {
+  const isStillReplaced = { type: 'replacement-exists', taskId, run } as const;
+  return {
+    requires: level < FEATURE_LEVELS.checkedReplacements ? [isCurrent] : [isCurrent, isStillReplaced],
+    events: [...before, { type: 'ExecutionsWithdrawn', taskId, runs: [run], takenThroughMs: null }],
+  };
+}

@@ -22,6 +22,8 @@ export class EditedCluster {
   readonly #errors: string[] = [];
   #server: TestServer | null = null;
   #takenRequests = 0;
+  /** During a race, one loop moves the clock for both requests. */
+  #isRacing = false;
 
   constructor(seed: number, nodeIds: readonly string[], clock: ManualClock, target: Target) {
     const determinism = { random: createRandom(seed, 'node').next, writesAfterSends: false };
@@ -75,6 +77,16 @@ export class EditedCluster {
     return status < 300 ? ((body ?? {}) as T) : null;
   }
 
+  /** Starts `second` this many turns after `first`, and waits for both. */
+  async race(first: () => Promise<unknown>, second: () => Promise<unknown>, turns: number): Promise<void> {
+    this.#isRacing = true;
+    const started = first();
+    for (let turn = 0; turn < turns; turn += 1) await new Promise((resolve) => setImmediate(resolve));
+    const both = Promise.all([started, second()]);
+    this.#isRacing = false;
+    await this.#settle(both);
+  }
+
   /** Stores a calendar, and waits until its tasks are rescheduled. An extra workday has the prefix `+`. */
   async setCalendar(name: string, days: readonly string[]): Promise<void> {
     const daysOff = ['2030-01-01', ...days.filter((day) => !day.startsWith('+'))];
@@ -91,6 +103,7 @@ export class EditedCluster {
   }
 
   async #settle<T>(promise: Promise<T> | undefined, isReady = () => true): Promise<T | undefined> {
+    if (this.#isRacing) return promise;
     let isDone = false;
     const pending = promise?.finally(() => {
       isDone = true;

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { randomizedTest, seedsOfSuite } from '../../support/randomized.ts';
 import { simulateEdits } from './simulate-edits.ts';
+import { simulateFollowUps } from './simulate-follow-ups.ts';
 
 const SEEDS = seedsOfSuite(2, 20);
 
@@ -17,3 +18,14 @@ randomizedTest('random schedule edits and calendar uploads lose, double and wron
   t.diagnostic(JSON.stringify(totals));
   for (const [name, total] of Object.entries(totals)) assert.ok(total >= SEEDS.length / 2, `${total} ${name}`);
 });
+
+randomizedTest(
+  'a running job whose follow-up is removed restarts with its own payload, or is a dead letter',
+  async () => {
+    for (const seed of SEEDS) {
+      const { violations, counts } = await simulateFollowUps(seed);
+      assert.deepEqual(violations, [], `npm run sim -- --edits --seed ${seed}`);
+      for (const [name, count] of Object.entries(counts)) assert.ok(count > 0, `seed ${seed} has no ${name}`);
+    }
+  },
+);
