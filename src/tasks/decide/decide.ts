@@ -38,8 +38,8 @@ import {
 } from '../occurrences/plan-due-time.ts';
 import { carryOverScheduleState, isSameSchedule, isSameSeries } from '../occurrences/same-schedule.ts';
 import { listOverdueOccurrences, splitOverdue } from '../occurrences/schedule-change.ts';
+import { hasLostReplacement } from '../runs/lost-replacement.ts';
 import { becameDueWhilePaused, isFutureRun, mayBePreclaimed } from '../runs/preclaim.ts';
-import { hasLostReplacement } from '../runs/replaced-runs.ts';
 import type { DueSpan, Task, TaskDefinition, TaskId, TaskState } from '../task.ts';
 import {
   type ChangeCommand,

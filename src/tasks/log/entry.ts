@@ -8,7 +8,7 @@ import { hasOpenAttempt } from '../execution.ts';
 import type { NamespacedKey } from '../namespaced-key.ts';
 import { encodeDeadlineRowKey } from '../notifications/monitored-tasks.ts';
 import { findRecordedOutage } from '../retries/recorded-outages.ts';
-import { hasLostReplacement } from '../runs/replaced-runs.ts';
+import { hasLostReplacement } from '../runs/lost-replacement.ts';
 import { isLaterTaskId, type TaskId } from '../task.ts';
 import { encodeTaskKeyRowKey } from '../task-key.ts';
 import { FEATURE_LEVELS } from './entry-version.ts';

@@ -14,7 +14,7 @@ import {
 } from '../limits.ts';
 import { isKeyFailureDue } from '../notifications/failing-keys.ts';
 import { runExpiresAtMs } from '../occurrences/due-times.ts';
-import { hasLostReplacement } from '../runs/replaced-runs.ts';
+import { hasLostReplacement } from '../runs/lost-replacement.ts';
 import type { RetryPolicy, Task } from '../task.ts';
 import { classifyTargetFailure, type FailureKind } from './outage.ts';
 

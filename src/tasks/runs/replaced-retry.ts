@@ -3,7 +3,8 @@ import type { LogDecision } from '../log/entry.ts';
 import { mustFailIfReplaced } from '../notifications/failing-keys.ts';
 import type { Task } from '../task.ts';
 import type { ClaimContext } from './claim.ts';
-import { decideWithdrawRetry, hasLostReplacement, LOST_REPLACEMENT_CAUSE } from './replaced-runs.ts';
+import { hasLostReplacement } from './lost-replacement.ts';
+import { decideWithdrawRetry, LOST_REPLACEMENT_CAUSE } from './replaced-runs.ts';
 import { type ExpiryCause, failUnsentRun } from './unsent-runs.ts';
 
 /**

@@ -4,6 +4,7 @@ import type { Execution } from '../execution.ts';
 import type { LogDecision, Precondition } from '../log/entry.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import type { Task } from '../task.ts';
+import { hasLostReplacement } from './lost-replacement.ts';
 
 /**
  * Replaced runs: runs of a one-time task that has since been moved to another instant. An attempt that is already in
@@ -12,13 +13,6 @@ import type { Task } from '../task.ts';
  * Such a run is withdrawn only while its replacement exists (J7). If that was cancelled or skipped, a run that was
  * interrupted restarts with its own payload. If the task no longer has that payload, the run fails.
  */
-
-/** Whether the run that replaced this one was cancelled or skipped. A precondition depends on this rule. */
-export const hasLostReplacement = (task: Task, { isReplaced, run, scheduledAtMs }: Execution): boolean => {
-  const { schedule } = task.definition;
-  if (isReplaced !== true || task.nextAtMs !== null || schedule.kind !== 'once') return false;
-  return schedule.atMs === scheduledAtMs || task.runCount === run;
-};
 
 /** The task keeps the settings of the replacement, which must not weaken `at_most_once`. */
 function mayRestart(task: Task, execution: Execution): boolean {
