@@ -1,6 +1,8 @@
 export const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 const POLL_INTERVAL_MS = 20;
+/** Lets a test with mocked timers wait for real sockets. */
+const setRealTimeout = setTimeout;
 
 /**
  * Polls until the condition holds. A target in the test process needs the event loop in order to respond, so each pause
@@ -19,7 +21,7 @@ export async function until(
     const tookMs = performance.now() - startedAtMs;
     if (await result) return;
     if (performance.now() > deadline) throw new Error(`timed out after ${timeoutMs} ms: ${await describeFailure()}`);
-    await sleep(Math.max(POLL_INTERVAL_MS, Math.ceil(tookMs)));
+    await new Promise((resolve) => setRealTimeout(resolve, Math.max(POLL_INTERVAL_MS, Math.ceil(tookMs))));
   }
 }
 

@@ -11,19 +11,15 @@ import {
   RAFT_PING_INTERVAL_MS,
 } from '../../src/transport/limits.ts';
 import { ReconnectingConnection } from '../../src/transport/reconnecting-connection.ts';
+import { until } from '../harness/wait.ts';
 
 /** The sockets are real, but the timers and the event loop's busy time are mocked. */
 
 const INFO = 'INFO {"server_id":"S","version":"2.10.0","proto":1,"headers":true,"max_payload":1048576}\r\n';
-/** Only ends a test that would otherwise hang. */
-const WAIT_MS_MAX = 60_000;
 
 async function waitUntil(condition: () => boolean): Promise<void> {
-  const deadlineMs = performance.now() + WAIT_MS_MAX;
-  do {
-    assert.ok(performance.now() < deadlineMs, `timed out: ${condition}`);
-    await new Promise((resolve) => setImmediate(resolve));
-  } while (!condition());
+  await new Promise((resolve) => setImmediate(resolve));
+  await until(condition, () => String(condition));
 }
 
 /** Connects to a server that sends nothing until the test calls `greet`. */
