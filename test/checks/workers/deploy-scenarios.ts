@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import type { Execution, Task } from '../../../src/client/types.ts';
 import { waitFor } from '../../harness/wait.ts';
 import type { Scenario } from './job-scenarios.ts';
+import type { Queue } from './testbed.ts';
 
 interface ListedWorker {
   readonly host: string | null;
@@ -12,6 +13,19 @@ interface ListedWorker {
 }
 
 const wasRejected = ({ attempts }: Execution): boolean => attempts.some(({ deferred }) => deferred === 'rejected');
+
+/** Cancels the follow-up of a running key, and then stops the worker so that the running job is interrupted. */
+async function interruptAfterCancelQueued(queue: Queue, text: string) {
+  const next = queue.startApp();
+  const previous = await queue.startApp().work({ stopTimeoutMs: 100 });
+  const job = await next.enqueue('act', { action: 'hold', text }, { key: 'cart' });
+  const start = await previous.process.waitForEvent('start');
+  await next.enqueue('act', { action: 'return', text: 'cancelled' }, { key: 'cart' });
+  assert.equal(await next.cancelQueued('act'), 1);
+  await previous.stop();
+  next.process.finish(start);
+  return { job, next: await next.work() };
+}
 
 /** The scenarios in which several versions of an application meet, by title. */
 export const DEPLOY_SCENARIOS: Readonly<Record<string, Scenario>> = {
@@ -73,6 +87,18 @@ export const DEPLOY_SCENARIOS: Readonly<Record<string, Scenario>> = {
     const { state, attempts } = await queue.waitForRun(job.id, (run) => run.attempts[0]?.result !== 'open');
     assert.deepEqual([state, attempts.length], ['succeeded', 1]);
     assert.equal(await producer.result(job), 'finished');
+  },
+
+  'an interrupted job whose follow-up was cancelled runs again with its own payload': async (t, testbed, command) => {
+    const { job, next } = await interruptAfterCancelQueued(testbed.createQueue(t, command), 'own');
+    assert.equal(await next.result(job), 'own');
+    assert.deepEqual(next.starts, ['own 1']);
+  },
+
+  'an interrupted large job whose follow-up was cancelled becomes a dead letter': async (t, testbed, command) => {
+    const { job, next } = await interruptAfterCancelQueued(testbed.createQueue(t, command), 'x'.repeat(5_000));
+    await assert.rejects(next.result(job), { kind: 'failed', state: 'failed' });
+    assert.deepEqual(next.starts, []);
   },
 
   'sync registers the schedules, and prunes only removed ones of its namespace': async (t, testbed, command) => {
