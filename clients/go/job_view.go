@@ -21,6 +21,8 @@ type JobView[R any] struct {
 	Run       int    `json:"run"` // The open or pending run, or else the last one.
 	// The run that Result awaits: the follow-up of a running key, if it has one. Zero from older nodes.
 	ResultRun int `json:"result_run"`
+	// How often in a row a stopping worker has interrupted the handler, among the attempts that are retained.
+	Interruptions int `json:"interruptions"`
 	// "scheduled", "queued", "running", "retrying", "paused", "succeeded", "failed" or "cancelled".
 	State      string     `json:"state"`
 	Progress   *float64   `json:"progress"` // In percent.

@@ -63,6 +63,21 @@ func TestRetryOfCallAppliesAndFailureKeepsProgress(t *testing.T) {
 	equal(t, []any{view.State, view.Error.Message, *view.Progress, view.Message}, []any{"failed", "declined", 70.0, "card"})
 }
 
+func TestViewCountsInterruptions(t *testing.T) {
+	app := NewApp(nodes, "outlasting")
+	workerCtx, stop := context.WithCancel(ctx)
+	defer stop()
+	export := Define(app, "export", func(ctx context.Context, _ *Job[None]) error {
+		stop()
+		<-ctx.Done()
+		return ctx.Err()
+	}, nil)
+	id := must(export.Enqueue(ctx, None{}, nil)).ID
+	must(0, app.Work(workerCtx, &WorkOptions{StopTimeout: time.Millisecond}))
+	view := must(export.Get(ctx, id))
+	equal(t, []int{view.Attempt, view.Interruptions}, []int{0, 1})
+}
+
 func TestHeartbeatsRepeatProgress(t *testing.T) {
 	repeated, proxy := make(chan struct{}, 1000), newProxy()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -170,6 +170,8 @@ class Interruptions(AppTestCase):
         self.assertEqual(interrupted, [False, True, True, True, True])
         results = [next(nodes.executions(one.id))["attempts"][0]["result"] for one in jobs]
         self.assertEqual(results, ["withheld", "withheld", "withheld", "failed", "failed"])
+        views = [job.get(one.id) for one in jobs[1:4]]
+        self.assertEqual([view and view.get("interruptions") for view in views], [1, 1, None])
 
     def test_a_handler_that_returns_succeeds_unless_it_has_seen_the_cancellation(self) -> None:
         started = threading.Semaphore(0)

@@ -195,11 +195,12 @@ class _JobError(TypedDict):
     stack: str | None
 
 
-class _ResultRun(TypedDict, total=False):
+class _OptionalJobFields(TypedDict, total=False):
     result_run: int  # The run that `result` awaits: the follow-up of a running key, if any. Older nodes omit it.
+    interruptions: int  # How often in a row a stopping worker has interrupted the handler. Absent if it is 0.
 
 
-class JobView(_Result, _ResultRun):
+class JobView(_Result, _OptionalJobFields):
     id: str
     namespace: str | None
     app: str
