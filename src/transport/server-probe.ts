@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import net from 'node:net';
 import tls from 'node:tls';
-import { CONNECT_TIMEOUT_MS } from './limits.ts';
+import { CONNECT_BUSY_MS_MIN, CONNECT_TIMEOUT_MS, CONNECT_TIMEOUT_MS_MAX } from './limits.ts';
 import { extractServerHost, type NatsSecrets } from './nats-access.ts';
 import { resolveServer } from './reconnecting-connection.ts';
 
@@ -12,7 +12,21 @@ export type ProbeResult =
 
 /** Connects to a port of a NATS server and reads its certificate. It sends nothing but the TLS handshake. */
 export async function probeServer(url: URL, secrets: NatsSecrets['tls'], tlsFirst: boolean): Promise<ProbeResult> {
-  const [host, signal] = [extractServerHost(url.href), AbortSignal.timeout(CONNECT_TIMEOUT_MS)];
+  const loopAtStart = performance.eventLoopUtilization();
+  const signal = AbortSignal.timeout(CONNECT_TIMEOUT_MS);
+  const result = await probeOnce(url, secrets, tlsFirst, signal);
+  if (!signal.aborted || performance.eventLoopUtilization(loopAtStart).active < CONNECT_BUSY_MS_MIN) return result;
+  // This node may be short of CPU, so the timeout says nothing about the server.
+  return probeOnce(url, secrets, tlsFirst, AbortSignal.timeout(CONNECT_TIMEOUT_MS_MAX));
+}
+
+async function probeOnce(
+  url: URL,
+  secrets: NatsSecrets['tls'],
+  tlsFirst: boolean,
+  signal: AbortSignal,
+): Promise<ProbeResult> {
+  const host = extractServerHost(url.href);
   let kind: 'unreachable' | 'noHandshake' = 'unreachable';
   try {
     await Promise.race([resolveServer(host), once(signal, 'abort')]);
