@@ -143,6 +143,7 @@ export class ReconnectingConnection {
     } catch (error) {
       const busyMs = performance.eventLoopUtilization(loopAtStart).active;
       server.timeoutMs = computeConnectTimeoutMs(busyMs);
+      this.#extendTimeouts(server.timeoutMs);
       const reason = describeNatsError(error);
       if (busyMs >= CONNECT_BUSY_MS_MIN && isSilence(error)) return `${reason} (this node may be short of CPU)`;
       return reason + (connection === null ? suggestTlsFirst(error, access) : '');
@@ -172,7 +173,13 @@ export class ReconnectingConnection {
     await this.#withTimeout(CLOSE_FLUSH_TIMEOUT_MS, fallback.flush()).catch(() => {});
     if (fallback.isClosed()) return;
     this.#isReturning = true;
+    this.#extendTimeouts(timeoutMs);
     await fallback.close();
+  }
+
+  /** A shortage of CPU slows the connection to every server. */
+  #extendTimeouts(timeoutMs: number): void {
+    for (const server of this.#servers) server.timeoutMs = Math.max(server.timeoutMs, timeoutMs);
   }
 
   /** Watches a connection's status events until it closes, and returns the reason. */
