@@ -63,7 +63,8 @@ for (const [size, padding] of [
     if (size === 'small') assert.equal(await job.result(), 'old');
     else {
       await assert.rejects(job.result(), { name: 'JobFailedError' });
-      assert.equal((await node.client.execution(job.id, 1))?.state, 'failed');
+      assert.equal((await node.client.execution(job.id, 1))?.attempts.at(-1)?.error, 'replacement_lost');
+      await assert.rejects(node.client.retry({ task_id: job.id, run: 1 }), /has lost its payload/);
     }
     assert.deepEqual(started, size === 'small' ? ['old', 'old'] : ['old']);
   });

@@ -187,10 +187,10 @@ export function decideChange(
     return refused(createRefusal('task_finished', `the task is ${task.state}, so it can no longer be changed`));
   }
   if (command.type === 'RetryRun' && !mayBeRetried(command, task, open, context)) {
-    const state = open.find(({ run }) => run === command.run)?.state;
-    const problem =
-      state === 'failed' ? 'was replaced by a run at another time' : 'is neither permanently failed nor waiting';
-    const why = state === undefined ? 'does not exist, or is no longer retained' : problem;
+    const why = explainRefusedRetry(
+      task,
+      open.find(({ run }) => run === command.run),
+    );
     return refused(createRefusal('run_not_failed', `run ${command.run} of the task ${why}`));
   }
   const { taskId, version } = task;
@@ -371,8 +371,7 @@ function mayBeRetried({ run }: RetryRun, task: Task, open: readonly Execution[],
   const { schedule } = task.definition;
   const execution = open.find((one) => one.run === run);
   if (execution === undefined) return false;
-  // The task has the payload of a call that was cancelled (J7).
-  if (hasLostReplacement(task, execution) && !hasCallbackOfRun(task, execution)) return false;
+  if (hasLostPayload(task, execution)) return false;
   if (schedule.kind === 'once' && execution.trigger === 'schedule') {
     // With `if_past`, the run of an instant can be due later than that instant.
     const currentDueMs = Math.max(schedule.atMs, nextAtMs ?? lastScheduledAtMs ?? 0);
@@ -380,6 +379,18 @@ function mayBeRetried({ run }: RetryRun, task: Task, open: readonly Execution[],
     if (execution.scheduledAtMs !== schedule.atMs && execution.scheduledAtMs !== currentDueMs) return false;
   }
   return execution.state === 'failed' || (execution.state === 'waiting' && level >= FEATURE_LEVELS.outages);
+}
+
+/** Whether the task has the payload of a call that replaced this run and was then cancelled (J7). */
+const hasLostPayload = (task: Task, execution: Execution): boolean =>
+  hasLostReplacement(task, execution) && !hasCallbackOfRun(task, execution);
+
+function explainRefusedRetry(task: Task, execution: Execution | undefined): string {
+  if (execution === undefined) return 'does not exist, or is no longer retained';
+  if (execution.state !== 'failed') return 'is neither permanently failed nor waiting';
+  return hasLostPayload(task, execution)
+    ? 'has lost its payload to a later call that was cancelled: enqueue the job again'
+    : 'was replaced by a run at another time';
 }
 
 const RERUN_COMMAND_TYPES: readonly ChangeCommand['type'][] = ['RunTask', 'RetryRun', 'BackfillTask'];

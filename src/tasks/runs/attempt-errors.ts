@@ -21,6 +21,7 @@ const ERROR_LABELS: Readonly<Record<string, string>> = {
   node_lost: 'its node failed',
   job_silent: 'the target did not report in time',
   target_down: 'the target was down for too long',
+  replacement_lost: 'the run was interrupted after its follow-up was cancelled, and could not restart',
   given_up: 'the run did not succeed within the task’s time limit',
 };
 

@@ -24,7 +24,7 @@ function mayRestart(task: Task, execution: Execution): boolean {
 }
 
 export const LOST_REPLACEMENT_CAUSE = {
-  error: 'given_up',
+  error: 'replacement_lost',
   detail:
     'the run did not finish, and cannot restart because a later call replaced it and was then cancelled or skipped',
 } as const;

@@ -15,7 +15,7 @@ export interface RunEndDecision {
 }
 
 export interface ExpiryCause {
-  readonly error: 'target_down' | 'given_up';
+  readonly error: 'target_down' | 'given_up' | 'replacement_lost';
   readonly detail: string;
 }
 
