@@ -14,7 +14,7 @@ test('J4: a retry that is replaced after a clock jump, before the horizon has mo
   let nowMs = 1_000;
   const queued = new Map();
   const entities = {
-    task: () => ({ state: 'scheduled' }),
+    task: () => ({ state: 'scheduled', nextAtMs: 900_000, definition: { schedule: { kind: 'once' } } }),
     execution: () => ({ state: 'waiting', isReplaced: true }),
   };
   const scanner = createScanner({

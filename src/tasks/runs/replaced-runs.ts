@@ -16,11 +16,12 @@ import { hasLostReplacement } from './lost-replacement.ts';
 
 /** The task keeps the settings of the replacement, which must not weaken `at_most_once`. */
 function mayRestart(task: Task, execution: Execution): boolean {
+  if (!hasLostReplacement(task, execution)) return false;
   const claimedAtMs = execution.attempts.at(-1)?.claimedAtMs ?? 0;
   const hasOtherDelivery = task.records.some(
     ({ atMs, changed }) => atMs >= claimedAtMs && changed?.includes('delivery'),
   );
-  return hasLostReplacement(task, execution) && hasCallbackOfRun(task, execution) && !hasOtherDelivery;
+  return hasCallbackOfRun(task, execution) && !hasOtherDelivery;
 }
 
 export const LOST_REPLACEMENT_CAUSE = {
