@@ -80,7 +80,9 @@ export function scheduleSlowLeaders(world: NodeWorld, random: Random, isStopped:
     if (isStopped()) return;
     created += 1;
     const dueAt = new Date(Math.round(world.nowMs + random.between(LAG_MS_MAX, TASK_DELAY_MS_MAX)));
-    void world.leader?.process?.node.submit(buildCreateTask(`lag${created}`, dueAt.toISOString()), { by: `lag${created}` });
+    void world.leader?.process?.node.submit(buildCreateTask(`lag${created}`, dueAt.toISOString()), {
+      by: `lag${created}`,
+    });
   };
   const lag = (): void => {
     if (isStopped()) return;
