@@ -53,6 +53,8 @@ export const CONNECT_TIMEOUT_MS = 2_000;
 export const CONNECT_TIMEOUT_MS_MAX = 20_000;
 /** A node may be short of CPU if its event loop was busy for this long during one attempt to connect. */
 export const CONNECT_BUSY_MS_MIN = 500;
+/** Later attempts have had a longer timeout, so a busy node then looks for the cause in its settings. */
+export const STARVED_ATTEMPTS_MAX = 2;
 /** How often a node that uses another machine's server tries its own. */
 export const RETURN_INTERVAL_MS = 2_000;
 /** Delay before the node retries a subscription that the server denied. */

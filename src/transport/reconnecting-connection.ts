@@ -10,6 +10,7 @@ import {
   RECONNECT_JITTER_MS,
   RECONNECT_WAIT_MS,
   RETURN_INTERVAL_MS,
+  STARVED_ATTEMPTS_MAX,
   SUBSCRIBE_RETRY_MS,
 } from './limits.ts';
 import { buildConnectionOptions, extractServerHost, type NatsConnectionConfig } from './nats-access.ts';
@@ -41,6 +42,8 @@ interface ServerState {
   lastError: string;
   /** The timeout of the next attempt. */
   timeoutMs: number;
+  /** The attempts since the last connection to which the server did not respond. */
+  silentAttempts: number;
 }
 
 /**
@@ -67,6 +70,7 @@ export class ReconnectingConnection {
       triedAtMs: Number.NEGATIVE_INFINITY,
       lastError: '',
       timeoutMs: CONNECT_TIMEOUT_MS,
+      silentAttempts: 0,
     }));
     void this.#runConnectLoop();
   }
@@ -135,6 +139,7 @@ export class ReconnectingConnection {
       for (const each of this.#servers) {
         each.lastError = '';
         each.timeoutMs = CONNECT_TIMEOUT_MS;
+        each.silentAttempts = 0;
       }
       connected(connection, url);
       const [first = url] = access.servers;
@@ -145,7 +150,9 @@ export class ReconnectingConnection {
       server.timeoutMs = computeConnectTimeoutMs(busyMs);
       this.#extendTimeouts(server.timeoutMs);
       const reason = describeNatsError(error);
-      if (busyMs >= CONNECT_BUSY_MS_MIN && isSilence(error)) return `${reason} (this node may be short of CPU)`;
+      if (isSilence(error)) server.silentAttempts += 1;
+      const mayBeStarved = busyMs >= CONNECT_BUSY_MS_MIN && server.silentAttempts <= STARVED_ATTEMPTS_MAX;
+      if (mayBeStarved && isSilence(error)) return `${reason} (this node may be short of CPU)`;
       return reason + (connection === null ? suggestTlsFirst(error, access) : '');
     } finally {
       void subscriptionSet?.drain();

@@ -93,6 +93,15 @@ test('a busy node allows its next attempt more time, and does not suggest --nats
   assert.equal(sockets.length, 2);
 });
 
+test('a busy node suggests --nats-tls-first once the longer timeouts have not helped', async (t) => {
+  const { state, sockets, advance } = await openConnection(t, CONNECT_TIMEOUT_MS);
+  for (let attempts = 2; attempts <= 4; attempts += 1) {
+    await advance(attempts === 2 ? CONNECT_TIMEOUT_MS : 3 * CONNECT_TIMEOUT_MS);
+    await waitUntil(() => sockets.length === attempts);
+  }
+  assert.match(state.reasons.join(), /short of CPU.*set --nats-tls-first\)$/);
+});
+
 test('an idle node keeps its short timeout for a silent server, and suggests --nats-tls-first', async (t) => {
   const { state, sockets, advance } = await openConnection(t, 0);
   for (let attempts = 2; attempts <= 4; attempts += 1) {
