@@ -2,6 +2,7 @@ import { featureLevelOf } from '../raft/membership.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
 import { detectReinterpretedSchedule, type ReinterpretedSchedule } from '../schedule/legacy-parse.ts';
+import { isBatchFull } from '../tasks/callbacks/large-bodies.ts';
 import type { BackwardClockStep } from '../tasks/entities.ts';
 import type { LogDecision } from '../tasks/log/entry.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
@@ -81,7 +82,7 @@ export class Replanner implements LeaderService {
         if (misparsedSample.length < REINTERPRETED_SCHEDULES_REPORTED_MAX) misparsedSample.push({ taskId, ...found });
       }
       after = tasks.at(-1)?.taskId ?? null;
-      if (tasks.length < REPLAN_PAGE_SIZE) break;
+      if (!isBatchFull(tasks, REPLAN_PAGE_SIZE)) break;
     }
     const event = { type: 'TasksLookedThrough', tzdata, setBackToMs: setBack?.toMs ?? null } as const;
     const { kind } = await proposeAsync(replica, { requires: [], events: [event], by: 'schedule' });
@@ -104,7 +105,7 @@ export class Replanner implements LeaderService {
       const moved = await Promise.all(tasks.map((task) => this.#replan(task, decide)));
       if (moved.includes(null) || !(await this.#updateSuccessDeadlines(tasks))) return;
       after = tasks.at(-1)?.taskId ?? null;
-      if (tasks.length < REPLAN_PAGE_SIZE) break;
+      if (!isBatchFull(tasks, REPLAN_PAGE_SIZE)) break;
     }
     await proposeAsync(replica, {
       requires: [],

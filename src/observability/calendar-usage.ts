@@ -3,7 +3,8 @@ import { findLastCalendarDate } from '../schedule/calendar-content.ts';
 import { resolveCalendarName } from '../schedule/calendars.ts';
 import type { Calendars } from '../schedule/types.ts';
 import type { Projection } from '../store/state/projection.ts';
-import type { Task, TaskId } from '../tasks/task.ts';
+import type { TaskId } from '../tasks/task.ts';
+import type { TaskSummary } from '../tasks/task-summary.ts';
 
 export interface CalendarMetrics {
   /** The name, prefixed with the namespace if the calendar has one. */
@@ -23,7 +24,7 @@ type CalendarUsage =
   | { readonly kind: 'scanning'; readonly after: TaskId; readonly wasUsed: boolean };
 
 interface CalendarUsageOptions {
-  readonly projection: Pick<Projection, 'readTask' | 'listTasks'>;
+  readonly projection: Pick<Projection, 'readTaskSummary' | 'listTaskSummaries'>;
   readonly clock: Clock;
   readonly calendars: () => Calendars;
 }
@@ -74,11 +75,11 @@ export class CalendarUsageTracker {
     const { projection } = this.#options;
     const previous = this.#usages.get(name);
     if (previous?.kind === 'used') {
-      const task = await projection.readTask(previous.by);
+      const task = await projection.readTaskSummary(previous.by);
       if (task !== undefined && usesCalendar(task, name, calendars)) return previous;
     }
     const after = previous?.kind === 'scanning' ? previous.after : null;
-    const tasks = await projection.listTasks({ calendar: name }, after, pageSize);
+    const tasks = await projection.listTaskSummaries({ calendar: name }, after, pageSize);
     const user = tasks.find((task) => usesCalendar(task, name, calendars));
     if (user !== undefined) return { kind: 'used', by: user.taskId };
     const last = tasks[pageSize - 1];
@@ -89,7 +90,11 @@ export class CalendarUsageTracker {
 
 const isUsed = (usage: CalendarUsage): boolean => (usage.kind === 'scanning' ? usage.wasUsed : usage.kind === 'used');
 
-function usesCalendar({ finishedAtMs, definition: { schedule } }: Task, name: string, calendars: Calendars): boolean {
+function usesCalendar(
+  { finishedAtMs, definition: { schedule } }: TaskSummary,
+  name: string,
+  calendars: Calendars,
+): boolean {
   const referenced = schedule.kind === 'once' ? [] : (schedule.within?.except?.calendars ?? []);
   return finishedAtMs === null && referenced.some((one) => resolveCalendarName(calendars, one) === name);
 }

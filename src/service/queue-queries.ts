@@ -24,7 +24,7 @@ const QUERY_TIMEOUT_MS = 500;
 
 interface QueueQueriesOptions extends Pick<NodeContext, 'core' | 'leadership' | 'nextRpcId'> {
   readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>;
-  readonly projection: Pick<Projection, 'readTaskSummaries'>;
+  readonly projection: Pick<Projection, 'readTaskSummary'>;
   readonly leaderClient: LeaderClient;
   readonly scheduler: Pick<Scheduler, 'status'>;
   readonly progress: Pick<ProgressTracker, 'get'>;
@@ -57,7 +57,7 @@ export class QueueQueries {
       if (cause !== null) statuses.set(subject, { ...cause, sinceMs });
       // The run is overdue and has no claim, so it is queued even if the leader cannot say why.
       else if (!('run' in subject && subject.state !== 'waiting') && nowMs - sinceMs >= RECORDED_WAIT_MIN_MS) {
-        const [task] = 'run' in subject ? await projection.readTaskSummaries([subject.taskId]) : [];
+        const task = 'run' in subject ? await projection.readTaskSummary(subject.taskId) : undefined;
         statuses.set(subject, { reason: task?.state === 'paused' ? 'paused' : null, name: null, sinceMs });
       }
     }

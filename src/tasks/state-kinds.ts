@@ -25,7 +25,7 @@ const SPECS = {
     tables: [
       'tasks',
       'definitions',
-      'definition_summaries',
+      'task_summaries',
       'names',
       'tags',
       'listed_tasks',

@@ -111,12 +111,9 @@ export async function joinTasks<Row extends { readonly taskId: TaskId }>(
   projection: Projection,
   found: readonly Row[],
   limit: number,
-  { omitsPayloads = false } = {},
 ): Promise<ProjectionPage<WithTask<Row>, Row>> {
   const taskIds = [...new Set(found.map(({ taskId }) => taskId))];
-  const read = await (omitsPayloads
-    ? projection.readTaskSummaries(taskIds)
-    : Promise.all(taskIds.map((id) => projection.readTask(id))));
+  const read = await Promise.all(taskIds.map((id) => projection.readTask(id)));
   const tasks = new Map(read.map((task) => [task?.taskId, task]));
   const rows = found.flatMap((row) => {
     const task = tasks.get(row.taskId);

@@ -79,7 +79,7 @@ export const RUN_READS = {
   /** Scans `limit` dead letters, and returns their causes. */
   failures: defineRead({
     query: async ({ after, limit }: PageParams<DeadLetter>, { projection }: ReadContext) =>
-      joinTasks(projection, await projection.newestFailures(after, limit), limit, { omitsPayloads: true }),
+      joinTasks(projection, await projection.newestFailures(after, limit), limit),
     async scope(params, scope, query) {
       const { rows, through } = await query(params);
       return { rows: rows.filter(({ task }) => isInScope(task, scope)), through };
@@ -89,7 +89,7 @@ export const RUN_READS = {
 
   missed: defineRead({
     query: async ({ after, limit }: PageParams<MissedRunsCursor>, { projection }: ReadContext): Promise<MissedPage> =>
-      joinTasks(projection, await projection.newestMissed(after, limit), limit, { omitsPayloads: true }),
+      joinTasks(projection, await projection.newestMissed(after, limit), limit),
     scope: fillPage,
     isList: true,
   }),
@@ -99,7 +99,7 @@ export const RUN_READS = {
     async query(_: undefined, context: ReadContext) {
       const { running, isTruncated } = await scanOpenRuns(context);
       running.sort((one, other) => startTimeOf(one) - startTimeOf(other));
-      const { rows } = await joinTasks(context.projection, running, running.length, { omitsPayloads: true });
+      const { rows } = await joinTasks(context.projection, running, running.length);
       return { runs: rows.map(({ row, task }): ExecutionWithTask => ({ execution: row, task })), isTruncated };
     },
     async scope(params, scope, query) {

@@ -201,8 +201,10 @@ export class TaskHealthReader {
     const tasks: AssessedTask[] = [];
     for (let at = 0; at < ids.length; at += BATCH_SIZE) {
       signal.throwIfAborted();
-      const batch = await projection.readTaskSummaries(ids.slice(at, at + BATCH_SIZE));
-      const healths = await this.assess(batch, () => (outages ??= readOutages()), known);
+      const batch = (await Promise.all(ids.slice(at, at + BATCH_SIZE).map(projection.readTaskSummary))).filter(
+        (task) => task !== undefined,
+      );
+      const healths = await this.assess(batch as Task[], () => (outages ??= readOutages()), known);
       for (const [index, health] of healths.entries())
         if (health.problems.length > 0) tasks.push({ task: stripTask(batch[index] as Task), health });
     }

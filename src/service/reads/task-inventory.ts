@@ -5,7 +5,8 @@ import type { TaskFilter } from '../../store/state/task-filter.ts';
 import { resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
 import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
 import { parseTargetKeys } from '../../tasks/retries/outage.ts';
-import type { Task, TaskDefinition, TaskId } from '../../tasks/task.ts';
+import type { TaskId } from '../../tasks/task.ts';
+import type { DefinitionSummary, TaskSummary } from '../../tasks/task-summary.ts';
 import { ResultCache } from './result-cache.ts';
 
 /** The number of unfinished tasks that use each namespace, target, limit and calendar, without notifications. */
@@ -36,7 +37,7 @@ const ROUTES_PER_TARGET_MAX = 100;
 const TTL_FACTOR = 20;
 const CACHED_SCOPES_MAX = 64;
 
-type TaskSource = Pick<Projection, 'listTasks'>;
+type TaskSource = Pick<Projection, 'listTaskSummaries'>;
 
 interface TimedScan {
   readonly inventory: TaskInventory;
@@ -84,8 +85,8 @@ async function scanTasks(projection: TaskSource, scope: InventoryScope, signal: 
   for (const state of ['scheduled', 'paused'] as const) {
     let after: TaskId | null = null;
     for (let count = PAGE_SIZE; ; count += PAGE_SIZE) {
-      const filter: TaskFilter = { ...scope, state, without: NOTIFICATION_TAG, omitsPayloads: true };
-      const page: readonly Task[] = await projection.listTasks(filter, after, PAGE_SIZE, signal);
+      const filter: TaskFilter = { ...scope, state, without: NOTIFICATION_TAG };
+      const page: readonly TaskSummary[] = await projection.listTaskSummaries(filter, after, PAGE_SIZE, signal);
       for (const { definition } of page) {
         increment(namespaces, definition.namespace);
         increment(limits, definition.limit);
@@ -107,7 +108,7 @@ function increment(counts: Map<string, number>, name: string | null | undefined)
   if (name != null) counts.set(name, (counts.get(name) ?? 0) + 1);
 }
 
-function addTarget(targets: Map<string, TargetTasks>, definition: TaskDefinition): void {
+function addTarget(targets: Map<string, TargetTasks>, definition: DefinitionSummary): void {
   const url = resolveCallbackUrl(definition);
   if (!URL.canParse(url)) return;
   const { origin, path, location } = parseTargetKeys(url);

@@ -16,8 +16,9 @@ const HASH_HEX_DIGITS = HASH_BITS / 4;
 
 /**
  * Hashes one row. The result is signed, like SQLite integers. `key` and `document` are the encodings from `rows.ts`.
+ * The hash of a summary is only a checksum, and is not part of the state hash.
  */
-export const hashRow = (kind: RowKind, key: string, document: string): bigint =>
+export const hashRow = (kind: RowKind | 'summary', key: string, document: string): bigint =>
   BigInt.asIntN(
     HASH_BITS,
     BigInt(`0x${hash('sha256', `${kind}\n${key}\n${document}`, 'hex').slice(0, HASH_HEX_DIGITS)}`),

@@ -13,6 +13,7 @@ import { LISTED_TASKS_MARKER } from './listed-tasks.ts';
 import { READ_ONLY_CACHE_KIB, SQLITE_CACHE_KIB, WAL_RETAINED_BYTES_MAX } from './projection-limits.ts';
 import { updatePrunableIndex } from './queries/retention.ts';
 import { decodeMeta, EMPTY_COUNTS, encodeMeta, INITIAL_STATE_META, type ProjectionCounts } from './rows.ts';
+import { TASK_SUMMARIES_MARKER } from './task-summaries.ts';
 
 /**
  * The newest format version of state.db. It is raised when older xcron versions cannot read what a newer one writes. A
@@ -260,8 +261,8 @@ export function writeStateFileMetadata(database: Database.Database, state: State
     .prepare('INSERT OR REPLACE INTO meta (name, value) SELECT value, ? FROM json_each(?)')
     .run(String(state.index), JSON.stringify(DERIVED_TABLES.map(({ marker }) => marker)));
   database
-    .prepare('UPDATE meta SET value = ? WHERE name IN (?, ?)')
-    .run(String(state.index), EXECUTION_INDEX_MARKER, LISTED_TASKS_MARKER);
+    .prepare('UPDATE meta SET value = ? WHERE name IN (?, ?, ?)')
+    .run(String(state.index), EXECUTION_INDEX_MARKER, LISTED_TASKS_MARKER, TASK_SUMMARIES_MARKER);
   write.run('state', state.meta);
   write.run('state_hash', formatHash(state.hash));
   write.run('counts', JSON.stringify(state.counts));

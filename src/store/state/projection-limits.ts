@@ -64,8 +64,6 @@ export const UNFLUSHED_TASKS_SCAN_MAX = 1_000;
  * parse.
  */
 export const READ_RESPONSE_CHARS_MAX = 256 * 2 ** 10;
-/** A longer definition overflows its page of 4 KiB, and gets a summary without the payload. */
-export const SUMMARIZED_DEFINITION_CHARS_MIN = 4_000;
 /** The maximum number of entities in one fetch request. */
 export const FETCH_ENTITIES_MAX = 1_000;
 /** The number of keys that one step of the key filter's scan reads, in about 1 ms on each thread. */

@@ -26,6 +26,7 @@ import type {
 import { createProjectionWrites } from './projection-writes.ts';
 import { prepareQueries } from './queries/catalog.ts';
 import { prepareFetch, prepareKeyScan } from './row-reader.ts';
+import { TaskSummaryTable } from './task-summaries.ts';
 
 /**
  * The RPC server in the projection worker, which is the only thread that opens state.db. It responds to requests in
@@ -63,8 +64,10 @@ function openState(path: string): StateFile {
   const executionIndex = new ExecutionIndex(database);
   const listedTasks = new ListedTaskIndex(database);
   const executionParts = new ExecutionParts(database);
-  const findBackfill = () => [executionIndex, listedTasks, executionParts].find(({ isComplete }) => !isComplete);
-  const writes = createProjectionWrites(database, opened, executionIndex, listedTasks, executionParts);
+  const summaries = new TaskSummaryTable(database);
+  const findBackfill = () =>
+    [executionIndex, summaries, listedTasks, executionParts].find(({ isComplete }) => !isComplete);
+  const writes = createProjectionWrites(database, opened, executionIndex, listedTasks, executionParts, summaries);
   const copier = createStateCopier(database, path);
   let lastCopy: Promise<unknown> = Promise.resolve();
   /** Resolves at the next commit. A copy that is requested during a flush waits for it. */

@@ -9,7 +9,7 @@ import { isOneTimeJob } from '../../tasks/jobs/job-type.ts';
 import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
 import { isCompactRun, readCompactOutcome } from './compact-run.ts';
-import { MISSED_RUNS_TABLE, SUMMARIES_TABLE, SUMMARY_SQL } from './derived-tables.ts';
+import { MISSED_RUNS_TABLE } from './derived-tables.ts';
 import { formatHash, hashRow, type RowKind, sumHashes } from './entity-hash.ts';
 import { isExecutionIndexIntact } from './execution-index.ts';
 import { DOCUMENT_SQL } from './execution-parts.ts';
@@ -30,6 +30,7 @@ import {
   toTaskLabels,
 } from './row-columns.ts';
 import { decodeExecution, decodeIdempotencyRecord, decodeTask, type ProjectionCounts, parseRunKey } from './rows.ts';
+import { hasWrongSummary } from './task-summaries.ts';
 
 interface StateVerification {
   readonly appliedIndex: LogIndex;
@@ -135,18 +136,11 @@ function structureProblems(database: Database.Database): readonly string[] {
   try {
     const lines = database.prepare<[], string>(`PRAGMA integrity_check(${EXAMPLES_MAX})`).pluck().all();
     const problems = lines.filter((line) => line !== 'ok');
-    if (hasWrongSummary(database)) problems.push('definition_summaries does not match the definitions');
+    if (hasWrongSummary(database)) problems.push('task_summaries does not match the definitions');
     return isExecutionIndexIntact(database) ? problems : [...problems, 'execution_times does not match the executions'];
   } catch (error) {
     return [error instanceof Error ? error.message : String(error)];
   }
-}
-
-/** Ignores a table that is missing or stale, because an older xcron has written the file. */
-function hasWrongSummary(database: Database.Database): boolean {
-  const meta = database.prepare('SELECT value FROM meta WHERE name = ?').pluck();
-  const wrong = `SELECT 1 FROM definition_summaries LEFT JOIN definitions USING (id) WHERE summary IS NOT ${SUMMARY_SQL}`;
-  return meta.get(SUMMARIES_TABLE.marker) === meta.get('applied_index') && database.prepare(wrong).get() !== undefined;
 }
 
 function countsMatch(database: Database.Database, { tasks, executions }: ProjectionCounts): boolean {

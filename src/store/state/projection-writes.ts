@@ -8,7 +8,6 @@ import {
   createFinishedJobsWriter,
   createMissedDeadlinesWriter,
   createMissedRunsWriter,
-  createSummaryWriter,
 } from './derived-tables.ts';
 import { hashRow, sumHashes } from './entity-hash.ts';
 import { type ExecutionIndex, SCHEDULED_AT_SQL } from './execution-index.ts';
@@ -40,6 +39,7 @@ import {
   type ProjectionCounts,
 } from './rows.ts';
 import { prepareRunConversion } from './run-conversion.ts';
+import type { TaskSummaryTable } from './task-summaries.ts';
 
 /** Writes to the state file. A flush is one transaction that consists of several slices. */
 interface ProjectionWrites {
@@ -61,6 +61,7 @@ export function createProjectionWrites(
   executionIndex: ExecutionIndex,
   listedTasks: ListedTaskIndex,
   executionParts: ExecutionParts,
+  summaries: TaskSummaryTable,
 ): ProjectionWrites {
   const statements = prepareWrites(database);
   const missedRows = createMissedRunsWriter(database);
@@ -68,7 +69,6 @@ export function createProjectionWrites(
   const failingRows = createFailingTasksWriter(database, verifyRow);
   const putMissedDeadline = createMissedDeadlinesWriter(database);
   const finishedJobs = createFinishedJobsWriter(database);
-  const putSummary = createSummaryWriter(database);
   const keyTags = new KeyTagWriter(database, labelsInFile);
   const convertRuns = prepareRunConversion(database, executionParts);
   const newTasks = createRowBatch(
@@ -192,7 +192,7 @@ export function createProjectionWrites(
     newTasks.add(id, state, dueAtMs, finishedAtMs, 0, newHash, status);
     const labels = toTaskLabels(definition);
     newDefinitions.add(id, hasLabels(labels) ? 1 : 0, definitionHash, definitionRow);
-    putSummary(id, definitionRow);
+    summaries.put(id, definitionRow, definitionHash);
     putLabels(taskId, id, labels);
     if (!isOneTimeJob(task)) listedTasks.add(id);
     replaceHash(undefined, newHash + definitionHash);
@@ -208,7 +208,7 @@ export function createProjectionWrites(
     if (before !== undefined && !labelsUnchanged) removeLabels(id, before);
     const newHash = hashRow('definition', taskId, definition);
     statements.putDefinition.run(id, hasLabels(labels) ? 1 : 0, newHash, definition);
-    putSummary(id, definition);
+    summaries.put(id, definition, newHash);
     replaceHash(old?.[0], newHash);
     if (!labelsUnchanged) putLabels(taskId, id, labels);
     if (!definitionRow.isOneTimeJob) listedTasks.add(id);
@@ -245,7 +245,7 @@ export function createProjectionWrites(
     if (labels !== undefined) removeLabels(id, labels);
     statements.removeTask.run(id);
     statements.removeDefinition.run(id);
-    putSummary(id, null);
+    summaries.remove(id);
     listedTasks.remove(id);
     finishedJobs.remove(id);
     missedRows.remove(id);

@@ -3,8 +3,9 @@ import { findFailureSpan } from '../../tasks/health/failing-run.ts';
 import { isOneTimeJob } from '../../tasks/jobs/job-type.ts';
 import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
 import { getJobRetentionMs } from '../../tasks/retention/job-retention.ts';
-import type { Task, TaskDefinition } from '../../tasks/task.ts';
+import type { Task } from '../../tasks/task.ts';
 import type { TaskKeyRef } from '../../tasks/task-name.ts';
+import type { DefinitionSummary } from '../../tasks/task-summary.ts';
 import type { ExecutionRow, MissedDueTimes, TaskLabels, TaskRow } from './projection-protocol.ts';
 import { encodeExecution, encodeTaskDefinition, encodeTaskStatus } from './rows.ts';
 
@@ -83,7 +84,7 @@ export function listMissedDueTimes({ taskId, records }: Task): readonly MissedDu
   return missed;
 }
 
-export function toTaskLabels({ name, tags, namespace, key, schedule, history }: TaskDefinition): TaskLabels {
+export function toTaskLabels({ name, tags, namespace, key, schedule, history }: DefinitionSummary): TaskLabels {
   const calendars = schedule.kind === 'once' ? undefined : schedule.within?.except?.calendars;
   return {
     name,

@@ -1,20 +1,20 @@
 import type Database from 'better-sqlite3';
 import { unreachable } from '../../base/invariant.ts';
 import { LARGE_BODY_CHARS } from '../../tasks/callbacks/large-bodies.ts';
-import type { TaskId } from '../../tasks/task.ts';
-import { hashRow } from './entity-hash.ts';
+import { hashRow, type RowKind } from './entity-hash.ts';
 import { DOCUMENT_SQL } from './execution-parts.ts';
 import { corruptProjectionError } from './projection-file.ts';
 import { KEY_SCAN_ROWS_MAX, READ_RESPONSE_CHARS_MAX } from './projection-limits.ts';
 import type { FetchedEntity, FetchRef, FetchResult } from './projection-protocol.ts';
 import { formatRunKey } from './rows.ts';
+import { formatSummaryKey } from './task-summaries.ts';
 
 /**
  * Returns a function that verifies the text of a row against its hash. SQLite pages have no checksums, and corruption
  * could make the states of the nodes diverge (invariant I4).
  */
 export function createRowVerifier(path: string) {
-  return (kind: 'task' | 'definition' | 'execution' | 'key', key: string, text: string, hash: bigint): string => {
+  return (kind: RowKind | 'summary', key: string, text: string, hash: bigint): string => {
     if (hashRow(kind, key, text) !== hash) throw corruptProjectionError(path, `${kind} ${key} does not match its hash`);
     return text;
   };
@@ -29,13 +29,25 @@ export function prepareEntityReader(database: Database.Database): (ref: FetchRef
     task: exact<[bigint], readonly [string, bigint, string, bigint]>(
       `SELECT status, tasks.hash, definition, definitions.hash FROM tasks JOIN definitions USING (id) WHERE id = ?`,
     ),
+    summary: exact<[bigint], readonly [string, bigint, string, bigint, bigint]>(
+      `SELECT status, tasks.hash, summary, task_summaries.hash, definitions.hash
+       FROM task_summaries CROSS JOIN tasks USING (id) CROSS JOIN definitions USING (id) WHERE id = ?`,
+    ),
     execution: exact<[bigint, number], readonly [string, bigint]>(
       `SELECT ${DOCUMENT_SQL}, hash FROM executions WHERE task_id = ? AND run = ?`,
     ),
     key: exact<[string], readonly [string, bigint]>('SELECT document, hash FROM keys WHERE key = ?'),
   };
-  return (ref) => {
+  return function readEntity(ref): FetchedEntity {
     switch (ref.kind) {
+      case 'summary': {
+        const row = statements.summary.get(BigInt(ref.taskId));
+        if (row === undefined) return readEntity({ kind: 'task', taskId: ref.taskId });
+        const [status, statusHash, summary, summaryHash, definitionHash] = row;
+        verifyRow('task', ref.taskId, status, statusHash);
+        verifyRow('summary', formatSummaryKey(ref.taskId, definitionHash), summary, summaryHash);
+        return [status, summary];
+      }
       case 'task': {
         const row = statements.task.get(BigInt(ref.taskId));
         if (row === undefined) return null;
@@ -58,21 +70,9 @@ export function prepareEntityReader(database: Database.Database): (ref: FetchRef
   };
 }
 
-/** Prepares the lookup of a task with its summary, if it has one, in place of its definition. */
-export function prepareSummaryReader(database: Database.Database): (taskId: TaskId) => FetchedEntity {
-  const readEntity = prepareEntityReader(database);
-  const select = database
-    .prepare<[bigint], readonly string[]>(
-      `SELECT status, summary FROM definition_summaries JOIN tasks USING (id)
-       WHERE id = ? AND json_valid(status) AND json_valid(summary)`,
-    )
-    .raw();
-  return (taskId) => select.get(BigInt(taskId)) ?? readEntity({ kind: 'task', taskId });
-}
-
 export function prepareFetch(database: Database.Database): (refs: readonly FetchRef[]) => FetchResult[] {
   const readEntity = prepareEntityReader(database);
-  const findLarge = database.prepare(`SELECT 1 FROM definition_summaries WHERE id = ? AND bytes > ${LARGE_BODY_CHARS}`);
+  const findLarge = database.prepare(`SELECT 1 FROM task_summaries WHERE id = ? AND body_chars > ${LARGE_BODY_CHARS}`);
   return (refs) => {
     const response: FetchResult[] = [];
     let characters = 0;

@@ -1,8 +1,9 @@
 import { matchesTarget } from '../../tasks/callbacks/target-filter.ts';
 import { isOneTimeJob } from '../../tasks/jobs/job-type.ts';
 import { matchesNameFilter, type NameFilter } from '../../tasks/jobs/name-filter.ts';
-import type { Task, TaskState } from '../../tasks/task.ts';
+import type { TaskState } from '../../tasks/task.ts';
 import type { TaskKeyRef } from '../../tasks/task-name.ts';
+import type { TaskSummary } from '../../tasks/task-summary.ts';
 import { compareTaskIds } from './positions.ts';
 import { buildIndexTags, caseFoldAscii, encodeCalendarAsTag, toTaskLabels } from './row-columns.ts';
 
@@ -49,10 +50,6 @@ export interface TaskFilter extends NameFilter {
    * not evict tasks that are due soon.
    */
   readonly forChange?: true;
-  /** The tasks may lack their payloads, as with `readTaskSummaries`. Never combine it with `forChange`. */
-  readonly omitsPayloads?: true;
-  /** The list may end before its limit, as soon as `isBatchFull` holds. */
-  readonly endsWhenFull?: true;
 }
 
 /** Returns the comparator for the order in which a filter lists tasks. */
@@ -63,7 +60,7 @@ export const getTaskComparator = ({ newestFirst }: TaskFilter): typeof compareTa
  * Returns a predicate that applies a filter to tasks in memory. `createTaskSearch` in `queries/tasks.ts` is the
  * equivalent for the file.
  */
-export function createTaskPredicate(filter: TaskFilter): (task: Task) => boolean {
+export function createTaskPredicate(filter: TaskFilter): (task: TaskSummary) => boolean {
   const { state, tag, key, calendar, namespace, within, without, group } = filter;
   const { createdFromMs = Number.NEGATIVE_INFINITY, createdToMs = Number.POSITIVE_INFINITY } = filter;
   const search = filter.search === undefined ? undefined : caseFoldAscii(filter.search);

@@ -5,9 +5,9 @@ export type TaskTarget = Pick<TaskDefinition, 'namespace' | 'name' | 'jobType'> 
   readonly callback: { readonly url: string };
 };
 
-/** Selects the definition row of a task, or its summary if it has one (`derived-tables.ts`). */
+/** Selects the definition row of a task, or its summary if it has one (`task-summaries.ts`). */
 export const selectSummary = (idColumn: string): string => `coalesce(
-  (SELECT summary FROM definition_summaries WHERE definition_summaries.id = ${idColumn}),
+  (SELECT summary FROM task_summaries WHERE task_summaries.id = ${idColumn}),
   (SELECT definition FROM definitions WHERE definitions.id = ${idColumn}))`;
 
 const selectTargetFrom = (table: string, column: string, idColumn: string): string => `(
@@ -17,7 +17,7 @@ const selectTargetFrom = (table: string, column: string, idColumn: string): stri
 
 /** Selects these fields of a task without its payload. A corrupt row yields null, and is reported when it is read. */
 export const selectTaskTarget = (idColumn: string): string => `coalesce(
-  ${selectTargetFrom('definition_summaries', 'summary', idColumn)},
+  ${selectTargetFrom('task_summaries', 'summary', idColumn)},
   ${selectTargetFrom('definitions', 'definition', idColumn)})`;
 
 export function parseTaskTarget(selected: string | null): TaskTarget {

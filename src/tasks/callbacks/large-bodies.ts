@@ -1,4 +1,4 @@
-import type { Task } from '../task.ts';
+import { countBodyChars, type TaskSummary } from '../task-summary.ts';
 
 /** Most batches are limited by their number of tasks. These rules keep them small when the bodies are large (I10). */
 
@@ -7,9 +7,7 @@ export const LARGE_BODY_CHARS = 128 * 1_024;
 /** A batch of a list or a bulk action ends when its bodies have this length. */
 const BATCH_BODY_CHARS_MAX = 4 * 1_024 * 1_024;
 
-const bodyCharsOf = ({ definition }: Task): number => definition.callback.body?.length ?? 0;
+export const hasLargeBody = (task: TaskSummary): boolean => countBodyChars(task) > LARGE_BODY_CHARS;
 
-export const hasLargeBody = (task: Task): boolean => bodyCharsOf(task) > LARGE_BODY_CHARS;
-
-export const isBatchFull = (tasks: readonly Task[], countMax = Number.POSITIVE_INFINITY): boolean =>
-  tasks.length >= countMax || tasks.reduce((sum, task) => sum + bodyCharsOf(task), 0) >= BATCH_BODY_CHARS_MAX;
+export const isBatchFull = (tasks: readonly TaskSummary[], countMax = Number.POSITIVE_INFINITY): boolean =>
+  tasks.length >= countMax || tasks.reduce((sum, task) => sum + countBodyChars(task), 0) >= BATCH_BODY_CHARS_MAX;

@@ -1,7 +1,8 @@
 import { memoizeLast } from '../../base/memoize-last.ts';
 import { type CallbackOwner, formatReceiverUrl, isReceiverUrl, qualifyReceiverName } from '../callbacks/receiver.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
-import type { Task, TaskDefinition } from '../task.ts';
+import type { TaskDefinition } from '../task.ts';
+import type { TaskSummary } from '../task-summary.ts';
 
 export const APP_PATTERN = '^[a-z0-9](?:[a-z0-9-]{0,58}[a-z0-9])?$';
 const APP = new RegExp(APP_PATTERN);
@@ -66,11 +67,11 @@ function isEnvelope(body: string | null, jobType: string): boolean {
 }
 
 /** A pause only postpones such a task: it runs on resumption, even if its time has passed. */
-export const isOneTimeJob = ({ definition }: Pick<Task, 'definition'>): boolean =>
+export const isOneTimeJob = ({ definition }: Pick<TaskSummary, 'definition'>): boolean =>
   definition.schedule.kind === 'once' && getJobType(definition) !== null;
 
 /** Returns the time of a one-time task if a client has named it, and null if it was computed from the time of a call. */
-export const getNamedInstantMs = ({ definition: { schedule }, memory }: Task): number | null =>
+export const getNamedInstantMs = ({ definition: { schedule }, memory }: TaskSummary): number | null =>
   schedule.kind === 'once' && schedule.asked === undefined && schedule.atMs !== memory?.relativeMs
     ? schedule.atMs
     : null;

@@ -1,4 +1,4 @@
-import type { TaskDefinition } from '../task.ts';
+import type { DefinitionSummary } from '../task-summary.ts';
 import { getJobType } from './job-type.ts';
 
 /** Selects tasks by job type or name. All lists of runs share it. */
@@ -12,7 +12,7 @@ export interface NameFilter {
 
 export const NO_JOB_TYPE = '-';
 
-export function matchesNameFilter(definition: TaskDefinition, { app, job, name }: NameFilter): boolean {
+export function matchesNameFilter(definition: DefinitionSummary, { app, job, name }: NameFilter): boolean {
   const jobType = getJobType(definition);
   return (
     (app === undefined || (jobType !== null && definition.name === `${app}:${jobType}`)) &&

@@ -14,8 +14,9 @@ import type { defineList } from '../../../src/store/state/queries/keyset.ts';
 import { type FinishedJob, resolveRunLimits, selectPrunableRuns } from '../../../src/store/state/queries/retention.ts';
 import { findOpenAttempt, getExecutionDueAtMs, lastMissedDeadlineMs } from '../../../src/store/state/row-columns.ts';
 import { countsAsHistory } from '../../../src/store/state/rows.ts';
-import { createTaskPredicate, getTaskComparator } from '../../../src/store/state/task-filter.ts';
+import { createTaskPredicate, getTaskComparator, type TaskFilter } from '../../../src/store/state/task-filter.ts';
 import { isInScope } from '../../../src/tasks/access/access-scope.ts';
+import { isBatchFull } from '../../../src/tasks/callbacks/large-bodies.ts';
 import type { IdempotencyRecord } from '../../../src/tasks/entities.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import { listFailingRuns } from '../../../src/tasks/health/failing-run.ts';
@@ -23,7 +24,8 @@ import { NOTIFICATION_TAG } from '../../../src/tasks/notifications/notification.
 import { nextPollAtMs } from '../../../src/tasks/occurrences/due-times.ts';
 import { getJobRetentionMs } from '../../../src/tasks/retention/job-retention.ts';
 import { matchesExecution, matchesExecutionTask } from '../../../src/tasks/runs/execution-filter.ts';
-import type { Task } from '../../../src/tasks/task.ts';
+import type { Task, TaskId } from '../../../src/tasks/task.ts';
+import { summarize } from '../../../src/tasks/task-summary.ts';
 
 type Synchronous<F> = F extends (...args: infer Q) => Promise<infer A> ? (...args: Q) => A : never;
 type QueryMethods = Omit<ProjectionQueries, 'findRunBatchEnd'>;
@@ -36,6 +38,12 @@ interface MemoryState {
   readonly executions: ReadonlyMap<string, Execution>;
   readonly keys: ReadonlyMap<string, IdempotencyRecord>;
 }
+
+const findTasks = (tasks: MemoryState['tasks'], filter: TaskFilter, after: TaskId | null): Task[] =>
+  [...tasks.values()]
+    .filter(createTaskPredicate(filter))
+    .filter(({ taskId }) => after === null || getTaskComparator(filter)(taskId, after) > 0)
+    .sort((a, b) => getTaskComparator(filter)(a.taskId, b.taskId));
 
 const compareDeadLetters = (a: DeadLetter, b: DeadLetter): number => a.endedAtMs - b.endedAtMs || compareRuns(a, b);
 
@@ -99,14 +107,17 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
 
   return {
     ...deriveLists({ tasks, executions, keys }),
-    listTasks: (filter, after, limit) =>
-      [...tasks.values()]
-        .filter(createTaskPredicate(filter))
-        .filter(({ taskId }) => after === null || getTaskComparator(filter)(taskId, after) > 0)
-        .sort((a, b) => getTaskComparator(filter)(a.taskId, b.taskId))
-        .slice(0, limit),
-    scanTasks(filter, after, limit) {
-      const rows = this.listTasks(filter, after, limit);
+    listTasks(filter, after, limit) {
+      const batch: Task[] = [];
+      for (const task of findTasks(tasks, filter, after).slice(0, limit)) {
+        batch.push(task);
+        if (task.definition.callback.body !== null && isBatchFull(batch)) break;
+      }
+      return batch;
+    },
+    listTaskSummaries: (filter, after, limit) => findTasks(tasks, filter, after).slice(0, limit).map(summarize),
+    scanTaskSummaries(filter, after, limit) {
+      const rows = this.listTaskSummaries(filter, after, limit);
       return { rows, through: rows[limit - 1]?.taskId ?? null };
     },
     listExecutions: (taskId, beforeRun, limit) =>
@@ -114,7 +125,6 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
         .filter((execution) => execution.taskId === taskId && (beforeRun === null || execution.run < beforeRun))
         .sort((a, b) => b.run - a.run)
         .slice(0, limit),
-    readTaskSummaries: (taskIds) => taskIds.flatMap((taskId) => tasks.get(taskId) ?? []),
     scanDue(after, untilMs, limit, only, runsAfterMs = Number.NEGATIVE_INFINITY) {
       return this.dueAfter(after, untilMs, Number.POSITIVE_INFINITY)
         .filter(({ run, dueAtMs }) => (run === 0 ? only === undefined : dueAtMs > runsAfterMs))

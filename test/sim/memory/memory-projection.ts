@@ -28,6 +28,7 @@ import type { Execution } from '../../../src/tasks/execution.ts';
 import type { EntityRef } from '../../../src/tasks/log/entry.ts';
 import { hasCompactRuns } from '../../../src/tasks/retention/run-conversion.ts';
 import { isLaterTaskId, type Task, type TaskState } from '../../../src/tasks/task.ts';
+import { summarize } from '../../../src/tasks/task-summary.ts';
 import { createMemoryQueries, toAsyncQueries } from './memory-projection-queries.ts';
 import { StoreMirror } from './store-mirror.ts';
 
@@ -236,6 +237,11 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
       if (failure !== undefined) throw failure;
     },
     readTask: (taskId) => afterDelay(() => tasks.all.get(taskId)),
+    readTaskSummary: (taskId) =>
+      afterDelay(() => {
+        const task = tasks.all.get(taskId);
+        return task && summarize(task);
+      }),
     readExecution: (taskId, run) => afterDelay(() => executions.all.get(formatRunKey(taskId, run))),
     readKey: (key) => afterDelay(() => keys.all.get(key)),
     ...toAsyncQueries(reads, afterDelay),

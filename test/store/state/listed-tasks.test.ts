@@ -46,7 +46,7 @@ async function createStore(t: TestContext, jobs: number, others = OTHERS) {
   /** Compares a search of the file with the tasks in memory, and returns the number of its steps. */
   const check = (filter: TaskFilter, rowsMax = 100): number =>
     withFile((database) => {
-      const search = createTaskSearch(database, rowsMax);
+      const search = createTaskSearch(database, 'task', rowsMax);
       const pages = [search(null, 100, filter)];
       while (pages.at(-1).through !== null) pages.push(search(pages.at(-1).through, 100, filter));
       const expected = [...given.state.tasks.values()].filter(createTaskPredicate(filter)).map(({ taskId }) => taskId);

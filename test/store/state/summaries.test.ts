@@ -14,7 +14,7 @@ import { responseOutcome, Scenario } from '../../tasks/scenario.ts';
 import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
 
 const SMALL = { url: 'https://a.example/x', method: 'POST', headers: {}, body: null } as const;
-const LARGE = { ...SMALL, body: 'é"'.repeat(5_000) };
+const LARGE = { ...SMALL, headers: { authorization: 'Bearer 1' }, body: 'é"'.repeat(5_000) };
 
 let directory: string;
 beforeEach(() => {
@@ -44,15 +44,14 @@ function withFile<T>(use: (database: Database.Database) => T): T {
     database.close();
   }
 }
-const countSummaries = () =>
-  withFile((file) => file.prepare('SELECT count(*) FROM definition_summaries').pluck().get());
+const countSummaries = () => withFile((file) => file.prepare('SELECT count(*) FROM task_summaries').pluck().get());
 
 for (const isUpgraded of [false, true]) {
   test(`health, the inventory and the due scan read no large payload${isUpgraded ? ' of an older xcron' : ''}`, async () => {
     const given = new Scenario().create({ callback: LARGE, namespace: 'shop' }).after(600_000);
     await write(given);
     if (isUpgraded) {
-      withFile((file) => file.exec("DROP TABLE definition_summaries; DELETE FROM meta WHERE name LIKE '%summaries%'"));
+      withFile((file) => file.exec("DROP TABLE task_summaries; DELETE FROM meta WHERE name LIKE '%summaries%'"));
       await write(given);
     }
     // Any read of the definition now fails, or finds nothing.
@@ -85,22 +84,24 @@ test('a summary is the task without its payload, follows its changes, and is rem
   given.when({ type: 'PauseTask', version: null });
   await write(given);
   await read(given, async (projection) => {
-    const summaries = await projection.readTaskSummaries([taskId]);
+    const fromFile = await projection.readTaskSummary(taskId);
     const task = (await projection.readTask(taskId)) ?? assert.fail();
-    assert.deepEqual(summaries, [{ ...task, definition: { ...task.definition, callback: SMALL } }]);
+    const callback = { url: LARGE.url, method: 'POST', headers: LARGE.headers, bodyChars: LARGE.body.length };
+    assert.deepEqual(fromFile, { ...task, definition: { ...task.definition, callback } });
+    assert.deepEqual(await projection.readTaskSummary(taskId), fromFile, 'from the cache');
   });
   assert.equal(countSummaries(), 1);
   given.when({ type: 'CancelTask', version: null });
   given.apply({ requires: [], events: [{ type: 'TaskRemoved', taskId, runs: [] }], by: 'retention' });
-  assert.deepEqual(await read(given, (projection) => projection.readTaskSummaries([taskId])), []);
+  assert.equal(await read(given, (projection) => projection.readTaskSummary(taskId)), undefined);
   assert.equal(countSummaries(), 0);
 });
 
 test('verification finds a summary that differs from its definition', async () => {
   await write(new Scenario().create({ callback: LARGE }));
   assert.deepEqual(verifyStateFile(groupPaths(directory).state).examples, []);
-  withFile((file) => file.exec("UPDATE definition_summaries SET summary = replace(summary, 'a.example', 'b.example')"));
-  assert.match(verifyStateFile(groupPaths(directory).state).examples.join(), /definition_summaries/);
+  withFile((file) => file.exec("UPDATE task_summaries SET summary = replace(summary, 'a.example', 'b.example')"));
+  assert.match(verifyStateFile(groupPaths(directory).state).examples.join(), /task_summaries/);
 });
 
 test('a sample of the failing tasks has a share of each namespace, target and error', async () => {
@@ -120,7 +121,7 @@ test('a sample of the failing tasks has a share of each namespace, target and er
   assert.deepEqual(sample.toSorted(), [...rare, ...common.slice(-2)].toSorted());
 });
 
-test('a prefetch skips large tasks, and a list can end when its bodies are large', async () => {
+test('a prefetch skips large tasks, and a list of whole tasks ends when its bodies are large', async () => {
   const given = new Scenario();
   const small = given.create({ callback: SMALL }).taskId;
   const callback = { ...SMALL, body: 'x'.repeat(700_000) };
@@ -130,7 +131,7 @@ test('a prefetch skips large tasks, and a list can end when its bodies are large
     const refs = [...large, small].map((taskId) => ({ kind: 'task', taskId }) as const);
     await projection.load([...refs.slice(0, 1), ...refs.map(toPrefetchRef)], false);
     assert.deepEqual(projection.findMissing(refs), refs.slice(1, -1));
-    assert.equal((await projection.listTasks({ endsWhenFull: true }, null, 100)).length, 1 + 6);
-    assert.equal((await projection.listTasks({}, null, 100)).length, 1 + 8);
+    assert.equal((await projection.listTasks({}, null, 100)).length, 1 + 6);
+    assert.equal((await projection.listTaskSummaries({}, null, 100)).length, 1 + 8);
   });
 });

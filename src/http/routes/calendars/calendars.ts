@@ -406,7 +406,7 @@ async function checkNotInUse(
         `the task with ${named} references this calendar in "except": change that task first`,
       );
     }
-    if (read.value.length < SCAN_BATCH_SIZE) return null;
+    if (read.value.length === 0) return null;
     after = read.value.at(-1)?.taskId ?? null;
   }
 }

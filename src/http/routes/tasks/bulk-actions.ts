@@ -323,11 +323,7 @@ async function readBatch(
   if (health !== undefined)
     return node.read('tasksByHealth', { state: health, filter: criteria, after, limit: count }, { signal });
   const read = await (ids === undefined
-    ? node.read(
-        'tasks',
-        { filter: { ...criteria, forChange: true, endsWhenFull: true }, after, limit: count },
-        { signal },
-      )
+    ? node.read('tasks', { filter: { ...criteria, forChange: true }, after, limit: count }, { signal })
     : readTasksById(node, ids, after, count));
   if (!read.ok) return read;
   const last = isBatchFull(read.value, count) ? read.value.at(-1) : undefined;

@@ -405,11 +405,7 @@ async function listPage(
     for (;;) {
       // Read one extra task to detect whether another page follows.
       const batchSize = Math.min(limit - items.length + 1, PAGE_READ_BATCH_SIZE);
-      const read = await node.read(
-        'tasks',
-        { filter: { ...filter, endsWhenFull: true }, after, limit: batchSize },
-        { consistency, signal },
-      );
+      const read = await node.read('tasks', { filter, after, limit: batchSize }, { consistency, signal });
       if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
       // The tasks were just read on this node, so a stale read of their runs is current enough.
       const views = await node.read(

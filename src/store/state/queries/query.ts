@@ -1,6 +1,7 @@
 import type Database from 'better-sqlite3';
 import type { EntityRef } from '../../../tasks/log/entry.ts';
 import type { Task, TaskId } from '../../../tasks/task.ts';
+import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import type { Overlay } from '../overlay.ts';
 import type { ProjectionPage } from '../positions.ts';
 import type { ProjectionCounts } from '../rows.ts';
@@ -22,6 +23,7 @@ export interface QueryHost {
   /** Loads entities into the cache without pinning them. */
   load(refs: readonly EntityRef[]): Promise<void>;
   readTask(taskId: TaskId): Promise<Task | undefined>;
+  readTaskSummary(taskId: TaskId): Promise<TaskSummary | undefined>;
 }
 
 export interface QueryContext<Request extends unknown[], Response> extends QueryHost {

@@ -3,6 +3,7 @@ import { isBatchFull } from '../../../tasks/callbacks/large-bodies.ts';
 import { matchesTarget } from '../../../tasks/callbacks/target-filter.ts';
 import { getRequiredName, getRequiredNamePart, NO_JOB_TYPE } from '../../../tasks/jobs/name-filter.ts';
 import type { Task, TaskId } from '../../../tasks/task.ts';
+import { summarize, type TaskSummary } from '../../../tasks/task-summary.ts';
 import { TASKS_WITH_KEY_SQL, toKeyParameters } from '../key-tags.ts';
 import { isListedTaskIndexComplete } from '../listed-tasks.ts';
 import { estimateTaskBytes, type Overlay } from '../overlay.ts';
@@ -14,10 +15,10 @@ import {
   UNFLUSHED_TASKS_SCAN_MAX,
 } from '../projection-limits.ts';
 import { caseFoldName, encodeCalendarAsTag, encodeNamespaceAsTag } from '../row-columns.ts';
-import { prepareEntityReader, prepareSummaryReader } from '../row-reader.ts';
-import { decodeTask } from '../rows.ts';
+import { prepareEntityReader } from '../row-reader.ts';
+import { decodeTask, decodeTaskSummary } from '../rows.ts';
 import { createTaskPredicate, getTaskComparator, type TaskFilter } from '../task-filter.ts';
-import { APP_SQL, IS_ONE_TIME_JOB_SQL, JOB_TYPE_SQL } from '../task-target.ts';
+import { APP_SQL, IS_ONE_TIME_JOB_SQL, JOB_TYPE_SQL, selectSummary } from '../task-target.ts';
 import {
   defineQuery,
   type MergedQuery,
@@ -29,35 +30,26 @@ import {
 
 type SerializedTask = readonly [taskId: TaskId, status: string, definition: string];
 
+/** A search may scan all tasks. If `signal` aborts, the scan rejects with its reason before the next step. */
 export const TASK_QUERIES = {
-  /** A search may scan all tasks. If `signal` aborts, the scan rejects with its reason before the next step. */
+  /** Lists tasks with their payloads. The list ends before its limit as soon as `isBatchFull` holds. */
   listTasks: defineQuery({
-    prepare: createTaskSearch,
+    prepare: (database: Database.Database) => createTaskSearch(database, 'task'),
     read: (context, filter: TaskFilter, after: TaskId | null, limit: number, signal?: AbortSignal) =>
       readMerged(context, [after, limit, filter], mergeTasks(context.overlay, filter), signal),
   }),
 
-  /** One step of `listTasks`. The page may be short although it is not the last. */
-  scanTasks: defineQuery({
-    prepare: createTaskSearch,
-    read: (context, filter: TaskFilter, after: TaskId | null, limit: number) =>
-      readMergedPage(context, [after, limit, filter], mergeTasks(context.overlay, filter), undefined, 1),
+  listTaskSummaries: defineQuery({
+    prepare: (database: Database.Database) => createTaskSearch(database, 'summary'),
+    read: (context, filter: TaskFilter, after: TaskId | null, limit: number, signal?: AbortSignal) =>
+      readMerged(context, [after, limit, filter], mergeSummaries(context.overlay, filter), signal),
   }),
 
-  /** Reads those of the tasks that exist, and caches none. A task may lack its body, headers and former callbacks. */
-  readTaskSummaries: defineQuery({
-    prepare(database: Database.Database) {
-      const readSummary = prepareSummaryReader(database);
-      return (taskIds: readonly TaskId[]) => taskIds.map(readSummary);
-    },
-    read: ({ overlay: { tasks }, request }, taskIds: readonly TaskId[]): Promise<readonly Task[]> =>
-      request([taskIds], (rows) =>
-        taskIds.flatMap((taskId, at) => {
-          const [status, definition] = rows[at] ?? [];
-          if (tasks.has(taskId)) return tasks.get(taskId) ?? [];
-          return status === undefined || definition === undefined ? [] : decodeTask(taskId, status, definition);
-        }),
-      ),
+  /** One step of `listTaskSummaries`. The page may be short although it is not the last. */
+  scanTaskSummaries: defineQuery({
+    prepare: (database: Database.Database) => createTaskSearch(database, 'summary'),
+    read: (context, filter: TaskFilter, after: TaskId | null, limit: number) =>
+      readMergedPage(context, [after, limit, filter], mergeSummaries(context.overlay, filter), undefined, 1),
   }),
 };
 
@@ -72,7 +64,18 @@ const mergeTasks = (overlay: Overlay, filter: TaskFilter): MergedQuery<Serialize
   inMemory: (from, through, wanted) => changedTasks(overlay, filter, from, through, wanted),
   position: ({ taskId }) => taskId,
   compare: getTaskComparator(filter),
-  isFull: (found) => filter.endsWhenFull === true && isBatchFull(found),
+  isFull: (found) => isBatchFull(found),
+});
+
+const mergeSummaries = (overlay: Overlay, filter: TaskFilter): MergedQuery<SerializedTask, TaskId, TaskSummary> => ({
+  fromFile: ([taskId, status, summary]) =>
+    overlay.tasks.unflushedChange(taskId) === undefined ? decodeTaskSummary(taskId, status, summary) : undefined,
+  inMemory(from, through, wanted) {
+    const changed = changedTasks(overlay, filter, from, through, wanted);
+    return { items: Array.from(changed.items, summarize), through: changed.through };
+  },
+  position: ({ taskId }) => taskId,
+  compare: getTaskComparator(filter),
 });
 
 /**
@@ -121,10 +124,10 @@ function changedTasks(
  */
 export function createTaskSearch(
   database: Database.Database,
+  kind: 'task' | 'summary',
   rowsMax = SEARCH_ROWS_MAX,
 ): (...request: PageRequest<TaskId, TaskFilter>) => ProjectionPage<SerializedTask, TaskId> {
   const readEntity = prepareEntityReader(database);
-  const readSummary = prepareSummaryReader(database);
   const prepared = new Map<string, Database.Statement<[object], TaskId>>();
   database.function(
     'matches_target',
@@ -183,8 +186,7 @@ export function createTaskSearch(
     const rows: SerializedTask[] = [];
     let characters = 0;
     for (const taskId of found) {
-      const [status, definition] =
-        (filter.omitsPayloads ? readSummary(taskId) : readEntity({ kind: 'task', taskId })) ?? [];
+      const [status, definition] = readEntity({ kind, taskId }) ?? [];
       if (status === undefined || definition === undefined) continue;
       rows.push([taskId, status, definition]);
       characters += status.length + definition.length;
@@ -280,18 +282,18 @@ function buildScan(filter: TaskFilter, exclusion: JobExclusion): IndexScan {
     );
   if (without !== undefined)
     conditions.push('NOT EXISTS (SELECT 1 FROM tags WHERE tags.tag = @without AND tags.task_id = walk.id)');
+  /** Evaluates a condition on the summary of the task, so that no payload is read. */
+  const summaryMatches = (condition: string): string =>
+    `(SELECT ${condition} FROM (SELECT ${selectSummary('walk.id')} AS definition))`;
+  const definitionMatches = (condition: string): string =>
+    summaryMatches(`iif(json_valid(definition), ${condition}, 0)`);
   if (search !== undefined) {
     const searched = ['callback.url', 'key', 'name'].map(
       (member) => `definition ->> '$.definition.${member}' LIKE @search ESCAPE '\\'`,
     );
     // Only the few definitions that contain the text somewhere are parsed.
-    conditions.push(
-      `EXISTS (SELECT 1 FROM definitions WHERE definitions.id = walk.id
-       AND definition LIKE @searchInJson ESCAPE '\\' AND (${searched.join(' OR ')}))`,
-    );
+    conditions.push(summaryMatches(`iif(definition LIKE @searchInJson ESCAPE '\\', ${searched.join(' OR ')}, 0)`));
   }
-  const definitionMatches = (condition: string): string =>
-    `EXISTS (SELECT 1 FROM definitions WHERE definitions.id = walk.id AND iif(json_valid(definition), ${condition}, 0))`;
   if (exclusion === 'definitions') conditions.push(definitionMatches(`NOT ${IS_ONE_TIME_JOB_SQL}`));
   if (filter.requiresOneTimeJob === true) conditions.push(definitionMatches(IS_ONE_TIME_JOB_SQL));
   if (filter.excludesOtherNamespaces === true && filter.namespace === undefined)

@@ -39,7 +39,7 @@ test('the task search returns the same tasks for any scan limit and page size', 
   for (const filter of TASK_FILTERS) {
     const expected = (await createReadOracle(given.state).listTasks(filter, null, 100)).map(({ taskId }) => taskId);
     for (const rowsMax of [1, 3, 7, 1_000]) {
-      const search = createTaskSearch(file, rowsMax);
+      const search = createTaskSearch(file, 'task', rowsMax);
       for (const limit of [1, 2, 100]) {
         const found: TaskId[] = [];
         let steps = 0;
@@ -95,7 +95,11 @@ test('a scan passes over succeeded tasks in the file, and returns where it has s
   const inFile = await openManualFlushProjection(directory);
   t.after(() => inFile.close());
   async function scan(after: TaskId | null, limit: number) {
-    const { rows, through } = await inFile.scanTasks({ state: 'completed', skipsSucceeded: true }, after, limit);
+    const { rows, through } = await inFile.scanTaskSummaries(
+      { state: 'completed', skipsSucceeded: true },
+      after,
+      limit,
+    );
     return [rows.map(({ taskId }) => taskId), through];
   }
   assert.deepEqual(await scan(null, 1), [[ids[1]], ids[1]]);
