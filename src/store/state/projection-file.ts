@@ -13,7 +13,7 @@ import { LISTED_TASKS_MARKER } from './listed-tasks.ts';
 import { READ_ONLY_CACHE_KIB, SQLITE_CACHE_KIB, WAL_RETAINED_BYTES_MAX } from './projection-limits.ts';
 import { updatePrunableIndex } from './queries/retention.ts';
 import { decodeMeta, EMPTY_COUNTS, encodeMeta, INITIAL_STATE_META, type ProjectionCounts } from './rows.ts';
-import { TASK_SUMMARIES_MARKER } from './task-summaries.ts';
+import { TASK_SUMMARIES_MARKER, TASK_SUMMARIES_SCHEMA } from './task-summaries.ts';
 
 /**
  * The newest format version of state.db. It is raised when older xcron versions cannot read what a newer one writes. A
@@ -176,6 +176,7 @@ export function vacuumStateFile(path: string, to: string): void {
 function createSchema(database: Database.Database): void {
   database.transaction(() => {
     database.exec(SCHEMA);
+    database.exec(TASK_SUMMARIES_SCHEMA);
     for (const { schema } of DERIVED_TABLES) database.exec(schema);
     database.pragma(`application_id = ${APPLICATION_ID}`);
     writeFormat(database, 1);

@@ -16,7 +16,7 @@ import type { TaskDefinitionRow } from './rows.ts';
 export const TASK_SUMMARIES_MARKER = 'task_summaries_index';
 
 /** A salvage takes any row that ends with a hash and a text for an entity, so the summary comes first. */
-const SCHEMA = `CREATE TABLE task_summaries (
+export const TASK_SUMMARIES_SCHEMA = `CREATE TABLE task_summaries (
   id INTEGER PRIMARY KEY, summary TEXT NOT NULL, body_chars INTEGER NOT NULL, hash INTEGER NOT NULL
 ) STRICT`;
 
@@ -62,7 +62,7 @@ export class TaskSummaryTable {
     if (!areTaskSummariesComplete(database)) {
       database.transaction(() => {
         database.prepare('DELETE FROM meta WHERE name = ?').run(TASK_SUMMARIES_MARKER);
-        database.exec(`${DROP_UNVERIFIED_SUMMARIES}; DROP TABLE IF EXISTS task_summaries; ${SCHEMA}`);
+        database.exec(`${DROP_UNVERIFIED_SUMMARIES}; DROP TABLE IF EXISTS task_summaries; ${TASK_SUMMARIES_SCHEMA}`);
       })();
       this.#backfillFrom = 2n ** 63n - 1n;
     }

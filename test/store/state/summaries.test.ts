@@ -104,6 +104,55 @@ test('verification finds a summary that differs from its definition', async () =
   assert.match(verifyStateFile(groupPaths(directory).state).examples.join(), /task_summaries/);
 });
 
+const DAMAGE = {
+  'was changed': "UPDATE task_summaries SET summary = replace(summary, 'Bearer 1', 'Bearer 2')",
+  'belongs to another definition': 'UPDATE definitions SET hash = hash + 1',
+};
+for (const [damage, statement] of Object.entries(DAMAGE)) {
+  test(`a summary that ${damage} is reported as corrupt when it is read`, async () => {
+    const given = new Scenario().create({ callback: LARGE });
+    await write(given);
+    withFile((file) => file.exec(statement));
+    await read(given, async (projection) => {
+      await assert.rejects(projection.readTaskSummary(given.taskId), /summary .* does not match its hash/);
+      await assert.rejects(projection.listTaskSummaries({}, null, 1), /summary .* does not match its hash/);
+    });
+  });
+}
+
+test('the summaries are rebuilt after an older xcron has written, also those of finished tasks', async () => {
+  const given = new Scenario();
+  const corrupt = given.create({ callback: LARGE }).taskId;
+  given.create({ callback: LARGE }).when({ type: 'CancelTask', version: null });
+  await write(given);
+  withFile((file) =>
+    file.exec(`UPDATE meta SET value = '1' WHERE name = 'task_summaries_index';
+      UPDATE task_summaries SET summary = 'outdated';
+      CREATE TABLE definition_summaries (id INTEGER PRIMARY KEY, bytes INTEGER, summary TEXT);
+      UPDATE definitions SET definition = replace(definition, 'a.example', 'b.example') WHERE id = ${corrupt}`),
+  );
+  await read(given, async (projection) => {
+    assert.equal((await projection.readTaskSummary(given.taskId))?.state, 'cancelled');
+    await assert.rejects(projection.readTaskSummary(corrupt), /definition .* does not match its hash/);
+  });
+  assert.equal(countSummaries(), 1);
+  assert.deepEqual(
+    withFile((file) => file.pragma('table_info(definition_summaries)')),
+    [],
+  );
+});
+
+test('filters read no large payload', async () => {
+  const given = new Scenario().create({ callback: LARGE, name: 'invoices', group: 'eu' });
+  await write(given);
+  withFile((file) => file.exec("UPDATE definitions SET definition = 'x'"));
+  await read(given, async (projection) => {
+    const filters = [{ search: 'A.example' }, { group: 'eu' }, { target: 'https://a.example' }];
+    for (const filter of filters)
+      assert.equal((await projection.listTaskSummaries(filter, null, 10)).length, 1, JSON.stringify(filter));
+  });
+});
+
 test('a sample of the failing tasks has a share of each namespace, target and error', async () => {
   const given = new Scenario();
   const fail = (fields: object, status: number) => {
