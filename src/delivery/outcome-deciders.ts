@@ -16,6 +16,7 @@ import { decideClaimReturn, decideLeaseReport, isLeaseReport, type LeaseReport }
 import { type AttemptOutcome, decideOutcome } from '../tasks/runs/outcome.ts';
 import type { EndedRun } from '../tasks/runs/unsent-runs.ts';
 import { extractTaskIdTimeMs, isLaterTaskId, nextTaskId, type Task, type TaskId } from '../tasks/task.ts';
+import type { TaskSummary } from '../tasks/task-summary.ts';
 import type { SecretStore } from './http/secrets.ts';
 
 interface DeciderOptions extends Pick<NodeContext, 'core' | 'meta'> {
@@ -45,7 +46,7 @@ export type OutcomeDecider = (
 ) => readonly LogDecision[];
 
 /** Adds a notification about a finished run to a decision, if a notification is configured. */
-export type NotificationAppender = (decision: LogDecision, task: Task, run: EndedRun) => LogDecision;
+export type NotificationAppender = (decision: LogDecision, task: TaskSummary, run: EndedRun) => LogDecision;
 
 /**
  * The range of task ids, in milliseconds of their timestamp part, that a new leader skips. It covers more ids than any

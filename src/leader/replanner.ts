@@ -2,7 +2,7 @@ import { featureLevelOf } from '../raft/membership.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
 import { detectReinterpretedSchedule, type ReinterpretedSchedule } from '../schedule/legacy-parse.ts';
-import { isBatchFull } from '../tasks/callbacks/large-bodies.ts';
+import { splitByBodySize } from '../tasks/callbacks/large-bodies.ts';
 import type { BackwardClockStep } from '../tasks/entities.ts';
 import type { LogDecision } from '../tasks/log/entry.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
@@ -17,6 +17,7 @@ import {
 } from '../tasks/occurrences/replan.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import { encodeTaskKeyRowKey } from '../tasks/task-key.ts';
+import type { TaskSummary } from '../tasks/task-summary.ts';
 import type { ReplanReport } from './events.ts';
 import { REINTERPRETED_SCHEDULES_REPORTED_MAX, REPLAN_EXECUTIONS_PER_TASK_MAX, REPLAN_PAGE_SIZE } from './limits.ts';
 import type { LeaderService } from './service-runner.ts';
@@ -24,6 +25,8 @@ import type { LeaderService } from './service-runner.ts';
 interface ReplannerOptions extends Pick<NodeContext, 'projection' | 'replica' | 'planner' | 'clock'> {
   readonly replanned: (report: ReplanReport) => void;
 }
+
+type ReplanDecider = (task: Task) => Promise<LogDecision | null>;
 
 /**
  * Leader service that recomputes the due times of all tasks after the clock was stepped back, or when this leader's time zone data differs
@@ -60,18 +63,22 @@ export class Replanner implements LeaderService {
     const { projection, replica, planner, clock, replanned } = this.#options;
     // If newer time zone data arrives meanwhile, all tasks are scanned again.
     const { tzdata } = planner;
+    const mayChange = (task: TaskSummary): boolean =>
+      task.definition.expect !== undefined ||
+      (setBack !== null && isAffectedByClockStep(task, setBack)) ||
+      (tzdataChanged && replanAfterTzdataChange(task, planner) !== null);
     let count = 0;
     let misparsed = 0;
     const misparsedSample: (ReinterpretedSchedule & { taskId: TaskId })[] = [];
     for (let after: TaskId | null = null; ; ) {
-      const tasks: readonly Task[] = await projection.listTasks({}, after, REPLAN_PAGE_SIZE);
+      const tasks: readonly TaskSummary[] = await projection.listTaskSummaries({}, after, REPLAN_PAGE_SIZE);
       if (signal.aborted) return;
-      const moved = await Promise.all(
-        tasks.map((task) => this.#replan(task, (current) => this.#decide(current, setBack, tzdataChanged))),
+      const moved = await this.#replanEach(tasks.filter(mayChange), (task) =>
+        this.#decide(task, setBack, tzdataChanged),
       );
       // This node is losing leadership. The next leader repeats the scan.
-      if (moved.includes(null) || !(await this.#updateSuccessDeadlines(tasks))) return;
-      count += moved.filter((isMoved) => isMoved === true).length;
+      if (moved === null) return;
+      count += moved;
       for (const { taskId, state, definition } of tzdataChanged ? tasks : []) {
         const found =
           state === 'scheduled' || state === 'paused'
@@ -82,7 +89,7 @@ export class Replanner implements LeaderService {
         if (misparsedSample.length < REINTERPRETED_SCHEDULES_REPORTED_MAX) misparsedSample.push({ taskId, ...found });
       }
       after = tasks.at(-1)?.taskId ?? null;
-      if (!isBatchFull(tasks, REPLAN_PAGE_SIZE)) break;
+      if (tasks.length < REPLAN_PAGE_SIZE) break;
     }
     const event = { type: 'TasksLookedThrough', tzdata, setBackToMs: setBack?.toMs ?? null } as const;
     const { kind } = await proposeAsync(replica, { requires: [], events: [event], by: 'schedule' });
@@ -94,7 +101,11 @@ export class Replanner implements LeaderService {
   async #replanCalendar(name: string, changedAtMs: number, signal: AbortSignal): Promise<void> {
     const { projection, replica, planner, clock } = this.#options;
     for (let after: TaskId | null = null; ; ) {
-      const tasks: readonly Task[] = await projection.listTasks({ calendar: name }, after, REPLAN_PAGE_SIZE);
+      const tasks: readonly TaskSummary[] = await projection.listTaskSummaries(
+        { calendar: name },
+        after,
+        REPLAN_PAGE_SIZE,
+      );
       if (signal.aborted) return;
       const calendarExists = Object.hasOwn(projection.entities.meta().calendars ?? {}, name);
       const decide = async (task: Task): Promise<LogDecision | null> => {
@@ -102,10 +113,9 @@ export class Replanner implements LeaderService {
         if (task.finishedAtMs !== null && !(calendarExists && (await this.#ownsKey(task)))) return null;
         return replanAfterCalendarChange(task, clock.nowMs(), planner);
       };
-      const moved = await Promise.all(tasks.map((task) => this.#replan(task, decide)));
-      if (moved.includes(null) || !(await this.#updateSuccessDeadlines(tasks))) return;
+      if ((await this.#replanEach(tasks, decide)) === null) return;
       after = tasks.at(-1)?.taskId ?? null;
-      if (!isBatchFull(tasks, REPLAN_PAGE_SIZE)) break;
+      if (tasks.length < REPLAN_PAGE_SIZE) break;
     }
     await proposeAsync(replica, {
       requires: [],
@@ -120,10 +130,21 @@ export class Replanner implements LeaderService {
   }
 
   /**
-   * Moves the success deadlines of tasks whose due times have changed. Returns whether this node can still make
-   * decisions.
+   * Replans the tasks, and then moves their success deadlines. Returns how many due times have changed, or null if this
+   * node can no longer make decisions.
    */
-  async #updateSuccessDeadlines(tasks: readonly Task[]): Promise<boolean> {
+  async #replanEach(tasks: readonly TaskSummary[], decide: ReplanDecider): Promise<number | null> {
+    let count = 0;
+    for (const batch of splitByBodySize(tasks, (task) => task)) {
+      const moved = await Promise.all(batch.map(({ taskId }) => this.#replan(taskId, decide)));
+      if (moved.includes(null) || !(await this.#updateSuccessDeadlines(batch))) return null;
+      count += moved.filter((isMoved) => isMoved === true).length;
+    }
+    return count;
+  }
+
+  /** Returns whether this node can still make decisions. */
+  async #updateSuccessDeadlines(tasks: readonly TaskSummary[]): Promise<boolean> {
     const { projection, planner, clock } = this.#options;
     const monitored = tasks.filter(({ definition }) => definition.expect !== undefined);
     const decide = async (task: Task): Promise<LogDecision | null> => {
@@ -135,28 +156,19 @@ export class Replanner implements LeaderService {
         planner,
       );
     };
-    const read = await Promise.all(monitored.map(({ taskId }) => projection.readTask(taskId)));
-    const remaining = read.filter((task) => task !== undefined);
-    return !(await Promise.all(remaining.map((task) => this.#replan(task, decide)))).includes(null);
+    return !(await Promise.all(monitored.map(({ taskId }) => this.#replan(taskId, decide)))).includes(null);
   }
 
   /** Replans one task. Returns whether its due time changed, or null if this node can no longer make decisions. */
-  async #replan(
-    task: Task,
-    decide: (task: Task) => LogDecision | null | Promise<LogDecision | null>,
-  ): Promise<boolean | null> {
-    for (
-      let current: Task | undefined = task;
-      current !== undefined;
-      current = await this.#options.projection.readTask(task.taskId)
-    ) {
-      const decision = await decide(current);
+  async #replan(taskId: TaskId, decide: ReplanDecider): Promise<boolean | null> {
+    for (;;) {
+      const task = await this.#options.projection.readTask(taskId);
+      const decision = task === undefined ? null : await decide(task);
       if (decision === null) return false;
       const { kind } = await proposeAsync(this.#options.replica, decision);
       if (kind === 'applied') return true;
       if (kind !== 'not-applied') return null;
     }
-    return false;
   }
 
   async #decide(task: Task, setBack: BackwardClockStep | null, tzdataChanged: boolean): Promise<LogDecision | null> {

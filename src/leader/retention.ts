@@ -1,18 +1,19 @@
 import { featureLevelOf } from '../raft/membership.ts';
 import { HOUSEKEEPING_INTERVAL_MS } from '../replication/limits.ts';
-import { proposeAsync } from '../replication/proposal-queue.ts';
+import { proposeAll } from '../replication/proposal-queue.ts';
 import type { Replica } from '../replication/replica.ts';
 import type { Projection } from '../store/state/projection.ts';
 import { RUNS_PER_RESPONSE_MAX } from '../store/state/projection-limits.ts';
-import type { PruneCriteria } from '../store/state/queries/retention.ts';
+import type { PrunableTask, PruneCriteria } from '../store/state/queries/retention.ts';
 import { IDEMPOTENCY_KEY_RETENTION_MS } from '../tasks/limits.ts';
 import type { EntryContent, LogDecision } from '../tasks/log/entry.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import { ageCutoffMs } from '../tasks/occurrences/clock-jumps.ts';
 import { getJobRetentionMs } from '../tasks/retention/job-retention.ts';
 import { resolveRetention } from '../tasks/retention/retention-policy.ts';
-import type { Task, TaskId } from '../tasks/task.ts';
+import type { TaskId } from '../tasks/task.ts';
 import { decodeTaskKeyRowKey, getExcessTombstoneRange } from '../tasks/task-key.ts';
+import type { TaskSummary } from '../tasks/task-summary.ts';
 import { FinishedJobPruner } from './finished-job-pruner.ts';
 import { FinishedTaskPruner } from './finished-task-pruner.ts';
 import {
@@ -21,8 +22,9 @@ import {
   EXPIRED_KEYS_BATCH_SIZE,
   RETENTION_BATCH_SIZE,
 } from './limits.ts';
+import { splitByStoredBodies } from './payload-batches.ts';
 import type { LeaderService } from './service-runner.ts';
-import { decideRemovals } from './task-removal.ts';
+import { removeTasks } from './task-removal.ts';
 
 interface RetentionOptions {
   readonly projection: Projection;
@@ -96,14 +98,10 @@ export async function enforceRetention(
   pruners: { readonly runs: RunPruner; readonly tasks: FinishedTaskPruner; readonly deadLetters: DeadLetterPruner },
   clusterTimeMs: number,
 ): Promise<boolean> {
-  const level = featureLevelOf(replica.core.configuration);
   const { logTimeMs, leaps, retention } = projection.entities.meta();
   const settings = resolveRetention(retention);
   const nowMs = Math.max(logTimeMs, clusterTimeMs);
   const olderThan = (ageMs: number): number => ageCutoffMs(nowMs, ageMs, leaps);
-  const decisions: LogDecision[] = [];
-  const addDecision = (requires: LogDecision['requires'], events: LogDecision['events']) =>
-    decisions.push({ requires, events, by: 'retention' });
 
   const prunable = await pruners.runs.nextBatch(projection, {
     runs: settings.runs,
@@ -111,32 +109,49 @@ export async function enforceRetention(
     nowMs,
     leaps,
   });
-  for (const { taskId, throughRun, runs } of prunable.tasks) {
-    addDecision([{ type: 'task-exists', taskId }], [{ type: 'HistoryPruned', taskId, throughRun, runs }]);
-  }
-  for (const { taskId, run } of await projection.deadLettersBefore(
-    olderThan(settings.deadLettersMs),
-    RETENTION_BATCH_SIZE,
-  )) {
-    addDecision([{ type: 'task-exists', taskId }], [{ type: 'HistoryPruned', taskId, throughRun: 0, runs: [run] }]);
-  }
+  const expired = await projection.deadLettersBefore(olderThan(settings.deadLettersMs), RETENTION_BATCH_SIZE);
+  // A dead letter may be retried and fail again, so the later batches are left to the next call, which lists them anew.
+  const [deadLetters = []] = await splitByStoredBodies(projection, expired, ({ taskId }) => taskId);
+  const oldRuns = [
+    ...deadLetters.map(({ taskId, run }) => ({ taskId, throughRun: 0, runs: [run] })),
+    ...prunable.tasks,
+    ...(await pruners.deadLetters.prune(projection)),
+  ];
+  for (const batch of await splitByStoredBodies(projection, oldRuns, ({ taskId }) => taskId))
+    if (!(await proposeAll(replica, batch.map(decidePruning)))) return false;
+
   const finishedBeforeMs = olderThan(settings.finishedTasksMs);
   // `listPrunable` has flushed.
   const expiredTasks = await pruners.tasks.nextBatch(projection, finishedBeforeMs);
-  const isExpired = (task: Task): boolean => (task.finishedAtMs ?? Infinity) < finishedBeforeMs;
-  decisions.push(...(await decideRemovals(projection, level, expiredTasks, isExpired)));
+  const isExpired = (task: TaskSummary): boolean => (task.finishedAtMs ?? Infinity) < finishedBeforeMs;
+  const removed = await removeTasks(projection, replica, expiredTasks, isExpired);
+  if (removed === null) return false;
+
+  const tombstones = await decideTombstoneExpiry(projection);
+  const isFull = oldRuns.length + removed + tombstones.length >= RETENTION_BATCH_SIZE;
+  return (await proposeAll(replica, tombstones)) && (isFull || prunable.isFull || deadLetters.length < expired.length);
+}
+
+const decidePruning = ({ taskId, throughRun, runs }: PrunableTask): LogDecision => ({
+  requires: [{ type: 'task-exists', taskId }],
+  events: [{ type: 'HistoryPruned', taskId, throughRun, runs }],
+  by: 'retention',
+});
+
+async function decideTombstoneExpiry(projection: Projection): Promise<readonly LogDecision[]> {
+  const decisions: LogDecision[] = [];
   const { fromMs, beforeMs } = getExcessTombstoneRange(projection.entities.meta().runsRemembered);
   for (const key of await projection.keysExpiredBefore(beforeMs, RETENTION_BATCH_SIZE, fromMs)) {
     const taskId = (await projection.readKey(key))?.taskId;
-    // Another task may take the key.
-    if (taskId !== undefined)
-      addDecision(
-        [{ type: 'has-task-key', key: decodeTaskKeyRowKey(key), taskId }],
-        [{ type: 'IdempotencyKeysExpired', keys: [key] }],
-      );
+    if (taskId === undefined) continue;
+    decisions.push({
+      // Another task may take the key.
+      requires: [{ type: 'has-task-key', key: decodeTaskKeyRowKey(key), taskId }],
+      events: [{ type: 'IdempotencyKeysExpired', keys: [key] }],
+      by: 'retention',
+    });
   }
-  decisions.push(...(await pruners.deadLetters.prune(projection)));
-  return (await proposeAll(replica, decisions)) && (prunable.isFull || decisions.length >= RETENTION_BATCH_SIZE);
+  return decisions;
 }
 
 async function deleteExpiredJobs(
@@ -145,16 +160,14 @@ async function deleteExpiredJobs(
   pruner: FinishedJobPruner,
   clusterTimeMs: number,
 ): Promise<boolean> {
-  const level = featureLevelOf(replica.core.configuration);
-  if (level < FEATURE_LEVELS.jobRetention) return false;
+  if (featureLevelOf(replica.core.configuration) < FEATURE_LEVELS.jobRetention) return false;
   const { expired, isFull } = await pruner.nextBatch(projection, clusterTimeMs);
   const jobs = new Map(expired.map((job) => [job.taskId, job]));
-  const isUnchanged = (task: Task): boolean => {
+  const isUnchanged = (task: TaskSummary): boolean => {
     const job = jobs.get(task.taskId);
     return task.finishedAtMs === job?.finishedAtMs && getJobRetentionMs(task) === job.retentionMs;
   };
-  const decisions = await decideRemovals(projection, level, [...jobs.keys()], isUnchanged);
-  return (await proposeAll(replica, decisions)) && isFull;
+  return (await removeTasks(projection, replica, [...jobs.keys()], isUnchanged)) !== null && isFull;
 }
 
 async function deleteExpiredKeys(projection: Projection, replica: Replica): Promise<boolean> {
@@ -164,12 +177,6 @@ async function deleteExpiredKeys(projection: Projection, replica: Replica): Prom
   if (keys.length === 0) return false;
   const decision = { requires: [], events: [{ type: 'IdempotencyKeysExpired', keys }], by: 'retention' } as const;
   return (await proposeAll(replica, [decision])) && keys.length >= EXPIRED_KEYS_BATCH_SIZE;
-}
-
-/** Resolves to whether all decisions have reached the log. */
-async function proposeAll(replica: Replica, decisions: readonly LogDecision[]): Promise<boolean> {
-  const outcomes = await Promise.all(decisions.map((decision) => proposeAsync(replica, decision)));
-  return outcomes.every(({ kind }) => kind !== 'refused' && kind !== 'unknown');
 }
 
 /** Cycles through the tasks that may have runs beyond their limits, one page per batch. */
@@ -207,22 +214,17 @@ export class DeadLetterPruner {
     }
   }
 
-  async prune(projection: Projection): Promise<readonly LogDecision[]> {
-    const decisions: LogDecision[] = [];
+  async prune(projection: Projection): Promise<readonly PrunableTask[]> {
+    const prunable: PrunableTask[] = [];
     for (const [taskId, run] of this.#candidates) {
-      if (decisions.length >= RETENTION_BATCH_SIZE) break;
+      if (prunable.length >= RETENTION_BATCH_SIZE) break;
       const old = await projection.listExecutions(taskId, run - DEAD_LETTERS_PER_TASK_MAX, RETENTION_BATCH_SIZE);
       const runs = old.filter(({ state }) => state === 'failed').map((execution) => execution.run);
       // After a full batch there may be more, so the task stays a candidate.
       if (runs.length < RETENTION_BATCH_SIZE) this.#markChecked(taskId, run);
-      if (runs.length === 0) continue;
-      decisions.push({
-        requires: [{ type: 'task-exists', taskId }],
-        events: [{ type: 'HistoryPruned', taskId, throughRun: 0, runs }],
-        by: 'retention',
-      });
+      if (runs.length > 0) prunable.push({ taskId, throughRun: 0, runs });
     }
-    return decisions;
+    return prunable;
   }
 
   #markChecked(taskId: TaskId, run: number): void {

@@ -10,8 +10,10 @@ import { isJobPaused, jobsResumedAtMs } from '../tasks/cluster/settings.ts';
 import type { Execution } from '../tasks/execution.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import { findFirstStall, mayAlertOnStall, type Stall } from '../tasks/notifications/stalled-runs.ts';
-import type { Task, TaskId } from '../tasks/task.ts';
+import type { TaskId } from '../tasks/task.ts';
+import type { TaskSummary } from '../tasks/task-summary.ts';
 import { STALL_CHECK_PAGE_SIZE, STALL_CHECK_POSTPONE_MS } from './limits.ts';
+import { splitByStoredBodies } from './payload-batches.ts';
 import type { LeaderService } from './service-runner.ts';
 
 interface StallMonitorOptions extends Pick<NodeContext, 'projection' | 'replica' | 'clock' | 'meta'> {
@@ -45,20 +47,21 @@ export class StallMonitor implements LeaderService {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const { checks, clock } = this.#options;
+    const { projection, checks, clock } = this.#options;
     const due = checks.takeDue(clock.nowMs(), STALL_CHECK_PAGE_SIZE);
-    await Promise.all(
-      due.map(async (position) => {
-        const againAtMs = await this.#check(position.taskId, signal);
-        if (againAtMs !== null && !signal.aborted) checks.set(position, againAtMs);
-      }),
-    );
+    for (const batch of await splitByStoredBodies(projection, due, ({ taskId }) => taskId))
+      await Promise.all(
+        batch.map(async (position) => {
+          const againAtMs = await this.#check(position.taskId, signal);
+          if (againAtMs !== null && !signal.aborted) checks.set(position, againAtMs);
+        }),
+      );
   }
 
   /** Alerts if the task has a stalled run. Returns when to check it again, or null if there is no reason to. */
   async #check(taskId: TaskId, signal: AbortSignal): Promise<number | null> {
     const { projection, replica, clock, appendNotifications } = this.#options;
-    const task = await projection.readTask(taskId);
+    const task = await projection.readTaskSummary(taskId);
     if (task === undefined || !mayAlertOnStall(task)) return null;
     const runs = await Promise.all(task.openRuns.map((run) => projection.readExecution(taskId, run)));
     const stall = signal.aborted
@@ -77,7 +80,7 @@ export class StallMonitor implements LeaderService {
     return kind === 'applied' ? null : clock.nowMs() + STALL_CHECK_DELAY_MS;
   }
 
-  #findStall(task: Task, openRuns: readonly Execution[]): Stall | null {
+  #findStall(task: TaskSummary, openRuns: readonly Execution[]): Stall | null {
     const { health, meta } = this.#options;
     const breaker = health.breakerOf(task.definition);
     const { app, job } = destinationOf(task.definition);
@@ -88,7 +91,7 @@ export class StallMonitor implements LeaderService {
     });
   }
 
-  #mustPostpone({ definition }: Task): boolean {
+  #mustPostpone({ definition }: TaskSummary): boolean {
     const { meta, replica } = this.#options;
     const { job } = destinationOf(definition);
     if (featureLevelOf(replica.core.configuration) < FEATURE_LEVELS.stallAlerts) return true;

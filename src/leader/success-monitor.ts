@@ -16,6 +16,7 @@ import {
 } from '../tasks/notifications/success-deadline.ts';
 import type { TaskId } from '../tasks/task.ts';
 import { SUCCESS_CHECK_PAGE_SIZE, SUCCESS_CHECK_RETRY_MS, SUCCESS_CHECK_RUNS_MAX } from './limits.ts';
+import { splitByStoredBodies } from './payload-batches.ts';
 import type { LeaderService } from './service-runner.ts';
 
 interface SuccessMonitorOptions extends Pick<NodeContext, 'projection' | 'replica' | 'planner' | 'clock'> {
@@ -74,7 +75,11 @@ export class SuccessMonitor implements LeaderService {
     for (;;) {
       const untilMs = DEADLINE_ROW_EXPIRY_MIN_MS + clock.nowMs() + 1;
       const rows = await projection.keysExpiredBefore(untilMs, SUCCESS_CHECK_PAGE_SIZE, DEADLINE_ROW_EXPIRY_MIN_MS);
-      const committed = await Promise.all(rows.map((row) => this.#checkTask(decodeDeadlineRowKey(row), row)));
+      const committed: boolean[] = [];
+      for (const batch of await splitByStoredBodies(projection, rows, decodeDeadlineRowKey)) {
+        if (signal.aborted) return;
+        committed.push(...(await Promise.all(batch.map((row) => this.#checkTask(decodeDeadlineRowKey(row), row)))));
+      }
       if (signal.aborted) return;
       // Retry later: the state changed during a check, or this node cannot commit now.
       if (committed.includes(false)) this.#nextAtMs = clock.nowMs() + SUCCESS_CHECK_RETRY_MS;

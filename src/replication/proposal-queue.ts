@@ -44,6 +44,15 @@ export const proposeAsync = (
   decision: LogDecision,
 ): Promise<ProposeOutcome> => new Promise((settle) => replica.propose(decision, settle));
 
+/** Resolves to whether all decisions have reached the log. */
+export async function proposeAll(
+  replica: Parameters<typeof proposeAsync>[0],
+  decisions: readonly LogDecision[],
+): Promise<boolean> {
+  const outcomes = await Promise.all(decisions.map((decision) => proposeAsync(replica, decision)));
+  return outcomes.every(({ kind }) => kind !== 'refused' && kind !== 'unknown');
+}
+
 /** The author of a decision: the node itself, or a client. */
 export type Proposer = 'node' | 'client';
 /**

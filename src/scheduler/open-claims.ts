@@ -2,7 +2,8 @@ import type { RunRef } from '../store/state/positions.ts';
 import type { ClaimHolder } from '../tasks/evolve/event.ts';
 import type { Execution } from '../tasks/execution.ts';
 import { isPreclaimed } from '../tasks/runs/preclaim.ts';
-import type { Task, TaskId } from '../tasks/task.ts';
+import type { TaskId } from '../tasks/task.ts';
+import type { TaskSummary } from '../tasks/task-summary.ts';
 import type { RateLimitOwnerTracker } from './limits/rate-limiter.ts';
 import { SEND_LEASE_EXPIRY_WAIT_MS } from './limits.ts';
 import type { SchedulerContext, SchedulerParts } from './parts.ts';
@@ -53,7 +54,7 @@ export class OpenClaims {
   }
 
   /** Counts a claim that was already open when this node became the leader. */
-  adopt(task: Task, execution: Execution): void {
+  adopt(task: TaskSummary, execution: Execution): void {
     const { term, limiter, router, running } = this.#parts;
     const { clock } = this.#context;
     const holder = execution.attempts.at(-1);

@@ -7,6 +7,7 @@ import type { AttemptRef, TaskEvent } from '../tasks/evolve/event.ts';
 import { getNamespacedKey, type NamespacedKey } from '../tasks/namespaced-key.ts';
 import { getLeaseMs } from '../tasks/runs/job.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
+import type { TaskSummary } from '../tasks/task-summary.ts';
 import type { DueScanner } from './due-scanner.ts';
 import type { ConcurrencyLimiter } from './limits/concurrency-limiter.ts';
 import type { SharedLimits } from './limits/shared-limits.ts';
@@ -65,7 +66,7 @@ export class RunningJobs {
   }
 
   /** Counts a claim, unless it is for an HTTP target. The caller must `remove` it if the claim is rejected. */
-  add(task: Task, run: number, queue: TargetQueueKey, handedOut: number | null = null): RunningJob | undefined {
+  add(task: TaskSummary, run: number, queue: TargetQueueKey, handedOut: number | null = null): RunningJob | undefined {
     const { shares } = this.#options;
     const { taskId, definition } = task;
     if (queue.app === null) return undefined;

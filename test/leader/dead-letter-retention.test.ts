@@ -34,12 +34,8 @@ async function countRetained(
       deadLetters.applied({ pairs: [{ events: [event] }] } as unknown as EntryContent);
     }
     if (run % 10 !== 0) continue;
-    for (const { events } of await deadLetters.prune(projection)) {
-      for (const event of events) {
-        assert.equal(event.type, 'HistoryPruned');
-        if (event.type === 'HistoryPruned') retained = retained.filter((one) => !event.runs.includes(one));
-      }
-    }
+    for (const pruned of await deadLetters.prune(projection))
+      retained = retained.filter((one) => !pruned.runs.includes(one));
   }
   return retained.length;
 }

@@ -27,7 +27,8 @@ test('a check reads the index once, although it lists the deleted jobs until the
       assert.ok(pages <= 2, 'the index is read again');
       return index.slice(Number(after?.taskId ?? 0)).slice(0, limit);
     },
-    readTask: async () => undefined,
+    load: async () => {},
+    readTaskSummary: async () => undefined,
     listFirstRuns: async () => [],
   };
   const replica = { core: { configuration: { featureLevel: FEATURE_LEVELS.jobRetention } } };

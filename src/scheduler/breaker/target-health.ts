@@ -14,7 +14,8 @@ import {
   type TargetRecovery,
 } from '../../tasks/retries/outage.ts';
 import type { TargetHealthView } from '../../tasks/retries/retry-policy.ts';
-import type { Task, TaskDefinition, TaskId } from '../../tasks/task.ts';
+import type { Task, TaskId } from '../../tasks/task.ts';
+import type { DefinitionSummary } from '../../tasks/task-summary.ts';
 import {
   BREAKER_SWEEP_INTERVAL_MS,
   BREAKERS_MAX,
@@ -59,7 +60,7 @@ export interface AttemptResult {
   readonly reason: string;
 }
 
-type CallbackTask = Pick<TaskDefinition, 'namespace' | 'callback' | 'tags' | 'delivery'>;
+type CallbackTask = Pick<DefinitionSummary, 'namespace' | 'callback' | 'tags' | 'delivery'>;
 
 interface Origin {
   readonly routes: Map<string, TrackedRoute>;

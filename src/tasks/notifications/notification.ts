@@ -21,7 +21,8 @@ import { inheritJobRetention } from '../retention/job-retention.ts';
 import { maskUrl } from '../retries/outage.ts';
 import { findRedirectUrl, formatErrorMessage } from '../runs/attempt-errors.ts';
 import type { EndedRun } from '../runs/unsent-runs.ts';
-import type { Callback, Task, TaskDefinition, TaskId } from '../task.ts';
+import type { Callback, TaskDefinition, TaskId } from '../task.ts';
+import type { DefinitionSummary, TaskSummary } from '../task-summary.ts';
 import { buildDiscordMessage, buildSlackMessage } from './chat-message.ts';
 import type { FailureGroups, FailureSummary } from './failure-groups.ts';
 
@@ -70,7 +71,7 @@ const STATE_BY_EVENT = {
 
 export function addNotifications(
   decision: LogDecision,
-  task: Task,
+  task: TaskSummary,
   execution: EndedRun,
   context: NotificationContext,
 ): LogDecision {
@@ -102,7 +103,7 @@ const requireUnsent = ({ type, taskId, nextAtMs }: TaskCreated | TaskUpdated): P
  * Whether many tasks can cause this message at once. `on_success` reports every run. A schedule whose key is its name
  * is the only one of its type, like a line of `xcron cron`.
  */
-function isGroupable({ definition }: Task, end: RunEndEvent, { isRecovery }: NotificationRequest): boolean {
+function isGroupable({ definition }: TaskSummary, end: RunEndEvent, { isRecovery }: NotificationRequest): boolean {
   const isSoleSchedule = definition.schedule.kind !== 'once' && definition.key === definition.name;
   if (end.type === 'ExecutionSucceeded' && isRecovery !== true) return false;
   return getJobType(definition) !== null && !isSoleSchedule;
@@ -110,7 +111,7 @@ function isGroupable({ definition }: Task, end: RunEndEvent, { isRecovery }: Not
 
 /** Groups chat messages about jobs. Returns null if the run gets a notification of its own. */
 function groupMessage(
-  task: Task,
+  task: TaskSummary,
   end: RunEndEvent,
   call: NotificationRequest,
   { groups, nowMs, nextTaskId }: NotificationContext,
@@ -143,7 +144,7 @@ const NO_NOTIFICATIONS: NotificationPlan = { calls: [], requires: [] };
 
 /** Only the first of consecutive failures creates a notification. */
 function planFailureNotification(
-  { taskId, definition, failureTold }: Task,
+  { taskId, definition, failureTold }: TaskSummary,
   { common }: NotificationContext,
 ): NotificationPlan {
   const { url, ...options } = definition.onFailure ?? common;
@@ -154,7 +155,7 @@ function planFailureNotification(
   };
 }
 
-function planSuccessNotifications({ taskId, definition, failureTold, recoveryOwed }: Task): NotificationPlan {
+function planSuccessNotifications({ taskId, definition, failureTold, recoveryOwed }: TaskSummary): NotificationPlan {
   const { onSuccess, onFailure } = definition;
   const calls: readonly NotificationRequest[] = onSuccess === undefined ? [] : [onSuccess];
   if (onFailure?.recovered !== true || onFailure.url === null)
@@ -165,7 +166,7 @@ function planSuccessNotifications({ taskId, definition, failureTold, recoveryOwe
   return { calls: [...calls, recovery], requires: [{ type: 'failure-told', taskId }] };
 }
 
-const toRecipient = (call: NotificationRecipient, { signature }: TaskDefinition): NotificationRecipient =>
+const toRecipient = (call: NotificationRecipient, { signature }: DefinitionSummary): NotificationRecipient =>
   signature === undefined ? call : { ...call, signature };
 
 /** The recipient to notify when a task's runs have waited a long time for their target. */
@@ -190,7 +191,7 @@ export function getBacklogAlert(definition: TaskDefinition, hasStarted: boolean)
 }
 
 function buildRunNotification(
-  task: Task,
+  task: TaskSummary,
   execution: EndedRun,
   end: RunEndEvent,
   call: NotificationRequest,
@@ -239,7 +240,7 @@ function buildRunNotification(
 }
 
 /** Links to the runs of a job type in the dashboard (ui/route.ts). A run with an unknown outcome is no dead letter. */
-function formatRunsUrl(httpUrl: string, { definition }: Task, { type }: RunEndEvent): string {
+function formatRunsUrl(httpUrl: string, { definition }: TaskSummary, { type }: RunEndEvent): string {
   const filter = `target=${encodeURIComponent(originOf(definition) ?? '')}&job=${getJobType(definition)}`;
   return `${httpUrl.replace(/\/$/, '')}/#/${type === 'ExecutionFailed' ? 'failed' : 'runs'}?${filter}`;
 }
@@ -250,7 +251,7 @@ function formatRunsUrl(httpUrl: string, { definition }: Task, { type }: RunEndEv
  */
 function addressToOperator(
   call: NotificationRecipient,
-  definition: TaskDefinition,
+  definition: DefinitionSummary,
   isSharedSecret: (name: string) => boolean,
 ): { readonly recipient: NotificationRecipient; readonly labels: NotificationLabels } {
   const { namespace, signature } = definition;
@@ -260,7 +261,7 @@ function addressToOperator(
 
 /** Limits the task name inside a notification's name, which has a length limit too. */
 const TASK_NAME_CHARS_MAX = 180;
-const nameOf = ({ taskId, definition: { name, key } }: Task): string =>
+const nameOf = ({ taskId, definition: { name, key } }: TaskSummary): string =>
   (name ?? key ?? `task ${taskId}`).slice(0, TASK_NAME_CHARS_MAX).toWellFormed();
 
 /** Where and how a notification is sent. */
@@ -278,7 +279,7 @@ export interface NotificationRecipient {
  */
 export type NotificationLabels = Pick<TaskDefinition, 'namespace' | 'tags'>;
 
-const labelsOf = ({ namespace, tags }: TaskDefinition): NotificationLabels =>
+const labelsOf = ({ namespace, tags }: DefinitionSummary): NotificationLabels =>
   namespace === undefined ? { tags } : { namespace, tags };
 
 interface NotificationContent extends NotificationLabels {
@@ -326,7 +327,7 @@ export function buildNotificationTask(
 const attemptsOf = ({ withheld = 0 }: EndedRun, { attempt }: RunEndEvent): number => attempt - withheld;
 
 function bodyOf(
-  { taskId, definition }: Task,
+  { taskId, definition }: TaskSummary,
   execution: EndedRun,
   end: RunEndEvent,
   { isRecovery }: NotificationRequest,
@@ -357,18 +358,18 @@ function describeFailure(end: RunEndEvent): string | null {
   return destination === null ? reasonOf(end) : `${reasonOf(end)}, a redirect to ${destination}`;
 }
 
-const formatNamespace = ({ namespace }: TaskDefinition): string =>
+const formatNamespace = ({ namespace }: DefinitionSummary): string =>
   namespace === undefined ? '' : ` in namespace ${namespace}`;
 
 /** The schedules of a job share their name, which their keys extend. */
-function formatTaskLabel({ taskId, definition }: Task): string {
+function formatTaskLabel({ taskId, definition }: TaskSummary): string {
   const { name, key, schedule } = definition;
   const label = schedule.kind !== 'once' && key?.startsWith(`${name}:`) ? key : (name ?? key ?? taskId);
   return `${label}${formatNamespace(definition)}`;
 }
 
 /** The name of a job or a crontab line already says where it runs. */
-function formatTarget(definition: TaskDefinition): string | null {
+function formatTarget(definition: DefinitionSummary): string | null {
   const { kind, job } = destinationOf(definition);
   return kind === 'http' && job === null ? formatMaskedRoute(definition.callback.url) : null;
 }
@@ -376,7 +377,7 @@ function formatTarget(definition: TaskDefinition): string | null {
 /** Omits the scheme, as alerts about targets do. */
 const formatMaskedRoute = (url: string): string | null => maskUrl(url)?.replace(/^https?:\/\//, '') ?? null;
 
-function textOf(subject: Task, run: EndedRun, end: RunEndEvent, { isRecovery }: NotificationRequest): string {
+function textOf(subject: TaskSummary, run: EndedRun, end: RunEndEvent, { isRecovery }: NotificationRequest): string {
   const { definition, state } = subject;
   const details = [definition.description, formatTarget(definition)].filter(Boolean).join(', ');
   const task = `Task ${formatTaskLabel(subject)}${details === '' ? '' : ` (${details})`}`;

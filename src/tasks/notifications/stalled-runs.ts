@@ -7,7 +7,7 @@ import { nextPollAtMs } from '../occurrences/due-times.ts';
 import { describeOutageWait, type Outage } from '../retries/outage.ts';
 import { waitStartedAtMs } from '../retries/retry-policy.ts';
 import type { EndedRun } from '../runs/unsent-runs.ts';
-import type { Task } from '../task.ts';
+import type { TaskSummary } from '../task-summary.ts';
 
 /**
  * A run of a recurring task is stalled if it has been failing, or held by a circuit breaker, for an hour. It keeps
@@ -30,11 +30,11 @@ export interface Stall {
   readonly decision: LogDecision;
 }
 
-export const mayAlertOnStall = ({ definition, state, failureTold }: Task): boolean =>
+export const mayAlertOnStall = ({ definition, state, failureTold }: TaskSummary): boolean =>
   definition.schedule.kind !== 'once' && state === 'scheduled' && failureTold !== true;
 
 /** Returns the run that stalls first, or null if no run is failing or held. */
-export function findFirstStall(task: Task, facts: StallFacts): Stall | null {
+export function findFirstStall(task: TaskSummary, facts: StallFacts): Stall | null {
   if (!mayAlertOnStall(task)) return null;
   const fromMs = Math.max(task.updatedAtMs, task.lastSuccessMs ?? 0, facts.resumedAtMs);
   const stalls = [
@@ -45,7 +45,7 @@ export function findFirstStall(task: Task, facts: StallFacts): Stall | null {
   return stalls.toSorted((a, b) => a.atMs - b.atMs)[0] ?? null;
 }
 
-function findFailingRun(task: Task, execution: Execution, fromMs: number): Stall | null {
+function findFailingRun(task: TaskSummary, execution: Execution, fromMs: number): Stall | null {
   // A worker, or a target that reports its result, may work on one attempt for hours.
   const isWorker = destinationOf(task.definition).kind === 'worker';
   if (execution.state === 'running' || (isWorker && hasOpenAttempt(execution))) return null;
@@ -62,14 +62,14 @@ function findFailingRun(task: Task, execution: Execution, fromMs: number): Stall
   return stallOfRun(task, execution, sinceMs, { status, error, excerpt, ...(errorType && { errorType }) });
 }
 
-function findHeldRun(task: Task, execution: Execution, fromMs: number, { outage }: StallFacts): Stall | null {
+function findHeldRun(task: TaskSummary, execution: Execution, fromMs: number, { outage }: StallFacts): Stall | null {
   if (outage === null || execution.state !== 'waiting') return null;
   const sinceMs = Math.max(fromMs, waitStartedAtMs(execution), outage.sinceMs);
   return stallOfRun(task, execution, sinceMs, causeOfOutage(outage));
 }
 
 /** A due time that is held has no run yet. The alert names the run that it will get. */
-function findHeldDueTime(task: Task, fromMs: number, { outage }: StallFacts): Stall | null {
+function findHeldDueTime(task: TaskSummary, fromMs: number, { outage }: StallFacts): Stall | null {
   const { taskId, nextAtMs, runCount } = task;
   if (outage === null || nextAtMs === null) return null;
   const run = { executionId: formatScheduledExecutionId(taskId, nextAtMs), run: runCount + 1, scheduledAtMs: nextAtMs };
@@ -86,14 +86,14 @@ const causeOfOutage = ({ sinceMs, reason }: NonNullable<StallFacts['outage']>): 
   excerpt: describeOutageWait(sinceMs, reason),
 });
 
-function stallOfRun(task: Task, execution: Execution, sinceMs: number, cause: StallCause): Stall {
+function stallOfRun(task: TaskSummary, execution: Execution, sinceMs: number, cause: StallCause): Stall {
   const { taskId, run, attempts } = execution;
   const isOpen: Precondition = { type: 'executions-open', taskId, runs: [run] };
   return createStall(task, execution, sinceMs, isOpen, { attempt: attempts.at(-1)?.number ?? 0, ...cause });
 }
 
 function createStall(
-  { taskId, version }: Task,
+  { taskId, version }: TaskSummary,
   run: EndedRun,
   sinceMs: number,
   isUnfinished: Precondition,

@@ -16,6 +16,7 @@ import { getNamespacedKey } from '../namespaced-key.ts';
 import { getJobDeadlineMs } from '../runs/job.ts';
 import { isFutureRun, wasWithdrawnUnsent } from '../runs/preclaim.ts';
 import { type DueSpan, TASK_ID_EPOCH_MS, type Task } from '../task.ts';
+import type { TaskSummary } from '../task-summary.ts';
 import { nextDueMs, type SchedulePlanner } from './due-times.ts';
 import { removeJitter } from './same-schedule.ts';
 
@@ -25,7 +26,7 @@ import { removeJitter } from './same-schedule.ts';
  */
 
 /** Whether a wrong clock may have affected the task's data. */
-export const isAffectedByClockStep = (task: Task, { sinceMs }: BackwardClockStep): boolean => {
+export const isAffectedByClockStep = (task: TaskSummary, { sinceMs }: BackwardClockStep): boolean => {
   const { lastScheduledAtMs, lastSuccessMs = 0, updatedAtMs, finishedAtMs, records, openRuns, putOff } = task;
   const lastAtMs = records.at(-1)?.atMs ?? 0;
   const lastTouchedAtMs = Math.max(lastScheduledAtMs ?? 0, lastSuccessMs, updatedAtMs, finishedAtMs ?? 0, lastAtMs);
@@ -166,7 +167,7 @@ function rewindAnchor({ anchorMs, everyMs }: IntervalSchedule, nowMs: number): n
  * was already used. If the first new due time is closer to the used one than to the next one under the old rules, it is
  * treated as the same run and skipped.
  */
-export function replanAfterTzdataChange(task: Task, planner: SchedulePlanner): LogDecision | null {
+export function replanAfterTzdataChange(task: TaskSummary, planner: SchedulePlanner): LogDecision | null {
   const { schedule } = task.definition;
   if (task.state !== 'scheduled' || task.nextAtMs === null) return null;
   if (schedule.kind !== 'cron' || schedule.timezone === 'UTC') return null;
@@ -190,7 +191,11 @@ export function replanAfterTzdataChange(task: Task, planner: SchedulePlanner): L
  * Creates the decision that sets a new next due time. If the task changes in the meantime, a precondition fails and the
  * leader re-evaluates the task.
  */
-export function createReplanDecision(task: Task, nextAtMs: number | null, setRight?: ClockCorrection): LogDecision {
+export function createReplanDecision(
+  task: TaskSummary,
+  nextAtMs: number | null,
+  setRight?: ClockCorrection,
+): LogDecision {
   const { taskId, version, runCount } = task;
   const key = getNamespacedKey(task.definition);
   return {

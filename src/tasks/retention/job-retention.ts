@@ -1,5 +1,6 @@
 import { getNamedInstantMs, isOneTimeJob } from '../jobs/job-type.ts';
-import type { Task, TaskDefinition } from '../task.ts';
+import type { TaskDefinition } from '../task.ts';
+import type { TaskSummary } from '../task-summary.ts';
 
 /** Stands for the cluster's `finished_jobs` in the index of finished jobs, so that a change of it rewrites no row. */
 export const CLUSTER_JOB_RETENTION = 0;
@@ -8,7 +9,7 @@ export const CLUSTER_JOB_RETENTION = 0;
  * Returns the retention of a finished job or its delivered notification, or null if it stays as long as other tasks.
  * The store also leaves out tasks with a failed or unknown run.
  */
-export function getJobRetentionMs(task: Task): number | null {
+export function getJobRetentionMs(task: TaskSummary): number | null {
   if (task.finishedAtMs === null) return null;
   const { hasJobRetention, retentionMs = CLUSTER_JOB_RETENTION } = task.definition;
   const isDelivered = hasJobRetention === true && task.state === 'completed' && task.runCount > 0;
@@ -16,13 +17,13 @@ export function getJobRetentionMs(task: Task): number | null {
 }
 
 /** Gives the notification of a success the retention of its job, if that is deleted early. */
-export function inheritJobRetention(notification: TaskDefinition, job: Task): TaskDefinition {
+export function inheritJobRetention(notification: TaskDefinition, job: TaskSummary): TaskDefinition {
   if (!mayBeDeletedEarly(job)) return notification;
   const { retentionMs } = job.definition;
   return { ...notification, ...(retentionMs !== undefined && { retentionMs }), hasJobRetention: true };
 }
 
-function mayBeDeletedEarly(task: Task): boolean {
+function mayBeDeletedEarly(task: TaskSummary): boolean {
   if (!isOneTimeJob(task)) return false;
   if (task.definition.key === undefined) return true;
   // Without the task, a repeated PUT would start it again, and so would a repeated `at` (J2).

@@ -9,7 +9,7 @@ import { compareTaskIds, type ProjectionPage, type RunRef } from '../positions.t
 import { PRUNE_SCAN_TASKS_MAX, RUNS_PER_RESPONSE_MAX, SEARCH_ROWS_MAX } from '../projection-limits.ts';
 import { OWN_RETENTION_TAG } from '../row-columns.ts';
 import { parseRunKey } from '../rows.ts';
-import { parseTaskTarget, selectTaskTarget, type TaskTarget } from '../task-target.ts';
+import { parseTaskTarget, selectSummary, selectTaskTarget, type TaskTarget } from '../task-target.ts';
 import { DEAD_LETTERS } from './failures.ts';
 import { defineList, FROM_KEYS, prepareKeyset } from './keyset.ts';
 import { defineFileQuery, defineQuery } from './query.ts';
@@ -261,8 +261,9 @@ function preparePrunableQuery(database: Database.Database) {
   const countOf = database.prepare<[bigint], number>('SELECT history FROM tasks WHERE id = ?').pluck();
   const statusOf = database.prepare<[bigint], string>('SELECT status FROM tasks WHERE id = ?').pluck();
   const ownLimitsOf = database
-    .prepare<[bigint], string | null>(
-      `SELECT iif(json_valid(definition), definition ->> '$.definition.history', NULL) FROM definitions WHERE id = ?`,
+    .prepare<{ readonly id: bigint }, string | null>(
+      `SELECT iif(json_valid(summary), summary ->> '$.definition.history', NULL)
+       FROM (SELECT ${selectSummary('@id')} AS summary)`,
     )
     .pluck();
   const endedRuns = database
@@ -291,7 +292,7 @@ function preparePrunableQuery(database: Database.Database) {
     for (const [at, taskId] of candidates.entries()) {
       const id = BigInt(taskId);
       const count = countOf.get(id) ?? 0;
-      const own = count > 0 && withOwnLimits.has(taskId) ? ownLimitsOf.get(id) : null;
+      const own = count > 0 && withOwnLimits.has(taskId) ? ownLimitsOf.get({ id }) : null;
       const limits = resolveRunLimits(criteria, JSON.parse(own ?? '{}') as RunRetention, count);
       if (count > 0 && (limits.surplus > 0 || limits.endedBeforeMs !== null)) {
         const status = JSON.parse(statusOf.get(id) ?? '') as Task;
