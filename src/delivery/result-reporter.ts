@@ -10,6 +10,7 @@ import { progressThrottleMs } from '../tasks/runs/job.ts';
 import { findLeasedAttempt, isLeaseReport } from '../tasks/runs/lease.ts';
 import { RECORDED_WAIT_MIN_MS, totalWaitMs, type WithheldCause } from '../tasks/runs/waits.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
+import type { TaskSummary } from '../tasks/task-summary.ts';
 import type { CallbackOutcome, WithheldReason } from './http/callback.ts';
 import { formatAttemptKey, type InFlightAttempt, isAttemptOpen } from './in-flight-attempts.ts';
 import { REPORT_RETRY_MS, RESULT_BATCH_WINDOW_MS } from './limits.ts';
@@ -224,7 +225,7 @@ export class ResultHandler {
   #decide(report: AttemptReport): Promise<boolean> {
     const { projection, replica, decideResult } = this.#options;
     const refs = buildRunEntityRefs(report.taskId, report.run);
-    if (projection.findMissing(refs).length > 0) return projection.load(refs).then(() => this.#decide(report));
+    if (projection.findMissing(refs).length > 0) return this.#loadAndDecide(report);
     return new Promise((resolve) => {
       const found = this.#findAndRelease(report);
       if (found === null || this.#deferProgress(report, found.task, found.execution)) return resolve(true);
@@ -246,11 +247,27 @@ export class ResultHandler {
     });
   }
 
+  /** Deferred progress is not written yet, so it does not need the payload. */
+  async #loadAndDecide(report: AttemptReport): Promise<boolean> {
+    const { projection } = this.#options;
+    const { taskId, run, attempt, outcome } = report;
+    if (outcome.kind === 'job') {
+      const [task, execution] = await Promise.all([
+        projection.readTaskSummary(taskId),
+        projection.readExecution(taskId, run),
+      ]);
+      const isCurrent = task !== undefined && execution?.attempts.at(-1)?.number === attempt;
+      if (isCurrent && this.#deferProgress(report, task, execution)) return true;
+    }
+    await projection.load(buildRunEntityRefs(taskId, run));
+    return this.#decide(report);
+  }
+
   /**
    * Defers a progress report that closely follows the previous one; a newer report replaces it. Returns whether it was
    * deferred.
    */
-  #deferProgress(report: AttemptReport, task: Task, execution: Execution): boolean {
+  #deferProgress(report: AttemptReport, task: TaskSummary, execution: Execution): boolean {
     const { clock, leadership, failed } = this.#options;
     if (report.outcome.kind !== 'job' || report.outcome.status !== 'running') return false;
     const delayMs = progressThrottleMs(task, execution, clock.nowMs());

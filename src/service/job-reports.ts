@@ -29,7 +29,7 @@ export type ReportOutcome =
 interface JobReportHandlerOptions extends Pick<NodeContext, 'meta' | 'clock'> {
   readonly reader: Reader;
   readonly resultHandler: ResultHandler;
-  readonly projection: Pick<Projection, 'readTask' | 'readExecution'>;
+  readonly projection: Pick<Projection, 'readTaskSummary' | 'readExecution'>;
   readonly secrets?: SecretStore | undefined;
   /** The secret that signs the callbacks of tasks without a `signature`. */
   readonly signature?: string | null;
@@ -85,7 +85,10 @@ export class JobReportHandler {
    */
   async createRedactor({ taskId, run }: AttemptRef, token: string): Promise<Redactor> {
     const { projection, secrets = EMPTY_SECRET_STORE, signature } = this.#options;
-    const [task, execution] = await Promise.all([projection.readTask(taskId), projection.readExecution(taskId, run)]);
+    const [task, execution] = await Promise.all([
+      projection.readTaskSummary(taskId),
+      projection.readExecution(taskId, run),
+    ]);
     const definition = task?.definition;
     // The task may have been edited while the job was running.
     const sent = task && execution && callbackAtLastAttempt(task, execution);

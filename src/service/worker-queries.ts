@@ -73,7 +73,7 @@ export class WorkerQueries {
   }
 
   async #addJobType(lease: HeldLease): Promise<HeldLease> {
-    const task = await this.#options.projection.readTask(lease.attempt.taskId);
+    const task = await this.#options.projection.readTaskSummary(lease.attempt.taskId);
     return { ...lease, job: task === undefined ? null : getJobType(task.definition) };
   }
 

@@ -9,6 +9,7 @@ import {
   ResultReporter,
   type ResultReporterOptions,
 } from '../../src/delivery/result-reporter.ts';
+import { PROGRESS_INTERVAL_MAX_MS } from '../../src/tasks/limits.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { OK_RESPONSE } from '../support/dispatcher-harness.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
@@ -70,6 +71,33 @@ test('a job’s progress report is not acknowledged while the leader is overload
   const job = { kind: 'job', status: 'running', progress: null, message: null } as const;
   assert.equal(await handler.report({ ...ref, outcome: job }), false);
   assert.equal(await handler.report({ ...ref, outcome: OK_RESPONSE }), true, 'the node retries its own results later');
+});
+
+test('the leader loads the whole task for a progress report only when it writes that report', async () => {
+  const { scenario } = createResultHandler(null);
+  const clock = createSteppedClock(scenario.nowMs);
+  const word = { atMs: scenario.nowMs, progress: 1, message: null };
+  let loadCount = 0;
+  const handler = new ResultHandler({
+    projection: {
+      findMissing: (refs: unknown[]) => refs,
+      readTaskSummary: async () => scenario.task,
+      readExecution: async () => ({ state: 'running', attempts: [{ number: 1, word }] }),
+      load: () => new Promise(() => (loadCount += 1)),
+    },
+    leadership: { mayDecide: true },
+    clock,
+    failed: assert.fail,
+  } as unknown as ResultHandlerOptions);
+  const nextTick = () => new Promise<void>((resolve) => setImmediate(resolve));
+  const outcome = { kind: 'job', status: 'running', progress: 2, message: null } as const;
+  const accepted = handler.decide({ taskId: scenario.taskId, run: 1, attempt: 1, outcome });
+  await nextTick();
+  assert.equal(loadCount, 0);
+  assert.equal(await accepted, true);
+  clock.pass(PROGRESS_INTERVAL_MAX_MS);
+  await nextTick();
+  assert.equal(loadCount, 1);
 });
 
 test('during a leadership transfer, reporting an attempt’s result does not free its concurrency slot', () => {

@@ -129,7 +129,7 @@ export class PollServer {
     const foreign = new Set<string>();
     const checks = leases.map(async (lease) => {
       const subject = this.#subjectOf(lease);
-      const task = subject === null ? undefined : await this.#options.projection.readTask(subject.taskId);
+      const task = subject === null ? undefined : await this.#options.projection.readTaskSummary(subject.taskId);
       if (task !== undefined && (task.definition.namespace ?? null) !== namespace) foreign.add(lease);
     });
     await Promise.all(checks);
@@ -241,7 +241,10 @@ export class PollServer {
   async #isHeld(lease: string, subject: AttemptRef, mayRenew: boolean): Promise<boolean> {
     const { projection, clock, polls, resultHandler, leadership, failed } = this.#options;
     const { taskId, run, attempt } = subject;
-    const [task, execution] = await Promise.all([projection.readTask(taskId), projection.readExecution(taskId, run)]);
+    const [task, execution] = await Promise.all([
+      projection.readTaskSummary(taskId),
+      projection.readExecution(taskId, run),
+    ]);
     // A deposed leader may not know an attempt that its successor has handed out.
     if (!leadership.mayDecide || (task !== undefined && task.runCount < run)) return true;
     if (task === undefined) return !(await this.#confirmLeadership());

@@ -51,7 +51,7 @@ export class ProgressTracker {
   async recordByRunId(executionId: string, percent: number, message: string | null): Promise<void> {
     const { projection } = this.#options;
     const taskId = executionId.split('-', 1)[0] as TaskId;
-    for (const run of (await projection.readTask(taskId))?.openRuns ?? []) {
+    for (const run of (await projection.readTaskSummary(taskId))?.openRuns ?? []) {
       const execution = await projection.readExecution(taskId, run);
       const attempt = execution?.attempts.at(-1)?.number ?? 0;
       if (execution?.executionId === executionId) this.record({ taskId, run, attempt }, percent, message);

@@ -47,7 +47,7 @@ export const JOB_READS = {
 
 /** The leases that are not listed may be out of scope too, so they are not counted. */
 async function keepLeasesInScope(worker: WorkerProcess, scope: CallerScope, projection: Projection) {
-  const tasks = await Promise.all(worker.leases.map(({ attempt }) => projection.readTask(attempt.taskId)));
+  const tasks = await Promise.all(worker.leases.map(({ attempt }) => projection.readTaskSummary(attempt.taskId)));
   const leases = worker.leases.filter((_, at) => tasks[at] !== undefined && isInScope(tasks[at], scope));
   return { ...worker, leases, running: leases.length };
 }

@@ -1,5 +1,6 @@
 import { type AccessScope, type ChangeCommand, createRefusal, type Refusal } from '../decide/command.ts';
 import type { Task } from '../task.ts';
+import type { TaskSummary } from '../task-summary.ts';
 
 /**
  * Authorization of commands from callers with a limited access scope. The leader checks the scope against the state
@@ -11,7 +12,10 @@ export const pickAccessScope = ({ within, namespace }: AccessScope): AccessScope
   ...(namespace === undefined ? {} : { namespace }),
 });
 
-export const isInScope = ({ definition }: Pick<Task, 'definition'>, { within, namespace }: AccessScope): boolean =>
+export const isInScope = (
+  { definition }: Pick<TaskSummary, 'definition'>,
+  { within, namespace }: AccessScope,
+): boolean =>
   (within === undefined || definition.tags.some((tag) => within.includes(tag))) &&
   (namespace === undefined || definition.namespace === namespace);
 

@@ -1,6 +1,7 @@
 import type { Execution } from '../execution.ts';
 import { TASK_HISTORY_RECORDS_MAX } from '../limits.ts';
 import type { Callback, FormerCallback, Task, TaskRecord } from '../task.ts';
+import type { TaskSummary } from '../task-summary.ts';
 
 /**
  * Callback history: retains the callback that was sent for a run after its task has changed. Only the newest few
@@ -42,10 +43,10 @@ export function trimCallbackHistory(records: readonly TaskRecord[]): readonly Ta
 }
 
 /** Returns the callback of the newest attempt, without the run's body override. Returns null if it was not retained. */
-export function callbackAtLastAttempt(
-  { definition, records, version }: Task,
+export function callbackAtLastAttempt<Source extends TaskSummary>(
+  { definition, records, version }: Source,
   { attempts }: Execution,
-): Callback | null {
+): Source['definition']['callback'] | Callback | null {
   const last = attempts.at(-1);
   if (last === undefined) return null;
   if (last.version === version) return definition.callback;

@@ -10,6 +10,7 @@ import {
 import type { LogDecision, Precondition } from '../log/entry.ts';
 import { decideRetry, type OutcomeContext } from '../retries/retry-policy.ts';
 import type { Task, TaskDefinition } from '../task.ts';
+import type { DefinitionSummary, TaskSummary } from '../task-summary.ts';
 import { decideLostAttempt } from './lost-attempts.ts';
 import { endAttemptOfRun } from './replaced-runs.ts';
 
@@ -32,14 +33,17 @@ export type JobOutcome =
 
 export const JOB_ERRORS = { failed: 'job_failed', silent: 'job_silent' } as const;
 
-export const getJobDeadlineMs = ({ deadlineMs = DEFAULT_JOB_DEADLINE_MS }: TaskDefinition): number => deadlineMs;
+export const getJobDeadlineMs = ({ deadlineMs = DEFAULT_JOB_DEADLINE_MS }: DefinitionSummary): number => deadlineMs;
 
 /** How long a worker that polls may go without a heartbeat. */
 export const getLeaseMs = ({ leaseMs = DEFAULT_ATTEMPT_TIMEOUT_MS }: Attempt): number => leaseMs;
 
 /** When the attempt of a worker ends, however often its lease is renewed. An unrecorded start counts as `startedByMs`. */
-export const attemptDeadlineAtMs = ({ definition }: Task, { startedAtMs }: Attempt, startedByMs: number): number =>
-  (startedAtMs ?? startedByMs) + getJobDeadlineMs(definition);
+export const attemptDeadlineAtMs = (
+  { definition }: TaskSummary,
+  { startedAtMs }: Attempt,
+  startedByMs: number,
+): number => (startedAtMs ?? startedByMs) + getJobDeadlineMs(definition);
 
 /** How long the target of this attempt may be silent. */
 const silenceMsOf = (definition: TaskDefinition, attempt: Attempt | undefined): number =>
@@ -155,7 +159,7 @@ export function decideDeadlineExtension(
 }
 
 /** Returns how long the next progress report may be delayed before it is written to the log. */
-export function progressThrottleMs({ definition }: Task, execution: Execution, nowMs: number): number {
+export function progressThrottleMs({ definition }: TaskSummary, execution: Execution, nowMs: number): number {
   const word = execution.state === 'running' ? execution.attempts.at(-1)?.word : undefined;
   if (word === undefined) return 0;
   const pauseMs = Math.min(PROGRESS_INTERVAL_MAX_MS, getJobDeadlineMs(definition) / 4);

@@ -5,6 +5,7 @@ import type { LogDecision } from '../log/entry.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import type { OutcomeContext } from '../retries/retry-policy.ts';
 import type { Task } from '../task.ts';
+import type { TaskSummary } from '../task-summary.ts';
 import { attemptDeadlineAtMs, createJobAwaited, getLeaseMs, requireOpenJob } from './job.ts';
 import { decideOutcome, type WorkerFailure } from './outcome.ts';
 
@@ -44,7 +45,7 @@ export function findLeasedAttempt(execution: Execution | undefined, number: numb
 
 /** `handedOutAtMs` is known during the first lease. The deadline runs from then, not from the claim. */
 export function classifyLease(
-  task: Task | undefined,
+  task: TaskSummary | undefined,
   execution: Execution | undefined,
   number: number,
   nowMs: number,
