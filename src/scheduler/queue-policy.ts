@@ -51,7 +51,7 @@ export function createQueuePolicy(parts: PolicyParts, clock: Pick<Clock, 'monoto
     reservedPerSecond: () => usage.capacity.slots / 32,
     hasPreclaimSlot: (key) => !isTargetQueueKey(key) || limiter.freeForPreclaims(key) > 0,
     isLoaded: (position) => rows.isLoaded(position),
-    load: (positions, done, heads) => rows.prefetch(positions, done, heads),
+    load: (positions, done, needed) => rows.prefetch(positions, done, needed),
     causeOf: (key, blocker) => toWaitCause(key, blocker, workers),
     waits,
   };

@@ -37,9 +37,21 @@ export class RowLoader {
     this.loadEntities(runs.flatMap(refsOf), done);
   }
 
-  /** Loads the runs, but those with large bodies only if they are among the `needed` ones. */
+  /** Loads the `needed` runs, and the others as far as their bodies fit into a prefetch (`toPrefetchRef`). */
   prefetch(runs: readonly QueuedRef[], done?: () => void, needed: readonly QueuedRef[] = []): void {
     this.loadEntities([...runs.flatMap(refsOf).map(toPrefetchRef), ...needed.flatMap(refsOf)], done);
+  }
+
+  /** Calls `visit` for each run while its rows are in memory. Runs that the prefetch skips are loaded one at a time. */
+  loadEach(runs: readonly QueuedRef[], visit: (run: QueuedRef) => void, done: () => void, needed?: QueuedRef): void {
+    const onLoaded = (): void => {
+      const skipped = runs.filter((run) => !this.isLoaded(run));
+      if (needed !== undefined) visit(needed);
+      for (const run of runs) if (this.isLoaded(run)) visit(run);
+      if (skipped.length === 0) done();
+      else this.loadEach(skipped.slice(1), visit, done, skipped[0]);
+    };
+    this.prefetch(runs, onLoaded, needed === undefined ? [] : [needed]);
   }
 
   loadEntities(refs: readonly EntityRef[], done?: () => void): void {

@@ -65,3 +65,24 @@ test('a new leader loads a backlog of retries once and in task order, and first 
   assert.ok(routed < 5 * pageSize, `${routed} definitions were read in due order`);
   assert.ok(queued.get(String(count)) < count / 10);
 });
+
+test('runs that a prefetch skips are loaded one at a time, after the small runs were visited', async () => {
+  const small = new Set();
+  const largeReads = [];
+  const projection = {
+    findMissing: (refs) => refs.filter(({ taskId }) => !small.has(taskId) && taskId !== largeReads.at(-1)),
+    async load(refs) {
+      for (const { taskId, isPrefetch } of refs) {
+        if (taskId.startsWith('small')) small.add(taskId);
+        else if (!isPrefetch) largeReads.push(taskId);
+      }
+    },
+  };
+  const rows = new RowLoader({ projection, failed: assert.fail }, () => {});
+  rows.start();
+  const runs = ['large 1', 'small 1', 'large 2', 'small 2'].map((taskId) => ({ taskId, run: null }));
+  const visited = [];
+  await new Promise((done) => rows.loadEach(runs, (run) => visited.push(rows.isLoaded(run) && run.taskId), done));
+  assert.deepEqual(visited, ['small 1', 'small 2', 'large 1', 'large 2']);
+  assert.deepEqual(largeReads, ['large 1', 'large 2']);
+});

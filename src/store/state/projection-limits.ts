@@ -64,6 +64,8 @@ export const UNFLUSHED_TASKS_SCAN_MAX = 1_000;
  * parse.
  */
 export const READ_RESPONSE_CHARS_MAX = 256 * 2 ** 10;
+/** After this much text, a prefetch skips every task with a summary. It is a third of a generation of cached tasks. */
+export const PREFETCH_CHARS_MAX = 4 * 2 ** 20;
 /** The maximum number of entities in one fetch request. */
 export const FETCH_ENTITIES_MAX = 1_000;
 /** The number of keys that one step of the key filter's scan reads, in about 1 ms on each thread. */

@@ -1,11 +1,10 @@
 import type Database from 'better-sqlite3';
 import { unreachable } from '../../base/invariant.ts';
-import { LARGE_BODY_CHARS } from '../../tasks/callbacks/large-bodies.ts';
 import { hashRow, type RowKind } from './entity-hash.ts';
 import { DOCUMENT_SQL } from './execution-parts.ts';
 import { corruptProjectionError } from './projection-file.ts';
 import { KEY_SCAN_ROWS_MAX, READ_RESPONSE_CHARS_MAX } from './projection-limits.ts';
-import type { FetchedEntity, FetchRef, FetchResult } from './projection-protocol.ts';
+import type { FetchedEntity, FetchRef, FetchRequest, FetchResult } from './projection-protocol.ts';
 import { formatRunKey } from './rows.ts';
 import { formatSummaryKey } from './task-summaries.ts';
 
@@ -70,14 +69,18 @@ export function prepareEntityReader(database: Database.Database): (ref: FetchRef
   };
 }
 
-export function prepareFetch(database: Database.Database): (refs: readonly FetchRef[]) => FetchResult[] {
+export function prepareFetch(database: Database.Database): (request: FetchRequest) => FetchResult[] {
   const readEntity = prepareEntityReader(database);
-  const findLarge = database.prepare(`SELECT 1 FROM task_summaries WHERE id = ? AND body_chars > ${LARGE_BODY_CHARS}`);
-  return (refs) => {
+  const findLarge = database.prepare('SELECT 1 FROM task_summaries WHERE id = ? AND body_chars > ?');
+  return ({ refs, prefetchBodyCharsMax }) => {
     const response: FetchResult[] = [];
     let characters = 0;
     for (const ref of refs) {
-      if (ref.kind === 'task' && ref.isPrefetch === true && findLarge.get(BigInt(ref.taskId)) !== undefined) {
+      if (
+        ref.kind === 'task' &&
+        ref.isPrefetch === true &&
+        findLarge.get(BigInt(ref.taskId), prefetchBodyCharsMax) !== undefined
+      ) {
         response.push('skipped');
         continue;
       }

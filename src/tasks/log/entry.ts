@@ -223,7 +223,7 @@ export type EntityRef =
   | { readonly kind: 'open-executions'; readonly taskId: TaskId }
   | { readonly kind: 'key'; readonly key: string };
 
-/** Marks an entity that is not needed yet. A load skips such a task if it is large, because it would evict others. */
+/** Marks an entity that is not needed yet. A load skips such a task if its body would evict others from the cache. */
 export const toPrefetchRef = (ref: EntityRef): EntityRef => (ref.kind === 'task' ? { ...ref, isPrefetch: true } : ref);
 
 /** An execution is always used together with its task. */

@@ -1,6 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type QueueKey, type QueuePosition, SHARED_QUEUE_KEY } from '../../../src/scheduler/queues/queue-key.ts';
+import {
+  type QueuedRef,
+  type QueueKey,
+  type QueuePosition,
+  SHARED_QUEUE_KEY,
+} from '../../../src/scheduler/queues/queue-key.ts';
 import { type QueuePolicy, RunQueues } from '../../../src/scheduler/queues/run-queues.ts';
 import { createRandom } from '../../../src/sim/random.ts';
 import { compareDuePositions } from '../../../src/store/state/positions.ts';
@@ -114,23 +119,92 @@ for (const [blocker, keyOf] of [
     );
   });
 
-test('a run stays queued until its task is loaded into memory, and is loaded individually after a second cache miss (Q3)', () => {
-  const loads: { positions: readonly QueuePosition[]; done: () => void }[] = [];
-  let isLoaded = false;
-  const queues = createQueues({ isLoaded: () => isLoaded, load: (positions, done) => loads.push({ positions, done }) });
-  for (const task of [3, 1, 2]) queues.put(key('http://a'), due(task));
-  for (const expected of [[3, 2, 1], [1]]) {
-    assert.deepEqual(drain(queues), []);
+/** Queues whose rows are loaded on `finishLoads`. A prefetch skips the tasks from 100 on, and the cache holds two of them. */
+function createLoadingQueues(gates: Partial<QueuePolicy> = {}) {
+  const small = new Set<number>();
+  const largeReads: number[] = [];
+  const requests: number[][] = [];
+  const loads: (() => void)[] = [];
+  const toTasks = (positions: readonly QueuedRef[]) => positions.map(({ taskId }) => Number(taskId));
+  const queues = createQueues({
+    ...gates,
+    isLoaded: ({ taskId }) => small.has(Number(taskId)) || largeReads.slice(-2).includes(Number(taskId)),
+    load(positions, done, needed = []) {
+      requests.push(toTasks(positions));
+      loads.push(() => {
+        for (const task of toTasks(positions)) if (task < 100) small.add(task);
+        largeReads.push(...toTasks(needed));
+        done();
+      });
+    },
+  });
+  function finishLoads(): void {
     queues.loadMissingRows();
-    const load = loads.pop();
-    assert.deepEqual(
-      load?.positions,
-      expected.map((task) => due(task)),
-    );
-    load?.done();
+    for (const finish of loads.splice(0)) finish();
   }
-  isLoaded = true;
-  assert.deepEqual(drain(queues), [1, 2, 3]);
+  /** Runs turns for as long as the queues ask for one. */
+  function settle(onTaken?: () => void): readonly number[] {
+    const taken: number[] = [];
+    for (let turn = 0; turn === 0 || queues.hasReady; turn += 1) {
+      assert.ok(turn < 1_000, 'the turns spin (Q6)');
+      taken.push(...drain(queues, 0, onTaken));
+      finishLoads();
+    }
+    return taken;
+  }
+  return { queues, largeReads, requests, finishLoads, settle };
+}
+
+const LARGE_TASKS = Array.from({ length: 80 }, (_, at) => 100 + at);
+
+test('a run stays queued until its task is loaded, and a prefetch asks for all heads first (Q3)', () => {
+  const { queues, requests, finishLoads } = createLoadingQueues();
+  for (const task of [3, 1, 2]) queues.put(key('http://a'), due(task));
+  queues.put(key('http://b'), due(4));
+  assert.deepEqual(drain(queues), []);
+  finishLoads();
+  assert.deepEqual(requests, [[1, 4, 2, 3]]);
+  assert.deepEqual(drain(queues), [1, 4, 2, 3]);
+});
+
+test('large heads that are due at once are each read once, and a small head does not wait for them', () => {
+  const { queues, largeReads, finishLoads, settle } = createLoadingQueues();
+  for (const task of LARGE_TASKS) queues.put(key(`http://${task}`), due(task));
+  assert.deepEqual(drain(queues), []);
+  finishLoads();
+  queues.put(key('http://small'), due(1));
+  const taken = settle();
+  assert.ok(taken.indexOf(1) <= 1, `the small head came at ${taken.indexOf(1)}`);
+  assert.deepEqual(taken.toSpliced(taken.indexOf(1), 1), LARGE_TASKS);
+  assert.deepEqual(largeReads, LARGE_TASKS);
+});
+
+for (const cause of ['target_concurrency', 'rate_limit', 'node_concurrency'] as const)
+  test(`large heads are not read while they are held back by ${cause}, which began after their miss`, () => {
+    let free = 1;
+    const { queues, largeReads, settle } = createLoadingQueues(
+      cause === 'node_concurrency' ? { admits: () => free > 0 } : { blockerOf: () => (free > 0 ? null : cause) },
+    );
+    for (const task of LARGE_TASKS) queues.put(key(`http://${task}`, { limit: 'mail' }), due(task));
+    const taken: number[] = [];
+    for (let round = 1; round <= LARGE_TASKS.length; round += 1) {
+      taken.push(...settle(() => (free -= 1)));
+      assert.equal(taken.length, round);
+      assert.deepEqual(largeReads, taken);
+      free = 1;
+      queues.wakeWhere(() => true);
+    }
+  });
+
+test("a job that gives way to a large job waits for that one's rows, but not for large callbacks (Q10)", () => {
+  const { queues, finishLoads, settle } = createLoadingQueues();
+  for (const task of LARGE_TASKS) queues.put(key(`http://${task}`), due(task));
+  assert.deepEqual(drain(queues), []);
+  finishLoads();
+  queues.put(key('xcron://mail', { app: 'mail', jobType: 'small' }), due(1));
+  queues.put(key('xcron://mail', { app: 'mail', jobType: 'large', priority: 1 }), due(999));
+  const taken = settle();
+  assert.ok(taken.indexOf(999) < taken.indexOf(1) && taken.indexOf(1) < 8, taken.join());
 });
 
 test('the number of queues is bounded, and a backlog that is loaded in bulk leaves queues for other runs (Q7)', () => {

@@ -184,3 +184,17 @@ test('a prefetch skips large tasks, and a list of whole tasks ends when its bodi
     assert.equal((await projection.listTaskSummaries({}, null, 100)).length, 1 + 8);
   });
 });
+
+test('a prefetch is bounded in bytes, but still loads small tasks and those that are needed', async () => {
+  const given = new Scenario();
+  const callback = { ...SMALL, body: 'x'.repeat(100_000) };
+  const medium = Array.from({ length: 60 }, () => given.create({ callback }).taskId);
+  const small = given.create({ callback: SMALL }).taskId;
+  const needed = given.create({ callback }).taskId;
+  await write(given);
+  await read(given, async (projection) => {
+    const refs = [...medium, small, needed].map((taskId) => ({ kind: 'task', taskId }) as const);
+    await projection.load([...refs.map(toPrefetchRef), ...refs.slice(-1)], false);
+    assert.deepEqual(projection.findMissing(refs), refs.slice(42, 60));
+  });
+});
