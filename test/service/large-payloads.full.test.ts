@@ -67,6 +67,21 @@ test('small jobs fill a poll while a large job runs, although more large ones wa
   assert.equal(await takeMarks(), 'll');
 });
 
+test('small jobs and quick large jobs get every other poll, and the small ones fill theirs', async (t) => {
+  const { enqueue, poll, toResult, clock } = await start(t, ['n1']);
+  await enqueue(...new Array(4).fill({ job: 'large', data: 'll'.repeat(100_000) }));
+  let { jobs } = await poll({ take: 8, concurrency: 8, waitMs: 1_000 });
+  await enqueue(...new Array(24).fill({ data: 'ss' }));
+  const polls: string[] = [];
+  while (polls.length < 6) {
+    await poll({ take: 0, concurrency: 8, results: jobs.map((job) => toResult(job)) });
+    await clock.advance(600);
+    ({ jobs } = await poll({ take: 8, concurrency: 8, waitMs: 1_000 }));
+    polls.push(`${jobs.length} ${[...new Set(jobs.map(markOf))]}`);
+  }
+  assert.deepEqual(polls, ['8 ss', '1 ll', '8 ss', '1 ll', '8 ss', '1 ll']);
+});
+
 test('lists of large jobs have short pages, and omit none', async (t) => {
   const { enqueue, request, take, poll, toResult } = await start(t, ['n1']);
   const job = { data: 'x'.repeat(700_000), options: { retry: { attempts: 1 } } };

@@ -6,7 +6,8 @@ import type { QueueKey } from './queue-key.ts';
  *
  * 1. The `failing` lane yields while it has more than half of the app's running jobs. At half, it gets every other slot.
  * 2. The most urgent priority.
- * 3. The job type with the fewest running jobs, where a large job counts as several. Ties take turns.
+ * 3. The job type with the fewest running jobs, where a large job counts as several, at least until as many other
+ *    jobs have started. Ties take turns.
  * 4. Within it, the group with the fewest. Ties take turns, and so do the retries and first attempts of a group.
  * 5. The earliest due time.
  */
@@ -20,7 +21,7 @@ export interface Contender {
 /** Negative if `a` gets the slot before `b`. */
 export function compareContenders(a: Contender, b: Contender): number {
   const byType =
-    Number(mustYield(a)) - Number(mustYield(b)) || a.key.priority - b.key.priority || compareShares(a.type, b.type);
+    Number(mustYield(a)) - Number(mustYield(b)) || a.key.priority - b.key.priority || compareTypes(a.type, b.type);
   if (byType !== 0) return byType;
   const [jobOfA, jobOfB] = [a.next(), b.next()];
   return (
@@ -31,6 +32,12 @@ export function compareContenders(a: Contender, b: Contender): number {
 }
 
 const compareShares = (a: Share, b: Share): number => a.running - b.running || a.turn - b.turn;
+
+const compareTypes = (a: TypeShare, b: TypeShare): number => weigh(a) - weigh(b) || a.turn - b.turn;
+
+/** A quick large job has ended by the next poll. If it no longer counted, it would end that poll after one small job. */
+const weigh = ({ running, lastLarge, app }: TypeShare): number =>
+  app.starts < lastLarge.untilStarts ? Math.max(running, lastLarge.weight) : running;
 
 const mustYield = ({ key, type: { app } }: Contender): boolean =>
   key.lane === 'failing' && 2 * app.failing + Number(app.wasFailing) > app.running;

@@ -12,6 +12,7 @@ export interface AppShare {
   readonly types: Map<string | null, TypeShare>;
   groupCount: number;
   running: number;
+  starts: number;
   /** How many of the running jobs are in the `failing` lane, and whether the last one to start is. */
   failing: number;
   wasFailing: boolean;
@@ -21,6 +22,8 @@ export interface TypeShare extends Share {
   readonly app: AppShare;
   readonly name: string | null;
   readonly groups: Map<GroupName, GroupShare>;
+  /** Its last large job keeps its weight until the app has this many starts, even if it has ended. */
+  lastLarge: { readonly weight: number; readonly untilStarts: number };
 }
 
 export interface GroupShare extends Share {
@@ -34,6 +37,8 @@ export interface GroupShare extends Share {
 
 /** Undefined for the jobs without a group, and null for the groups past the limits. */
 type GroupName = string | undefined | null;
+
+const NO_LARGE_JOB: TypeShare['lastLarge'] = { weight: 0, untilStarts: 0 };
 
 /** Counts the running jobs of each app, job type and group, for `job-order.ts`. */
 export class JobShares {
@@ -78,6 +83,8 @@ export class JobShares {
     type.turn = this.#sequence;
     share.wasRetry = isRetry;
     type.app.wasFailing = isFailing;
+    type.app.starts += 1;
+    if (weight > 1) type.lastLarge = { weight, untilStarts: type.app.starts + weight };
   }
 
   /** The types past the limit on queues share one turn, which ends when any of their jobs starts. */
@@ -98,10 +105,18 @@ export class JobShares {
       types: new Map(),
       groupCount: 0,
       running: 0,
+      starts: 0,
       failing: 0,
       wasFailing: false,
     };
-    const type: TypeShare = { app, name, groups: new Map(), running: 0, turn: ++this.#sequence };
+    const type: TypeShare = {
+      app,
+      name,
+      groups: new Map(),
+      running: 0,
+      turn: ++this.#sequence,
+      lastLarge: NO_LARGE_JOB,
+    };
     this.#apps.set(appName, app);
     app.types.set(name, type);
     return type;
