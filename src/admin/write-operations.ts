@@ -87,7 +87,7 @@ const runTaskOperation: AdminOperation = {
   ],
   async run(input, { node, requestContext, requestId }) {
     const name = parseTaskName(String(input.task_id));
-    const read = name === null || typeof name === 'string' ? null : await node.read('task', name);
+    const read = name === null || typeof name === 'string' ? null : await node.read('taskSummary', name);
     if (read?.ok === false) return adminUnavailable(read);
     const taskId = typeof name === 'string' ? name : read?.value?.taskId;
     if (taskId === undefined) return adminFailure('task_not_found', `no task has ${describeTaskName(name)}`);

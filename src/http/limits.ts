@@ -56,7 +56,6 @@ export const PAGE_ITEMS_MAX = 1_000;
 export const PAGE_CHARS_MAX = 4 * 1_024 * 1_024;
 /** Number of tasks read from the node per batch while a page is built. Bounds memory use when bodies are large. */
 export const PAGE_READ_BATCH_SIZE = 50;
-export const LARGE_TASKS_READ_BATCH_SIZE = 5;
 /** Maximum number of tasks or failures scanned for one page when the filter has no index. */
 export const LIST_SCAN_MAX = 2_000;
 /**

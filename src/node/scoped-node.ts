@@ -22,7 +22,7 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
   const reader = scopeReader(node, { ...scope, pathNamespace });
 
   async function isVisible(taskId: TaskId): Promise<boolean> {
-    const task = await reader.read('task', taskId, { consistency: 'stale' });
+    const task = await reader.read('taskSummary', taskId, { consistency: 'stale' });
     return task.ok && task.value !== undefined;
   }
 

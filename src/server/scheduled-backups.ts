@@ -26,7 +26,7 @@ export function createScheduledBackups(
         return role === 'leader' && node.health().ready ? { clusterId, term } : null;
       },
       async isInUse() {
-        const read = await node.read('tasks', { filter: { without: NOTIFICATION_TAG }, after: null, limit: 1 });
+        const read = await node.read('taskSummaries', { filter: { without: NOTIFICATION_TAG }, after: null, limit: 1 });
         if (!read.ok) throw new Error(`the tasks could not be read (${read.reason})`);
         return read.value.length > 0 && !node.status().schedulingPaused;
       },

@@ -12,7 +12,8 @@ import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import { nextPollAtMs } from '../tasks/occurrences/due-times.ts';
 import { findLeasedAttempt } from '../tasks/runs/lease.ts';
 import { type QueuedStatus, RECORDED_WAIT_MIN_MS } from '../tasks/runs/waits.ts';
-import type { Task, TaskId } from '../tasks/task.ts';
+import type { TaskId } from '../tasks/task.ts';
+import type { TaskSummary } from '../tasks/task-summary.ts';
 import { HEALTH_SAMPLE_SIZE } from './limits.ts';
 
 /** The maximum number of runs in one RPC, so that the response fits into one message. */
@@ -41,7 +42,7 @@ export class QueueQueries {
     this.#options = options;
   }
 
-  async statusOf(subjects: readonly (Task | Execution)[]): Promise<readonly (QueuedStatus | null)[]> {
+  async statusOf(subjects: readonly (TaskSummary | Execution)[]): Promise<readonly (QueuedStatus | null)[]> {
     const { clock, projection } = this.#options;
     const nowMs = clock.nowMs();
     const due = subjects.filter((subject) => (dueSinceMs(subject) ?? Number.POSITIVE_INFINITY) <= nowMs);
@@ -50,7 +51,7 @@ export class QueueQueries {
       runs.slice(index * RUNS_PER_QUERY_MAX, (index + 1) * RUNS_PER_QUERY_MAX),
     );
     const results = await Promise.all(batches.map((batch) => this.#query({ runs: batch })));
-    const statuses = new Map<Task | Execution, QueuedStatus>();
+    const statuses = new Map<TaskSummary | Execution, QueuedStatus>();
     for (const [index, subject] of due.entries()) {
       const cause = results[Math.floor(index / RUNS_PER_QUERY_MAX)]?.causes[index % RUNS_PER_QUERY_MAX] ?? null;
       const sinceMs = dueSinceMs(subject) ?? nowMs;
@@ -129,7 +130,7 @@ const toLastAttempt = ({ taskId, run, attempts }: Execution): AttemptRef => ({
 });
 
 /** Returns when the task's next occurrence or the run's current attempt is due. Null if nothing is to be sent. */
-function dueSinceMs(subject: Task | Execution): number | null {
+function dueSinceMs(subject: TaskSummary | Execution): number | null {
   if (!('run' in subject)) return subject.state === 'scheduled' ? nextPollAtMs(subject) : null;
   const { state, nextAttemptAtMs, scheduledAtMs, trigger, attempts, createdAtMs } = subject;
   if (state === 'waiting') return nextAttemptAtMs;

@@ -96,9 +96,9 @@ test('lists of large jobs have short pages, and omit none', async (t) => {
   }
   for (let count = 0; count < 18; count += 1) await enqueue(job);
   assert.deepEqual(await listPageSizes('/v1/tasks?limit=100'), [6, 6, 6]);
-  assert.deepEqual(await listPageSizes('/v1/tasks?order=next'), [10, 8]);
+  assert.deepEqual(await listPageSizes('/v1/tasks?order=next'), [6, 6, 6]);
   for (let count = 0; count < 18; count += 1) await poll({ results: [toResult(await take(), 500)] });
-  assert.deepEqual(await listPageSizes('/v1/dead-letters?limit=100'), [16, 2]);
+  assert.deepEqual(await listPageSizes('/v1/dead-letters?limit=100'), [18]);
   const [group] = (await request('GET', '/v1/dead-letters/groups')).json.items;
   assert.match(group.job.payload, /^"x{199}$/);
 });

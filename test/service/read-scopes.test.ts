@@ -54,6 +54,8 @@ async function populate(namespace, count) {
 await node.operate({ type: 'set-limit', name: 'shared', limit: { concurrency: 9 } }, by, null);
 const rivalIds = await populate('rival', HIDDEN_COUNT);
 const ownIds = await populate('mail', 1_717);
+const listed = await node.read('taskSummaries', { filter: {}, after: null, limit: 100 });
+const summaries = new Map(listed.value.map((task) => [task.taskId, task]));
 const RIVAL = new RegExp(['rival', `\\b${HIDDEN_COUNT}\\b`, ...rivalIds].join('|'));
 const OWN = new RegExp(['mail', '\\b1717\\b', ...ownIds].join('|'));
 
@@ -63,7 +65,10 @@ function aimAt(namespace, taskId) {
   const list = { ...page, filter: { namespace } };
   return {
     task: taskId,
+    taskSummary: taskId,
     tasks: list,
+    taskSummaries: list,
+    wholeTasks: { filter: {}, tasks: [summaries.get(taskId)] },
     occurrences: { taskId },
     failingTasks: list,
     soonestTasks: list,
@@ -90,7 +95,7 @@ function aimAt(namespace, taskId) {
 }
 
 /** These only add to tasks and runs that the caller has read, or return no task data. */
-const SHARED = ['taskViews', 'requestRecord', 'barrier', 'queueStatus', 'withProgress', 'actors'];
+const SHARED = ['taskViews', 'summaryViews', 'requestRecord', 'barrier', 'queueStatus', 'withProgress', 'actors'];
 /** These have nothing of a tenant's own. */
 const WITHOUT_OWN_DATA = ['namespaces', 'history'];
 /** Tags do not restrict the settings of a namespace. */

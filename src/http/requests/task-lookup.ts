@@ -1,6 +1,7 @@
 import type { Consistency, Reader } from '../../service/reads/dispatcher.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { describeTaskName, parseTaskName, type TaskName } from '../../tasks/task-name.ts';
+import type { TaskSummary } from '../../tasks/task-summary.ts';
 import { type ApiError, apiError, unavailableError } from '../responses/api-error.ts';
 import type { ApiRequest } from '../route.ts';
 
@@ -29,6 +30,23 @@ export async function findTaskByName(
   return read.value ?? taskNotFoundError(name);
 }
 
+export const findTaskSummary = (
+  request: ApiRequest,
+  node: Reader,
+  consistency?: Consistency,
+): Promise<TaskSummary | ApiError> => findSummaryByName(parseTaskPathParameter(request), node, consistency);
+
+async function findSummaryByName(
+  name: TaskName | null,
+  node: Reader,
+  consistency?: Consistency,
+): Promise<TaskSummary | ApiError> {
+  if (name === null) return taskNotFoundError(name);
+  const read = await node.read('taskSummary', name, { consistency });
+  if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+  return read.value ?? taskNotFoundError(name);
+}
+
 export const findTaskId = (request: ApiRequest, node: Reader, consistency?: Consistency): Promise<TaskId | ApiError> =>
   resolveTaskId(parseTaskPathParameter(request), node, consistency);
 
@@ -42,7 +60,7 @@ export async function resolveTaskId(
   consistency?: Consistency,
 ): Promise<TaskId | ApiError> {
   if (typeof name === 'string') return name;
-  const task = await findTaskByName(name, node, consistency);
+  const task = await findSummaryByName(name, node, consistency);
   return 'failed' in task ? task : task.taskId;
 }
 

@@ -4,6 +4,7 @@ import { callbackAtLastAttempt } from '../../tasks/callbacks/callback-history.ts
 import type { Execution } from '../../tasks/execution.ts';
 import { getJobType } from '../../tasks/jobs/job-type.ts';
 import type { Task } from '../../tasks/task.ts';
+import type { TaskSummary } from '../../tasks/task-summary.ts';
 import { extractRawJson } from '../../text/json-span.ts';
 
 /** What tells the jobs of one type apart in a list of runs. A caller who sees a run may also read its task's body. */
@@ -27,7 +28,7 @@ export const jobSummarySchema = Type.Optional(
 );
 
 /** Returns undefined for a task that is no job. */
-export function toJobIdentity({ definition }: Task) {
+export function toJobIdentity({ definition }: TaskSummary) {
   const { name, key = null } = definition;
   const job = getJobType(definition);
   if (job === null || name === null) return undefined;

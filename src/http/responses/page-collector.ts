@@ -12,15 +12,12 @@ interface Batch<Position> {
   readonly scanned: number;
 }
 
-/**
- * Reads batches until the page is full or at its scan limit, in which case its cursor continues the scan. If `read`
- * returns `repeat`, it is called again for the same position.
- */
+/** Reads batches until the page is full or at its scan limit, in which case its cursor continues the scan. */
 export async function collectPage<Position>(
   budget: ResponseBufferBudget,
   { limit, after }: { readonly limit: number; readonly after: Position | null },
   cursorOf: (position: Position) => string,
-  read: (after: Position | null, itemsMax: number) => Promise<Batch<Position> | ApiError | 'repeat'>,
+  read: (after: Position | null, itemsMax: number) => Promise<Batch<Position> | ApiError>,
 ): Promise<PageResponse | ApiError> {
   const items: RawJson[] = [];
   let [chars, scanned] = [0, 0];
@@ -28,7 +25,6 @@ export async function collectPage<Position>(
   try {
     for (;;) {
       const batch = await read(position, limit - items.length);
-      if (batch === 'repeat') continue;
       if ('failed' in batch) return batch;
       for (const text of batch.texts) {
         chars += text.length;

@@ -14,6 +14,7 @@ import { maskUrl } from '../../tasks/retries/outage.ts';
 import { getJobDeadlineMs } from '../../tasks/runs/job.ts';
 import { type QueuedStatus, sumWaits, toWait } from '../../tasks/runs/waits.ts';
 import type { Callback, Task, TaskDefinition, TaskId, TaskRecord } from '../../tasks/task.ts';
+import type { TaskSummary } from '../../tasks/task-summary.ts';
 import { serializeDuration } from '../../text/duration.ts';
 import { optionalRawJson, serializeJson, serializeMembers } from './raw-json.ts';
 
@@ -146,7 +147,7 @@ export function toOriginalApiTaskJson(requestedId: TaskId, task: Task): object {
 }
 
 /** The fields that identify the task of a run in a response. */
-export function toTaskReference({ taskId, definition, state }: Task) {
+export function toTaskReference({ taskId, definition, state }: TaskSummary) {
   const { namespace = null, key = null, name, callback } = definition;
   const route = name === null && key === null ? maskUrl(callback.url) : null;
   return { id: taskId, namespace, key, name, ...(route === null ? {} : { route }), state };

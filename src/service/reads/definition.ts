@@ -9,9 +9,9 @@ import type { NodeContext } from '../../replication/node-context.ts';
 import type { Scheduler } from '../../scheduler/scheduler.ts';
 import type { ProjectionPage } from '../../store/state/positions.ts';
 import type { Projection } from '../../store/state/projection.ts';
-import { isBatchFull } from '../../tasks/callbacks/large-bodies.ts';
 import type { AccessScope } from '../../tasks/decide/command.ts';
-import type { Task, TaskId } from '../../tasks/task.ts';
+import type { TaskId } from '../../tasks/task.ts';
+import type { TaskSummary } from '../../tasks/task-summary.ts';
 import type { QueueQueries } from '../queue-queries.ts';
 import type { TargetQueries } from '../target-queries.ts';
 import type { WorkerQueries } from '../worker-queries.ts';
@@ -103,7 +103,16 @@ export interface PageParams<Position> {
 
 export interface WithTask<Row> {
   readonly row: Row;
-  readonly task: Task;
+  readonly task: TaskSummary;
+}
+
+/** Reads the summaries of those tasks that exist, in the same order. */
+export async function readSummaries(
+  projection: Projection,
+  taskIds: Iterable<TaskId>,
+): Promise<readonly TaskSummary[]> {
+  const read = await Promise.all([...taskIds].map((taskId) => projection.readTaskSummary(taskId)));
+  return read.filter((task) => task !== undefined);
 }
 
 /** Adds their tasks to a page of index rows, and omits the rows whose task was removed in the meantime. */
@@ -112,29 +121,11 @@ export async function joinTasks<Row extends { readonly taskId: TaskId }>(
   found: readonly Row[],
   limit: number,
 ): Promise<ProjectionPage<WithTask<Row>, Row>> {
-  const taskIds = [...new Set(found.map(({ taskId }) => taskId))];
-  const read = await Promise.all(taskIds.map((id) => projection.readTask(id)));
-  const tasks = new Map(read.map((task) => [task?.taskId, task]));
+  const read = await readSummaries(projection, new Set(found.map(({ taskId }) => taskId)));
+  const tasks = new Map(read.map((task) => [task.taskId, task]));
   const rows = found.flatMap((row) => {
     const task = tasks.get(row.taskId);
     return task === undefined ? [] : [{ row, task }];
   });
-  return { rows, through: found[limit - 1] ?? null };
-}
-
-const JOIN_STEP_ROWS = 16;
-
-/** Like `joinTasks`, but ends the page early if the bodies are large. */
-export async function joinTasksUntilFull<Row extends { readonly taskId: TaskId }>(
-  projection: Projection,
-  found: readonly Row[],
-  limit: number,
-): Promise<ProjectionPage<WithTask<Row>, Row>> {
-  const rows: WithTask<Row>[] = [];
-  for (let at = 0; at < found.length; at += JOIN_STEP_ROWS) {
-    const distinct = new Map(rows.map(({ task }) => [task.taskId, task]));
-    if (isBatchFull([...distinct.values()])) return { rows, through: found[at - 1] ?? null };
-    rows.push(...(await joinTasks(projection, found.slice(at, at + JOIN_STEP_ROWS), limit)).rows);
-  }
   return { rows, through: found[limit - 1] ?? null };
 }

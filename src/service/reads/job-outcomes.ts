@@ -4,7 +4,7 @@ import { pickAccessScope } from '../../tasks/access/access-scope.ts';
 import type { AccessScope } from '../../tasks/decide/command.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import { isVisibleToClients } from '../../tasks/runs/preclaim.ts';
-import type { Task } from '../../tasks/task.ts';
+import type { TaskSummary } from '../../tasks/task-summary.ts';
 import { defineRead, type ReadContext } from './definition.ts';
 
 /** Only this many of a task's newest runs are examined. */
@@ -12,11 +12,11 @@ export const AWAITED_RUNS_MAX = 100;
 
 export type JobOutcome =
   | { readonly outcome: 'succeeded'; readonly execution: Execution }
-  | { readonly outcome: 'failed'; readonly task: Task; readonly execution: Execution | null }
-  | { readonly outcome: 'failed'; readonly task: Task; readonly state: 'failed' | 'cancelled' | 'skipped' }
+  | { readonly outcome: 'failed'; readonly task: TaskSummary; readonly execution: Execution | null }
+  | { readonly outcome: 'failed'; readonly task: TaskSummary; readonly state: 'failed' | 'cancelled' | 'skipped' }
   | { readonly outcome: 'not_found' };
 
-/** The outcome of each job, given its first run, or null if it has not ended. Only a failed job's payload is read. */
+/** The outcome of each job, given its first run, or null if it has not ended. */
 export const jobOutcomes = defineRead({
   async query({ jobs, scope = {} }: { jobs: readonly RunRef[]; scope?: AccessScope }, context: ReadContext) {
     const taskIds = jobs.map(({ taskId }) => taskId);
@@ -46,14 +46,14 @@ async function findOutcome(
   }
   if (finishedAtMs === null) return null;
   // The task may have been deleted or restarted while its runs were read.
-  const task = await projection.readTask(taskId);
+  const task = await projection.readTaskSummary(taskId);
   if (task === undefined) return { outcome: 'not_found' };
   if (task.finishedAtMs !== finishedAtMs) return null;
   const isKnown = task.state === 'cancelled' || (last !== null && !isLastDeleted);
   return isKnown ? { outcome: 'failed', task, execution: last } : explainMissingRun(task, isLastDeleted);
 }
 
-function explainMissingRun(task: Task, isDeleted: boolean): JobOutcome {
+function explainMissingRun(task: TaskSummary, isDeleted: boolean): JobOutcome {
   // Only the deletion of a dead letter leaves `prunedThroughRun` behind. Any other deleted run may have succeeded.
   if (isDeleted)
     return task.prunedThroughRun < task.runCount

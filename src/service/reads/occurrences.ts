@@ -4,11 +4,12 @@ import { isEnded } from '../../tasks/evolve/evolve-execution.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import { listLedgerPageKeys } from '../../tasks/ledger/ledger.ts';
 import { buildOccurrenceHistory, type OccurrenceHistory } from '../../tasks/ledger/ledger-history.ts';
-import type { Task, TaskId } from '../../tasks/task.ts';
+import type { TaskId } from '../../tasks/task.ts';
+import type { TaskSummary } from '../../tasks/task-summary.ts';
 import type { ReadSources } from './definition.ts';
 
 export interface TaskOccurrences {
-  readonly task: Task;
+  readonly task: TaskSummary;
   readonly history: OccurrenceHistory;
   /** When the history was read. */
   readonly nowMs: number;
@@ -23,14 +24,14 @@ export async function readOccurrences(
   { taskId }: { readonly taskId: TaskId },
   { projection, clock, planner }: ReadSources,
 ): Promise<TaskOccurrences | undefined> {
-  const task = await projection.readTask(taskId);
+  const task = await projection.readTaskSummary(taskId);
   if (task === undefined) return undefined;
   const nowMs = clock.nowMs();
   const [pages, executions] = await Promise.all([readLedgerPages(projection, task), readRuns(projection, task)]);
   return { task, nowMs, history: buildOccurrenceHistory(task, pages, executions, { nowMs, planner }) };
 }
 
-async function readLedgerPages(projection: Projection, task: Task): Promise<readonly IdempotencyRecord[]> {
+async function readLedgerPages(projection: Projection, task: TaskSummary): Promise<readonly IdempotencyRecord[]> {
   const keys = listLedgerPageKeys(task);
   const pages: IdempotencyRecord[] = [];
   for (;;) {
@@ -43,7 +44,7 @@ async function readLedgerPages(projection: Projection, task: Task): Promise<read
 }
 
 /** Reads the runs that the ledger does not cover, as they were when `task` was read. */
-async function readRuns(projection: Projection, task: Task): Promise<readonly Execution[]> {
+async function readRuns(projection: Projection, task: TaskSummary): Promise<readonly Execution[]> {
   const { taskId, runCount, openRuns, definition } = task;
   if (runCount === 0) return [];
   if (definition.schedule.kind === 'once') return projection.listExecutions(taskId, runCount + 1, ONE_TIME_RUNS_MAX);

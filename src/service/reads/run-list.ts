@@ -8,7 +8,7 @@ import {
 import type { Execution } from '../../tasks/execution.ts';
 import { getRequiredNamePart } from '../../tasks/jobs/name-filter.ts';
 import { type ExecutionFilter, matchesExecution, matchesExecutionTask } from '../../tasks/runs/execution-filter.ts';
-import type { Task } from '../../tasks/task.ts';
+import type { TaskSummary } from '../../tasks/task-summary.ts';
 import { EXECUTION_SCAN_STEPS_MAX } from '../limits.ts';
 import { joinTasks, type PageParams, type ReadContext } from './definition.ts';
 
@@ -23,7 +23,7 @@ interface RunListParams extends PageParams<ExecutionPosition> {
   readonly filter: ExecutionFilter;
 }
 
-type ListedRun = { readonly task: Task; readonly execution: Execution };
+type ListedRun = { readonly task: TaskSummary; readonly execution: Execution };
 type RunPage = ProjectionPage<ListedRun, ExecutionPosition>;
 
 /** Resolves to null while the index by due time is being built. */

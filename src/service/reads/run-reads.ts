@@ -4,20 +4,14 @@ import type { DeadLetter, MissedRunsCursor } from '../../store/state/queries/fai
 import { isInScope, pickAccessScope } from '../../tasks/access/access-scope.ts';
 import { type Execution, hasOpenAttempt } from '../../tasks/execution.ts';
 import { isVisibleToClients } from '../../tasks/runs/preclaim.ts';
-import type { Task, TaskId } from '../../tasks/task.ts';
-import {
-  defineRead,
-  joinTasks,
-  joinTasksUntilFull,
-  type PageParams,
-  type ReadContext,
-  type WithTask,
-} from './definition.ts';
+import type { TaskId } from '../../tasks/task.ts';
+import type { TaskSummary } from '../../tasks/task-summary.ts';
+import { defineRead, joinTasks, type PageParams, type ReadContext, type WithTask } from './definition.ts';
 import { listAllRuns } from './run-list.ts';
 import { fillPage, requireTaskInScope } from './scope-rules.ts';
 
 export interface ExecutionWithTask {
-  readonly task: Task;
+  readonly task: TaskSummary;
   readonly execution: Execution;
 }
 
@@ -44,7 +38,7 @@ export const RUN_READS = {
   executions: defineRead({
     async query({ taskId, after, limit, withPreclaimed }: TaskRunsParams, { projection, clock }: ReadContext) {
       const nowMs = clock.nowMs();
-      if ((await projection.readTask(taskId)) === undefined) return undefined;
+      if ((await projection.readTaskSummary(taskId)) === undefined) return undefined;
       const visible: Execution[] = [];
       for (let cursor = after; ; ) {
         const page = await projection.listExecutions(taskId, cursor, limit);
@@ -65,7 +59,7 @@ export const RUN_READS = {
 
   deadLetters: defineRead({
     async query({ after, limit }: PageParams<DeadLetter>, { projection }: ReadContext): Promise<DeadLetterPage> {
-      const page = await joinTasksUntilFull(projection, await projection.newestDeadLetters(after, limit), limit);
+      const page = await joinTasks(projection, await projection.newestDeadLetters(after, limit), limit);
       const rows = page.rows.map(async ({ row, task }) => {
         const execution = await projection.readExecution(row.taskId, row.run);
         return execution === undefined ? [] : [{ row, task, execution }];

@@ -1,8 +1,9 @@
 import type { ProjectionPage } from '../../store/state/positions.ts';
 import type { TaskFilter } from '../../store/state/task-filter.ts';
 import { isInScope } from '../../tasks/access/access-scope.ts';
-import { isBatchFull } from '../../tasks/callbacks/large-bodies.ts';
 import type { TaskId } from '../../tasks/task.ts';
+import type { TaskName } from '../../tasks/task-name.ts';
+import type { TaskSummary } from '../../tasks/task-summary.ts';
 import type { CallerScope, PageParams, ReadSources, WithTask } from './definition.ts';
 
 /** The scope rules that several reads share. Tasks outside the caller's scope appear not to exist. */
@@ -38,6 +39,16 @@ export function narrowToNamespace<Params extends { readonly namespace?: string }
   return query({ ...params, ...namespaceField(namespace) });
 }
 
+/** For a read of one task by its id or key. */
+export async function findInScope<T extends TaskSummary>(
+  name: TaskName,
+  scope: CallerScope,
+  query: (name: TaskName) => Promise<T | undefined>,
+): Promise<T | undefined> {
+  const task = await query(typeof name === 'string' ? name : { ...name, ...namespaceField(scope.pathNamespace) });
+  return task !== undefined && isInScope(task, scope) ? task : undefined;
+}
+
 /** For a read of one task's data. */
 export async function requireTaskInScope<Params extends { readonly taskId: TaskId }, Value>(
   params: Params,
@@ -45,7 +56,7 @@ export async function requireTaskInScope<Params extends { readonly taskId: TaskI
   query: (params: Params) => Promise<Value>,
   { projection }: ReadSources,
 ): Promise<Value | undefined> {
-  const task = await projection.readTask(params.taskId);
+  const task = await projection.readTaskSummary(params.taskId);
   return task !== undefined && isInScope(task, scope) ? query(params) : undefined;
 }
 
@@ -70,7 +81,6 @@ export async function fillPage<Position, Params extends PageParams<Position>, It
     from = page.through;
     const last = found[limit - 1];
     if (last !== undefined) return { rows: found.slice(0, limit), through: last.row };
-    const isFull = isBatchFull([...new Set(found.map(({ task }) => task))]);
-    if (from === null || scanned >= SCAN_ROWS_MAX || isFull) return { rows: found, through: from };
+    if (from === null || scanned >= SCAN_ROWS_MAX) return { rows: found, through: from };
   }
 }

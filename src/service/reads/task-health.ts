@@ -21,12 +21,13 @@ import {
   type TaskTotals,
 } from '../../tasks/health/incidents.ts';
 import { BLOCKED_AFTER_MS, NO_FREE_SLOT_RETRY_MS } from '../../tasks/limits.ts';
-import type { EntityRef } from '../../tasks/log/entry.ts';
 import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
 import type { Outage } from '../../tasks/retries/outage.ts';
-import type { Task, TaskId } from '../../tasks/task.ts';
+import type { TaskId } from '../../tasks/task.ts';
+import type { TaskSummary } from '../../tasks/task-summary.ts';
 import { HEALTH_CANDIDATES_MAX, HEALTH_SAMPLE_SIZE, HEALTH_SCAN_MAX, INCIDENTS_MAX } from '../limits.ts';
 import type { QueueQueries } from '../queue-queries.ts';
+import { readSummaries } from './definition.ts';
 import { ResultCache } from './result-cache.ts';
 
 export interface HealthReport extends HealthSummary {
@@ -118,8 +119,8 @@ export class TaskHealthReader {
   async list(
     { state, filter, after, limit }: HealthListParams,
     signal?: AbortSignal,
-  ): Promise<ProjectionPage<Task, TaskId>> {
-    const rows: Task[] = [];
+  ): Promise<ProjectionPage<TaskSummary, TaskId>> {
+    const rows: TaskSummary[] = [];
     const readPage = await this.#selectSource(
       state,
       filter.tag === NOTIFICATION_TAG ? filter : { ...filter, without: NOTIFICATION_TAG },
@@ -142,10 +143,11 @@ export class TaskHealthReader {
   async #selectSource(state: HealthState, filter: TaskFilter, signal?: AbortSignal) {
     const { projection } = this.#options;
     const unhealthy = state === 'healthy' || state === 'paused' ? null : await this.#unhealthy.read(signal);
-    const toPage = (tasks: readonly Task[]) => ({ tasks, through: tasks[BATCH_SIZE - 1]?.taskId ?? null });
+    const toPage = (tasks: readonly TaskSummary[]) => ({ tasks, through: tasks[BATCH_SIZE - 1]?.taskId ?? null });
     if (unhealthy === null || unhealthy.isTruncated) {
       const narrowed: TaskFilter = state === 'paused' ? { state, ...filter } : filter;
-      return async (after: TaskId | null) => toPage(await projection.listTasks(narrowed, after, BATCH_SIZE, signal));
+      return async (after: TaskId | null) =>
+        toPage(await projection.listTaskSummaries(narrowed, after, BATCH_SIZE, signal));
     }
     const [matches, compare] = [createTaskPredicate(filter), getTaskComparator(filter)];
     const ids = unhealthy.tasks
@@ -154,7 +156,7 @@ export class TaskHealthReader {
       .sort(compare);
     return async (after: TaskId | null) => {
       const next = ids.filter((taskId) => after === null || compare(taskId, after) > 0).slice(0, BATCH_SIZE);
-      return { tasks: (await this.#readTasks(next)).filter(matches), through: next[BATCH_SIZE - 1] ?? null };
+      return { tasks: (await readSummaries(projection, next)).filter(matches), through: next[BATCH_SIZE - 1] ?? null };
     };
   }
 
@@ -201,12 +203,10 @@ export class TaskHealthReader {
     const tasks: AssessedTask[] = [];
     for (let at = 0; at < ids.length; at += BATCH_SIZE) {
       signal.throwIfAborted();
-      const batch = (await Promise.all(ids.slice(at, at + BATCH_SIZE).map(projection.readTaskSummary))).filter(
-        (task) => task !== undefined,
-      );
-      const healths = await this.assess(batch as Task[], () => (outages ??= readOutages()), known);
+      const batch = await readSummaries(projection, ids.slice(at, at + BATCH_SIZE));
+      const healths = await this.assess(batch, () => (outages ??= readOutages()), known);
       for (const [index, health] of healths.entries())
-        if (health.problems.length > 0) tasks.push({ task: stripTask(batch[index] as Task), health });
+        if (health.problems.length > 0) tasks.push({ task: stripTask(batch[index] as TaskSummary), health });
     }
     const hasBlockedClaims = tasks.some(({ health }) =>
       health.problems.some(({ cause }) => cause.kind === 'target_concurrency' || cause.isSilent || cause.isInterrupted),
@@ -218,19 +218,9 @@ export class TaskHealthReader {
     };
   }
 
-  async #readTasks(taskIds: readonly TaskId[]): Promise<readonly Task[]> {
-    const { projection } = this.#options;
-    await projection.load(
-      taskIds.map((taskId): EntityRef => ({ kind: 'task', taskId })),
-      false,
-    );
-    const tasks = await Promise.all(taskIds.map((taskId) => projection.readTask(taskId)));
-    return tasks.filter((task) => task !== undefined);
-  }
-
   /** Assesses tasks from the local state. The leader is only needed for heartbeats and the cause of a problem. */
   async assess(
-    tasks: readonly Task[],
+    tasks: readonly TaskSummary[],
     readOutages = this.#options.readOutages,
     knownOutages = this.#options.projection.entities.meta().outages ?? [],
   ): Promise<readonly TaskHealth[]> {
@@ -262,8 +252,8 @@ export class TaskHealthReader {
 type StoredFacts = Pick<HealthFacts, 'runs' | 'failingSinceMs'>;
 
 /** Reads the runs that determine the health of each task. */
-async function readRuns(projection: Projection, tasks: readonly Task[]): Promise<readonly StoredFacts[]> {
-  const readAll = async (runsOf: (task: Task, at: number) => readonly number[]): Promise<Execution[][]> => {
+async function readRuns(projection: Projection, tasks: readonly TaskSummary[]): Promise<readonly StoredFacts[]> {
+  const readAll = async (runsOf: (task: TaskSummary, at: number) => readonly number[]): Promise<Execution[][]> => {
     const refs = tasks.map((task, at) =>
       [...new Set(runsOf(task, at))].map((run) => ({ kind: 'execution' as const, taskId: task.taskId, run })),
     );
@@ -296,9 +286,9 @@ const toTaskIds = (rows: readonly { readonly taskId: TaskId }[]): readonly TaskI
 
 const countAll = ({ counts }: Projection): number => Object.values(counts.tasks).reduce((sum, count) => sum + count);
 
-/** Drops the large parts of a task, which filters and incidents do not need, before it is cached (invariant I10). */
-const stripTask = ({ ledger: _ledger, definition, ...task }: Task): Task => ({
+/** Drops the history and the headers, which filters and incidents do not need, before a task is cached (I10). */
+const stripTask = ({ ledger: _ledger, definition, ...task }: TaskSummary): TaskSummary => ({
   ...task,
   records: [],
-  definition: { ...definition, callback: { ...definition.callback, headers: {}, body: null } },
+  definition: { ...definition, callback: { ...definition.callback, headers: {} } },
 });

@@ -2,21 +2,24 @@ import { findKeyOwner } from '../../replication/task-by-key.ts';
 import type { DuePosition } from '../../store/state/positions.ts';
 import type { FailingTask } from '../../store/state/queries/failures.ts';
 import { createTaskPredicate, type TaskFilter } from '../../store/state/task-filter.ts';
-import { isInScope, pickAccessScope } from '../../tasks/access/access-scope.ts';
+import { pickAccessScope } from '../../tasks/access/access-scope.ts';
 import { findQuota } from '../../tasks/cluster/quotas.ts';
 import { type AccessScope, type CommandId, formatCommandResultKey } from '../../tasks/decide/command.ts';
 import { toCommandResult } from '../../tasks/decide/request-record.ts';
 import { toNamespacedKey } from '../../tasks/namespaced-key.ts';
 import { excludeNotifications } from '../../tasks/notifications/notification.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
+import { encodeTaskKeyRowKey } from '../../tasks/task-key.ts';
 import type { TaskName } from '../../tasks/task-name.ts';
-import { defineRead, joinTasks, type PageParams, type ReadContext } from './definition.ts';
+import type { TaskSummary } from '../../tasks/task-summary.ts';
+import { defineRead, joinTasks, type PageParams, type ReadContext, readSummaries } from './definition.ts';
 import { readOccurrences } from './occurrences.ts';
 import { scanOpenRuns } from './run-reads.ts';
-import { namespaceField, narrowFilter, requireTaskInScope } from './scope-rules.ts';
+import { findInScope, narrowFilter, requireTaskInScope } from './scope-rules.ts';
 import type { HealthListParams } from './task-health.ts';
 import type { InventoryScope } from './task-inventory.ts';
 import { readTaskViews } from './task-views.ts';
+import { readWholeTasks } from './whole-tasks.ts';
 
 interface TaskPageParams<Position> extends PageParams<Position> {
   readonly filter: TaskFilter;
@@ -31,10 +34,16 @@ export const TASK_READS = {
       typeof name === 'string'
         ? projection.readTask(name)
         : (await findKeyOwner(projection, toNamespacedKey(name.namespace, name.key)))?.task,
-    async scope(name, scope, query) {
-      const task = await query(typeof name === 'string' ? name : { ...name, ...namespaceField(scope.pathNamespace) });
-      return task !== undefined && isInScope(task, scope) ? task : undefined;
+    scope: findInScope,
+  }),
+
+  taskSummary: defineRead({
+    async query(name: TaskName, { projection }: ReadContext): Promise<TaskSummary | undefined> {
+      if (typeof name === 'string') return projection.readTaskSummary(name);
+      const record = await projection.readKey(encodeTaskKeyRowKey(toNamespacedKey(name.namespace, name.key)));
+      return record && projection.readTaskSummary(record.taskId);
     },
+    scope: findInScope,
   }),
 
   /** The id of a request includes its caller, so no other caller can name the record. */
@@ -46,6 +55,7 @@ export const TASK_READS = {
     scope: 'shared',
   }),
 
+  /** Whole tasks. The list ends before its limit as soon as `isBatchFull` holds. */
   tasks: defineRead({
     query: ({ filter, after, limit }: TaskPageParams<TaskId>, { projection, signal }: ReadContext) =>
       projection.listTasks(excludeNotifications(filter), after, limit, signal),
@@ -53,8 +63,18 @@ export const TASK_READS = {
     isList: true,
   }),
 
+  taskSummaries: defineRead({
+    query: ({ filter, after, limit }: TaskPageParams<TaskId>, { projection, signal }: ReadContext) =>
+      projection.listTaskSummaries(excludeNotifications(filter), after, limit, signal),
+    scope: narrowFilter,
+    isList: true,
+  }),
+
+  wholeTasks: defineRead({ query: readWholeTasks, scope: narrowFilter, isList: true }),
+
   /** The view of each task that the caller has read, in the same order, with up to `runs` of its newest runs. */
-  taskViews: defineRead({ query: readTaskViews, scope: 'shared' }),
+  taskViews: defineRead({ query: readTaskViews<Task>, scope: 'shared' }),
+  summaryViews: defineRead({ query: readTaskViews<TaskSummary>, scope: 'shared' }),
 
   occurrences: defineRead({ query: readOccurrences, scope: requireTaskInScope, isList: true }),
 
@@ -80,9 +100,12 @@ export const TASK_READS = {
       const rest = limit - first.length;
       const due = rest === 0 ? [] : await projection.dueAfter(after, Number.MAX_SAFE_INTEGER, rest);
       // The due index also holds the attempts of started runs. Those are listed with their runs instead.
-      const ids = new Set([...first, ...due.filter(({ run }) => run === 0).map(({ taskId }) => taskId)]);
-      const read = await Promise.all([...ids].map((taskId) => projection.readTask(taskId)));
-      const rows = read.filter((task) => task !== undefined).filter(createTaskPredicate(excludeNotifications(filter)));
+      const later = new Map(due.filter(({ run }) => run === 0).map((position) => [position.taskId, position]));
+      const read = await readSummaries(projection, new Set([...first, ...later.keys()]));
+      const rows = read.filter(createTaskPredicate(excludeNotifications(filter))).map((task) => ({
+        task,
+        position: (first.includes(task.taskId) ? undefined : later.get(task.taskId)) ?? START_POSITION,
+      }));
       return { rows, through: due.length < rest ? null : (due.at(-1) ?? START_POSITION) };
     },
     scope: narrowFilter,

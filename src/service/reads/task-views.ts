@@ -6,11 +6,12 @@ import type { EntityRef } from '../../tasks/log/entry.ts';
 import { isVisibleToClients } from '../../tasks/runs/preclaim.ts';
 import type { QueuedStatus } from '../../tasks/runs/waits.ts';
 import type { Task } from '../../tasks/task.ts';
+import type { TaskSummary } from '../../tasks/task-summary.ts';
 import type { ReadSources } from './definition.ts';
 
 /** A task as clients see it: runs that were claimed ahead of their due time are hidden until they are due. */
-export interface TaskView {
-  readonly task: Task;
+export interface TaskView<T extends TaskSummary = Task> {
+  readonly task: T;
   /** The retained runs, newest first. */
   readonly runs: readonly Execution[];
   readonly health: TaskHealth;
@@ -20,7 +21,7 @@ export interface TaskView {
 }
 
 export interface JobView {
-  readonly task: Task;
+  readonly task: TaskSummary;
   readonly run: number;
   readonly state: JobState;
   /** Undefined before the run starts. */
@@ -28,10 +29,10 @@ export interface JobView {
 }
 
 /** Whether an unfinished job has no attempt in progress: it has not started, or it waits for a retry. */
-export const isQueued = ({ task, runs: [newest] }: TaskView): boolean =>
+export const isQueued = ({ task, runs: [newest] }: TaskView<TaskSummary>): boolean =>
   task.openRuns.every((run) => run === newest?.run && newest.state === 'waiting');
 
-type StoredTaskView = Pick<TaskView, 'task' | 'runs'>;
+type StoredTaskView<T extends TaskSummary> = Pick<TaskView<T>, 'task' | 'runs'>;
 
 /**
  * How many of a task's newest open runs are scanned for preclaimed runs. Only manual runs can be newer than a
@@ -43,10 +44,10 @@ const OPEN_RUNS_SCAN_MAX = 10;
  * Returns each task with up to `count` of its newest runs. A run is in the state as soon as it is claimed, which may be
  * seconds before its due time. Clients see it only from its due time on.
  */
-export async function readTaskViews(
-  { tasks, runs: count }: { readonly tasks: readonly Task[]; readonly runs: number },
+export async function readTaskViews<T extends TaskSummary>(
+  { tasks, runs: count }: { readonly tasks: readonly T[]; readonly runs: number },
   { projection, clock, taskHealth, queues }: ReadSources,
-): Promise<readonly TaskView[]> {
+): Promise<readonly TaskView<T>[]> {
   const nowMs = clock.nowMs();
   // Load all rows by key in one request. This needs no extra write when a task fires, and a list reads only what it
   // shows.
@@ -71,14 +72,14 @@ export async function readTaskViews(
 }
 
 /** Resolves to undefined if the task is no job, or if the run is unknown. */
-export async function readJobView(task: Task, { projection, clock }: ReadSources, run?: number) {
+export async function readJobView(task: TaskSummary, { projection, clock }: ReadSources, run?: number) {
   const nowMs = clock.nowMs();
   return toJobView(projection, await readTaskView(projection, task, 1, nowMs), nowMs, run);
 }
 
 async function toJobView(
   projection: Projection,
-  { task, runs: [newest] }: StoredTaskView,
+  { task, runs: [newest] }: StoredTaskView<TaskSummary>,
   nowMs: number,
   run = selectJobRun(task),
 ): Promise<JobView | undefined> {
@@ -88,12 +89,17 @@ async function toJobView(
   return state === null ? undefined : { task, run, state, execution };
 }
 
-const newestRunsOf = ({ runCount }: Task, count: number): readonly number[] =>
+const newestRunsOf = ({ runCount }: TaskSummary, count: number): readonly number[] =>
   Array.from({ length: Math.min(count, runCount) }, (_, at) => runCount - at);
 
-const newestOpenRunsOf = ({ openRuns }: Task): readonly number[] => openRuns.slice(-OPEN_RUNS_SCAN_MAX);
+const newestOpenRunsOf = ({ openRuns }: TaskSummary): readonly number[] => openRuns.slice(-OPEN_RUNS_SCAN_MAX);
 
-async function readTaskView(projection: Projection, task: Task, count: number, nowMs: number): Promise<StoredTaskView> {
+async function readTaskView<T extends TaskSummary>(
+  projection: Projection,
+  task: T,
+  count: number,
+  nowMs: number,
+): Promise<StoredTaskView<T>> {
   const { taskId, runCount } = task;
   const runs: Execution[] = [];
   let hidden = 0;
@@ -115,7 +121,7 @@ async function readTaskView(projection: Projection, task: Task, count: number, n
   const isLast = (execution: Execution): boolean =>
     execution.trigger === 'schedule' && isVisibleToClients(execution, nowMs);
   const nextAtMs = Math.min(task.nextAtMs ?? Number.POSITIVE_INFINITY, ...preclaimed.map((one) => one.scheduledAtMs));
-  const visible: Task = {
+  const visible: T = {
     ...task,
     runCount: newest,
     openRuns: task.openRuns.filter((run) => !preclaimed.some((one) => one.run === run)),

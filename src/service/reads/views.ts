@@ -5,7 +5,7 @@ import { selectWorkerMetrics, sumWorkerBacklogs } from '../../observability/work
 import { INITIAL_STATE_META } from '../../store/state/rows.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import type { Execution } from '../../tasks/execution.ts';
-import type { Task } from '../../tasks/task.ts';
+import type { TaskSummary } from '../../tasks/task-summary.ts';
 import type { TraceCursor, TraceTimeRange } from '../../trace/trace-page.ts';
 import type { TraceQuery } from '../../trace/trace-query.ts';
 import { UNAVAILABLE_RETRY_AFTER_MS } from '../limits.ts';
@@ -68,7 +68,7 @@ export const VIEWS = {
 
   /** Why the next occurrence of each task, and each run, is queued. Null if it is not due, or in flight. */
   queueStatus: defineView({
-    query: (subjects: readonly (Task | Execution)[], { queues }: ReadSources) => queues.statusOf(subjects),
+    query: (subjects: readonly (TaskSummary | Execution)[], { queues }: ReadSources) => queues.statusOf(subjects),
     scope: 'shared',
     beforeStart: async (subjects) => subjects.map(() => null),
   }),

@@ -13,7 +13,7 @@ import { nextPollAtMs, type SchedulePlanner } from '../occurrences/due-times.ts'
 import { isPathOfOrigin, isUnreachable, type Outage, parseTargetKeys } from '../retries/outage.ts';
 import { listInterruptions } from '../runs/interruptions.ts';
 import type { QueuedStatus, WaitReason } from '../runs/waits.ts';
-import type { Task } from '../task.ts';
+import type { TaskSummary } from '../task-summary.ts';
 import { isFailedAttempt, listFailingRuns } from './failing-run.ts';
 import type { CauseKind, HealthState } from './health-states.ts';
 
@@ -63,7 +63,7 @@ export interface HealthFacts {
   /** The start of the task's failures according to the `failing` table, which can lag behind `runs`. */
   readonly failingSinceMs: number | undefined;
   /** Why the subjects of `listLateRuns` are queued, according to the leader. */
-  readonly queued: ReadonlyMap<Task | Execution, QueuedStatus | null>;
+  readonly queued: ReadonlyMap<TaskSummary | Execution, QueuedStatus | null>;
   /** The runs whose heartbeats have stopped, according to the leader. */
   readonly silentSinceMs: ReadonlyMap<Execution, number>;
   /** The targets that are down. */
@@ -76,7 +76,7 @@ export interface HealthFacts {
 
 export const HEALTHY: TaskHealth = { state: 'healthy', sinceMs: null, problems: [], queued: 0 };
 
-export function assessHealth(task: Task, facts: HealthFacts): TaskHealth {
+export function assessHealth(task: TaskSummary, facts: HealthFacts): TaskHealth {
   if (task.state === 'cancelled') return HEALTHY;
   const held = listHeldRuns(task, facts);
   const blocked = findBlocked(task, held, facts);
@@ -96,7 +96,7 @@ export function assessHealth(task: Task, facts: HealthFacts): TaskHealth {
 }
 
 /** Assesses a task without its runs and the state of the cluster. */
-export const assessTaskAlone = (task: Task): TaskHealth =>
+export const assessTaskAlone = (task: TaskSummary): TaskHealth =>
   assessHealth(task, {
     nowMs: 0,
     planner: null,
@@ -118,7 +118,7 @@ const createCause = (kind: CauseKind, fields: Partial<HealthCause> = {}): Health
   ...fields,
 });
 
-function findOverdue(task: Task, { runs, planner }: HealthFacts): HealthProblem | null {
+function findOverdue(task: TaskSummary, { runs, planner }: HealthFacts): HealthProblem | null {
   if (task.definition.expect === undefined) return null;
   const ends = runs.map(({ state, endedAtMs }) => (state === 'succeeded' ? (endedAtMs ?? 0) : 0));
   const succeededAtMs = Math.max(task.lastSuccessMs ?? 0, ...ends);
@@ -133,7 +133,7 @@ function findOverdue(task: Task, { runs, planner }: HealthFacts): HealthProblem 
   return { state: 'overdue', sinceMs, cause: createCause('missed_deadline') };
 }
 
-function findFailing(task: Task, blocked: HealthProblem | null, facts: HealthFacts): HealthProblem | null {
+function findFailing(task: TaskSummary, blocked: HealthProblem | null, facts: HealthFacts): HealthProblem | null {
   const failing = listFailingRuns(facts.runs).filter(({ execution }) => !isDismissed(task, execution, facts));
   const newest = failing[0]?.execution;
   if (newest === undefined) return null;
@@ -156,13 +156,13 @@ function findFailing(task: Task, blocked: HealthProblem | null, facts: HealthFac
 }
 
 /** Discarding the last run of a completed task also dismisses the runs that it replaced. Nothing else could. */
-const isDismissed = (task: Task, { state }: Execution, { runs }: HealthFacts): boolean =>
+const isDismissed = (task: TaskSummary, { state }: Execution, { runs }: HealthFacts): boolean =>
   task.state === 'completed' &&
   (state === 'skipped' || state === 'cancelled') &&
   runs.every(({ run }) => run !== task.runCount);
 
 /** Interruptions use no attempt, so a job that outlasts every worker would restart for days without any failure. */
-function findInterrupted({ state, definition, openRuns }: Task, { runs }: HealthFacts): HealthProblem | null {
+function findInterrupted({ state, definition, openRuns }: TaskSummary, { runs }: HealthFacts): HealthProblem | null {
   if (state === 'paused') return null;
   const open = runs.filter(({ run, deferral }) => deferral !== undefined && openRuns.includes(run));
   const starts = open
@@ -182,7 +182,7 @@ export function mayBeSilent({ attempts }: Execution, nowMs: number): boolean {
   return last?.isPolled === true && last.result === 'open' && nowMs - last.claimedAtMs >= WORKER_SILENT_AFTER_MS;
 }
 
-function findSilent(task: Task, { runs, silentSinceMs }: HealthFacts): HealthProblem | null {
+function findSilent(task: TaskSummary, { runs, silentSinceMs }: HealthFacts): HealthProblem | null {
   const sinceMs = Math.min(...runs.map((run) => silentSinceMs.get(run) ?? Infinity));
   if (sinceMs === Infinity) return null;
   const cause = createCause('no_worker', { target: originOf(task.definition), isSilent: true });
@@ -193,12 +193,15 @@ type OutageFacts = Pick<HealthFacts, 'outages' | 'checkedPrefixes'>;
 
 /** A task's next due time, or one of its runs, that may have been held back for longer than the grace period. */
 interface LateRun {
-  readonly subject: Task | Execution;
+  readonly subject: TaskSummary | Execution;
   readonly sinceMs: number;
 }
 
 /** There is no grace period while the task's target is down. */
-export function listLateRuns(task: Task, facts: OutageFacts & Pick<HealthFacts, 'runs' | 'nowMs'>): readonly LateRun[] {
+export function listLateRuns(
+  task: TaskSummary,
+  facts: OutageFacts & Pick<HealthFacts, 'runs' | 'nowMs'>,
+): readonly LateRun[] {
   if (task.state !== 'scheduled') return [];
   const { runs, nowMs } = facts;
   const graceMs = findOutage(task, facts) === undefined ? BLOCKED_AFTER_MS : 0;
@@ -228,7 +231,7 @@ function unsentSinceMs(execution: Execution, nowMs: number): number {
 type HeldRun = Pick<LateRun, 'sinceMs'> & Pick<QueuedStatus, 'reason' | 'name'>;
 
 /** Lists the late runs that are not in flight and do not wait for an earlier run, oldest first. */
-function listHeldRuns(task: Task, facts: HealthFacts): readonly HeldRun[] {
+function listHeldRuns(task: TaskSummary, facts: HealthFacts): readonly HeldRun[] {
   const held = listLateRuns(task, facts).flatMap(({ subject, sinceMs }): readonly HeldRun[] => {
     const { reason = null, name = null } = facts.queued.get(subject) ?? {};
     if (reason === 'overlap') return [];
@@ -259,7 +262,7 @@ const CAUSE_BY_WAIT_REASON: Readonly<Record<WaitReason, CauseKind>> = {
   backoff: 'queued',
 };
 
-function findBlocked(task: Task, held: readonly HeldRun[], facts: HealthFacts): HealthProblem | null {
+function findBlocked(task: TaskSummary, held: readonly HeldRun[], facts: HealthFacts): HealthProblem | null {
   const sinceMs = held[0]?.sinceMs;
   if (sinceMs === undefined) return null;
   const blockedBy = (cause: HealthCause): HealthProblem => ({ state: 'blocked', sinceMs, cause });
@@ -278,7 +281,7 @@ function findBlocked(task: Task, held: readonly HeldRun[], facts: HealthFacts): 
 }
 
 /** Returns the widest outage that covers the task's URL. */
-function findOutage({ definition }: Task, { outages, checkedPrefixes }: OutageFacts): Outage | undefined {
+function findOutage({ definition }: TaskSummary, { outages, checkedPrefixes }: OutageFacts): Outage | undefined {
   const url = resolveCallbackUrl(definition);
   if (outages.length === 0 || !URL.canParse(url)) return undefined;
   const { origin, path, location } = parseTargetKeys(url);

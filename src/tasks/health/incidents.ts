@@ -3,14 +3,14 @@ import { originOf } from '../callbacks/destination.ts';
 import type { AccessScope } from '../decide/command.ts';
 import { INCIDENT_TASKS_MAX } from '../limits.ts';
 import { NOTIFICATION_TAG } from '../notifications/notification.ts';
-import type { Task } from '../task.ts';
+import type { TaskSummary } from '../task-summary.ts';
 import type { HealthCause, HealthProblem, TaskHealth } from './health.ts';
 import { CAUSE_KINDS, HEALTH_STATES, type HealthState } from './health-states.ts';
 
 /** Counts tasks by health state, and groups their problems by cause. */
 
 export interface AssessedTask {
-  readonly task: Task;
+  readonly task: TaskSummary;
   readonly health: TaskHealth;
 }
 
@@ -25,7 +25,7 @@ export interface Incident {
   readonly deadLetterCount: number;
   readonly queued: number;
   /** The tasks that were affected first. */
-  readonly tasks: readonly Task[];
+  readonly tasks: readonly TaskSummary[];
 }
 
 /** The number of tasks in a scope, without notification tasks. */
@@ -43,7 +43,7 @@ export interface HealthSummary {
   readonly incidents: readonly Incident[];
 }
 
-const isNotification = ({ definition }: Task): boolean => definition.tags.includes(NOTIFICATION_TAG);
+const isNotification = ({ definition }: TaskSummary): boolean => definition.tags.includes(NOTIFICATION_TAG);
 
 /** `unhealthy` are the overdue, failing and blocked tasks of all scopes. */
 export function summarizeHealth(
@@ -67,7 +67,7 @@ export function summarizeHealth(
 }
 
 interface TaskProblem extends HealthProblem {
-  readonly task: Task;
+  readonly task: TaskSummary;
   readonly queued: number;
 }
 

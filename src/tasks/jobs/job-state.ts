@@ -1,6 +1,7 @@
 import type { Execution } from '../execution.ts';
 import { nextPollAtMs } from '../occurrences/due-times.ts';
-import { getCurrentRun, type Task } from '../task.ts';
+import { getCurrentRun } from '../task.ts';
+import type { TaskSummary } from '../task-summary.ts';
 import { getJobType, isOneTimeJob } from './job-type.ts';
 
 /** The state of a job as applications see it. The task alone is `scheduled` until it is `completed`. */
@@ -17,16 +18,16 @@ export const JOB_STATES = [
 export type JobState = (typeof JOB_STATES)[number];
 
 /** The run that stands for a job: the open or pending one, else the last. */
-export const selectJobRun = (task: Task): number =>
+export const selectJobRun = (task: TaskSummary): number =>
   task.openRuns.at(-1) ?? (task.finishedAtMs === null ? getCurrentRun(task) : Math.max(task.runCount, 1));
 
 /** The first run that can have the result of a job's newest payload. A schedule always has a later run. */
-export const selectResultRun = (task: Task): number =>
+export const selectResultRun = (task: TaskSummary): number =>
   isOneTimeJob(task) && task.finishedAtMs === null ? getCurrentRun(task) : selectJobRun(task);
 
 /** Returns the state of one run of a job. Null if the task is no job, has no such run, or has lost its outcome. */
 export function deriveJobState(
-  task: Task,
+  task: TaskSummary,
   run: number,
   execution: Execution | undefined,
   nowMs: number,
@@ -54,7 +55,7 @@ export function deriveJobState(
 const deriveFromDueTime = (dueAtMs: number | null, nowMs: number): JobState =>
   dueAtMs !== null && dueAtMs <= nowMs ? 'queued' : 'scheduled';
 
-function deriveWithoutRun(task: Task, run: number, nowMs: number): JobState | null {
+function deriveWithoutRun(task: TaskSummary, run: number, nowMs: number): JobState | null {
   if (run > task.runCount + 1) return null;
   // Only the deletion of a dead letter leaves `prunedThroughRun` behind. Any other deleted run may have succeeded.
   if (run <= task.runCount) return task.prunedThroughRun < run ? 'failed' : null;

@@ -6,7 +6,7 @@ import { type Execution, nominalMsOf } from '../execution.ts';
 import { occurrenceAt, type SchedulePlanner } from '../occurrences/due-times.ts';
 import { splitOverdue } from '../occurrences/schedule-change.ts';
 import { areClaimsReturned, becameDueWhilePaused, findUnsentReason, wasWithdrawnUnsent } from '../runs/preclaim.ts';
-import type { Task } from '../task.ts';
+import type { TaskSummary } from '../task-summary.ts';
 import { clipSpan, LEDGER_RETENTION_MS, openLedger, readLedger, type StoredOutcome } from './ledger.ts';
 
 /** Reads the ledger: what became of each occurrence of a task. */
@@ -66,7 +66,7 @@ export interface OccurrenceHistory {
  * task has no ledger, so it needs all of its retained runs.
  */
 export function buildOccurrenceHistory(
-  task: Task,
+  task: TaskSummary,
   pages: readonly IdempotencyRecord[],
   executions: readonly Execution[],
   { nowMs, planner }: { readonly nowMs: number; readonly planner: SchedulePlanner },
@@ -102,7 +102,7 @@ export function buildOccurrenceHistory(
   return { sinceMs: Math.max(sinceMs, lostThroughMs, nowMs - LEDGER_RETENTION_MS), spans };
 }
 
-function outcomeOfOpenRun(task: Task, execution: Execution, nowMs: number): Outcome {
+function outcomeOfOpenRun(task: TaskSummary, execution: Execution, nowMs: number): Outcome {
   if (task.state === 'paused' && areClaimsReturned(execution) && becameDueWhilePaused(task, execution, nowMs))
     return 'paused';
   return findUnsentReason(execution) === null ? 'in_flight' : 'waiting';

@@ -1,6 +1,7 @@
 import type { OccurrenceSpan } from '../../schedule/types.ts';
 import type { EntityStore, IdempotencyRecord } from '../entities.ts';
 import type { Ledger, PackedSpan, Task, TaskId } from '../task.ts';
+import type { TaskSummary } from '../task-summary.ts';
 
 /**
  * The ledger: the outcome of every occurrence of a recurring task, as run-length spans of nominal times. Applying an
@@ -63,7 +64,7 @@ const REWINDS_MAX = 8;
 const encodePageKey = (taskId: TaskId, page: number): string => `ledger\n${taskId}\n${page}`;
 
 /** Yields the keys of the task's pages, newest first. All pages after the first missing one have expired. */
-export function* listLedgerPageKeys({ taskId, ledger }: Task): Generator<string, void> {
+export function* listLedgerPageKeys({ taskId, ledger }: TaskSummary): Generator<string, void> {
   for (let page = (ledger?.pages ?? 0) - 1; page >= 0; page -= 1) yield encodePageKey(taskId, page);
 }
 
@@ -90,7 +91,7 @@ function encodePage(spans: readonly PackedSpan[], afterMs: number | undefined): 
  * expired or was not salvaged.
  */
 export function readLedger(
-  task: Task,
+  task: TaskSummary,
   rows: readonly IdempotencyRecord[],
 ): { readonly spans: readonly LedgerSpan[]; readonly lostThroughMs: number } {
   const { spans: open = [], pages = 0, rewinds = [] } = task.ledger ?? {};
@@ -170,7 +171,7 @@ const unpack = ([kind, fromMs, lengthMs, count]: PackedSpan): LedgerSpan => ({
  * Returns the task's ledger, or starts one. A task that had due times before entry version 10 has a past that the
  * ledger does not know.
  */
-export function openLedger({ ledger, lastScheduledAtMs, backfilled }: Task, firstNominalMs = Infinity): Ledger {
+export function openLedger({ ledger, lastScheduledAtMs, backfilled }: TaskSummary, firstNominalMs = Infinity): Ledger {
   if (ledger !== undefined) return ledger;
   const knownThroughMs = lastScheduledAtMs ?? backfilled?.at(-1)?.throughMs;
   if (knownThroughMs === undefined) return { spans: [] };

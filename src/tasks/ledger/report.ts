@@ -1,4 +1,4 @@
-import type { Task } from '../task.ts';
+import type { TaskSummary } from '../task-summary.ts';
 import { LEDGER_RETENTION_MS } from './ledger.ts';
 import {
   type OccurrenceHistory,
@@ -43,7 +43,7 @@ export const REPORT_EXCEPTIONS_MAX = 20;
 
 /** Builds the report of a task. `nowMs` is when its history was read. */
 export function buildTaskReport(
-  task: Task,
+  task: TaskSummary,
   history: OccurrenceHistory,
   period: ReportPeriod,
   nowMs: number,

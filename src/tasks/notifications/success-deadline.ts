@@ -18,6 +18,7 @@ import {
 import { listManuallySkippedSpans } from '../occurrences/replan.ts';
 import { wasWithdrawnUnsent } from '../runs/preclaim.ts';
 import type { DueSpan, Occurrence, Task, TaskDefinition, TaskId, TaskRecord } from '../task.ts';
+import type { TaskSummary } from '../task-summary.ts';
 import { DEADLINE_CHECK_MAX_MS, resumesAtMsOf } from './monitored-tasks.ts';
 
 /**
@@ -57,18 +58,18 @@ export function dailyScheduleAt({ byMinutes }: { readonly byMinutes: number }, s
 }
 
 /** Whether a client has skipped this due time, or it is after the last allowed run or the end of the task. */
-function isExcused(task: Task, dueAtMs: number): boolean {
+function isExcused(task: TaskSummary, dueAtMs: number): boolean {
   if ((hasReachedMaxRuns(task) || task.finishedAtMs !== null) && dueAtMs > (task.lastScheduledAtMs ?? 0)) return true;
   return listExcusedSpans(task).some(({ fromMs, throughMs }) => fromMs <= dueAtMs && dueAtMs <= throughMs);
 }
 
-const listExcusedSpans = (task: Task): readonly DueSpan[] => [
+const listExcusedSpans = (task: TaskSummary): readonly DueSpan[] => [
   ...listManuallySkippedSpans(task),
   ...(task.sentEarly ?? []),
 ];
 
 /** The first occurrence after `afterMs` that should have a run, whether the task is paused or not. */
-function firstScheduledRun(task: Task, afterMs: number, planner: SchedulePlanner): ExpectedRun | null {
+function firstScheduledRun(task: TaskSummary, afterMs: number, planner: SchedulePlanner): ExpectedRun | null {
   // Occurrences that a pause has consumed are expected too.
   const lastScheduledAtMs = Math.max(task.lastScheduledAtMs ?? 0, task.updatedAtMs);
   const planned = { ...task, lastScheduledAtMs, scheduledRuns: 0, sentEarly: listExcusedSpans(task) };
@@ -105,7 +106,7 @@ const listExpectedDrops = ({ records }: Task): readonly ExpectedRun[] =>
   );
 
 function createWatch(
-  { definition: { expect, schedule } }: Task,
+  { definition: { expect, schedule } }: TaskSummary,
   sinceMs: number,
   expected: ExpectedRun | null,
   planner: SchedulePlanner,
@@ -116,7 +117,11 @@ function createWatch(
 }
 
 /** Returns when the task's success deadline must be checked next, or null if it has no pending deadline. */
-export const nextDeadlineWatch = (task: Task, sinceMs: number, planner: SchedulePlanner): DeadlineWatch | null =>
+export const nextDeadlineWatch = (
+  task: TaskSummary,
+  sinceMs: number,
+  planner: SchedulePlanner,
+): DeadlineWatch | null =>
   task.definition.expect === undefined || task.finishedAtMs !== null
     ? null
     : createWatch(task, sinceMs, firstScheduledRun(task, sinceMs, planner), planner);

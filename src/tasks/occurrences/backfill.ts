@@ -4,6 +4,7 @@ import { BACKFILL_CONCURRENCY, BACKFILL_SPANS_MAX, BACKFILLED_SPANS_MAX } from '
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import { wasWithdrawnUnsent } from '../runs/preclaim.ts';
 import type { DueSpan, Task } from '../task.ts';
+import type { TaskSummary } from '../task-summary.ts';
 import type { SchedulePlanner } from './due-times.ts';
 
 /**
@@ -97,7 +98,7 @@ export function recordBackfilledSpan(task: Task, span: DueSpan, version: number)
  * After a clock steps back, due times that were scanned for a backfill come up again, and the schedule may have sent
  * them since.
  */
-export const findLastReplanMs = ({ records }: Task): number | null =>
+export const findLastReplanMs = ({ records }: TaskSummary): number | null =>
   records.findLast(({ type }) => type === 'TaskReplanned')?.atMs ?? null;
 
 export interface BackfillRequest {
@@ -145,7 +146,7 @@ export const EMPTY_BACKFILL_SCAN: BackfillScan = {
  * unless the task's history shows that they did not run, so that no run is sent twice by accident.
  */
 export function scanBackfillDueTimes(
-  task: Task,
+  task: TaskSummary,
   newest: readonly Execution[],
   request: BackfillRequest,
   context: ScanContext,
@@ -159,7 +160,7 @@ export function scanBackfillDueTimes(
 }
 
 function scanRange(
-  task: Task,
+  task: TaskSummary,
   newest: readonly Execution[],
   { fromMs, toMs, again }: BackfillRequest,
   context: ScanContext,
@@ -205,7 +206,7 @@ export const overlaps =
 
 /** Returns a function that tells whether a due time has run, or null if that is unknown. */
 function createHasRunCheck(
-  task: Task,
+  task: TaskSummary,
   newest: readonly Execution[],
   { planner, history }: ScanContext,
 ): (dueAtMs: number) => boolean | null {
@@ -255,7 +256,7 @@ function takeContiguousRuns(newest: readonly Execution[]): readonly Execution[] 
  * Returns the periods in which the task did not run according to its history: before its creation, during pauses, and
  * skipped due times.
  */
-function findIdleSpans({ createdAtMs, records }: Task): readonly DueSpan[] {
+function findIdleSpans({ createdAtMs, records }: TaskSummary): readonly DueSpan[] {
   const idle: DueSpan[] = [{ fromMs: Number.NEGATIVE_INFINITY, throughMs: createdAtMs }];
   let pausedAtMs: number | null = null;
   for (const { type, atMs, fromMs, throughMs } of records) {

@@ -4,6 +4,7 @@ import type { Execution } from '../execution.ts';
 import { LEDGER_RETENTION_MS } from '../ledger/ledger.ts';
 import { MISFIRE_AFTER_MS } from '../limits.ts';
 import type { ConsumedOccurrences, DueSpan, Occurrence, Task, TaskRecord } from '../task.ts';
+import type { TaskSummary } from '../task-summary.ts';
 
 /**
  * The task fields that determine due times. A task's due times are its carried runs and the regular fires of its
@@ -25,7 +26,7 @@ export const hasReachedMaxRuns = ({ definition: { maxRuns }, scheduledRuns = 0 }
  * When the scheduler next evaluates the task: its next due time, or the end of a postponement. Null if there is no next
  * run.
  */
-export const nextPollAtMs = ({ nextAtMs, putOff }: Pick<Task, 'nextAtMs' | 'putOff'>): number | null =>
+export const nextPollAtMs = ({ nextAtMs, putOff }: Pick<TaskSummary, 'nextAtMs' | 'putOff'>): number | null =>
   putOff !== undefined && putOff.dueAtMs === nextAtMs ? putOff.untilMs : nextAtMs;
 
 /** The first due time after `afterMs`. */
@@ -108,7 +109,7 @@ export function latestDueMs(
  * are older than the ledger's retention are omitted.
  */
 export function listDueOccurrences(
-  stored: Task,
+  stored: TaskSummary,
   firstMs: number,
   throughMs: number,
   planner: SchedulePlanner,
@@ -152,7 +153,10 @@ export const describeSkipped = (
  * When the record's update changed the schedule, if it did. A record only shows a new expression or time zone. Any other
  * change that carries an overdue run consumes the nominal times up to its decision (`consumePast`), just before `atMs`.
  */
-function scheduleChangeMsOf({ carried, consumed }: Task, { type, atMs, before }: TaskRecord): number | undefined {
+function scheduleChangeMsOf(
+  { carried, consumed }: TaskSummary,
+  { type, atMs, before }: TaskRecord,
+): number | undefined {
   if (before !== undefined) return atMs;
   if (type !== 'TaskUpdated' || carried === undefined || consumed === undefined) return undefined;
   const { throughMs } = consumed;
@@ -163,7 +167,7 @@ function scheduleChangeMsOf({ carried, consumed }: Task, { type, atMs, before }:
  * Returns a copy of the task whose schedule has no due times from before the last schedule change. Callers can only
  * query such times while a run of the previous schedule is still waiting.
  */
-export function restrictToCurrentSchedule(task: Task): Task {
+export function restrictToCurrentSchedule<T extends TaskSummary>(task: T): T {
   const { records, nextAtMs, openRuns, sentEarly } = task;
   const last = records.findLastIndex((record) => scheduleChangeMsOf(task, record) !== undefined);
   const throughMs = records[last] && scheduleChangeMsOf(task, records[last]);

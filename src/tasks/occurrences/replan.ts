@@ -222,7 +222,7 @@ export function createReplanDecision(
  * Returns the due times that a client skipped. They stay skipped after a backward clock step, whereas due times that a
  * policy or a schedule change skipped because of the wrong clock become due again.
  */
-export const listManuallySkippedSpans = ({ records }: Task): readonly DueSpan[] =>
+export const listManuallySkippedSpans = ({ records }: TaskSummary): readonly DueSpan[] =>
   records.flatMap(({ by, atMs, fromMs, throughMs }, at) => {
     const before = records[at - 1];
     const isOfChange = before?.type === 'TaskUpdated' && before.atMs === atMs;

@@ -5,6 +5,7 @@ import { type Execution, nominalMsOf } from '../execution.ts';
 import { CARRIED_OCCURRENCES_MAX, DROPPED_RECORDS_MAX, MISFIRE_AFTER_MS } from '../limits.ts';
 import { lastPausedAtMs } from '../runs/preclaim.ts';
 import type { ConsumedOccurrences, Occurrence, Task } from '../task.ts';
+import type { TaskSummary } from '../task-summary.ts';
 import {
   isConsumed,
   isDropped,
@@ -145,7 +146,7 @@ function findDueMs(schedule: Schedule, nominalMs: number, planner: SchedulePlann
 
 /** Returns the consumed occurrences, without the withdrawn ones. They are derived if the task does not store them. */
 export function findConsumed(
-  task: Task,
+  task: TaskSummary,
   withdrawn: readonly Execution[],
   planner: SchedulePlanner,
 ): ConsumedOccurrences {
@@ -158,7 +159,7 @@ export function findConsumed(
   };
 }
 
-function deriveConsumed(task: Task, planner: SchedulePlanner): ConsumedOccurrences {
+function deriveConsumed(task: TaskSummary, planner: SchedulePlanner): ConsumedOccurrences {
   const { definition, lastScheduledAtMs, nextAtMs, sentEarly = [], records } = task;
   const nominalOf = (dueAtMs: number): number => planner.nominalMs(definition.schedule, dueAtMs);
   const changedAtMs = records.findLast(({ before }) => before !== undefined)?.atMs ?? 0;
@@ -181,7 +182,7 @@ function deriveConsumed(task: Task, planner: SchedulePlanner): ConsumedOccurrenc
  * nominal day follow from the expression alone. The old days of a calendar are not needed.
  */
 function* listPending(
-  task: Task,
+  task: TaskSummary,
   consumed: ConsumedOccurrences,
   { firstDueMs, nowMs, planner, withdrawn = [] }: ScheduleChange,
 ): Generator<Occurrence, void> {
@@ -324,7 +325,7 @@ export const listOverdueOccurrences = (task: Task, { nowMs, planner }: ChangeCon
  * Splits the overdue occurrences by their due times. Those that were already waiting before a pause are missed, so that
  * the pause does not hide an incident.
  */
-export function splitOverdue(task: Task, firstMs: number, { nowMs, planner }: ChangeContext) {
+export function splitOverdue(task: TaskSummary, firstMs: number, { nowMs, planner }: ChangeContext) {
   const throughMs = task.state === 'paused' ? (lastPausedAtMs(task) ?? 0) - MISFIRE_AFTER_MS - 1 : 0;
   const laterMs = firstMs > throughMs ? firstMs : nextDueMs(restrictToCurrentSchedule(task), throughMs, planner);
   const unsent = laterMs === null ? [] : listDueOccurrences(task, laterMs, nowMs, planner);
@@ -336,7 +337,7 @@ export function splitOverdue(task: Task, firstMs: number, { nowMs, planner }: Ch
  * new definition does not contain it. `newPlanner` knows the new calendars.
  */
 export function listDroppedRuns(
-  task: Task,
+  task: TaskSummary,
   schedule: Schedule,
   nowMs: number,
   planner: SchedulePlanner,

@@ -4,7 +4,8 @@ import type { AccessScope } from '../decide/command.ts';
 import type { Execution, ExecutionState } from '../execution.ts';
 import { matchesNameFilter, type NameFilter } from '../jobs/name-filter.ts';
 import { matchesTagFilter, NOTIFICATION_TAG } from '../notifications/notification.ts';
-import type { Task, TaskId } from '../task.ts';
+import type { TaskId } from '../task.ts';
+import type { TaskSummary } from '../task-summary.ts';
 import { isVisibleToClients } from './preclaim.ts';
 
 /** The filter of the list of all executions. The state file and the overlay use the same predicates. */
@@ -35,7 +36,7 @@ export const matchesExecution = (execution: Execution, filter: ExecutionFilter, 
   isVisibleToClients(execution, nowMs);
 
 /** Applies the fields of the filter that depend on the task of an execution. */
-export function matchesExecutionTask(task: Pick<Task, 'definition'>, filter: ExecutionFilter): boolean {
+export function matchesExecutionTask(task: Pick<TaskSummary, 'definition'>, filter: ExecutionFilter): boolean {
   const { definition } = task;
   const { tag, target, namespace, excludesNotifications, scope } = filter;
   return (

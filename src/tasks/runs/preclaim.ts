@@ -1,7 +1,8 @@
 import type { Execution } from '../execution.ts';
 import { isOneTimeJob } from '../jobs/job-type.ts';
 import { PRECLAIM_RELEASE_MS } from '../limits.ts';
-import type { Task, TaskDefinition } from '../task.ts';
+import type { TaskDefinition } from '../task.ts';
+import type { TaskSummary } from '../task-summary.ts';
 
 /**
  * Preclaims: runs that are claimed before their due time (look-ahead). A node holds the run until the due time and
@@ -98,7 +99,7 @@ export function findUnsentReason(execution: Execution): 'given_back' | 'node_los
 }
 
 /** Whether the run became due while its task was paused. This can only happen to a preclaimed run. */
-export function becameDueWhilePaused(task: Task, execution: Execution, nowMs: number): boolean {
+export function becameDueWhilePaused(task: TaskSummary, execution: Execution, nowMs: number): boolean {
   if (isOneTimeJob(task)) return false;
   const { scheduledAtMs } = execution;
   // After a pause, nodes release their unsent preclaims. A run that is held for longer than that is already in flight.
@@ -111,5 +112,5 @@ export function becameDueWhilePaused(task: Task, execution: Execution, nowMs: nu
 /**
  * When the task was last paused. Null if the task's history has no pause, for example because later changes evicted it.
  */
-export const lastPausedAtMs = ({ records }: Task): number | null =>
+export const lastPausedAtMs = ({ records }: TaskSummary): number | null =>
   records.findLast(({ type }) => type === 'TaskPaused' || type === 'TaskPausedAsGone')?.atMs ?? null;

@@ -55,7 +55,7 @@ export async function findMovedRuns(name: string, stored: string, { node, clock 
   const before = createCalendarPlanner(schedulePlanner, () => current);
   const after = createCalendarPlanner(schedulePlanner, () => proposed);
   const read = await node.read(
-    'tasks',
+    'taskSummaries',
     { filter: { calendar: name, state: 'scheduled' }, after: null, limit: TASKS_MAX },
     { consistency: 'stale', signal },
   );

@@ -14,8 +14,9 @@ import { parseCalendar } from '../../../schedule/calendar-formats/parse-calendar
 import { qualifyCalendarName, resolveCalendarName } from '../../../schedule/calendars.ts';
 import type { Calendars } from '../../../schedule/types.ts';
 import { CALENDAR_NAME_PATTERN, DATE_OR_RANGE_PATTERN } from '../../../tasks/fields/field-codecs.ts';
-import type { Task, TaskId } from '../../../tasks/task.ts';
+import type { TaskId } from '../../../tasks/task.ts';
 import { describeTaskName } from '../../../tasks/task-name.ts';
+import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import { findEncoding } from '../../../text/text-encoding.ts';
 import { CREATE_ONLY_HEADER, IF_MATCH_HEADER, IF_NONE_MATCH_HEADER } from '../../requests/preconditions.ts';
 import { enumSchema } from '../../requests/task-schema.ts';
@@ -387,7 +388,7 @@ async function checkNotInUse(
   node: SchedulerNode,
 ): Promise<ApiError | null> {
   for (let after: TaskId | null = null; ; ) {
-    const read: ReadOutcome<readonly Task[]> = await node.read('tasks', {
+    const read: ReadOutcome<readonly TaskSummary[]> = await node.read('taskSummaries', {
       filter: { calendar: qualifiedName },
       after,
       limit: SCAN_BATCH_SIZE,

@@ -12,7 +12,7 @@ import {
   parsePageQuery,
 } from '../../requests/pagination.ts';
 import { consistencyQuerySchema, parseConsistency } from '../../requests/shared-parameters.ts';
-import { findTask, findTaskId, requestedTaskNotFoundError } from '../../requests/task-lookup.ts';
+import { findTaskId, findTaskSummary, requestedTaskNotFoundError } from '../../requests/task-lookup.ts';
 import { waitQuerySchema, waitUntilFinished } from '../../requests/wait-parameter.ts';
 import { type ApiError, apiError, unavailableError } from '../../responses/api-error.ts';
 import { executionSchema, pageSchema, taskRecordSchema } from '../../responses/schemas.ts';
@@ -153,7 +153,7 @@ const listEvents: ApiRoute = {
   success: { status: 200, description: 'All retained events.', schema: pageSchema(taskRecordSchema) },
   errors: ['task_not_found'],
   async handle(request, { node }) {
-    const task = await findTask(request, node, parseConsistency(request.query));
+    const task = await findTaskSummary(request, node, parseConsistency(request.query));
     if ('failed' in task) return task;
     return { page: { items: buildTaskHistory(task).map(toTaskRecordJson) }, nextCursor: null };
   },

@@ -1,7 +1,8 @@
 import type { RunFailure } from '../../../store/state/queries/failures.ts';
 import { destinationOf } from '../../../tasks/callbacks/destination.ts';
 import { DELIVERY_GUARANTEES, type DeliveryGuarantee } from '../../../tasks/fields/choices.ts';
-import type { Task, TaskId } from '../../../tasks/task.ts';
+import type { TaskId } from '../../../tasks/task.ts';
+import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import { FAILURES_GROUPED_MAX } from '../../limits.ts';
 import {
   buildPageQuerySchema,
@@ -42,7 +43,7 @@ function countRun(to: RunCounter, taskId: TaskId): void {
  * Whether a task's runs can be retried. A paused task must be resumed first, and a cancelled task sends no more
  * callbacks.
  */
-const mayBeRetried = ({ state }: Task): boolean => state === 'scheduled' || state === 'completed';
+const mayBeRetried = ({ state }: TaskSummary): boolean => state === 'scheduled' || state === 'completed';
 
 export const failureCausesRoute: ApiRoute = {
   id: 'listFailureCauses',

@@ -11,7 +11,8 @@ import { DELIVERY_GUARANTEES } from '../../../tasks/fields/choices.ts';
 import { matchesNameFilter } from '../../../tasks/jobs/name-filter.ts';
 import { ERROR_TYPE_CHARS_MAX } from '../../../tasks/limits.ts';
 import { matchesTagFilter } from '../../../tasks/notifications/notification.ts';
-import type { Task, TaskId } from '../../../tasks/task.ts';
+import type { TaskId } from '../../../tasks/task.ts';
+import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import { FAILURES_BATCH_SIZE, FAILURES_GROUPED_MAX, TAG_CHARS_MAX } from '../../limits.ts';
 import { NAME_FILTER_PARAMETERS } from '../../requests/run-filter-parameters.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../../requests/task-draft.ts';
@@ -47,7 +48,7 @@ export const FAILURE_FILTER_PARAMETERS = {
 export type FailureFilter = { readonly [Field in keyof typeof FAILURE_FILTER_PARAMETERS]?: string };
 
 export function matchesFailureFilter(
-  task: Task,
+  task: TaskSummary,
   { task_id, tag, name, target, origin, delivery, app, job }: FailureFilter,
 ): boolean {
   const { taskId, definition } = task;
@@ -109,7 +110,7 @@ interface FailureScanOptions {
    * Called for each matching run, newest first. Returns false if the page is full; the next page then starts with this
    * run.
    */
-  readonly visit: (failure: RunFailure, task: Task) => boolean;
+  readonly visit: (failure: RunFailure, task: TaskSummary) => boolean;
 }
 
 /**

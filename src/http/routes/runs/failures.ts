@@ -4,7 +4,7 @@ import type { SchedulerNode } from '../../../node/api.ts';
 import type { ExecutionWithTask } from '../../../service/reads/run-reads.ts';
 import type { DeadLetter, RunFailure } from '../../../store/state/queries/failures.ts';
 import { destinationOf } from '../../../tasks/callbacks/destination.ts';
-import type { Task } from '../../../tasks/task.ts';
+import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import { BULK_ACTION_BATCH_SIZE, BULK_TASKS_MAX, CURSOR_CHARS_MAX, FAILURES_GROUPED_MAX } from '../../limits.ts';
 import {
   buildPageQuerySchema,
@@ -25,7 +25,7 @@ import {
   toProblemJson,
   unavailableError,
 } from '../../responses/api-error.ts';
-import { toJobSummary } from '../../responses/job-summary.ts';
+import type { RawJson } from '../../responses/raw-json.ts';
 import { deadLetterSchema, failureGroupSchema, pageSchema, taskSchema } from '../../responses/schemas.ts';
 import { toExecutionJson, toTaskReference, toTimestamp } from '../../responses/task-json.ts';
 import type { ApiRoute, PageResponse } from '../../route.ts';
@@ -49,6 +49,7 @@ import {
   parseFailureRange,
   scanFailures,
 } from './failure-filter.ts';
+import { type ListedRun, readJobSummaries } from './job-summaries.ts';
 import { toRunWithTaskJson } from './overview.ts';
 
 /** Routes for failures across all tasks: dead letters and their retries. */
@@ -90,7 +91,7 @@ const encodeRowCursor = ({ execution: { taskId, run, endedAtMs } }: ExecutionWit
 /** Dead letters grouped by task and failure reason, so that an outage of one target appears as a few rows. */
 
 interface FailureGroup {
-  readonly task: Task;
+  readonly task: TaskSummary;
   readonly newest: RunFailure;
   count: number;
   firstAtMs: number;
@@ -130,25 +131,34 @@ const listFailureGroups: ApiRoute = {
       },
     });
     if (!next.ok) return next.error;
-    const items = await Promise.all([...groups.values()].map((group) => groupJson(node, group)));
+    const runs = await Promise.all([...groups.values()].map((group) => addNewestRun(node, group)));
+    const jobs = await readJobSummaries(node, runs, signal);
+    if ('failed' in jobs) return jobs;
+    const items = runs.map((group, index) => groupJson(group, jobs[index]));
     return { page: { items }, nextCursor: next.value && encodeDeadLetterCursor(next.value) };
   },
 };
 
-async function groupJson(node: SchedulerNode, { task, newest, count, firstAtMs }: FailureGroup): Promise<object> {
-  const run = await node.read('execution', { taskId: newest.taskId, run: newest.run }, { consistency: 'stale' });
-  // The scan omits payloads.
-  const whole = await node.read('task', task.taskId, { consistency: 'stale' });
+async function addNewestRun(node: SchedulerNode, group: FailureGroup) {
+  const { taskId, run } = group.newest;
+  const read = await node.read('execution', { taskId, run }, { consistency: 'stale' });
+  return { ...group, execution: read.ok ? read.value : undefined };
+}
+
+function groupJson(
+  { task, newest, count, firstAtMs, execution }: FailureGroup & ListedRun,
+  job: RawJson | undefined,
+): object {
   return {
     task: toTaskReference(task),
-    job: toJobSummary((whole.ok && whole.value) || task, run.ok ? run.value : undefined),
+    job,
     target: destinationOf(task.definition).target,
     reason: formatFailureReason(newest),
     error_type: newest.errorType ?? undefined,
     count,
     first_at: toTimestamp(firstAtMs),
     last_at: toTimestamp(newest.endedAtMs),
-    newest: run.ok && run.value !== undefined ? toExecutionJson(run.value) : null,
+    newest: execution === undefined ? null : toExecutionJson(execution),
   };
 }
 
@@ -330,7 +340,7 @@ function createBulkHandler(type: RunCommandType): ApiRoute['handle'] {
       matched += matching.length;
       below = through;
       const isEnd = below === null || inRange.length < rows.length;
-      // A partial batch has large bodies, or has passed many runs outside the caller's scope. The request ends here.
+      // A partial batch has passed many runs outside the caller's scope. The request ends here.
       if (!isEnd && scanned < limit && rows.length === batchSize) continue;
       return respond(isEnd ? null : below);
     }

@@ -19,6 +19,7 @@ import {
 import { nextPollAtMs, type SchedulePlanner } from '../../../tasks/occurrences/due-times.ts';
 import { isFutureRun } from '../../../tasks/runs/preclaim.ts';
 import type { Task } from '../../../tasks/task.ts';
+import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import {
   BACKFILL_BATCH_SIZE,
   BACKFILL_DUE_TIMES_MAX,
@@ -29,7 +30,7 @@ import { IF_MATCH_HEADER, parsePreconditions } from '../../requests/precondition
 import { endOf, startOf } from '../../requests/report-period.ts';
 import { IDEMPOTENCY_HEADER, parseIdempotencyKey, parseTraceHeaders } from '../../requests/shared-parameters.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339, parseRunBodyOverride } from '../../requests/task-draft.ts';
-import { findTask, toClientView } from '../../requests/task-lookup.ts';
+import { findTask, findTaskSummary, toClientView } from '../../requests/task-lookup.ts';
 import { emptyBodySchema, instantSchema } from '../../requests/task-schema.ts';
 import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound, TIME_BOUND_CHARS_MAX } from '../../requests/time-bound.ts';
 import { retryOnConflict, toConflictOrError } from '../../requests/write-conflicts.ts';
@@ -198,7 +199,7 @@ const skipRun: ApiRoute = {
  * Reads the newest runs, including any that a node has claimed before their due time. Skips the read if the task has
  * never run.
  */
-async function readRecentExecutions(task: Task, node: Reader): Promise<readonly Execution[] | ApiError> {
+async function readRecentExecutions(task: TaskSummary, node: Reader): Promise<readonly Execution[] | ApiError> {
   if (task.runCount === 0) return [];
   const read = await node.read(
     'executions',
@@ -326,7 +327,7 @@ const backfillTask: ApiRoute = {
 };
 
 async function findOccurrences(request: ApiRequest, node: SchedulerNode): Promise<TaskOccurrences | ApiError> {
-  const task = await findTask(request, node);
+  const task = await findTaskSummary(request, node);
   if ('failed' in task) return task;
   // The task was just read on this node, so a stale read of its ledger is current enough.
   const read = await node.read('occurrences', { taskId: task.taskId }, { consistency: 'stale' });
@@ -345,7 +346,7 @@ type BackfillRange = BackfillRequest & { readonly limit: number };
 
 function parseBackfillRange(
   { from, to, again = false, limit = BACKFILL_DUE_TIMES_MAX }: Static<typeof backfillBody>,
-  task: Task,
+  task: TaskSummary,
   nowMs: number,
 ): Result<BackfillRange, ApiError> {
   const start = parseTimeBound(from, nowMs);

@@ -142,7 +142,7 @@ export const occurrenceReportRoute: ApiRoute = {
         // Read one extra task to detect whether another page follows.
         const batchSize = Math.min(limit - items.length + 1, PAGE_READ_BATCH_SIZE);
         const tasks = await node.read(
-          'tasks',
+          'taskSummaries',
           { filter, after, limit: batchSize },
           { consistency: parseConsistency(query), signal },
         );

@@ -320,8 +320,17 @@ async function readBatch(
   count: number,
   signal: AbortSignal | undefined,
 ): Promise<ReadOutcome<Batch>> {
-  if (health !== undefined)
-    return node.read('tasksByHealth', { state: health, filter: criteria, after, limit: count }, { signal });
+  if (health !== undefined) {
+    const found = await node.read(
+      'tasksByHealth',
+      { state: health, filter: criteria, after, limit: count },
+      { signal },
+    );
+    if (!found.ok) return found;
+    const { rows: tasks, through } = found.value;
+    const read = await node.read('wholeTasks', { filter: criteria, tasks }, { consistency: 'stale', signal });
+    return read.ok ? { ok: true, value: { rows: read.value.rows, through: read.value.through ?? through } } : read;
+  }
   const read = await (ids === undefined
     ? node.read('tasks', { filter: { ...criteria, forChange: true }, after, limit: count }, { signal })
     : readTasksById(node, ids, after, count));

@@ -7,7 +7,8 @@ import type { BulkItemOutcome, PutTaskResult, WriteCommand } from '../../../rpc/
 import { bindToRequest } from '../../../service/client-request.ts';
 import type { AssumedSettings } from '../../../service/dry-run.ts';
 import type { TaskDraft } from '../../../tasks/decide/command.ts';
-import type { Task, TaskId } from '../../../tasks/task.ts';
+import type { TaskId } from '../../../tasks/task.ts';
+import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import { extractRawJsonItems } from '../../../text/json-span.ts';
 import { BULK_BATCHES_IN_FLIGHT_MAX, BULK_TASKS_MAX, BULK_WRITE_BATCH_SIZE, PAGE_CHARS_MAX } from '../../limits.ts';
 import { type InitialStateJson, initialStateSchema, parseInitialState } from '../../requests/initial-state.ts';
@@ -291,14 +292,14 @@ async function submitWrites(
 
 /** Compares each changed task with its state before the write. `before` has one item per outcome. */
 async function findDroppedRuns(
-  before: readonly (Task | undefined)[],
+  before: readonly (TaskSummary | undefined)[],
   outcomes: readonly BulkItemOutcome[],
   context: ApiContext,
 ): Promise<ReadonlyMap<TaskId, WriteEffects>> {
   const dropped = new Map<TaskId, WriteEffects>();
   const comparisons = outcomes.map(async (outcome, at) => {
     if (outcome.outcome !== 'committed' || outcome.put?.result !== 'changed') return;
-    const after = await context.node.read('task', outcome.taskId);
+    const after = await context.node.read('taskSummary', outcome.taskId);
     if (after.ok && after.value !== undefined)
       dropped.set(outcome.taskId, findRunsDroppedByEdit(before[at], after.value, context));
   });

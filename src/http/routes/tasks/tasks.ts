@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { ok } from '../../../base/result.ts';
 import { scopeCallbackRules } from '../../../delivery/validate-callback.ts';
 import type { ReadOutcome } from '../../../rpc/outcomes.ts';
 import { describeSchedule } from '../../../schedule/describe.ts';
@@ -15,12 +16,11 @@ import { assessTaskAlone, HEALTHY } from '../../../tasks/health/health.ts';
 import { HEALTH_STATES, type HealthState } from '../../../tasks/health/health-states.ts';
 import { deriveJobState } from '../../../tasks/jobs/job-state.ts';
 import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification.ts';
-import { nextPollAtMs } from '../../../tasks/occurrences/due-times.ts';
 import type { Task, TaskId, TaskState } from '../../../tasks/task.ts';
 import { TASK_KEY_CHARS_MAX, TASK_KEY_REF_PATTERN } from '../../../tasks/task-name.ts';
+import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import {
   FAILING_TASKS_SCAN_MAX,
-  LARGE_TASKS_READ_BATCH_SIZE,
   LIST_SCAN_MAX,
   PAGE_CHARS_MAX,
   PAGE_READ_BATCH_SIZE,
@@ -383,7 +383,8 @@ const listTasks: ApiRoute = {
     }
     const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeTaskCursor);
     if (!page.ok) return page.error;
-    if (health === undefined) return listPage(context, filter, page.value, display);
+    if (health === undefined)
+      return listPage(context, { ...display, limit: page.value.limit, filter }, page.value.after);
     return listByHealth(context, { ...display, health, limit: page.value.limit, filter }, page.value.after);
   },
 };
@@ -394,10 +395,10 @@ const listTasks: ApiRoute = {
  */
 async function listPage(
   { node, responseBudget }: ApiContext,
-  filter: TaskFilter,
-  { limit, after: from }: { readonly limit: number; readonly after: TaskId | null },
-  { runs, showsHealth, requiresQueued, consistency, signal }: Omit<ListOptions, 'limit' | 'filter'>,
+  options: ListOptions,
+  from: TaskId | null,
 ): Promise<PageResponse | ApiError> {
+  const { limit, runs, showsHealth } = options;
   const items: RawJson[] = [];
   let chars = 0;
   let after = from;
@@ -405,20 +406,13 @@ async function listPage(
     for (;;) {
       // Read one extra task to detect whether another page follows.
       const batchSize = Math.min(limit - items.length + 1, PAGE_READ_BATCH_SIZE);
-      const read = await node.read('tasks', { filter, after, limit: batchSize }, { consistency, signal });
+      const read = await readBatchInIdOrder(node, options, after, batchSize);
       if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+      const { rows, through } = read.value;
       // The tasks were just read on this node, so a stale read of their runs is current enough.
-      const views = await node.read(
-        'taskViews',
-        { tasks: read.value, runs: Math.max(1, runs) },
-        { consistency: 'stale' },
-      );
+      const views = await node.read('taskViews', { tasks: rows, runs: Math.max(1, runs) }, { consistency: 'stale' });
       if (!views.ok) return unavailableError(views.reason, views.retryAfterMs);
-      for (const one of views.value) {
-        if (requiresQueued && !isQueued(one)) {
-          after = one.task.taskId;
-          continue;
-        }
+      for (const one of views.value.filter((view) => isShown(view, options))) {
         if (items.length === limit || chars >= PAGE_CHARS_MAX) {
           return { page: { items }, nextCursor: after === null ? null : encodeTaskCursor(after) };
         }
@@ -428,12 +422,48 @@ async function listPage(
         after = one.task.taskId;
         items.push(new RawJson(text));
       }
-      if (!isBatchFull(read.value, batchSize)) return { page: { items }, nextCursor: null };
+      if (through === null) return { page: { items }, nextCursor: null };
+      after = through;
       if (responseBudget.isFull) return backpressureError();
     }
   } finally {
     responseBudget.add(-chars);
   }
+}
+
+async function readBatchInIdOrder(
+  node: Reader,
+  options: ListOptions,
+  after: TaskId | null,
+  limit: number,
+): Promise<ReadOutcome<ProjectionPage<Task, TaskId>>> {
+  const { filter, consistency, signal } = options;
+  if (!options.requiresQueued) {
+    const read = await node.read('tasks', { filter, after, limit }, { consistency, signal });
+    if (!read.ok) return read;
+    const last = isBatchFull(read.value, limit) ? read.value.at(-1) : undefined;
+    return ok({ rows: read.value, through: last?.taskId ?? null });
+  }
+  const found = await node.read('taskSummaries', { filter, after, limit }, { consistency, signal });
+  if (!found.ok) return found;
+  const read = await loadShownTasks(node, found.value, options);
+  return read.ok ? ok({ ...read.value, through: read.value.through ?? found.value[limit - 1]?.taskId ?? null }) : read;
+}
+
+/** Applies the filters that depend on a task's runs. */
+const isShown = (view: TaskView<TaskSummary>, { health, requiresQueued }: ListOptions): boolean =>
+  (health === undefined || view.health.state === health) && (!requiresQueued || isQueued(view));
+
+/** Loads the payloads of only those tasks that the list shows, until a batch is full. */
+async function loadShownTasks(node: Reader, tasks: readonly TaskSummary[], options: ListOptions) {
+  const { filter, signal } = options;
+  let shown = tasks;
+  if (options.health !== undefined || options.requiresQueued) {
+    const views = await node.read('summaryViews', { tasks, runs: 1 }, { consistency: 'stale' });
+    if (!views.ok) return views;
+    shown = tasks.filter((_, at) => views.value[at] !== undefined && isShown(views.value[at], options));
+  }
+  return node.read('wholeTasks', { filter, tasks: shown }, { consistency: 'stale', signal });
 }
 
 /**
@@ -454,7 +484,7 @@ interface ListOptions {
 }
 
 interface ListRow<Position> {
-  readonly task: Task;
+  readonly task: TaskSummary;
   readonly position: Position;
   readonly failingSinceMs?: number;
 }
@@ -514,49 +544,41 @@ function listByHealth(
 }
 
 function listByNextRun(context: ApiContext, options: ListOptions, after: DuePosition | null) {
-  const read: BatchReader<DuePosition> = async (from, limit) => {
-    const found = await context.node.read(
-      'soonestTasks',
-      { filter: options.filter, after: from, limit },
-      { consistency: options.consistency, signal: options.signal },
-    );
-    if (!found.ok) return found;
-    const rows = found.value.rows.map((task) => ({
-      task,
-      position: { dueAtMs: nextPollAtMs(task) ?? 0, taskId: task.taskId, run: 0 },
-    }));
-    return { ok: true, value: { rows, through: found.value.through } };
-  };
+  const { filter, consistency, signal } = options;
+  const read: BatchReader<DuePosition> = (from, limit) =>
+    context.node.read('soonestTasks', { filter, after: from, limit }, { consistency, signal });
   return listInBatches(context, options, after, read, encodeDueCursor);
 }
 
 function listInBatches<Position>(
   { node, responseBudget }: ApiContext,
-  { limit, runs, health, showsHealth, requiresQueued }: ListOptions,
+  options: ListOptions,
   after: Position | null,
   read: BatchReader<Position>,
   cursorOf: (position: Position) => string,
 ): Promise<PageResponse | ApiError> {
-  let batchSizeMax = PAGE_READ_BATCH_SIZE;
+  const { limit, runs } = options;
   return collectPage(responseBudget, { limit, after }, cursorOf, async (position, itemsMax) => {
-    const batchSize = Math.min(batchSizeMax, itemsMax);
+    const batchSize = Math.min(PAGE_READ_BATCH_SIZE, itemsMax);
     const batch = await read(position, batchSize);
     if (!batch.ok) return unavailableError(batch.reason, batch.retryAfterMs);
     const { rows, through, isAtScanLimit } = batch.value;
-    const tasks = rows.map(({ task }) => task);
-    // A page can only end after a whole batch.
-    if (batchSize > LARGE_TASKS_READ_BATCH_SIZE && isBatchFull(tasks)) {
-      batchSizeMax = LARGE_TASKS_READ_BATCH_SIZE;
-      return 'repeat';
-    }
+    const rowsById = new Map(rows.map((row) => [row.task.taskId, row]));
+    const loaded = await loadShownTasks(
+      node,
+      rows.map(({ task }) => task),
+      options,
+    );
+    if (!loaded.ok) return unavailableError(loaded.reason, loaded.retryAfterMs);
+    const { rows: tasks, through: lastLoaded } = loaded.value;
     // The tasks were just read on this node, so a stale read of their runs is current enough.
     const views = await node.read('taskViews', { tasks, runs: Math.max(1, runs) }, { consistency: 'stale' });
     if (!views.ok) return unavailableError(views.reason, views.retryAfterMs);
-    const texts = views.value.flatMap((one, at) => {
-      if ((health !== undefined && one.health.state !== health) || (requiresQueued && !isQueued(one))) return [];
-      return listedTaskJson(one, { runs, showsHealth }, rows[at]?.failingSinceMs);
-    });
-    return { texts, through, scanned: isAtScanLimit === true ? LIST_SCAN_MAX : batchSize };
+    const texts = views.value
+      .filter((view) => isShown(view, options))
+      .map((view) => listedTaskJson(view, options, rowsById.get(view.task.taskId)?.failingSinceMs));
+    const earlyEnd = lastLoaded === null ? undefined : rowsById.get(lastLoaded)?.position;
+    return { texts, through: earlyEnd ?? through, scanned: isAtScanLimit === true ? LIST_SCAN_MAX : batchSize };
   });
 }
 

@@ -8,6 +8,7 @@ import { ENTRY_VERSION } from '../../../tasks/log/entry-version.ts';
 import { isSameSchedule } from '../../../tasks/occurrences/same-schedule.ts';
 import { type DroppedRun, listDroppedRuns } from '../../../tasks/occurrences/schedule-change.ts';
 import type { Task, TaskDefinition, TaskId } from '../../../tasks/task.ts';
+import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import { DROPPED_RUNS_LISTED_MAX, DROPPED_RUNS_SCAN_MAX, PAGE_READ_BATCH_SIZE } from '../../limits.ts';
 import { appendMembers } from '../../responses/raw-json.ts';
 import { toTaskReference, toTimestamp } from '../../responses/task-json.ts';
@@ -31,7 +32,12 @@ export interface WriteEffects {
 }
 
 /** Adds the effects of a write to the response for the task. `before` is the task before the write, if it existed. */
-export function addWriteEffects(response: ApiResponse, context: ApiContext, after: Task, before?: Task): ApiResponse {
+export function addWriteEffects(
+  response: ApiResponse,
+  context: ApiContext,
+  after: Task,
+  before?: TaskSummary,
+): ApiResponse {
   const effects = { ...findWarnings(after.definition, context), ...findRunsDroppedByEdit(before, after, context) };
   return { ...response, body: appendMembers(response.body, effects) };
 }
@@ -53,12 +59,16 @@ export function findDraftWarnings(draft: TaskDraft, taskId: TaskId | null, conte
 }
 
 /** Reads the task that an upsert is about to change. The read is local, so that it adds no round trip to the leader. */
-export async function readTaskBeforePut(key: string, { node }: ApiContext): Promise<Task | undefined> {
-  const read = await node.read('task', { key }, { consistency: 'stale' });
+export async function readTaskBeforePut(key: string, { node }: ApiContext): Promise<TaskSummary | undefined> {
+  const read = await node.read('taskSummary', { key }, { consistency: 'stale' });
   return read.ok ? read.value : undefined;
 }
 
-export function findRunsDroppedByEdit(before: Task | undefined, after: Task, { node }: ApiContext): WriteEffects {
+export function findRunsDroppedByEdit(
+  before: TaskSummary | undefined,
+  after: TaskSummary,
+  { node }: ApiContext,
+): WriteEffects {
   if (before?.taskId !== after.taskId || before.version + 1 !== after.version) return {};
   if (before.state !== 'scheduled' || isSameSchedule(before.definition.schedule, after.definition.schedule)) return {};
   const dropped = listDroppedRuns(before, after.definition.schedule, after.updatedAtMs, node.planner);
@@ -78,8 +88,8 @@ export async function findRunsDroppedByCalendar(
   let after: TaskId | null = null;
   for (let scanned = 0; scanned <= DROPPED_RUNS_SCAN_MAX; scanned += SCAN_BATCH_SIZE) {
     const filter = { calendar: name, state: 'scheduled' } as const;
-    const read: ReadOutcome<readonly Task[]> = await node.read(
-      'tasks',
+    const read: ReadOutcome<readonly TaskSummary[]> = await node.read(
+      'taskSummaries',
       { filter, after, limit: SCAN_BATCH_SIZE },
       { consistency: 'stale', signal },
     );
@@ -96,7 +106,7 @@ export async function findRunsDroppedByCalendar(
 
 const SCAN_BATCH_SIZE = 4 * PAGE_READ_BATCH_SIZE;
 
-const droppedRunJson = (task: Task, run: DroppedRun): DroppedRunJson => ({
+const droppedRunJson = (task: TaskSummary, run: DroppedRun): DroppedRunJson => ({
   task: toTaskReference(task),
   nominal_at: toTimestamp(run.nominalMs),
   scheduled_at: toTimestamp(run.dueAtMs),

@@ -7,7 +7,8 @@ import {
   matchesExecution,
   matchesExecutionTask,
 } from '../../../tasks/runs/execution-filter.ts';
-import type { Task, TaskId } from '../../../tasks/task.ts';
+import type { TaskId } from '../../../tasks/task.ts';
+import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import { isExecutionIndexComplete, SCHEDULED_AT_SQL } from '../execution-index.ts';
 import { DOCUMENT_SQL } from '../execution-parts.ts';
 import type { Overlay } from '../overlay.ts';
@@ -28,7 +29,7 @@ type IndexRow = readonly [scheduledAtMs: number, taskId: TaskId, run: number, st
 type SerializedExecution = readonly [run: number, document: string];
 type ScannedExecution = readonly [taskId: TaskId, run: number, document: string];
 type ScannedPage = ProjectionPage<ScannedExecution, ExecutionPosition>;
-type ExecutionPage = ProjectionPage<{ readonly task: Task; readonly execution: Execution }, ExecutionPosition>;
+type ExecutionPage = ProjectionPage<{ readonly task: TaskSummary; readonly execution: Execution }, ExecutionPosition>;
 
 export interface ExecutionPosition extends RunRef {
   readonly scheduledAtMs: number;
@@ -116,14 +117,14 @@ export const EXECUTION_QUERIES = {
    */
   scanExecutions: defineQuery({
     prepare: prepareExecutionScan,
-    async read({ overlay, request, readTask }, query: ExecutionQuery): Promise<ExecutionPage | null> {
+    async read({ overlay, request, readTaskSummary }, query: ExecutionQuery): Promise<ExecutionPage | null> {
       const changedTasks = dependsOnTask(query.filter) ? listChangedTasks(overlay) : [];
       const merged = await request([query, changedTasks], (page) => page && mergeUnflushed(overlay, query, page));
       if (merged === null) return null;
       const { rows, through } = merged;
       const withTasks = await Promise.all(
         rows.map(async (execution) => {
-          const task = await readTask(execution.taskId);
+          const task = await readTaskSummary(execution.taskId);
           return task !== undefined && matchesExecutionTask(task, query.filter) ? [{ task, execution }] : [];
         }),
       );
@@ -178,13 +179,8 @@ function mergeUnflushed(
  * has used its budget of rows, tasks or text, so it may return no rows although the list continues.
  */
 function prepareExecutionScan(database: Database.Database) {
-  const verifyRow = createRowVerifier(database.name);
   const readIndex = prepareIndexReader(database);
   const readEntity = prepareEntityReader(database);
-  const definitionOf = database
-    .prepare<[bigint], readonly [text: string, hash: bigint]>('SELECT definition, hash FROM definitions WHERE id = ?')
-    .raw()
-    .safeIntegers();
 
   return (query: ExecutionQuery, changedTasks: readonly TaskId[]): ScannedPage | null => {
     const { filter, limit, nowMs } = query;
@@ -198,9 +194,9 @@ function prepareExecutionScan(database: Database.Database) {
       const cached = taskMatches.get(taskId);
       if (cached !== undefined) return cached;
       used.tasks += 1;
-      const row = definitionOf.get(BigInt(taskId));
-      used.chars += row?.[0].length ?? 0;
-      const task = row && (JSON.parse(verifyRow('definition', taskId, ...row)) as Pick<Task, 'definition'>);
+      const [, definition] = readEntity({ kind: 'summary', taskId }) ?? [];
+      used.chars += definition?.length ?? 0;
+      const task = definition === undefined ? undefined : (JSON.parse(definition) as Pick<TaskSummary, 'definition'>);
       const matches = task !== undefined && matchesExecutionTask(task, filter);
       taskMatches.set(taskId, matches);
       return matches;
