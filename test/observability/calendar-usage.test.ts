@@ -18,11 +18,11 @@ test('a search through many shadowed tasks continues across scrapes, each with b
     clock: systemClock,
     calendars: () => ({ 'mail/office': '2027-12-24', office: '2027-01-01' }),
     projection: {
-      async readTask(taskId) {
+      async readTaskSummary(taskId) {
         reads += 1;
         return tasks[Number(taskId) - 1];
       },
-      async listTasks(_, after, limit) {
+      async listTaskSummaries(_, after, limit) {
         const page = tasks.slice(Number(after), Number(after) + limit);
         reads += page.length;
         return page;

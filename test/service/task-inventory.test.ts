@@ -8,7 +8,7 @@ test('a scan of very many tasks stops at its limit, and its result is cached in 
   let [nowMs, reads] = [0, 0];
   const cache = new TaskInventoryCache(
     {
-      async listTasks({ state }, _after, limit) {
+      async listTaskSummaries({ state }, _after, limit) {
         [nowMs, reads] = [nowMs + 1, reads + 1];
         return state === 'scheduled' ? new Array(limit).fill(task) : [];
       },
