@@ -102,3 +102,13 @@ test('lists of large jobs have short pages, and omit none', async (t) => {
   const [group] = (await request('GET', '/v1/dead-letters/groups')).json.items;
   assert.match(group.job.payload, /^"x{199}$/);
 });
+
+test('the views of jobs load no payload', async (t) => {
+  const { enqueue, request, cluster } = await start(t, ['n1']);
+  const [id] = await enqueue({ data: largest('aa') });
+  const { state } = cluster.leader() ?? assert.fail('the cluster has no leader');
+  const readTask = t.mock.method(state, 'readTask');
+  assert.equal((await request('GET', '/v1/jobs?app=mail')).json.items[0].id, id);
+  assert.equal((await request('GET', `/v1/jobs/${id}`)).json.id, id);
+  assert.equal(readTask.mock.callCount(), 0);
+});

@@ -35,7 +35,7 @@ const TASK_RANGES: Record<JobState, readonly TaskFilter[]> = {
 export const JOB_VIEW_READS = {
   job: defineRead({
     async query({ taskId, run }: { taskId: TaskId; run?: number | undefined }, context: ReadContext) {
-      const task = await context.projection.readTask(taskId);
+      const task = await context.projection.readTaskSummary(taskId);
       return task && readJobView(task, context, run);
     },
     async scope(params, scope, query) {
@@ -58,12 +58,7 @@ export const JOB_VIEW_READS = {
       const found = new Map(pages.flatMap(({ rows }) => rows).map((task) => [task.taskId, task]));
       const tasks = [...found.values()].filter(({ taskId }) => through === null || compare(taskId, through) <= 0);
       tasks.sort((one, other) => compare(one.taskId, other.taskId));
-      const jobs = await Promise.all(
-        tasks.map(async ({ taskId }) => {
-          const task = await context.projection.readTask(taskId);
-          return task && readJobView(task, context);
-        }),
-      );
+      const jobs = await Promise.all(tasks.map((task) => readJobView(task, context)));
       const rows = jobs.filter((job) => job !== undefined).filter((job) => job.state === (state ?? job.state));
       return { rows, through };
     },
