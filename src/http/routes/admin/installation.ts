@@ -94,7 +94,8 @@ const listInstallationTasks: ApiRoute = {
     if (cursor !== undefined && after === null)
       return fieldError('cursor_refused', '/cursor', 'must be the next_cursor of the previous page');
     // One scan covers all states, so that it cannot miss a task that is paused or resumed between two pages.
-    const read = await node.read('tasks', { filter: {}, after, limit: TASKS_SCANNED_PER_PAGE }, { signal });
+    const filter = { excludesFinished: true };
+    const read = await node.read('tasks', { filter, after, limit: TASKS_SCANNED_PER_PAGE }, { signal });
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const items = read.value
       .filter(({ finishedAtMs, definition }) => finishedAtMs === null && !definition.tags.includes(NOTIFICATION_TAG))

@@ -36,6 +36,7 @@ import {
   refusedSchema,
   submitAll,
   type TaskOutcome,
+  takeFirstBatch,
   taskProblemSchema,
 } from '../tasks/bulk-refusals.ts';
 import { buildTaskResponse } from '../tasks/tasks.ts';
@@ -321,7 +322,13 @@ function createBulkHandler(type: RunCommandType): ApiRoute['handle'] {
       // If some runs were already changed, report the progress. The next request gets the error if it persists.
       if (!listed.ok)
         return done > 0 && below !== null ? respond(below) : unavailableError(listed.reason, listed.retryAfterMs);
-      const { rows, through } = listed.value;
+      const { rows, through } = isDryRun
+        ? listed.value
+        : takeFirstBatch(
+            listed.value,
+            ({ task }) => task,
+            ({ row }) => row,
+          );
       const inRange = rows.filter(({ execution }) => (execution.endedAtMs ?? 0) >= fromMs);
       const matching = inRange.filter(
         ({ task, execution }) =>

@@ -1,5 +1,6 @@
 import { type Static, Type } from 'typebox';
 import { closedObject, countSchema, nullable } from '../../../admin/schema-builders.ts';
+import { ok } from '../../../base/result.ts';
 import type { SchedulerNode } from '../../../node/api.ts';
 import type { ReadOutcome } from '../../../rpc/outcomes.ts';
 import { isQueued } from '../../../service/reads/task-views.ts';
@@ -16,7 +17,8 @@ import type {
 } from '../../../tasks/decide/command.ts';
 import { HEALTH_STATES, type HealthState } from '../../../tasks/health/health-states.ts';
 import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification.ts';
-import { isLaterTaskId, parseTaskId, type Task, type TaskId, type TaskState } from '../../../tasks/task.ts';
+import { isLaterTaskId, parseTaskId, type TaskId, type TaskState } from '../../../tasks/task.ts';
+import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import { BULK_ACTION_BATCH_SIZE, BULK_TASKS_MAX, CURSOR_CHARS_MAX } from '../../limits.ts';
 import { decodeTaskCursor, encodeTaskCursor } from '../../requests/pagination.ts';
 import {
@@ -36,6 +38,7 @@ import {
   refusedSchema,
   submitAll,
   type TaskOutcome,
+  takeFirstBatch,
   taskProblemSchema,
 } from './bulk-refusals.ts';
 
@@ -132,12 +135,12 @@ interface BulkAction {
    */
   readonly states: readonly TaskState[];
   /** An optional prefilter: whether the action can have any effect on the task. */
-  readonly appliesTo?: (task: Task, nowMs: number) => boolean;
+  readonly appliesTo?: (task: TaskSummary, nowMs: number) => boolean;
   readonly alreadyDone?: RefusalCode;
   readonly summary: string;
 }
 
-const mayHaveWaitingRun = ({ openRuns, nextAtMs }: Task, nowMs: number): boolean =>
+const mayHaveWaitingRun = ({ openRuns, nextAtMs }: TaskSummary, nowMs: number): boolean =>
   openRuns.length > 0 || (nextAtMs !== null && nextAtMs <= nowMs);
 
 const BULK_ACTIONS: Readonly<Record<string, BulkAction>> = {
@@ -222,7 +225,8 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
     const outcomes: TaskOutcome[] = [];
     for (;;) {
       const batchSize = Math.min(BULK_ACTION_BATCH_SIZE, limit - scanned);
-      const batch = await readBatch(context.node, taskFilter, filter, after, batchSize, signal);
+      const read = await readBatch(context.node, taskFilter, { ...filter, isDryRun }, after, batchSize, signal);
+      const batch = read.ok && !isDryRun ? ok(endAtLargeBodies(read.value)) : read;
       const listed =
         batch.ok && filter.queued === true ? await omitStarted(context.node, batch.value, isCancel) : batch;
       // If no task has been processed yet, the client can retry the entire request. Otherwise the response reports the
@@ -244,7 +248,9 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
       const hasUnknownOutcome = outcomes.some(({ outcome }) => outcome.outcome === 'unknown');
       if (failure !== undefined && done === 0 && !hasUnknownOutcome) return failure.error;
       // A short batch that is not the last one has large bodies, or has reached the scan limit of the health filter.
-      scanned = batch.ok && batch.value.rows.length >= batchSize ? scanned + batchSize : limit;
+      // It ends the request, unless the caller has listed the tasks.
+      const count = batch.ok ? batch.value.rows.length : 0;
+      scanned = count >= batchSize || ids !== undefined ? scanned + count : limit;
       if (listed.ok) after = listed.value.through;
       const isEnd = listed.ok && after === null;
       if (listed.ok && !isEnd && scanned < limit && failure === undefined) continue;
@@ -288,8 +294,10 @@ function narrowToAction(filter: TaskFilter, { type, states }: BulkAction, schedu
   const isTimeRange = (filter.createdFromMs ?? filter.createdToMs) !== undefined;
   const isDisruptive = type !== 'ResumeTask' && type !== 'RetryWaiting';
   return {
-    // If the action applies to a single state, filter by that state so that other tasks are not read.
-    ...(onlyState === undefined || otherState !== undefined ? {} : { state: onlyState }),
+    // Tasks in the other states are not read.
+    ...(onlyState === undefined || otherState !== undefined
+      ? { excludesFinished: filter.state === undefined }
+      : { state: onlyState }),
     ...filter,
     // A pending alert has a creation time and the name of its task too, but is not what the caller means.
     ...((isTimeRange || isDisruptive) && filter.tag === undefined && { without: NOTIFICATION_TAG }),
@@ -299,14 +307,21 @@ function narrowToAction(filter: TaskFilter, { type, states }: BulkAction, schedu
   };
 }
 
-type Batch = ProjectionPage<Task, TaskId>;
+type Batch = ProjectionPage<TaskSummary, TaskId>;
+
+const endAtLargeBodies = (batch: Batch): Batch =>
+  takeFirstBatch(
+    batch,
+    (task) => task,
+    ({ taskId }) => taskId,
+  );
 
 /** A cancellation also covers the follow-up that waits behind a started run. */
 async function omitStarted(node: SchedulerNode, batch: Batch, isCancel: boolean): Promise<ReadOutcome<Batch>> {
   const { rows, through } = batch;
   const tasks = rows.filter(({ openRuns, nextAtMs }) => openRuns.length > 0 && !(isCancel && nextAtMs !== null));
   // The tasks were just read on this node, so a stale read of their runs is current enough.
-  const views = await node.read('taskViews', { tasks, runs: 1 }, { consistency: 'stale' });
+  const views = await node.read('summaryViews', { tasks, runs: 1 }, { consistency: 'stale' });
   if (!views.ok) return views;
   const started = new Set(views.value.filter((view) => !isQueued(view)).map(({ task }) => task.taskId));
   return { ok: true, value: { rows: rows.filter(({ taskId }) => !started.has(taskId)), through } };
@@ -315,28 +330,34 @@ async function omitStarted(node: SchedulerNode, batch: Batch, isCancel: boolean)
 async function readBatch(
   node: SchedulerNode,
   criteria: TaskFilter,
-  { health, ids }: { readonly health?: HealthState; readonly ids?: readonly string[] },
+  {
+    health,
+    ids,
+    isDryRun,
+  }: { readonly health?: HealthState; readonly ids?: readonly string[]; readonly isDryRun: boolean },
   after: TaskId | null,
   count: number,
   signal: AbortSignal | undefined,
 ): Promise<ReadOutcome<Batch>> {
-  if (health !== undefined) {
-    const found = await node.read(
-      'tasksByHealth',
-      { state: health, filter: criteria, after, limit: count },
+  if (health !== undefined)
+    return node.read('tasksByHealth', { state: health, filter: criteria, after, limit: count }, { signal });
+  if (ids === undefined && !isDryRun) {
+    // A change needs the whole task, so each one is read only once.
+    const read = await node.read(
+      'tasks',
+      { filter: { ...criteria, forChange: true }, after, limit: count },
       { signal },
     );
-    if (!found.ok) return found;
-    const { rows: tasks, through } = found.value;
-    const read = await node.read('wholeTasks', { filter: criteria, tasks }, { consistency: 'stale', signal });
-    return read.ok ? { ok: true, value: { rows: read.value.rows, through: read.value.through ?? through } } : read;
+    return read.ok ? ok(toBatch(read.value, isBatchFull(read.value, count))) : read;
   }
   const read = await (ids === undefined
-    ? node.read('tasks', { filter: { ...criteria, forChange: true }, after, limit: count }, { signal })
+    ? node.read('taskSummaries', { filter: criteria, after, limit: count }, { signal })
     : readTasksById(node, ids, after, count));
-  if (!read.ok) return read;
-  const last = isBatchFull(read.value, count) ? read.value.at(-1) : undefined;
-  return { ok: true, value: { rows: read.value, through: last?.taskId ?? null } };
+  return read.ok ? ok(toBatch(read.value, read.value.length >= count)) : read;
+}
+
+function toBatch(rows: readonly TaskSummary[], isFull: boolean): Batch {
+  return { rows, through: isFull ? (rows.at(-1)?.taskId ?? null) : null };
 }
 
 /** Reads the next batch of the given tasks in ID order. Tasks that do not exist are skipped. */
@@ -345,14 +366,14 @@ async function readTasksById(
   ids: readonly string[],
   after: TaskId | null,
   count: number,
-): Promise<ReadOutcome<readonly Task[]>> {
+): Promise<ReadOutcome<readonly TaskSummary[]>> {
   // The schema accepts some numbers that are too large to be task IDs.
   const possible = [...new Set(ids)].map(parseTaskId).filter((taskId) => taskId !== null);
   const sorted = possible.sort((one, other) => (isLaterTaskId(one, other) ? 1 : -1));
   const rest = sorted.filter((taskId) => after === null || isLaterTaskId(taskId, after));
-  const tasks: Task[] = [];
+  const tasks: TaskSummary[] = [];
   for (let at = 0; at < rest.length && tasks.length < count; at += count) {
-    const read = await Promise.all(rest.slice(at, at + count).map((taskId) => node.read('task', taskId)));
+    const read = await Promise.all(rest.slice(at, at + count).map((taskId) => node.read('taskSummary', taskId)));
     for (const one of read) {
       if (!one.ok) return one;
       if (one.value !== undefined) tasks.push(one.value);

@@ -1,8 +1,11 @@
 import { Type } from 'typebox';
 import { closedObject } from '../../../admin/schema-builders.ts';
 import type { SubmitOutcome } from '../../../rpc/outcomes.ts';
+import type { ProjectionPage } from '../../../store/state/positions.ts';
+import { splitByBodySize } from '../../../tasks/callbacks/large-bodies.ts';
 import type { ChangeCommand, RefusalCode } from '../../../tasks/decide/command.ts';
 import type { TaskId } from '../../../tasks/task.ts';
+import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import { type ApiError, submitOutcomeToApiError, toProblemJson } from '../../responses/api-error.ts';
 import { problemSchema } from '../../responses/schemas.ts';
 import type { ApiContext } from '../../route.ts';
@@ -21,14 +24,31 @@ export const refusedSchema = Type.Optional(
 
 export interface TaskOutcome {
   readonly taskId: TaskId;
-  readonly outcome: SubmitOutcome;
+  /** It lacks the changed task, because a request keeps the outcomes of all its batches. */
+  readonly outcome: Exclude<SubmitOutcome, { readonly outcome: 'committed' }> | { readonly outcome: 'committed' };
+}
+
+/** Ends a page early if its tasks have large bodies, because every node loads the tasks that a batch changes (I10). */
+export function takeFirstBatch<Row, Position>(
+  page: ProjectionPage<Row, Position>,
+  taskOf: (row: Row) => TaskSummary,
+  positionOf: (row: Row) => Position,
+): ProjectionPage<Row, Position> {
+  const [rows = [], next] = splitByBodySize(page.rows, taskOf);
+  const last = rows.at(-1);
+  return next === undefined || last === undefined ? page : { rows, through: positionOf(last) };
 }
 
 export const submitAll = (
   commands: readonly ChangeCommand[],
   { node, requestContext }: ApiContext,
 ): Promise<readonly TaskOutcome[]> =>
-  Promise.all(commands.map(async (one) => ({ taskId: one.taskId, outcome: await node.submit(one, requestContext) })));
+  Promise.all(
+    commands.map(async (command): Promise<TaskOutcome> => {
+      const outcome = await node.submit(command, requestContext);
+      return { taskId: command.taskId, outcome: outcome.outcome === 'committed' ? { outcome: 'committed' } : outcome };
+    }),
+  );
 
 export const countCommitted = (outcomes: readonly TaskOutcome[]): number =>
   outcomes.filter(({ outcome }) => outcome.outcome === 'committed').length;

@@ -6,6 +6,7 @@ import { ok, type Result, refused } from '../../../base/result.ts';
 import type { BulkItemOutcome, PutTaskResult, WriteCommand } from '../../../rpc/outcomes.ts';
 import { bindToRequest } from '../../../service/client-request.ts';
 import type { AssumedSettings } from '../../../service/dry-run.ts';
+import { splitByBodySize } from '../../../tasks/callbacks/large-bodies.ts';
 import type { TaskDraft } from '../../../tasks/decide/command.ts';
 import type { TaskId } from '../../../tasks/task.ts';
 import type { TaskSummary } from '../../../tasks/task-summary.ts';
@@ -269,13 +270,38 @@ async function submitWrites(
   context: ApiContext,
   budget: SizeBudget,
 ): Promise<RawJson[] | ApiError> {
-  const { node, requestContext } = context;
-  const commands = validCommands(writes);
   const before = await Promise.all(
-    commands.map(({ type, draft: { key } }) =>
-      type === 'PutTask' && key != null ? readTaskBeforePut(key, context) : undefined,
-    ),
+    writes.map((write) => {
+      const key = write.ok && write.value.type === 'PutTask' ? write.value.draft.key : null;
+      return key === null ? undefined : readTaskBeforePut(key, context);
+    }),
   );
+  const planned = writes.map((write, at) => ({ write, before: before[at] }));
+  const items: RawJson[] = [];
+  // The request's size does not bound the stored bodies that its keys name.
+  for (const batch of splitByBodySize(planned, (one) => one.before)) {
+    const result = await submitBatch(batch, context, budget);
+    if ('failed' in result) return result;
+    items.push(...result);
+  }
+  return items;
+}
+
+interface PlannedWrite {
+  readonly write: Result<WriteCommand, ApiError>;
+  /** The task that has the write's key. */
+  readonly before: TaskSummary | undefined;
+}
+
+async function submitBatch(
+  batch: readonly PlannedWrite[],
+  context: ApiContext,
+  budget: SizeBudget,
+): Promise<RawJson[] | ApiError> {
+  const { node, requestContext } = context;
+  const writes = batch.map(({ write }) => write);
+  const commands = validCommands(writes);
+  const before = batch.filter(({ write }) => write.ok).map((one) => one.before);
   const outcomes = await node.submitMany(commands, requestContext);
   const errors = outcomes.flatMap((one) => (one.outcome === 'committed' ? [] : submitOutcomeToApiError(one)));
   if (errors.some((error) => needsAnotherCopy(error, requestContext))) return outcomeUnknownError(null);
