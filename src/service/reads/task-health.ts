@@ -24,7 +24,7 @@ import { BLOCKED_AFTER_MS, NO_FREE_SLOT_RETRY_MS } from '../../tasks/limits.ts';
 import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
 import type { Outage } from '../../tasks/retries/outage.ts';
 import type { TaskId } from '../../tasks/task.ts';
-import type { TaskSummary } from '../../tasks/task-summary.ts';
+import { countBodyChars, type TaskSummary } from '../../tasks/task-summary.ts';
 import { HEALTH_CANDIDATES_MAX, HEALTH_SAMPLE_SIZE, HEALTH_SCAN_MAX, INCIDENTS_MAX } from '../limits.ts';
 import type { QueueQueries } from '../queue-queries.ts';
 import { readSummaries } from './definition.ts';
@@ -286,9 +286,9 @@ const toTaskIds = (rows: readonly { readonly taskId: TaskId }[]): readonly TaskI
 
 const countAll = ({ counts }: Projection): number => Object.values(counts.tasks).reduce((sum, count) => sum + count);
 
-/** Drops the history and the headers, which filters and incidents do not need, before a task is cached (I10). */
-const stripTask = ({ ledger: _ledger, definition, ...task }: TaskSummary): TaskSummary => ({
-  ...task,
-  records: [],
-  definition: { ...definition, callback: { ...definition.callback, headers: {} } },
-});
+/** Drops the history, the headers and even a short body before a task is cached. No reader needs them (I10). */
+function stripTask({ ledger: _ledger, ...task }: TaskSummary): TaskSummary {
+  const { url, method } = task.definition.callback;
+  const callback = { url, method, headers: {}, bodyChars: countBodyChars(task) };
+  return { ...task, records: [], definition: { ...task.definition, callback } };
+}

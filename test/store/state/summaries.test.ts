@@ -46,6 +46,24 @@ function withFile<T>(use: (database: Database.Database) => T): T {
 }
 const countSummaries = () => withFile((file) => file.prepare('SELECT count(*) FROM task_summaries').pluck().get());
 
+const clockOf = (given: Scenario) => ({ nowMs: () => given.nowMs, monotonicMs: () => 0 }) as Clock;
+const createHealthReader = (given: Scenario, projection: Projection) =>
+  new TaskHealthReader({
+    projection,
+    planner: schedulePlanner,
+    clock: clockOf(given),
+    queues: { statusOf: async () => [], findSilent: async () => new Map(), sample: async () => [] },
+    hasLeader: () => true,
+    readOutages: async () => [],
+  });
+
+test('the cache of unhealthy tasks keeps no short body either (I10)', async () => {
+  const given = new Scenario().create({ callback: { ...LARGE, body: 'x'.repeat(3_999) } }).after(600_000);
+  const { incidents } = await read(given, (projection) => createHealthReader(given, projection).summarize({}));
+  const { body: _body, ...callback } = SMALL;
+  assert.deepEqual(incidents[0]?.tasks[0]?.definition.callback, { ...callback, bodyChars: 3_999 });
+});
+
 for (const isUpgraded of [false, true]) {
   test(`health, the inventory and the due scan read no large payload${isUpgraded ? ' of an older xcron' : ''}`, async () => {
     const given = new Scenario().create({ callback: LARGE, namespace: 'shop' }).after(600_000);
@@ -57,17 +75,9 @@ for (const isUpgraded of [false, true]) {
     // Any read of the definition now fails, or finds nothing.
     withFile((file) => file.exec("UPDATE definitions SET definition = 'x'"));
     await read(given, async (projection) => {
-      const clock = { nowMs: () => given.nowMs, monotonicMs: () => 0 } as Clock;
-      const health = new TaskHealthReader({
-        projection,
-        planner: schedulePlanner,
-        clock,
-        queues: { statusOf: async () => [], findSilent: async () => new Map(), sample: async () => [] },
-        hasLeader: () => true,
-        readOutages: async () => [],
-      });
+      const health = createHealthReader(given, projection);
       assert.equal((await health.summarize({})).counts.blocked, 1);
-      assert.equal((await new TaskInventoryCache(projection, clock).read({})).namespaces.get('shop'), 1);
+      assert.equal((await new TaskInventoryCache(projection, clockOf(given)).read({})).namespaces.get('shop'), 1);
       assert.equal((await projection.scanDue(null, given.nowMs, 1))[0]?.routing?.namespace, 'shop');
       const { rows } = await projection.dueSchedules(null, given.nowMs, 1);
       assert.equal(rows[0]?.schedule.format, given.task.definition.schedule.format);
