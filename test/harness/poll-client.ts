@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { formatNodeLogs } from './node-logs.ts';
 import { waitFor } from './wait.ts';
 
-export interface ReceivedJob {
+interface ReceivedJob {
   readonly lease: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string;

@@ -148,7 +148,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     { name: 'kubernetes', lane: 'waits', command: checkTests('kubernetes') },
     { name: 'monitoring', lane: 'waits', command: checkTests('monitoring') },
 
-    { name: 'counts', lane: 'computes', command: checkTests('counts') },
+    { name: 'counts', lane: 'computes', command: checkTests('counts', 'payload-reads') },
     { name: 'pinned-seeds', lane: 'computes', command: checkTests('pinned-node-seeds') },
     { name: 'simulated-year', lane: 'computes', command: checkTests('year') },
     { name: 'properties', lane: 'computes', command: testRunner('properties', '--thorough') },
