@@ -309,6 +309,8 @@ function createBulkHandler(type: RunCommandType): ApiRoute['handle'] {
     let below = cursor === null ? range.value.below : decodeDeadLetterCursor(cursor);
     if (cursor !== null && below === null)
       return apiError('cursor_refused', 'the cursor does not belong to this action');
+    const isMatch = ({ task, execution }: ExecutionWithTask): boolean =>
+      matchesFailureFilter(task, taskFilter) && matchesLastAttempt(filter, execution.attempts.at(-1));
     let [scanned, matched, done] = [0, 0, 0];
     const outcomes: TaskOutcome[] = [];
     for (;;) {
@@ -322,18 +324,13 @@ function createBulkHandler(type: RunCommandType): ApiRoute['handle'] {
       // If some runs were already changed, report the progress. The next request gets the error if it persists.
       if (!listed.ok)
         return done > 0 && below !== null ? respond(below) : unavailableError(listed.reason, listed.retryAfterMs);
-      const { rows, through } = isDryRun
-        ? listed.value
-        : takeFirstBatch(
-            listed.value,
-            ({ task }) => task,
-            ({ row }) => row,
-          );
-      const inRange = rows.filter(({ execution }) => (execution.endedAtMs ?? 0) >= fromMs);
-      const matching = inRange.filter(
-        ({ task, execution }) =>
-          matchesFailureFilter(task, taskFilter) && matchesLastAttempt(filter, execution.attempts.at(-1)),
+      const { rows, through } = takeFirstBatch(
+        listed.value,
+        (run) => (!isDryRun && isMatch(run) ? run.task : undefined),
+        ({ row }) => row,
       );
+      const inRange = rows.filter(({ execution }) => (execution.endedAtMs ?? 0) >= fromMs);
+      const matching = inRange.filter(isMatch);
       const commands = matching.map(({ execution: { taskId, run } }) => ({ type, taskId, run, version: null }));
       const submitted = isDryRun ? [] : await submitAll(commands, context);
       done += countCommitted(submitted);
@@ -347,7 +344,7 @@ function createBulkHandler(type: RunCommandType): ApiRoute['handle'] {
       matched += matching.length;
       below = through;
       const isEnd = below === null || inRange.length < rows.length;
-      // A partial batch has passed many runs outside the caller's scope. The request ends here.
+      // A partial batch has large bodies, or has passed many runs outside the caller's scope. The request ends here.
       if (!isEnd && scanned < limit && rows.length === batchSize) continue;
       return respond(isEnd ? null : below);
     }

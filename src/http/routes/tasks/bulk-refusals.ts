@@ -31,7 +31,7 @@ export interface TaskOutcome {
 /** Ends a page early if its tasks have large bodies, because every node loads the tasks that a batch changes (I10). */
 export function takeFirstBatch<Row, Position>(
   page: ProjectionPage<Row, Position>,
-  taskOf: (row: Row) => TaskSummary,
+  taskOf: (row: Row) => TaskSummary | undefined,
   positionOf: (row: Row) => Position,
 ): ProjectionPage<Row, Position> {
   const [rows = [], next] = splitByBodySize(page.rows, taskOf);

@@ -74,6 +74,14 @@ for (const { size, body, batchSize } of [
     assert.equal(inFlight.max, batchSize);
   });
 
+  test(`one request retries a dead letter behind those of other ${size} tasks`, async () => {
+    const { server, ids, post } = await createServerWithTasks(body);
+    server.clock.advance(9 * 3_600_000);
+    for (const id of ids) server.node.fire(id as TaskId, responseOutcome(404));
+    const page = await post('dead-letters/retry', { filter: { task_id: ids[0] } });
+    assert.deepEqual([page.done, page.next_cursor], [1, null]);
+  });
+
   test(`one bulk action changes all listed ${size} tasks, ${batchSize} at a time (I10)`, async () => {
     const { ids, inFlight, post } = await createServerWithTasks(body);
     const page = await post('tasks/bulk/pause', { filter: { ids } });
