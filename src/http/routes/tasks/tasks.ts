@@ -423,6 +423,7 @@ async function listPage(
         items.push(new RawJson(text));
       }
       if (through === null) return { page: { items }, nextCursor: null };
+      if (chars >= PAGE_CHARS_MAX) return { page: { items }, nextCursor: encodeTaskCursor(through) };
       after = through;
       if (responseBudget.isFull) return backpressureError();
     }
