@@ -112,7 +112,11 @@ test('a read stops when its client disconnects', (t) => {
       { request: 'GET /v1/namespaces', during: 'listTaskSummaries' },
       { request: 'GET /v1/health', during: 'missedDeadlines' },
       { request: 'GET /v1/schedule/forecast', during: 'dueSchedules' },
-      { request: 'POST /v1/tasks/bulk/pause', body: { filter: { tag: 'many' }, dry_run: true }, during: 'listTasks' },
+      {
+        request: 'POST /v1/tasks/bulk/pause',
+        body: { filter: { tag: 'many' }, dry_run: true },
+        during: 'listTaskSummaries',
+      },
       { request: 'GET /v1/tasks?failing=true' },
       { request: `GET /v1/tasks/${taskId}/executions`, route: '/v1/tasks/{task_id}/executions' },
       { request: `GET /v1/executions/${taskId}-run-1`, route: '/v1/executions/{execution_id}' },
