@@ -168,6 +168,8 @@ export const IMPORT_EXCEPTIONS: Readonly<Record<string, string>> = {
   'src/store/state/* → src/tasks/callbacks/large-bodies.ts': 'the cache and prefetching treat large bodies apart',
   'src/store/state/queries/tasks.ts → src/tasks/callbacks/large-bodies.ts':
     'a list and its reader agree on when a batch is full',
+  'src/store/state/* → src/tasks/task-summary.ts': 'the file and the overlay summarize a task with one function',
+  'src/store/state/queries/* → src/tasks/task-summary.ts': 'lists summarize unflushed tasks with that function too',
   'src/store/state/compact-run.ts → src/tasks/execution.ts': 'a compact run omits the id that its due time implies',
   'src/store/state/projection-flush.ts → src/tasks/retention/run-conversion.ts':
     'the watermark decides the form of a row',
