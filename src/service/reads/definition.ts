@@ -16,6 +16,7 @@ import type { QueueQueries } from '../queue-queries.ts';
 import type { TargetQueries } from '../target-queries.ts';
 import type { WorkerQueries } from '../worker-queries.ts';
 import type { ForecastCache } from './forecast.ts';
+import { readSummaries } from './read-summaries.ts';
 import type { ResultCache } from './result-cache.ts';
 import type { TaskHealthReader } from './task-health.ts';
 import type { TaskInventoryCache } from './task-inventory.ts';
@@ -104,15 +105,6 @@ export interface PageParams<Position> {
 export interface WithTask<Row> {
   readonly row: Row;
   readonly task: TaskSummary;
-}
-
-/** Reads the summaries of those tasks that exist, in the same order. */
-export async function readSummaries(
-  projection: Projection,
-  taskIds: Iterable<TaskId>,
-): Promise<readonly TaskSummary[]> {
-  const read = await Promise.all([...taskIds].map((taskId) => projection.readTaskSummary(taskId)));
-  return read.filter((task) => task !== undefined);
 }
 
 /** Adds their tasks to a page of index rows, and omits the rows whose task was removed in the meantime. */

@@ -27,7 +27,7 @@ import type { TaskId } from '../../tasks/task.ts';
 import { countBodyChars, type TaskSummary } from '../../tasks/task-summary.ts';
 import { HEALTH_CANDIDATES_MAX, HEALTH_SAMPLE_SIZE, HEALTH_SCAN_MAX, INCIDENTS_MAX } from '../limits.ts';
 import type { QueueQueries } from '../queue-queries.ts';
-import { readSummaries } from './definition.ts';
+import { readSummaries } from './read-summaries.ts';
 import { ResultCache } from './result-cache.ts';
 
 export interface HealthReport extends HealthSummary {
