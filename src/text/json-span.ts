@@ -117,7 +117,7 @@ function endOfContainer(text: string, start: number): number {
     if (code === OPEN_OBJECT || code === OPEN_ARRAY) depth += 1;
     else if (code === CLOSE_OBJECT || code === CLOSE_ARRAY) depth -= 1;
     at += 1;
-  } while (depth > 0);
+  } while (depth > 0 && at < text.length);
   return at;
 }
 

@@ -331,16 +331,6 @@ export function projectionContract(name: string, runs: number, create: Create, d
       },
     );
 
-    declareTest('dueAfter loads the due tasks and runs into memory for the leader', async () => {
-      const given = new Scenario().create();
-      given.when({ type: 'RunTask', version: null });
-      await applyNewEntries(given);
-      await reopen(true);
-      await projection.dueAfter(null, FAR_FUTURE_MS, 10);
-      assert.equal(projection.entities.task(given.taskId)?.openRuns.length, 1);
-      assert.equal(projection.entities.execution(given.taskId, 1)?.state, 'waiting');
-    });
-
     async function listPrunable(criteria: Partial<PruneCriteria>) {
       const defaults = { runs: 50, ageMs: null, nowMs: START_MS, leaps: undefined };
       return (await projection.listPrunable({ ...defaults, ...criteria }, null, 5)).rows;

@@ -3,13 +3,9 @@ import { closedObject, nullable } from '../../admin/schema-builders.ts';
 import { callbackAtLastAttempt } from '../../tasks/callbacks/callback-history.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import { getJobType } from '../../tasks/jobs/job-type.ts';
-import type { Task } from '../../tasks/task.ts';
-import type { TaskSummary } from '../../tasks/task-summary.ts';
-import { extractRawJson } from '../../text/json-span.ts';
+import { PAYLOAD_PREVIEW_CHARS_MAX, previewPayload, type TaskSummary } from '../../tasks/task-summary.ts';
 
 /** What tells the jobs of one type apart in a list of runs. A caller who sees a run may also read its task's body. */
-
-const PAYLOAD_PREVIEW_CHARS_MAX = 200;
 
 export const jobSummarySchema = Type.Optional(
   closedObject(
@@ -37,21 +33,20 @@ export function toJobIdentity({ definition }: TaskSummary) {
 }
 
 /** `next` stands for the run that has not started yet. */
-export function toJobSummary(task: Task, execution: Execution | 'next' | undefined): object | undefined {
+export function toJobSummary(task: TaskSummary, execution: Execution | 'next' | undefined): object | undefined {
   const identity = toJobIdentity(task);
   if (identity === undefined) return undefined;
-  const payload = execution === undefined ? null : findPayload(task, execution);
-  return {
-    ...identity,
-    payload: payload?.slice(0, PAYLOAD_PREVIEW_CHARS_MAX).toWellFormed() ?? null,
-    payload_truncated: payload !== null && payload.length > PAYLOAD_PREVIEW_CHARS_MAX,
-  };
+  const preview = execution === undefined ? null : findPreview(task, execution);
+  return { ...identity, payload: preview?.text ?? null, payload_truncated: preview?.isTruncated ?? false };
+}
+
+function findPreview(task: TaskSummary, execution: Execution | 'next') {
+  const callback = execution === 'next' ? task.definition.callback : findCallbackOfRun(task, execution);
+  if (callback === null) return null;
+  return 'preview' in callback ? callback.preview : previewPayload(callback.body);
 }
 
 /** A later enqueue with the same key replaces the task's payload, but not the one that this run has received. */
-function findPayload(task: Task, execution: Execution | 'next'): string | null {
-  if (execution === 'next') return extractRawJson(task.definition.callback.body ?? '{}', ['data']);
-  const callback = execution.attempts.length === 0 ? task.definition.callback : callbackAtLastAttempt(task, execution);
-  const body = (execution.own ?? callback)?.body ?? null;
-  return body === null ? null : extractRawJson(body, ['data']);
-}
+const findCallbackOfRun = (task: TaskSummary, execution: Execution) =>
+  execution.own ??
+  (execution.attempts.length === 0 ? task.definition.callback : callbackAtLastAttempt(task, execution));

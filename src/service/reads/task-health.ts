@@ -289,6 +289,6 @@ const countAll = ({ counts }: Projection): number => Object.values(counts.tasks)
 /** Drops the history, the headers and even a short body before a task is cached. No reader needs them (I10). */
 function stripTask({ ledger: _ledger, ...task }: TaskSummary): TaskSummary {
   const { url, method } = task.definition.callback;
-  const callback = { url, method, headers: {}, bodyChars: countBodyChars(task) };
+  const callback = { url, method, headers: {}, bodyChars: countBodyChars(task), preview: null };
   return { ...task, records: [], definition: { ...task.definition, callback } };
 }

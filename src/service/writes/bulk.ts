@@ -83,7 +83,8 @@ function prepareLookup({ projection, clock, group }: Leader, { taskId: before, e
   return async (): Promise<BulkItemOutcome | null> => {
     const taskId = nextTaskId(last, 0, group);
     last = taskId;
-    if ((await projection.readTask(taskId)) !== undefined) return { outcome: 'committed', taskId, created: true };
+    if ((await projection.readTaskSummary(taskId)) !== undefined)
+      return { outcome: 'committed', taskId, created: true };
     const ageMs = clock.nowMs() - (expiresAtMs - COMMAND_RESULT_RETENTION_MS);
     return ageMs < JOB_RETENTION_MIN_MS ? null : { outcome: 'unknown', taskId };
   };

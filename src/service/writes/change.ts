@@ -53,7 +53,9 @@ export async function prepareChange(leader: Leader, submission: Submission, chan
   if (reserved?.ok === false) {
     if (reserved.error === 'no_leader') return reply(unavailableOutcome('no_leader'));
     // A task that another request has revived meanwhile needs no reservation.
-    return (await projection.readTask(taskId))?.finishedAtMs === null ? RETRY : reply(refusedOutcome(reserved.error));
+    return (await projection.readTaskSummary(taskId))?.finishedAtMs === null
+      ? RETRY
+      : reply(refusedOutcome(reserved.error));
   }
 
   const version = (task?.version ?? 0) + (isManualRunCommand(command) ? 0 : 1);
@@ -84,7 +86,7 @@ export async function prepareChange(leader: Leader, submission: Submission, chan
       const later = await findKeyOwner(projection, failed.key);
       if (later !== null) return refusedOutcome(createKeyTakenRefusal(failed.key, later));
       // A task with a dead letter can outlast the later task that took its key.
-      const isSuperseded = command === submitted && (await projection.readTask(taskId)) !== undefined;
+      const isSuperseded = command === submitted && (await projection.readTaskSummary(taskId)) !== undefined;
       return isSuperseded ? refusedOutcome(createRefusal('key_taken', 'a later task has taken the key', '/key')) : null;
     },
   };

@@ -245,16 +245,6 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
     readExecution: (taskId, run) => afterDelay(() => executions.all.get(formatRunKey(taskId, run))),
     readKey: (key) => afterDelay(() => keys.all.get(key)),
     ...toAsyncQueries(reads, afterDelay),
-    dueAfter: (...args) =>
-      afterDelay(() => {
-        const due = reads.dueAfter(...args);
-        for (const { taskId, run } of due)
-          loadIntoCache([
-            { kind: 'task', taskId },
-            ...(run === 0 ? [] : [{ kind: 'execution' as const, taskId, run }]),
-          ]);
-        return due;
-      }),
     findRunBatchEnd: (after, runs) =>
       afterDelay(() => {
         const owners = [...disk.executions.values()].map(({ taskId }) => taskId);

@@ -61,7 +61,7 @@ test('the cache of unhealthy tasks keeps no short body either (I10)', async () =
   const given = new Scenario().create({ callback: { ...LARGE, body: 'x'.repeat(3_999) } }).after(600_000);
   const { incidents } = await read(given, (projection) => createHealthReader(given, projection).summarize({}));
   const { body: _body, ...callback } = SMALL;
-  assert.deepEqual(incidents[0]?.tasks[0]?.definition.callback, { ...callback, bodyChars: 3_999 });
+  assert.deepEqual(incidents[0]?.tasks[0]?.definition.callback, { ...callback, bodyChars: 3_999, preview: null });
 });
 
 for (const isUpgraded of [false, true]) {
@@ -96,7 +96,13 @@ test('a summary is the task without its payload, follows its changes, and is rem
   await read(given, async (projection) => {
     const fromFile = await projection.readTaskSummary(taskId);
     const task = (await projection.readTask(taskId)) ?? assert.fail();
-    const callback = { url: LARGE.url, method: 'POST', headers: LARGE.headers, bodyChars: LARGE.body.length };
+    const callback = {
+      url: LARGE.url,
+      method: 'POST',
+      headers: LARGE.headers,
+      bodyChars: LARGE.body.length,
+      preview: null,
+    };
     assert.deepEqual(fromFile, { ...task, definition: { ...task.definition, callback } });
     assert.deepEqual(await projection.readTaskSummary(taskId), fromFile, 'from the cache');
   });
@@ -150,6 +156,15 @@ test('the summaries are rebuilt after an older xcron has written, also those of 
     withFile((file) => file.pragma('table_info(definition_summaries)')),
     [],
   );
+});
+
+test('the list by due time loads no task', async () => {
+  const given = new Scenario().create({ callback: LARGE });
+  await write(given);
+  await read(given, async (projection) => {
+    assert.equal((await projection.dueAfter(null, Number.MAX_SAFE_INTEGER, 10)).length, 1);
+    assert.equal(projection.findMissing([{ kind: 'task', taskId: given.taskId }]).length, 1);
+  });
 });
 
 test('filters read no large payload', async () => {

@@ -7,7 +7,8 @@ import { bindToRequest } from '../../../service/client-request.ts';
 import type { CreateTask, JobReceipt } from '../../../tasks/decide/command.ts';
 import type { JobCall } from '../../../tasks/jobs/duplicates.ts';
 import { COMMAND_RESULT_RETENTION_MS } from '../../../tasks/limits.ts';
-import { getCurrentRun, type Task } from '../../../tasks/task.ts';
+import { getCurrentRun } from '../../../tasks/task.ts';
+import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import { extractRawJsonItems } from '../../../text/json-span.ts';
 import { BULK_WRITE_BATCH_SIZE } from '../../limits.ts';
 import { createJobParser, type JobRequest, toJobError } from '../../requests/job-request.ts';
@@ -117,7 +118,7 @@ function submitJobs(
     if (outcome.outcome !== 'committed') return outcome;
     const { taskId, firstAtMs } = outcome;
     if (firstAtMs !== undefined) return { id: taskId, run: 1, next_at: toTimestamp(firstAtMs) };
-    const read = await node.read('task', taskId);
+    const read = await node.read('taskSummary', taskId);
     if (!read.ok) return { outcome: 'unknown', taskId };
     return read.value === undefined ? { id: taskId, run: 1, next_at: null } : toReceipt(read.value);
   }
@@ -137,7 +138,7 @@ function submitJobs(
 const isBatched = (command: JobCall): command is BatchedCreation =>
   command.type === 'CreateTask' && command.deduplicationId === undefined;
 
-function toReceipt(task: Task, stored?: JobReceipt): Receipt {
+function toReceipt(task: TaskSummary, stored?: JobReceipt): Receipt {
   const { taskId, state, nextAtMs, runCount } = task;
   const run = stored?.run ?? getCurrentRun(task);
   const isPending = nextAtMs !== null && state !== 'paused' && run > runCount;

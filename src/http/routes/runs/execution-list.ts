@@ -29,11 +29,10 @@ import {
   toUtcMs,
 } from '../../requests/time-bound.ts';
 import { type ApiError, fieldError, unavailableError } from '../../responses/api-error.ts';
-import { jobSummarySchema } from '../../responses/job-summary.ts';
+import { jobSummarySchema, toJobSummary } from '../../responses/job-summary.ts';
 import { EXECUTION_STATES, executionSchema, pageSchema, taskReferenceSchema } from '../../responses/schemas.ts';
 import { toExecutionJson, toTaskReference } from '../../responses/task-json.ts';
 import type { ApiRequest, ApiRoute } from '../../route.ts';
-import { readJobSummaries } from './job-summaries.ts';
 
 /** /v1/executions: the runs of all tasks. */
 
@@ -91,12 +90,10 @@ export const listAllExecutionsRoute: ApiRoute = {
     const { rows, through } = read.value;
     const runs = rows.map(({ execution }) => execution);
     const [queued, live] = await Promise.all([node.view('queueStatus', runs), node.view('withProgress', runs)]);
-    const jobs = await readJobSummaries(node, rows, signal);
-    if ('failed' in jobs) return jobs;
     const items = rows.map(({ task, execution }, index) => ({
       ...toExecutionJson(live[index] ?? execution, queued[index]),
       task: toTaskReference(task),
-      job: jobs[index],
+      job: toJobSummary(task, execution),
       target: originOf(task.definition) ?? task.definition.callback.url,
     }));
     return { page: { items }, nextCursor: through && encodeExecutionListCursor(through) };

@@ -25,7 +25,7 @@ import {
   toProblemJson,
   unavailableError,
 } from '../../responses/api-error.ts';
-import type { RawJson } from '../../responses/raw-json.ts';
+import { toJobSummary } from '../../responses/job-summary.ts';
 import { deadLetterSchema, failureGroupSchema, pageSchema, taskSchema } from '../../responses/schemas.ts';
 import { toExecutionJson, toTaskReference, toTimestamp } from '../../responses/task-json.ts';
 import type { ApiRoute, PageResponse } from '../../route.ts';
@@ -50,7 +50,6 @@ import {
   parseFailureRange,
   scanFailures,
 } from './failure-filter.ts';
-import { type ListedRun, readJobSummaries } from './job-summaries.ts';
 import { toRunWithTaskJson } from './overview.ts';
 
 /** Routes for failures across all tasks: dead letters and their retries. */
@@ -132,27 +131,17 @@ const listFailureGroups: ApiRoute = {
       },
     });
     if (!next.ok) return next.error;
-    const runs = await Promise.all([...groups.values()].map((group) => addNewestRun(node, group)));
-    const jobs = await readJobSummaries(node, runs, signal);
-    if ('failed' in jobs) return jobs;
-    const items = runs.map((group, index) => groupJson(group, jobs[index]));
+    const items = await Promise.all([...groups.values()].map((group) => groupJson(node, group)));
     return { page: { items }, nextCursor: next.value && encodeDeadLetterCursor(next.value) };
   },
 };
 
-async function addNewestRun(node: SchedulerNode, group: FailureGroup) {
-  const { taskId, run } = group.newest;
-  const read = await node.read('execution', { taskId, run }, { consistency: 'stale' });
-  return { ...group, execution: read.ok ? read.value : undefined };
-}
-
-function groupJson(
-  { task, newest, count, firstAtMs, execution }: FailureGroup & ListedRun,
-  job: RawJson | undefined,
-): object {
+async function groupJson(node: SchedulerNode, { task, newest, count, firstAtMs }: FailureGroup): Promise<object> {
+  const read = await node.read('execution', { taskId: newest.taskId, run: newest.run }, { consistency: 'stale' });
+  const execution = read.ok ? read.value : undefined;
   return {
     task: toTaskReference(task),
-    job,
+    job: toJobSummary(task, execution),
     target: destinationOf(task.definition).target,
     reason: formatFailureReason(newest),
     error_type: newest.errorType ?? undefined,

@@ -55,24 +55,18 @@ const DUE_RUNS = { ...DUE_TASKS, from: 'executions', keys: { dueAtMs: 'due_at', 
 export const DUE_QUERIES = {
   /**
    * Lists the work that is due after a position and until `untilMs`, in order. Only runnable work is included:
-   * scheduled tasks with a due time, and waiting executions of scheduled tasks. The listed entities are loaded into
-   * memory, although the cache may evict them again.
+   * scheduled tasks with a due time, and waiting executions of scheduled tasks.
    */
   dueAfter: defineQuery({
     prepare: prepareDueScan,
     async read(context, after: DuePosition | null, untilMs: number, limit: number): Promise<readonly DuePosition[]> {
       const due = await scanDue(context, after, untilMs, limit);
-      const refs = due.flatMap(({ taskId, run }): EntityRef[] => {
-        const task: EntityRef = { kind: 'task', taskId };
-        return run === 0 ? [task] : [task, { kind: 'execution', taskId, run }];
-      });
-      await context.load(refs);
       return due.map(({ dueAtMs, taskId, run }) => ({ dueAtMs, taskId, run }));
     },
   }),
 
   /**
-   * Like `dueAfter`, but loads no entities and includes the routing that the scheduler needs to choose a queue. With
+   * Like `dueAfter`, but includes the routing that the scheduler needs to choose a queue. With
    * `only`, it omits the due times of tasks and reads no routing. It omits the runs that are due by `runsAfterMs`.
    */
   scanDue: defineQuery({ prepare: prepareDueScan, read: scanDue }),
