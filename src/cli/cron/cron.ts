@@ -96,11 +96,9 @@ async function runWithEmbeddedNode(options: CronOptions, context: CommandContext
   const namespace = options.namespace ?? (environment.XCRON_NAMESPACE || null);
   let runnerCode: ExitCode = EXIT_CODES.done;
   const withToken = { ...configuration, values: { ...values, apiToken: token } };
-  const nodeCode = await startCheckedNode(withToken, context, async (url) => {
+  const nodeCode = await startCheckedNode(withToken, context, async (server) => {
     if (tokenFile !== null) terminal.out(`sign in with the token in ${tokenFile}, which is also the --api-token-file`);
     trustOwnIssuer(values);
-    // A certificate names the advertised host, and rarely the loopback address.
-    const server = url.startsWith('https:') ? (values.httpUrl ?? url) : url;
     runnerCode = await run(createApiClient({ server, token, namespace }), values.peers.length === 0 && !values.join);
   });
   return nodeCode || runnerCode;

@@ -31,6 +31,7 @@ import type { NodeFlags } from '../../server/config/configuration.ts';
 import { getCertificateFiles } from '../../server/config/configuration-rules.ts';
 import { describeListenError, formatHttpUrl, probeListenAddress } from '../../server/config/listen-address.ts';
 import { findPathMistake } from '../../server/config/new-node-checks.ts';
+import { findOwnNodeUrl } from '../../server/config/own-node-url.ts';
 import type { SettingValues } from '../../server/config/settings.ts';
 import { findNatsServer } from '../../server/nats-server-program.ts';
 import { createBackupDestination } from '../../server/scheduled-backups.ts';
@@ -298,12 +299,11 @@ function checkTimeZones(environment: CommandContext['environment']): CheckResult
 }
 
 async function checkPort(values: SettingValues): Promise<readonly CheckResult[]> {
-  const { httpHost: host, httpPort: port, httpBasePath: basePath } = values;
+  const { httpHost: host, httpPort: port } = values;
   const error = await probeListenAddress(host, port);
   const where = formatHttpUrl(host, port, getCertificateFiles(values) !== null);
   if (error === null) return [checkResult('port', 'ok', port === 0 ? `any free port on ${host}` : `${where} is free`)];
-  // The certificates of `xcron cluster init` name the advertised host.
-  const url = (values.natsServerConfig === null ? null : values.httpUrl) ?? `${where}${basePath}`;
+  const url = findOwnNodeUrl(values);
   const nodeWarnings = error.code === 'EADDRINUSE' ? await fetchNodeWarnings(url, values) : null;
   if (nodeWarnings === null)
     return [checkResult('port', 'failed', describeListenError(error, host, port), EXIT_CODES.usage)];

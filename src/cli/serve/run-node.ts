@@ -17,6 +17,7 @@ import {
   formatLocalClientUrl,
   probeListenAddress,
 } from '../../server/config/listen-address.ts';
+import { findOwnNodeUrl } from '../../server/config/own-node-url.ts';
 import type { SettingValues } from '../../server/config/settings.ts';
 import { createDiskFullAlert } from '../../server/disk-full-alert.ts';
 import { superviseNatsServer } from '../../server/nats-server.ts';
@@ -173,7 +174,7 @@ async function runWithRestarts(
         for (const line of formatFirstTaskHint(url, values, manifest)) terminal.out(line);
       else if (companion !== undefined && !isStopRequested) {
         isAccompanied = true;
-        void companion(url).then(() => {
+        void companion(findOwnNodeUrl({ ...values, httpPort: port })).then(() => {
           isAccompanied = false;
           requestStop('SIGTERM');
         });
