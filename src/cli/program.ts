@@ -13,7 +13,7 @@ import { addCronCommand } from './cron/cron-command.ts';
 import { addJobCommands } from './jobs/job-commands.ts';
 import { addNotificationCommands } from './notifications.ts';
 import { addReportCommand } from './report/report-command.ts';
-import { addDoctorCommand, addServeCommand } from './serve/node-commands.ts';
+import { addDoctorCommand, addServeCommand, addWaitCommand } from './serve/node-commands.ts';
 import { addStoreCommands } from './store/store-commands.ts';
 import { addListenCommand } from './tasks/listen.ts';
 import { addTaskCommands } from './tasks/task-commands.ts';
@@ -86,6 +86,7 @@ export function buildProgram(run: ActionRunner, terminal: Pick<Terminal, 'out' |
   addListenCommand(program, run);
   addStoreCommands(program, run);
   addDoctorCommand(program, run);
+  addWaitCommand(program, run);
   addDebugCommands(program, run);
   return program;
 }

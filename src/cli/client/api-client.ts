@@ -227,7 +227,7 @@ function classifyCopy(response: ApiResponse): CopyOutcome {
 const failurePriority = ({ exit, retryAfterMs }: ApiFailure): number =>
   exit === EXIT_CODES.unknown ? 2 : retryAfterMs !== null ? 1 : 0;
 
-async function readBodyWithLimit(body: AsyncIterable<Buffer>): Promise<string> {
+export async function readBodyWithLimit(body: AsyncIterable<Buffer>): Promise<string> {
   const decoder = new TextDecoder();
   let text = '';
   let bytes = 0;
@@ -315,7 +315,7 @@ const CONNECT_ERROR_CODES = new Set([
   'UND_ERR_CONNECT_TIMEOUT',
 ]);
 /** Matches TLS verification errors. The server was not trusted, so the request was not sent. */
-const CERTIFICATE_ERROR_CODE = /CERT|VERIFY_LEAF_SIGNATURE/;
+export const CERTIFICATE_ERROR_CODE = /CERT|VERIFY_LEAF_SIGNATURE/;
 
 /** Returns advice for a connection error, as a sentence without the final period, or an empty string. */
 function connectionHint(code: string, server: string): string {
@@ -346,7 +346,7 @@ function connectionFailure({ server, servers }: RequestedServers, isWrite: boole
   return { ...createFailure(EXIT_CODES.unknown, formatUnknownOutcome(message)), retryAfterMs: 0 };
 }
 
-function causeOf(error: unknown): { readonly code: string; readonly reason: string } {
+export function causeOf(error: unknown): { readonly code: string; readonly reason: string } {
   if (!(error instanceof Error)) return { code: '', reason: String(error) };
   // If a host name resolves to several addresses, each address fails with its own error.
   const cause: unknown = error instanceof AggregateError ? error.errors[0] : error;

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { lstatSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { ok, type Result, refused } from '../../base/result.ts';
+import { readSmallTextFile } from '../../server/config/read-text-file.ts';
 import { SETTINGS } from '../../server/config/settings.ts';
 
 export const TOKEN_FILE_NAME = 'api-token';
@@ -30,5 +31,14 @@ export function readOrCreateToken(path: string): Result<string, string> {
     return token === null ? refused(`${path} contains no valid token: delete it to get a new one`) : ok(token);
   } catch (error) {
     return refused(`the API token cannot be stored: ${(error as Error).message}`);
+  }
+}
+
+/** Returns the token that an embedded node has stored, or null if there is none that this user can read. */
+export function readStoredToken(path: string): string | null {
+  try {
+    return SETTINGS.apiToken.read(readSmallTextFile(path)?.trim() ?? '');
+  } catch {
+    return null;
   }
 }
