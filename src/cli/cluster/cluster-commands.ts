@@ -12,6 +12,8 @@ import { getJsonField, getStringField } from '../client/task-responses.ts';
 import type { InitOptions } from './init.ts';
 import { formatProblem } from './status.ts';
 
+const collect = (value: string, previous: readonly string[] = []): readonly string[] => [...previous, value];
+
 /**
  * Adds `xcron cluster`, which exposes the admin operations over HTTP. A test checks that every operation is listed
  * here, except for those of `xcron target`.
@@ -20,10 +22,17 @@ export function addClusterCommands(program: Command, run: ActionRunner): void {
   const cluster = program.command('cluster').description('prepare, inspect and operate a cluster');
   cluster
     .command('init')
-    .description('write a folder with the settings, certificates and secrets of each machine of a new cluster')
-    .argument('<NAME=HOST...>', 'the name and address of each of 3, 5 or 7 machines, such as n1=10.0.0.1')
+    .description('write a folder with the settings, certificates and secrets of each machine of a cluster')
+    .argument('<NAME=HOST...>', 'the name and address of each of 3, 5 or 7 voters, such as n1=10.0.0.1')
     .option('--dir <DIR>', 'where to write the folders', '.')
-    .option('--from <DIR>', 'keep the CA and secrets of this operator folder, to renew certificates or change a host')
+    .option('--from <DIR>', 'keep the CA and secrets of this operator folder, to renew certificates or change machines')
+    .option('--worker <NAME=HOST>', 'a worker node, which sends callbacks and does not vote; repeatable', collect)
+    .option('--add <NAME>', 'with --from, confirm that this name is a new node; repeatable', collect)
+    .option(
+      '--api-name <HOST>',
+      "a further name in the API's certificates, such as a load balancer's; repeatable",
+      collect,
+    )
     .option('--plain-http', 'serve the API without TLS; NATS still uses TLS')
     .action((machines: string[], options: InitOptions) =>
       run(async ({ terminal }) => (await import('./init.ts')).initCluster(machines, options, terminal)),

@@ -8,35 +8,70 @@ export interface Machine {
   readonly name: string;
   /** A lowercase host name, or an IP address without brackets. */
   readonly host: string;
+  readonly role: 'voter' | 'worker';
 }
 
 export const OPERATOR = 'operator';
 export const PORTS = { api: 8000, nats: 4222, routes: 6222 } as const;
 const CLUSTER_SIZES = [3, 5, 7];
+/** Every machine has a NATS route to every other. */
+const WORKERS_MAX = 32;
+const API_NAMES_MAX = 32;
 const SHOWN_CHARS_MAX = 80;
 
+export const splitLists = (args: readonly string[]): readonly string[] =>
+  args.flatMap((arg) => arg.split(',').map((one) => one.trim())).filter((one) => one !== '');
+
+/** The part before an @ may contain a password (invariant I11). */
+export const quoteArgument = (text: string): string =>
+  `"${escapeControlCharacters(truncateText(text.replace(/^.*@/s, '…@'), SHOWN_CHARS_MAX))}"`;
+
 /** Parses NAME=HOST arguments. Accepted names and hosts need no escaping in TOML, NATS, OpenSSL or shell syntax. */
-export function parseMachines(args: readonly string[]): Result<readonly Machine[], string> {
+export function parseMachines(
+  voterArgs: readonly string[],
+  workerArgs: readonly string[] = [],
+): Result<readonly Machine[], string> {
+  const voters = splitLists(voterArgs);
+  const workers = splitLists(workerArgs);
+  if (workers.length > WORKERS_MAX) return refused(`give at most ${WORKERS_MAX} worker nodes, not ${workers.length}`);
   const machines: Machine[] = [];
-  for (const text of args.flatMap((arg) => arg.split(',')).filter((one) => one.trim() !== '')) {
-    const parsed = parseMachine(text.trim(), machines);
-    // The part before an @ may contain a password (invariant I11).
-    const shown = escapeControlCharacters(truncateText(text.replace(/^.*@/s, '…@'), SHOWN_CHARS_MAX));
-    if (!parsed.ok) return refused(`"${shown}": ${parsed.error}`);
+  for (const [index, text] of [...voters, ...workers].entries()) {
+    const parsed = parseMachine(text, index < voters.length ? 'voter' : 'worker', machines);
+    if (!parsed.ok) return refused(`${quoteArgument(text)}: ${parsed.error}`);
     machines.push(parsed.value);
   }
-  if (CLUSTER_SIZES.includes(machines.length)) return ok(machines);
+  if (CLUSTER_SIZES.includes(voters.length)) return ok(machines);
   return refused(
-    `a cluster needs 3, 5 or 7 machines, not ${machines.length}: a majority must be up, so an even number survives ` +
-      'no more failures than one machine fewer. A single node needs only "xcron serve"',
+    `a cluster needs 3, 5 or 7 machines, not ${voters.length}: a majority must be up, so an even number survives ` +
+      'no more failures than one machine fewer. A single node needs only "xcron serve", and a worker node --worker',
   );
 }
 
-function parseMachine(text: string, earlier: readonly Machine[]): Result<Machine, string> {
+export function parseApiNames(args: readonly string[]): Result<readonly string[], string> {
+  const hosts = new Set<string>();
+  for (const text of splitLists(args)) {
+    const host = parseHost(text);
+    if (!host.ok) return refused(`--api-name ${quoteArgument(text)}: ${host.error}`);
+    hosts.add(host.value);
+  }
+  if (hosts.size > API_NAMES_MAX) return refused(`give --api-name at most ${API_NAMES_MAX} names, not ${hosts.size}`);
+  return ok([...hosts]);
+}
+
+function parseMachine(text: string, role: Machine['role'], earlier: readonly Machine[]): Result<Machine, string> {
   const [, name, address] = /^([^=]*)=(.+)$/s.exec(text) ?? [];
   if (name === undefined || address === undefined) return refused('write NAME=HOST, such as n1=10.0.0.1');
   if (SETTINGS.nodeId.read(name) === null) return refused(`a name is lowercase: ${SETTINGS.nodeId.allowed}`);
   if (name === OPERATOR) return refused(`the name ${OPERATOR} is reserved for the folder with your credentials`);
+  const host = parseHost(address);
+  if (!host.ok) return host;
+  if (earlier.some((other) => other.name === name)) return refused(`the name ${name} is given twice`);
+  if (earlier.some((other) => other.host === host.value))
+    return refused('the host is given twice, but each node needs its own. On one machine, use 127.0.0.1, .2 and .3');
+  return ok({ name, host: host.value, role });
+}
+
+function parseHost(address: string): Result<string, string> {
   if (address.includes('://') || /^(?:[^:]*|\[.*\]):\d+$/.test(address))
     return refused(`give only the host, without scheme or port; the ports are ${Object.values(PORTS).join(', ')}`);
   const read = SETTINGS.httpHost.read(address.replace(/\.$/, ''));
@@ -45,8 +80,5 @@ function parseMachine(text: string, earlier: readonly Machine[]): Result<Machine
   // The URL parser gives each address one spelling.
   const host = extractUrlHost(`https://${formatAddress(read, PORTS.api)}`);
   if (isWildcardHost(host)) return refused('give the address at which the other machines reach this one');
-  if (earlier.some((other) => other.name === name)) return refused(`the name ${name} is given twice`);
-  if (earlier.some((other) => other.host === host))
-    return refused('the host is given twice, but each node needs its own. On one machine, use 127.0.0.1, .2 and .3');
-  return ok({ name, host });
+  return ok(host);
 }

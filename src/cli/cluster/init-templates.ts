@@ -8,12 +8,16 @@ import { type Machine, OPERATOR, PORTS } from './init-machines.ts';
 export interface ClusterPlan {
   readonly machines: readonly Machine[];
   readonly scheme: 'http' | 'https';
+  /** Further names in the certificate of every node's API. */
+  readonly apiNames: readonly string[];
 }
 
 export const SUBJECT_PREFIX = `xcron.${SETTINGS.cluster.fallback}`;
 
 const formatList = (items: readonly string[]): string => `[${items.map((item) => `"${item}"`).join(', ')}]`;
-const listUrls = (scheme: string, machines: readonly Machine[], port: number): readonly string[] =>
+const listVoters = (machines: readonly Machine[]): readonly Machine[] =>
+  machines.filter(({ role }) => role === 'voter');
+const listUrls = (scheme: string, machines: readonly Pick<Machine, 'host'>[], port: number): readonly string[] =>
   machines.map(({ host }) => `${scheme}://${formatAddress(host, port)}`);
 
 /** A host's address may belong to a NAT gateway, so nodes listen on all. Loopback addresses can share a machine. */
@@ -22,11 +26,11 @@ function chooseListenHost(host: string): string {
   return isIP(host) === 6 ? '::' : '0.0.0.0';
 }
 
-export const formatNodeSettings = ({ name, host }: Machine, { machines, scheme }: ClusterPlan): string => `\
+export const formatNodeSettings = ({ name, host, role }: Machine, { machines, scheme }: ClusterPlan): string => `\
 # Start this node on ${host}: xcron serve --config xcron.toml
 paths_relative_to_file = true
 node_id = "${name}"
-peers = ${formatList(machines.map((machine) => machine.name))}
+${role === 'worker' ? 'role = "worker"' : `peers = ${formatList(listVoters(machines).map((voter) => voter.name))}`}
 data_dir = "data"
 cluster_secret_file = "cluster-secret"
 
@@ -34,9 +38,9 @@ http_host = "${chooseListenHost(host)}"
 http_port = ${PORTS.api}
 http_url = "${scheme}://${formatAddress(host, PORTS.api)}"
 api_token_file = "api-token"
-${scheme === 'https' ? 'tls_cert = "cert.pem"\ntls_key = "key.pem"\n' : ''}
+${scheme === 'https' ? 'tls_cert = "api-cert.pem"\ntls_key = "api-key.pem"\n' : ''}
 nats_server_config = "nats-server.conf"
-nats_url = ${formatList(listUrls('tls', [{ name, host }, ...machines.filter((other) => other.name !== name)], PORTS.nats))}
+nats_url = ${formatList(listUrls('tls', [{ host }, ...machines.filter((other) => other.name !== name)], PORTS.nats))}
 nats_ca_file = "ca.pem"
 nats_cert_file = "cert.pem"
 nats_key_file = "key.pem"
@@ -104,12 +108,12 @@ ${[...publicKeys].map(formatUser).join('\n')}
 `;
 }
 
-/** Bash and zsh tell a sourced file its path. Other shells use the path at which the folder was written. */
-export const formatOperatorVariables = ({ machines, scheme }: ClusterPlan, folder: string): string => `\
+/** Bash and zsh tell a sourced file its path. Other shells try `folders`, where it was written or will be moved. */
+export const formatOperatorVariables = ({ machines, scheme }: ClusterPlan, folders: readonly string[]): string => `\
 # Sets the variables for the xcron and nats commands. Load it with: . operator/env
 operator=$(CDPATH= cd -- "$(dirname -- "\${BASH_SOURCE:-$0}")" >/dev/null && pwd)
-[ -f "$operator/nats-seed" ] || operator=${shellQuote(folder)}
-export XCRON_SERVER='${listUrls(scheme, machines, PORTS.api).join(',')}'
+${folders.map((folder) => `[ -f "$operator/nats-seed" ] || operator=${shellQuote(folder)}`).join('\n')}
+export XCRON_SERVER='${listUrls(scheme, listVoters(machines), PORTS.api).join(',')}'
 export XCRON_URL="$XCRON_SERVER"
 export XCRON_API_TOKEN="$(cat "$operator/api-token")"
 export NODE_EXTRA_CA_CERTS="$operator/ca.pem"

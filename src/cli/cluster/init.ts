@@ -1,29 +1,33 @@
 import { randomBytes, X509Certificate } from 'node:crypto';
-import { lstatSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
+import { lstatSync, mkdirSync, renameSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { nkeys } from 'nats';
 import { createTempDir } from '../../recovery/offline-commands.ts';
-import { readSmallTextFile } from '../../server/config/read-text-file.ts';
-import { SETTINGS } from '../../server/config/settings.ts';
-import { shellQuote } from '../../text/shell-quote.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
 import { printUsageError } from '../client/server-options.ts';
+import { waitForStopSignal } from '../process-exit.ts';
 import type { Terminal } from '../terminal.ts';
-import { createAuthority, createNodeCertificate } from './init-certificates.ts';
-import { OPERATOR, PORTS, parseMachines } from './init-machines.ts';
+import { createApiCertificate, createAuthority, createNatsCertificate, type Workspace } from './init-certificates.ts';
+import { OPERATOR, parseApiNames, parseMachines, splitLists } from './init-machines.ts';
+import { formatNextSteps } from './init-next-steps.ts';
 import {
-  type ClusterPlan,
-  formatNatsSettings,
-  formatNodeSettings,
-  formatOperatorVariables,
-  SUBJECT_PREFIX,
-} from './init-templates.ts';
+  API_NAMES_FILE,
+  compareNames,
+  NODE_SEED_PREFIX,
+  type OperatorFolder,
+  readOperatorFolder,
+} from './init-operator-folder.ts';
+import { type ClusterPlan, formatNatsSettings, formatNodeSettings, formatOperatorVariables } from './init-templates.ts';
 
 export interface InitOptions {
   readonly dir: string;
   /** The operator's folder of an earlier run, whose CA and secrets are kept. */
   readonly from?: string;
+  readonly worker?: readonly string[];
+  readonly add?: readonly string[];
+  readonly apiName?: readonly string[];
   readonly plainHttp?: true;
 }
 
@@ -31,22 +35,36 @@ export interface InitOptions {
 type Folders = ReadonlyMap<string, Readonly<Record<string, string>>>;
 
 const generateSecret = (): string => randomBytes(32).toString('hex');
+const generateSeed = (): string => Buffer.from(nkeys.createUser().getSeed()).toString();
 
 /** Runs `xcron cluster init`, which writes either all folders or none. */
-export function initCluster(args: readonly string[], options: InitOptions, terminal: Terminal): ExitCode {
-  const machines = parseMachines(args);
+export async function initCluster(
+  args: readonly string[],
+  options: InitOptions,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  const machines = parseMachines(args, options.worker);
   if (!machines.ok) return printUsageError(terminal, machines.error);
-  const plan: ClusterPlan = { machines: machines.value, scheme: options.plainHttp ? 'http' : 'https' };
-  const paths = [...plan.machines.map(({ name }) => name), OPERATOR].map((name) => join(options.dir, name));
+  const { dir, from } = options;
+  const interruption = new AbortController();
+  void waitForStopSignal().then((signal) => interruption.abort(new Error(`interrupted by ${signal}`)));
   try {
+    const kept = from === undefined ? null : readOperatorFolder(from);
+    const change = compareNames(kept, machines.value, splitLists(options.add ?? []));
+    const apiNames = parseApiNames(options.apiName ?? kept?.apiNames ?? []);
+    if (!apiNames.ok) throw new Error(apiNames.error);
+    const scheme = options.plainHttp ? 'http' : 'https';
+    const plan: ClusterPlan = { machines: machines.value, scheme, apiNames: apiNames.value };
+    const paths = [...plan.machines.map(({ name }) => name), OPERATOR].map((name) => join(dir, name));
     const existing = paths.find((path) => lstatSync(path, { throwIfNoEntry: false }));
     if (existing !== undefined) throw new Error(`${existing} already exists: choose another directory with --dir`);
-    mkdirSync(options.dir, { recursive: true, mode: 0o700 });
-    const scratch = createTempDir(join(options.dir, '.xcron-init-'));
+    mkdirSync(dir, { recursive: true, mode: 0o700 });
+    const scratch = createTempDir(join(dir, '.xcron-init-'));
     try {
-      const folders = generateFolders(plan, options, scratch.path);
-      const nextSteps = formatNextSteps(plan, options, folders);
-      writeFolders(folders, scratch.path, options.dir);
+      const workspace = { path: scratch.path, signal: interruption.signal };
+      const folders = await generateFolders(plan, kept, dir, workspace);
+      const nextSteps = formatNextSteps(plan, change, dir, findFirstExpiry(plan, folders));
+      await writeFolders(folders, workspace, dir);
       for (const line of nextSteps.split('\n')) terminal.out(escapeControlCharacters(line));
     } finally {
       scratch.remove();
@@ -57,59 +75,58 @@ export function initCluster(args: readonly string[], options: InitOptions, termi
   }
 }
 
-function generateFolders(plan: ClusterPlan, { dir, from }: InitOptions, scratch: string): Folders {
-  const readKept = (file: string, isValid: (text: string) => unknown): string | undefined => {
-    if (from === undefined) return undefined;
-    const text = readSmallTextFile(join(from, file))?.trim();
-    if (text !== undefined && isValid(text)) return text;
-    throw new Error(
-      `${join(from, file)} is missing or damaged: --from needs the operator folder of an init with the same names`,
-    );
-  };
-  const cert = readKept('ca.pem', (text) => text.includes('-----END CERTIFICATE-----'));
-  const key = readKept('ca-key.pem', (text) => text.includes('PRIVATE KEY-----'));
-  const authority = cert && key ? { cert, key } : createAuthority(scratch);
+async function generateFolders(
+  plan: ClusterPlan,
+  kept: OperatorFolder | null,
+  dir: string,
+  workspace: Workspace,
+): Promise<Folders> {
+  const authority = kept?.authority ?? (await createAuthority(workspace));
   const shared = {
     'ca.pem': authority.cert,
-    'api-token': readKept('api-token', SETTINGS.apiToken.read) ?? generateSecret(),
-    'cluster-secret': readKept('cluster-secret', SETTINGS.clusterSecret.read) ?? generateSecret(),
+    'api-token': kept?.apiToken ?? generateSecret(),
+    'cluster-secret': kept?.clusterSecret ?? generateSecret(),
   };
-  const loadSeed = (file: string): string =>
-    readKept(file, SETTINGS.natsSeed.read) ?? Buffer.from(nkeys.createUser().getSeed()).toString();
-  const nodes = plan.machines.map((machine) => ({ ...machine, seed: loadSeed(`nats-seed-${machine.name}`) }));
-  const operator = { name: OPERATOR, seed: loadSeed('nats-seed') };
+  const nodes = plan.machines.map((one) => ({ ...one, seed: kept?.nodeSeeds.get(one.name) ?? generateSeed() }));
+  const operator = { name: OPERATOR, seed: kept?.operatorSeed ?? generateSeed() };
   const publicKeys = new Map<string, string>(
     [...nodes, operator].map(({ name, seed }) => [name, nkeys.fromSeed(Buffer.from(seed)).getPublicKey()]),
   );
   const folders = new Map<string, Record<string, string>>();
   for (const node of nodes) {
-    const own = createNodeCertificate(scratch, node, authority);
+    const nats = await createNatsCertificate(workspace, node, authority);
+    // Also with --plain-http, so that a renewal replaces whichever pair the node's xcron.toml names.
+    const api = await createApiCertificate(workspace, node, authority, plan.apiNames);
     folders.set(node.name, {
       ...shared,
       'xcron.toml': formatNodeSettings(node, plan),
       'nats-server.conf': formatNatsSettings(node, plan, publicKeys),
-      'cert.pem': own.cert,
-      'key.pem': own.key,
+      'cert.pem': nats.cert,
+      'key.pem': nats.key,
+      'api-cert.pem': api.cert,
+      'api-key.pem': api.key,
       'nats-seed': node.seed,
     });
   }
   return folders.set(OPERATOR, {
     ...shared,
-    ...Object.fromEntries(nodes.map(({ name, seed }) => [`nats-seed-${name}`, seed])),
+    ...Object.fromEntries(nodes.map(({ name, seed }) => [`${NODE_SEED_PREFIX}${name}`, seed])),
     'ca-key.pem': authority.key,
     'nats-seed': operator.seed,
-    env: formatOperatorVariables(plan, resolve(dir, OPERATOR)),
+    [API_NAMES_FILE]: plan.apiNames.join('\n'),
+    env: formatOperatorVariables(plan, [resolve(dir, OPERATOR), ...(kept === null ? [] : [resolve(kept.path)])]),
   });
 }
 
 /** Completes all folders before it moves the first into place. A rename never replaces a folder that has files. */
-function writeFolders(folders: Folders, scratch: string, dir: string): void {
-  const staged = join(scratch, 'folders');
+async function writeFolders(folders: Folders, workspace: Workspace, dir: string): Promise<void> {
+  const staged = join(workspace.path, 'folders');
   for (const [folder, files] of folders) {
     mkdirSync(join(staged, folder), { recursive: true, mode: 0o700 });
     for (const [file, text] of Object.entries(files))
-      writeFileSync(join(staged, folder, file), `${text.trimEnd()}\n`, { mode: 0o600, flush: true });
+      await writeFile(join(staged, folder, file), `${text.trimEnd()}\n`, { mode: 0o600, flush: true });
   }
+  workspace.signal.throwIfAborted();
   const moved: string[] = [];
   try {
     for (const folder of folders.keys()) {
@@ -122,21 +139,8 @@ function writeFolders(folders: Folders, scratch: string, dir: string): void {
   }
 }
 
-function formatNextSteps({ machines, scheme }: ClusterPlan, { dir }: InitOptions, folders: Folders): string {
-  const certificates = [...folders.values()].map((files) => files['cert.pem'] ?? files['ca.pem'] ?? '');
-  const expiryMs = Math.min(...certificates.map((pem) => new X509Certificate(pem).validToDate.getTime()));
-  return `\
-Wrote ${[...folders.keys()].map((folder) => `${folder}/`).join(', ')} in ${resolve(dir)}
-
-1. Open these TCP ports between the machines, and the first also to your clients:
-     ${PORTS.api} (API, ${scheme === 'https' ? 'HTTPS' : 'plain HTTP: tokens are not encrypted'}), ${PORTS.nats} (NATS clients, TLS), ${PORTS.routes} (NATS routes, TLS)
-2. Copy each folder to its machine, install nats-server there, and start the node:
-${machines.map(({ name, host }) => `     xcron serve --config ${name}/xcron.toml    # on ${host}`).join('\n')}
-3. In another shell, check the cluster and move its leadership:
-     . ${shellQuote(resolve(dir, OPERATOR, 'env'))}
-     xcron cluster status
-     nats request ${SUBJECT_PREFIX}.ops.admin.transfer '{}'
-
-All nodes share api-token and cluster-secret. Keep ${OPERATOR}/ safe and off the nodes: it has the CA's key.
-The certificates expire on ${new Date(expiryMs).toISOString().slice(0, 10)}. Renew them with --from: see docs/high-availability.md.`;
+function findFirstExpiry({ scheme }: ClusterPlan, folders: Folders): Date {
+  const inUse = ['ca.pem', 'cert.pem', ...(scheme === 'https' ? ['api-cert.pem'] : [])];
+  const certificates = [...folders.values()].flatMap((files) => inUse.flatMap((file) => files[file] ?? []));
+  return new Date(Math.min(...certificates.map((pem) => new X509Certificate(pem).validToDate.getTime())));
 }

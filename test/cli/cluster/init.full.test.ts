@@ -1,11 +1,13 @@
 import assert from 'node:assert/strict';
 import { randomInt, X509Certificate } from 'node:crypto';
-import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { until } from '../../harness/wait.ts';
 import { createTemporaryDirectory, runCliInProcess, runCliProcess, spawnCli } from '../cli-harness.ts';
 
 const INIT = ['cluster', 'init', 'n1=127.0.0.1', 'n2=b.example', 'n3=fd00::3'];
+const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
 const init = (dir: string, ...more: string[]) => runCliInProcess([...INIT, '--dir', dir, ...more]);
 const read = (...path: string[]): string => readFileSync(join(...path), 'utf8');
 
@@ -17,7 +19,7 @@ test('the folders are private, and no node has the secrets of the operator or of
   for (const path of readdirSync(dir, { recursive: true, encoding: 'utf8' }))
     assert.equal(statSync(join(dir, path)).mode & 0o077, 0, path);
   const visible = [out, ...readdirSync(join(dir, 'n1')).map((file) => read(dir, 'n1', file))].join('\n');
-  for (const secret of ['operator/ca-key.pem', 'operator/nats-seed', 'n2/nats-seed', 'n2/key.pem'])
+  for (const secret of ['operator/ca-key.pem', 'operator/nats-seed', 'n2/nats-seed', 'n2/key.pem', 'n2/api-key.pem'])
     assert.ok(!visible.includes(read(dir, secret).trim()), secret);
   const [second, third] = ['n2', 'n3'].map((name) => new X509Certificate(read(dir, name, 'cert.pem')));
   assert.ok(second?.checkHost('b.example') && third?.checkIP('fd00::3'));
@@ -31,7 +33,7 @@ test('--from changes only the certificates and keys of the nodes', async (t) => 
   assert.match((await init(renewed, '--from', join(old, 'n1'))).err, /ca-key.pem is missing or damaged/);
   assert.equal((await init(renewed, '--from', join(old, 'operator'))).code, 0);
   const changed = readdirSync(join(old, 'n1')).filter((file) => read(old, 'n1', file) !== read(renewed, 'n1', file));
-  assert.deepEqual(changed, ['cert.pem', 'key.pem']);
+  assert.deepEqual(changed, ['api-cert.pem', 'api-key.pem', 'cert.pem', 'key.pem']);
   assert.ok(
     new X509Certificate(read(renewed, 'n1/cert.pem')).verify(new X509Certificate(read(old, 'n1/ca.pem')).publicKey),
   );
@@ -49,10 +51,87 @@ test('nothing is written if a folder exists or openssl is missing', async (t) =>
 test('--from refuses to replace a NATS login, which the other servers would not know', async (t) => {
   const [old, renewed] = [createTemporaryDirectory(t), createTemporaryDirectory(t)];
   await init(old);
-  rmSync(join(old, 'operator/nats-seed-n2'));
+  writeFileSync(join(old, 'operator/nats-seed-n2'), '');
   assert.match((await init(renewed, '--from', join(old, 'operator'))).err, /nats-seed-n2 is missing or damaged/);
   assert.deepEqual(readdirSync(renewed), []);
 });
+
+test('a name is added only with --add, and a name that is left out is reported', async (t) => {
+  const dir = createTemporaryDirectory(t);
+  await init(dir);
+  const from = ['--from', join(dir, 'operator')];
+  const grown = join(dir, 'grown');
+  const more = ['n4=d', 'n5=e', '--worker', 'w1=f'];
+  for (const [args, cause] of [
+    [[...from, ...more, '--add', 'n4'], /has the nodes n1, n2, n3, but not n5, w1\..* --add n5 --add w1/],
+    [[...from, '--add', 'n4'], /"n4" must be the NAME/],
+    [[...from, '--add', 'n3'], /already has the node n3/],
+    [['--add', 'n3'], /with --from/],
+    [['--worker', 'n3=f'], /n3 is given twice/],
+    [['--api-name', 'lb\nDNS:other'], /the host must be/],
+  ] as const)
+    assert.match((await init(grown, ...args)).err, cause);
+  assert.ok(!existsSync(grown));
+
+  const { out } = await init(grown, ...from, ...more, '--add', 'n4,n5', '--add', 'w1');
+  assert.deepEqual(out.match(/xcron serve .*?(?= +#)/g), [
+    'xcron serve --config n4/xcron.toml --join',
+    'xcron serve --config n5/xcron.toml --join',
+    'xcron serve --config w1/xcron.toml',
+  ]);
+  assert.equal(read(grown, 'n1/nats-seed'), read(dir, 'n1/nats-seed'));
+  assert.match(read(grown, 'n4/xcron.toml'), /^peers = \["n1", "n2", "n3", "n4", "n5"\]$/m);
+  assert.deepEqual(read(grown, 'w1/xcron.toml').match(/^(?:role|peers|join) .*/gm), ['role = "worker"']);
+  assert.match(read(grown, 'n1/nats-server.conf'), /# w1/);
+
+  const shrunk = join(dir, 'shrunk');
+  const shrinking = await init(shrunk, '--from', join(grown, 'operator'));
+  assert.match(shrinking.out, /without a NATS login: n4, n5, w1\..*xcron cluster remove n4/s);
+  assert.equal(read(shrunk, 'n1/nats-server.conf'), read(dir, 'n1/nats-server.conf'));
+  assert.deepEqual(readdirSync(join(shrunk, 'operator')), readdirSync(join(dir, 'operator')));
+});
+
+test("the API's certificate lasts at most 825 days, is no client certificate, and keeps its names", async (t) => {
+  const dir = createTemporaryDirectory(t);
+  await init(dir, '--api-name', 'LB.example', '--api-name', '10.0.0.9');
+  const from = ['--from', join(dir, 'operator')];
+  await init(join(dir, 'renewed'), ...from);
+  for (const folder of ['n2', 'renewed/n2']) {
+    const api = new X509Certificate(read(dir, folder, 'api-cert.pem'));
+    assert.ok(api.checkHost('b.example') && api.checkHost('lb.example') && api.checkIP('10.0.0.9'));
+    assert.ok(api.validToDate.getTime() - api.validFromDate.getTime() < 825 * 86_400_000);
+    assert.deepEqual(api.keyUsage, [SERVER_AUTH]);
+    assert.ok(!new X509Certificate(read(dir, folder, 'cert.pem')).checkHost('lb.example'));
+  }
+  assert.match(read(dir, 'n2/xcron.toml'), /^tls_cert = "api-cert.pem"\ntls_key = "api-key.pem"$/m);
+  const { out } = await init(join(dir, 'renamed'), ...from, '--api-name', 'lb.example');
+  assert.match(out, /no longer valid for 10.0.0.9\./);
+});
+
+test('--from renews cert.pem for HTTPS too, which the folders of older versions use', async (t) => {
+  const dir = createTemporaryDirectory(t);
+  await init(dir);
+  rmSync(join(dir, 'operator/api-names'));
+  const { out } = await init(join(dir, 'new'), '--from', join(dir, 'operator'));
+  assert.match(out, /serve the API with cert.pem/);
+  const renewed = new X509Certificate(read(dir, 'new/n2/cert.pem'));
+  assert.ok(renewed.checkHost('b.example') && renewed.keyUsage.includes(SERVER_AUTH));
+});
+
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
+  test(`${signal} while openssl runs leaves no key behind`, async (t) => {
+    const directory = createTemporaryDirectory(t);
+    const started = join(directory, 'started');
+    writeFileSync(join(directory, 'openssl'), `#!/bin/sh\n: > '${started}'\nexec sleep 60\n`, { mode: 0o700 });
+    const environment = { PATH: `${directory}:${process.env.PATH}` };
+    const cli = spawnCli(t, [...INIT, '--dir', 'folders'], { directory, environment });
+    await until(() => existsSync(started), cli.err);
+    cli.kill(signal);
+    const { err } = await cli.exited;
+    assert.deepEqual(readdirSync(join(directory, 'folders')), []);
+    assert.match(err, new RegExp(`no folder was written: interrupted by ${signal}`));
+  });
+}
 
 test('a runner trusts the certificate of its embedded node', { timeout: 60_000 }, async (t) => {
   const directory = createTemporaryDirectory(t);

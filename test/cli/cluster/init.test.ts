@@ -7,12 +7,13 @@ import { formatNatsSettings } from '../../../src/cli/cluster/init-templates.ts';
 import { loadConfiguration } from '../../../src/server/config/configuration.ts';
 
 test('hosts are accepted as people write them', () => {
-  assert.deepEqual(parseMachines(['a=Node-A.Example.,', 'b=[FD00:0::2],c=fd00::3']), {
+  assert.deepEqual(parseMachines(['a=Node-A.Example.,', 'b=[FD00:0::2],c=fd00::3'], ['w=d']), {
     ok: true,
     value: [
-      { name: 'a', host: 'node-a.example' },
-      { name: 'b', host: 'fd00::2' },
-      { name: 'c', host: 'fd00::3' },
+      { name: 'a', host: 'node-a.example', role: 'voter' },
+      { name: 'b', host: 'fd00::2', role: 'voter' },
+      { name: 'c', host: 'fd00::3', role: 'voter' },
+      { name: 'w', host: 'd', role: 'worker' },
     ],
   });
 });
@@ -44,9 +45,9 @@ test('a refusal names its cause', () => {
 });
 
 test('the NATS permissions and limits are those of ops/nats', () => {
-  const own = { name: 'n1', host: 'a' };
+  const own = { name: 'n1', host: 'a', role: 'voter' } as const;
   const keys = new Map(['n1', 'n2', 'n3', 'operator'].map((name) => [name, 'U']));
-  const generated = formatNatsSettings(own, { machines: [own], scheme: 'https' }, keys);
+  const generated = formatNatsSettings(own, { machines: [own], scheme: 'https', apiNames: [] }, keys);
   const read = (name: string): string => readFileSync(new URL(`../../../ops/nats/${name}`, import.meta.url), 'utf8');
   const extract = (text: string, pattern: RegExp) => text.match(pattern)?.map((part) => part.replace(/\s/g, ''));
   const permissions = /permissions \{[^}]*\}/g;
