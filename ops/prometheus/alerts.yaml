@@ -204,7 +204,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "Replace the files of `--tls-cert` and `--tls-key`. The node reloads them automatically, and logs the reason if it cannot."
+          description: "Replace the files of `--tls-cert` and `--tls-key`, and those that `--nats-server-config` names. `xcron cluster init --from` renews the ones that it wrote. The node and its NATS server reload them automatically. If one of them cannot, this alert stays, and the node logs the reason."
 
       - alert: XcronCalendarExpires
         expr: |

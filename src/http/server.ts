@@ -43,6 +43,8 @@ export interface HttpServerOptions {
   readonly metricsToken?: string | null;
   /** The TLS certificate, or null for unencrypted HTTP. */
   readonly certificate?: Certificate | null;
+  /** When the certificate that this node's own NATS server uses expires. */
+  readonly natsCertificateExpiresAtMs?: (() => number | null) | undefined;
   /** The prefix of every path, such as `/scheduler`, for use behind a proxy that does not strip it. */
   readonly basePath?: string;
   /** Additional names that the Host header may have if no token is set. */
@@ -74,8 +76,8 @@ export interface HttpServer {
   /** Handles a request without a socket. */
   readonly inject: FastifyInstance['inject'];
   readonly routes: readonly ApiRoute[];
-  /** Null without TLS. */
-  readonly certificateExpiresAtMs: (() => number) | null;
+  /** The earliest expiry of the certificates in use, for HTTPS and for NATS. Null if there is none. */
+  certificateExpiresAtMs(): number | null;
 }
 
 export function createHttpServer(options: HttpServerOptions): HttpServer {
@@ -99,7 +101,11 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
     const expired = new Date(certificateWatcher.current.expiresAtMs).toISOString();
     logger.warn({ expired }, 'the certificate has expired, and clients will reject it: renew its files');
   }
-  const expiresAtMs = certificateWatcher === null ? null : () => certificateWatcher.current.expiresAtMs;
+  const expiresAtMs = (): number | null => {
+    const expiries = [certificateWatcher?.current.expiresAtMs, options.natsCertificateExpiresAtMs?.()];
+    const known = expiries.filter((atMs) => typeof atMs === 'number');
+    return known.length === 0 ? null : Math.min(...known);
+  };
   const routes = buildRoutes(options, expiresAtMs);
   let closing = false;
   const responseBudget = createResponseBufferBudget(limits);
@@ -262,7 +268,7 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
 
 function buildRoutes(
   { node, version, basePath = '', dataDirectory, backups }: HttpServerOptions,
-  certificateExpiresAtMs: (() => number) | null,
+  certificateExpiresAtMs: () => number | null,
 ): readonly ApiRoute[] {
   const registry = createMetricsRegistry(node, version, {
     dataDirectory: dataDirectory ?? null,

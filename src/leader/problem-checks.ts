@@ -7,7 +7,7 @@ import type { CheckOutcome } from '../tasks/cluster/problems.ts';
 
 const DAY_MS = 86_400_000;
 const UNREACHABLE_AFTER_MS = 10_000;
-const CERTIFICATE_WARNING_MS = 7 * DAY_MS;
+export const CERTIFICATE_WARNING_MS = 7 * DAY_MS;
 /** A disk is nearly full below this, or without room for a copy of the state, as in the alert XcronDiskFillsUp. */
 const DISK_FREE_BYTES_MIN = 2e8;
 /** Hysteresis: snapshots and log compaction make the free space oscillate. */

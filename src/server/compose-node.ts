@@ -30,6 +30,7 @@ import type { SettingValues } from './config/settings.ts';
 import type { createDiskFullAlert } from './disk-full-alert.ts';
 import { prepareLegacyMigration, startLegacyMigration } from './migrate-legacy.ts';
 import { enableCredentialReload } from './nats-reload.ts';
+import type { SupervisedNatsServer } from './nats-server.ts';
 import { createNatsEventLogger, createNodeEventLogger } from './node-events.ts';
 import { createLogOnce } from './node-log.ts';
 import { createScheduledBackups } from './scheduled-backups.ts';
@@ -47,6 +48,8 @@ interface ComposeNodeOptions {
   readonly peering: PeeringSettings | null;
   /** The TLS certificate, or null for plain HTTP. */
   readonly certificate: Certificate | null;
+  /** The NATS server that this process runs, if any. */
+  readonly natsServer?: SupervisedNatsServer | undefined;
   readonly log: Logger;
   readonly manifest: PackageManifest;
   readonly prewarmed?: PrewarmedResources | undefined;
@@ -170,9 +173,9 @@ async function openResources(
     onTargetUrl: values.onTargetUrl,
     onProblemUrl: values.onProblemUrl,
     // The server and the backup scheduler are created after the node, but before the port is bound.
-    readHost: () => bound && { disk: sampleDisk(), certificateExpiresAtMs: server.certificateExpiresAtMs?.() ?? null },
+    readHost: () => bound && { disk: sampleDisk(), certificateExpiresAtMs: server.certificateExpiresAtMs() },
     checkBackups: () => (bound === null ? null : (backups?.check() ?? [])),
-    peerWarnings: () => peerWarnings,
+    peerWarnings: () => [...peerWarnings, ...(options.natsServer?.warnings() ?? [])],
     heartbeatUrl: values.heartbeatUrl,
     notificationFormat: values.notificationFormat,
     prewarmed,
@@ -207,6 +210,7 @@ async function openResources(
     token: values.apiToken,
     metricsToken: values.metricsToken,
     certificate,
+    natsCertificateExpiresAtMs: options.natsServer?.certificateExpiresAtMs,
     connectionLimits: { keepAliveMs: values.httpKeepAliveTimeout },
     basePath: values.httpBasePath,
     hostNames: [...values.httpHostNames, ...(values.httpUrl === null ? [] : [extractUrlHost(values.httpUrl)])],

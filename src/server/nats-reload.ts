@@ -51,7 +51,7 @@ function createSecretReloader(
   };
 }
 
-function readRegularFile(path: string): Result<string, string> {
+export function readRegularFile(path: string): Result<string, string> {
   try {
     // Opening a pipe a second time would block the node.
     if (statSync(path, { throwIfNoEntry: false })?.isFile() === false) return refused('is not a regular file');

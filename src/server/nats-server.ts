@@ -1,17 +1,20 @@
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Logger } from 'pino';
 import { ok, type Result, refused } from '../base/result.ts';
+import { CERTIFICATE_POLL_INTERVAL_MS } from '../http/limits.ts';
 import { shellQuote } from '../text/shell-quote.ts';
 import { escapeControlCharacters } from '../text/untrusted-text.ts';
 import { findNatsServer, type NatsServerProgram } from './nats-server-program.ts';
+import { NatsServerReloader } from './nats-server-reloader.ts';
 
 const START_TIMEOUT_MS = 30_000;
 /** The port for routes, if there is one, opens after the server has reported that it is ready. */
 const ROUTE_PORT_WAIT_MS = 1_000;
+const RELOAD_TIMEOUT_MS = 30_000;
 const KILL_GRACE_MS = 3_000;
 /** The server of a node that has just been killed may still hold the ports. */
 const PORT_WAIT_MS = 2_000;
@@ -25,13 +28,26 @@ const WATCHDOG_SCRIPT = `exec 3<&0
 (trap '' HUP INT TERM; read -r line <&3; kill -KILL 0) 2>/dev/null &
 exec "$@" 3<&-`;
 
-/** Starts this machine's nats-server, and restarts it whenever it exits. Returns the function that stops it. */
-export async function superviseNatsServer(config: string, log: Logger): Promise<Result<() => Promise<void>, string>> {
+export interface SupervisedNatsServer {
+  /** The earliest expiry of the certificates that the server has loaded. Null without TLS. */
+  certificateExpiresAtMs(): number | null;
+  /** Why the server does not use the files that are on disk. */
+  warnings(): readonly string[];
+  stop(): Promise<void>;
+}
+
+/** Starts this machine's nats-server, restarts it whenever it exits, and makes it reload files that have changed. */
+export async function superviseNatsServer(config: string, log: Logger): Promise<Result<SupervisedNatsServer, string>> {
   if (!existsSync(config)) return refused(`nats_server_config = "${escapeControlCharacters(config)}" does not exist`);
   const program = findNatsServer(process.env);
   if (!program.ok) return program;
   const logProblem = createProblemLogger(log);
-  const start = () => spawnServer(program.value, resolve(config), logProblem);
+  const start = () => {
+    const reloader = new NatsServerReloader(resolve(config), log);
+    const spawned = spawnServer(program.value, resolve(config), logProblem);
+    void reloadUntilExit(spawned, reloader);
+    return { ...spawned, reloader };
+  };
   let server = start();
   for (const giveUpAtMs = performance.now() + PORT_WAIT_MS; !(await server.started); server = start()) {
     const cause = await server.exited;
@@ -58,20 +74,46 @@ export async function superviseNatsServer(config: string, log: Logger): Promise<
     void restartOnExit(Math.min(2 * waitMs, RETRY_MAX_MS));
   };
   void restartOnExit(RETRY_MIN_MS);
-  return ok(async () => {
-    isStopping = true;
-    server.child.kill('SIGINT');
-    setTimeout(() => server.child.kill('SIGKILL'), KILL_GRACE_MS).unref();
-    await server.exited;
+  return ok({
+    certificateExpiresAtMs: () => server.reloader.certificateExpiresAtMs,
+    warnings: () => server.reloader.warnings,
+    async stop() {
+      isStopping = true;
+      server.child.kill('SIGINT');
+      setTimeout(() => server.child.kill('SIGKILL'), KILL_GRACE_MS).unref();
+      await server.exited;
+    },
   });
+}
+
+/** Waits for the start, because SIGHUP would end a server that has not installed its handler yet. */
+async function reloadUntilExit({ child, started, reload }: ServerProcess, reloader: NatsServerReloader): Promise<void> {
+  if (!(await started)) return;
+  while (child.exitCode === null && child.signalCode === null) {
+    await reloader.poll(reload);
+    await pause(CERTIFICATE_POLL_INTERVAL_MS, undefined, { ref: false });
+  }
 }
 
 /** Paths in the configuration are relative to its directory. */
 const formatCheck = (program: string, config: string): string =>
   `cd ${shellQuote(dirname(config))} && ${shellQuote(program)} -t -c ${shellQuote(basename(config))}`;
 
-/** `started` resolves to whether the server has opened its ports, and `exited` resolves with the cause. */
-function spawnServer({ file, env }: NatsServerProgram, config: string, logProblem: (line: string) => void) {
+interface ServerProcess {
+  readonly child: ChildProcess;
+  /** Resolves to whether the server has opened its ports. */
+  readonly started: Promise<boolean>;
+  /** Resolves with the cause. */
+  readonly exited: Promise<string>;
+  /** Resolves to the reason for a failure, or to null. */
+  readonly reload: () => Promise<string | null>;
+}
+
+function spawnServer(
+  { file, env }: NatsServerProgram,
+  config: string,
+  logProblem: (line: string) => void,
+): ServerProcess {
   // The flags override the file, so that the log goes to stderr. In its own process group, the server gets no Ctrl-C.
   const args = ['-c', WATCHDOG_SCRIPT, 'sh', file, '-c', config, '--log=', '--syslog=false', '--remote_syslog='];
   const child = spawn('/bin/sh', args, { cwd: dirname(config), env, detached: true });
@@ -83,8 +125,19 @@ function spawnServer({ file, env }: NatsServerProgram, config: string, logProble
   let fatalError: string | undefined;
   child.on('error', (error) => exited.resolve(`${error.message}, in ${dirname(config)}`));
   child.on('close', (status, signal) => exited.resolve(fatalError ?? `it ended with ${signal ?? `status ${status}`}`));
+  let onReloaded: (failure: string | null) => void = () => {};
+  // A reload changes nothing unless all files load, and only the log tells its outcome (nats-server 2.9.10, signal.go
+  // and reload.go). Each later handshake uses the new certificates, at both ends of a route (route.go, createRoute).
+  const reload = (): Promise<string | null> =>
+    new Promise((settle) => {
+      onReloaded = settle;
+      const silence = 'it has not confirmed the reload: remove any log_file or syslog setting, and restart the node';
+      setTimeout(settle, RELOAD_TIMEOUT_MS, silence).unref();
+      child.kill('SIGHUP');
+    });
+  const server = { child, started: started.promise, exited: exited.promise, reload };
   // Without a free file descriptor, the child has no streams.
-  if (child.pid === undefined) return { child, started: started.promise, exited: exited.promise };
+  if (child.pid === undefined) return server;
   child.stdout.resume();
   createInterface(child.stderr).on('line', (line) => {
     // An error in the configuration has no level.
@@ -92,9 +145,11 @@ function spawnServer({ file, env }: NatsServerProgram, config: string, logProble
     if (text.startsWith('Server is ready')) setTimeout(started.resolve, ROUTE_PORT_WAIT_MS, true).unref();
     if (text.startsWith('Listening for route connections')) started.resolve(true);
     if (level === 'FTL' && text !== '') fatalError ??= redact(text);
-    if (level === 'WRN' || level === 'ERR') logProblem(redact(text));
+    if (text.startsWith('Reloaded server configuration')) onReloaded(null);
+    if (text.startsWith('Failed to reload server configuration')) onReloaded(redact(text));
+    else if (level === 'WRN' || level === 'ERR') logProblem(redact(text));
   });
-  return { child, started: started.promise, exited: exited.promise };
+  return server;
 }
 
 /** The server quotes parts of its configuration and of what clients send, which can be secrets (invariant I11). */

@@ -25,7 +25,7 @@ function listCommands(command, parent = 'command') {
 }
 
 const listMetrics = () =>
-  createMetricsRegistry({}, '', { dataDirectory: '.', certificateExpiresAtMs: null })
+  createMetricsRegistry({}, '', { dataDirectory: '.', certificateExpiresAtMs: () => null })
     .getMetricsAsArray()
     .filter(({ name }) => name.startsWith('xcron_'))
     .map(({ name, type }) => `metric ${name} ${type}`);

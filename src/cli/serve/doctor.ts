@@ -13,6 +13,7 @@ import {
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { systemClock } from '../../base/clock.ts';
+import { ok, type Result, refused } from '../../base/result.ts';
 import type { ClusterProblem } from '../../client/responses.ts';
 import {
   createSecretStore,
@@ -21,6 +22,7 @@ import {
   SECRET_NAME_REGEX,
 } from '../../delivery/validate-callback.ts';
 import { type CertificateFiles, readCertificate } from '../../http/connections/certificates.ts';
+import { CERTIFICATE_WARNING_MS } from '../../leader/problem-checks.ts';
 import type { NodeHealth } from '../../node/health.ts';
 import { findSystemTzdata, isNewerThanBundled } from '../../node/system-tzdata.ts';
 import { testDestination } from '../../recovery/backup-destination.ts';
@@ -33,6 +35,7 @@ import { describeListenError, formatHttpUrl, probeListenAddress } from '../../se
 import { findPathMistake } from '../../server/config/new-node-checks.ts';
 import { findOwnNodeUrl } from '../../server/config/own-node-url.ts';
 import type { SettingValues } from '../../server/config/settings.ts';
+import { readNatsServerFiles } from '../../server/nats-server-files.ts';
 import { findNatsServer } from '../../server/nats-server-program.ts';
 import { createBackupDestination } from '../../server/scheduled-backups.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
@@ -85,7 +88,7 @@ const checkResult = (
 export async function runDoctor(flags: NodeFlags, { terminal, environment }: CommandContext): Promise<ExitCode> {
   const configuration = loadConfigurationOrReport(flags, environment, terminal);
   if (configuration === null) return EXIT_CODES.usage;
-  const { dataDir, secretsDir, signature } = configuration.values;
+  const { dataDir, secretsDir, signature, natsServerConfig } = configuration.values;
   const certificate = getCertificateFiles(configuration.values);
   const results = [
     checkResult('Node', 'ok', `${process.versions.node} on ${process.platform} ${process.arch}`),
@@ -95,7 +98,7 @@ export async function runDoctor(flags: NodeFlags, { terminal, environment }: Com
     await checkClock(),
     checkTimeZones(environment),
     ...(certificate === null ? [] : [checkCertificate(certificate)]),
-    ...(configuration.values.natsServerConfig === null ? [] : [checkNatsServer(environment)]),
+    ...(natsServerConfig === null ? [] : [checkNatsServer(environment), ...checkNatsCertificate(natsServerConfig)]),
     ...(await checkBackups(configuration.values, environment)),
     ...(await checkPort(configuration.values)),
   ];
@@ -122,10 +125,27 @@ function checkNatsServer(environment: CommandContext['environment']): CheckResul
 function checkCertificate(files: CertificateFiles): CheckResult {
   const read = readCertificate(files);
   if (!read.ok) return checkResult('certificate', 'failed', read.error, EXIT_CODES.usage);
-  const { expiresAtMs } = read.value;
-  const isExpired = expiresAtMs <= Date.now();
-  const when = `${isExpired ? 'expired' : 'expires'} ${new Date(expiresAtMs).toISOString()}`;
-  return checkResult('certificate', isExpired ? 'warning' : 'ok', when);
+  return checkExpiry('', read.value.expiresAtMs);
+}
+
+function checkNatsCertificate(config: string): readonly CheckResult[] {
+  const { expiresAtMs } = readNatsServerFiles(config, Date.now());
+  return expiresAtMs === null ? [] : [checkExpiry('the file for NATS ', expiresAtMs)];
+}
+
+/** The files on disk can be newer than what the running node and its NATS server have loaded. */
+function checkCertificatesInUse(metrics: string): readonly CheckResult[] {
+  const [, seconds] = /^xcron_certificate_expires_timestamp_seconds (\d+)$/m.exec(metrics) ?? [];
+  return seconds === undefined ? [] : [checkExpiry('the earliest one in use ', Number(seconds) * 1_000)];
+}
+
+function checkExpiry(prefix: string, expiresAtMs: number): CheckResult {
+  const when = `${expiresAtMs <= Date.now() ? 'expired' : 'expires'} ${new Date(expiresAtMs).toISOString()}`;
+  return checkResult(
+    'certificate',
+    expiresAtMs - Date.now() < CERTIFICATE_WARNING_MS ? 'warning' : 'ok',
+    `${prefix}${when}`,
+  );
 }
 
 function checkDirectory(dataDir: string): CheckResult {
@@ -307,11 +327,13 @@ async function checkPort(values: SettingValues): Promise<readonly CheckResult[]>
   const nodeWarnings = error.code === 'EADDRINUSE' ? await fetchNodeWarnings(url, values) : null;
   if (nodeWarnings === null)
     return [checkResult('port', 'failed', describeListenError(error, host, port), EXIT_CODES.usage)];
-  const calendarWarnings = await fetchCalendarWarnings(url, values.apiToken);
+  const metrics = await fetchMetrics(url, values.apiToken);
+  const calendarWarnings = metrics.ok ? describeExpiringCalendars(metrics.value, Date.now()) : [metrics.error];
   const problems = await fetchProblems(url, values.apiToken);
   return [
     checkResult('port', 'warning', `an xcron node is already running at ${where}`),
     ...nodeWarnings.map((message) => checkResult('running node', 'warning', message)),
+    ...(metrics.ok ? checkCertificatesInUse(metrics.value) : []),
     ...calendarWarnings.map((message) => checkResult('calendars', 'warning', message)),
     ...problems.map((message) => checkResult('cluster', 'warning', message)),
   ];
@@ -361,11 +383,7 @@ const DAY_MS = 86_400_000;
 const CALENDAR_SAMPLE =
   /^xcron_calendar_last_day_timestamp_seconds\{calendar="([^"]*)",task_namespace="([^"]*)"\} (\d+)$/gm;
 
-/**
- * Returns a warning for each calendar in use that expires soon or has expired. The source is /metrics, because it
- * covers all namespaces, and because the public /readyz must not reveal their names.
- */
-async function fetchCalendarWarnings(url: string, token: string | null): Promise<readonly string[]> {
+async function fetchMetrics(url: string, token: string | null): Promise<Result<string, string>> {
   try {
     const response = await fetch(`${url}/metrics`, {
       headers: token === null ? {} : { authorization: `Bearer ${token}` },
@@ -373,14 +391,15 @@ async function fetchCalendarWarnings(url: string, token: string | null): Promise
       redirect: 'manual',
     });
     const text = await response.text();
-    if (response.ok) return describeExpiringCalendars(text, Date.now());
+    if (response.ok) return ok(text);
     const hint = [401, 403].includes(response.status) ? ': set XCRON_API_TOKEN to a token that covers all tasks' : '';
-    return [`not checked, because /metrics responded with ${response.status}${hint}`];
+    return refused(`not checked, because /metrics responded with ${response.status}${hint}`);
   } catch {
-    return ['not checked, because the request to /metrics failed'];
+    return refused('not checked, because the request to /metrics failed');
   }
 }
 
+/** The source is /metrics, because it covers the calendars of all namespaces. */
 const describeExpiringCalendars = (metrics: string, nowMs: number): readonly string[] =>
   [...metrics.matchAll(CALENDAR_SAMPLE)].flatMap(([, name, namespace, seconds]) => {
     const lastDayMs = Number(seconds) * 1_000;

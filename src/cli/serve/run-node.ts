@@ -20,7 +20,7 @@ import {
 import { findOwnNodeUrl } from '../../server/config/own-node-url.ts';
 import type { SettingValues } from '../../server/config/settings.ts';
 import { createDiskFullAlert } from '../../server/disk-full-alert.ts';
-import { superviseNatsServer } from '../../server/nats-server.ts';
+import { type SupervisedNatsServer, superviseNatsServer } from '../../server/nats-server.ts';
 import { prettyPrintLogLine } from '../../server/node-log.ts';
 import { DISK_POLL_INTERVAL_MS, diagnoseStorageError, isDiskFullError } from '../../server/storage-failure.ts';
 import { type PackageManifest, readPackageManifest } from '../../server/version.ts';
@@ -60,10 +60,10 @@ export async function runNode(
   prewarmed: PrewarmedResources,
   options: RunNodeOptions = {},
 ): Promise<ExitCode> {
-  const natsServer = { stop: async () => {} };
+  const natsServer: { current?: SupervisedNatsServer } = {};
   const code = await runWithRestarts(values, peering, terminal, prewarmed, options, natsServer);
   // The server outlasts restarts of the node inside this process, and stops after the node has closed its connections.
-  await natsServer.stop();
+  await natsServer.current?.stop();
   scheduleForcedExit(code);
   return code;
 }
@@ -74,7 +74,7 @@ async function runWithRestarts(
   terminal: Terminal,
   prewarmed: PrewarmedResources,
   { companion, diskPollIntervalMs = DISK_POLL_INTERVAL_MS }: RunNodeOptions,
-  natsServer: { stop: () => Promise<void> },
+  natsServer: { current?: SupervisedNatsServer },
 ): Promise<ExitCode> {
   const log = createProcessLogger(values.logLevel, values.nodeId, terminal);
   let recordExit: (reason: string) => void = () => {};
@@ -123,7 +123,7 @@ async function runWithRestarts(
       terminal.err(`xcron: ${started.error}`);
       return EXIT_CODES.usage;
     }
-    natsServer.stop = started.value;
+    natsServer.current = started.value;
   }
   const manifest = readPackageManifest();
   const diskAlert = createDiskFullAlert(values, log);
@@ -137,6 +137,7 @@ async function runWithRestarts(
         values: { ...values, httpPort: port },
         peering,
         certificate: certificate?.value ?? null,
+        natsServer: natsServer.current,
         log,
         manifest,
         prewarmed: startCount === 1 ? prewarmed : undefined,

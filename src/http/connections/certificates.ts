@@ -48,7 +48,7 @@ export function readCertificate(files: CertificateFiles): Result<Certificate, st
 
 const CERTIFICATE = /-----BEGIN ((?:X509 |TRUSTED )?CERTIFICATE)-----[^-]*-----END \1-----/g;
 
-const parseCertificates = (file: Buffer): X509Certificate[] =>
+export const parseCertificates = (file: Buffer): X509Certificate[] =>
   (file.toString('latin1').match(CERTIFICATE) ?? []).map((text) => new X509Certificate(text));
 
 /**

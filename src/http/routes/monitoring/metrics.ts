@@ -198,7 +198,7 @@ const METRIC_DEFINITIONS: readonly MetricDefinition[] = [
 /** Sources of metrics outside the node. A member is null if it does not apply. */
 export interface ExternalMetricSources {
   readonly dataDirectory: string | null;
-  readonly certificateExpiresAtMs: (() => number) | null;
+  readonly certificateExpiresAtMs: () => number | null;
   readonly backups?: BackupMetrics | undefined;
 }
 
@@ -236,8 +236,11 @@ export function createMetricsRegistry(
     registry,
     'xcron_certificate_expires_timestamp_seconds',
     'gauge',
-    'When the HTTPS certificate of this node expires, in Unix time. No value without HTTPS.',
-    () => (certificateExpiresAtMs === null ? [] : singleSample(certificateExpiresAtMs() / 1_000)),
+    'The earliest expiry of the certificates that this node uses for HTTPS and in its own NATS server, in Unix time. No value without any.',
+    () => {
+      const atMs = certificateExpiresAtMs();
+      return atMs === null ? [] : singleSample(atMs / 1_000);
+    },
   );
   registerMetric(
     registry,

@@ -1,0 +1,90 @@
+import type { X509Certificate } from 'node:crypto';
+import { statSync } from 'node:fs';
+import { isIP } from 'node:net';
+import { dirname, resolve } from 'node:path';
+import { parseCertificates } from '../http/connections/certificates.ts';
+import { readRegularFile } from './nats-reload.ts';
+
+/** A nats-server's configuration and the TLS files that it names. Includes and variables are not followed. */
+export interface NatsServerFiles {
+  readonly paths: readonly string[];
+  /** The earliest expiry of a certificate or its CA. Null without TLS. */
+  readonly expiresAtMs: number | null;
+  /** What nats-server would load without complaint, although it lets anyone in or locks peers out. */
+  readonly defects: readonly string[];
+}
+
+const STRING_OR_COMMENT = /("[^"\n]*"|'[^'\n]*')|(?<!\S)(?:#|\/\/).*/g;
+const TLS_BLOCK = /\btls["\s:=]+\{[^{}]*\}|\btls\{[^{}]*\}/gi;
+
+/** Reads the files as they are now. One that cannot be read is left for the server to report. */
+export function readNatsServerFiles(config: string, nowMs: number): NatsServerFiles {
+  const text = readText(config).replace(STRING_OR_COMMENT, '$1');
+  const host = URL.parse(`nats://${findValue(text, 'advertise') ?? ''}`)?.hostname.replace(/[[\]]/g, '');
+  const paths = [config];
+  const defects = isComplete(text) ? [] : [`${config} is incomplete`];
+  // A copy that was cut short before the accounts is a valid configuration.
+  if (!/\b(?:nkey|password|token|include)\b/i.test(text)) defects.push(`${config} requires no login`);
+  const expiries: number[] = [];
+  for (const block of text.match(TLS_BLOCK) ?? []) {
+    const findPath = (key: string): string | undefined => {
+      const value = findValue(block, key);
+      return value === undefined ? undefined : resolve(dirname(config), value);
+    };
+    const certFile = findPath('cert_file');
+    const caFile = findPath('ca_file');
+    paths.push(...[certFile, findPath('key_file'), caFile].filter((path) => path !== undefined));
+    const chain = readCertificates(certFile);
+    const [leaf] = chain;
+    if (leaf === undefined) continue;
+    const issuer = readCertificates(caFile).find((ca) => chain.some((one) => one.verify(ca.publicKey)));
+    expiries.push(leaf.validToDate.getTime(), issuer?.validToDate.getTime() ?? Number.POSITIVE_INFINITY);
+    if (leaf.validToDate.getTime() <= nowMs) defects.push(`${certFile} has expired`);
+    if (leaf.validFromDate.getTime() > nowMs) defects.push(`${certFile} is not valid yet`);
+    if (caFile !== undefined && issuer === undefined) defects.push(`${certFile} is not from the CA in ${caFile}`);
+    if (host && !isValidForHost(leaf, host)) defects.push(`${certFile} was made for another host than ${host}`);
+  }
+  return { paths, expiresAtMs: expiries.length === 0 ? null : Math.min(...expiries), defects };
+}
+
+/** Returns a value that changes with the content, the owner or the mode of any of the files. */
+export const fingerprintFiles = (paths: readonly string[]): string =>
+  paths
+    .map((path) => {
+      try {
+        const { ino, size, ctimeNs } = statSync(path, { bigint: true });
+        return `${ino}/${size}/${ctimeNs}`;
+      } catch {
+        return 'none';
+      }
+    })
+    .join(' ');
+
+/** Older servers ignore a block that is still open at the end of the file. */
+function isComplete(text: string): boolean {
+  const syntax = text.replace(STRING_OR_COMMENT, '');
+  return syntax.split('{').length === syntax.split('}').length;
+}
+
+function findValue(text: string, key: string): string | undefined {
+  const found = new RegExp(`\\b${key}"?[\\s:=]+(?:"([^"\n]*)"|'([^'\n]*)'|([^\\s,;}]+))`, 'i').exec(text);
+  return found?.[1] ?? found?.[2] ?? found?.[3];
+}
+
+const isValidForHost = (certificate: X509Certificate, host: string): boolean =>
+  (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
+
+function readText(path: string): string {
+  const text = readRegularFile(path);
+  return text.ok ? text.value : '';
+}
+
+function readCertificates(path: string | undefined): readonly X509Certificate[] {
+  try {
+    const certificates = path === undefined ? [] : parseCertificates(Buffer.from(readText(path)));
+    // A damaged key throws only when it is read.
+    return certificates.filter(({ publicKey }) => publicKey.type === 'public');
+  } catch {
+    return [];
+  }
+}
