@@ -8,16 +8,12 @@ import { type BackupDestination, parseBackupNames, type StoredBackup } from '../
 import { createBackupDirectory } from '../../recovery/backup-directory.ts';
 import { parseBackupLocation } from '../../recovery/backup-location.ts';
 import { createTempDir } from '../../recovery/offline-commands.ts';
-import { SETTINGS, toCliFlag } from '../../server/config/settings.ts';
+import type { SettingValues } from '../../server/config/settings.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { Terminal } from '../terminal.ts';
 
-export interface BucketFlags {
-  readonly backupS3Endpoint?: string;
-  readonly backupS3Region?: string;
-  readonly backupS3Addressing?: string;
-}
+type BucketSettings = Partial<Pick<SettingValues, 'backupS3Endpoint' | 'backupS3Region' | 'backupS3Addressing'>>;
 
 const NEVER_ABORTED = new AbortController().signal;
 const OTHER_CLUSTERS_SHOWN_MAX = 3;
@@ -28,7 +24,7 @@ const OTHER_CLUSTERS_SHOWN_MAX = 3;
  */
 export async function withRestoreSource(
   source: string,
-  flags: BucketFlags,
+  settings: BucketSettings,
   { terminal, environment }: CommandContext,
   restore: (file: string) => Promise<ExitCode>,
 ): Promise<ExitCode> {
@@ -45,19 +41,14 @@ export async function withRestoreSource(
     if (!name.ok) return fail(EXIT_CODES.refused, name.error);
     return restore(name.value === null ? source : join(source, name.value));
   }
-  for (const name of ['backupS3Endpoint', 'backupS3Region', 'backupS3Addressing'] as const) {
-    const value = flags[name];
-    if (value && SETTINGS[name].read(value) === null)
-      return fail(EXIT_CODES.usage, `${toCliFlag(name)} is invalid; allowed: ${SETTINGS[name].allowed}`);
-  }
   const segments = location.key.split('/');
   const object = location.key.toLowerCase().endsWith('.backup') ? segments.pop() : undefined;
   const bucket = createBackupBucket({
     bucket: location.bucket,
     prefix: segments.join('/'),
-    endpoint: flags.backupS3Endpoint || null,
-    region: flags.backupS3Region || null,
-    addressing: SETTINGS.backupS3Addressing.read(flags.backupS3Addressing ?? ''),
+    endpoint: settings.backupS3Endpoint ?? null,
+    region: settings.backupS3Region ?? null,
+    addressing: settings.backupS3Addressing ?? null,
     environment,
   });
   const temporary = createTempDir(join(tmpdir(), 'xcron-restore-'));

@@ -10,8 +10,9 @@ import { SETTINGS } from '../../server/config/settings.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { Terminal } from '../terminal.ts';
-import { type BucketFlags, withRestoreSource } from './restore-source.ts';
+import { withRestoreSource } from './restore-source.ts';
 import { handleStorageErrors, printNothingChanged } from './store-maintenance.ts';
+import { readStoreSettings, type StoreFlags } from './store-settings.ts';
 
 /**
  * The `xcron store` commands for backup and restore, and for forcing a new cluster after the old one has lost its
@@ -42,30 +43,57 @@ export async function runBackup(
   });
 }
 
-export interface RestoreFlags extends BucketFlags {
-  readonly dataDir: string;
-  readonly nodeId: string;
+export interface RestoreFlags extends StoreFlags {
+  readonly nodeId?: string;
   readonly paused?: true;
 }
 
+interface RestoreTarget {
+  readonly dataDir: string;
+  readonly nodeId: string;
+  readonly isPaused: boolean;
+}
+
+const RESTORE_SETTINGS = [
+  'dataDir',
+  'nodeId',
+  'role',
+  'backupS3Endpoint',
+  'backupS3Region',
+  'backupS3Addressing',
+] as const;
+
 export async function runRestore(source: string, flags: RestoreFlags, context: CommandContext): Promise<ExitCode> {
   const { terminal } = context;
-  const { nodeId } = flags;
-  if (SETTINGS.nodeId.read(nodeId) === null) {
-    terminal.err(`xcron: --node-id ${escapeControlCharacters(nodeId)}; allowed: ${SETTINGS.nodeId.allowed}`);
+  if (flags.nodeId !== undefined && SETTINGS.nodeId.read(flags.nodeId) === null) {
+    terminal.err(`xcron: --node-id ${escapeControlCharacters(flags.nodeId)}; allowed: ${SETTINGS.nodeId.allowed}`);
     return EXIT_CODES.usage;
   }
-  return handleStorageErrors(terminal, undefined, () =>
-    withRestoreSource(source, flags, context, (file) => restoreFile(file, flags, terminal)),
+  const settings = readStoreSettings(flags, RESTORE_SETTINGS, context);
+  if (settings === null) return EXIT_CODES.usage;
+  const { dataDir = SETTINGS.dataDir.fallback, nodeId = SETTINGS.nodeId.fallback } = settings;
+  if (settings.role === 'worker')
+    return printNothingChanged(terminal, `${nodeId} is a worker node: restore with the settings of a voter`);
+  const target = { dataDir, nodeId, isPaused: flags.paused === true };
+  const code = await handleStorageErrors(terminal, undefined, () =>
+    withRestoreSource(source, settings, context, (file) => restoreFile(file, target, terminal)),
   );
+  if (code !== EXIT_CODES.done) return code;
+  if (settings.nodeId === undefined) {
+    terminal.out(
+      `No node id was given, so only ${nodeId} can start there. For another node, empty the directory and repeat this with its --config or --node-id.`,
+    );
+  }
+  terminal.out('In a cluster, restore only this node. Start the others with empty data directories and --join.');
+  return code;
 }
 
 async function restoreFile(
   file: string,
-  { dataDir, nodeId, paused }: RestoreFlags,
+  { dataDir, nodeId, isPaused }: RestoreTarget,
   terminal: Terminal,
 ): Promise<ExitCode> {
-  const result = await restoreStore(file, dataDir, nodeId as NodeId, { isPaused: paused === true });
+  const result = await restoreStore(file, dataDir, nodeId as NodeId, { isPaused });
   if (!result.ok) return printNothingChanged(terminal, result.error);
   const { backup: from, identity, tokens } = result.value;
   terminal.out(
@@ -77,7 +105,7 @@ async function restoreFile(
   terminal.out(
     'Callbacks that were in flight at that time are reclaimed at the first start, and sent again if their task allows it.',
   );
-  if (paused === true) {
+  if (isPaused) {
     terminal.out(
       'All scheduling is paused, so the node sends no callbacks. "xcron cluster resume" resumes scheduling, and the node then calls the real targets.',
     );
@@ -102,7 +130,7 @@ export async function runForceNewCluster(
         `${escapeControlCharacters(resolve(dataDir))}: node ${result.value.identity.nodeId}, only voter of the new cluster ${result.value.identity.clusterId}.`,
       );
       for (const line of describeQuorumLoss(result.value)) terminal.out(line);
-      terminal.out('Start it. Then let the other nodes join again, each with an empty directory.');
+      terminal.out('Start it. Then let the other nodes join again, each with an empty directory and --join.');
       return EXIT_CODES.done;
     }
     const { message, would } = result.error;

@@ -2,48 +2,69 @@ import { type Command, Option } from 'commander';
 import { SETTINGS, toEnvVarName } from '../../server/config/settings.ts';
 import type { ActionRunner } from '../action.ts';
 import type { RestoreFlags } from './store-backup.ts';
-import type { TruncateFlags } from './store-maintenance.ts';
+import type { StoreAction, StoreFlags } from './store-settings.ts';
 
 export function addStoreCommands(program: Command, run: ActionRunner): void {
   const store = program.command('store').description('check, back up and repair the data directory of a stopped node');
-  const dataDir = dataDirOption('data directory of the node');
+  const directory = dataDirOption('data directory of the node');
+  const config = new Option(
+    '--config <FILE>',
+    'configuration file of the node (default: ./xcron.toml, if there is one)',
+  );
+  const runOnStore = (flags: StoreFlags, action: StoreAction): Promise<void> =>
+    run(async (context) => (await import('./store-settings.ts')).withDataDir(flags, context, action));
   store
     .command('check')
     .description('read and verify every entry of the log, without changing anything')
     .addOption(dataDirOption('data directory of the node, or a backup'))
+    .addOption(config)
     .option('--json', 'print the report as JSON')
-    .action((options: { readonly dataDir: string; readonly json?: true }) =>
-      run(async (context) => (await import('./store-maintenance.ts')).runStoreCheck(options, context)),
+    .action((options: StoreFlags & { readonly json?: true }) =>
+      runOnStore(options, async (dataDir, context) =>
+        (await import('./store-maintenance.ts')).runStoreCheck({ ...options, dataDir }, context),
+      ),
     );
   store
     .command('truncate')
     .description('truncate a corrupt log before the corruption; everything after it is lost')
-    .addOption(dataDir)
+    .addOption(directory)
+    .addOption(config)
     .option('--accept-loss', 'confirm that entries may be lost; without it, nothing is changed')
-    .action((options: TruncateFlags) =>
-      run(async (context) => (await import('./store-maintenance.ts')).runTruncate(options, context)),
+    .action((options: StoreFlags & { readonly acceptLoss?: true }) =>
+      runOnStore(options, async (dataDir, context) =>
+        (await import('./store-maintenance.ts')).runTruncate({ ...options, dataDir }, context),
+      ),
     );
   store
     .command('rebuild')
     .description('move a corrupt state file aside; the next start rebuilds it from the log')
-    .addOption(dataDir)
-    .action((options: { readonly dataDir: string }) =>
-      run(async (context) => (await import('./store-maintenance.ts')).runRebuild(options, context)),
+    .addOption(directory)
+    .addOption(config)
+    .action((options: StoreFlags) =>
+      runOnStore(options, async (dataDir, context) =>
+        (await import('./store-maintenance.ts')).runRebuild({ ...options, dataDir }, context),
+      ),
     );
   store
     .command('defrag')
     .description('shrink the state file by the space that deleted and converted runs have freed')
-    .addOption(dataDir)
-    .action((options: { readonly dataDir: string }) =>
-      run(async (context) => (await import('./store-maintenance.ts')).runDefrag(options, context)),
+    .addOption(directory)
+    .addOption(config)
+    .action((options: StoreFlags) =>
+      runOnStore(options, async (dataDir, context) =>
+        (await import('./store-maintenance.ts')).runDefrag({ ...options, dataDir }, context),
+      ),
     );
   store
     .command('backup')
     .description('write the state, the members and the cluster id to one file with checksums')
     .argument('<FILE>', 'a new file')
-    .addOption(dataDir)
-    .action((file: string, options: { readonly dataDir: string }) =>
-      run(async (context) => (await import('./store-backup.ts')).runBackup(file, options, context)),
+    .addOption(directory)
+    .addOption(config)
+    .action((file: string, options: StoreFlags) =>
+      runOnStore(options, async (dataDir, context) =>
+        (await import('./store-backup.ts')).runBackup(file, { ...options, dataDir }, context),
+      ),
     );
   store
     .command('rescue')
@@ -51,10 +72,13 @@ export function addStoreCommands(program: Command, run: ActionRunner): void {
       'save every intact task from a corrupt data directory, and list the others; does not modify the directory',
     )
     .argument('<FILE>', 'a new file outside of the directory, for "xcron store restore"')
-    .addOption(dataDir)
+    .addOption(directory)
+    .addOption(config)
     .option('--backup <PATH>', 'save the tasks of this corrupt backup instead')
-    .action((file: string, options: { readonly dataDir: string; readonly backup?: string }) =>
-      run(async (context) => (await import('./store-rescue.ts')).runRescue(file, options, context)),
+    .action((file: string, options: StoreFlags & { readonly backup?: string }) =>
+      runOnStore(options, async (dataDir, context) =>
+        (await import('./store-rescue.ts')).runRescue(file, { ...options, dataDir }, context),
+      ),
     );
   store
     .command('restore')
@@ -64,7 +88,8 @@ export function addStoreCommands(program: Command, run: ActionRunner): void {
       'a backup file or s3://BUCKET/KEY.backup; or a directory or s3://BUCKET/PREFIX, for its newest scheduled backup',
     )
     .addOption(dataDirOption('the empty directory'))
-    .option('--node-id <ID>', 'name of the node', SETTINGS.nodeId.fallback)
+    .addOption(config)
+    .option('--node-id <ID>', `name of the node (default: from its settings, or ${SETTINGS.nodeId.fallback})`)
     .option('--paused', 'send no callbacks until "xcron cluster resume", to test a restore')
     .addOption(
       new Option('--backup-s3-endpoint <URL>', SETTINGS.backupS3Endpoint.help).env(toEnvVarName('backupS3Endpoint')),
@@ -83,26 +108,28 @@ export function addStoreCommands(program: Command, run: ActionRunner): void {
   store
     .command('force-new-cluster')
     .description('make this node the only voter of a new cluster; changes that never reached it are lost')
-    .addOption(dataDir)
+    .addOption(directory)
+    .addOption(config)
     .option('--i-know-this-loses-quorum', 'confirm that changes committed by a quorum of the old voters may be lost')
-    .action((options: { readonly dataDir: string; readonly iKnowThisLosesQuorum?: true }) =>
-      run(async (context) => (await import('./store-backup.ts')).runForceNewCluster(options, context)),
+    .action((options: StoreFlags & { readonly iKnowThisLosesQuorum?: true }) =>
+      runOnStore(options, async (dataDir, context) =>
+        (await import('./store-backup.ts')).runForceNewCluster({ ...options, dataDir }, context),
+      ),
     );
   program
     .command('verify-state')
     .description('rebuild the state from the log and compare it with the state file, by hash')
-    .addOption(dataDir)
-    .action((options: { readonly dataDir: string }) =>
-      run(async (context) => (await import('./store-maintenance.ts')).runVerifyState(options, context)),
+    .addOption(directory)
+    .addOption(config)
+    .action((options: StoreFlags) =>
+      runOnStore(options, async (dataDir, context) =>
+        (await import('./store-maintenance.ts')).runVerifyState({ ...options, dataDir }, context),
+      ),
     );
 }
 
-/**
- * Creates the `--data-dir` option. It honours the same environment variable as `xcron serve`; otherwise a command would
- * operate on a different directory.
- */
-function dataDirOption(description: string): Option {
-  const { fallback } = SETTINGS.dataDir;
-  const option = new Option('--data-dir <PATH>', description).env(toEnvVarName('dataDir'));
-  return option.default(fallback).argParser((path) => (path === '' ? fallback : path));
-}
+/** An empty path counts as none, as it does in the variable. */
+const dataDirOption = (description: string): Option =>
+  new Option('--data-dir <PATH>', `${description} (default: from its settings, or ${SETTINGS.dataDir.fallback})`).env(
+    toEnvVarName('dataDir'),
+  );

@@ -20,7 +20,7 @@ import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { printStorageDiagnosis } from '../serve/print-problems.ts';
 import type { Terminal } from '../terminal.ts';
 
-export interface TruncateFlags {
+interface TruncateFlags {
   readonly dataDir: string;
   readonly acceptLoss?: true;
 }

@@ -88,12 +88,7 @@ export function loadConfiguration(input: ConfigurationInput): LoadConfigurationR
   const file = input.readsFile === false ? EMPTY_FILE_SETTINGS : readFile(input);
   const warnings = [...findUnknownVariables(environment), ...findQuotedSecrets(environment), ...file.notes];
   const problems = [...file.problems];
-  const sources: readonly SettingSource[] = [
-    (name) => fromFlags(name, flags),
-    (name) => fromEnvironment(name, environment),
-    (name) => file.rawValues.get(name),
-    (name) => (input.defaults?.[name] === undefined ? undefined : { text: `${input.defaults[name]}`, from: 'default' }),
-  ];
+  const sources = listSources(input, file);
   const values: Partial<Record<SettingName, unknown>> = {};
   const from: Partial<Record<SettingName, string>> = {};
   for (const name of SETTING_NAMES) {
@@ -111,6 +106,12 @@ export function loadConfiguration(input: ConfigurationInput): LoadConfigurationR
     values[name] = value;
     from[name] = found?.from ?? 'default';
   }
+  // One file serves both to bootstrap a cluster and to join it later.
+  const isFromFile = (name: SettingName): boolean => from[name] === file.rawValues.get(name)?.from;
+  if (values.join === true && !isFromFile('join') && isFromFile('peers')) {
+    values.peers = [];
+    from.peers = 'overridden by join';
+  }
   // The cast is safe, because each value was parsed by the setting of the same name.
   const complete = values as SettingValues;
   if (problems.length === 0) problems.push(...validateSettingCombinations(complete));
@@ -124,6 +125,27 @@ export function loadConfiguration(input: ConfigurationInput): LoadConfigurationR
     newNodeErrors: complete.peers.length > 0 || complete.join ? [] : file.newNodeErrors,
     file: file.path,
   };
+}
+
+/**
+ * Reads only the named settings, none of them a secret, for a command that does not start the node. A setting that no
+ * source gives is absent from the result.
+ */
+export function loadSettings<Name extends SettingName>(
+  input: ConfigurationInput,
+  names: readonly Name[],
+): Result<Partial<Pick<SettingValues, Name>>, readonly string[]> {
+  const file = input.readsFile === false ? EMPTY_FILE_SETTINGS : readFile(input);
+  const sources = listSources(input, file);
+  const problems = [...file.problems];
+  const values: Partial<Record<Name, unknown>> = {};
+  for (const name of names) {
+    const found = sources.map((source) => source(name)).find((given) => given !== undefined);
+    if (found === undefined) continue;
+    values[name] = SETTINGS[name].read(found.text);
+    if (values[name] === null) problems.push(formatInvalidValue(name, found));
+  }
+  return problems.length > 0 ? refused(problems) : ok(values as Partial<Pick<SettingValues, Name>>);
 }
 
 const LOOPBACK_ONLY_WARNING =
@@ -159,6 +181,13 @@ function readFile({ flags, environment, readText }: ConfigurationInput): FileSet
 }
 
 type SettingSource = (name: SettingName) => RawSetting | undefined;
+
+const listSources = ({ flags, environment, defaults }: ConfigurationInput, file: FileSettings): SettingSource[] => [
+  (name) => fromFlags(name, flags),
+  (name) => fromEnvironment(name, environment),
+  (name) => file.rawValues.get(name),
+  (name) => (defaults?.[name] === undefined ? undefined : { text: `${defaults[name]}`, from: 'default' }),
+];
 
 function fromFlags(name: SettingName, flags: NodeFlags): RawSetting | undefined {
   const given = listAcceptedNames(name).find((alias) => flags[alias] !== undefined);

@@ -301,7 +301,11 @@ export const SETTINGS = {
     [],
     'nodes that form a new cluster, including this one; only used while the data directory is empty',
   ),
-  join: setting(booleanType, false, 'with an empty data directory: join an existing cluster'),
+  join: setting(
+    booleanType,
+    false,
+    'with an empty data directory: join an existing cluster, even if the file sets peers',
+  ),
   role: setting<NodeRole>(oneOf(NODE_ROLES), 'voter', 'a worker node sends callbacks and never votes'),
   natsUser: optional(visibleAscii('NAME', 1, USER_CHARS_MAX), 'user name for the NATS server'),
   natsPassword: secret(token, 'password of the NATS user'),

@@ -41,6 +41,34 @@ describe('xcron store backup, restore, force-new-cluster', () => {
     assert.deepEqual(tasks.ok && tasks.value.map(({ definition }) => definition.name), ['kept']);
   });
 
+  test('the store commands take the directory and the node id from the settings of the node', async (t) => {
+    const directory = createTemporaryDirectory(t);
+    const at = (name: string): string => join(directory, name);
+    const store = (...args: readonly string[]) => runCliInProcess(['store', ...args]);
+    const configure = (name: string, lines: string): string => {
+      writeFileSync(at(`${name}.toml`), `paths_relative_to_file = true\ndata_dir = "${name}"\n${lines}`);
+      return at(`${name}.toml`);
+    };
+    await (await startReadyNode(at('old'))).stop();
+    assert.equal((await store('backup', at('b'), '--config', configure('old', ''))).code, 0);
+
+    // The commands need no secret, so they work for a user who cannot read one.
+    const config = configure('new', 'node_id = "n2"\napi_token_file = "missing"');
+    const restored = await store('restore', at('b'), '--config', config);
+    assert.match(restored.out, /new: node n2, only member/, restored.err);
+    assert.doesNotMatch(restored.out, /No node id was given/);
+    assert.match((await store('check', '--config', config)).out, /new: intact\. Node n2/);
+    assert.match((await store('check', '--config', config, '--data-dir', at('old'))).out, /old: intact\. Node n1/);
+
+    const unnamed = await store('restore', at('b'), '--data-dir', at('unnamed'));
+    assert.match(unnamed.out, /No node id was given, so only n1 can start there/);
+    const worker = await store('restore', at('b'), '--config', configure('w1', 'node_id = "w1"\nrole = "worker"'));
+    assert.deepEqual([worker.code, /w1 is a worker node/.test(worker.err)], [1, true]);
+    const mistyped = await store('restore', at('b'), '--config', configure('typo', 'node_di = "n2"'));
+    assert.deepEqual([mistyped.code, /unknown key node_di/.test(mistyped.err)], [2, true]);
+    assert.equal((await store('rebuild', '--config', at('missing.toml'))).code, 2);
+  });
+
   test('a node restored with --paused sends no runs, retries or notifications until it is resumed', async (t) => {
     const directory = createTemporaryDirectory(t);
     const at = (name: string): string => join(directory, name);

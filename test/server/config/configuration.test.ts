@@ -340,6 +340,17 @@ describe('NATS and cluster settings', () => {
       assert.ok(loadValidConfiguration({ flags: { natsUrl, ...flags } }).ok);
   });
 
+  test('join from a flag or a variable overrides the peers of a file, but join in the same file contradicts them', () => {
+    const toml = 'nats_url = "127.0.0.1"\npeers = ["n1", "n2", "n3"]';
+    for (const given of [{ flags: { join: 'true' } }, { environment: { XCRON_JOIN: 'true' } }]) {
+      const { values } = loadValidConfiguration({ ...tomlSource(toml), ...given });
+      assert.deepEqual([values.join, values.peers], [true, []]);
+    }
+    const { values } = loadValidConfiguration({ ...tomlSource(toml), environment: { XCRON_JOIN: 'false' } });
+    assert.deepEqual(values.peers, ['n1', 'n2', 'n3']);
+    assert.match(configurationErrors(tomlSource(`${toml}\njoin = true`)).join(), /contradict each other/);
+  });
+
   test('a remote NATS server requires a cluster secret or NATS credentials, to prevent impersonation', () => {
     assert.match(
       configurationErrors({ flags: { ...peers, ...remoteNats } }).join(),

@@ -1,0 +1,33 @@
+import { loadSettings } from '../../server/config/configuration.ts';
+import { readSmallTextFile } from '../../server/config/read-text-file.ts';
+import { SETTINGS, type SettingName, type SettingValues } from '../../server/config/settings.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+
+/** The `store` commands read the same settings as `xcron serve`. Otherwise they would work on another directory. */
+
+export interface StoreFlags {
+  readonly dataDir?: string;
+  readonly config?: string;
+}
+
+export type StoreAction = (dataDir: string, context: CommandContext) => Promise<ExitCode>;
+
+/** Returns the settings that are given, or null after printing what is wrong with them. */
+export function readStoreSettings<Name extends SettingName>(
+  flags: StoreFlags,
+  names: readonly Name[],
+  { terminal, environment }: CommandContext,
+): Partial<Pick<SettingValues, Name>> | null {
+  const given = Object.fromEntries(Object.entries(flags).filter(([, value]) => value !== ''));
+  const loaded = loadSettings({ flags: given, environment, readText: readSmallTextFile }, names);
+  if (loaded.ok) return loaded.value;
+  for (const problem of loaded.error) terminal.err(`xcron: ${problem}`);
+  return null;
+}
+
+export async function withDataDir(flags: StoreFlags, context: CommandContext, action: StoreAction): Promise<ExitCode> {
+  // A broken configuration file must not prevent the repair of a directory that is named directly.
+  if (flags.dataDir) return action(flags.dataDir, context);
+  const settings = readStoreSettings(flags, ['dataDir'], context);
+  return settings === null ? EXIT_CODES.usage : action(settings.dataDir ?? SETTINGS.dataDir.fallback, context);
+}
