@@ -1,6 +1,6 @@
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { runChild } from '../../src/cli/launch/child.mjs';
+import { runChild, runPreparation } from '../../src/cli/launch/child.mjs';
 
 /** A program that the tests run, and that npm cannot install. */
 export interface SystemTool {
@@ -143,7 +143,9 @@ export const localMachine: HostMachine = {
   environment: process.env,
   has: (command) => findProgram(command) !== null,
   run: (command, args) =>
-    runChild(command, args, { stdio: ['ignore', 2, 2], env: { ...process.env, DEBIAN_FRONTEND: 'noninteractive' } }),
+    runPreparation(() =>
+      runChild(command, args, { stdio: ['ignore', 2, 2], env: { ...process.env, DEBIAN_FRONTEND: 'noninteractive' } }),
+    ),
   print: (line) => process.stderr.write(`xcron: ${line}\n`),
 };
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, renameSync, rmSync, utimesSync } from 'node:fs';
+import { constants } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -31,6 +32,13 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
   });
 }
 console.log(\`pid=\${process.pid}\`);
+`;
+
+/** A step that runs until a signal arrives. It then succeeds, as if it had just been about to finish. */
+const STEP_THAT_SUCCEEDS = `
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT']) process.on(signal, () => process.exit(0));
+setInterval(() => {}, 1_000);
+console.log('the step runs');
 `;
 
 function createProject(t: TestContext, engines: string, main: string): LauncherProject {
@@ -308,6 +316,17 @@ describe('dependency installation', () => {
     assert.ok(!existsSync(join(fixture.root, '.installing')));
   });
 
+  test('a signal during an installation that still succeeds starts nothing, and releases the lock', async (t) => {
+    const fixture = createFreshClone(t);
+    fixture.write('npm/npm-cli.js', STEP_THAT_SUCCEEDS);
+    const launcher = fixture.start([XCRON], AS_NPM_SCRIPT);
+    await launcher.waitForOutput(/the step runs/);
+    launcher.process.kill('SIGINT');
+    const { code, stdout } = await launcher.ended;
+    assert.deepEqual([code, stdout], [130, '']);
+    assert.ok(!existsSync(join(fixture.root, '.installing')));
+  });
+
   for (const [ownerState, hasPidFile] of [
     ['dead', true],
     ['unknown', false],
@@ -399,6 +418,30 @@ describe('the dashboard build', () => {
     await fixture.run([XCRON, 'serve'], { npm_lifecycle_event: 'npx' });
     assert.equal(countBuilds(fixture), 0);
   });
+
+  const STEP_THAT_DIES = "setInterval(() => {}, 1_000); console.log('the step runs');";
+  const SCRIPT = `import { ensureBuilt } from '../src/cli/launch/build.mjs';
+await ensureBuilt(process.cwd(), console.error);
+console.log('ran');`;
+  for (const [signal, args, step] of [
+    ['SIGINT', [XCRON, 'serve'], STEP_THAT_DIES],
+    ['SIGTERM', [XCRON, 'serve'], STEP_THAT_SUCCEEDS],
+    ['SIGHUP', [XCRON, 'cron'], STEP_THAT_DIES],
+    ['SIGQUIT', [RUN, 'ops/script.ts'], STEP_THAT_SUCCEEDS],
+  ] as const) {
+    test(`${signal} during the build for ${args[1]} ends the command before its next step`, async (t) => {
+      const fixture = createProjectWithUi(t);
+      fixture.write('ops/tools/build-bundle.ts', step);
+      fixture.write('ops/script.ts', SCRIPT);
+      const launcher = fixture.start(args, AS_NPM_SCRIPT);
+      await launcher.waitForOutput(/the step runs/);
+      launcher.process.kill(signal);
+      // The step shares the launcher's output, so this also waits for its end.
+      const { code, stdout, stderr } = await launcher.ended;
+      assert.deepEqual([code, stdout, countBuilds(fixture)], [128 + constants.signals[signal], '', 0]);
+      assert.doesNotMatch(stderr, /could not be built/);
+    });
+  }
 
   test('npm start reports a failed dashboard build and starts the node without it', async (t) => {
     const fixture = createProjectWithUi(t);

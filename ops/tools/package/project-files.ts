@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { runChild } from '../../../src/cli/launch/child.mjs';
+import { runChild, runPreparation } from '../../../src/cli/launch/child.mjs';
 
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
@@ -13,4 +13,6 @@ export const writeJson = (path: string, content: unknown): void =>
 
 /** Runs the project's compiler with its output on stderr, and resolves to its exit code. */
 export const runTsc = (args: readonly string[]): Promise<number> =>
-  runChild(join(ROOT, 'node_modules', '.bin', 'tsc'), args, { cwd: ROOT, stdio: ['ignore', 2, 2] });
+  runPreparation(() =>
+    runChild(join(ROOT, 'node_modules', '.bin', 'tsc'), args, { cwd: ROOT, stdio: ['ignore', 2, 2] }),
+  );

@@ -3,7 +3,7 @@
 // This file is plain JavaScript, like all code that the launcher uses.
 import { existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { runNode } from './child.mjs';
+import { runNode, runPreparation } from './child.mjs';
 import { isClone, pinnedNode } from './runtime.mjs';
 
 /** The dashboard build. */
@@ -67,7 +67,7 @@ export const needsBuild = (root, artifact) =>
 
 /**
  * Builds the artifacts that are out of date. A node also runs without them, so a failed build is only reported, and the
- * result is false.
+ * result is false. A signal during a build ends this process.
  */
 export async function ensureBuilt(root, print, artifacts = [BUNDLE, PAGES]) {
   let built = true;
@@ -76,10 +76,8 @@ export async function ensureBuilt(root, print, artifacts = [BUNDLE, PAGES]) {
     print(artifact.doing);
     // The build script must not write to this process's stdout, which another program may be parsing.
     const stdio = ['ignore', 2, 2, 'ipc'];
-    const code = await runNode(pinnedNode(root) ?? process.execPath, [join(root, artifact.builder)], {
-      cwd: root,
-      stdio,
-    });
+    const node = pinnedNode(root) ?? process.execPath;
+    const code = await runPreparation(() => runNode(node, [join(root, artifact.builder)], { cwd: root, stdio }));
     if (code === 0) continue;
     print(artifact.without);
     built = false;

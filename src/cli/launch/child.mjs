@@ -2,6 +2,7 @@
 // that this process receives.
 import { spawn } from 'node:child_process';
 import { constants } from 'node:os';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
 const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2'];
@@ -40,6 +41,26 @@ export function runChild(command, args, options = {}) {
     child.once('error', (error) => settle(() => reject(error)));
     child.once('exit', (code, signal) => settle(() => resolve(code ?? 128 + constants.signals[signal])));
   });
+}
+
+/**
+ * Runs a step that prepares the actual command, such as a build. A signal that `runChild` forwards is meant for the
+ * whole command, so this process exits with 128 + n once the step has ended, even if the step has succeeded.
+ */
+export async function runPreparation(step) {
+  let received;
+  const record = (signal) => {
+    received ??= signal;
+  };
+  for (const signal of FORWARDED_SIGNALS) process.on(signal, record);
+  try {
+    return await step();
+  } finally {
+    // A signal that arrived together with the child's exit has not been handled yet.
+    await nextTurn();
+    for (const signal of FORWARDED_SIGNALS) process.off(signal, record);
+    if (received !== undefined) process.exit(128 + constants.signals[received]);
+  }
 }
 
 /**

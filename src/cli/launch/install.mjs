@@ -3,7 +3,7 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { runChild, runNode } from './child.mjs';
+import { runChild, runNode, runPreparation } from './child.mjs';
 import { readJson } from './runtime.mjs';
 
 const LOCK_POLL_MS = 100;
@@ -51,15 +51,17 @@ export async function install(root, isDone, print) {
     if (!hasWarned) print('another process is installing packages; waiting for it');
     await delay(LOCK_POLL_MS);
   }
-  try {
-    if (isDone()) return 0;
-    print('installing the packages of package-lock.json (npm ci) …');
-    const code = await npmCi(root);
-    if (code !== 0 && code < 128) print('npm ci failed: see above');
-    return code;
-  } finally {
-    removeLock(lock);
-  }
+  return runPreparation(async () => {
+    try {
+      if (isDone()) return 0;
+      print('installing the packages of package-lock.json (npm ci) …');
+      const code = await npmCi(root);
+      if (code !== 0 && code < 128) print('npm ci failed: see above');
+      return code;
+    } finally {
+      removeLock(lock);
+    }
+  });
 }
 
 function npmCi(root) {
