@@ -36,7 +36,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.instance }} is not ready"
-          description: "Request `/readyz` on the node, and look up its `reason` in the runbook."
+          description: "Run `xcron doctor` on the node, or request `/readyz` with its token, and look up its `reason` in the runbook."
 
       - alert: XcronNoLeader
         expr: max by (job) (xcron_leader{job="xcron"}) == 0

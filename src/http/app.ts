@@ -198,6 +198,7 @@ export function createApp(options: AppOptions): App {
           file: request.file,
           signal: getReadSignal(route, queryParams, request.json, request.raw.socket),
           isHead: request.method === 'HEAD',
+          isTrusted: () => authenticator.isTrusted(request.headers),
           runWaiting: (wait, jobCount) => waitingRequests.run(request.raw.socket, wait, jobCount),
           async runPoll(poll, execute) {
             const outcome = await pollPacer.run(poll, execute);

@@ -87,6 +87,8 @@ export interface ApiRequest {
   readonly signal?: AbortSignal | undefined;
   /** True for a HEAD request, whose response body is discarded. */
   readonly isHead?: boolean;
+  /** Whether the client of a public route has a valid token or needs none. Absent on the fast path. */
+  readonly isTrusted?: () => boolean;
   /** Runs a long wait within the limits of the server (`WaitingRequests.run`). Absent on the fast path. */
   readonly runWaiting?: (wait: (signal: AbortSignal) => Promise<void>, jobCount?: number) => Promise<boolean>;
   /** Runs the poll of a worker within the limits of the server. Absent on the fast path. */

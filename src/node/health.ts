@@ -18,6 +18,28 @@ export interface NodeHealth {
 
 type LifecycleState = NodeHealth['state'];
 
+export const SCHEDULING_PAUSED_WARNING =
+  'all scheduling is paused, so no task runs: resume it with "xcron cluster resume"';
+
+const DETAILS_HINT = 'run "xcron doctor" on its machine, or send a token, for details';
+const PUBLIC_REASONS: Readonly<Record<LifecycleState, string | null>> = {
+  booting: `starting, or waiting to enter its cluster: ${DETAILS_HINT}`,
+  recovering: `waiting for a leader, or catching up: ${DETAILS_HINT}`,
+  serving: null,
+  draining: 'stopping: waiting for callbacks in flight',
+  storageFailed: `writing to disk failed, so writes are refused: ${DETAILS_HINT}`,
+  halted: `halted: ${DETAILS_HINT}`,
+  stopped: 'stopped',
+};
+
+/** The report for a client without a token. Any text may name a peer, so this one consists only of constants. */
+export function toPublicHealth({ state, ready, warnings }: NodeHealth): NodeHealth {
+  const health = { state, ready, reason: PUBLIC_REASONS[state] };
+  const toPublicWarning = (warning: string): string =>
+    warning === SCHEDULING_PAUSED_WARNING ? SCHEDULING_PAUSED_WARNING : `this node has a warning: ${DETAILS_HINT}`;
+  return warnings === undefined ? health : { ...health, warnings: [...new Set(warnings.map(toPublicWarning))] };
+}
+
 /** Builds the node's health report, including the reason why it is not ready. */
 export function buildHealth(
   state: LifecycleState,
@@ -31,7 +53,7 @@ export function buildHealth(
     booting: 'opening the data directory',
     recovering: waitReason,
     serving: null,
-    draining: 'stopping: waiting for callbacks in flight',
+    draining: PUBLIC_REASONS.draining,
     storageFailed:
       `writing to disk failed, so writes are refused: ${failure}. If the disk is full, the node restarts automatically once space is ` +
       'available; after any other failure, repair the disk and restart the node',

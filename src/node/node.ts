@@ -9,13 +9,11 @@ import type { TokenVerifier } from '../service/token-authenticator.ts';
 import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
 import type { SchedulerNode } from './api.ts';
 import type { NodeDeps } from './dependencies.ts';
-import { buildHealth, describeRecoveryWait, type NodeHealth } from './health.ts';
+import { buildHealth, describeRecoveryWait, type NodeHealth, SCHEDULING_PAUSED_WARNING } from './health.ts';
 import { shutDown } from './shutdown.ts';
 import { createSubsystems, type Subsystems } from './subsystems.ts';
 import { IdleWaiter } from './wait-until-idle.ts';
 import { startSubsystems } from './wiring.ts';
-
-const SCHEDULING_PAUSED_WARNING = 'all scheduling is paused, so no task runs: resume it with "xcron cluster resume"';
 
 /** A running node. Its methods delegate to the subsystems (`subsystems.ts`). */
 export class Node implements SchedulerNode {

@@ -3,7 +3,9 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { Compile } from 'typebox/compile';
 import { clusterStatusSchema } from '../../src/admin/read-operations.ts';
+import { generateToken, hashToken } from '../../src/http/auth/authenticate.ts';
 import { healthSchema, previewSchema } from '../../src/http/responses/schemas.ts';
+import { SCHEDULING_PAUSED_WARNING } from '../../src/node/health.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { parseDuration, serializeDuration } from '../../src/text/duration.ts';
 import { randomizedTest } from '../support/randomized.ts';
@@ -18,6 +20,32 @@ test('/livez returns 200 in any node state, and /readyz reports whether the node
   assert.ok(Compile(healthSchema).Check(notReady.json));
   assert.deepEqual([notReady.status, jsonBodyOf(notReady).reason], [503, 'no space left']);
   assert.equal((await inject('GET', '/livez')).status, 200);
+});
+
+test('on a node that requires a token, /readyz names peers only to a client with a valid one', async (t) => {
+  const token = 't'.repeat(32);
+  const metricsToken = 'm'.repeat(32);
+  const clusterToken = generateToken();
+  const { inject, node } = createTestServer({ token, metricsToken });
+  t.mock.method(node.tokens, 'isValid', (hash: string) => hash === hashToken(clusterToken));
+  const warnings = [SCHEDULING_PAUSED_WARNING, 'no contact with peer-b', 'peer-c.example:4222 refuses connections'];
+  const read = (presented: string | null) =>
+    inject('GET', '/readyz', { headers: presented === null ? {} : { authorization: `Bearer ${presented}` } });
+  for (const state of ['booting', 'recovering', 'serving', 'draining', 'storageFailed', 'halted', 'stopped'] as const) {
+    const ready = state === 'serving';
+    const health = { ready, state, reason: ready ? null : 'waiting for peer-a', warnings };
+    node.setHealth(health);
+    for (const presented of [token, clusterToken]) assert.deepEqual((await read(presented)).json, health);
+    for (const presented of [null, 'wrong', metricsToken, generateToken()]) {
+      const response = await read(presented);
+      const shown = jsonBodyOf(response);
+      assert.doesNotMatch(response.text, /peer-/);
+      assert.ok(Compile(healthSchema).Check(response.json));
+      assert.deepEqual([response.status, shown.ready, shown.state], [ready ? 200 : 503, ready, state]);
+      assert.equal(shown.reason === null, ready);
+      assert.match(String(shown.warnings), /^all scheduling is paused.*this node has a warning/);
+    }
+  }
 });
 
 test('/v1/cluster returns the documented fields and matches its schema', async () => {

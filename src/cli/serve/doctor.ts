@@ -33,14 +33,13 @@ import type { NodeFlags } from '../../server/config/configuration.ts';
 import { getCertificateFiles } from '../../server/config/configuration-rules.ts';
 import { describeListenError, formatHttpUrl, probeListenAddress } from '../../server/config/listen-address.ts';
 import { findPathMistake } from '../../server/config/new-node-checks.ts';
-import { findOwnNodeUrl } from '../../server/config/own-node-url.ts';
 import type { SettingValues } from '../../server/config/settings.ts';
 import { readNatsServerFiles } from '../../server/nats-server-files.ts';
 import { findNatsServer } from '../../server/nats-server-program.ts';
 import { createBackupDestination } from '../../server/scheduled-backups.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import { trustOwnIssuer } from './own-issuer.ts';
+import { locateOwnNode } from './own-node.ts';
 import { loadConfigurationOrReport } from './print-problems.ts';
 
 interface CheckResult {
@@ -323,13 +322,16 @@ async function checkPort(values: SettingValues): Promise<readonly CheckResult[]>
   const error = await probeListenAddress(host, port);
   const where = formatHttpUrl(host, port, getCertificateFiles(values) !== null);
   if (error === null) return [checkResult('port', 'ok', port === 0 ? `any free port on ${host}` : `${where} is free`)];
-  const url = findOwnNodeUrl(values);
-  const nodeWarnings = error.code === 'EADDRINUSE' ? await fetchNodeWarnings(url, values) : null;
+  const node = locateOwnNode(values);
+  if (!node.ok) return [checkResult('port', 'failed', `${where} is not free, and ${node.error}`, EXIT_CODES.usage)];
+  const { url } = node.value;
+  const token = node.value.readToken();
+  const nodeWarnings = error.code === 'EADDRINUSE' ? await fetchNodeWarnings(url, token) : null;
   if (nodeWarnings === null)
     return [checkResult('port', 'failed', describeListenError(error, host, port), EXIT_CODES.usage)];
-  const metrics = await fetchMetrics(url, values.apiToken);
+  const metrics = await fetchMetrics(url, token);
   const calendarWarnings = metrics.ok ? describeExpiringCalendars(metrics.value, Date.now()) : [metrics.error];
-  const problems = await fetchProblems(url, values.apiToken);
+  const problems = await fetchProblems(url, token);
   return [
     checkResult('port', 'warning', `an xcron node is already running at ${where}`),
     ...nodeWarnings.map((message) => checkResult('running node', 'warning', message)),
@@ -339,17 +341,17 @@ async function checkPort(values: SettingValues): Promise<readonly CheckResult[]>
   ];
 }
 
-/**
- * Fetches the errors and warnings that a node reports at /readyz, which needs no token. Returns null if no node runs at
- * this URL.
- */
-async function fetchNodeWarnings(url: string, values: SettingValues): Promise<readonly string[] | null> {
+const fetchFromNode = (url: string, token: string | null): Promise<Response> =>
+  fetch(url, {
+    headers: token === null ? {} : { authorization: `Bearer ${token}` },
+    signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
+    redirect: 'manual',
+  });
+
+/** Fetches the errors and warnings that a node reports at /readyz. Returns null if no node runs at this URL. */
+async function fetchNodeWarnings(url: string, token: string | null): Promise<readonly string[] | null> {
   try {
-    trustOwnIssuer(values);
-    const response = await fetch(`${url}/readyz`, {
-      signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
-      redirect: 'manual',
-    });
+    const response = await fetchFromNode(`${url}/readyz`, token);
     const { ready, reason, warnings } = (await response.json()) as Partial<NodeHealth>;
     if (typeof ready !== 'boolean') return null;
     return [...(typeof reason === 'string' ? [reason] : []), ...(Array.isArray(warnings) ? warnings.map(String) : [])];
@@ -361,11 +363,7 @@ async function fetchNodeWarnings(url: string, values: SettingValues): Promise<re
 /** Fetches the cluster problems. The public /readyz omits them, because they contain private names. */
 async function fetchProblems(url: string, token: string | null): Promise<readonly string[]> {
   try {
-    const response = await fetch(`${url}/v1/cluster`, {
-      headers: token === null ? {} : { authorization: `Bearer ${token}` },
-      signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
-      redirect: 'manual',
-    });
+    const response = await fetchFromNode(`${url}/v1/cluster`, token);
     const { problems } = (await response.json()) as { readonly problems?: readonly ClusterProblem[] };
     // Calendars have their own check, which also works below feature level 11.
     if (problems !== undefined)
@@ -385,11 +383,7 @@ const CALENDAR_SAMPLE =
 
 async function fetchMetrics(url: string, token: string | null): Promise<Result<string, string>> {
   try {
-    const response = await fetch(`${url}/metrics`, {
-      headers: token === null ? {} : { authorization: `Bearer ${token}` },
-      signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
-      redirect: 'manual',
-    });
+    const response = await fetchFromNode(`${url}/metrics`, token);
     const text = await response.text();
     if (response.ok) return ok(text);
     const hint = [401, 403].includes(response.status) ? ': set XCRON_API_TOKEN to a token that covers all tasks' : '';

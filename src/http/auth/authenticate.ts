@@ -48,6 +48,8 @@ export interface Authenticator {
   validateHead(request: RequestHead): ApiError | null;
   /** Returns the caller or an error. The result is a promise only if the node must verify the token with the leader. */
   authenticate(request: RequestHead, routeId?: string): AuthResult | Promise<AuthResult>;
+  /** Whether the request has a valid token or needs none. It never waits for the leader, so a probe can use it. */
+  isTrusted(headers: IncomingHttpHeaders): boolean;
   /** Sets the address that the server is bound to, once it is known. */
   setBoundHost(host: string): void;
 }
@@ -100,6 +102,13 @@ export function createAuthenticator(options: AuthenticatorOptions): Authenticato
       // With --insecure-open, the server can listen on all addresses without a token. Any host name may then be valid,
       // and the port is open to all clients anyway.
       anyHost = host === '0.0.0.0' || host === '::';
+    },
+    isTrusted(headers) {
+      if (expected === null) return true;
+      const presented = parseBearerToken(headers);
+      if (presented === undefined) return false;
+      if (timingSafeEqual(sha256(presented), expected)) return true;
+      return CLUSTER_TOKEN.test(presented) && tokens().isValid(hashToken(presented));
     },
     validateHead({ url = '', headers, rawHeaders, httpVersion = '' }) {
       if (url.length > URL_CHARS_MAX) {

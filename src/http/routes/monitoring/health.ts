@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { toPublicHealth } from '../../../node/health.ts';
 import { healthSchema } from '../../responses/schemas.ts';
 import type { ApiRoute } from '../../route.ts';
 
@@ -26,10 +27,14 @@ const readyz: ApiRoute = {
   summary: 'Check whether this node accepts requests, and why not',
   isPublic: true,
   success: { status: 200, description: 'The node is ready.', schema: healthSchema },
-  alternateStatus: { status: 503, description: 'The node is not ready; `reason` says why.' },
+  alternateStatus: {
+    status: 503,
+    description: 'The node is not ready; `reason` says why, in detail only with a token if the node requires one.',
+  },
   errors: [],
-  handle(_request, { node }) {
-    const { ready, state, reason, warnings } = node.health();
+  handle({ isTrusted }, { node }) {
+    const health = node.health();
+    const { ready, state, reason, warnings } = isTrusted?.() === true ? health : toPublicHealth(health);
     return { status: ready ? 200 : 503, body: JSON.stringify({ ready, state, reason, warnings }) };
   },
 };
