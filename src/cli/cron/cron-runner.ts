@@ -18,6 +18,7 @@ import {
 } from './line-schedules.ts';
 import { listRunners, PRODUCT } from './list-runners.ts';
 import type { Crontab } from './load-crontab.ts';
+import { ShutdownProbe } from './shutdown-probe.ts';
 
 interface CronRunnerOptions {
   readonly api: ApiClient;
@@ -56,6 +57,7 @@ export class CronRunner {
   readonly #stopping = new AbortController();
   /** Aborts when a stopping runner takes no more runs. */
   readonly #closing = new AbortController();
+  readonly #shutdown = new ShutdownProbe();
   #current: Generation | null = null;
   /** Generations sync in turn, so that a late write of one cannot follow those of the next. */
   #syncing: Promise<unknown> = Promise.resolve();
@@ -128,6 +130,14 @@ export class CronRunner {
     this.#options.executor.terminateAll();
   }
 
+  /** The stop signal may come later, and a shutdown during a restart sends no further one. */
+  #stopForShutdown(): void {
+    if (!this.#closing.signal.aborted)
+      this.#options.terminal.err('xcron: no line starts, because the machine shuts down');
+    this.#closing.abort();
+    void this.stop(EXIT_CODES.done);
+  }
+
   /** A stopping runner does not count for the others, so runners that stop together all go on. */
   async #workWhileAlone(crontab: Crontab): Promise<void> {
     const { api, app, isAlone } = this.#options;
@@ -161,6 +171,9 @@ export class CronRunner {
     const worker = startWorker(options, async (run) => {
       const line = lines.get(run.path.slice(1));
       if (line === undefined) return { status: 422, text: 'the crontab has no line with this name' };
+      if (await this.#shutdown.isShuttingDown()) this.#stopForShutdown();
+      // Unlike a snooze, a release keeps the run's start deadline, so the run is not late without an alert.
+      if (retired.aborted || run.signal.aborted) return { status: 503, released: true };
       return executeRun(line, run, executor, client);
     });
     retired.addEventListener('abort', () => {

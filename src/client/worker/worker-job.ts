@@ -29,6 +29,8 @@ export interface JobResult {
   readonly output?: string | undefined;
   /** Returns the job without using an attempt. A node that cannot defer it applies `status`. */
   readonly deferred?: true;
+  /** The job has not started, and is offered again at once. Only for a worker that is stopping. */
+  readonly released?: true;
   /** The handler has thrown after its worker's stop aborted it. The job may start again without using an attempt. */
   readonly interrupted?: true | undefined;
   readonly error?: { readonly type: string; readonly stack: string };

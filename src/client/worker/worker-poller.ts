@@ -454,7 +454,8 @@ export class Poller {
     const unsentProgress = this.#progress.remove(running) ? encodeProgress(running) : undefined;
     const tookMs = performance.now() - startedAtMs;
     if (tookMs >= LONG_JOB_MS) this.#hasBacklog = false;
-    this.#outbox.addResult(lease, leaseMs, result, tookMs, unsentProgress);
+    if (result.released) this.#outbox.addReleased(lease);
+    else this.#outbox.addResult(lease, leaseMs, result, tookMs, unsentProgress);
     this.releaseSlots(1);
     this.#options.onSettled();
   }

@@ -26,6 +26,39 @@ test('with --seamless-restart, lines start until the commands that ran at the si
   assert.deepEqual([code, out.match(/\w+(?=: exit status 0)/g)], [0, ['first', 'second']], describe());
 });
 
+for (const [when, isRestarting] of [
+  ['before the stop signal', false],
+  ['during a seamless restart', true],
+] as const)
+  test(`a line that is due in a shutdown ${when} starts once after the boot`, async (t) => {
+    const crontab = waits('long') + line('due', 'echo ran >> due');
+    const { runner, directory, path, describe, ...lines } = await startRunner(t, crontab, ['--seamless-restart']);
+    writeFileSync(path('systemctl'), `#!/bin/sh\ncat '${path('state')}'\nexit 1\n`, { mode: 0o755 });
+    writeFileSync(path('state'), 'degraded\n');
+    await lines.start('long');
+    await lines.waitForPid('long');
+    if (isRestarting) {
+      runner.kill('SIGTERM');
+      await runner.waitForOutput('err', /waiting for running commands \(1\)/);
+    }
+    writeFileSync(path('state'), 'stopping\n');
+    await lines.start('due');
+    await until(() => /the machine shuts down|due: started/.test(describe()), describe);
+    assert.doesNotMatch(runner.out(), /due: started/);
+    writeFileSync(path('long.go'), '');
+    const { code, out } = await runner.exited;
+    assert.deepEqual([code, out.match(/\w+(?=: exit status 0)/g)], [0, ['long']], describe());
+
+    writeFileSync(path('state'), 'starting\n');
+    const booted = await startRunner(t, crontab, ['--seamless-restart'], directory);
+    const { state, attempts } = await booted.waitForEnd('due');
+    // A snoozed run would have lost its start deadline.
+    assert.deepEqual([state, attempts.filter(({ deferred }) => deferred)], ['succeeded', []], booted.describe());
+    assert.equal(readFileSync(path('due'), 'utf8'), 'ran\n');
+    booted.runner.kill('SIGTERM');
+    await booted.runner.exited;
+  });
+
 test('with --seamless-restart, @reboot runs once, and it and a daemon can print after the exit', async (t) => {
   const prints = (name: string): string => `${awaitFile('go')}; seq 100000 && touch ${name}.done`;
   const crontab = `@reboot echo booted >> boots; ${prints('reboot')}\n${line('daemon', `(${prints('daemon')}) &`)}`;

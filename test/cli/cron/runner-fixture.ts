@@ -19,7 +19,13 @@ export async function startRunner(
 ) {
   const path = (name: string): string => join(directory, name);
   writeFileSync(path('crontab'), crontab);
-  const environment = { HOME: directory, XCRON_SECRET_A: 'hidden', INHERITED: 'yes' };
+  // A test can replace a program with a file in its directory.
+  const environment = {
+    PATH: `${directory}:${process.env.PATH}`,
+    HOME: directory,
+    XCRON_SECRET_A: 'hidden',
+    INHERITED: 'yes',
+  };
   const runner = spawnCli(t, ['cron', './crontab', '--http-port', '0', ...flags], { directory, environment });
   const [, url = ''] = await runner.waitForOutput(
     flags.includes('--passthrough-logs') ? 'err' : 'out',
