@@ -60,6 +60,20 @@ describe('the systemd unit', () => {
   });
 });
 
+describe('both systemd units', () => {
+  // The check `systemd` tests the effect of these directives.
+  for (const [name, ...own] of [
+    ['xcron', 'ReadWritePaths=-/var/backups/xcron'],
+    ['xcron-cron', 'Restart=always', 'KillMode=process'],
+  ])
+    test(`${name}.service survives restarts, a lack of memory and a missing environment file`, () => {
+      const lines = readProjectFile(`ops/systemd/${name}.service`).split('\n');
+      for (const line of ['StartLimitIntervalSec=0', 'OOMPolicy=continue', 'Wants=network-online.target', ...own])
+        assert.ok(lines.includes(line), line);
+      assert.ok(lines.some((line) => line.startsWith('EnvironmentFile=-/')));
+    });
+});
+
 describe('the Docker image', () => {
   const dockerfile = readProjectFile('ops/Dockerfile');
   const instructions = dockerfile

@@ -55,7 +55,7 @@ const QUIET_FAULTS = ['lost-wal', 'damaged-task', 'wrong-clock', 'clock-steps'];
 /** Further seeds, upgrades from older releases, and slow checks of deployments. Every other check is in CI. */
 const RELEASE_CHECKS = [
   ...['properties', 'simulated-nodes', 'simulator', 'kills', 'older-releases'],
-  ...['workers', 'package', 'nats-servers', 'three-machines', 'kubernetes', 'monitoring'],
+  ...['workers', 'package', 'nats-servers', 'three-machines', 'systemd', 'kubernetes', 'monitoring'],
   ...['runbook', 'recipes', 'containers', 'helm', 'image', 'backups', 'vendure', 'wagtail', 'endpoints'],
 ];
 
@@ -115,6 +115,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
       needs: [GO, OPENSSL],
       usesPackage: true,
     },
+    { name: 'systemd', lane: 'waits', command: checkTests('systemd'), usesPackage: true },
     { name: 'kills', lane: 'waits', command: checkTests('kills') },
     {
       name: 'quiet-faults',
