@@ -1,6 +1,5 @@
 import type { Timer } from '../base/clock.ts';
 import { greetingOf, type JoinIntent, memberToAdmit, parseDiscoveryMessage } from '../raft/bootstrap.ts';
-import { allMemberIds } from '../raft/membership.ts';
 import { isRecentlyActive } from '../raft/progress.ts';
 import { memberIdOf } from '../raft/quorum.ts';
 import type { IndexedConfiguration, NodeId } from '../raft/types.ts';
@@ -10,8 +9,10 @@ import { RPC_RETRY_MS } from '../rpc/limits.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
 import type { ClusterEvents } from './events.ts';
 import { CACHED_JOIN_CHALLENGES_MAX, DISCOVERY_INTERVAL_MS } from './limits.ts';
+import { createMemberMessage, isMember, wasRemoved } from './membership-monitor.ts';
 
-interface JoinHandlerOptions extends Pick<NodeContext, 'identity' | 'replica' | 'leadership' | 'transport' | 'clock'> {
+interface JoinHandlerOptions
+  extends Pick<NodeContext, 'identity' | 'meta' | 'replica' | 'leadership' | 'transport' | 'clock'> {
   readonly wants: JoinIntent;
   readonly events: Pick<ClusterEvents, 'memberAdmitted' | 'joinRejected'>;
 }
@@ -19,7 +20,7 @@ interface JoinHandlerOptions extends Pick<NodeContext, 'identity' | 'replica' | 
 /**
  * Handles the join protocol. Members respond to discovery requests from nodes with an empty data directory, and the
  * leader admits those nodes as learners or workers. A node that has discovered its cluster keeps requesting to join
- * until it is a member.
+ * until it is a member. A removed node never does, even after a restart.
  */
 export class JoinHandler {
   readonly #options: JoinHandlerOptions;
@@ -52,13 +53,17 @@ export class JoinHandler {
 
   start(): void {
     if (this.#wasMember) return;
-    if (!this.#isMember()) this.#requestJoin();
+    if (this.#mayRequestJoin()) this.#requestJoin();
     this.#timer = this.#options.clock.setTimer(DISCOVERY_INTERVAL_MS, () => this.start());
   }
 
   #isMember(): boolean {
-    const { core } = this.#options.replica;
-    return allMemberIds(core.configuration).includes(core.self);
+    return isMember(this.#options.replica.core);
+  }
+
+  #mayRequestJoin(): boolean {
+    const { identity, meta, replica } = this.#options;
+    return !this.#wasMember && !this.#isMember() && !wasRemoved({ identity, meta, core: replica.core });
   }
 
   #requestJoin(): void {
@@ -77,7 +82,7 @@ export class JoinHandler {
   /** Handles a member's response by repeating the join request immediately, with that member's challenge. */
   #handleChallenge(nodeId: NodeId, challenge: string | undefined): void {
     if (challenge === undefined || this.#challenges.get(nodeId) === challenge) return;
-    if (this.#wasMember || this.#isMember()) return;
+    if (!this.#mayRequestJoin()) return;
     this.#challenges.delete(nodeId);
     for (const oldest of this.#challenges.keys())
       if (this.#challenges.size >= CACHED_JOIN_CHALLENGES_MAX) this.#challenges.delete(oldest);
@@ -101,14 +106,14 @@ export class JoinHandler {
     const { identity, transport, replica, leadership, events } = this.#options;
     const request = parseDiscoveryMessage(message);
     if (request === null || request.nodeId === identity.nodeId) return;
-    const { nodeId, instance, clusterId } = identity;
+    const { nodeId, clusterId } = identity;
     if (request.state === 'member') {
       if (request.clusterId === clusterId) this.#handleChallenge(request.nodeId, request.greeting);
       return;
     }
     // A node that is not a member cannot respond for the cluster.
     if (!this.#isMember()) return;
-    transport.broadcast({ state: 'member', nodeId, instance, clusterId, greeting: this.#challenge });
+    transport.broadcast({ ...createMemberMessage({ identity, core: replica.core }), greeting: this.#challenge });
     const member = memberToAdmit(replica.core.configuration, request);
     // Nodes are admitted one at a time. The rest will retry.
     if (member === null || !leadership.mayDecide || this.#isChangingMembers) return;

@@ -5,6 +5,11 @@ export const NEW_MEMBER_CONTACT_TIMEOUT_MS = 2_000;
 export const NEW_MEMBER_POLL_INTERVAL_MS = 50;
 /** How often a node with an empty data directory sends a discovery request. */
 export const DISCOVERY_INTERVAL_MS = 500;
+/** How often a leader, or a member without one, announces its cluster to all nodes, and how long they remember that. */
+export const ANNOUNCEMENT_INTERVAL_MS = 5_000;
+export const ANNOUNCEMENT_TTL_MS = 20_000;
+/** How many nodes of other clusters a node remembers. Each is a cluster problem. */
+export const FOREIGN_NODES_MAX = 16;
 /** How often a node checks whether a duplicate process is still running as the same member. */
 export const DUPLICATE_PROCESS_POLL_INTERVAL_MS = 1_000;
 /** How many join challenges from members a node caches. This exceeds the size of any cluster. */

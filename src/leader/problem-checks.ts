@@ -19,6 +19,13 @@ export function checkContact(nodeId: string, isAlive: boolean, silentMs: number)
   return { state: isAlive ? 'ok' : 'unknown' };
 }
 
+export const reportOtherCluster = (nodeId: string): CheckOutcome => ({
+  state: 'failed',
+  text:
+    `Node ${nodeId} belongs to another cluster with the same name, so tasks may run twice: ` +
+    'stop the nodes of the wrong cluster, and start them with empty data directories and --join',
+});
+
 export function checkDisk(nodeId: string, host: HostStatus | null, wasFull: boolean): CheckOutcome {
   if (host?.disk == null) return { state: 'unknown' };
   const { freeBytes, totalBytes, stateBytes } = host.disk;

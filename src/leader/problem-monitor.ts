@@ -11,12 +11,13 @@ import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import type { NotificationRecipient } from '../tasks/notifications/notification.ts';
 import { buildProblemNotification } from '../tasks/notifications/problem-notification.ts';
 import type { TaskId } from '../tasks/task.ts';
-import { checkCalendar, checkCertificate, checkContact, checkDisk } from './problem-checks.ts';
+import { checkCalendar, checkCertificate, checkContact, checkDisk, reportOtherCluster } from './problem-checks.ts';
 import type { LeaderService } from './service-runner.ts';
 
 interface ProblemMonitorOptions extends Pick<NodeContext, 'identity' | 'core' | 'meta' | 'replica' | 'clock'> {
   readonly recipient: NotificationRecipient | null;
   readonly peerStatuses: { get(member: MemberId): PeerStatus; hostOf(member: MemberId): HostStatus | null };
+  readonly membershipMonitor: { readonly foreignNodeIds: readonly string[] };
   readonly isAlive: (peer: MemberId) => boolean;
   readonly calendarUsage: { listUsed(): Promise<unknown>; stateOf(name: string): 'used' | 'unused' | 'scanning' };
   readonly checkBackups: (() => readonly ProblemCheck[] | null) | undefined;
@@ -50,7 +51,7 @@ export class ProblemMonitor implements LeaderService {
     const backups = checkBackups?.();
     if (signal.aborted || backups === null || featureLevelOf(core.configuration) < FEATURE_LEVELS.problems) return;
     const members = core.configuration.members.flatMap((member) => this.#checkMember(member));
-    const checks = [...members, ...(backups ?? []), ...calendars];
+    const checks = [...members, ...this.#checkOtherClusters(), ...(backups ?? []), ...calendars];
     const { revision = 0, items: stored = [] } = meta().problems ?? {};
     const nowMs = clock.nowMs();
     const { items, ...changes } = reconcileProblems(stored, checks, { nowMs, canNotify: recipient !== null });
@@ -78,6 +79,16 @@ export class ProblemMonitor implements LeaderService {
       { kind: 'disk_nearly_full', subject, ...checkDisk(subject, host, wasFull === true) },
       { kind: 'certificate_expiring', subject, ...checkCertificate(subject, host, clock.nowMs()) },
     ];
+  }
+
+  #checkOtherClusters(): readonly ProblemCheck[] {
+    const { core, membershipMonitor } = this.#options;
+    if (featureLevelOf(core.configuration) < FEATURE_LEVELS.otherClusterProblems) return [];
+    return membershipMonitor.foreignNodeIds.map((subject) => ({
+      kind: 'other_cluster',
+      subject,
+      ...reportOtherCluster(subject),
+    }));
   }
 
   async #checkCalendars(): Promise<readonly ProblemCheck[]> {

@@ -1,3 +1,4 @@
+import { REMOVED_MESSAGE } from '../cluster/membership-monitor.ts';
 import type { FailureDetector } from '../cluster/peers.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { roleOf } from '../raft/role.ts';
@@ -76,6 +77,8 @@ export interface RecoveringNode {
   readonly isLeaderUnresponsive: boolean;
   /** Describes the duplicate process that has fenced this one. Null if there is none. */
   readonly fencedReason: string | null;
+  /** Why the node is not a member of the running cluster. Null if nothing indicates that. */
+  readonly exclusionReason: string | null;
 }
 
 /** If a majority of voters is in this condition, no leader can be elected. */
@@ -89,8 +92,8 @@ export function describeRecoveryWait(node: RecoveringNode): string {
     node;
   const { leader, remoteLeader, sinceContactMs } = leadership;
   const { appliedIndex } = replica;
-  if (roleOf(core.role) === 'removed')
-    return 'waiting for a leader: this node was removed from its cluster: start it with --join to add it again';
+  if (roleOf(core.role) === 'removed') return `waiting for a leader: ${REMOVED_MESSAGE}`;
+  if (node.exclusionReason !== null) return `waiting for a leader: ${node.exclusionReason}`;
   if (fencedReason !== null) return `waiting for a leader: ${fencedReason}`;
   if (isSingleNode()) return `replaying the log: ${appliedIndex} of ${core.log.lastIndex} entries applied`;
   if (leader === core.self) return 'becoming the leader';

@@ -113,12 +113,14 @@ export class Node implements SchedulerNode {
       transport: this.#deps.transport,
       isLeaderUnresponsive: readiness.isLeaderUnresponsive,
       fencedReason: duplicateMonitor.description,
+      exclusionReason: this.#node.membershipMonitor.exclusionReason,
     });
     const paused = meta().schedulingPaused === true ? [SCHEDULING_PAUSED_WARNING] : [];
     const warningLists = [
       paused,
       this.#node.clockMonitor.warnings,
       this.#node.stateRepair.warnings,
+      this.#node.membershipMonitor.warnings,
       failureDetector.warnings(core),
       this.#deps.peerWarnings?.() ?? [],
     ];

@@ -42,6 +42,7 @@ export function takeTurn(node: Subsystems, time: Input): void {
   node.drainer.poll();
   node.peerStatuses.afterTurn();
   node.joinHandler.afterTurn();
+  node.membershipMonitor.afterTurn();
   node.duplicateMonitor.afterTurn();
   node.membershipNotifier.poll();
   node.receiverCapacity.afterTurn();

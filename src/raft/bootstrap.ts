@@ -1,4 +1,4 @@
-import type { ClusterId, Configuration, InstanceId, Member, NodeId } from './types.ts';
+import type { ClusterId, Configuration, InstanceId, LogIndex, Member, MemberId, NodeId } from './types.ts';
 import { memberId } from './types.ts';
 
 /**
@@ -32,14 +32,18 @@ export type DiscoveryMessage =
       /** The highest feature level that this node supports. Older versions neither send nor read it. */
       readonly featureLevel?: number;
     }
-  /** Discovery reply from a node that already belongs to a cluster. */
-  | {
-      readonly state: 'member';
-      readonly nodeId: NodeId;
-      readonly instance: InstanceId;
-      readonly clusterId: ClusterId;
-      readonly greeting?: string;
-    };
+  | MemberMessage;
+
+/** The discovery reply, or the periodic announcement, of a node that already belongs to a cluster. */
+export interface MemberMessage {
+  readonly state: 'member';
+  readonly nodeId: NodeId;
+  readonly instance: InstanceId;
+  readonly clusterId: ClusterId;
+  readonly greeting?: string;
+  /** The sender's newest configuration, and its log index. Older versions neither send nor read it. */
+  readonly view?: { readonly isLeader: boolean; readonly index: LogIndex; readonly members: readonly MemberId[] };
+}
 
 /**
  * The freshness token (greeting) of each member that has replied to this node, for replay protection (invariant I2). A
@@ -95,10 +99,18 @@ export function createDiscoveryRequest(bootstrap: BootstrapState): DiscoveryMess
 
 export function onDiscoveryMessage(bootstrap: BootstrapState, message: DiscoveryMessage): void {
   if (message.nodeId === bootstrap.nodeId) return;
-  // A joining node accepts a reply from any member, not only from its configured peers.
+  // A joining node does not depend on its configured peers.
   const isJoinReply = bootstrap.wants !== 'found' && message.state === 'member';
-  if (isJoinReply || bootstrap.peers.includes(message.nodeId)) bootstrap.received.set(message.nodeId, message);
+  const isAccepted = isJoinReply ? isJoinable(bootstrap, message) : bootstrap.peers.includes(message.nodeId);
+  if (isAccepted) bootstrap.received.set(message.nodeId, message);
 }
+
+/**
+ * Only a leader can admit a node. Any other sender may be left over from before a restore, and a node that took its
+ * cluster id would wait forever. A node that is already a member may be needed to elect the leader.
+ */
+const isJoinable = ({ nodeId, instance }: BootstrapState, { view }: MemberMessage): boolean =>
+  view === undefined || view.isLeader || view.members.includes(memberId(nodeId, instance));
 
 /**
  * Decides whether to wait, bootstrap or join. `digest` hashes a string to a short id, and is injected because this
@@ -180,17 +192,24 @@ const isGreeting = (value: unknown): boolean =>
 const isInstance = (value: unknown): boolean => typeof value === 'string' && /^[A-Za-z0-9_-]{1,64}$/.test(value);
 const isFeatureLevel = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= 1;
 
+function isView(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null) return false;
+  const { isLeader, index, members } = value as Readonly<Record<string, unknown>>;
+  const hasMembers = Array.isArray(members) && members.every((member) => typeof member === 'string');
+  return typeof isLeader === 'boolean' && Number.isSafeInteger(index) && hasMembers;
+}
+
 /**
  * Parses a discovery message, or returns null if it is invalid. Any client may publish on this subject, so every field
  * is validated.
  */
 export function parseDiscoveryMessage(payload: unknown): DiscoveryMessage | null {
   if (typeof payload !== 'object' || payload === null) return null;
-  const { state, nodeId, instance, sees, wants, clusterId, answers, greeting, featureLevel } = payload as Readonly<
-    Record<string, unknown>
-  >;
+  const { state, nodeId, instance, sees, wants, clusterId, answers, greeting, featureLevel, view } =
+    payload as Readonly<Record<string, unknown>>;
   if (!isNodeId(nodeId) || !isInstance(instance)) return null;
   if (state === 'member') {
+    if (view !== undefined && !isView(view)) return null;
     return isInstance(clusterId) && (greeting === undefined || isGreeting(greeting))
       ? (payload as DiscoveryMessage)
       : null;

@@ -65,6 +65,7 @@ export function createNodeEventLogger(
         'entries are missing from the log of this node. The other nodes send them again, and this node does not vote until then. Check the disk, unless another process ran as this node',
       );
     },
+    membershipProblemFound: (text) => log.warn(text),
     claimsReclaimed: (count) =>
       log.warn({ executions: count }, 'reclaimed runs that lost or restarted nodes had left unfinished'),
     queueBehind: ({ target, namespace, limit, kind, depth, blockedBy, jobType: job, hold }, ageMs) =>

@@ -159,7 +159,8 @@ function nextIncarnationRecord(path: string, nodeId: NodeId): IdentityRecord {
     throw new StorageRefused(
       'format',
       `${resolve(path)} is the data directory of node ${stored.nodeId}, not of ${nodeId}`,
-      `Start it with --node-id ${stored.nodeId}, or give ${nodeId} a directory of its own with --data-dir.`,
+      `Start it with --node-id ${stored.nodeId}, or give ${nodeId} a directory of its own with --data-dir. ` +
+        `To move a single node's tasks to ${nodeId}, use 'xcron store backup', then 'xcron store restore --node-id ${nodeId}'.`,
     );
   return { ...stored, incarnation: (stored.incarnation + 1) as Incarnation };
 }

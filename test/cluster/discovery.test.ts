@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../src/base/clock.ts';
 import { type DiscoveredCluster, type Discovery, discoverCluster } from '../../src/cluster/discovery.ts';
-import type { DiscoveryMessage } from '../../src/raft/bootstrap.ts';
+import type { DiscoveryMessage, JoinIntent } from '../../src/raft/bootstrap.ts';
 import type { ClusterId, InstanceId, NodeId } from '../../src/raft/types.ts';
 import { memberId } from '../../src/raft/types.ts';
 import { until } from '../harness/wait.ts';
@@ -11,12 +11,12 @@ import { createMemoryNetwork, type MemoryNetwork } from '../transport/memory-net
 const peers = ['n1', 'n2', 'n3'].map((name) => name as NodeId);
 const waitedFor: string[] = [];
 
-function discover(network: MemoryNetwork, nodeId: NodeId, instance = 'i1'): Discovery {
+function discover(network: MemoryNetwork, nodeId: NodeId, instance = 'i1', wants: JoinIntent = 'found'): Discovery {
   const self = { nodeId, instance: instance as InstanceId };
   return discoverCluster({
     self,
     peers,
-    wants: 'found',
+    wants,
     featureLevel: 11,
     transport: network.join(memberId(self.nodeId, self.instance)),
     clock: systemClock,
@@ -60,4 +60,29 @@ test('discovery joins an existing cluster when one of its members responds', asy
   member.listen({ received() {}, unreachable() {}, absent() {}, onDiscovery: () => member.broadcast(reply) });
   const found: DiscoveredCluster | null = await discover(network, 'n1' as NodeId).found;
   assert.deepEqual(found, { clusterId: 'c7', configuration: null });
+});
+
+test('a joining node ignores members that cannot admit it, unless it is one of them', async () => {
+  const findCluster = async (staleMembers: readonly string[]): Promise<string | undefined> => {
+    const network = createMemoryNetwork();
+    const others = network.join(memberId('n3' as NodeId, 'i1' as InstanceId));
+    const announce = (clusterId: string, isLeader: boolean, members: readonly string[]): void =>
+      others.broadcast({
+        state: 'member',
+        nodeId: (isLeader ? 'n1' : 'n3') as NodeId,
+        instance: 'i1' as InstanceId,
+        clusterId: clusterId as ClusterId,
+        view: {
+          isLeader,
+          index: 1,
+          members: members.map((instance) => memberId('n2' as NodeId, instance as InstanceId)),
+        },
+      });
+    const { found } = discover(network, 'n2' as NodeId, 'new', 'learner');
+    announce('stale', false, staleMembers);
+    announce('restored', true, []);
+    return (await found)?.clusterId;
+  };
+  assert.equal(await findCluster(['old']), 'restored');
+  assert.equal(await findCluster(['new']), 'stale');
 });

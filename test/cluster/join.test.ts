@@ -3,11 +3,12 @@ import { test } from 'node:test';
 import { JoinHandler } from '../../src/cluster/join.ts';
 import type { DiscoveryMessage } from '../../src/raft/bootstrap.ts';
 import { memberId } from '../../src/raft/types.ts';
+import { EMPTY_META } from '../../src/tasks/entities.ts';
 
 const LEADER = { nodeId: 'n1' as never, instance: 'i1' as never, kind: 'voter' as const };
 
 /** Creates the join handler of a cluster's only member, or of a node that wants to join it as a worker. */
-function createNode(nodeId: string, incarnation: number) {
+function createNode(nodeId: string, incarnation: number, meta = EMPTY_META) {
   const self = memberId(nodeId as never, 'i1' as never);
   const sent: DiscoveryMessage[] = [];
   const admitted: string[] = [];
@@ -23,6 +24,7 @@ function createNode(nodeId: string, incarnation: number) {
       instance: 'i1' as never,
       incarnation: incarnation as never,
     },
+    meta: () => meta,
     transport: { broadcast: (hail: DiscoveryMessage) => sent.push(structuredClone(hail)) } as never,
     replica: {
       core,
@@ -41,9 +43,10 @@ function createNode(nodeId: string, incarnation: number) {
     wants: 'worker',
     events: { memberAdmitted() {}, joinRejected: (_nodeId, reason) => refused.push(reason) },
   });
-  /** Appends a configuration with these members, and commits it unless `isCommitted` is false. */
+  /** Appends a configuration with these members, and commits it unless `isCommitted` is false. It replaces an uncommitted one. */
   const setMembers = (members: readonly (typeof LEADER)[], isCommitted = true): void => {
     core.configuration = { members: [...members] };
+    configurations.length = core.commitIndex;
     configurations.push({ index: configurations.length + 1, configuration: core.configuration });
     if (isCommitted) core.commitIndex = configurations.length;
     handler.afterTurn();
@@ -110,4 +113,12 @@ test('a node requests to join again if the membership change that admitted it wa
   worker.setMembers([LEADER]);
   worker.runTimers();
   assert.equal(worker.sent.length, 1);
+});
+
+test('a removed node does not request to join after a restart, even if its log no longer shows its membership', () => {
+  const nodes = { w1: { instance: 'i1', incarnation: 1, startedAtMs: 0 } } as never;
+  const worker = createNode('w1', 2, { ...EMPTY_META, nodes });
+  worker.handler.start();
+  worker.handler.handleDiscovery({ state: 'member', nodeId: 'n1', instance: 'i1', clusterId: 'c', greeting: 'i1.4' });
+  assert.deepEqual(worker.sent, []);
 });

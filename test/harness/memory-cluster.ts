@@ -6,6 +6,7 @@ import type { Sender, SenderOptions } from '../../src/delivery/http/sender.ts';
 import type { NodeSettings } from '../../src/node/dependencies.ts';
 import { Node } from '../../src/node/node.ts';
 import { readRaftConfigurations } from '../../src/node/startup/open-stores.ts';
+import type { JoinIntent } from '../../src/raft/bootstrap.ts';
 import {
   type ClusterId,
   type Configuration,
@@ -114,6 +115,8 @@ export interface MemberOptions {
   readonly settingsOf?: (nodeId: string) => NodeSettings;
   /** The members that have the role `worker`. The others are voters. */
   readonly workerNodes?: readonly string[];
+  /** The intent of nodes that are not members. The default is `learner`, as with `--join`. */
+  readonly wants?: JoinIntent;
   /** Replaces the recording sender, which has no queues and so enforces no concurrency. */
   readonly createSender?: (nodeId: string, deps: SenderDeps) => Sender;
 }
@@ -135,6 +138,7 @@ export function startMemoryCluster(
     deliver,
     maxInFlight,
     workerNodes = [],
+    wants = 'learner',
     createSender,
     settingsOf,
   }: Partial<DeterminismOptions> & MemberOptions = {},
@@ -220,7 +224,7 @@ export function startMemoryCluster(
     const node: Node = new Node({
       identity: { clusterId, nodeId, instance, incarnation: disk.starts as Incarnation },
       configurations: readRaftConfigurations(log),
-      wants: 'learner',
+      wants,
       ...(isRealTime ? { electionTimeoutMs: LONG_ELECTION_TIMEOUT_MS } : {}),
       ...settingsOf?.(nodeId),
       lookAheadMs,

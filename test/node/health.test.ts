@@ -26,6 +26,7 @@ function notReadyReason(leader: MemberId | null, core: object = {}, overrides: P
     isSingleNode: () => false,
     isLeaderUnresponsive: false,
     fencedReason: null,
+    exclusionReason: null,
     ...overrides,
   } as unknown as RecoveringNode);
 }

@@ -19,6 +19,7 @@ export const IGNORED_EVENTS: Omit<NodeEvents, 'messageDropped' | 'failed'> = {
   operationFinished: () => {},
   memberAdmitted: () => {},
   membersChanged: () => {},
+  membershipProblemFound: () => {},
   joinRejected: () => {},
   duplicateProcessDetected: () => {},
   fencingFailed: () => {},

@@ -5,6 +5,7 @@ import { formatIncident } from '../../tasks/health/incident-title.ts';
 import { formatTable } from '../../text/table.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import type { ApiClient } from '../client/api-client.ts';
 import {
   addTaskServerOptions,
   type OutputOptions,
@@ -14,6 +15,7 @@ import {
 } from '../client/server-options.ts';
 import { toQueryString } from '../client/task-requests.ts';
 import { getStringField } from '../client/task-responses.ts';
+import type { Terminal } from '../terminal.ts';
 
 export function addStatusCommand(program: Command, run: ActionRunner): void {
   addTaskServerOptions(program.command('status'))
@@ -28,7 +30,11 @@ async function showStatus(options: OutputOptions, context: CommandContext): Prom
   if (client === null) return EXIT_CODES.usage;
   const path = `/v1/health${toQueryString({ namespace: client.namespace ?? undefined })}`;
   const response = await client.send({ method: 'GET', path, expectedField: 'incidents' });
-  if (!response.ok) return printFailure(terminal, response);
+  if (!response.ok) {
+    const code = printFailure(terminal, response);
+    if (code === EXIT_CODES.unavailable && response.retryAfterMs !== null) await printUnreadyReason(client, terminal);
+    return code;
+  }
   const report = response.json as HealthReport;
   const { problems = [] } = report;
   if (options.json === true) printJson(terminal, response);
@@ -37,6 +43,15 @@ async function showStatus(options: OutputOptions, context: CommandContext): Prom
     terminal.err('The cluster has too many unhealthy tasks to read them all, so their counts are lower bounds.');
   if (report.incidents.length + problems.length > 0) return EXIT_CODES.checkFailed;
   return report.truncated ? EXIT_CODES.unknown : EXIT_CODES.done;
+}
+
+/** Only the node's own status tells a cluster without a leader from a node that is not a member. */
+async function printUnreadyReason(client: ApiClient, terminal: Terminal): Promise<void> {
+  const response = await client.send({ method: 'GET', path: '/v1/cluster' });
+  if (!response.ok) return;
+  const reason = getStringField(response.json, 'reason');
+  if (reason === '') return;
+  terminal.err(escapeControlCharacters(`${getStringField(response.json, 'node_id')} is not ready: ${reason}`));
 }
 
 export const formatProblem = (json: unknown): string =>

@@ -103,6 +103,6 @@ function describeDiscoveryWait(
   const description =
     wants === 'found'
       ? `waiting for ${awaited.join(', ')}, to bootstrap cluster ${cluster}`
-      : `looking for a member of cluster ${cluster}, to join as a ${wants}`;
+      : `looking for the leader of cluster ${cluster}, to join as a ${wants}`;
   return transportProblem === null ? description : `${description}; ${transportProblem}`;
 }

@@ -2,6 +2,7 @@
 
 export type ProblemKind =
   | 'member_unreachable'
+  | 'other_cluster'
   | 'disk_nearly_full'
   | 'backup_failing'
   | 'backup_rotation_failing'

@@ -139,4 +139,6 @@ export const FEATURE_LEVELS = {
   stallAlerts: 14,
   /** The withdrawal of a replaced run checks that its replacement still exists. */
   checkedReplacements: 14,
+  /** A node of another cluster is a cluster problem. An older leader would report it as resolved. */
+  otherClusterProblems: 14,
 } as const;

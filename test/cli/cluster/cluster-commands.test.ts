@@ -168,3 +168,13 @@ test('xcron cluster status and members print human-readable tables', async (t) =
   assert.match(out, /LIMIT +CONCURRENCY +RATE\nmail +- +10\/s/);
   assert.match((await runCliInProcess(['cluster', 'members', '--server', node.url])).out, /n1 +voter/);
 });
+
+test('xcron status adds the reason of a node that has no leader', async (t) => {
+  const { url } = await startFakeNode(t, (request) =>
+    request.url === '/v1/cluster'
+      ? { status: 200, body: JSON.stringify({ node_id: 'n2', reason: 'this node is not a member' }) }
+      : problemResponse(503, 'no_leader', 'there is no leader'),
+  );
+  const { code, err } = await runCliInProcess(['status', '--server', url]);
+  assert.deepEqual([code, /n2 is not ready: this node is not a member/.test(err)], [3, true], err);
+});
