@@ -24,7 +24,7 @@ import { type PeeringOptions, ReceiverRegistry, startNode } from '../node/startu
 import type { NodeId } from '../raft/types.ts';
 import type { PeeringSettings } from './config/configuration.ts';
 import { extractUrlHost, getCertificateFiles, hasNatsLogin, isLoopbackHost } from './config/configuration-rules.ts';
-import { formatHttpUrl, isWildcardHost } from './config/listen-address.ts';
+import { formatHttpUrl, isWildcardHost, listenWithFallback } from './config/listen-address.ts';
 import { computeDefaultMaxInFlight, readOpenFilesLimit } from './config/open-files.ts';
 import type { SettingValues } from './config/settings.ts';
 import type { createDiskFullAlert } from './disk-full-alert.ts';
@@ -235,7 +235,7 @@ async function openResources(
   });
   resources.addListener(server.close);
   try {
-    bound = await server.listen(values.httpHost, values.httpPort);
+    bound = await listenWithFallback(values.httpHost, (address) => server.listen(address, values.httpPort));
   } catch (error) {
     return refused(error as NodeJS.ErrnoException);
   }

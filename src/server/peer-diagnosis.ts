@@ -12,7 +12,7 @@ interface PeerDiagnosisOptions {
   readonly access: NatsConnectionConfig;
   /** The path of the NATS server's configuration, which lists the routes. */
   readonly config: string;
-  readonly node: Pick<SchedulerNode, 'missingPeers'>;
+  readonly node: Pick<SchedulerNode, 'missingPeers' | 'status'>;
   readonly report: (causes: readonly string[]) => void;
   readonly log: Logger;
 }
@@ -25,7 +25,8 @@ export async function diagnosePeers(options: PeerDiagnosisOptions, signal: Abort
   while (!signal.aborted) {
     const machines = node.missingPeers().length === 0 ? [] : await probeMachines(options);
     const missing = signal.aborted || machines.length === 0 ? [] : node.missingPeers();
-    const found = missing.length === 0 ? [] : describeCauses(machines, missing);
+    const found =
+      missing.length === 0 ? [] : [...describeCauses(machines, missing), ...describeBlockedLinks(machines, node)];
     // A cause counts when it is found twice, because peers are missing for a moment at each start and election.
     const causes = found.filter((cause) => previous.includes(cause));
     const recent = [...previous, ...found];
@@ -46,18 +47,26 @@ interface Machine {
   readonly name: string | null;
   readonly host: string;
   readonly problem: string | null;
+  /** The ports, if the name resolves but the machine accepts no connection. */
+  readonly closedPorts: readonly string[];
 }
 
 async function probeMachines({ access, config }: PeerDiagnosisOptions): Promise<readonly Machine[]> {
   const { tls } = access.reload?.() ?? access;
   const text = await readFile(config, 'utf8').catch(() => '');
   const routes = (text.match(ROUTE_URL) ?? []).flatMap((route) => URL.parse(route) ?? []);
-  const probeMachine = async (server: string): Promise<Machine> => {
+  const probeMachine = async (server: string, index: number): Promise<Machine> => {
     const url = new URL(server.includes('://') ? server : `nats://${server}`);
     url.port ||= '4222';
-    const client = await probeServer(url, tls, access.tlsFirst === true);
-    const machine = { name: 'name' in client ? client.name : null, host: url.hostname };
+    const ownHost = index === 0 ? access.ownHost : undefined;
+    const client = await probeServer(url, tls, access.tlsFirst === true, ownHost);
     const routeUrl = routes.find(({ hostname }) => hostname === url.hostname);
+    const isClosed = client.kind === 'unreachable' && !isUnresolved(client.code) && routeUrl !== undefined;
+    const machine = {
+      name: 'name' in client ? client.name : null,
+      host: ownHost ?? url.hostname,
+      closedPorts: isClosed ? [url.port, routeUrl.port] : [],
+    };
     if (client.kind !== 'open' || routeUrl === undefined) return { ...machine, problem: describeProblem(url, client) };
     const route = await probeServer(routeUrl, tls, true);
     if (route.kind !== 'unreachable') return { ...machine, problem: null };
@@ -78,6 +87,28 @@ function describeCauses(machines: readonly Machine[], missing: readonly string[]
   return [`no contact with ${missing.join(', ')}`, ...causes];
 }
 
+/**
+ * NATS forwards a message over one route only, so a node that loses its link to the leader cannot hear it through a third
+ * machine. If the leader had stopped instead, this node and those that it reaches would normally elect another.
+ */
+function describeBlockedLinks(
+  [own, ...others]: readonly Machine[],
+  node: PeerDiagnosisOptions['node'],
+): readonly string[] {
+  const { leaderId, members } = node.status();
+  const reached = others.filter(({ problem }) => problem === null).map(({ host }) => host);
+  if (own === undefined || leaderId !== null || members.length === 0 || reached.length === 0) return [];
+  return others
+    .filter(({ closedPorts }) => closedPorts.length > 0)
+    .map(
+      ({ host, closedPorts }) =>
+        `this node reaches ${reached.join(', ')}, but no leader. If the node on ${host} runs, the link between ` +
+        `${own.host} and ${host} is blocked: open ports ${closedPorts.join(' and ')} between them`,
+    );
+}
+
+const isUnresolved = (code: string | undefined): boolean => /^(?:ENOTFOUND|EAI_)/.test(code ?? '');
+
 function describeProblem({ host, hostname, port }: URL, result: ProbeResult): string | null {
   switch (result.kind) {
     case 'open':
@@ -91,8 +122,7 @@ function describeProblem({ host, hostname, port }: URL, result: ProbeResult): st
     case 'noHandshake':
       return `${host} is open, but does not respond like a NATS server with TLS: check which program listens there`;
     case 'unreachable':
-      if (/^(?:ENOTFOUND|EAI_)/.test(result.code ?? ''))
-        return `the name ${hostname} does not resolve: check DNS or /etc/hosts`;
+      if (isUnresolved(result.code)) return `the name ${hostname} does not resolve: check DNS or /etc/hosts`;
       if (result.code === 'ECONNREFUSED') return `${host} refuses connections: start xcron there, or open port ${port}`;
       return `${host} does not respond: check that the machine is up, and that no firewall blocks port ${port}`;
   }

@@ -1,3 +1,4 @@
+import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 import { type ConnectionOptions, credsAuthenticator, nkeyAuthenticator, type TlsOptions } from 'nats';
 import { OUTSTANDING_PINGS_MAX, PING_INTERVAL_MS } from './limits.ts';
 
@@ -9,6 +10,8 @@ export interface NatsConnectionConfig extends NatsSecrets {
   readonly servers: readonly string[];
   /** The first server runs on this machine, and fails together with the node. The others are only fallbacks. */
   readonly prefersFirst?: boolean;
+  /** Set if the first server is reached through loopback: the host that its certificate must name. */
+  readonly ownHost?: string;
   /** Starts TLS before the server's INFO message, instead of after it. */
   readonly tlsFirst?: boolean;
   /** Returns the current credential and certificates. It is called before each connect. */
@@ -44,6 +47,11 @@ export function buildConnectionOptions(
   const tls: TlsOptions | undefined = access.tlsFirst
     ? { ...secrets.tls, handshakeFirst: true }
     : (secrets.tls ?? (access.servers.some((url) => url.startsWith('tls://')) ? {} : undefined));
+  const ownHost = server === access.servers[0] ? access.ownHost : undefined;
+  // The client passes its TLS options on to tls.connect (node_transport.js).
+  const identity = ownHost !== undefined && {
+    checkServerIdentity: (_: string, certificate: PeerCertificate) => checkServerIdentity(ownHost, certificate),
+  };
   return {
     servers: [server],
     name,
@@ -56,7 +64,7 @@ export function buildConnectionOptions(
     // Ignore servers that the server advertises: they may need other credentials, and were not validated with the
     // node's configuration.
     ignoreClusterUpdates: true,
-    ...(tls === undefined ? {} : { tls }),
+    ...(tls === undefined ? {} : { tls: { ...tls, ...identity } }),
     ...credentialOptions(secrets.credential),
   };
 }

@@ -10,20 +10,29 @@ export type ProbeResult =
   /** `name` is the node that a certificate from the trusted CA was issued to. Null without TLS. */
   | { readonly kind: 'open' | 'wrongHost'; readonly name: string | null };
 
-/** Connects to a port of a NATS server and reads its certificate. It sends nothing but the TLS handshake. */
-export async function probeServer(url: URL, secrets: NatsSecrets['tls'], tlsFirst: boolean): Promise<ProbeResult> {
+/**
+ * Connects to a port of a NATS server and reads its certificate, which must name `certifiedHost`. It sends nothing but
+ * the TLS handshake.
+ */
+export async function probeServer(
+  url: URL,
+  secrets: NatsSecrets['tls'],
+  tlsFirst: boolean,
+  certifiedHost = extractServerHost(url.href),
+): Promise<ProbeResult> {
   const loopAtStart = performance.eventLoopUtilization();
   const signal = AbortSignal.timeout(CONNECT_TIMEOUT_MS);
-  const result = await probeOnce(url, secrets, tlsFirst, signal);
+  const result = await probeOnce(url, secrets, tlsFirst, certifiedHost, signal);
   if (!signal.aborted || performance.eventLoopUtilization(loopAtStart).active < CONNECT_BUSY_MS_MIN) return result;
   // This node may be short of CPU, so the timeout says nothing about the server.
-  return probeOnce(url, secrets, tlsFirst, AbortSignal.timeout(CONNECT_TIMEOUT_MS_MAX));
+  return probeOnce(url, secrets, tlsFirst, certifiedHost, AbortSignal.timeout(CONNECT_TIMEOUT_MS_MAX));
 }
 
 async function probeOnce(
   url: URL,
   secrets: NatsSecrets['tls'],
   tlsFirst: boolean,
+  certifiedHost: string,
   signal: AbortSignal,
 ): Promise<ProbeResult> {
   const host = extractServerHost(url.href);
@@ -40,7 +49,9 @@ async function probeOnce(
     kind = 'noHandshake';
     if (!tlsFirst) await once(socket, 'data', { signal });
     // The result of the verification is read below.
-    const secure = tls.connect({ ...secrets, socket, host, rejectUnauthorized: false }).on('error', () => {});
+    const secure = tls
+      .connect({ ...secrets, socket, host: certifiedHost, rejectUnauthorized: false })
+      .on('error', () => {});
     await once(secure, 'secureConnect', { signal });
     const name = String(secure.getPeerCertificate().subject?.CN ?? '').replace(/^xcron node /, '');
     // After an abrupt close, the server would log a failed handshake.

@@ -4,7 +4,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { findProgram } from '../../ops/tools/system-tools.ts';
 import { ROOT } from '../support/project-files.ts';
@@ -35,7 +35,7 @@ function ensureNatsCli(): string {
   return NATS_CLI_CACHE;
 }
 
-test('three machines, prepared by xcron cluster init', { skip: findSkipReason() }, (context) => {
+function runScenario(context: TestContext, file: string): void {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-three-machines-'));
   context.diagnostic(`logs of the nodes, if the test fails: ${directory}`);
   const env = cleanEnvironment([join(directory, 'node_modules', '.bin'), ensureNatsCli()]);
@@ -46,7 +46,7 @@ test('three machines, prepared by xcron cluster init', { skip: findSkipReason() 
     process.execPath,
     '--test-reporter=spec',
     '--test-force-exit',
-    join(import.meta.dirname, 'three-machines', 'scenario-process.ts'),
+    join(import.meta.dirname, 'three-machines', file),
   ];
   // The shell stays the first process, and reaps the orphans of killed nodes.
   const { status } = spawnSync('unshare', [...NAMESPACES, 'bash', '-c', '"$@"; exit', 'bash', ...scenario], {
@@ -58,4 +58,14 @@ test('three machines, prepared by xcron cluster init', { skip: findSkipReason() 
   });
   assert.equal(status, 0);
   removeOwn(directory);
-});
+}
+
+const skip = findSkipReason();
+
+test('three machines, prepared by xcron cluster init', { skip }, (context) =>
+  runScenario(context, 'scenario-process.ts'),
+);
+
+test('networks with only IPv6, with NAT, and with a blocked link', { skip }, (context) =>
+  runScenario(context, 'networks-process.ts'),
+);

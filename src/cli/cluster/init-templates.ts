@@ -26,6 +26,10 @@ function chooseListenHost(host: string): string {
   return isIP(host) === 6 ? '::' : '0.0.0.0';
 }
 
+/** A name may have only IPv6 addresses. Unlike nats-server, the API accepts IPv6 only on `::`. */
+const chooseApiHost = (host: string): string =>
+  isIP(host) === 0 && !isLoopbackHost(host) ? '::' : chooseListenHost(host);
+
 export const formatNodeSettings = ({ name, host, role }: Machine, { machines, scheme }: ClusterPlan): string => `\
 # Start this node on ${host}: xcron serve --config xcron.toml
 paths_relative_to_file = true
@@ -34,7 +38,7 @@ ${role === 'worker' ? 'role = "worker"' : `peers = ${formatList(listVoters(machi
 data_dir = "data"
 cluster_secret_file = "cluster-secret"
 
-http_host = "${chooseListenHost(host)}"
+http_host = "${chooseApiHost(host)}"
 http_port = ${PORTS.api}
 http_url = "${scheme}://${formatAddress(host, PORTS.api)}"
 api_token_file = "api-token"

@@ -1,3 +1,4 @@
+import { lookup } from 'node:dns/promises';
 import {
   accessSync,
   closeSync,
@@ -30,7 +31,7 @@ import { parseBackupLocation } from '../../recovery/backup-location.ts';
 import { detectSqliteVersion } from '../../recovery/offline-commands.ts';
 import { CALENDAR_EXPIRY_WARNING_DAYS } from '../../schedule/limits.ts';
 import type { NodeFlags } from '../../server/config/configuration.ts';
-import { getCertificateFiles } from '../../server/config/configuration-rules.ts';
+import { extractUrlHost, getCertificateFiles } from '../../server/config/configuration-rules.ts';
 import { describeListenError, formatHttpUrl, probeListenAddress } from '../../server/config/listen-address.ts';
 import { findPathMistake } from '../../server/config/new-node-checks.ts';
 import type { SettingValues } from '../../server/config/settings.ts';
@@ -99,6 +100,7 @@ export async function runDoctor(flags: NodeFlags, { terminal, environment }: Com
     ...(certificate === null ? [] : [checkCertificate(certificate)]),
     ...(natsServerConfig === null ? [] : [checkNatsServer(environment), ...checkNatsCertificate(natsServerConfig)]),
     ...(await checkBackups(configuration.values, environment)),
+    ...(await checkAddressFamily(configuration.values)),
     ...(await checkPort(configuration.values)),
   ];
   for (const { name, verdict, message } of results) {
@@ -315,6 +317,20 @@ function checkTimeZones(environment: CommandContext['environment']): CheckResult
   const message = `tzdata version ${used}, ${provenance}`;
   const isOld = Number.parseInt(used, 10) < new Date().getUTCFullYear() - 1;
   return checkResult('time zones', isOld ? 'warning' : 'ok', isOld ? `${message}: ${UPDATE_TZDATA_HINT}` : message);
+}
+
+/** Earlier versions of `xcron cluster init` wrote `0.0.0.0` for every name. */
+async function checkAddressFamily({
+  httpHost,
+  httpUrl,
+  natsServerConfig,
+}: SettingValues): Promise<readonly CheckResult[]> {
+  if (httpHost !== '0.0.0.0' || httpUrl === null || natsServerConfig === null) return [];
+  const host = extractUrlHost(httpUrl);
+  const addresses = await lookup(host, { all: true }).catch(() => []);
+  if (addresses.length === 0 || addresses.some(({ family }) => family === 4)) return [];
+  const message = `${host} has only IPv6 addresses, but the API listens on IPv4 only: set http_host = "::"`;
+  return [checkResult('address', 'warning', message)];
 }
 
 async function checkPort(values: SettingValues): Promise<readonly CheckResult[]> {

@@ -11,6 +11,7 @@ import { formatTable } from '../../text/table.ts';
 import { escapeControlCharacters, truncateText } from '../../text/untrusted-text.ts';
 import { type FileSettings, type RawSetting, readConfigurationFile } from './configuration-file.ts';
 import { validateSettingCombinations } from './configuration-rules.ts';
+import { useLoopbackForOwnServer } from './own-nats-server.ts';
 import {
   formatSettingValue,
   getSetting,
@@ -356,6 +357,10 @@ export function loadPeeringSettings(
   };
   const loginFile = findSourceFile('natsPassword') ?? findSourceFile('natsToken') ?? findSourceFile('natsSeed');
   const toAbsolute = (path: string | null): string | null => (path === null ? null : resolve(path));
+  const { natsServerConfig } = values;
+  // The start of the server reports an unreadable file.
+  const serverConfig =
+    natsServerConfig === null ? null : readSettingFile('natsServerConfig', natsServerConfig, readText);
   return ok({
     files: {
       credential: toAbsolute(values.natsCredsFile ?? loginFile),
@@ -365,8 +370,8 @@ export function loadPeeringSettings(
     },
     access: {
       tlsFirst: values.natsTlsFirst,
-      servers: values.natsUrl,
-      ...(values.natsServerConfig === null ? {} : { prefersFirst: true }),
+      ...useLoopbackForOwnServer(values.natsUrl, serverConfig?.ok ? serverConfig.value : ''),
+      ...(natsServerConfig === null ? {} : { prefersFirst: true }),
       credential: credentialOf(values, creds),
       tls: Object.keys(tls).length === 0 ? null : tls,
     },

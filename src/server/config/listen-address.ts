@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { createServer, isIPv6 } from 'node:net';
 
 export const formatHttpUrl = (host: string, port: number, isSecure = false): string =>
@@ -21,18 +22,29 @@ export function formatLocalClientUrl(at: { readonly host: string; readonly port:
   return formatHttpUrl(reachable, at.port, isSecure);
 }
 
+/** Calls `listen` for the host. `::` means all addresses, which is `0.0.0.0` on a kernel without IPv6. */
+export async function listenWithFallback<T>(host: string, listen: (host: string) => Promise<T>): Promise<T> {
+  try {
+    return await listen(host);
+  } catch (error) {
+    if (host === '::' && (error as NodeJS.ErrnoException).code === 'EAFNOSUPPORT') return listen('0.0.0.0');
+    throw error;
+  }
+}
+
 /**
  * Checks whether the port can be bound. Returns the error, or null on success. Connections that arrive during the check
  * are closed.
  */
 export async function probeListenAddress(host: string, port: number): Promise<NodeJS.ErrnoException | null> {
   const server = createServer((socket) => socket.destroy());
-  const error = await new Promise<NodeJS.ErrnoException | null>((done) => {
-    server.once('error', done);
-    server.listen(port, host, () => done(null));
-  });
-  if (error === null) await new Promise((closed) => server.close(closed));
-  return error;
+  try {
+    await listenWithFallback(host, (address) => once(server.listen(port, address), 'listening'));
+  } catch (error) {
+    return error as NodeJS.ErrnoException;
+  }
+  await new Promise((closed) => server.close(closed));
+  return null;
 }
 
 /** Explains why the port cannot be bound, and suggests a remedy. */

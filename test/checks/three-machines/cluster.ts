@@ -15,7 +15,7 @@ const REQUEST_TIMEOUT_MS = 10_000;
 export interface Machine {
   readonly name: string;
   readonly host: Host;
-  /** The host that `xcron cluster init` was given. It differs from `host` only with separate NATS servers. */
+  /** The host that `xcron cluster init` was given. It differs from `host` with separate NATS servers, names or NAT. */
   readonly natsHost: Host;
   /** The working directory, which has a copy of the machine's folder. */
   readonly directory: string;
