@@ -8,8 +8,13 @@ rule_files:
 
 scrape_configs:
   - job_name: xcron
+    # For nodes from "xcron cluster init": a copy of their ca.pem. Omit both settings if the nodes serve plain HTTP.
+    scheme: https
+    tls_config:
+      ca_file: /etc/prometheus/xcron-ca.pem
     # The value of XCRON_METRICS_TOKEN, which reads only /metrics. Omit this setting if the node has no API token.
     authorization:
       credentials_file: /etc/prometheus/xcron-token
     static_configs:
-      - targets: ["n1:8000", "n2:8000", "n3:8000"]
+      # The hosts that the certificates name.
+      - targets: ["HOST1:8000", "HOST2:8000", "HOST3:8000"]

@@ -4,19 +4,21 @@ import { join as pathOf } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import Database from 'better-sqlite3';
 import { type NatsServer, startNatsServer } from '../../ops/tools/nats-server.ts';
+import { NATS_SERVER, programOf } from '../../ops/tools/system-tools.ts';
 import { groupPaths, identityPaths } from '../../src/store/store-layout.ts';
 import { type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
 import { reservePort } from '../harness/ports.ts';
 import { until } from '../harness/wait.ts';
 import { ROOT } from '../support/project-files.ts';
 import { BUILD_COMMAND, ensurePackage } from './built-package.ts';
+import { type InitializedCluster, startInitializedCluster } from './runbook/initialized-cluster.ts';
 import { createFakeMachine, type FakeMachine } from './runbook/machine.ts';
-import { parseRunbookSections, type RunbookSection } from './runbook/sections.ts';
+import { type CommandBlock, parseRunbookSections, type RunbookSection } from './runbook/sections.ts';
 
 /** Runs the runbook's commands verbatim on a fake machine that lives in one folder (runbook/machine.ts). */
 
-const GUIDES = ['systemd', 'docker', 'kubernetes', 'upgrades', 'backups'].map((name) => `../docs/${name}.md`);
-const runbook = ['runbook.md', ...GUIDES]
+const GUIDES = ['systemd', 'docker', 'kubernetes', 'upgrades', 'backups', 'monitoring'];
+const runbook = ['runbook.md', ...GUIDES.map((name) => `../docs/${name}.md`)]
   .map((page) => readFileSync(pathOf(ROOT, 'ops', page), 'utf8'))
   .join('\n')
   .replaceAll('<!-- run by test/checks/runbook.test.ts -->', '<!-- run -->');
@@ -24,6 +26,7 @@ const sections = new Map(parseRunbookSections(runbook).map((section) => [section
 const { version } = JSON.parse(readFileSync(pathOf(ROOT, 'package.json'), 'utf8'));
 
 let machine: FakeMachine;
+const executed = new Set<string>();
 const section = (title: string): RunbookSection =>
   sections.get(title) ?? assert.fail(`the runbook has no section "${title}"`);
 
@@ -35,25 +38,41 @@ function stopForegroundNode(commands: string): string {
   return [
     `${commands.trim().replace('8001', String(testRestorePort))} &`,
     `trap 'kill $!; wait' EXIT`,
-    `curl --silent --show-error --fail --retry 60 --retry-all-errors --retry-delay 1 http://127.0.0.1:${testRestorePort}/v1/tasks`,
+    `xcron wait --config /dev/null --http-port ${testRestorePort}`,
+    `xcron task list --server http://127.0.0.1:${testRestorePort} | grep first`,
   ].join('\n');
 }
 
-function runSection(title: string): string {
-  return section(title)
-    .blocks.map((block) => {
+/** Each block gets a new shell, which first runs `profile`. */
+function runBlocks(blocks: readonly CommandBlock[], profile = ''): string {
+  return blocks
+    .map((block) => {
       if (block.commands.trim() === BUILD_COMMAND) return ensurePackage();
-      const { code, output } = machine.run({ ...block, commands: stopForegroundNode(block.commands) });
+      const { code, output } = machine.run({ ...block, commands: profile + stopForegroundNode(block.commands) });
       assert.equal(code, block.exit, output);
       return output;
     })
     .join('\n');
+}
+function runSection(title: string, profile = ''): string {
+  executed.add(title);
+  return runBlocks(section(title).blocks, profile);
 }
 const command = (commands: string): void => {
   const { code, output } = machine.run({ commands, exit: 0 });
   assert.equal(code, 0, output);
 };
 const store = () => groupPaths(machine.path('/var/lib/xcron'));
+
+async function removeState(): Promise<void> {
+  command('systemctl stop xcron');
+  rmSync(store().state);
+}
+
+async function removeIdentity(): Promise<void> {
+  command('systemctl stop xcron');
+  for (const file of identityPaths(machine.path('/var/lib/xcron'))) rmSync(file);
+}
 
 /**
  * Sends a GET request on a new connection. A pooled connection may lead to a node that has since been stopped, which
@@ -82,12 +101,17 @@ async function assertHealthy(): Promise<void> {
   );
 }
 
-describe('the runbook', () => {
-  const executed = new Set(['']);
+describe('the runbook on a single node', () => {
   let nats: NatsServer;
   before(async () => {
     nats = await startNatsServer();
-    machine = await createFakeMachine(nats.url);
+    const port = await reservePort();
+    const url = `http://127.0.0.1:${port}`;
+    machine = createFakeMachine({
+      url,
+      replacements: { 'nats://127.0.0.1:4222': nats.url },
+      variables: { XCRON_SERVER: url, XCRON_HTTP_PORT: String(port) },
+    });
   });
   after(async () => {
     machine.run({ commands: 'systemctl stop xcron', exit: 0 });
@@ -126,25 +150,14 @@ describe('the runbook', () => {
     [
       ['Install', noop],
       ['Upgrade a node', noop],
-      [
-        'The state is damaged',
-        async () => {
-          command('systemctl stop xcron');
-          rmSync(store().state);
-        },
-      ],
+      ['Health checks', noop],
+      ['The state is damaged', removeState],
       ['The disk is full', noop],
       ['An invariant is broken', noop],
       ['Back up', noop],
       ['Test a restore', noop],
       ['Restore', noop],
-      [
-        'Salvage data',
-        async () => {
-          command('systemctl stop xcron');
-          for (const file of identityPaths(machine.path('/var/lib/xcron'))) rmSync(file);
-        },
-      ],
+      ['Salvage data', removeIdentity],
       [
         'The log is damaged',
         async () => {
@@ -170,14 +183,64 @@ describe('the runbook', () => {
     test(title, async () => {
       await arrange();
       runSection(title);
-      executed.add(title);
       await verify();
       await assertHealthy();
     });
   }
 
-  test('the runbook’s introduction works, and every section with marked commands was run', () => {
+  test('the runbook’s introduction works', () => {
     assert.match(runSection(''), /"msg":"ready"/);
+  });
+});
+
+describe('the runbook on a node with HTTPS and a token', () => {
+  let cluster: InitializedCluster;
+  const profile = section('Commands on a node').blocks[0]?.commands ?? '';
+  const runInShell = (commands: string): string => runBlocks([{ commands, exit: 0 }], profile);
+  before(async () => {
+    cluster = await startInitializedCluster();
+    machine = createFakeMachine({
+      url: cluster.url,
+      replacements: { 'cp -r n1 ': `cp -r ${cluster.folder} ` },
+      variables: { XCRON_NATS_SERVER: programOf(NATS_SERVER) },
+    });
+  });
+  after(async () => {
+    machine.run({ commands: 'systemctl stop xcron', exit: 0 });
+    await cluster.remove();
+    machine.remove();
+  });
+
+  test('A node of a cluster', () => {
+    // The other blocks of this section start a single node.
+    runBlocks(section('Install').blocks.slice(0, 2));
+    runSection('A node of a cluster');
+    runSection('Commands on a node', profile);
+    runInShell("xcron task create --name first --schedule '@every 12h' --url http://target.invalid/");
+  });
+
+  const situations: readonly (readonly [title: string, happens?: () => unknown])[] = [
+    ['Upgrade a node'],
+    ['Health checks'],
+    ['The state is damaged', removeState],
+    ['An invariant is broken'],
+    ['Back up'],
+    ['Test a restore'],
+    ['Quorum loss', () => cluster.killOthers()],
+    ['Restore'],
+    ['Salvage data', removeIdentity],
+  ];
+  for (const [title, arrange] of situations) {
+    test(title, async () => {
+      await arrange?.();
+      runSection(title, profile);
+      runInShell('xcron wait\nxcron task list | grep first');
+    });
+  }
+});
+
+describe('the runbook', () => {
+  test('every section with marked commands was run', () => {
     for (const { title, blocks } of sections.values()) {
       if (blocks.length > 0) assert.ok(executed.has(title), `"${title}" has commands that were not run`);
     }

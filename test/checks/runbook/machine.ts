@@ -3,7 +3,6 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileS
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { removeOwn } from '../../../ops/tools/remove-own.mjs';
-import { reservePort } from '../../harness/ports.ts';
 import { ROOT } from '../../support/project-files.ts';
 import { cleanEnvironment } from '../clean-environment.ts';
 import type { CommandBlock } from './sections.ts';
@@ -14,7 +13,7 @@ import type { CommandBlock } from './sections.ts';
 export interface FakeMachine {
   readonly url: string;
   path(absolute: string): string;
-  /** Runs a command block verbatim, except for relocated paths and a free port. */
+  /** Runs a command block verbatim, except for relocated paths and addresses. */
   run(block: CommandBlock): { readonly code: number | null; readonly output: string };
   remove(): void;
 }
@@ -30,7 +29,16 @@ const STUBS: Readonly<Record<string, string>> = {
 /** A block takes seconds on an idle machine. One that reaches this timeout is hung. */
 const BLOCK_TIMEOUT_MS = 300_000;
 
-export async function createFakeMachine(natsUrl: string): Promise<FakeMachine> {
+interface MachineOptions {
+  /** Replaces the address of the node in the commands. */
+  readonly url: string;
+  /** Further texts in the commands, and what replaces them. */
+  readonly replacements: Readonly<Record<string, string>>;
+  /** The variables that the shell starts with. */
+  readonly variables: Readonly<Record<string, string>>;
+}
+
+export function createFakeMachine({ url, replacements, variables }: MachineOptions): FakeMachine {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-runbook-'));
   const path = (absolute: string): string => join(folder, absolute);
   for (const made of [
@@ -49,13 +57,13 @@ export async function createFakeMachine(natsUrl: string): Promise<FakeMachine> {
     writeFileSync(path(`/stand-ins/${name}`), `#!/usr/bin/env bash\n${script}\n`);
     chmodSync(path(`/stand-ins/${name}`), 0o755);
   }
-  const port = await reservePort();
-  const url = `http://127.0.0.1:${port}`;
   const relocate = (commands: string): string =>
-    commands
-      .replace(/(?<![\w/.$])\/(?=(?:opt|etc|var|usr\/local)\/)/g, `${folder}/`)
-      .replaceAll('http://127.0.0.1:8000', url)
-      .replaceAll('nats://127.0.0.1:4222', natsUrl);
+    Object.entries(replacements).reduce(
+      (script, [text, replacement]) => script.replaceAll(text, replacement),
+      commands
+        .replace(/(?<![\w/.$])\/(?=(?:opt|etc|var|usr\/local)\/)/g, `${folder}/`)
+        .replace(/https?:\/\/127\.0\.0\.1:8000/g, url),
+    );
   const environment = cleanEnvironment([path('/stand-ins'), path('/usr/local/bin')]);
   return {
     url,
@@ -66,7 +74,7 @@ export async function createFakeMachine(natsUrl: string): Promise<FakeMachine> {
         cwd: ROOT,
         encoding: 'utf8',
         timeout: BLOCK_TIMEOUT_MS,
-        env: { ...environment, XCRON_MACHINE: folder, XCRON_SERVER: url, XCRON_HTTP_PORT: String(port) },
+        env: { ...environment, XCRON_MACHINE: folder, ...variables },
       });
       const journal = path('/var/log/xcron.journal');
       const journalTail = existsSync(journal) ? readFileSync(journal, 'utf8').split('\n').slice(-20).join('\n') : '';

@@ -52,12 +52,13 @@ function start(): void {
   }
   const [command = '', ...args] = unitSetting('ExecStart').split(' ');
   const journal = openSync(path('/var/log/xcron.journal'), 'a');
+  const { PATH, XCRON_NATS_SERVER, XCRON_HTTP_PORT } = process.env;
   const child = spawn(
     command,
     args.map((argument) => (argument.startsWith('/') ? path(argument) : argument)),
     {
       // Overrides the port with one that is free on the real machine.
-      env: { PATH: process.env.PATH, ...environment(), XCRON_HTTP_PORT: process.env.XCRON_HTTP_PORT },
+      env: { PATH, XCRON_NATS_SERVER, ...environment(), XCRON_HTTP_PORT },
       cwd: machine,
       detached: true,
       stdio: ['ignore', journal, journal],
