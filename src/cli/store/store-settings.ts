@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { loadSettings } from '../../server/config/configuration.ts';
 import { readSmallTextFile } from '../../server/config/read-text-file.ts';
 import { SETTINGS, type SettingName, type SettingValues } from '../../server/config/settings.ts';
@@ -19,7 +20,9 @@ export function readStoreSettings<Name extends SettingName>(
   { terminal, environment }: CommandContext,
 ): Partial<Pick<SettingValues, Name>> | null {
   const given = Object.fromEntries(Object.entries(flags).filter(([, value]) => value !== ''));
-  const loaded = loadSettings({ flags: given, environment, readText: readSmallTextFile }, names);
+  // runuser keeps root's working directory, in which the node's user cannot even look for the default file.
+  const readsFile = Boolean(flags.config || environment.XCRON_CONFIG) || existsSync('xcron.toml');
+  const loaded = loadSettings({ flags: given, environment, readText: readSmallTextFile, readsFile }, names);
   if (loaded.ok) return loaded.value;
   for (const problem of loaded.error) terminal.err(`xcron: ${problem}`);
   return null;
