@@ -72,7 +72,7 @@ export async function runRestore(source: string, flags: RestoreFlags, context: C
   const settings = readStoreSettings(flags, RESTORE_SETTINGS, context);
   if (settings === null) return EXIT_CODES.usage;
   const { dataDir = SETTINGS.dataDir.fallback, nodeId = SETTINGS.nodeId.fallback } = settings;
-  if (settings.role === 'worker')
+  if (settings.role === 'worker' && flags.nodeId === undefined)
     return printNothingChanged(terminal, `${nodeId} is a worker node: restore with the settings of a voter`);
   const target = { dataDir, nodeId, isPaused: flags.paused === true };
   const code = await handleStorageErrors(terminal, undefined, () =>

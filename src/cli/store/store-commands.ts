@@ -76,7 +76,7 @@ export function addStoreCommands(program: Command, run: ActionRunner): void {
     .addOption(config)
     .option('--backup <PATH>', 'save the tasks of this corrupt backup instead')
     .action((file: string, options: StoreFlags & { readonly backup?: string }) =>
-      runOnStore(options, async (dataDir, context) =>
+      runOnStore(options.backup ? { dataDir: options.backup } : options, async (dataDir, context) =>
         (await import('./store-rescue.ts')).runRescue(file, { ...options, dataDir }, context),
       ),
     );

@@ -22,8 +22,15 @@ export function readStoreSettings<Name extends SettingName>(
   const given = Object.fromEntries(Object.entries(flags).filter(([, value]) => value !== ''));
   // runuser keeps root's working directory, in which the node's user cannot even look for the default file.
   const readsFile = Boolean(flags.config || environment.XCRON_CONFIG) || existsSync('xcron.toml');
-  const loaded = loadSettings({ flags: given, environment, readText: readSmallTextFile, readsFile }, names);
+  const input = { flags: given, environment, readText: readSmallTextFile };
+  const loaded = loadSettings({ ...input, readsFile }, names);
   if (loaded.ok) return loaded.value;
+  // A broken file that no flag names must not prevent a restore into a directory that is named directly.
+  const withoutFile = flags.dataDir && !flags.config ? loadSettings({ ...input, readsFile: false }, names) : null;
+  if (withoutFile?.ok) {
+    terminal.err(`xcron: warning: the configuration file is ignored: ${loaded.error[0]}`);
+    return withoutFile.value;
+  }
   for (const problem of loaded.error) terminal.err(`xcron: ${problem}`);
   return null;
 }
