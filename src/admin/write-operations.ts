@@ -221,6 +221,6 @@ export const restoreOperation: AdminOperation = {
   run: async () =>
     adminFailure(
       'live_restore_refused',
-      "this cluster is running and would lose everything since the backup. Stop all its nodes, run 'xcron store restore FILE --data-dir NEW' for one of them, start it, and let the others join with empty data directories",
+      "this cluster is running and would lose everything since the backup. Stop all its nodes, run 'xcron store restore FILE --data-dir NEW' for one of them, start it, and start the others with empty data directories and --join",
     ),
 };

@@ -142,7 +142,7 @@ function parseField(
  */
 const OFFLINE_RESTORE_HELP =
   'no node is reachable. To restore a backup, make sure that no node of the old cluster is running, run ' +
-  "'xcron store restore FILE --data-dir NEW' for one of them, start it, and let the others join with empty data directories";
+  "'xcron store restore FILE --data-dir NEW' for one of them, start it, and start the others with empty data directories and --join";
 
 /** Requests one admin operation and prints its result. */
 export async function runAdminOperation(
