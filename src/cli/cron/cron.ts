@@ -99,7 +99,8 @@ async function runWithEmbeddedNode(options: CronOptions, context: CommandContext
   const nodeCode = await startCheckedNode(withToken, context, async (server) => {
     if (tokenFile !== null) terminal.out(`sign in with the token in ${tokenFile}, which is also the --api-token-file`);
     trustOwnIssuer(values);
-    runnerCode = await run(createApiClient({ server, token, namespace }), values.peers.length === 0 && !values.join);
+    const isAlone = values.peers.length === 0 && !values.join && values.role !== 'worker';
+    runnerCode = await run(createApiClient({ server, token, namespace }), isAlone);
   });
   return nodeCode || runnerCode;
 }
