@@ -159,12 +159,12 @@ function redact(text: string): string {
   return escapeControlCharacters(redacted.slice(0, LINE_CHARS_MAX));
 }
 
-/** Omits repetitions, which differ only in ports and ids. Limits the rate, because any client can cause errors. */
-function createProblemLogger(log: Logger): (problem: string) => void {
+/** Omits repetitions that differ only in ports, ids and attempts. Limits the rate, as any client can cause errors. */
+export function createProblemLogger(log: Pick<Logger, 'warn'>): (problem: string) => void {
   let [logged, resetAtMs] = [new Set<string>(), 0];
   return (problem) => {
     if (performance.now() >= resetAtMs) [logged, resetAtMs] = [new Set(), performance.now() + 60_000];
-    const kind = problem.replace(/:\d+/g, '');
+    const kind = problem.replace(/:\d+|\(attempt \d+\)/g, '');
     if (logged.has(kind) || logged.size === LOG_LINES_PER_MINUTE) return;
     logged.add(kind);
     log.warn({ problem }, 'nats-server reports a problem');
