@@ -10,6 +10,7 @@ import { findProgram } from '../../ops/tools/system-tools.ts';
 import { ROOT } from '../support/project-files.ts';
 import { ensurePackage } from './built-package.ts';
 import { cleanEnvironment } from './clean-environment.ts';
+import { checkOutRelease, missingHistoryReason } from './released/checkout.ts';
 
 const NATS_CLI_MODULE = 'github.com/nats-io/natscli/nats@v0.5.0';
 const NATS_CLI_CACHE = join(ROOT, 'node_modules', '.cache', 'natscli');
@@ -17,6 +18,8 @@ const NATS_CLI_CACHE = join(ROOT, 'node_modules', '.cache', 'natscli');
 const NAMESPACES = ['--net', '--pid', '--mount-proc', '--kill-child'];
 /** A run that reaches this timeout is hung. */
 const TIMEOUT_MS = 900_000;
+/** The first release with `xcron cluster init`. Its folders have one certificate for both NATS and HTTPS. */
+const RELEASE = 'e4e40c04';
 
 function findSkipReason(): string | false {
   const missing = ['unshare', 'nsenter', 'ip', 'tcpdump'].filter((program) => findProgram(program) === null);
@@ -35,7 +38,8 @@ function ensureNatsCli(): string {
   return NATS_CLI_CACHE;
 }
 
-function runScenario(context: TestContext, file: string): void {
+/** Runs a program of three-machines/ in a new directory. `prepare` returns further variables for it. */
+function runScenario(context: TestContext, file: string, prepare?: (directory: string) => NodeJS.ProcessEnv): void {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-three-machines-'));
   context.diagnostic(`logs of the nodes, if the test fails: ${directory}`);
   const env = cleanEnvironment([join(directory, 'node_modules', '.bin'), ensureNatsCli()]);
@@ -51,7 +55,7 @@ function runScenario(context: TestContext, file: string): void {
   // The shell stays the first process, and reaps the orphans of killed nodes.
   const { status } = spawnSync('unshare', [...NAMESPACES, 'bash', '-c', '"$@"; exit', 'bash', ...scenario], {
     cwd: directory,
-    env: { ...env, HOME: directory },
+    env: { ...env, HOME: directory, ...prepare?.(directory) },
     stdio: 'inherit',
     timeout: TIMEOUT_MS,
     killSignal: 'SIGKILL',
@@ -65,6 +69,14 @@ const skip = findSkipReason();
 test('three machines, prepared by xcron cluster init', { skip }, (context) =>
   runScenario(context, 'scenario-process.ts'),
 );
+
+test('a cluster is upgraded, renewed, resized and restored', { skip: skip || missingHistoryReason() }, (context) =>
+  runScenario(context, 'changes-process.ts', (directory) => ({
+    RELEASED_CLI: checkOutRelease(RELEASE, join(directory, 'release')),
+  })),
+);
+
+test('a single node becomes a cluster', { skip }, (context) => runScenario(context, 'single-node-process.ts'));
 
 test('networks with only IPv6, with NAT, and with a blocked link', { skip }, (context) =>
   runScenario(context, 'networks-process.ts'),

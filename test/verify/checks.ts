@@ -112,7 +112,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
       name: 'three-machines',
       lane: 'waits',
       command: checkTests('three-machines'),
-      needs: [GO, OPENSSL],
+      needs: [GO, OPENSSL, FAKETIME],
       usesPackage: true,
     },
     { name: 'systemd', lane: 'waits', command: checkTests('systemd'), usesPackage: true },

@@ -7,6 +7,8 @@ import { request } from 'node:https';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { checkServerIdentity } from 'node:tls';
+import { isDeepStrictEqual } from 'node:util';
+import type { Execution } from '../../../src/client/responses.ts';
 import { waitFor } from '../../harness/wait.ts';
 import { createHost, type Host, runShell, startOn } from './network.ts';
 
@@ -19,6 +21,7 @@ export interface Machine {
   readonly natsHost: Host;
   /** The working directory, which has a copy of the machine's folder. */
   readonly directory: string;
+  readonly isWorker?: boolean;
   process?: ChildProcess;
 }
 
@@ -63,8 +66,8 @@ export class Cluster {
     return output;
   }
 
-  start(machine: Machine, command: string): void {
-    const args = ['xcron', ...command.split(' '), '--config', `${machine.name}/xcron.toml`];
+  start(machine: Machine, command: string, program: readonly string[] = ['xcron']): void {
+    const args = [...program, ...command.split(' '), '--config', `${machine.name}/xcron.toml`];
     machine.process = startOn(machine.host, args, machine.directory, join(machine.directory, 'xcron.log'));
   }
 
@@ -101,14 +104,23 @@ export class Cluster {
     return (await json(response)) as Response;
   }
 
-  /** Waits until all nodes are ready voters and agree on the leader. */
+  /** Lists all runs of the crontab line with this name. */
+  async listRuns(line: string, query = ''): Promise<readonly Execution[]> {
+    type Page = { items: Execution[]; next_cursor: string | null };
+    const page = await this.call<Page>(this.machines[0], `/v1/tasks/key:cron:${line}/executions${query}`);
+    if (page.next_cursor === null) return page.items;
+    return [...page.items, ...(await this.listRuns(line, `?cursor=${encodeURIComponent(page.next_cursor)}`))];
+  }
+
+  /** Waits until all nodes are ready, are the only members, and agree on the leader. */
   findLeader(): Promise<Machine> {
     type Status = { ready?: boolean; leader_id?: string; members?: { kind: string }[] };
+    const kinds = this.machines.map(({ isWorker }) => (isWorker ? 'worker' : 'voter')).sort();
     let statuses: readonly Status[] = [];
     const find = async (): Promise<Machine | undefined> => {
       statuses = await Promise.all(this.machines.map((one) => this.call<Status>(one, '/v1/cluster').catch(() => ({}))));
       const isComplete = ({ ready, members = [] }: Status) =>
-        ready && members.filter(({ kind }) => kind === 'voter').length === this.machines.length;
+        ready && isDeepStrictEqual(members.map(({ kind }) => kind).sort(), kinds);
       if (!statuses.every(isComplete)) return undefined;
       return this.machines.find(({ name }) => statuses.every((status) => status.leader_id === name));
     };

@@ -22,16 +22,17 @@ export class Load {
   private readonly cluster: Cluster;
   private readonly timer: NodeJS.Timeout;
 
-  static async start(cluster: Cluster): Promise<Load> {
-    return new Load(cluster, await openSink(() => ({ status: 200, delayMs: TARGET_DELAY_MS }), OPERATOR_ADDRESS));
+  static async start(cluster: Cluster, intervalMs = WRITE_INTERVAL_MS): Promise<Load> {
+    const sink = await openSink(() => ({ status: 200, delayMs: TARGET_DELAY_MS }), OPERATOR_ADDRESS);
+    return new Load(cluster, sink, intervalMs);
   }
 
-  private constructor(cluster: Cluster, sink: Sink) {
+  private constructor(cluster: Cluster, sink: Sink, intervalMs: number) {
     this.cluster = cluster;
     this.sink = sink;
     this.timer = setInterval(() => {
       for (const machine of cluster.machines) void this.write(machine);
-    }, WRITE_INTERVAL_MS);
+    }, intervalMs);
   }
 
   private async write(machine: Machine): Promise<void> {

@@ -11,6 +11,8 @@ const SUBNET = '10.108.0';
 /** The address of this process, which is the operator's machine and the target of callbacks. */
 export const OPERATOR_ADDRESS = `${SUBNET}.254`;
 
+export const formatHostAddress = (number: number): string => `${SUBNET}.${number}`;
+
 export interface Host {
   readonly address: string;
   /** The command that runs its arguments on this host. */
@@ -37,7 +39,8 @@ export async function createHost(number: number): Promise<Host> {
     stdio: ['ignore', 'pipe', 'ignore'],
   });
   await once(holder.stdout, 'data');
-  const [address, port] = [`${SUBNET}.${number}`, `port${holder.pid}`];
+  const address = formatHostAddress(number);
+  const port = `port${holder.pid}`;
   const enter = ['nsenter', '--net', '--target', String(holder.pid)];
   ip(`link add ${port} type veth peer name eth0 netns ${holder.pid}`);
   ip(`link set ${port} master ${BRIDGE} up`);

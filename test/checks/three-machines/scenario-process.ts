@@ -101,13 +101,6 @@ async function testRefusals(cluster: Cluster, { host }: Machine): Promise<void> 
   assert.match((await runShell(nats, cluster.directory)).output, /Authorization Violation/i);
 }
 
-async function listRuns(cluster: Cluster, line: string, query = ''): Promise<readonly Execution[]> {
-  type Page = { items: Execution[]; next_cursor: string | null };
-  const page = await cluster.call<Page>(cluster.machines[0], `/v1/tasks/key:cron:${line}/executions${query}`);
-  if (page.next_cursor === null) return page.items;
-  return [...page.items, ...(await listRuns(cluster, line, `?cursor=${encodeURIComponent(page.next_cursor)}`))];
-}
-
 /** A line ran once for each succeeded run. It may also have run for an `unknown` one, whose runner met a fault. */
 async function testCrontab(cluster: Cluster, context: TestContext): Promise<void> {
   const countCommands = (line: string) => readLines(join(cluster.directory, line)).length;
@@ -123,7 +116,7 @@ async function testCrontab(cluster: Cluster, context: TestContext): Promise<void
     const describe = () =>
       `${line}: ${countCommands(line)} commands, ${runs.length} runs, ${count('succeeded')} succeeded`;
     await until(async () => {
-      runs = await listRuns(cluster, line);
+      runs = await cluster.listRuns(line);
       const surplus = countCommands(line) - count('succeeded');
       return surplus >= 0 && surplus <= count('unknown');
     }, describe);
