@@ -13,12 +13,13 @@ import { addCronCommand } from './cron/cron-command.ts';
 import { addJobCommands } from './jobs/job-commands.ts';
 import { addNotificationCommands } from './notifications.ts';
 import { addReportCommand } from './report/report-command.ts';
-import { addDoctorCommand, addServeCommand, addWaitCommand } from './serve/node-commands.ts';
+import { addDoctorCommand, addServeCommand } from './serve/node-commands.ts';
 import { addStoreCommands } from './store/store-commands.ts';
 import { addListenCommand } from './tasks/listen.ts';
 import { addTaskCommands } from './tasks/task-commands.ts';
 import type { Terminal } from './terminal.ts';
 import { addTokenCommands } from './tokens.ts';
+import { addWaitCommand } from './wait-command.ts';
 
 /** Parses the arguments, runs the command and returns its exit code. Does not exit the process. */
 export async function runCommandLine(args: readonly string[], context: CommandContext): Promise<ExitCode> {

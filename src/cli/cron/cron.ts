@@ -10,6 +10,7 @@ import { type ApiClient, createApiClient } from '../client/api-client.ts';
 import { openClient, printUsageError } from '../client/server-options.ts';
 import { findSystemTimeZone } from '../import/system-time-zone.ts';
 import { scheduleForcedExit } from '../process-exit.ts';
+import { generateToken, readOrCreateToken, TOKEN_FILE_NAME } from '../serve/node-token.ts';
 import { trustOwnIssuer } from '../serve/own-issuer.ts';
 import { loadConfigurationOrReport } from '../serve/print-problems.ts';
 import { checkNode, startCheckedNode } from '../serve/serve.ts';
@@ -20,7 +21,6 @@ import { CronProcess } from './cron-process.ts';
 import { CrontabFiles } from './crontab-files.ts';
 import { toOwnerTag } from './line-schedules.ts';
 import { type Crontab, toCrontab, toYearBounds } from './load-crontab.ts';
-import { generateToken, readOrCreateToken, TOKEN_FILE_NAME } from './node-token.ts';
 
 const EMBEDDED_APP = 'cron';
 const APP_CHARS_MAX = TAG_CHARS_MAX - toOwnerTag('').length;

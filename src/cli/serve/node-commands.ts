@@ -10,7 +10,6 @@ import {
   toCliFlag,
 } from '../../server/config/settings.ts';
 import type { ActionRunner } from '../action.ts';
-import type { WaitFlags } from './wait.ts';
 
 /** Adds `xcron serve`. Like `xcron doctor`, it accepts every setting as an option. */
 export function addServeCommand(program: Command, run: ActionRunner): void {
@@ -27,17 +26,6 @@ export function addDoctorCommand(program: Command, run: ActionRunner): void {
   addSettingOptions(program.command('doctor'))
     .description('check whether a node can run here: Node version, data directory, disk, clock and port')
     .action((flags: NodeFlags) => run(async (context) => (await import('./doctor.ts')).runDoctor(flags, context)));
-}
-
-export function addWaitCommand(program: Command, run: ActionRunner): void {
-  addSettingOptions(program.command('wait'), { isHidden: true })
-    .description("wait until this machine's node is ready")
-    .option('--timeout <DURATION>', 'give up after this time, and print why the node is not ready', '2m')
-    .addHelpText(
-      'after',
-      '\nThe address, token and CA come from the settings of "xcron serve", which this command also takes.',
-    )
-    .action((flags: WaitFlags) => run(async (context) => (await import('./wait.ts')).runWait(flags, context)));
 }
 
 const CONFIGURATION_HELP = `

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { ok, type Result, refused } from '../../base/result.ts';
 import { findOwnNodeUrl } from '../../server/config/own-node-url.ts';
 import type { SettingValues } from '../../server/config/settings.ts';
-import { readStoredToken, TOKEN_FILE_NAME } from '../cron/node-token.ts';
+import { readStoredToken, TOKEN_FILE_NAME } from './node-token.ts';
 import { trustOwnIssuer } from './own-issuer.ts';
 
 /** How a command reaches the node on its own machine. */

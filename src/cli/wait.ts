@@ -1,17 +1,17 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { request } from 'undici';
-import { isGatewayStatus } from '../../client/errors.ts';
-import type { NodeHealth } from '../../node/health.ts';
-import type { NodeFlags } from '../../server/config/configuration.ts';
-import { parseDuration } from '../../text/duration.ts';
-import { tryParseJson } from '../../text/try-parse-json.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
-import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import { CERTIFICATE_ERROR_CODE, causeOf, readBodyWithLimit } from '../client/api-client.ts';
-import { printUsageError } from '../client/server-options.ts';
-import { generateToken } from '../cron/node-token.ts';
-import { locateOwnNode, type OwnNode } from './own-node.ts';
-import { loadConfigurationOrReport } from './print-problems.ts';
+import { isGatewayStatus } from '../client/errors.ts';
+import type { NodeHealth } from '../node/health.ts';
+import type { NodeFlags } from '../server/config/configuration.ts';
+import { parseDuration } from '../text/duration.ts';
+import { tryParseJson } from '../text/try-parse-json.ts';
+import { escapeControlCharacters } from '../text/untrusted-text.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode } from './action.ts';
+import { CERTIFICATE_ERROR_CODE, causeOf, readBodyWithLimit } from './client/api-client.ts';
+import { printUsageError } from './client/server-options.ts';
+import { generateToken } from './serve/node-token.ts';
+import { locateOwnNode, type OwnNode } from './serve/own-node.ts';
+import { loadConfigurationOrReport } from './serve/print-problems.ts';
 
 export type WaitFlags = NodeFlags & { readonly timeout: string };
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { chmodSync, lstatSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { readOrCreateToken } from '../../../src/cli/cron/node-token.ts';
+import { readOrCreateToken } from '../../../src/cli/serve/node-token.ts';
 import { createTemporaryDirectory } from '../cli-harness.ts';
 
 function readToken(path: string): string {

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { createAuthority } from '../../delivery/http/self-signed.ts';
-import { reservePort } from '../../harness/ports.ts';
+import { createAuthority } from '../delivery/http/self-signed.ts';
+import { reservePort } from '../harness/ports.ts';
 import {
   createTemporaryDirectory,
   type FakeResponse,
@@ -11,7 +11,7 @@ import {
   runCliInProcess,
   runCliProcess,
   startFakeNode,
-} from '../cli-harness.ts';
+} from './cli-harness.ts';
 
 const TOKEN = 'a'.repeat(32);
 const READY: FakeResponse = { status: 200, body: '{"ready":true,"state":"serving","reason":null}' };

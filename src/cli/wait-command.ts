@@ -1,0 +1,15 @@
+import type { Command } from 'commander';
+import type { ActionRunner } from './action.ts';
+import { addSettingOptions } from './serve/node-commands.ts';
+import type { WaitFlags } from './wait.ts';
+
+export function addWaitCommand(program: Command, run: ActionRunner): void {
+  addSettingOptions(program.command('wait'), { isHidden: true })
+    .description("wait until this machine's node is ready")
+    .option('--timeout <DURATION>', 'give up after this time, and print why the node is not ready', '2m')
+    .addHelpText(
+      'after',
+      '\nThe address, token and CA come from the settings of "xcron serve", which this command also takes.',
+    )
+    .action((flags: WaitFlags) => run(async (context) => (await import('./wait.ts')).runWait(flags, context)));
+}
