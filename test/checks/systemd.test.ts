@@ -9,7 +9,7 @@ import { waitFor } from '../harness/wait.ts';
 import { readProjectFile } from '../support/project-files.ts';
 import { ensurePackage } from './built-package.ts';
 import { buildDebianImage, imageSkipReason } from './systemd/debian-image.ts';
-import { bootVirtualMachine, type VirtualMachine } from './systemd/virtual-machine.ts';
+import { bootVirtualMachine, type VirtualMachine, WAIT_TIMEOUT_S } from './systemd/virtual-machine.ts';
 
 /** Runs both units of ops/systemd under a real systemd, with the commands of the manual. The tests run in order. */
 
@@ -21,8 +21,7 @@ const manual = (text: string): string =>
   BLOCKS.find((block) => block.includes(text)) ?? assert.fail(`no block of the manual contains ${text}`);
 
 /** More than the five starts that systemd allows by default. */
-const RESTARTS = 12;
-const WAIT = 'xcron wait --timeout 10m';
+const RESTARTS = 8;
 const NEVER = '0 0 29 2 *';
 const CRONTAB = `@reboot root echo booted >> /root/boots
 # xcron: name=hello
@@ -43,6 +42,13 @@ RemainAfterExit=yes
 ExecStart=touch /run/database
 ExecStop=rm /run/database
 `;
+
+/** Uses only the shell, because the CLI starts slowly under emulation. */
+function toRequestCommand(method: string, path: string, token?: string): string {
+  const authorization = token === undefined ? '' : `authorization: Bearer ${token}\\r\\n`;
+  const head = `${method} ${path} HTTP/1.0\\r\\nhost: 127.0.0.1:8000\\r\\n${authorization}\\r\\n`;
+  return `{ printf "${head}" >&3; cat <&3; } 3<> /dev/tcp/127.0.0.1/8000`;
+}
 
 interface Run {
   readonly state: string;
@@ -70,50 +76,31 @@ describe('the units under systemd', { skip: imageSkipReason() }, () => {
   const show = (unit: string, property: string) => machine.run(`systemctl show --value --property ${property} ${unit}`);
   const restartOften = (unit: string) => machine.run(`for _ in $(seq ${RESTARTS}); do systemctl restart ${unit}; done`);
 
-  describe('xcron.service', () => {
-    test('starts as the manual installs it', async () => {
-      await machine.run(manual('xcron.env.example').replace('xcron wait', WAIT));
-      await machine.run(manual('xcron task create').split('\n')[0] ?? '');
-    });
-
-    for (const directory of ['/var/backups/xcron', '/srv/xcron-backups'])
-      test(`writes backups to ${directory}`, async () => {
-        await machine.run(manual(`XCRON_BACKUP_TO=${directory}`));
-        await machine.waitUntil(`ls ${directory}/xcron-*.backup`);
-      });
-
-    test('survives many restarts, without its environment file', async () => {
-      await machine.run('rm /etc/xcron/xcron.env');
-      await restartOften('xcron');
-      await machine.run(WAIT);
-    });
-
-    test('returns with its task after a reboot', async () => {
-      await machine.reboot();
-      await machine.run(WAIT);
-      assert.match(await machine.run('xcron task list'), /first/);
-    });
-  });
+  const waitUntilReady = () => machine.waitUntil(`${toRequestCommand('GET', '/readyz')} | grep -q '^HTTP/1.1 200'`);
+  async function requestJson(method: string, path: string, token?: string): Promise<string> {
+    const response = await machine.run(toRequestCommand(method, path, token));
+    assert.match(response, /^HTTP\/1\.1 20/);
+    return response.slice(response.indexOf('\r\n\r\n'));
+  }
 
   describe('xcron-cron.service', () => {
-    /** Uses only the shell, because the CLI starts slowly under emulation. */
-    async function request(method: string, line: string, action: string): Promise<string> {
-      const response = await machine.run(`exec 3<> /dev/tcp/127.0.0.1/8000
-printf '%s\\r\\n' '${method} /v1/tasks/key:cron:${line}/${action} HTTP/1.0' 'host: 127.0.0.1:8000' "authorization: Bearer $(cat /var/lib/xcron-cron/api-token)" '' >&3
-cat <&3`);
-      assert.match(response, /^HTTP\/1\.1 20/);
-      return response.slice(response.indexOf('\r\n\r\n'));
-    }
+    const request = (method: string, line: string, action: string) =>
+      requestJson(method, `/v1/tasks/key:cron:${line}/${action}`, '$(cat /var/lib/xcron-cron/api-token)');
     const startLine = (line: string) => request('POST', line, 'run');
-    const waitForLog = (pattern: string) => machine.waitUntil(`journalctl -b -u xcron-cron | grep -q '${pattern}'`);
+    const waitForLog = (pattern: string) =>
+      machine.run(`grep -q '${pattern}' <(timeout ${WAIT_TIMEOUT_S} journalctl -b -u xcron-cron --follow --lines all)`);
     async function assertLineRuns(): Promise<void> {
-      await machine.run(`${WAIT}; rm -f /root/hello`);
+      await waitUntilReady();
+      await machine.run('rm -f /root/hello');
       await startLine('hello');
       await machine.waitUntil('[ -e /root/hello ]');
     }
 
+    // The other unit needs the port.
+    after(() => machine.run('systemctl disable --no-reload --now xcron-cron'));
+
     test('starts as the manual installs it, without an environment file', async () => {
-      await machine.run('systemctl disable --now xcron; [ ! -e /etc/xcron/cron.env ]');
+      await machine.run('mkdir /etc/xcron');
       await append('/etc/xcron/crontab', CRONTAB);
       await machine.run(manual('enable --now xcron-cron'));
       await waitForLog('registered as cron:long');
@@ -182,6 +169,31 @@ cat <&3`);
         () => 'the returned run has not ended',
       );
       assert.match(JSON.stringify(returned), returned.state === 'failed' ? /given_up/ : /"state":"succeeded"/);
+    });
+  });
+
+  describe('xcron.service', () => {
+    test('starts as the manual installs it', async () => {
+      await machine.run(manual('xcron.env.example').replace('xcron wait', 'xcron wait --timeout 10m'));
+      await machine.run(manual('xcron task create').split('\n')[0] ?? '');
+    });
+
+    for (const directory of ['/var/backups/xcron', '/srv/xcron-backups'])
+      test(`writes backups to ${directory}`, async () => {
+        await machine.run(manual(`XCRON_BACKUP_TO=${directory}`));
+        await machine.waitUntil(`ls ${directory}/xcron-*.backup`);
+      });
+
+    test('survives many restarts, without its environment file', async () => {
+      await machine.run('rm /etc/xcron/xcron.env');
+      await restartOften('xcron');
+      await waitUntilReady();
+    });
+
+    test('returns with its task after a reboot', async () => {
+      await machine.reboot();
+      await waitUntilReady();
+      assert.match(await requestJson('GET', '/v1/tasks'), /"first"/);
     });
   });
 });

@@ -16,9 +16,22 @@ export interface VirtualMachine {
 }
 
 /** Emulation is slow, so these limits only end a check that hangs. */
-const WAIT_TIMEOUT_S = 600;
+export const WAIT_TIMEOUT_S = 600;
 const ANSWER_TIMEOUT_MS = 2 * WAIT_TIMEOUT_S * 1_000;
+/** With random addresses, QEMU would translate a program again at each start. */
+const SPEED_OPTIONS = 'norandmaps nokaslr mitigations=off apparmor=0 audit=0 quiet systemd.show_status=no';
 const MASKED_UNITS = [
+  'dbus.socket',
+  'dbus.service',
+  'systemd-logind.service',
+  'modprobe@.service',
+  'systemd-modules-load.service',
+  'kmod-static-nodes.service',
+  'dev-hugepages.mount',
+  'sys-kernel-config.mount',
+  'sys-kernel-debug.mount',
+  'sys-kernel-tracing.mount',
+  'sys-fs-fuse-connections.mount',
   'getty.target',
   'timers.target',
   'systemd-udevd.service',
@@ -34,7 +47,7 @@ export async function bootVirtualMachine({ kernel, disk }: DebianImage): Promise
     QEMU,
     [
       ...['-nodefaults', '-display', 'none', '-m', '768', '-kernel', kernel],
-      ...['-append', `root=/dev/nvme0n1 rootwait rw console=ttyS1 mitigations=off panic=0 ${masks}`],
+      ...['-append', `root=/dev/nvme0n1 rootwait rw console=ttyS1 ${SPEED_OPTIONS} ${masks}`],
       ...['-drive', `file=${disk},format=raw,if=none,id=disk,cache=unsafe`, '-device', 'nvme,drive=disk,serial=disk'],
       ...['-serial', 'stdio', '-serial', `file:${consoleFile}`],
     ],
@@ -67,7 +80,7 @@ export async function bootVirtualMachine({ kernel, disk }: DebianImage): Promise
   return {
     run,
     async waitUntil(condition) {
-      await run(`until ${condition}; do [ $SECONDS -lt ${WAIT_TIMEOUT_S} ]; sleep 2; done`);
+      await run(`until ${condition}; do [ $SECONDS -lt ${WAIT_TIMEOUT_S} ]; sleep 3; done`);
     },
     async reboot() {
       send('systemctl reboot');
