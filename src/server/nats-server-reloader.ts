@@ -26,7 +26,8 @@ export class NatsServerReloader {
   }
 
   get warnings(): readonly string[] {
-    return this.#problem === null ? [] : [`nats-server keeps its previous files: ${this.#problem}`];
+    if (this.#problem === null) return [];
+    return [`nats-server keeps its previous files: ${this.#problem}. Correct them before the next restart`];
   }
 
   /**

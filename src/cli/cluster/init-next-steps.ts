@@ -26,7 +26,8 @@ function listWarnings({ scheme, apiNames }: ClusterPlan, { from, removed }: Clus
   const warnings: string[] = [];
   if (removed.length > 0)
     warnings.push(
-      `Left out, and now without a NATS login: ${removed.join(', ')}. If that is a mistake, discard these folders.`,
+      `Left out, and now without a NATS login: ${removed.join(', ')}. ` +
+        'If that is a mistake, discard these folders, and repeat the command with every NAME=HOST and --worker.',
     );
   const dropped = from.apiNames?.filter((name) => name !== '' && !apiNames.includes(name)) ?? [];
   if (dropped.length > 0) warnings.push(`The API's certificates are no longer valid for ${dropped.join(', ')}.`);

@@ -256,7 +256,7 @@ export class CronRunner {
   async #checkAgreement({ agreement, crontab }: Generation, { warn }: ScheduleContext): Promise<boolean> {
     const listed = await listRunners(this.#options.api, this.#options.app);
     if (!listed.ok) {
-      warn(`no schedule is changed or removed, because the runners are unknown: ${listed.error}`);
+      warn(`no schedule is changed or removed until a node can list the runners: ${listed.error}`);
       return false;
     }
     const { runners, isTruncated } = listed.value;

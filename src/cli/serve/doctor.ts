@@ -343,14 +343,16 @@ async function checkPort(values: SettingValues): Promise<readonly CheckResult[]>
   const { url } = node.value;
   const token = node.value.readToken();
   const nodeWarnings = error.code === 'EADDRINUSE' ? await fetchNodeWarnings(url, token) : null;
-  if (nodeWarnings === null)
-    return [checkResult('port', 'failed', describeListenError(error, host, port), EXIT_CODES.usage)];
+  if (!nodeWarnings?.ok) {
+    const message = nodeWarnings?.error ?? describeListenError(error, host, port);
+    return [checkResult('port', 'failed', message, EXIT_CODES.usage)];
+  }
   const metrics = await fetchMetrics(url, token);
   const calendarWarnings = metrics.ok ? describeExpiringCalendars(metrics.value, Date.now()) : [metrics.error];
   const problems = await fetchProblems(url, token);
   return [
     checkResult('port', 'warning', `an xcron node is already running at ${where}`),
-    ...nodeWarnings.map((message) => checkResult('running node', 'warning', message)),
+    ...nodeWarnings.value.map((message) => checkResult('running node', 'warning', message)),
     ...(metrics.ok ? checkCertificatesInUse(metrics.value) : []),
     ...calendarWarnings.map((message) => checkResult('calendars', 'warning', message)),
     ...problems.map((message) => checkResult('cluster', 'warning', message)),
@@ -364,15 +366,23 @@ const fetchFromNode = (url: string, token: string | null): Promise<Response> =>
     redirect: 'manual',
   });
 
-/** Fetches the errors and warnings that a node reports at /readyz. Returns null if no node runs at this URL. */
-async function fetchNodeWarnings(url: string, token: string | null): Promise<readonly string[] | null> {
+/**
+ * Fetches the errors and warnings that a node reports at /readyz. Returns null if no node runs at this URL, and refuses
+ * a certificate for another host.
+ */
+async function fetchNodeWarnings(url: string, token: string | null): Promise<Result<readonly string[], string> | null> {
   try {
     const response = await fetchFromNode(`${url}/readyz`, token);
     const { ready, reason, warnings } = (await response.json()) as Partial<NodeHealth>;
     if (typeof ready !== 'boolean') return null;
-    return [...(typeof reason === 'string' ? [reason] : []), ...(Array.isArray(warnings) ? warnings.map(String) : [])];
-  } catch {
-    return null;
+    const reasons = typeof reason === 'string' ? [reason] : [];
+    return ok([...reasons, ...(Array.isArray(warnings) ? warnings.map(String) : [])]);
+  } catch (error) {
+    const { cause } = error as { readonly cause?: { readonly code?: string } };
+    if (cause?.code !== 'ERR_TLS_CERT_ALTNAME_INVALID') return null;
+    return refused(
+      `${url} has a certificate for another host, so clients reject it: give the node its own certificate and key`,
+    );
   }
 }
 
@@ -384,7 +394,8 @@ async function fetchProblems(url: string, token: string | null): Promise<readonl
     // Calendars have their own check, which also works below feature level 11.
     if (problems !== undefined)
       return problems.filter(({ kind }) => kind !== 'calendar_expiring').map(({ text }) => String(text));
-    if (response.ok) return ['not checked, because this needs feature level 11 and a token that covers all tasks'];
+    if (response.ok)
+      return ['not checked, because this needs a member of a cluster, feature level 11 and a token for all tasks'];
     const hint = [401, 403].includes(response.status) ? ': set XCRON_API_TOKEN to a token that covers all tasks' : '';
     return [`not checked, because /v1/cluster responded with ${response.status}${hint}`];
   } catch {
