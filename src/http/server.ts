@@ -43,6 +43,8 @@ export interface HttpServerOptions {
   readonly metricsToken?: string | null;
   /** The TLS certificate, or null for unencrypted HTTP. */
   readonly certificate?: Certificate | null;
+  /** The host of `http_url`, if that is set. */
+  readonly advertisedHost?: string | null;
   /** When the certificate that this node's own NATS server uses expires. */
   readonly natsCertificateExpiresAtMs?: (() => number | null) | undefined;
   /** The prefix of every path, such as `/scheduler`, for use behind a proxy that does not strip it. */
@@ -89,6 +91,7 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
       ? null
       : watchCertificate({
           initial: options.certificate,
+          advertisedHost: options.advertisedHost ?? null,
           clock,
           onRenewed({ context, expiresAtMs }) {
             (app.server as unknown as TlsServer).setSecureContext(context);

@@ -210,6 +210,7 @@ async function openResources(
     token: values.apiToken,
     metricsToken: values.metricsToken,
     certificate,
+    advertisedHost: values.httpUrl === null ? null : extractUrlHost(values.httpUrl),
     natsCertificateExpiresAtMs: options.natsServer?.certificateExpiresAtMs,
     connectionLimits: { keepAliveMs: values.httpKeepAliveTimeout },
     basePath: values.httpBasePath,

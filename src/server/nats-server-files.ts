@@ -1,8 +1,7 @@
 import type { X509Certificate } from 'node:crypto';
 import { statSync } from 'node:fs';
-import { isIP } from 'node:net';
 import { dirname, resolve } from 'node:path';
-import { parseCertificates } from '../http/connections/certificates.ts';
+import { isValidForHost, parseCertificates } from '../http/connections/certificates.ts';
 import { readRegularFile } from './nats-reload.ts';
 
 /** A nats-server's configuration and the TLS files that it names. Includes and variables are not followed. */
@@ -70,9 +69,6 @@ function findValue(text: string, key: string): string | undefined {
   const found = new RegExp(`\\b${key}"?[\\s:=]+(?:"([^"\n]*)"|'([^'\n]*)'|([^\\s,;}]+))`, 'i').exec(text);
   return found?.[1] ?? found?.[2] ?? found?.[3];
 }
-
-const isValidForHost = (certificate: X509Certificate, host: string): boolean =>
-  (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
 
 function readText(path: string): string {
   const text = readRegularFile(path);

@@ -29,7 +29,7 @@ async function startHttpsServer(t: TestContext) {
   write(first);
   const read = readCertificate(files);
   assert.ok(read.ok);
-  const server = createTestServer({ certificate: read.value, clock: systemClock });
+  const server = createTestServer({ certificate: read.value, advertisedHost: 'localhost', clock: systemClock });
   const { port } = await server.http.listen('127.0.0.1', 0);
   t.after(async () => {
     await server.http.close();
@@ -133,6 +133,10 @@ test('a renewed certificate is reloaded without dropping connections, and an inv
   await waitForLog(/cannot be used.*|the key does not match the certificate/);
   assert.equal(await servedFingerprint(), before);
   assert.match(log.join(''), /key does not match the certificate/);
+
+  write(createSelfSigned('other.example'));
+  await waitForLog(/was made for another host than localhost/);
+  assert.equal(await servedFingerprint(), before);
 
   write(createSelfSigned('localhost'));
   await waitForLog(/certificate was renewed/);

@@ -195,7 +195,7 @@ async function readClientView(cluster: MemoryCluster, taskId: TaskId) {
     counts: [shown.runCount, shown.openRuns.length, runs.length, listed.value?.length],
     isFound: one.value !== undefined,
     running: running.value.runs.length,
-    next: soonest.value.rows.map((row) => row.taskId),
+    next: soonest.value.rows.map(({ task }) => task.taskId),
   };
 }
 

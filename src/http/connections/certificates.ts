@@ -3,6 +3,7 @@ import { readFileSync, statSync } from 'node:fs';
 import type { RequestListener, Server } from 'node:http';
 import { createServer, type ServerOptions } from 'node:https';
 import type { Socket } from 'node:net';
+import { isIP } from 'node:net';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
@@ -21,6 +22,7 @@ export interface Certificate {
   /** The fingerprint of the files, taken before they were read. */
   readonly fingerprint: FilesFingerprint;
   readonly context: SecureContextOptions;
+  readonly leaf: X509Certificate;
   readonly expiresAtMs: number;
 }
 
@@ -40,7 +42,7 @@ export function readCertificate(files: CertificateFiles): Result<Certificate, st
     // `minVersion` is part of the secure context, so it must be set again for each new certificate.
     const context = { cert: certificate, key: keyText, minVersion: 'TLSv1.2' } as const;
     createSecureContext(context);
-    return ok({ files, fingerprint, context, expiresAtMs: leaf.validToDate.getTime() });
+    return ok({ files, fingerprint, context, leaf, expiresAtMs: leaf.validToDate.getTime() });
   } catch (error) {
     return refused(`${currentFile}: ${describeReadError(error, currentFile)}`);
   }
@@ -50,6 +52,9 @@ const CERTIFICATE = /-----BEGIN ((?:X509 |TRUSTED )?CERTIFICATE)-----[^-]*-----E
 
 export const parseCertificates = (file: Buffer): X509Certificate[] =>
   (file.toString('latin1').match(CERTIFICATE) ?? []).map((text) => new X509Certificate(text));
+
+export const isValidForHost = (certificate: X509Certificate, host: string): boolean =>
+  (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
 
 /**
  * Describes what the file contains instead of the expected PEM block. The two files are easily swapped, and many tools
@@ -85,6 +90,8 @@ function describeReadError(error: unknown, file: string): string {
 
 interface CertificateWatcherOptions {
   readonly initial: Certificate;
+  /** The host of `http_url`. A certificate that no longer names it was probably made for another machine. */
+  readonly advertisedHost: string | null;
   readonly clock: Pick<Clock, 'nowMs' | 'setTimer'>;
   readonly onRenewed: (certificate: Certificate) => void;
   /** Called once for each unusable change to the files. The previous certificate stays in use. */
@@ -100,6 +107,7 @@ interface CertificateWatcher {
 
 export function watchCertificate({
   initial,
+  advertisedHost,
   clock,
   onRenewed,
   onRejected,
@@ -129,9 +137,14 @@ export function watchCertificate({
     schedulePoll();
   }
 
+  const dropsAdvertisedHost = ({ leaf }: Certificate): boolean =>
+    advertisedHost !== null && isValidForHost(current.leaf, advertisedHost) && !isValidForHost(leaf, advertisedHost);
+
   function applyReload(read: Result<Certificate, string>): void {
     if (!read.ok) onRejected(read.error);
     else if (read.value.expiresAtMs <= clock.nowMs()) onRejected(`${files.cert}: the certificate has already expired`);
+    else if (dropsAdvertisedHost(read.value))
+      onRejected(`${files.cert} was made for another host than ${advertisedHost}`);
     else {
       current = read.value;
       onRenewed(current);

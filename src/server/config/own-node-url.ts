@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
-import { isIP } from 'node:net';
+import { isValidForHost } from '../../http/connections/certificates.ts';
 import { formatHttpUrl, isWildcardHost } from './listen-address.ts';
 import type { SettingValues } from './settings.ts';
 
@@ -15,7 +15,7 @@ export function findOwnNodeUrl({ httpHost, httpPort, httpBasePath, httpUrl, tlsC
   const hosts = listLocalHosts(httpHost);
   if (tlsCert === null) return format(hosts[0]);
   const certificate = readLeafCertificate(tlsCert);
-  const named = hosts.find((host) => (isIP(host) === 0 ? certificate?.checkHost(host) : certificate?.checkIP(host)));
+  const named = hosts.find((host) => certificate !== null && isValidForHost(certificate, host));
   return named === undefined ? (httpUrl ?? format(hosts[0])) : format(named);
 }
 
