@@ -52,6 +52,7 @@ function toRequestCommand(method: string, path: string, token?: string): string 
 
 interface Run {
   readonly state: string;
+  readonly scheduled_at: string;
   readonly attempts: readonly { readonly result: string }[];
 }
 
@@ -155,7 +156,7 @@ describe('the units under systemd', { skip: imageSkipReason() }, () => {
       await waitForLog('tick: exit status 0');
       assert.equal(await machine.run('cat /root/boots'), 'booted\nbooted');
 
-      // The run that was returned has started after the boot, unless the boot was so slow that it has failed as missed.
+      // The returned run starts after the boot. It is missed if the line is due again by then, or after five minutes.
       const findReturned = async (): Promise<Run> => {
         const { items } = JSON.parse(await request('GET', 'tick', 'executions')) as { items: Run[] };
         const returned = items.findLast(({ attempts }) => attempts.some(({ result }) => result === 'withheld'));
@@ -168,7 +169,10 @@ describe('the units under systemd', { skip: imageSkipReason() }, () => {
         },
         () => 'the returned run has not ended',
       );
-      assert.match(JSON.stringify(returned), returned.state === 'failed' ? /given_up/ : /"state":"succeeded"/);
+      if (returned.state === 'skipped') {
+        const missed = await requestJson('GET', '/v1/missed', '$(cat /var/lib/xcron-cron/api-token)');
+        assert.ok(missed.includes(`"${returned.scheduled_at}"`), missed);
+      } else assert.match(JSON.stringify(returned), returned.state === 'failed' ? /given_up/ : /"state":"succeeded"/);
     });
   });
 
