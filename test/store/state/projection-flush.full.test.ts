@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type Clock, systemClock } from '../../../src/base/clock.ts';
+import { iterateTasks } from '../../../src/recovery/salvage/replay.ts';
 import { OVERLAY_BACKPRESSURE_FACTOR } from '../../../src/store/state/projection-limits.ts';
 import type { SqliteProjection } from '../../../src/store/state/sqlite-projection.ts';
 import { applyToProjection, createTasksDueAt } from '../../contract/projection.ts';
@@ -125,8 +126,7 @@ describe('projection flushing', () => {
     for (const [at, content] of given.entries.entries()) await applyToProjection(opened, at + 1, content);
     await opened.flush();
     assert.ok(opened.cachedEntities < 40, 'a bound by bytes holds, too');
-    const listed = await opened.listTasks({}, null, 100);
-    assert.deepEqual(listed, [...given.state.tasks.values()]);
+    assert.deepEqual(await Array.fromAsync(iterateTasks(opened)), [...given.state.tasks.values()]);
     for (const [taskId, task] of given.state.tasks) assert.deepEqual(await opened.readTask(taskId), task);
   });
 
