@@ -41,7 +41,7 @@ const isValidTime = (wallMs: number): boolean =>
 const isPlausible = (wallMs: number): boolean => wallMs >= PLAUSIBLE_CLOCK_MIN_MS && wallMs <= PLAUSIBLE_CLOCK_MAX_MS;
 
 /** `logTimeMs` is the time of the last entry in the log, or 0 if there is none. */
-export function createClusterClock(clock: Clock, core: () => RaftCore | null, logTimeMs = 0): ClusterClock {
+export function createClusterClock(clock: Clock, core: () => RaftCore, logTimeMs = 0): ClusterClock {
   const clocks = new Map<MemberId, RemoteClock>();
   const clusterTime = new RemoteClock(clock);
   /**
@@ -77,11 +77,10 @@ export function createClusterClock(clock: Clock, core: () => RaftCore | null, lo
     return Math.min(Math.max(runningMs, lower), upper);
   }
 
-  const isSingleNode = (raft: RaftCore | null): boolean => raft === null || isSoleVoter(raft.voters, raft.self);
-
   /** Returns the local wall clock time if cluster time currently follows it, otherwise null. */
   function ownTimeMs(): number | null {
-    if (!isSingleNode(core())) return null;
+    const { voters, self } = core();
+    if (!isSoleVoter(voters, self)) return null;
     const ownMs = clock.nowMs();
     return isPlausible(ownMs) || !isPlausible(clusterTime.nowMs) ? ownMs : null;
   }
@@ -91,7 +90,8 @@ export function createClusterClock(clock: Clock, core: () => RaftCore | null, lo
     ownMs: () => clock.nowMs(),
     get implausibleMs() {
       const ownMs = clock.nowMs();
-      return isSingleNode(core()) && !isPlausible(ownMs) ? ownMs : null;
+      const { voters, self } = core();
+      return isSoleVoter(voters, self) && !isPlausible(ownMs) ? ownMs : null;
     },
     read() {
       const ownMs = ownTimeMs();
@@ -103,7 +103,6 @@ export function createClusterClock(clock: Clock, core: () => RaftCore | null, lo
     addSample(from, clockMs, clusterMs) {
       if (!isValidTime(clockMs) || (clusterMs !== null && !isValidTime(clusterMs))) return false;
       const raft = core();
-      if (raft === null) return true;
       const voters = allVoters(raft.voters);
       if (voters.includes(from)) clockOf(from).addSample(clockMs);
       if (clocks.size >= voters.length) for (const one of clocks.keys()) if (!voters.includes(one)) clocks.delete(one);
