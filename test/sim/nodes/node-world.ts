@@ -315,7 +315,11 @@ export class NodeWorld implements FaultyWorld {
         if (incarnation !== host.incarnation) return;
         this.counts.stopped += 1;
         this.stop(host);
-        this.queue.after(forMs, () => this.start(host));
+        this.queue.after(forMs, () => {
+          this.start(host);
+          // Peers report each stale message, so they also fence the successor of a process that was stopping.
+          this.fence(host);
+        });
       },
       (error: unknown) => this.check(() => rethrow(error)),
     );
