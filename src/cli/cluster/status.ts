@@ -45,7 +45,7 @@ async function showStatus(options: OutputOptions, context: CommandContext): Prom
   return report.truncated ? EXIT_CODES.unknown : EXIT_CODES.done;
 }
 
-/** Only the node's own status tells a cluster without a leader from a node that is not a member. */
+/** Only the node's own status distinguishes a cluster without a leader from a node that is not a member. */
 async function printUnreadyReason(client: ApiClient, terminal: Terminal): Promise<void> {
   const response = await client.send({ method: 'GET', path: '/v1/cluster' });
   if (!response.ok) return;

@@ -17,7 +17,7 @@ export interface VirtualMachine {
 
 /** Emulation is slow, so these limits only end a check that hangs. */
 export const WAIT_TIMEOUT_S = 600;
-const ANSWER_TIMEOUT_MS = 2 * WAIT_TIMEOUT_S * 1_000;
+const RESPONSE_TIMEOUT_MS = 2 * WAIT_TIMEOUT_S * 1_000;
 /** With random addresses, QEMU would translate a program again at each start. */
 const SPEED_OPTIONS = 'norandmaps nokaslr mitigations=off apparmor=0 audit=0 quiet systemd.show_status=no';
 const MASKED_UNITS = [
@@ -56,7 +56,7 @@ export async function bootVirtualMachine({ kernel, disk }: DebianImage): Promise
   const exited = once(qemu, 'exit');
   const lines = createInterface({ input: qemu.stdout })[Symbol.asyncIterator]();
   const readLine = async (): Promise<string> => {
-    const timer = setTimeout(() => qemu.kill(), ANSWER_TIMEOUT_MS);
+    const timer = setTimeout(() => qemu.kill(), RESPONSE_TIMEOUT_MS);
     const { value } = await lines.next();
     clearTimeout(timer);
     return value ?? assert.fail(`the machine does not respond:\n${readFileSync(consoleFile, 'utf8').slice(-4_000)}`);

@@ -44,7 +44,7 @@ async function restart(machine: Machine): Promise<void> {
   await waitUntilReady(machine);
 }
 
-async function stopForGood(machine: Machine): Promise<void> {
+async function stopPermanently(machine: Machine): Promise<void> {
   await cluster.stop(machine);
   cluster.machines.splice(cluster.machines.indexOf(machine), 1);
 }
@@ -149,7 +149,7 @@ async function addMachines(heading: string, machines: readonly Machine[], flags:
 async function shrink(): Promise<void> {
   const [remove, revoke] = readBlocks('Remove nodes');
   for (const name of ['w1', 'n5', 'n4']) {
-    await stopForGood(findMachine(name));
+    await stopPermanently(findMachine(name));
     await runAsOperator(cluster, `. operator/env\n${remove.replace('n5', name)}`);
   }
   await runAsOperator(cluster, revoke);
@@ -158,7 +158,7 @@ async function shrink(): Promise<void> {
 }
 
 async function replaceMachine(): Promise<void> {
-  await stopForGood(findMachine('n3'));
+  await stopPermanently(findMachine('n3'));
   await addMachines('Replace a machine', [await createMachine(cluster, 'n3', 7)], '');
 }
 
