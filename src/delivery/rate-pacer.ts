@@ -156,6 +156,7 @@ export function createRatePacer({ sender, clock, rateOf, rateOwners, returnToken
       else enqueue(limit, { request, mayStillSend, settled, waited, queuedAtMs: clock.monotonicMs() });
     },
     connect: (url, done) => sender.connect(url, done),
+    connectEarly: (origin, count, dueInMs) => sender.connectEarly?.(origin, count, dueInMs),
     get inFlight() {
       return [...queues.values()].reduce((sum, { waiting }) => sum + waiting.size, sender.inFlight);
     },

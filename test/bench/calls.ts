@@ -1,5 +1,7 @@
 import { fork } from 'node:child_process';
-import { createServer } from 'node:net';
+import { createServer, type Socket } from 'node:net';
+import { createServer as createTlsServer } from 'node:tls';
+import type { KeyAndCertificate } from '../delivery/http/self-signed.ts';
 import { pathOf, readRequests } from '../faults/http-parser.ts';
 
 /**
@@ -22,7 +24,7 @@ export interface LatenessStats {
 
 const RECEIVER_FLAG = '--receive';
 
-if (process.argv[2] === RECEIVER_FLAG) receive();
+if (process.argv[2] === RECEIVER_FLAG) receive(JSON.parse(process.argv[3] ?? 'null'));
 
 /**
  * Returns a function that records the lateness of a call from its due time. The parent process receives the statistics.
@@ -46,27 +48,31 @@ function createLatenessRecorder(): (dueAtMs: number) => void {
   };
 }
 
-function receive(): void {
+function receive(tls: KeyAndCertificate | null): void {
   const record = createLatenessRecorder();
-  const server = createServer((socket) =>
+  const serve = (socket: Socket): void =>
     readRequests(socket, (head) => {
       record(Number(pathOf(head).slice(1)));
       socket.write('HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n');
-    }),
-  );
+    });
+  const server = tls === null ? createServer(serve) : createTlsServer(tls, serve);
   server.listen(0, '127.0.0.1', () => {
     const address = server.address();
     if (address !== null && typeof address === 'object') process.send?.(address.port);
   });
 }
 
-export async function startTarget(cleanup: AsyncDisposableStack): Promise<BenchTarget> {
-  const receiver = fork(import.meta.filename, [RECEIVER_FLAG]);
+/** With `tls`, a certificate for `localhost`, the target uses HTTPS. */
+export async function startTarget(
+  cleanup: AsyncDisposableStack,
+  tls: KeyAndCertificate | null = null,
+): Promise<BenchTarget> {
+  const receiver = fork(import.meta.filename, [RECEIVER_FLAG, JSON.stringify(tls)]);
   cleanup.defer(() => receiver.disconnect());
   const nextMessage = <T>(): Promise<T> =>
     new Promise((resolve) => receiver.once('message', (message) => resolve(message as T)));
   return {
-    origin: `http://127.0.0.1:${await nextMessage<number>()}`,
+    origin: `${tls === null ? 'http://127.0.0.1' : 'https://localhost'}:${await nextMessage<number>()}`,
     waitForCalls(count) {
       receiver.send(count);
       return nextMessage<LatenessStats>();

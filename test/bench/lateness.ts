@@ -1,11 +1,14 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { ensureSystemTools, localMachine, NATS_SERVER } from '../../ops/tools/system-tools.ts';
 import { BACKUP_FILES_MAX } from '../../src/recovery/limits.ts';
+import { createSelfSigned } from '../delivery/http/self-signed.ts';
 import type { NodeProcess } from '../harness/node-process.ts';
 import { type BenchTarget, startTarget } from './calls.ts';
 import { createBulkTasks, createDueSoon, YEAR_MS } from './falling-due.ts';
 import { readMetric } from './measuring.ts';
-import { startBenchCluster, startBenchNode } from './own-servers.ts';
+import { createTempDir, startBenchCluster, startBenchNode } from './own-servers.ts';
 
 /** Measures callback lateness after a warm-up: undisturbed, or during an import, backups and the leader's death. */
 const PER_SECOND = 500;
@@ -16,6 +19,8 @@ const SECONDS = 20;
 /** Long enough for one node to create a million tasks. */
 const IMPORT_SECONDS = 110;
 const IMPORTED_MAX = 1_000_000;
+/** Herds of 500. The connections of one herd have closed before the next, as with tasks that run every minute. */
+const HTTPS_HERDS: Load = { perSecond: 100, seconds: 50, precisionMs: 5_000 };
 
 type Disturbance = (nodes: readonly NodeProcess[], target: BenchTarget, signal: AbortSignal) => Promise<string>;
 
@@ -51,7 +56,23 @@ interface Load {
   readonly perSecond: number;
   readonly seconds: number;
   /** `createTask` and cron lines are due on whole seconds. */
-  readonly precisionMs: 1 | 1_000;
+  readonly precisionMs: 1 | 1_000 | 5_000;
+}
+
+const LABELS: Readonly<Record<Load['precisionMs'], string>> = {
+  1: 'spread out',
+  1000: 'on whole seconds',
+  5000: '500 at once, over HTTPS',
+};
+
+/** Starts an HTTPS target, whose certificate the nodes that start later trust. */
+function startHttpsTarget(cleanup: AsyncDisposableStack): Promise<BenchTarget> {
+  const tls = createSelfSigned('localhost');
+  const file = join(createTempDir(cleanup, 'certificate'), 'target.pem');
+  writeFileSync(file, tls.cert);
+  process.env.NODE_EXTRA_CA_CERTS = file;
+  cleanup.defer(() => void delete process.env.NODE_EXTRA_CA_CERTS);
+  return startTarget(cleanup, tls);
 }
 
 async function measure(nodes: readonly NodeProcess[], target: BenchTarget, load: Load, disturb?: Disturbance) {
@@ -67,7 +88,7 @@ async function measure(nodes: readonly NodeProcess[], target: BenchTarget, load:
   const disturbed = disturb?.(nodes, target, abort.signal);
   const { medianLateMs, p99LateMs } = await all;
   abort.abort();
-  const label = (await disturbed) ?? (precisionMs === 1 ? 'spread out' : 'on whole seconds');
+  const label = (await disturbed) ?? LABELS[precisionMs];
   return `| ${nodes.length} | ${perSecond} | ${label} | ${medianLateMs.toFixed(1)} ms | ${p99LateMs.toFixed(1)} ms |`;
 }
 
@@ -77,6 +98,7 @@ export async function benchLateness(isDisturbed: boolean): Promise<void> {
   for (const start of [startBenchNode, startBenchCluster]) {
     await using cleanup = new AsyncDisposableStack();
     const target = await startTarget(cleanup);
+    const httpsTarget = await startHttpsTarget(cleanup);
     const nodes = await start(cleanup);
     const perSecond = nodes.length > 1 ? CLUSTER_PER_SECOND : PER_SECOND;
     const load: Load = { perSecond, seconds: SECONDS, precisionMs: 1 };
@@ -87,6 +109,7 @@ export async function benchLateness(isDisturbed: boolean): Promise<void> {
     } else {
       console.log(await measure(nodes, target, load));
       console.log(await measure(nodes, target, { ...load, precisionMs: 1_000 }));
+      console.log(await measure(nodes, httpsTarget, HTTPS_HERDS));
     }
   }
 }

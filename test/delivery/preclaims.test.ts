@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { HerdTracker } from '../../src/delivery/herd-tracker.ts';
 import { PreclaimTracker } from '../../src/delivery/in-flight-attempts.ts';
-import { PRECLAIM_POLL_INTERVAL_MS } from '../../src/delivery/limits.ts';
+import { HERD_CONNECT_AHEAD_MS, HERD_SIZE_MIN, PRECLAIM_POLL_INTERVAL_MS } from '../../src/delivery/limits.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
 
 const unexpectedBarrier = (): Promise<boolean> => assert.fail('unexpected read barrier');
@@ -110,4 +111,59 @@ test('no run claimed in advance is passed to the sender after stop()', () => {
   preclaims.hold(100, () => assert.fail('released after stop()'));
   preclaims.stop();
   clock.pass(1_000);
+});
+
+test('a herd is released in slices and in order, and a run of a later slice can still be cancelled', async () => {
+  const clock = createSteppedClock(0);
+  const preclaims = new PreclaimTracker(clock, unexpectedBarrier);
+  const due: number[] = [];
+  const cancels = Array.from({ length: 150 }, (_, at) => preclaims.hold(100, () => due.push(at)));
+  clock.pass(100);
+  assert.equal(due.length, 64);
+  assert.equal(cancels[149]?.(), true);
+  await new Promise(setImmediate);
+  assert.equal(due.length, 128);
+  await new Promise(setImmediate);
+  assert.deepEqual(due, [...Array(149).keys()]);
+  assert.equal(clock.timers, 0);
+});
+
+function createHerdFixture() {
+  const clock = createSteppedClock(0);
+  const opened: [origin: string, count: number, dueInMs: number][] = [];
+  const herds = new HerdTracker(clock, { connectEarly: (...call) => void opened.push(call) });
+  const preclaims = new PreclaimTracker(clock, unexpectedBarrier, 4_096, herds);
+  const hold = (count: number, origin: string, dueAtMs = 1_000) =>
+    Array.from({ length: count }, () => preclaims.hold(dueAtMs, () => {}, origin));
+  return { clock, opened, hold };
+}
+
+test('the HTTPS origins of a herd share its early connections, which are opened shortly before it is due', () => {
+  const { clock, opened, hold } = createHerdFixture();
+  hold(300, 'https://a');
+  hold(100, 'https://b');
+  hold(300, 'http://plain');
+  clock.pass(1_000 - HERD_CONNECT_AHEAD_MS - 1);
+  assert.deepEqual(opened, []);
+  clock.pass(1);
+  assert.deepEqual(opened, [
+    ['https://a', 75, HERD_CONNECT_AHEAD_MS],
+    ['https://b', 25, HERD_CONNECT_AHEAD_MS],
+  ]);
+});
+
+test('a herd with more origins than early connections opens no more than its limit', () => {
+  const { clock, opened, hold } = createHerdFixture();
+  for (let host = 0; host < 1_000; host += 1) hold(1, `https://${host}.example`);
+  clock.pass(999);
+  assert.equal(opened.length, 100);
+});
+
+test('no connection is opened early for a few runs, for spread-out runs, or for cancelled ones', () => {
+  const { clock, opened, hold } = createHerdFixture();
+  hold(HERD_SIZE_MIN - 1, 'https://few');
+  for (let at = 1; at <= 100; at += 1) hold(1, 'https://spread', 1_000 + at);
+  for (const cancel of hold(100, 'https://paused', 2_000)) cancel();
+  clock.pass(3_000);
+  assert.deepEqual(opened, []);
 });

@@ -255,10 +255,10 @@ test('runs claimed in advance count against their target’s limit, and more are
   await new Promise(setImmediate);
   const full = DEFAULT_TARGET_CONCURRENCY + TARGET_QUEUED_CLAIMS_MAX;
   for (let count = 0; count < full; count += 1) create({ schedule: oneShotAt(START_MS + 1_000) });
-  for (let count = 0; count < 10; count += 1) create({ schedule: oneShotAt(START_MS + 2_000) });
   const first = [turn(), turn(), turn()].flat();
   assert.equal(first.length, full);
   clock.pass(1_000);
+  for (let count = 0; count < 10; count += 1) create({ schedule: oneShotAt(START_MS + 2_000) });
   assert.deepEqual(turn(), []);
   for (const { taskId, run } of first.slice(0, 3)) {
     scenario.taskId = taskId;

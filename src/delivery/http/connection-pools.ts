@@ -1,7 +1,9 @@
-import { Client } from 'undici';
+import { type buildConnector, Client } from 'undici';
 import type { Clock } from '../../base/clock.ts';
 import { ConnectFailure } from './callback-error.ts';
 import type { CallbackProxy } from './callback-proxy.ts';
+import type { HttpUrl } from './callback-url.ts';
+import { createEarlyConnections } from './early-connections.ts';
 import type { GuardedConnector, PendingConnection } from './guarded-connector.ts';
 import type { SenderLimits } from './limits.ts';
 import { installHeadNormalizer, type ResponseHeadNormalizer } from './response.ts';
@@ -40,15 +42,18 @@ type ResponseHeaders = Readonly<Record<string, string | string[] | undefined>>;
 
 interface ConnectionPools {
   /**
-   * Returns the most recently used idle connection, because it is the most likely to be alive. If there is none, or if
-   * `fresh` is true, returns a new one that is not connected yet.
+   * Returns the most recently used idle connection, because it is the most likely to be alive. If there is none, returns
+   * a new one, which uses an early connection if it can. If `fresh` is true, the socket is always a new one.
    */
   acquire(origin: string, fresh: boolean): Connection;
+  /** Opens up to `openedMax` early connections, so that the origin has `count` unused ones in `dueInMs`. */
+  openEarly(url: HttpUrl, need: { readonly count: number; readonly openedMax: number; readonly dueInMs: number }): void;
   /** Returns a connection to the pool after its response is complete. */
   release(connection: Connection): void;
   /** Closes a connection in any state: connecting, in use or idle. */
   drop(connection: Connection): void;
   readonly idle: number;
+  readonly early: number;
   readonly open: number;
   /** Closes all connections. Resolves when their sockets are closed. */
   close(): Promise<void>;
@@ -68,7 +73,12 @@ interface PooledConnection extends Connection {
 
 type PoolLimits = Pick<
   SenderLimits,
-  'idleConnectionsMax' | 'keepAliveMs' | 'keepAliveMsMax' | 'connectionAgeMsMax' | 'responseHeadBytesMax'
+  | 'idleConnectionsMax'
+  | 'keepAliveMs'
+  | 'earlyConnectionMsMax'
+  | 'keepAliveMsMax'
+  | 'connectionAgeMsMax'
+  | 'responseHeadBytesMax'
 >;
 
 /**
@@ -104,7 +114,7 @@ function proxyRoutingOf({ authorization, appliesTo }: CallbackProxy, origin: str
 export function createConnectionPools(
   connector: GuardedConnector,
   limits: PoolLimits,
-  clock: Pick<Clock, 'monotonicMs'>,
+  clock: Pick<Clock, 'monotonicMs' | 'setTimer' | 'nextTurn'>,
   proxy: CallbackProxy | null = null,
 ): ConnectionPools {
   const open = new Set<PooledConnection>();
@@ -112,8 +122,11 @@ export function createConnectionPools(
   const idle = new Set<PooledConnection>();
   const idleByOrigin = new Map<string, PooledConnection[]>();
   const closing = new Set<Promise<void>>();
+  const early = createEarlyConnections(connector, clock, limits.earlyConnectionMsMax);
 
-  function createConnection(origin: string): PooledConnection {
+  function createConnection(origin: string, fresh: boolean): PooledConnection {
+    // A fresh connection replaces an early one, so that the target has no more connections than its concurrency.
+    if (fresh) early.closeOne(origin);
     const client = new Client(origin, {
       pipelining: 1,
       allowH2: false,
@@ -126,11 +139,12 @@ export function createConnectionPools(
       headersTimeout: 0,
       bodyTimeout: 0,
       connect(target, callback) {
-        pooled.connecting = connector(target, (...result) => {
+        const onConnected: buildConnector.Callback = (...result) => {
           pooled.connecting = null;
           pooled.responseReader = result[1] && installHeadNormalizer(result[1], limits.responseHeadBytesMax);
           callback(...result);
-        });
+        };
+        pooled.connecting = fresh ? connector(target, onConnected) : early.connect(origin, target, onConnected);
       },
     });
     const pooled: PooledConnection = {
@@ -171,9 +185,8 @@ export function createConnectionPools(
    * `client-h1.js`), but after a blocked event loop a new attempt may come before undici's timer. undici also trusts
    * every Keep-Alive header.
    */
-  function isExpired({ connectedAtMs, idleSinceMs, idleTimeoutMs }: PooledConnection): boolean {
-    const nowMs = clock.monotonicMs();
-    return nowMs - idleSinceMs > idleTimeoutMs || nowMs - connectedAtMs > limits.connectionAgeMsMax;
+  function isExpired({ connectedAtMs, idleSinceMs, idleTimeoutMs }: PooledConnection, atMs: number): boolean {
+    return atMs - idleSinceMs > idleTimeoutMs || atMs - connectedAtMs > limits.connectionAgeMsMax;
   }
 
   function removeFromIdle(pooled: PooledConnection): void {
@@ -197,12 +210,19 @@ export function createConnectionPools(
   return {
     acquire(origin, fresh) {
       const warm = fresh ? undefined : idleByOrigin.get(origin)?.at(-1);
-      if (warm !== undefined && !isExpired(warm)) {
+      if (warm !== undefined && !isExpired(warm, clock.monotonicMs())) {
         removeFromIdle(warm);
         return warm;
       }
       if (warm !== undefined) drop(warm);
-      return createConnection(origin);
+      return createConnection(origin, fresh);
+    },
+    openEarly(url, { count, openedMax, dueInMs }) {
+      const dueAtMs = clock.monotonicMs() + dueInMs;
+      for (const pooled of [...(idleByOrigin.get(url.origin) ?? [])]) if (isExpired(pooled, dueAtMs)) drop(pooled);
+      const missing = count - (idleByOrigin.get(url.origin)?.length ?? 0) - early.countOf(url.origin);
+      const allowed = Math.min(openedMax, limits.idleConnectionsMax - idle.size - early.size);
+      for (let opened = 0; opened < Math.min(missing, allowed); opened += 1) early.open(url);
     },
     release(connection) {
       const pooled = connection as PooledConnection;
@@ -219,16 +239,20 @@ export function createConnectionPools(
       if (originIdle === undefined) idleByOrigin.set(pooled.origin, [pooled]);
       else originIdle.push(pooled);
       const [oldest] = idle;
-      if (idle.size > limits.idleConnectionsMax && oldest !== undefined) drop(oldest);
+      if (idle.size + early.size > limits.idleConnectionsMax && oldest !== undefined) drop(oldest);
     },
     drop,
     get idle() {
       return idle.size;
     },
+    get early() {
+      return early.size;
+    },
     get open() {
       return open.size;
     },
     async close() {
+      early.closeAll();
       for (const pooled of [...open]) drop(pooled);
       await Promise.all(closing);
     },

@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { ConnectFailure } from './callback-error.ts';
 import type { HttpUrl } from './callback-url.ts';
-import type { GuardedConnector } from './guarded-connector.ts';
+import { type GuardedConnector, toConnectorTarget } from './guarded-connector.ts';
 
 interface ConnectionProbes {
   /** Opens a connection and closes it again. Calls `done` exactly once, and never synchronously. */
@@ -25,14 +25,12 @@ export function createConnectionProbes(
 ): ConnectionProbes {
   const aborts = new Set<() => void>();
   return {
-    start({ origin, protocol, hostname, port }, done) {
+    start(url, done) {
       const abort = (): void => connecting.abort(ABORTED);
       // After the event loop was blocked, timers run before sockets. A connection that is already established counts.
       const timer = clock.setTimer(timeoutMs, () => setImmediate(abort));
       aborts.add(abort);
-      // undici derives the TLS server name from `host`.
-      const target = { host: new URL(origin).host, hostname, protocol, port: String(port) };
-      const connecting = connector(target, (error, socket) => {
+      const connecting = connector(toConnectorTarget(url), (error, socket) => {
         timer.cancel();
         aborts.delete(abort);
         // `destroy` would discard the last message of a TLS 1.3 handshake, and the target would see a failed handshake.

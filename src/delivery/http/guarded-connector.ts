@@ -5,7 +5,7 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import { type CaCertificateEnvVars, createTrustedTlsContext } from './ca-certificates.ts';
 import { ConnectFailure, mergeConnectErrors } from './callback-error.ts';
 import { type CallbackProxy, openTunnel } from './callback-proxy.ts';
-import { findHostDenyReason, isLocalhost } from './callback-url.ts';
+import { findHostDenyReason, type HttpUrl, isLocalhost } from './callback-url.ts';
 import { createNameServerProbe, createSharedDnsLookup, type DnsLookup, type SharedDnsLookup } from './dns-lookup.ts';
 import { type AddressRules, checkAddress, type SsrfGuard } from './ssrf-guard.ts';
 
@@ -21,6 +21,11 @@ export type GuardedConnector = (
   options: buildConnector.Options,
   callback: buildConnector.Callback,
 ) => PendingConnection;
+
+/** Returns the options with which undici would call a connector. It derives the TLS server name from `host`. */
+export function toConnectorTarget({ origin, hostname, protocol, port }: HttpUrl): buildConnector.Options {
+  return { host: new URL(origin).host, hostname, protocol, port: String(port) };
+}
 
 export interface ConnectorOptions {
   readonly clock: Clock;

@@ -31,8 +31,8 @@ export interface SenderLimits {
   /** The number of concurrent DNS lookups that the operating system runs. */
   readonly lookupsMax: number;
   /**
-   * The maximum number of idle connections across all targets. Over the limit, the one that has been idle longest is
-   * closed.
+   * The maximum number of idle and early connections across all targets. Over the limit, the one that has been idle
+   * longest is closed.
    */
   readonly idleConnectionsMax: number;
   /**
@@ -42,6 +42,11 @@ export interface SenderLimits {
    * closes the connection is lost.
    */
   readonly keepAliveMs: number;
+  /**
+   * How long after it was opened an unused early connection is closed. It is below the 1 s after which some servers
+   * close it, and long enough after HERD_CONNECT_AHEAD_MS for a herd to start.
+   */
+  readonly earlyConnectionMsMax: number;
   /**
    * The maximum idle timeout if the target announces one in a Keep-Alive header, as Node and Apache do. Firewalls
    * silently drop idle connections after a minute or more.
@@ -75,6 +80,7 @@ export const SENDER_LIMITS: Omit<SenderLimits, 'lookupsMax'> = {
   connectMsMax: 5_000,
   idleConnectionsMax: 512,
   keepAliveMs: 500,
+  earlyConnectionMsMax: 800,
   keepAliveMsMax: 30_000,
   connectionAgeMsMax: 300_000,
   responseBytesMax: 64 * 1_024,

@@ -52,6 +52,11 @@ export interface Sender {
    * `close` aborts the probe without a grace period, and the result is then `false`.
    */
   connect(url: string, done: (isReachable: boolean) => void): void;
+  /**
+   * Opens up to `count` connections for requests that are due in `dueInMs`, as far as the target and this node have
+   * free slots. It writes nothing to them, and reports no failure.
+   */
+  connectEarly?(origin: string, count: number, dueInMs: number): void;
   /** The number of accepted attempts without an outcome, both in flight and queued. */
   readonly inFlight: number;
   /** Statistics of the targets that have recently had the most requests. */
@@ -380,6 +385,16 @@ export function createSender(options: SenderOptions): Sender & { readonly counts
       else if (url.value.kind === 'worker') queueMicrotask(() => done(isAvailable(url.value)));
       else probes.start(url.value, done);
     },
+    connectEarly(origin, count, dueInMs) {
+      const url = parseUrl(origin);
+      if (!url.ok || url.value.kind !== 'http' || closed !== null) return;
+      const slots = computeSlotsPerNode(targets()?.[origin]?.concurrency ?? limits.perTargetMax, sharedBy());
+      pools.openEarly(url.value, {
+        count: Math.min(count, slots - queue.countOf(origin)),
+        openedMax: limits.inFlightMax - queue.inFlight - pools.early,
+        dueInMs,
+      });
+    },
     get inFlight() {
       return accepted.size;
     },
@@ -388,7 +403,7 @@ export function createSender(options: SenderOptions): Sender & { readonly counts
         sending: queue.inFlight,
         waiting: accepted.size - queue.inFlight,
         targets: queue.targets,
-        connections: pools.open,
+        connections: pools.open + pools.early,
         idleConnections: pools.idle,
       };
     },

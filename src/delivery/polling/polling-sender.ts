@@ -31,6 +31,7 @@ export function createPollingSender({ sender, polls, receivers }: PollingSenderO
       if (url.ok && url.value.kind === 'worker' && polls.isConnected(url.value.app)) queueMicrotask(() => done(true));
       else sender.connect(text, done);
     },
+    connectEarly: (origin, count, dueInMs) => sender.connectEarly?.(origin, count, dueInMs),
     get inFlight() {
       return sender.inFlight + polls.size;
     },

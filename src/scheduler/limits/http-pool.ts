@@ -1,6 +1,7 @@
 import { countFreeTargetSlots } from '../../delivery/http/slots.ts';
 import {
   DEFAULT_TARGET_CONCURRENCY,
+  IDLE_TARGET_PRECLAIMS_PER_SLOT,
   ON_TIME_THRESHOLD_MS,
   PRECLAIM_RATE_WINDOW_MS,
   TARGET_EXTRA_PRECLAIMS_MAX,
@@ -50,15 +51,22 @@ export class HttpPool implements SlotPool {
 
   /**
    * Existing preclaims count as well. A busy target gets a bonus of as many claims as it has recently completed, so
-   * preclaims never pile up for a slow target.
+   * preclaims never pile up for a slow target. An idle target gets a bonus for a herd, unless it is known to be slow
+   * or may have no local queue.
    */
   freeForPreclaims(key: TargetQueueKey): number {
     if (this.#contendFor(key)) return 0;
-    const lane = this.#options.usage.lanes.get(formatLaneId(key));
-    if (lane === undefined) return this.free(key);
+    const { usage } = this.#options;
+    const lane = usage.lanes.get(formatLaneId(key));
+    const free = this.free(key);
+    if (lane === undefined || key.lane === 'failing') return free;
     this.#rollWindow(lane);
-    const bonus = Math.min(TARGET_EXTRA_PRECLAIMS_MAX, lane.completedBefore) - lane.ahead;
-    return this.free(key) + (key.lane === 'failing' ? 0 : bonus);
+    let bonus = lane.completedBefore;
+    if (lane.due === 0 && lane.ahead >= free && key.lane !== 'slow paths' && usage.admitsHerd) {
+      const concurrency = this.concurrencyOf(key);
+      if (free > concurrency) bonus = Math.max(bonus, IDLE_TARGET_PRECLAIMS_PER_SLOT * concurrency);
+    }
+    return free + Math.min(TARGET_EXTRA_PRECLAIMS_MAX, bonus) - lane.ahead;
   }
 
   isContended({ target }: TargetQueueKey): boolean {

@@ -122,6 +122,11 @@ export class SlotUsage {
     return this.holders.open - this.#slotsHeld < this.capacity.slots;
   }
 
+  /** Herds may fill only half of the local queues, because their targets may turn out to hang. */
+  get admitsHerd(): boolean {
+    return 2 * (this.holders.open - this.#slotsHeld) < this.capacity.slots;
+  }
+
   /** The claims that each lane would have if one more lane had a backlog too. */
   get equalShare(): number {
     return (BACKLOG_SHARE * this.capacity.slots) / (this.lanes.size + 1);

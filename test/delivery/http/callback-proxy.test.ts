@@ -5,7 +5,14 @@ import { type AddressInfo, connect } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { createCallbackProxy } from '../../../src/delivery/http/callback-proxy.ts';
 import { createSelfSigned, type KeyAndCertificate } from './self-signed.ts';
-import { createCallbackRequest, createLoopbackGuard, createTestSender, probe, sendAndWait } from './sender-fixture.ts';
+import {
+  createCallbackRequest,
+  createLoopbackGuard,
+  createTestSender,
+  probe,
+  sendAndWait,
+  until,
+} from './sender-fixture.ts';
 import { findClosedPort, listen, startHttpTarget, writeCertificateFile } from './test-servers.ts';
 
 /** Starts a proxy that resolves every host to this machine, and records its requests. */
@@ -180,4 +187,24 @@ test('loopback and the configured exceptions bypass the proxy', () => {
   for (const host of direct.split(' ')) assert.equal(appliesTo(host), false, host);
   for (const host of 'example notinternal.example 11.0.0.1 192.0.2.8 2001:db8::1'.split(' '))
     assert.ok(appliesTo(host), host);
+});
+
+test('an early connection is a tunnel through the proxy, which the callback then uses', async (t) => {
+  const { requests, url } = await startProxy(t, 'me:pw');
+  const certified = createSelfSigned('hook.example');
+  const { port } = await listen(
+    t,
+    createTlsServer(certified, (_, response) => response.end()),
+  );
+  const sender = createTestSender(t, {
+    lookup: () => assert.fail('looked up'),
+    proxy: createCallbackProxy({ url, login: 'me:pw', except: [] }),
+    environment: { SSL_CERT_FILE: writeCertificateFile(t, certified.cert) },
+    limits: { earlyConnectionMsMax: 600_000 },
+  });
+  sender.connectEarly?.(`https://hook.example:${port}`, 1, 0);
+  await until('the tunnel is requested', () => requests.length === 1);
+  const outcome = await sendAndWait(sender, createCallbackRequest(`https://hook.example:${port}/`));
+  assert.equal(outcome.kind === 'response' && outcome.status, 200);
+  assert.deepEqual(requests, [`CONNECT hook.example:${port}`]);
 });
