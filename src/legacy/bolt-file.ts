@@ -49,7 +49,8 @@ export function openBolt(read: RandomAccessReader): BoltFile {
       throw new LegacyFormatError(`the file has the unsupported BoltDB format version ${meta.readUInt32LE(4)}`);
     const transaction = meta.readBigUInt64LE(48);
     if (newest !== null && newest.transaction > transaction) continue;
-    const [root, pages] = [Number(meta.readBigUInt64LE(16)), Number(meta.readBigUInt64LE(40))];
+    const root = Number(meta.readBigUInt64LE(16));
+    const pages = Number(meta.readBigUInt64LE(40));
     newest = { read, pageBytes, pages, root, transaction, version: checksum.toString(16) };
   }
   if (newest === null) throw new LegacyFormatError('the file has no valid BoltDB header');

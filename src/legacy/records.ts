@@ -44,8 +44,7 @@ function decodeRecord(source: ByteSource): LegacyRecord {
     if (field >= fields.length) throw new LegacyFormatError('an operation has an unknown field');
     fields[field] = readGobBytes(source);
   }
-  const [name = '', key = '', value = Buffer.alloc(0)] = [`${fields[0]}`, `${fields[1]}`, fields[2]];
-  return { kind: 'operation', name, key, value };
+  return { kind: 'operation', name: `${fields[0]}`, key: `${fields[1]}`, value: fields[2] ?? Buffer.alloc(0) };
 }
 
 /**

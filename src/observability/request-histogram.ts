@@ -32,7 +32,10 @@ export class RequestHistogram {
   /** Summarizes several histograms as one. A percentile is the upper bound of its bucket, or the maximum if lower. */
   static summarize(histograms: readonly RequestHistogram[]): RequestSummary {
     const counts = new Map<number, number>();
-    let [requests, failures, measured, maxMs] = [0, 0, 0, 0];
+    let requests = 0;
+    let failures = 0;
+    let measured = 0;
+    let maxMs = 0;
     for (const histogram of histograms) {
       requests += histogram.#requests;
       failures += histogram.#failures;

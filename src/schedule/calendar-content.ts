@@ -88,7 +88,8 @@ export const hasWorkdaysOrEvents = (stored: string): boolean => stored.includes(
 /** Returns the last day off or workday as a date. Omitted events do not count. */
 export function findLastCalendarDate(stored: string): string {
   const [daysOff, workdays] = splitParts(stored);
-  const [lastOff, lastWorkday] = [daysOff.slice(-10), workdays.slice(-10)];
+  const lastOff = daysOff.slice(-10);
+  const lastWorkday = workdays.slice(-10);
   return lastOff > lastWorkday ? lastOff : lastWorkday;
 }
 

@@ -100,7 +100,8 @@ function normalizeField(rule: CronFieldRule, word: ScheduleToken, seed: string):
 
 /** Detects a whole crontab line that was pasted with its command, user or comment. */
 function detectPastedCommand(words: readonly ScheduleToken[], end: number, seed: string): ScheduleParseFailure | null {
-  const [command, last] = [words[5], words[4]];
+  const command = words[5];
+  const last = words[4];
   if (command === undefined || last === undefined) return null;
   const name = /^[^,-]*/.exec(command.text.toUpperCase())?.[0] ?? '';
   const isWeekday = DAY_OF_WEEK_RULE.longNames.some((day) => day.startsWith(name));
@@ -379,7 +380,8 @@ function hashValue(field: FieldContext, range: HashRange): number {
 /** Parses a range. In a wrapping range, `first` is larger than `last`. */
 function parseRange(rule: CronFieldRule, text: string, start: number): ScheduleParseResult<Range> {
   const dash = text.indexOf('-');
-  const [from, to] = [text.slice(0, dash), text.slice(dash + 1)];
+  const from = text.slice(0, dash);
+  const to = text.slice(dash + 1);
   if (from === '' || to === '') {
     const side = from === '' ? 'before' : 'after';
     return refuseAt(

@@ -22,7 +22,8 @@ export function mergeDaySpans(spans: readonly DaySpan[]): readonly DaySpan[] {
 
 /** Binary search for the first range that ends on or after this day. A calendar can have a thousand ranges. */
 function findSpanFrom(days: readonly DaySpan[], day: number): DaySpan | undefined {
-  let [low, high] = [0, days.length];
+  let low = 0;
+  let high = days.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if ((days[middle]?.throughDay ?? day) < day) low = middle + 1;

@@ -106,7 +106,8 @@ function describeDifferenceAt(
   if (compiled === null) return null;
   const { atSec, beforeSec, afterSec } = change;
   const shiftSec = Math.abs(afterSec - beforeSec);
-  const [fromSec, untilSec] = [atSec - shiftSec, atSec + shiftSec];
+  const fromSec = atSec - shiftSec;
+  const untilSec = atSec + shiftSec;
   const listByMinute = (firstSec: number, endSec: number, next: (fromSec: number) => number | null): number[] => {
     const found: number[] = [];
     for (let sec = next(firstSec); sec !== null && sec < endSec; sec = next((Math.floor(sec / 60) + 1) * 60))
@@ -121,14 +122,16 @@ function describeDifferenceAt(
     findNextLocalMatchSec(compiled.line, sec),
   );
   const otherFires = [...new Set(named.flatMap((localSec) => instantsOf(localSec, change, zone, system)))];
-  const [onlyOther, onlyXcron] = [difference(otherFires, xcronFires), difference(xcronFires, otherFires)];
+  const onlyOther = difference(otherFires, xcronFires);
+  const onlyXcron = difference(xcronFires, otherFires);
   if (onlyOther.length + onlyXcron.length === 0) return null;
   const clock = (sec: number, offsetSec = zone.offsetSecAt(sec)) =>
     formatLocalTime(sec * 1_000, offsetSec).slice(11, 16);
   const day = formatLocalTime(atSec * 1_000, afterSec).slice(0, 10);
   if (afterSec < beforeSec) {
     const times = (fires: readonly number[]): string => {
-      const [first, second] = [fires.some((sec) => sec < atSec), fires.some((sec) => sec >= atSec)];
+      const first = fires.some((sec) => sec < atSec);
+      const second = fires.some((sec) => sec >= atSec);
       return first && second ? 'both times' : `the ${first ? 'first' : 'second'} time`;
     };
     const hour = `${clock(atSec, afterSec)} to ${clock(atSec, beforeSec)}`;

@@ -129,7 +129,8 @@ export function endOfDayMs(schedule: Schedule, atMs: number): number {
 /** Returns `atMs`, or the same local time on the next workday if `atMs` is on a day off. */
 export function deferToWorkdayMs(schedule: Schedule, atMs: number): number {
   if (schedule.kind === 'once' || schedule.within === undefined) return atMs;
-  const [zone, untilMs] = [zoneOf(schedule), findDaysOffEndMs(schedule.within, atMs)];
+  const zone = zoneOf(schedule);
+  const untilMs = findDaysOffEndMs(schedule.within, atMs);
   if (zone === null || untilMs === null) return atMs;
   return addLocalDays(zone, atMs, toLocalEpochDay(zone, untilMs) - toLocalEpochDay(zone, atMs));
 }
@@ -150,7 +151,8 @@ export function listOccurrences(schedule: Schedule, fromMs: number, throughMs: n
 
   /** Adds the fires of one day, from `firstMs` through `lastMs`. */
   const addFires = (firstMs: number, lastMs: number): void => {
-    const [from, through] = [nominalTimeMs(planned, firstMs), nominalTimeMs(planned, lastMs)];
+    const from = nominalTimeMs(planned, firstMs);
+    const through = nominalTimeMs(planned, lastMs);
     const counted = through - from === lastMs - firstMs ? countFires(planned, firstMs, lastMs) : null;
     const isShort = spans.length < EXACT_OCCURRENCE_SPANS_MAX && (counted?.count ?? 0) <= EXACT_FIRES_PER_DAY_MAX;
     if (counted?.isEven === true) appendSpan(spans, { fromMs: from, throughMs: through, count: counted.count });
@@ -193,7 +195,8 @@ function countFires(
     return { count, isEven: true };
   }
   const { line, zone } = compiled;
-  const [firstSec, lastSec] = [Math.floor(firstMs / 1_000), Math.floor(lastMs / 1_000)];
+  const firstSec = Math.floor(firstMs / 1_000);
+  const lastSec = Math.floor(lastMs / 1_000);
   const offsetSec = zone.offsetSecAt(firstSec);
   if (offsetSec !== zone.offsetSecAt(lastSec)) return null;
   const count = countTimesOfDay(line, lastSec + offsetSec) - countTimesOfDay(line, firstSec + offsetSec) + 1;
@@ -203,7 +206,9 @@ function countFires(
 /** Counts the times of the expression from midnight through this local time. */
 function countTimesOfDay({ hours, minutes, seconds }: CompiledCron, localSec: number): number {
   const ofDay = localSec - Math.floor(localSec / DAY_SEC) * DAY_SEC;
-  const [hour, minute, second] = [Math.floor(ofDay / 3_600), Math.floor(ofDay / 60) % 60, ofDay % 60];
+  const hour = Math.floor(ofDay / 3_600);
+  const minute = Math.floor(ofDay / 60) % 60;
+  const second = ofDay % 60;
   const below = (values: readonly number[], limit: number): number => values.filter((value) => value < limit).length;
   const inMinute = minutes.includes(minute) ? below(seconds, second + 1) : 0;
   const inHour = hours.includes(hour) ? below(minutes, minute) * seconds.length + inMinute : 0;

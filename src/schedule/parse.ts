@@ -359,7 +359,8 @@ function refuseYear(
     const localSec = Date.UTC(year, 0, 1) / 1_000;
     return (localSec - zone.offsetSecAt(localSec)) * 1_000;
   };
-  const [fromMs, throughMs] = [beginsMs(Number(first)), beginsMs(Number(last) + 1) - 1_000];
+  const fromMs = beginsMs(Number(first));
+  const throughMs = beginsMs(Number(last) + 1) - 1_000;
   if (throughMs <= nowMs) {
     const message = `This schedule never fires again: ${quoteInput(text)} is in the past.`;
     return refuseSchedule('schedule_never_fires', start, message);

@@ -139,7 +139,8 @@ function policyNotes(schedule: Schedule, beforeMs: number, fireMs: number): read
 }
 
 const formatDayRange = (days: readonly number[]): string => {
-  const [first = 0, last = first] = [days[0], days.at(-1)];
+  const first = days[0] ?? 0;
+  const last = days.at(-1) ?? first;
   return formatDaySpan({ fromDay: first, throughDay: last }).replace('/', ' to ');
 };
 
@@ -153,12 +154,14 @@ function movedNotes(
   const compiled = schedule.kind === 'every' && !isDayInterval(schedule) ? null : getZonedCron(schedule);
   if (compiled === null) return [];
   const { line, zone } = compiled;
-  const [since, day] = [toLocalEpochDay(zone, sinceMs), toLocalEpochDay(zone, atMs)];
+  const since = toLocalEpochDay(zone, sinceMs);
+  const day = toLocalEpochDay(zone, atMs);
   const notes: string[] = [];
   const movedFrom = firesOnDay(line, day) ? [] : listDaysOffMovedTo(line, within, day);
   if (movedFrom.length > 0 && day !== since) notes.push(`otherwise: moved from ${formatDayRange(movedFrom)}`);
   if (isExtraWorkday(within, day)) notes.push(`workdays: ${formatDayRange([day])} is an extra workday`);
-  const [passed, withoutRun]: [number[], number[]] = [[], []];
+  const passed: number[] = [];
+  const withoutRun: number[] = [];
   // Further days would only produce the same notes.
   for (let off = since + 1; off < day && passed.length + withoutRun.length < NOTED_DAYS_MAX; off += 1) {
     if (!isDayOff(within, off) || !firesOnDay(line, off) || movedFrom.includes(off)) continue;
@@ -196,7 +199,8 @@ function findExcludedDays(
   const zone = except === undefined ? null : findZone(except.timezone);
   if (except === undefined || zone === null) return [];
   const nextBaseMs = (ms: number): number | null => nextUnrestrictedFireMs(schedule, ms);
-  const [firstDay, lastDay] = [toLocalEpochDay(zone, afterMs), toLocalEpochDay(zone, beforeMs)];
+  const firstDay = toLocalEpochDay(zone, afterMs);
+  const lastDay = toLocalEpochDay(zone, beforeMs);
   return except.days.flatMap(({ fromDay, throughDay }) => {
     if (throughDay < firstDay || fromDay > lastDay) return [];
     const beginsMs = localToInstantSec(zone, fromDay * DAY_SEC) * 1_000;

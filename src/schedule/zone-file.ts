@@ -40,7 +40,8 @@ function offsetsOf(view: DataView): UtcOffsetLookup | null {
   const rule = parsePosixRule(readFooter(view, times + lengthOf(header, 8)));
   return (instantSec) => {
     if (instantSec >= lastChangeSec && rule !== null) return rule(instantSec);
-    let [low, high] = [0, changesSec.length];
+    let low = 0;
+    let high = changesSec.length;
     while (low < high) {
       const middle = (low + high) >> 1;
       if ((changesSec[middle] ?? 0) <= instantSec) low = middle + 1;
@@ -100,7 +101,8 @@ export function parsePosixRule(text: string): UtcOffsetLookup | null {
   const standardSec = 0 - secondsOf(standard);
   if (begins === undefined || ends === undefined) return () => standardSec;
   const daylightSec = daylight === undefined ? standardSec + 3_600 : 0 - secondsOf(daylight);
-  const [beginDay, endDay] = [dayOfYear(begins), dayOfYear(ends)];
+  const beginDay = dayOfYear(begins);
+  const endDay = dayOfYear(ends);
   if (beginDay === null || endDay === null) return null;
   const changesOf = (year: number): readonly [number, number] => [
     beginDay(year) * DAY_SEC + secondsOf(beginsAt) - standardSec,

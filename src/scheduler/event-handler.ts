@@ -35,7 +35,8 @@ export class EventHandler {
     if (event.type === 'TaskCancelled' || event.type === 'TaskRemoved') health.forgetTask(event.taskId);
     const result = classifyAttemptEvent(event);
     if (result === null || !('attempt' in event)) return;
-    const [task, execution] = [entities.task(event.taskId), entities.execution(event.taskId, event.run)];
+    const task = entities.task(event.taskId);
+    const execution = entities.execution(event.taskId, event.run);
     if (task === undefined || execution === undefined) return;
     if (result.kind === 'success') health.recordSuccessTime(task.definition, atMs);
     if (result.kind === 'success' && health.isIdle) return;

@@ -59,7 +59,8 @@ export class OpenClaims {
     const { clock } = this.#context;
     const holder = execution.attempts.at(-1);
     if (term.phase === 'stopped' || holder === undefined) return;
-    const [{ taskId, definition }, { run }] = [task, execution];
+    const { taskId, definition } = task;
+    const { run } = execution;
     limiter.advance(clock.nowMs(), clock.monotonicMs());
     this.#rateOwners.adopt(task, execution);
     const key = router.slotKey(definition, 'first_attempt');

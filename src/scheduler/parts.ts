@@ -62,17 +62,16 @@ export function createSchedulerParts(context: SchedulerContext) {
     replica.wake();
   };
 
-  const [term, uptime, waits, pending] = [
-    new TermState(),
-    new UptimeTracker(),
-    new WaitTracker(),
-    new PendingDecisions(),
-  ];
+  const term = new TermState();
+  const uptime = new UptimeTracker();
+  const waits = new WaitTracker();
+  const pending = new PendingDecisions();
   const speeds = new PathLatencyTracker();
   const router = new QueueRouter(speeds, () => clock.monotonicMs(), polls);
   const rows = new RowLoader(context, onRead);
 
-  const [usage, limits] = [new SlotUsage(), new SharedLimits(meta)];
+  const usage = new SlotUsage();
+  const limits = new SharedLimits(meta);
   const senders = context.senders((nodeId) => usage.holders.openClaimsOf(nodeId));
   const workers = new WorkerDirectory({ self, senders, polls, receiverCapacity });
   const assigner = new SenderAssigner({ self, clock, senders, workers, usage, limits });

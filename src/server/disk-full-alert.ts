@@ -24,7 +24,8 @@ export function createDiskFullAlert(values: SettingValues, log: Logger, clock: C
   /** Each start of the node sets these. `node` is absent until the data directory has been opened. */
   const current: { outbound?: Omit<SenderOptions, 'clock'>; node?: Pick<SchedulerNode, 'health' | 'status'> } = {};
   let sender: Sender | undefined;
-  let [isRaised, reporting] = [false, Promise.resolve()];
+  let isRaised = false;
+  let reporting = Promise.resolve();
 
   async function notify(url: string, change: 'started' | 'resolved', sinceMs: number): Promise<void> {
     const text = `The disk of node ${subject} is full, so the node cannot write and starts no runs`;

@@ -161,7 +161,8 @@ function redact(text: string): string {
 
 /** Omits repetitions that differ only in ports, ids and attempts. Limits the rate, as any client can cause errors. */
 export function createProblemLogger(log: Pick<Logger, 'warn'>): (problem: string) => void {
-  let [logged, resetAtMs] = [new Set<string>(), 0];
+  let logged = new Set<string>();
+  let resetAtMs = 0;
   return (problem) => {
     if (performance.now() >= resetAtMs) [logged, resetAtMs] = [new Set(), performance.now() + 60_000];
     const kind = problem.replace(/:\d+|\(attempt \d+\)/g, '');

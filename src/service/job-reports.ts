@@ -57,7 +57,8 @@ export class JobReportHandler {
     const subject = verifyReportToken(meta().reportKey, executionId, token);
     if (subject === null) return catchUp?.ok === false ? unavailableOutcome(catchUp.reason) : { outcome: 'forged' };
     const { taskId, run, attempt } = subject;
-    for (let [attempts, isAccepted] = [0, true]; ; attempts += 1) {
+    let isAccepted = true;
+    for (let attempts = 0; ; attempts += 1) {
       // Usually the first report is accepted and visible in the state immediately, so no delay is needed.
       if (!isAccepted || attempts > 1) await new Promise<void>((resolve) => clock.setTimer(RETRY_DELAY_MS, resolve));
       const reason = onClosed();

@@ -224,9 +224,12 @@ export class SimulatedDisk implements FailingDisk {
   capturePart(part: DiskPart): () => boolean {
     const { base, state, hardState, isCorrupt } = this;
     const entries = [...this.entries];
-    const [guard, recovering, restored] = [this.#guard, this.#recovering, this.#restored];
+    const guard = this.#guard;
+    const recovering = this.#recovering;
+    const restored = this.#restored;
     return () => {
-      const [laterState, laterBase] = [part === 'log' ? this.state : state, part === 'state' ? this.base : base];
+      const laterState = part === 'log' ? this.state : state;
+      const laterBase = part === 'state' ? this.base : base;
       if (isCorrupt || this.isCorrupt || laterState.index < laterBase.index || restored !== this.#restored)
         return false;
       this.state = laterState;

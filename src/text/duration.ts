@@ -22,7 +22,8 @@ const TERM = new RegExp(`(${NUMBER}) ?(?:${UNITS.map(([names]) => `(${names})`).
 
 /** Adds up the terms at the start of a text. `length` is the number of characters that they occupy. */
 export function parseDurationPrefix(text: string): { readonly ms: number; readonly length: number } {
-  let [ms, length] = [0, 0];
+  let ms = 0;
+  let length = 0;
   for (const [term, number, ...units] of text.matchAll(TERM)) {
     ms += Number(number) * (UNITS[units.findIndex(Boolean)]?.[1] ?? 0);
     length += term.length;

@@ -34,7 +34,8 @@ function describeStep(line: StepRecord): string {
   }
   parts.push(...describeMessages('←', line.got), ...describeMessages('→', line.sent));
   const { wrote = [] } = line;
-  const [first, last] = [wrote[0]?.index, wrote.at(-1)?.index];
+  const first = wrote[0]?.index;
+  const last = wrote.at(-1)?.index;
   if (first !== undefined) parts.push(first === last ? `wrote ${first}` : `wrote ${first}–${last}`);
   for (const also of line.also ?? []) {
     const type = String(also.type);

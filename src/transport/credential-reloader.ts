@@ -82,7 +82,8 @@ export class CredentialReloader {
 
   /** A certificate and its key are replaced together, because their files cannot change at the same moment. */
   #readKeyPair(certPath: string, keyPath: string): Result<{ readonly cert: string; readonly key: string }, string> {
-    const [cert, key] = [this.#readCertificates(certPath), this.#read(keyPath)];
+    const cert = this.#readCertificates(certPath);
+    const key = this.#read(keyPath);
     if (!cert.ok) return cert;
     if (!key.ok) return key;
     try {

@@ -45,7 +45,9 @@ export class FrameReassembler {
   reassemble(subject: string, data: Uint8Array): Uint8Array | null {
     if (data.length < HEADER_BYTES || MAGIC.compare(data, 0, MAGIC.length) !== 0) return data;
     const header = Buffer.from(data.buffer, data.byteOffset, HEADER_BYTES);
-    const [number, totalBytes, at] = [header.readUInt32BE(4), header.readUInt32BE(8), header.readUInt32BE(12)];
+    const number = header.readUInt32BE(4);
+    const totalBytes = header.readUInt32BE(8);
+    const at = header.readUInt32BE(12);
     if (at === 0) this.#startFrame(subject, { number, totalBytes, fragments: [], bytes: 0 });
     const partial = this.#partial.get(subject);
     if (partial === undefined) return null;

@@ -89,7 +89,9 @@ export async function verifyCallbackAsync(options: VerifyOptions): Promise<Recei
 /** Returns the HMAC keys and the signed content. */
 function prepareVerification({ headers, body, secret }: VerifyOptions) {
   const header = (name: string): string => getHeader(headers, name);
-  const [id, timestamp, signature] = [header('webhook-id'), header('webhook-timestamp'), header('webhook-signature')];
+  const id = header('webhook-id');
+  const timestamp = header('webhook-timestamp');
+  const signature = header('webhook-signature');
   if (id === '' || timestamp === '' || signature === '')
     throw new CallbackRefused(
       'signature_missing',

@@ -38,7 +38,8 @@ export async function measureGrpcPuts(
 ): Promise<Pick<LoadResult, 'perSecond' | 'p99Ms'>> {
   await using cleanup = new AsyncDisposableStack();
   const folder = createTempDir(cleanup, 'h2load');
-  const [data, log] = [join(folder, 'put'), join(folder, 'log')];
+  const data = join(folder, 'put');
+  const log = join(folder, 'log');
   writeFileSync(data, GRPC_PUT);
   const before = await readRevision(port);
   await promisify(execFile)(h2load, [
@@ -71,7 +72,8 @@ export async function startEtcd(cleanup: AsyncDisposableStack, program: string):
   const members: { name: string; client: string; peer: string; port: number }[] = [];
   for (const name of ['e1', 'e2', 'e3']) {
     const port = await reservePort();
-    const [client, peer] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${await reservePort()}`];
+    const client = `http://127.0.0.1:${port}`;
+    const peer = `http://127.0.0.1:${await reservePort()}`;
     members.push({ name, client, peer, port });
   }
   const all = members.map(({ name, peer }) => `${name}=${peer}`).join(',');

@@ -60,7 +60,8 @@ export const readRssMb = async (port: number): Promise<number> =>
 
 export function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b);
-  const [below = 0, above = 0] = [sorted[(sorted.length - 1) >> 1], sorted[sorted.length >> 1]];
+  const below = sorted[(sorted.length - 1) >> 1] ?? 0;
+  const above = sorted[sorted.length >> 1] ?? 0;
   return (below + above) / 2;
 }
 

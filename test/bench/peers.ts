@@ -114,7 +114,8 @@ async function compareWithEtcd(setup: Setup, program: string, h2load: string | n
   const { rounds, seconds, baseline } = setup;
   await using cleanup = new AsyncDisposableStack();
   const port = await startEtcd(cleanup, program);
-  const [nodes, released] = [await startBenchCluster(cleanup), await startBenchCluster(cleanup, baseline)];
+  const nodes = await startBenchCluster(cleanup);
+  const released = await startBenchCluster(cleanup, baseline);
   for (const connections of [1, CONNECTIONS, MANY_CONNECTIONS]) {
     const put = async (): Promise<LoadResult> => {
       const result = await runHttpLoad(port, connections, seconds, PUT);
@@ -173,7 +174,8 @@ async function compareWithQueues(
 ): Promise<void> {
   await using cleanup = new AsyncDisposableStack();
   const target = await startTarget(cleanup);
-  const [[current], [released]] = [await startBenchNode(cleanup), await startBenchNode(cleanup, baseline)];
+  const [current] = await startBenchNode(cleanup);
+  const [released] = await startBenchNode(cleanup, baseline);
   if (current === undefined || released === undefined) return;
   const bothVersions = (measure: (node: NodeProcess) => Promise<number>): Round<Measure<number>> => ({
     [BASELINE]: () => measure(released),
@@ -258,7 +260,8 @@ async function compareSteadyLoad({ rounds, tasks, baseline }: Setup): Promise<vo
   const count = tasks * STEADY_SHARE;
   await using cleanup = new AsyncDisposableStack();
   const target = await startTarget(cleanup);
-  const [three, one] = [await startBenchCluster(cleanup), await startBenchNode(cleanup)];
+  const three = await startBenchCluster(cleanup);
+  const one = await startBenchNode(cleanup);
   const released = await startBenchCluster(cleanup, baseline);
   const results = await runAlternating(rounds, {
     '1 node': () => measureSteadyLoad(count, one, target),
@@ -273,7 +276,9 @@ async function compareSteadyLoad({ rounds, tasks, baseline }: Setup): Promise<vo
 /** Runs the comparisons. With `onlyBulk`, prints only the rows about bulk creation. */
 export async function benchPeers(onlyBulk: boolean): Promise<void> {
   if (!(await ensureSystemTools([NATS_SERVER], localMachine, 'the bench needs'))) throw new Error('no nats-server');
-  const [etcd, redis, initdb] = [findProgram('etcd'), findProgram('redis-server'), findInitdb()];
+  const etcd = findProgram('etcd');
+  const redis = findProgram('redis-server');
+  const initdb = findInitdb();
   const h2load = findProgram('h2load');
   await using cleanup = new AsyncDisposableStack();
   const baseline = checkOutRelease(BASELINE, join(createTempDir(cleanup, 'baseline'), BASELINE));

@@ -38,7 +38,8 @@ function measureRate(nextMs: typeof nextWithXcron, timezone: string): number {
  */
 export function benchSchedule(): void {
   for (const timezone of ['UTC', 'America/New_York']) {
-    const [ours, theirs] = [measureRate(nextWithXcron, timezone), measureRate(nextWithCroner, timezone)];
+    const ours = measureRate(nextWithXcron, timezone);
+    const theirs = measureRate(nextWithCroner, timezone);
     console.log(
       `cron expressions parsed, with their next time, in ${timezone}: ${Math.round(ours)} a second, ${(ours / theirs).toFixed(2)} × croner (${Math.round(theirs)})`,
     );

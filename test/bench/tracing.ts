@@ -63,12 +63,10 @@ export async function benchTracing(): Promise<void> {
   for (const kind of ['kept', 'watched'] as const) {
     const ratios: number[] = [];
     for (let round = 1; round <= ROUNDS; round += 1) {
-      const [before, first, second, after] = [
-        await measure(node, 'off'),
-        await measure(node, kind),
-        await measure(node, kind),
-        await measure(node, 'off'),
-      ];
+      const before = await measure(node, 'off');
+      const first = await measure(node, kind);
+      const second = await measure(node, kind);
+      const after = await measure(node, 'off');
       const ratio = (first.perSecond + second.perSecond) / (before.perSecond + after.perSecond);
       ratios.push(ratio);
       const seen = kind === 'watched' ? `, ${first.seen + second.seen} lines seen` : '';

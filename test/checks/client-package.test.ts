@@ -68,7 +68,9 @@ describe('the client package', () => {
     assert.ok(bundle.length < MINIFIED_BYTES_MAX, `${bundle.length} bytes`);
     const globals = { crypto, atob, TextEncoder, TextDecoder, queueMicrotask };
     const bundled: typeof webhook = runInNewContext(`${bundle}; xcron`, globals);
-    const [secret, body, now] = [btoa('secret'), '{"who":"Ada"}', new Date()];
+    const secret = btoa('secret');
+    const body = '{"who":"Ada"}';
+    const now = new Date();
     const headers = {
       'webhook-id': 'run-1',
       'webhook-timestamp': String(Math.floor(now.getTime() / 1_000)),

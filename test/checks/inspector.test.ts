@@ -23,7 +23,8 @@ const YEARLY = '0 0 1 1 *';
 async function waitForState(page: Page, state: string): Promise<void> {
   const lit = page.locator(`.statechart [data-state="${state}"][data-highlighted="true"]`);
   await lit.waitFor();
-  const [box, frame] = [await lit.boundingBox(), await page.locator('.statechart').boundingBox()];
+  const box = await lit.boundingBox();
+  const frame = await page.locator('.statechart').boundingBox();
   assert.ok(box !== null && frame !== null);
   assert.ok(box.x >= frame.x && box.x + box.width <= frame.x + frame.width, `${state} is within the diagram's width`);
   assert.ok(box.y >= frame.y && box.y + box.height <= Math.min(900, frame.y + frame.height), `${state} is in view`);

@@ -183,7 +183,8 @@ function startWriteLoad(cluster: NatsCluster): { readonly written: () => number;
 }
 
 test('when one of two NATS servers hangs under load, its nodes fail over to the other and writes continue', async (t) => {
-  const [a, b] = [await reservePort(), await reservePort()];
+  const a = await reservePort();
+  const b = await reservePort();
   const startRoutedServer = (own: number, other: number) =>
     startNatsServer({
       flags: ['--cluster_name', 'x', '--cluster', `nats://127.0.0.1:${own}`, '--routes', `nats://127.0.0.1:${other}`],

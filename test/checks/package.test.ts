@@ -147,7 +147,9 @@ describe('the npm package', () => {
         mkdirSync(join(other, name));
         return join(other, name);
       };
-      const [newest, program, unpacked] = [folderFor('npm'), folderFor('program'), folderFor('unpacked')];
+      const newest = folderFor('npm');
+      const program = folderFor('program');
+      const unpacked = folderFor('unpacked');
       run('npm', [...INSTALL, 'npm@latest'], newest);
       const npm = join(newest, 'node_modules', 'npm', 'bin', 'npm-cli.js');
       run(process.execPath, [npm, ...INSTALL, tarball], program);

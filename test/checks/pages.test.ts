@@ -192,7 +192,8 @@ describe('the dashboard, full checks', () => {
     const { page } = await openPage(t, browser, `${node.url}/#/tasks/${id}`);
     await page.getByRole('button', { name: 'Pause' }).click();
     await page.getByText('Paused. No runs start until you resume it.').waitFor();
-    const [atPause, beats] = [count('silent'), count('beat')];
+    const atPause = count('silent');
+    const beats = count('beat');
     await until(
       () => count('beat') > beats + 2,
       () => 'the other task does not fire',

@@ -22,7 +22,8 @@ DATABASES["default"].update(HOST="127.0.0.1", PORT=${port})
 
 for (const version of DJANGO_VERSIONS)
   test(`Wagtail on Django ${version} finds the ten pages that a bulk action has published`, async (t) => {
-    const [systemPython, initdb] = [findPythonForDjango(), findInitdb()];
+    const systemPython = findPythonForDjango();
+    const initdb = findInitdb();
     if (systemPython === null) return t.skip('neither Python 3.12 nor micromamba is installed');
     if (initdb === null) return t.skip('the Debian package postgresql is not installed');
     const { url, folder, createNamedToken, start } = await openGuideNode(t);

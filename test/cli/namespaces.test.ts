@@ -93,7 +93,8 @@ const [SHORTER = ''] = FILE.split('  - key: report');
 
 test('apply --prune cancels only the tasks that are in both the file’s task set and its namespace', async (t) => {
   const { run, file, tasks } = await setUpCli(t);
-  const [plain, mail] = [file('plain.yaml', FILE), file('mail.yaml', `namespace: mail\n${FILE}`)];
+  const plain = file('plain.yaml', FILE);
+  const mail = file('mail.yaml', `namespace: mail\n${FILE}`);
   assert.match((await run(['apply', plain])).out, /^2 created · 0 changed · 0 unchanged/m);
   const applied = await run(['apply', mail]);
   assert.match(applied.out, /^2 created · 0 changed · 0 unchanged/m);
@@ -137,10 +138,8 @@ test('apply warns about tasks left in the old namespace when a task file moves t
 
 test('apply rejects conflicting or invalid namespaces and changes nothing', async (t) => {
   const { run, file, tasks } = await setUpCli(t);
-  const [plain, mail] = [
-    file('plain.yaml', FILE),
-    file('mail.yaml', `namespace: mail\n${FILE.replaceAll('key: ', 'key: m-')}`),
-  ];
+  const plain = file('plain.yaml', FILE);
+  const mail = file('mail.yaml', `namespace: mail\n${FILE.replaceAll('key: ', 'key: m-')}`);
   for (const [args, expected] of [
     [[mail, '--namespace', 'billing'], /differ: --namespace: billing, \S+mail\.yaml: mail/],
     [[file('none.yaml', 'namespace: mail\ntasks: []\n')], /"xcron task cancel --tag set:NAME --namespace mail"/],

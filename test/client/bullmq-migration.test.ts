@@ -159,7 +159,9 @@ test('the script names every scheduler that would run at other times, and import
 });
 
 test('the script counts past and overdue runs against the limit, and keeps the run after endDate', async (t) => {
-  const [every, future, past] = [3_600_000, Date.parse('2090-01-01T00:00Z'), Date.parse('2020-01-01T00:00Z')];
+  const every = 3_600_000;
+  const future = Date.parse('2090-01-01T00:00Z');
+  const past = Date.parse('2020-01-01T00:00Z');
   const overdue = { key: 'overdue', name: 'a', every, next: past, limit: 5, iterationCount: 2 };
   const schedulers = [
     overdue,

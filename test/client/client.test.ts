@@ -58,7 +58,8 @@ test('cancel is idempotent and returns a finished task unchanged', async (t) => 
 
 test('the client rejects an invalid Date by field name before it sends a request', async (t) => {
   const { xcron, node } = await connectTestClient(t);
-  const [never, task] = [new Date('tomorrow'), { schedule: '@daily', callback: CALLBACK }];
+  const never = new Date('tomorrow');
+  const task = { schedule: '@daily', callback: CALLBACK };
   for (const [field, call] of [
     ['schedule', () => xcron.put('reminder', { ...task, schedule: never })],
     ['schedule', () => xcron.create({ ...task, schedule: never })],

@@ -93,7 +93,8 @@ const RECEIVING_EDITOR = { type: 'create-token', name: 'web', hash: 'h', role: '
 
 test('at feature level 12, an editor token cannot have receivers, while the released kinds of tokens work', () =>
   withClusterOfLevel(FEATURE_LEVELS.receivingEditors - 1, async (cluster) => {
-    const [leader, follower] = [leaderOf(cluster), followerOf(cluster)];
+    const leader = leaderOf(cluster);
+    const follower = followerOf(cluster);
     for (const grant of [
       { name: 'receiver', role: 'receiver', receivers: ['web'] },
       { name: 'editor', role: 'editor', tags: ['cron:web'], namespace: 'shop' },

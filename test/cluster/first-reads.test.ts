@@ -17,7 +17,8 @@ for (const [writerRole, writerOf] of Object.entries({ leader: leaderOf, follower
 
 test('a follower that has missed the first task refuses the read instead of reporting the task as absent', () =>
   withSteppedCluster(async (cluster) => {
-    const [leader, behind] = [leaderOf(cluster), followerOf(cluster)];
+    const leader = leaderOf(cluster);
+    const behind = followerOf(cluster);
     cluster.network.cut(leader.self, behind.self);
     const taskId = committedTaskIdOf(await submitCreateTask(leader, '0 0 1 1 *'));
     assert.deepEqual(await behind.node.read('task', taskId, { consistency: 'stale' }), { ok: true, value: undefined });

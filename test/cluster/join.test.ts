@@ -66,7 +66,8 @@ function deliver(from: ReturnType<typeof createNode>, to: ReturnType<typeof crea
 }
 
 test('the leader admits a joining node once it echoes the leader’s challenge', () => {
-  const [leader, worker] = [createNode('n1', 3), createNode('w1', 1)];
+  const leader = createNode('n1', 3);
+  const worker = createNode('w1', 1);
   worker.handler.start();
   deliver(worker, leader);
   assert.deepEqual(leader.memberAdmitted, [], 'the first request has no challenge');
@@ -77,7 +78,8 @@ test('the leader admits a joining node once it echoes the leader’s challenge',
 });
 
 test('a replayed join request is not admitted by a leader that has restarted since', () => {
-  const [leader, worker] = [createNode('n1', 3), createNode('w1', 1)];
+  const leader = createNode('n1', 3);
+  const worker = createNode('w1', 1);
   worker.handler.start();
   const recorded = [...deliver(worker, leader)];
   deliver(leader, worker);

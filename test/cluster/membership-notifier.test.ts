@@ -11,7 +11,9 @@ const configurationOf = (...names: readonly string[]): Configuration => ({
 const LEADING = {} as LeaderState;
 
 test('only the leader reports a membership change, once it is committed and joint consensus has ended', () => {
-  const [first, second, third] = [configurationOf('n1'), configurationOf('n1', 'n2'), configurationOf('n1', 'n3')];
+  const first = configurationOf('n1');
+  const second = configurationOf('n1', 'n2');
+  const third = configurationOf('n1', 'n3');
   const core = { configuration: first, configurations: [{ index: 1, configuration: first }], commitIndex: 1 };
   const reported: Configuration[] = [];
   const fakeCore = { ...core, leading: LEADING as LeaderState | null };

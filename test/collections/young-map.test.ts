@@ -5,7 +5,8 @@ import { createRandom } from '../../src/sim/random.ts';
 
 test('a YoungGenerationMap, which periodically copies its backing Map, keeps the same entries and order as a plain Map', () => {
   const random = createRandom(1, 'young map');
-  const [young, plain] = [new YoungGenerationMap<number, number>(), new Map<number, number>()];
+  const young = new YoungGenerationMap<number, number>();
+  const plain = new Map<number, number>();
   for (let step = 0; step < 20 * MIN_INSERTIONS_BETWEEN_COPIES; step += 1) {
     const key = Math.floor(random.between(0, 100));
     const isAdded = random.chance(0.6);

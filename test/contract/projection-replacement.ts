@@ -39,7 +39,8 @@ export function projectionReplacementContract(
 
     declareTest('a snapshot replaces the state, including unflushed changes and a running flush (§7)', async () => {
       const steps = (seed: number) => fc.sample(historySteps(1), { numRuns: 500, seed }).flat();
-      const [localHistory, remoteHistory] = [historyOf(steps(11)), historyOf(steps(12))];
+      const localHistory = historyOf(steps(11));
+      const remoteHistory = historyOf(steps(12));
       const snapshotHistory = remoteHistory.slice(0, 60);
       assert.ok(localHistory.length > 20 && remoteHistory.length > 70);
       const state = new InMemoryEntities();

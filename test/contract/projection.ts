@@ -208,7 +208,8 @@ export function projectionContract(name: string, runs: number, create: Create, d
       async () => {
         const given = new Scenario().create();
         given.when({ type: 'RunTask', version: null });
-        const [task, run] = [`${given.taskId}/0`, `${given.taskId}/1`];
+        const task = `${given.taskId}/0`;
+        const run = `${given.taskId}/1`;
         await applyNewEntries(given);
         assert.deepEqual(await dueNow(), [run, task]);
         given.when({ type: 'PauseTask', version: null });

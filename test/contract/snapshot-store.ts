@@ -206,7 +206,8 @@ export function snapshotStoreContract(name: string, create: () => Promise<Snapsh
     });
 
     test('a partly received snapshot survives a restart and is discarded when another snapshot starts', async () => {
-      const [first, second] = [await leader.snapshots.make(), await leader.snapshots.make()];
+      const first = await leader.snapshots.make();
+      const second = await leader.snapshots.make();
       const contents = [await readAllChunks(leader, first), await readAllChunks(leader, second)] as const;
       const part = contents[0].subarray(0, 300);
       assert.equal(await receiver.snapshots.write(headerOf(first), 0, toSnapshotChunk(part)), 300);

@@ -262,7 +262,8 @@ describe('a polling worker', { concurrency: true }, () => {
     });
 
   test('fails over from a frozen node before the lease of a running job expires', async (t) => {
-    const [first, second] = [await startProxy(t, node.url), await startProxy(t, node.url)];
+    const first = await startProxy(t, node.url);
+    const second = await startProxy(t, node.url);
     start(t, { name: 'frozen', url: [first.url, second.url] }, async () => {
       first.mode = 'freeze';
       await waitFor(() => second.polls.some((poll) => poll.includes('"running"')));

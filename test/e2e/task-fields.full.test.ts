@@ -64,7 +64,8 @@ test('every task field survives an update, a restart, replication, and export fo
 
   const compare = (stage: string, task: unknown, key: string): void => {
     for (const path of paths) {
-      const [actual, expected] = [valueAt(task, path), valueAt({ ...TASK_WITH_ALL_FIELDS, key }, path)];
+      const actual = valueAt(task, path);
+      const expected = valueAt({ ...TASK_WITH_ALL_FIELDS, key }, path);
       const message = `${stage}: ${path} of "${key}" was ${JSON.stringify(expected)} and is now ${JSON.stringify(actual)}`;
       assert.ok(isDeepStrictEqual(actual, expected), message);
     }

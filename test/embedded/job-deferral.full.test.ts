@@ -49,7 +49,8 @@ for (const settings of [{ retry: { attempts: 1 } }, { delivery: 'at_most_once' }
 test('a rejected payload fails after 15 minutes, and waits again after a manual retry', async (t) => {
   const { clock, client, work, enqueue } = await start(t);
   await work(['old']);
-  const [job, unvalidated] = [await enqueue('new'), await enqueue('new', {}, false)];
+  const job = await enqueue('new');
+  const unvalidated = await enqueue('new', {}, false);
   await clock.advance('1s');
   assert.equal((await unvalidated.read()).state, 'failed');
   await clock.advance('15m30s');

@@ -34,7 +34,8 @@ for (const [kind, options] of Object.entries({ polling: {}, 'in-process': { cloc
 async function callHandler(middleware: JobMiddleware, payload: object): Promise<string> {
   const endpoint = { url: 'http://127.0.0.1:1/charge', signature: 'shop' };
   const shop = connect({ url: 'http://127.0.0.1:1' }).app('shop', { charge }, { endpoint, middleware });
-  const [body, at] = [JSON.stringify(payload), new Date()];
+  const body = JSON.stringify(payload);
+  const at = new Date();
   const headers = {
     'webhook-id': '1',
     'webhook-timestamp': String(Math.floor(at.getTime() / 1_000)),

@@ -98,7 +98,8 @@ test('a key whose run has finished runs again, even with the same payload at the
 });
 
 test('a key whose run is in flight gets one more run, which starts after the first has ended', async (t) => {
-  const [started, proceed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const started = Promise.withResolvers<void>();
+  const proceed = Promise.withResolvers<void>();
   const { clock, seen, job } = await startApp(t, async ({ data }) => {
     started.resolve();
     await proceed.promise;
@@ -128,7 +129,8 @@ test('a keyed enqueue replaces a run that waits for its retry', async (t) => {
 for (const clock of [undefined, movableClock(START)]) {
   test(`cancel aborts the signal of a running job ${clock ? 'with' : 'without'} a movable clock`, async (t) => {
     const node = await startNode(clock && { clock });
-    const [started, aborted] = [Promise.withResolvers<void>(), Promise.withResolvers<unknown>()];
+    const started = Promise.withResolvers<void>();
+    const aborted = Promise.withResolvers<unknown>();
     const slow = defineJob('slow', {
       async run({ signal }) {
         started.resolve();
@@ -148,7 +150,9 @@ for (const clock of [undefined, movableClock(START)]) {
 
 test('with concurrent producers and a polling worker, a run starts after every keyed enqueue', async (t) => {
   const node = await startNode();
-  let [version, running, runningMax] = [0, 0, 0];
+  let version = 0;
+  let running = 0;
+  let runningMax = 0;
   const refresh = defineJob('refresh', {
     async run() {
       const seen = version;
@@ -201,7 +205,8 @@ test('stop() of an in-process worker aborts its job after the timeout', async (t
 
 test('stopping an embedded node lets its polling worker deliver the running job', async () => {
   const node = await startNode();
-  const [started, proceed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const started = Promise.withResolvers<void>();
+  const proceed = Promise.withResolvers<void>();
   const errors: string[] = [];
   const slow = defineJob('slow', {
     async run() {
@@ -236,7 +241,8 @@ test('a schema validates the payload on both sides, and transforms it once', asy
 test('work() registers schedules and cancels none, and only sync() with prune does', async (t) => {
   const { clock, node, job } = await startApp(t);
   const daily = (name: string) => defineJob(name, { schedule: '@daily', run() {} });
-  const [kept, removed] = [daily('kept'), daily('removed')];
+  const kept = daily('kept');
+  const removed = daily('removed');
   const before = node.client.app('shop', { kept, removed });
   await (await before.work()).stop();
   await node.client.app('other', { removed }).sync();

@@ -55,10 +55,8 @@ test('with "continue", only runs with a parent carry a trace context, and it is 
   await send('POST', '/tasks', task('recurring', '5 * * * *'));
   await send('POST', '/tasks', task('orphan'), { tracestate: STATE });
   await clock.advance('6m');
-  const [continued, none] = [
-    [UNSAMPLED, STATE],
-    [undefined, undefined],
-  ];
+  const continued = [UNSAMPLED, STATE];
+  const none = [undefined, undefined];
   assert.deepEqual(received, {
     ...Object.fromEntries(['created', 'put', 'bulk1', 'bulk2', 'manual'].map((name) => [name, continued])),
     moved: [other, undefined],

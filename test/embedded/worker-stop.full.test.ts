@@ -23,7 +23,8 @@ for (const kind of ['a polling worker', "the test clock's worker"])
       charge: defineJob('charge', { delivery: 'at_most_once', run }),
     });
     const worker = await app.work({ concurrency: 2 });
-    const [index, charge] = [await app.index.enqueue(), await app.charge.enqueue()];
+    const index = await app.index.enqueue();
+    const charge = await app.charge.enqueue();
     await until(
       () => started.length === 2,
       () => 'the jobs have not started',

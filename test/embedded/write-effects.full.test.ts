@@ -26,7 +26,8 @@ test('every kind of write reports the warnings of a task, and a read does not', 
     [{ schedule: '@hourly', misfire: 'all' }, null],
   ];
   for (const [at, [fields, pattern]] of cases.entries()) {
-    const [key, task] = [`task-${at}`, { ...fields, callback }];
+    const key = `task-${at}`;
+    const task = { ...fields, callback };
     const responses = [
       await client().create(task, {}),
       // Concurrent calls share one bulk request.

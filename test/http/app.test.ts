@@ -24,7 +24,8 @@ function createFakeReply(destroyed = false) {
 
 test('shutdown ends open streams, and immediately ends streams opened afterwards', () => {
   const streams = createStreamRegistry();
-  const [first, late] = [createFakeReply(), createFakeReply()];
+  const first = createFakeReply();
+  const late = createFakeReply();
   streams.open(first.reply, RESPONSE);
   assert.equal(first.raw.ends, 0);
   streams.endAll();

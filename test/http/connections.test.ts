@@ -257,7 +257,8 @@ test('graceful shutdown closes idle connections, finishes in-flight requests and
 test('a request whose headers or body arrive too slowly gets a 408', () =>
   withListeningServer(
     async ({ port }) => {
-      const [head, body] = [await open(port), await open(port)];
+      const head = await open(port);
+      const body = await open(port);
       head.send('GET /livez HTTP/1.1\r\nhost: loc');
       body.send(post(BODY, 1_000));
       for (const client of [head, body]) {

@@ -19,7 +19,8 @@ for (const encoding of ['identity', 'gzip']) {
     );
     const url = await app.listen({ host: '127.0.0.1', port: 0 });
     const headers = { 'accept-encoding': encoding };
-    const [file, events] = [await fetch(`${url}/file`, { headers }), await fetch(`${url}/events`, { headers })];
+    const file = await fetch(`${url}/file`, { headers });
+    const events = await fetch(`${url}/events`, { headers });
     streams.endAll();
     await assert.rejects(file.text(), /terminated/);
     assert.equal(await events.text(), 'the first part');

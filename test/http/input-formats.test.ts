@@ -78,7 +78,8 @@ test('the body limit is exact, and an accepted body fits into a log entry', asyn
   for (const character of ['x', '"', '\\', '\n', '\u0001']) {
     // The limit of 0.3.0.
     assert.equal((await createWith(character.repeat(128 * 1_024))).status, 201);
-    const [room, width] = [CALLBACK_BODY_BYTES_MAX - '""'.length, JSON.stringify(character).length - '""'.length];
+    const room = CALLBACK_BODY_BYTES_MAX - '""'.length;
+    const width = JSON.stringify(character).length - '""'.length;
     const largest = character.repeat(Math.floor(room / width)) + 'x'.repeat(room % width);
     assert.equal((await createWith(largest)).status, 201);
     assert.match((await createWith(`${largest}x`)).text, /has 787457 bytes.*docs\/jobs.md#large-payloads/);

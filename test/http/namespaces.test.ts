@@ -46,7 +46,8 @@ test('idempotency keys are scoped to their namespace', async () => {
   const server = createTestServer();
   const create = (path: string, name: string) =>
     server.inject('POST', `/v1${path}`, { json: { ...TASK, name }, headers: { 'idempotency-key': 'one' } });
-  const [first, other] = [await create('/namespaces/mail/tasks', 'a'), await create('/namespaces/billing/tasks', 'b')];
+  const first = await create('/namespaces/mail/tasks', 'a');
+  const other = await create('/namespaces/billing/tasks', 'b');
   assert.deepEqual([first.status, other.status], [201, 201], other.text);
   assert.equal(jsonBodyOf(await create('/namespaces/mail/tasks', 'a')).id, jsonBodyOf(first).id);
 });
@@ -63,7 +64,8 @@ test('a namespace-scoped token works only on paths of its own namespace, and its
     assert.equal(response.status, 201, response.text);
     return { authorization: `Bearer ${jsonBodyOf(response).token}` };
   };
-  const [mail, billing] = [await tokenFor('mail'), await tokenFor('billing')];
+  const mail = await tokenFor('mail');
+  const billing = await tokenFor('billing');
   const billingTasks = '/v1/namespaces/billing/tasks';
   const mailTasks = '/v1/namespaces/mail/tasks';
   const put = (path: string, headers: object) => inject('PUT', path, { headers: { ...headers }, json: TASK });

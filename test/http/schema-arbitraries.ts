@@ -55,7 +55,8 @@ function validValues(schema: RequestSchema): fc.Arbitrary<unknown> {
 
 function text({ format, pattern, minLength = 0, maxLength = LENGTH_MAX }: RequestSchema): fc.Arbitrary<string> {
   if (format === 'date-time') {
-    const [min, max] = [new Date('2026-01-01'), new Date('2029-01-01')];
+    const min = new Date('2026-01-01');
+    const max = new Date('2029-01-01');
     return fc.date({ min, max, noInvalidDate: true }).map((date) => date.toISOString());
   }
   if (pattern === undefined) return fc.string({ minLength, maxLength: Math.min(maxLength, LENGTH_MAX) });

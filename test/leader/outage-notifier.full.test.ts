@@ -204,7 +204,8 @@ test('a brief restart of the origin during a route’s outage does not cause a s
 });
 
 test('when a whole origin goes down, its outage notification supersedes the notification for one of its routes', async () => {
-  const [gateway, host] = [downBetween(MINUTE_MS, HOUR_MS), downBetween(0, 8 * MINUTE_MS, 'refused')];
+  const gateway = downBetween(MINUTE_MS, HOUR_MS);
+  const host = downBetween(0, 8 * MINUTE_MS, 'refused');
   const world = new NotifierSimulator({
     respond: (request) => (request.atMs < 4 * MINUTE_MS ? gateway : host)(request),
   });

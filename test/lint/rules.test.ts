@@ -13,6 +13,7 @@ import {
   filesOfScript,
   findForbiddenPatterns,
   findMisplacedClassComments,
+  findPackedDeclarations,
   findRecursiveRemovals,
   LONG_FILES,
 } from './rules.ts';
@@ -44,6 +45,13 @@ describe('lint rules', () => {
     assert.equal(findMisplacedClassComments('src/a.ts', `/** A pool. */\n${options}${pool}`).length, 1);
     assertNoProblems(findMisplacedClassComments('src/a.ts', `${options}/** A pool. */\n${pool}`));
     assertNoProblems([...text].flatMap(([path, source]) => findMisplacedClassComments(path, source)));
+  });
+  test('each declaration has its own statement', () => {
+    for (const packed of ['const [a, b] = [x[0], f(y)];', 'let [a = 1, b]: T = [\n  x,\n  y,\n] as const;'])
+      assert.equal(findPackedDeclarations('src/a.ts', packed).length, 1, packed);
+    for (const plain of ['const [a, b] = pair;', 'const [a, b] = [x, y].sort();', 'const [a, b] = [...set];'])
+      assertNoProblems(findPackedDeclarations('src/a.ts', plain));
+    assertNoProblems([...text].flatMap(([path, source]) => findPackedDeclarations(path, source)));
   });
   test('file names are descriptive and in kebab-case', () => assertNoProblems(files.flatMap(checkFileName)));
   test('the generated docs pages and response types are up to date', async () =>

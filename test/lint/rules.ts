@@ -113,12 +113,30 @@ export function findRecursiveRemovals(path: string, source: string): string[] {
   return problems;
 }
 
-/** Returns the text up to the matching closing parenthesis. */
+/** Returns the text up to the matching closing parenthesis or bracket. */
 function argumentsTextOf(code: string, from: number): string {
   let open = 1;
   let at = from;
-  for (; open > 0 && at < code.length; at += 1) open += code[at] === '(' ? 1 : code[at] === ')' ? -1 : 0;
+  for (; open > 0 && at < code.length; at += 1) {
+    if ('(['.includes(code.charAt(at))) open += 1;
+    if (')]'.includes(code.charAt(at))) open -= 1;
+  }
   return code.slice(from, at);
+}
+
+const DESTRUCTURED_ARRAY_LITERAL = /\b(?:const|let) \[[^\]=;]*(?:= [^\]=;]*)*\](?::[^=;]+)? = \[(?!\s*\.\.\.)/g;
+
+/** Finds declarations that are packed into one statement through an array literal. */
+export function findPackedDeclarations(path: string, source: string): string[] {
+  if (!isSource(path)) return [];
+  const code = maskSource(source, 'comments-and-strings');
+  return [...code.matchAll(DESTRUCTURED_ARRAY_LITERAL)].flatMap(({ index, 0: head }) => {
+    const itemsAt = index + head.length;
+    const end = itemsAt + argumentsTextOf(code, itemsAt).length;
+    // A literal that is mapped or sorted is data.
+    if (!code.startsWith(';', end) && !code.startsWith(' as const;', end)) return [];
+    return [`${path}:${code.slice(0, index).split('\n').length} packs declarations: write one statement for each`];
+  });
 }
 
 /** Finds a class without a comment whose options have one. Editors do not show that comment for the class. */

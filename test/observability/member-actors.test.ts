@@ -20,7 +20,8 @@ async function readStates(from: ClusterNode, of: ClusterNode): Promise<string> {
 
 test('a node reads the actors of another member without tracing, and reports a dead member as unreachable', () =>
   withCluster(async (cluster) => {
-    const [leader, follower] = [leaderOf(cluster), followerOf(cluster)];
+    const leader = leaderOf(cluster);
+    const follower = followerOf(cluster);
     await until(
       async () => (await readStates(follower, leader)) === 'raft-role=leader node=serving leader-term=active',
       () => 'the term has not become active',
@@ -45,7 +46,8 @@ test('a node reports its own shutdown', () =>
 
 test('the shutdown of another member is reported even if it ends between two reads', () =>
   withCluster(async (cluster) => {
-    const [leader, follower] = [leaderOf(cluster), followerOf(cluster)];
+    const leader = leaderOf(cluster);
+    const follower = followerOf(cluster);
     await readStates(leader, follower);
     await follower.node.stop();
     const { status, actors } = await leader.node.view('actors', { nodeId: follower.nodeId, attemptKey: null });

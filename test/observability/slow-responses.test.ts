@@ -3,7 +3,8 @@ import { test } from 'node:test';
 import { SlowResponseCounter } from '../../src/observability/slow-responses.ts';
 
 test('slow targets are ordered by total response time, also after merging two periods', () => {
-  const [one, other] = [new SlowResponseCounter(), new SlowResponseCounter()];
+  const one = new SlowResponseCounter();
+  const other = new SlowResponseCounter();
   one.add('https://a', 1_000);
   one.add('https://b', 5_000);
   other.add('https://a', 3_000);

@@ -54,7 +54,9 @@ test('a cluster starts at the lowest feature level of its nodes, which is part o
 });
 
 test('with a node that announces no feature level, the id and the first entry are those of its version', () => {
-  const [a, b, old] = [emptyNode('a', '1'), emptyNode('b', '1'), emptyNode('c', '1')];
+  const a = emptyNode('a', '1');
+  const b = emptyNode('b', '1');
+  const old = emptyNode('c', '1');
   for (let round = 0; round < 3; round += 1) exchangeMessages([a, b, old]);
   const { featureLevel: _, ...request } = createDiscoveryRequest(old);
   for (const node of [a, b]) {
@@ -71,7 +73,9 @@ test('bootstrap waits for an unresponsive peer and names it', () => {
 });
 
 test('a node whose data directory is wiped before bootstrap enters the initial membership with its new instance id', () => {
-  const [a, b, c] = [emptyNode('a', '1'), emptyNode('b', '1'), emptyNode('c', '1')];
+  const a = emptyNode('a', '1');
+  const b = emptyNode('b', '1');
+  const c = emptyNode('c', '1');
   exchangeMessages([a, b, c]);
   const wiped = emptyNode('c', '2');
   for (let round = 0; round < 3; round += 1) exchangeMessages([a, b, wiped]);

@@ -39,7 +39,8 @@ test('a candidate that steps down within its term keeps its vote for itself (pap
 
 test('a snapshot carries the configuration at its last entry, not a later one (paper §7)', () => {
   const cluster = createThreeVoters();
-  const [leader, lagging] = [getNode(cluster, 'n1'), getNode(cluster, 'n3')];
+  const leader = getNode(cluster, 'n1');
+  const lagging = getNode(cluster, 'n3');
   crashNode(lagging);
   elect(cluster, 'n1');
   stepNode(cluster, leader, proposals('a', 'b'));

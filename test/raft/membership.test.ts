@@ -100,7 +100,8 @@ randomizedTest('quorums of consecutive configurations always overlap', () => {
       for (const [at, configuration] of seen.entries()) {
         const next = seen[at + 1];
         if (next === undefined) continue;
-        const [one, other] = [onlyVoters(configuration), onlyVoters(next)];
+        const one = onlyVoters(configuration);
+        const other = onlyVoters(next);
         assert.equal(haveDisjointQuorums(one, other), false, `${votersIn(one)} and ${votersIn(other)}`);
       }
     }),

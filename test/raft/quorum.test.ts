@@ -102,7 +102,9 @@ test('quorumIndex matches a reference implementation for every pair of voter set
 });
 
 test('countVotes matches a reference implementation for every pair of voter sets and combination of votes', () => {
-  const [NOT_YET, YES, NO] = [0, 1, 2] as const;
+  const NOT_YET = 0;
+  const YES = 1;
+  const NO = 2;
   for (const [incoming, outgoing] of pairsOfSets()) {
     const sets = setsOf(incoming, outgoing);
     const counted = incoming | (outgoing ?? 0);

@@ -58,7 +58,8 @@ function redeliverRemoval(cluster: TestCluster): void {
   const { disk, id } = getNode(cluster, 'n1');
   const damaged = getNode(cluster, 'n5');
   const removedAt = lastIndexOf(damaged.disk);
-  const [before, removal] = [entryAt(disk, removedAt - 1), entryAt(disk, removedAt)];
+  const before = entryAt(disk, removedAt - 1);
+  const removal = entryAt(disk, removedAt);
   assert.ok(before !== undefined && removal?.kind === 'configuration');
   injectWithoutFlush(cluster, damaged, id, disk.hardState.term, {
     type: 'append',

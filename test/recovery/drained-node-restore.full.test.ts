@@ -11,7 +11,8 @@ import { by, startReadyNode } from '../harness/running-node.ts';
 
 test('a restore or force-new-cluster clears the drained flag of a node, and a restart does not', async () => {
   const path = mkdtempSync(join(tmpdir(), 'xcron-node-'));
-  const [first, restored] = [join(path, 'first'), join(path, 'restored')];
+  const first = join(path, 'first');
+  const restored = join(path, 'restored');
   const drain = { type: 'drain-node', nodeId: 'n1', acceptNoSender: true } as const;
   /**
    * Starts a node, then drains it and backs it up. Returns the backup file, and whether the node was already drained at

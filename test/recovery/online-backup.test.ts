@@ -10,7 +10,9 @@ test('an online backup first removes the unfinished backups that a kill left beh
   const path = mkdtempSync(join(tmpdir(), 'xcron-node-'));
   const folder = join(path, 'backups');
   mkdirSync(folder);
-  const [finished, unfinished, unrelated] = ['n1-1.backup', 'n1-2.backup.unfinished', 'mine.backup.unfinished'];
+  const finished = 'n1-1.backup';
+  const unfinished = 'n1-2.backup.unfinished';
+  const unrelated = 'mine.backup.unfinished';
   for (const name of [finished, unfinished, `${unfinished}.new`, unrelated]) writeFileSync(join(folder, name), '');
   const node = await startReadyNode(path);
   const backup = await node.backUp();

@@ -29,7 +29,8 @@ const OPERATIONS: readonly ClusterOperation[] = [
 
 /** Creates the tasks and their settings on a real node, and returns its backup. */
 async function backUpNode(directory: string): Promise<string> {
-  const [dataDir, file] = [join(directory, 'node'), join(directory, 'node.backup')];
+  const dataDir = join(directory, 'node');
+  const file = join(directory, 'node.backup');
   const node = await startReadyNode(dataDir);
   try {
     for (const operation of OPERATIONS) assert.equal((await node.operate(operation, by, null)).outcome, 'done');

@@ -150,7 +150,8 @@ async function runInShards(run: TestRun, files: readonly string[], isRecording: 
   const paths = pathsOf(run.suite);
   removeOwn(paths.shards);
   mkdirSync(paths.shards, { recursive: true });
-  const [measured, passedList] = [join(paths.shards, 'durations.tsv'), join(paths.shards, 'passed.txt')];
+  const measured = join(paths.shards, 'durations.tsv');
+  const passedList = join(paths.shards, 'passed.txt');
   const durations = readDurations(paths.durations);
   const shardFiles = planShards(files, durations, PROCESSES).map((shard, at) => {
     const path = join(paths.shards, `shard-${at + 1}.test.mjs`);

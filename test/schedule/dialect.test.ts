@@ -127,7 +127,8 @@ describe('an ambiguous expression is rejected with a suggestion for each meaning
 });
 
 test('an instant without an offset, or in at(…), is resolved in the task’s zone and stored with the offset', () => {
-  const [atMs, format] = [Date.parse('2027-07-01T10:00:00Z'), '2027-07-01T12:00:00+02:00'];
+  const atMs = Date.parse('2027-07-01T10:00:00Z');
+  const format = '2027-07-01T12:00:00+02:00';
   for (const text of ['at(2027-07-01T12:00:00)', '2027-07-01T12:00', ' 2027-07-01T12:00:00 '])
     assert.deepEqual(mustParseSchedule(text, 'Europe/Berlin'), { kind: 'once', format, atMs });
   assert.deepEqual(mustParseSchedule('TZ=Europe/Berlin 2027-07-01T12:00'), { kind: 'once', format, atMs });

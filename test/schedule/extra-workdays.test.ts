@@ -74,7 +74,8 @@ test('fires, nominal times and counts with extra workdays equal a day-by-day ora
     const schedule = inlineCalendars(parsed.value, calendars);
     assert.ok(schedule.kind === 'cron' && schedule.within !== undefined);
     const label = `seed ${seed}`;
-    const [fromMs, throughMs] = [FIRST_DAY * DAY_MS, (FIRST_DAY + DAYS.length) * DAY_MS];
+    const fromMs = FIRST_DAY * DAY_MS;
+    const throughMs = (FIRST_DAY + DAYS.length) * DAY_MS;
     const fires = previewFires(schedule, fromMs, runDays.length + 1).filter(({ atMs }) => atMs < throughMs);
     assert.deepEqual(
       fires.map(({ atMs }) => atMs),

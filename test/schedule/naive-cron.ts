@@ -85,7 +85,8 @@ export function parseNaiveCron(fields: readonly string[], sundayIs: 0 | 1 = 0): 
   const [second = '', minute = '', hour = '', dates = '', months = '', weekdays = ''] =
     fields.length === 5 ? ['0', ...fields] : fields;
   const monthNumbers = valuesOf(months, 1, 12, MONTHS);
-  const [dateItems, weekdayItems] = [dates.split(','), weekdays.split(',')];
+  const dateItems = dates.split(',');
+  const weekdayItems = weekdays.split(',');
   return {
     seconds: valuesOf(second, 0, 59),
     minutes: valuesOf(minute, 0, 59),
@@ -115,7 +116,8 @@ export function sampleOffsetPeriods(timezone: string, fromMs: number, throughMs:
   const clock = new Intl.DateTimeFormat('sv-SE', { timeZone: timezone, dateStyle: 'short', timeStyle: 'medium' });
   const offsetAt = (atMs: number): number => Date.parse(`${clock.format(atMs).replace(' ', 'T')}Z`) - atMs;
   const found: NaiveOffsetPeriod[] = [];
-  let [startMs, offsetMs] = [fromMs, offsetAt(fromMs)];
+  let startMs = fromMs;
+  let offsetMs = offsetAt(fromMs);
   for (let dayMs = fromMs; dayMs <= throughMs; dayMs += DAY_MS) {
     if (offsetAt(dayMs + DAY_MS) === offsetMs) continue;
     let setMs = dayMs;

@@ -46,7 +46,8 @@ function named(min: number, max: number): fc.Arbitrary<OracleField> {
   const value = fc.integer({ min, max });
   const step = fc.integer({ min: 1, max: max - min + 1 });
   const ranges = fc.tuple(value, value, step).map(([one, other, n]) => {
-    const [first, last] = [Math.min(one, other), Math.max(one, other)];
+    const first = Math.min(one, other);
+    const last = Math.max(one, other);
     const values = star(first, last).values.filter((each) => (each - first) % n === 0);
     return { text: `${first}-${last}/${n}`, values, star: false };
   });

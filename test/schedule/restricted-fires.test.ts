@@ -25,7 +25,8 @@ function refusalOf(format: string, within: ScheduleRestrictionsInput) {
 
 describe('schedule restrictions', () => {
   test('a schedule fires from starts_at to ends_at, both inclusive', () => {
-    const [startsAtMs, endsAtMs] = [Date.parse('2027-02-01T09:00:00Z'), Date.parse('2027-02-03T09:00:00Z')];
+    const startsAtMs = Date.parse('2027-02-01T09:00:00Z');
+    const endsAtMs = Date.parse('2027-02-03T09:00:00Z');
     const schedule = parseRestricted('0 9 * * *', { startsAtMs, endsAtMs });
     assert.deepEqual(listFires(schedule, '2027-01-01T00:00:00Z', 9), [
       '2027-02-01T09:00:00Z',

@@ -10,7 +10,8 @@ import { Scenario } from '../tasks/scenario.ts';
 import { createPools, key } from './limits/pool-fixture.ts';
 
 const N1 = { nodeId: 'n1', incarnation: 1 };
-const [HTTP, WORKER] = [key('http://a', { limit: 'one' }), key('xcron://shop', { jobType: 'mail' })];
+const HTTP = key('http://a', { limit: 'one' });
+const WORKER = key('xcron://shop', { jobType: 'mail' });
 
 /** Admits the first due time of a task, `lateMs` after it, on a leader that has been up all along. */
 function setUp(slotKey = key('http://a'), draft = {}) {

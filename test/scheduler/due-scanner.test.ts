@@ -30,12 +30,15 @@ test('J4: a retry that is replaced after a clock jump, before the horizon has mo
 });
 
 test('a new leader loads a backlog of retries once and in task order, and first queues what is due now', async () => {
-  const [nowMs, pageSize, count] = [1_000_000, 100, 3 * RUN_LIST_PAGE_SIZE];
+  const nowMs = 1_000_000;
+  const pageSize = 100;
+  const count = 3 * RUN_LIST_PAGE_SIZE;
   // The prime scatters the due times, like jitter. Half of them are in the future.
   const dueAtMsOf = (taskId) => (taskId === String(count) ? nowMs : ((taskId * 7_919) % 2_000) * 1_000 + 500);
   const taskIds = Array.from({ length: count }, (_, at) => String(at + 1));
   const runs = taskIds.map((taskId) => ({ dueAtMs: dueAtMsOf(taskId), taskId, run: 1 })).sort(compareDuePositions);
-  const [loaded, queued] = [[], new Map()];
+  const loaded = [];
+  const queued = new Map();
   let routed = 0;
   const scanner = createScanner({
     clock: { nowMs: () => nowMs },

@@ -39,7 +39,8 @@ export class IndexedEntities extends InMemoryEntities {
     const executions = new Map<string, Execution>();
     for (const { dueAtMs, taskId, run } of this.#due.values()) {
       if (dueAtMs < fromMs || dueAtMs > untilMs) continue;
-      const [task, execution] = [this.task(taskId), this.execution(taskId, run)];
+      const task = this.task(taskId);
+      const execution = this.execution(taskId, run);
       if (task !== undefined) tasks.set(taskId, task);
       if (execution !== undefined) executions.set(`${taskId}/${run}`, execution);
     }

@@ -95,7 +95,8 @@ for (const failure of [502, 'refused'] as const)
   test(`a manual retry sends only that waiting run, immediately (${failure})`, () => {
     const { world, taskIds } = createOutage(failure, 3 * HOUR_MS, 5);
     world.advance(HOUR_MS);
-    const [taskId, before] = [taskIds[3] as TaskId, world.sent.length];
+    const taskId = taskIds[3] as TaskId;
+    const before = world.sent.length;
     assert.ok(world.change({ type: 'RetryWaiting', taskId, version: null }));
     world.advance(50);
     assert.deepEqual(

@@ -111,7 +111,8 @@ const gapsOf = (requests: readonly ReceivedRequest[], distance = 1): number[] =>
 
 test('the leader sends every callback, and its successor does after a transfer', () =>
   withTestbed({}, async ({ cluster, findSenders }) => {
-    const [first, second] = [leaderOf(cluster), followerOf(cluster)];
+    const first = leaderOf(cluster);
+    const second = followerOf(cluster);
     assert.deepEqual(await findSenders(ORIGINS), repeat(first.nodeId, ORIGINS.length));
     await transferLeadership(cluster, second);
     assert.deepEqual(await findSenders(ORIGINS), repeat(second.nodeId, ORIGINS.length));
@@ -274,7 +275,8 @@ for (const concurrency of [1, 2, 12]) {
         assert.equal(all.length, earlier.length + later.length);
         assert.equal(peakConcurrencyOf(all), concurrency);
         const laterSender = second === 'leader' ? 'n' : 'w';
-        const [from, through] = [order.indexOf(laterSender), order.lastIndexOf(laterSender)];
+        const from = order.indexOf(laterSender);
+        const through = order.lastIndexOf(laterSender);
         // The later runs wait only for the claims that the other node already holds. Then the two nodes take turns.
         assert.ok(from <= (2 + TARGET_QUEUED_CLAIMS_PER_SLOT) * concurrency, order);
         assert.ok(Math.abs(through + 1 - from - 2 * later.length) <= concurrency, order);
@@ -291,7 +293,8 @@ test('runs that wait for their rate leave the other slots of a shared target to 
     const paced = await create(repeat(target, 6), { limit: 'paced' });
     const backlog = await create(repeat(target, 60));
     await finish([...paced, ...backlog]);
-    const [pacedGaps, backlogGaps] = [gapsOf(requestsOf(paced)), gapsOf(requestsOf(backlog))];
+    const pacedGaps = gapsOf(requestsOf(paced));
+    const backlogGaps = gapsOf(requestsOf(backlog));
     assert.ok(Math.min(...pacedGaps) >= 250 && Math.max(...pacedGaps) < 400, pacedGaps.join());
     assert.ok(Math.max(...backlogGaps) < 2 * targets.latencyMs, backlogGaps.join());
   }));

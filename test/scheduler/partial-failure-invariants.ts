@@ -106,15 +106,18 @@ function* checkIsolation(
       simulation.world.sent.filter(({ response }) => response === 200),
       ({ taskId }) => planOf(simulation, taskId),
     );
-  const [actual, expected] = [deliveriesOf(all), deliveriesOf(alone)];
+  const actual = deliveriesOf(all);
+  const expected = deliveriesOf(alone);
   for (const [taskId, task] of all.plans) {
     if (task.isPoison) continue;
     const byDueTime = (sent: readonly SentRequest[] = []) =>
       Map.groupBy(sent, ({ scheduledAtMs }) => scheduledAtMs - START_MS);
-    const [got, wanted] = [byDueTime(actual.get(task)), byDueTime(expected.get(task))];
+    const got = byDueTime(actual.get(task));
+    const wanted = byDueTime(expected.get(task));
     for (const dueMs of new Set([...wanted.keys(), ...got.keys()])) {
       if (!isComparable(scenario, task, dueMs)) continue;
-      const [withPoison, baseline] = [got.get(dueMs) ?? [], wanted.get(dueMs) ?? []];
+      const withPoison = got.get(dueMs) ?? [];
+      const baseline = wanted.get(dueMs) ?? [];
       const delayMs = (withPoison[0]?.atMs ?? 0) - (baseline[0]?.atMs ?? 0);
       const hasRate = task.limit === 'fast' || task.limit === 'scarce';
       if (withPoison.length === baseline.length && !(hasRate && delayMs > RATE_DELAY_MS_MAX)) continue;

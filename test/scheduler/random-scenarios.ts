@@ -102,7 +102,8 @@ export function runRandomScenario(seed: number): ScenarioResult {
     nodes: 3,
     ...(seed % 2 === 0 ? { queueLimits: { pageSize: 1 + (seed % 5), queuesMax: 1 + (seed % 7) } } : {}),
     respond: (request) => {
-      const [health, task] = [world.leaderNode?.health, taskCalling(request.url)];
+      const health = world.leaderNode?.health;
+      const task = taskCalling(request.url);
       const isRouteDown = health?.viewOf(task).isRouteDown === true;
       targetStates.set(requestKeyOf(request), { breaker: health?.breakerOf(task)?.state, isRouteDown });
       return FAULT_RESPONSES[faultOf(request)?.kind ?? 'slow'](random);

@@ -10,7 +10,8 @@ import { createFrameSigner } from '../../src/transport/frame.ts';
 import { createTemporaryDirectory } from '../cli/cli-harness.ts';
 
 test('a node follows its cluster secret file, and keeps the secret while the file is unusable', async (t) => {
-  const [first, second] = ['the-first-cluster-secret', 'the-second-cluster-secret'];
+  const first = 'the-first-cluster-secret';
+  const second = 'the-second-cluster-secret';
   const file = join(createTemporaryDirectory(t), 'secret');
   writeFileSync(file, first);
   const flags = { natsUrl: 'nats://127.0.0.1:1', clusterSecretFile: file };

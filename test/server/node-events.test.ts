@@ -33,7 +33,8 @@ test('admin operations are logged with their actor and outcome, as a warning unl
     members: [{ nodeId: 'n1' as NodeId, instance: 'i1' as InstanceId, kind: 'voter' }],
     featureLevel: 5,
   });
-  const [info, warn] = [30, 40];
+  const info = 30;
+  const warn = 40;
   assert.deepEqual(
     lines.map(({ level, outcome, reason }) => [level, outcome, reason]),
     [

@@ -53,7 +53,8 @@ async function prepareCluster(t: TestContext, thirdHost?: string) {
 test('a node names a closed port and a folder of another init, until the cluster has formed', async (t) => {
   const { root, hosts, init, start, showStatus } = await prepareCluster(t);
   await init('other');
-  const [first, foreign] = [start('n1'), start('other/n3')];
+  const first = start('n1');
+  const foreign = start('other/n3');
   const causes = [`${hosts[1]}:4222 refuses connections`, `${hosts[2]} has a certificate from another CA`];
   for (const cause of causes) await first.logs(cause);
   await foreign.logs(`${hosts[0]} has a certificate from another CA`);

@@ -110,7 +110,8 @@ test('an undeclared type fails after a day, and calls on_failure', async (t) => 
 test('a pause holds queued jobs, new jobs and retries, but running jobs still time out', async (t) => {
   const { enqueue, take, poll, toResult, operate, drain, listQueues } = await start(t);
   for (let count = 0; count < 3; count += 1) await enqueue('charge');
-  const [failing] = [await take(), await take()];
+  const failing = await take();
+  await take();
   await operate('pause', 'charge');
   await poll({ results: [toResult(failing, 500)] });
   await enqueue('charge');

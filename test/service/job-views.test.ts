@@ -83,7 +83,8 @@ test('a job that expires has failed without an attempt', async (t) => {
 
 test('other tasks, other namespaces and unknown runs are not found', async (t) => {
   const { enqueue, create, read, list, request } = await start(t, ['n1']);
-  const [job, task] = [await enqueue(), await create()];
+  const job = await enqueue();
+  const task = await create();
   for (const path of [`jobs/${task}`, 'jobs/x', `jobs/${job}?run=2`, `namespaces/other/jobs/${job}`])
     assert.equal((await request('GET', `/v1/${path}`)).json.code, 'task_not_found', path);
   assert.equal((await read(job, '?run=1')).state, 'queued');

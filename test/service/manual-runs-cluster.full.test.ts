@@ -44,7 +44,8 @@ for (const overlap of ['allow', 'queue'] as const) {
         idempotency: null,
       } as const;
       const taskId = committedTaskIdOf(await leaderOf(cluster).node.submit(command, by));
-      const [fromMs, throughMs] = [thisHourMs() - 300 * HOUR_MS, thisHourMs() - HOUR_MS];
+      const fromMs = thisHourMs() - 300 * HOUR_MS;
+      const throughMs = thisHourMs() - HOUR_MS;
       const range = { sinceMs: fromMs, spans: [{ fromMs, throughMs }], replannedAtMs: null, again: false };
       committedTaskIdOf(
         await followerOf(cluster).node.submit({ type: 'BackfillTask', taskId, version: null, ...range }, by),

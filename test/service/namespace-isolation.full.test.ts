@@ -130,7 +130,8 @@ async function assertTaskHidden(served: ServedCluster, { name, headers }: Team, 
       const json = method === 'GET' ? {} : { json: method === 'PUT' ? taskOf(name, 1) : {} };
       return served.request(method, named, { headers, ...json });
     };
-    const [response, none] = [await send(id), await send('132407466439737344')];
+    const response = await send(id);
+    const none = await send('132407466439737344');
     assert.ok(response.status >= 400, `${method} ${path}: ${response.text}`);
     assert.equal(normalizeResponse(response), normalizeResponse(none), 'the task appears not to exist');
   }

@@ -56,7 +56,8 @@ test('in a simulated online shop, every customer gets each reminder once, with i
   const counts = { created: 0, changed: 0, unchanged: 0, retried: 0, registered: 0 };
   let step = 0;
   /** The steps in which a reminder is due, and the steps in which the target is down. */
-  const [due, down] = [new Set<number>(), new Set<number>()];
+  const due = new Set<number>();
+  const down = new Set<number>();
   /** The shop's actions in each step. */
   const plans = new Map<number, (() => Promise<void>)[]>();
   const plan = (when: number, act: () => Promise<void>): void => {

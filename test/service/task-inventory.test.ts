@@ -5,7 +5,8 @@ import { Scenario } from '../tasks/scenario.ts';
 
 test('a scan of very many tasks stops at its limit, and its result is cached in proportion to its cost', async () => {
   const { task } = new Scenario().create();
-  let [nowMs, reads] = [0, 0];
+  let nowMs = 0;
+  let reads = 0;
   const cache = new TaskInventoryCache(
     {
       async listTaskSummaries({ state }, _after, limit) {

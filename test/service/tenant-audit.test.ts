@@ -14,10 +14,8 @@ import { ROOT_TOKEN, startTenantNode } from '../support/tenant-node.ts';
 
 test("a tenant's operations evict only its own from the audit log", async (t) => {
   const { call, createToken } = await startTenantNode(t);
-  const [mail, billing] = [
-    await createToken('mail', { namespace: 'mail' }),
-    await createToken('billing', { namespace: 'billing' }),
-  ];
+  const mail = await createToken('mail', { namespace: 'mail' });
+  const billing = await createToken('billing', { namespace: 'billing' });
   await call(billing, 'PUT', '/v1/namespaces/billing/calendars/days', ['2027-05-01']);
   await call(ROOT_TOKEN, 'PUT', '/v1/namespaces/mail/calendars/days', ['2027-05-01']);
   for (let count = 0; count <= AUDIT_LOG_RECORDS_MAX; count += 1)

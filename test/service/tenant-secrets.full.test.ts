@@ -33,7 +33,8 @@ test("a task finds its namespace's secret first, and the value is redacted", asy
 test("a task cannot name another namespace's secret in any field", async (t) => {
   const { call, send, clock, target, received } = await startTenantNode(t, SECRETS);
   const tasksWith = (name: string) => {
-    const [url, headers] = [`${target}/${reference(name)}`, { 'x-key': reference(name) }];
+    const url = `${target}/${reference(name)}`;
+    const headers = { 'x-key': reference(name) };
     return [
       { callback: { url } },
       { callback: { url: target, headers } },

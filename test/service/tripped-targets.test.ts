@@ -14,7 +14,8 @@ const listTargets = async (node: SchedulerNode): Promise<TargetStatusList> => {
 
 test('a follower lists targets with an open circuit breaker and their backlog, and can trigger a probe', () =>
   withCluster(async (cluster) => {
-    const [leader, follower] = [leaderOf(cluster).node, followerOf(cluster).node];
+    const leader = leaderOf(cluster).node;
+    const follower = followerOf(cluster).node;
     assert.deepEqual(await listTargets(follower), { targets: [], isCut: false });
     cluster.setTargetStatus(502);
     const callback = { url: 'https://api.example/billing', method: 'POST', headers: {}, body: null } as const;

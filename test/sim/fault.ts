@@ -238,7 +238,8 @@ function makeFault(kind: FaultKind, atMs: number, random: Random, nodes: number)
     case 'outage':
       return { kind, atMs, forMs: random.between(OUTAGE_MS_MIN, OUTAGE_MS_MAX), target, othersRest: true };
     case 'short-of-time': {
-      const [runsMs, waitsMs] = [random.between(1, 20), random.between(5, 120)];
+      const runsMs = random.between(1, 20);
+      const waitsMs = random.between(5, 120);
       return { kind, atMs, forMs: forMs * 4, target, everyone: random.chance(0.5), runsMs, waitsMs };
     }
     default:

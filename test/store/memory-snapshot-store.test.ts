@@ -11,7 +11,9 @@ import { Scenario } from '../tasks/scenario.ts';
 let nodes = 0;
 
 snapshotStoreContract('memory', async () => {
-  const [logDisk, stateDisk, disk] = [createMemoryLogDisk(), createMemoryStateDisk(), createMemorySnapshotDisk()];
+  const logDisk = createMemoryLogDisk();
+  const stateDisk = createMemoryStateDisk();
+  const disk = createMemorySnapshotDisk();
   nodes += 1;
   const name = `n${nodes}`;
   return {

@@ -143,7 +143,8 @@ randomizedTest('entity encoding is independent of key order and round-trips (I4)
         const { definition } = task;
         const headers = { 'x-b': '1', 'X-a': '2', '7': '3' };
         const given = { ...task, definition: { ...definition, callback: { ...definition.callback, headers } } };
-        const [status, definitionRow] = [encodeTaskStatus(given), encodeTaskDefinition(given)];
+        const status = encodeTaskStatus(given);
+        const definitionRow = encodeTaskDefinition(given);
         assert.deepEqual(
           [encodeTaskStatus(reverseKeys(given)), encodeTaskDefinition(reverseKeys(given))],
           [status, definitionRow],

@@ -554,7 +554,8 @@ test('the time skipped by a forward clock step does not count toward the retenti
 
 test('after a clock correction, a schedule change made before it causes no due times to be skipped', () => {
   const { task } = new Scenario().create({ schedule: '* * * * * *' });
-  const [atMs, by] = [START_MS + 20_000, 'client'];
+  const atMs = START_MS + 20_000;
+  const by = 'client';
   const change = { atMs, type: 'TaskUpdated', by, changed: ['schedule'], before: { schedule: '@daily' } };
   const changed = { ...task, records: [change] };
   const nextMs = ({ sentEarly }: Task) => nextDueMs({ ...task, sentEarly }, START_MS + 5_000, schedulePlanner);

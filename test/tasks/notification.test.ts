@@ -85,7 +85,8 @@ test('two runs that fail concurrently create one notification', () => {
   const given = createMinutelyTask();
   given.after(MINUTE_MS).claim();
   given.after(MINUTE_MS).claim();
-  const [first, second] = [given.decideResult(1, responseOutcome(500)), given.decideResult(2, responseOutcome(500))];
+  const first = given.decideResult(1, responseOutcome(500));
+  const second = given.decideResult(2, responseOutcome(500));
   assert.deepEqual(given.apply(...first), [{ applied: true }]);
   const failed = { type: 'failure-untold', taskId: given.taskId };
   const later = second.map((decision) => ({

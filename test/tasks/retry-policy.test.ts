@@ -77,7 +77,8 @@ function failToTheEnd(given: Scenario, steps: readonly Step[]): readonly (Step &
 describe('claims that are returned unsent', () => {
   for (const failure of [500, 502, 'total_timeout'] as const)
     test(`change neither the number nor the times of the retries after ${failure}`, () => {
-      const [plain, returned] = [createRun(), createRun()];
+      const plain = createRun();
+      const returned = createRun();
       const expected = failToTheEnd(plain, [{ failure }]).map(({ atMs }) => atMs);
       const actual = failToTheEnd(returned, [{ failure, returns: RETAINED_ATTEMPTS_MAX + 1 }]).map(({ atMs }) => atMs);
       assert.deepEqual(actual, expected);

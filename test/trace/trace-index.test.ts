@@ -57,7 +57,8 @@ test('the actors of a trace are the same live and from a file, and each run has 
 });
 
 test('actors forget the events of dropped lines, but nodes keep their roles', () => {
-  const [small, full] = [readActors(100, { linesMax: 400, entriesMax: 400 }), readActors(100)];
+  const small = readActors(100, { linesMax: 400, entriesMax: 400 });
+  const full = readActors(100);
   assert.ok(small.lines.length <= 400 && small.byKind.run.size < full.byKind.run.size);
   const rolesOf = ({ byKind }: TraceActors) =>
     [...byKind.node.values()].map(({ machines }) => machines.get('raft-role')?.at(-1)?.to);

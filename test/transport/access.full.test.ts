@@ -90,7 +90,8 @@ describe('NATS authentication', () => {
     ));
 
   test('nodes authenticate to NATS with an nkey seed', async () => {
-    const [known, unknown] = [createUserSeed(), createUserSeed()];
+    const known = createUserSeed();
+    const unknown = createUserSeed();
     await assertAuthentication(
       ['-c', file(`authorization { users: [ { nkey: ${known.publicKey} } ] }`)],
       withCredential({ kind: 'seed', seed: known.seed }),
@@ -100,7 +101,8 @@ describe('NATS authentication', () => {
   });
 
   test('nodes authenticate to NATS with a credentials file', async () => {
-    const [known, unknown] = [createOperatorModeConfig(), createOperatorModeConfig()];
+    const known = createOperatorModeConfig();
+    const unknown = createOperatorModeConfig();
     await assertAuthentication(
       ['-c', file(known.configuration)],
       withCredential({ kind: 'creds', creds: known.creds }),
@@ -109,7 +111,8 @@ describe('NATS authentication', () => {
   });
 
   test('with TLS, the node verifies the server’s CA and the server verifies the client certificate', async () => {
-    const [server, node] = [createSelfSigned('localhost'), createSelfSigned('n1')];
+    const server = createSelfSigned('localhost');
+    const node = createSelfSigned('n1');
     const tls = { ca: server.cert, cert: node.cert, key: node.key };
     const flags = ['--tls', '--tlscert', file(server.cert), '--tlskey', file(server.key)];
     await assertAuthentication(

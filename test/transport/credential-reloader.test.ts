@@ -26,7 +26,8 @@ function createReloader(initial: NatsSecrets, paths: Partial<NatsSecretFiles>) {
 
 test('a renewed credential of each kind is used, and an unusable file leaves it and is reported once', () => {
   const { creds, issueCreds } = createOperatorModeConfig();
-  const [renewed, { seed }] = [issueCreds(), createUserSeed()];
+  const renewed = issueCreds();
+  const { seed } = createUserSeed();
   const cases: readonly (readonly [NatsCredential, string, NatsCredential, string, RegExp])[] = [
     [{ kind: 'token', token: 'a' }, 'b\n', { kind: 'token', token: 'b' }, 'b\0', /visible ASCII/],
     [{ kind: 'user', user: 'u', password: 'a' }, 'b', { kind: 'user', user: 'u', password: 'b' }, 'b\nc', /ASCII/],
@@ -51,11 +52,10 @@ test('a renewed credential of each kind is used, and an unusable file leaves it 
 });
 
 test('a certificate is replaced only together with its key, and an incomplete CA bundle is not used', () => {
-  const [old, next] = [createSelfSigned('old'), createSelfSigned('next')];
-  const [before, after] = [
-    { ca: old.cert, ...old },
-    { ca: `# bundle\n${old.cert}${next.cert}`, ...next },
-  ];
+  const old = createSelfSigned('old');
+  const next = createSelfSigned('next');
+  const before = { ca: old.cert, ...old };
+  const after = { ca: `# bundle\n${old.cert}${next.cert}`, ...next };
   const paths = { ca: 'ca', cert: 'cert', key: 'key' };
   const { reasons, reload } = createReloader({ credential: { kind: 'none' }, tls: before }, paths);
   assert.deepEqual(reload({ ...before, cert: next.cert }).tls, before);

@@ -9,7 +9,8 @@ import { batchOf, recordTransport } from '../contract/transport.ts';
 import { until } from '../harness/wait.ts';
 import { openNatsNetwork } from './nats-network.ts';
 
-const [N1, N2] = ['n1/i-n1' as MemberId, 'n2/i-n2' as MemberId];
+const N1 = 'n1/i-n1' as MemberId;
+const N2 = 'n2/i-n2' as MemberId;
 const incarnation = (start: number) => ({ incarnation: start as Incarnation });
 
 /** A clock whose timers never fire, so that a result can only come from a response. */

@@ -30,7 +30,8 @@ describe('frame fragmentation', () => {
 
   test('interleaved fragments from several subjects and unfragmented messages do not mix', () => {
     const reassembler = new FrameReassembler();
-    const [a, b] = [fragmentFrame(frameOf(900), 1, 300), fragmentFrame(frameOf(900, 7), 1, 300)];
+    const a = fragmentFrame(frameOf(900), 1, 300);
+    const b = fragmentFrame(frameOf(900, 7), 1, 300);
     const frames = a.flatMap((fragment, at) => [
       reassembler.reassemble('a', fragment),
       reassembler.reassemble('b', b[at] ?? new Uint8Array()),

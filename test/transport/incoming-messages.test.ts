@@ -185,7 +185,7 @@ describe('validation of incoming frames', () => {
         head.slice(0, 80),
       );
     }
-    const [append] = [{ type: 'append', term: 1, prevIndex: 0, prevTerm: 0, commitIndex: 0 }];
+    const append = { type: 'append', term: 1, prevIndex: 0, prevTerm: 0, commitIndex: 0 };
     for (const entries of [[[1, 1, 'events', 9]], [[1, 1, 'events', -1]], [[1, 1, 'deeds', 2]], [[1, 1, 'events']]]) {
       const head = JSON.stringify({ ...batch, raft: [{ ...append, entries }] });
       assert.equal(

@@ -31,7 +31,8 @@ export function createOperatorModeConfig(): {
   /** Creates the `.creds` file of another user, which expires at the given Unix time. */
   readonly issueCreds: (expiresAt?: number) => string;
 } {
-  const [operator, account] = [nkeys.createOperator(), nkeys.createAccount()];
+  const operator = nkeys.createOperator();
+  const account = nkeys.createAccount();
   const operatorJwt = signJwt(operator, operator.getPublicKey(), { type: 'operator', version: 2 });
   const accountJwt = signJwt(operator, account.getPublicKey(), { type: 'account', version: 2, limits: UNLIMITED });
   function issueCreds(expiresAt?: number): string {

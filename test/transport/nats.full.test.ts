@@ -7,7 +7,8 @@ import { batchOf, recordTransport, transportContract } from '../contract/transpo
 import { until } from '../harness/wait.ts';
 import { openNatsNetwork, waitUntilConnected } from './nats-network.ts';
 
-const [N1, N2] = ['n1/i-n1' as MemberId, 'n2/i-n2' as MemberId];
+const N1 = 'n1/i-n1' as MemberId;
+const N2 = 'n2/i-n2' as MemberId;
 
 let server: NatsServer;
 before(async () => {
@@ -41,8 +42,10 @@ describe('NATS server crash', () => {
   test('after a broker crash, peers are reported unreachable and sending resumes once it restarts', async () => {
     const crashing = await startNatsServer();
     const network = await openNatsNetwork(crashing);
-    const [first, second] = [await network.join('n1'), await network.join('n2')];
-    const [n1, n2] = [recordTransport(first, N1), recordTransport(second, N2)];
+    const first = await network.join('n1');
+    const second = await network.join('n2');
+    const n1 = recordTransport(first, N1);
+    const n2 = recordTransport(second, N2);
     let restarted: NatsServer | null = null;
     try {
       first.send(N2, batchOf([], ['before']));
@@ -106,8 +109,10 @@ describe('NATS server crash', () => {
 describe('frames that cannot be sent', () => {
   test('an oversized frame is dropped, reported and counted, and the next frame is sent', async () => {
     const network = await openNatsNetwork(server);
-    const [first, second] = [await network.join('n1'), await network.join('n2')];
-    const [n1, n2] = [recordTransport(first, N1), recordTransport(second, N2)];
+    const first = await network.join('n1');
+    const second = await network.join('n2');
+    const n1 = recordTransport(first, N1);
+    const n2 = recordTransport(second, N2);
     try {
       first.send(N2, batchOf([], ['x'.repeat(FRAME_BYTES_MAX)]));
       assert.deepEqual([n1.unreachable, first.counts().lost['too-large']], [[N2], 1]);
@@ -124,8 +129,10 @@ describe('frames that cannot be sent', () => {
   test('backpressure: frames are dropped while a hung server has too much unread data', async () => {
     const hung = await startNatsServer();
     const network = await openNatsNetwork(hung);
-    const [first, second] = [await network.join('n1'), await network.join('n2')];
-    const [n1, n2] = [recordTransport(first, N1), recordTransport(second, N2)];
+    const first = await network.join('n1');
+    const second = await network.join('n2');
+    const n1 = recordTransport(first, N1);
+    const n2 = recordTransport(second, N2);
     const large = batchOf([], ['x'.repeat(512 * 1_024)]);
     try {
       process.kill(hung.pid, 'SIGSTOP');
@@ -155,7 +162,8 @@ describe('frames that cannot be sent', () => {
 
 test('an error thrown by a message listener is reported, and later messages are still delivered', async () => {
   const network = await openNatsNetwork(server);
-  const [first, second] = [await network.join('n1'), await network.join('n2')];
+  const first = await network.join('n1');
+  const second = await network.join('n2');
   const receivedNotes: unknown[] = [];
   second.listen({
     received: (_from, { notes }) => {

@@ -44,7 +44,9 @@ describe('the shipped NATS server configuration', () => {
   };
 
   test('the shipped NATS permissions allow batches, discovery and probes across servers', async () => {
-    const [n1, n2, n3] = [await joinAs('n1', 'n1', 0), await joinAs('n2', 'n2', 1), await joinAs('n3', 'n3', 2)];
+    const n1 = await joinAs('n1', 'n1', 0);
+    const n2 = await joinAs('n2', 'n2', 1);
+    const n3 = await joinAs('n3', 'n3', 2);
     // It is unknown when subscriptions have propagated between the servers, so resend until the message arrives.
     const all = [n1, n2, n3];
     await until(

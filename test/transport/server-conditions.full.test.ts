@@ -12,7 +12,8 @@ import { batchOf, recordTransport, transportContract } from '../contract/transpo
 import { until } from '../harness/wait.ts';
 import { openNatsNetwork, waitUntilConnected } from './nats-network.ts';
 
-const [N1, N2] = ['n1/i-n1' as MemberId, 'n2/i-n2' as MemberId];
+const N1 = 'n1/i-n1' as MemberId;
+const N2 = 'n2/i-n2' as MemberId;
 
 let directory: string;
 before(() => {
@@ -45,7 +46,8 @@ transportContract('NATS with a max_payload of 1 KiB', async () => {
 test('the transport adapts when max_payload is lowered on a running server', async () => {
   const server = await startNatsServer({ flags: writeConfig('max_payload: 1MB') });
   const network = await openNatsNetwork(server);
-  const [first, second] = [await network.join('n1'), recordTransport(await network.join('n2'), N2)];
+  const first = await network.join('n1');
+  const second = recordTransport(await network.join('n2'), N2);
   const large = batchOf([], ['x'.repeat(100_000)]);
   try {
     writeConfig('max_payload: 64KB');
@@ -134,7 +136,8 @@ describe('a hung NATS server', () => {
     const countSockets = () => process.getActiveResourcesInfo().filter((kind) => kind === 'TCPSocketWrap').length;
     // Other test files share this process, and may have left idle connections.
     const socketsBefore = countSockets();
-    const [hung, other] = [await startNatsServer(), await startNatsServer()];
+    const hung = await startNatsServer();
+    const other = await startNatsServer();
     const network = await openNatsNetwork(other);
     const servers = [hung, other].map(({ url }) => url.replace('127.0.0.1', 'localhost'));
     const both = { access: { servers, credential: { kind: 'none' }, tls: null } as const };

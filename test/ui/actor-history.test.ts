@@ -118,7 +118,8 @@ test('a blocked task links to its run and to the limit, target or worker', () =>
 });
 
 test('a run says so if its sender reports that a rate limit holds it', () => {
-  const [run, task] = [recordRun([200])[0] as Execution, { ...TASK, limit: 'crm' }];
+  const run = recordRun([200])[0] as Execution;
+  const task = { ...TASK, limit: 'crm' };
   const actor = { machine: 'attempt', state: 'waiting', active: true, context: { rate_limit: 'crm' }, transitions: [] };
   const sender = { node_id: 'n2', status: 'ok', actors: [actor] } as const;
   for (const { why } of [buildExecutionView(run, task, sender), buildTaskView(task, [], [run], sender)])

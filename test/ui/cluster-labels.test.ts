@@ -31,7 +31,8 @@ test('every event kind that a node emits has a label', () => {
 });
 
 test('the label of an event with several targets names the first and counts the rest', () => {
-  const [billing, mail] = [{ target: 'https://api.example/billing' }, { target: 'https://api.example/mail' }];
+  const billing = { target: 'https://api.example/billing' };
+  const mail = { target: 'https://api.example/mail' };
   const labelOf = (changes: object) =>
     describeEvent({ id: '1', kind: 'TargetsChanged', down: [], back: [], ...changes });
   assert.deepEqual(labelOf({ down: [billing] }), { label: 'api.example/billing is down', tone: 'bad' });

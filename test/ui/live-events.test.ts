@@ -69,7 +69,8 @@ const flush = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 
 
 test('listeners share one event stream, which resumes after the last ID and closes with the last listener', async () => {
   const { events, listen, openStream, received, states, requests, clock } = setup();
-  const [first, second] = [listen(), listen()];
+  const first = listen();
+  const second = listen();
   const stream = openStream();
   await flush();
   stream.send('a', 'TaskCreated');

@@ -117,7 +117,8 @@ describe('manual runs and backfills', () => {
     assert.match(buildRunRequest('{"a"').problem ?? '', /not valid JSON/);
   });
   test('a backfill range is typed in local time, validated, and sent in UTC', () => {
-    const [fromMs, toMs] = [Date.UTC(2027, 0, 1, 5, 30), Date.UTC(2027, 0, 2)];
+    const fromMs = Date.UTC(2027, 0, 1, 5, 30);
+    const toMs = Date.UTC(2027, 0, 2);
     assert.deepEqual(buildBackfillRequest({ from: toDateTimeInput(fromMs), to: toDateTimeInput(toMs) }), {
       from: new Date(fromMs).toISOString(),
       to: new Date(toMs).toISOString(),

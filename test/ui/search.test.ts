@@ -44,7 +44,8 @@ async function search(text: string, responses: Readonly<Record<string, unknown>>
 }
 
 test('the search matches names, keys, tags and URLs, and lists each task once', async () => {
-  const [billing, other] = [task('1', 'billing', 'job-3'), task('2', null, 'other')];
+  const billing = task('1', 'billing', 'job-3');
+  const other = task('2', null, 'other');
   const results = await search('billing', {
     '/v1/tasks?name=billing': { items: [billing], next_cursor: null },
     '/v1/tasks?search=billing': { items: [other, billing], next_cursor: 'more' },

@@ -27,7 +27,8 @@ export function parseVerifyFlags(
     return refused(`no set is called "${flags.set}"; there are ${CHECK_SETS.join(', ')}`);
   const names = checks.map(({ name }) => name);
   const split = (lists: readonly string[]) => lists.flatMap((list) => list.split(','));
-  const [only, except] = [split(flags.only ?? names), split(flags.except ?? [])];
+  const only = split(flags.only ?? names);
+  const except = split(flags.except ?? []);
   const unknown = [...only, ...except].find((name) => !names.includes(name));
   if (unknown !== undefined) return refused(`no check is called "${unknown}"; there are ${names.join(', ')}`);
   const isRerun = flags.failed === true;

@@ -43,7 +43,8 @@ export async function applyInstallation(
 
   const changes = settings.changes.filter(({ result }) => result !== 'unchanged');
   const pending = options.dryRun === true ? [] : changes;
-  const [first, last] = [pending.filter((one) => !one.followsTasks), pending.filter((one) => one.followsTasks)];
+  const first = pending.filter((one) => !one.followsTasks);
+  const last = pending.filter((one) => one.followsTasks);
   const stop = (code: ExitCode): ExitCode => {
     terminal.err('xcron: the files may be partly applied: correct the error and apply them again');
     return code;

@@ -19,9 +19,11 @@ export function diffTaskFields(
   beforeJson: string,
   afterJson: string,
 ): readonly FieldDiff[] {
-  const [before, after] = [flattenFields(beforeJson, changed), flattenFields(afterJson, changed)];
+  const before = flattenFields(beforeJson, changed);
+  const after = flattenFields(afterJson, changed);
   return [...new Set([...before.keys(), ...after.keys()])].flatMap((field) => {
-    const [oldValue, newValue] = [before.get(field) ?? NONE, after.get(field) ?? NONE];
+    const oldValue = before.get(field) ?? NONE;
+    const newValue = after.get(field) ?? NONE;
     if (oldValue === newValue) return [];
     // Header values are redacted, because they may contain secrets (invariant I11).
     if (!field.includes('.headers.')) return [{ field, ...truncateAroundDifference(oldValue, newValue) }];

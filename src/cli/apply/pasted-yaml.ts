@@ -71,7 +71,8 @@ export const repairYamlLines = (text: string, lineNumbers: ReadonlySet<number>):
 const repairLine = (line: string): string =>
   line
     .replace(STRING_OR_WHITESPACE, (found, at: number) => {
-      const [before = ':', after = ':'] = [line[at - 1], line[at + found.length]];
+      const before = line[at - 1] ?? ':';
+      const after = line[at + found.length] ?? ':';
       const isNextToIndicator = ':-,{['.includes(before) || ':#,}]'.includes(after);
       return /^["']/.test(found) || !isNextToIndicator
         ? found

@@ -21,7 +21,8 @@ export async function checkTaskQuota(
   if (!read.ok) return read.code === 'forbidden' || read.code === 'route_not_found' ? FITS : read;
   const [stored, used] = ['quota', 'used'].map((field) => getJsonField(getJsonField(read.json, 'tasks'), field));
   if (typeof stored !== 'number' || typeof used !== 'number') return FITS;
-  const [quota, kept] = [raisedQuota ?? stored, used - cancelledCount];
+  const quota = raisedQuota ?? stored;
+  const kept = used - cancelledCount;
   if (kept + changes.length <= quota) return FITS;
 
   let added = changes.filter(({ result }) => result === 'created').length;

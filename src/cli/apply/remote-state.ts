@@ -92,7 +92,8 @@ export function findOwningSet(
   presentJson: string,
   sets: ReadonlySet<string>,
 ): string | null | undefined {
-  const [fileSets, remoteSets] = [getTaskSetNames(JSON.parse(task.json)), getTaskSetNames(JSON.parse(presentJson))];
+  const fileSets = getTaskSetNames(JSON.parse(task.json));
+  const remoteSets = getTaskSetNames(JSON.parse(presentJson));
   if (remoteSets.some((set) => sets.has(set) || fileSets.includes(set))) return undefined;
   return remoteSets[0] ?? (fileSets.length === 0 ? undefined : null);
 }

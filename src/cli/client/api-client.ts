@@ -406,7 +406,8 @@ function formatJsonPointer(path: string): string {
  * a request that was made over HTTPS, including its token, must not be downgraded to HTTP.
  */
 export function createPeerClient(client: ApiClient, httpUrl: string): ApiClient | null {
-  const [from, to] = [URL.parse(client.server)?.protocol, URL.parse(httpUrl)?.protocol];
+  const from = URL.parse(client.server)?.protocol;
+  const to = URL.parse(httpUrl)?.protocol;
   const isAllowed = to === 'https:' || (to === 'http:' && from === 'http:');
   return isAllowed ? createApiClient({ ...client, server: httpUrl }) : null;
 }

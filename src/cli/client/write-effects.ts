@@ -14,7 +14,8 @@ export function printWriteEffects(terminal: Terminal, json: unknown, namespace: 
 export function printDroppedRuns(terminal: Terminal, dropped: unknown, namespace: string | null): void {
   const items = getArrayField(dropped, 'items');
   for (const item of items) {
-    const [nominalAt, dueAt] = [getStringField(item, 'nominal_at'), getStringField(item, 'scheduled_at')];
+    const nominalAt = getStringField(item, 'nominal_at');
+    const dueAt = getStringField(item, 'scheduled_at');
     const times = escapeControlCharacters(nominalAt === dueAt ? nominalAt : `${nominalAt} (due at ${dueAt})`);
     const task = formatTaskReference(getJsonField(item, 'task'), namespace);
     terminal.err(`xcron: the change dropped the run of ${task} for ${times}`);

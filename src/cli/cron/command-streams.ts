@@ -40,11 +40,9 @@ export async function openCommandStreams(
   waitForLog: () => Promise<void>,
 ): Promise<CommandStreams> {
   const open = async (directory: string): Promise<CommandStreams> => {
-    const [outputPipe, errorPipe, file] = [
-      join(directory, 'output'),
-      join(directory, 'errors'),
-      join(directory, 'input'),
-    ];
+    const outputPipe = join(directory, 'output');
+    const errorPipe = join(directory, 'errors');
+    const file = join(directory, 'input');
     try {
       await promisify(execFile)('mkfifo', ['-m', '600', outputPipe, errorPipe]);
       if (input !== '') writeFileSync(file, input, { mode: 0o600 });

@@ -214,7 +214,8 @@ export class CronRunner {
     send: (context: ScheduleContext) => Promise<T>,
   ): Promise<T | null> {
     const { api, app, terminal } = this.#options;
-    const [previous, warnings] = [this.#warnings, new Set<string>()];
+    const previous = this.#warnings;
+    const warnings = new Set<string>();
     this.#warnings = warnings;
     const context: ScheduleContext = {
       client: connect({ ...this.#access, closing, timeoutMs: REQUEST_TIMEOUT_MS }),

@@ -109,7 +109,8 @@ function printPreview(crontab: Crontab, terminal: Terminal): void {
   const hasSeveralFiles = new Set(crontab.lines.map(({ path }) => path)).size > 1;
   for (const entry of crontab.lines) {
     const { line, path, name, user, schedule, timezone: ownZone, command, input } = entry;
-    const [timezone, nowMs] = [ownZone ?? crontab.timezone, Date.now()];
+    const timezone = ownZone ?? crontab.timezone;
+    const nowMs = Date.now();
     const parsed = schedule === null ? null : parseSchedule(schedule, { timezone, dst: 'once', nowMs, seed: name });
     const isPredictable = parsed?.ok && parsed.value.kind === 'cron' && !dependsOnTaskId(parsed.value);
     const [fromMs, toMs] = toYearBounds(entry, timezone) ?? [0, Infinity];

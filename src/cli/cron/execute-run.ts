@@ -20,7 +20,8 @@ export function executeRun(
   // As on the node, `overlap` does not hold back a manual run.
   const appliesOverlap = run.id === `${run.taskId}-${run.scheduledAt.getTime()}`;
   if ((line.settings.attempts ?? 1) > 1) return executor.execute(line, { cancelled: run.signal, appliesOverlap });
-  const [cancel, finished] = [new AbortController(), new AbortController()];
+  const cancel = new AbortController();
+  const finished = new AbortController();
   const result = executor.execute(line, { cancelled: cancel.signal, appliesOverlap }).finally(() => finished.abort());
   const { promise: lost, resolve } = Promise.withResolvers<JobResult>();
   run.signal.addEventListener('abort', async () => {

@@ -73,7 +73,8 @@ export async function syncSchedules(
   /** A member runs 0.3.0, and knows neither `start_within` nor `description`. */
   let isOutdated = false;
   const write = async (line: CronLine, existing: Task | undefined): Promise<void> => {
-    const [key, task] = [`${app}:${line.name}`, toTask(app, line, timezone, isOutdated)];
+    const key = `${app}:${line.name}`;
+    const task = toTask(app, line, timezone, isOutdated);
     // Such a task was written before an upgrade, or by a runner that has not had it.
     const isIncomplete = mayPrune && !isOutdated && existing?.description === null;
     if (existing === undefined || existing.tags.includes(REMOVED_TAG)) {

@@ -61,7 +61,8 @@ export function checkCrontabFile(
     return null;
   }
   const parsed = parseCrontab(text, options);
-  const [errors, warnings] = [[...parsed.errors], [...parsed.warnings]];
+  const errors = [...parsed.errors];
+  const warnings = [...parsed.warnings];
   if (column?.kind === 'unclear')
     warnings.push({ line: column.line, reason: `"${column.word}" runs as a program. If it is a user, add --users` });
   const entries = checkEntries(resolve(path), parsed.entries, errors, warnings);

@@ -52,11 +52,9 @@ function convertExpression(event: string, timezone: string | null): Result<Conve
   const isFromEnd = sign === '~';
   const years = parseComponent(year, 0, 2199);
   const dates = parseComponent(day, 1, isFromEnd ? 28 : 31, isFromEnd);
-  const [months, hours, minutes] = [
-    parseComponent(month, 1, 12),
-    parseComponent(hour, 0, 23),
-    parseComponent(minute, 0, 59),
-  ];
+  const months = parseComponent(month, 1, 12);
+  const hours = parseComponent(hour, 0, 23);
+  const minutes = parseComponent(minute, 0, 59);
   const seconds = parseComponent(second.replace(/\.0+/g, ''), 0, 59);
   const isParsed = parts !== null && text !== '' && weekdays !== null;
   if (!isParsed || !years || !months || !dates || !hours || !minutes || !seconds)
@@ -91,7 +89,8 @@ function parseComponent(spec: string, min: number, max: number, isFromEnd = fals
   for (const item of spec.split(',')) {
     const [found, first, end, stepped] = /^(\d{1,4})(?:\.\.(\d{1,4}))?(?:\/(\d{1,4}))?$/.exec(item) ?? [];
     if (found === undefined) return null;
-    const [from, step] = [Number(first), Number(stepped ?? 0)];
+    const from = Number(first);
+    const step = Number(stepped ?? 0);
     const isOpenEnded = end === undefined && step > 0;
     const through = Number(end ?? (isOpenEnded ? (isFromEnd ? min : max) : first));
     const [low, high] = isOpenEnded && isFromEnd ? [through, from] : [from, through];

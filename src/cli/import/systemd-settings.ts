@@ -15,10 +15,13 @@ import {
 } from './setting-table.ts';
 import { parseTimeSpanMs } from './systemd-time-span.ts';
 
-const [TIMER, SERVICE, UNIT] = ['[Timer]', '[Service]', '[Unit]'] as const;
+const TIMER = '[Timer]';
+const SERVICE = '[Service]';
+const UNIT = '[Unit]';
 /** DefaultStartLimitBurst= in systemd-system.conf(5). */
 const START_LIMIT_BURST_DEFAULT = 5;
-const [RESTART_DELAY_MIN_MS, RESTART_DELAY_MAX_MS] = [1_000, 86_400_000];
+const RESTART_DELAY_MIN_MS = 1_000;
+const RESTART_DELAY_MAX_MS = 86_400_000;
 
 const NOT_A_TIME_SPAN = drop('it is not a time span: see systemd.time(7)');
 const NO_UNITS = drop('xcron does not manage units');

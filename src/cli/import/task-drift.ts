@@ -44,7 +44,8 @@ export function findTaskDrift({ body, job, isPaused }: ImportLine, task: Importe
 
   const isSameSchedule = normalizeSchedule(job.schedule) === normalizeSchedule(task.schedule);
   compare('schedule', task.schedule, job.schedule, isSameSchedule);
-  const [timezone, dst] = [getStringField(requested, 'timezone'), getStringField(requested, 'dst')];
+  const timezone = getStringField(requested, 'timezone');
+  const dst = getStringField(requested, 'dst');
   // An interval has neither a time zone nor a DST policy, and a schedule with a zone prefix uses that zone.
   if (timezone !== '' && task.timezone !== '' && !/^(?:CRON_)?TZ=/.test(job.schedule))
     compare('timezone', task.timezone, timezone, isSameZone(timezone, task.timezone));
@@ -64,7 +65,8 @@ export function findTaskDrift({ body, job, isPaused }: ImportLine, task: Importe
       'retry-attempts',
     );
   for (const [name, field] of TASK_FIELD_ENTRIES) {
-    const [given, existing] = [getJsonField(requested, name), getJsonField(task.item, name)];
+    const given = getJsonField(requested, name);
+    const existing = getJsonField(task.item, name);
     // An older node does not return all fields.
     if (given === undefined || given === null || existing === undefined) continue;
     const read = field.read(given, NO_CHECKS);

@@ -52,7 +52,8 @@ async function printResult(
   { json }: OutputOptions,
   { terminal }: CommandContext,
 ): Promise<ExitCode> {
-  const [path, body] = ['/v1/jobs/results?wait=10s', JSON.stringify({ jobs: [job] })];
+  const path = '/v1/jobs/results?wait=10s';
+  const body = JSON.stringify({ jobs: [job] });
   for (let respondedAtMs = performance.now(); ; ) {
     const { response } = await sendWithRetries(client, { method: 'POST', path, body, expectedField: 'items' });
     if (!response.ok && response.isGatewayError && performance.now() - respondedAtMs < GATEWAY_OUTAGE_MS_MAX) continue;

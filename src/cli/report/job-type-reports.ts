@@ -19,7 +19,8 @@ export async function fetchJobTypeKeys(client: ApiClient): Promise<ReadonlySet<s
 
 export function addJobReport(sum: ReportRow | undefined, report: TaskReport): ReportRow {
   if (sum === undefined) return { ...report, isJobType: true };
-  const [one, other] = [sum.unknown_period, report.unknown_period];
+  const one = sum.unknown_period;
+  const other = report.unknown_period;
   const days = mergeBy([...(sum.days ?? []), ...(report.days ?? [])], 'date', addCounts);
   return {
     ...sum,

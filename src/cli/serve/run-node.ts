@@ -102,7 +102,8 @@ async function runWithRestarts(
   void waitForStopSignal(onRepeatedSignal, companion && TERMINATION_SIGNALS).then((signal) => {
     if (!isAccompanied) requestStop(signal);
   });
-  let [isStarting, isStopRequested] = [true, false];
+  let isStarting = true;
+  let isStopRequested = false;
   void stopSignal.then(() => {
     isStopRequested = true;
   });
@@ -128,7 +129,9 @@ async function runWithRestarts(
   const manifest = readPackageManifest();
   const diskAlert = createDiskFullAlert(values, log);
   void stopSignal.then(diskAlert.close);
-  for (let [startCount, port, hasRun] = [1, values.httpPort, false]; ; startCount += 1) {
+  let port = values.httpPort;
+  let hasRun = false;
+  for (let startCount = 1; ; startCount += 1) {
     isStarting = true;
     const restartRequested = Promise.withResolvers<{ readonly restartReason: string }>();
     let opened: Awaited<ReturnType<typeof composeNode>>;

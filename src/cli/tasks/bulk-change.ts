@@ -71,7 +71,11 @@ export async function runBulkAction(
   if (client === null) return EXIT_CODES.usage;
   const { path, done: pastTense, noun } = BULK_ACTIONS[action];
   const filter = toApiFilter(options);
-  let [matched, done, failed, refused, skipped] = [0, 0, 0, 0, 0];
+  let matched = 0;
+  let done = 0;
+  let failed = 0;
+  let refused = 0;
+  let skipped = 0;
   let cursor: string | null = options.cursor ?? null;
   let unavailableMs = 0;
   const formatSummary = (): string => {

@@ -51,7 +51,9 @@ export async function backfillTask(id: string, options: BackfillOptions, context
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
   if (stop) return stopBackfill(id, client, context);
-  let [runs, ranAlready, unknown] = [0, 0, 0];
+  let runs = 0;
+  let ranAlready = 0;
+  let unknown = 0;
   const formatSummary = (): string => `${runs} ${runs === 1 ? 'run' : 'runs'} ${dryRun ? 'would be ' : ''}requested`;
   for (let from = options.from ?? ''; from !== ''; ) {
     const body = JSON.stringify({ from, to, again, dry_run: dryRun });

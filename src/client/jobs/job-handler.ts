@@ -52,7 +52,8 @@ async function readBody({ body }: Request): Promise<string | null> {
   if (body === null) return '';
   const reader = body.getReader();
   const decoder = new TextDecoder();
-  let [text, bytes] = ['', 0];
+  let text = '';
+  let bytes = 0;
   for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
     bytes += chunk.value.length;
     if (bytes > BODY_BYTES_MAX) {

@@ -34,7 +34,9 @@ export function createJobWaiter(
   closing: AbortSignal | undefined,
 ): JobWaiter {
   const queued = new Set<AwaitedJob>();
-  let [jobCount, longPollCount, hasShortPoll] = [0, 0, false];
+  let jobCount = 0;
+  let longPollCount = 0;
+  let hasShortPoll = false;
 
   /** Starts no poll beside a short one, so that the jobs of that poll move to the next long poll. */
   function startPolls(): void {

@@ -58,7 +58,8 @@ function messageOf(error: unknown): string {
 
 /** Only V8 begins a stack with the message, and it misses later changes to it. */
 function stackOf(error: unknown): string {
-  const [message, stack] = [messageOf(error), readText(error, 'stack')];
+  const message = messageOf(error);
+  const stack = readText(error, 'stack');
   return stack?.includes(message) ? stack : `${typeOf(error)}: ${message}${stack ? `\n${stack}` : ''}`;
 }
 

@@ -68,7 +68,8 @@ export class Outbox {
 
   /** Removes and returns as much as fits into one poll. */
   take(): OutboxBatch {
-    let [count, bytes] = [0, 0];
+    let count = 0;
+    let bytes = 0;
     for (const { json, progress = '' } of this.#results) {
       bytes += byteLength(json) + byteLength(progress);
       if (count > 0 && (bytes > RESULTS_BYTES_MAX || count === POLL_ITEMS_MAX)) break;

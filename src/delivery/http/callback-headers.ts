@@ -111,7 +111,10 @@ let lastFormatted = { atMs: Number.NaN, text: '' };
  */
 export function buildRequestHeaders(request: CallbackRequest, startedAtMs: number, userAgent: string): string[] {
   const wire: string[] = [];
-  let [hasContentType, hasTraceparent, hasTracestate, hasUserAgent] = [false, false, false, false];
+  let hasContentType = false;
+  let hasTraceparent = false;
+  let hasTracestate = false;
+  let hasUserAgent = false;
   for (const name in request.headers) {
     const value = request.headers[name];
     if (value === undefined || validateName(name) !== null) continue;

@@ -2,7 +2,8 @@ import type { Duplex } from 'node:stream';
 import { invariant } from '../../base/invariant.ts';
 
 const HTTP_PREFIX = 'HTTP/1.';
-const [LF, CR] = [10, 13];
+const LF = 10;
+const CR = 13;
 const EMPTY = Buffer.alloc(0);
 
 /**
@@ -56,7 +57,8 @@ export function normalizeResponseHead(head: string): string {
 
 /** Trims without a regular expression, which would take quadratic time on a long run of spaces. */
 function trimWhitespace(line: string): string {
-  let [from, end] = [0, line.length];
+  let from = 0;
+  let end = line.length;
   while (end > 0 && ' \t\r'.includes(line.charAt(end - 1))) end -= 1;
   while (from < end && ' \t'.includes(line.charAt(from))) from += 1;
   return line.slice(from, end);
@@ -81,7 +83,8 @@ function normalizeFraming(fields: readonly string[]): readonly string[] {
   const isOf = (name: string) => (field: string) => field.slice(0, name.length).toLowerCase() === name;
   const valuesOf = (name: string): readonly string[] =>
     fields.filter(isOf(name)).flatMap((field) => field.slice(name.length).toLowerCase().split(',').map(trimWhitespace));
-  const [lengths, codings] = [valuesOf(CONTENT_LENGTH_PREFIX), valuesOf(TRANSFER_ENCODING_PREFIX)];
+  const lengths = valuesOf(CONTENT_LENGTH_PREFIX);
+  const codings = valuesOf(TRANSFER_ENCODING_PREFIX);
   const [length] = lengths;
   // Without a final chunk, a truncated response could not be detected.
   if (codings.includes('chunked') && codings.at(-1) !== 'chunked') return [INVALID_FIELD, ...fields];
@@ -287,7 +290,10 @@ function parseHttpDate(text: string, nowMs: number): number | null {
     const parts = form.exec(text)?.groups;
     if (parts === undefined) continue;
     const month = MONTHS.indexOf(parts.month ?? '');
-    const [day, h, m, s] = [Number(parts.day), Number(parts.h), Number(parts.m), Number(parts.s)];
+    const day = Number(parts.day);
+    const h = Number(parts.h);
+    const m = Number(parts.m);
+    const s = Number(parts.s);
     // The grammar allows a leap second (60).
     if (month < 0 || h > 23 || m > 59 || s > 60) return null;
     const atMs = Date.UTC(fullYear(parts.year ?? '', nowMs), month, day, h, m, Math.min(s, 59));

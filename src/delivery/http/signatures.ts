@@ -73,7 +73,8 @@ function isContinuationLine(text: readonly string[], line: string): boolean {
 
 /** Returns the keys of every interpretation of these lines, or none if any line belongs to no key. */
 function candidateKeysOf(lines: readonly string[]): readonly Buffer[] {
-  const [joined, last] = [decodeKey(lines), decodeKey(lines.slice(-1))];
+  const joined = decodeKey(lines);
+  const last = decodeKey(lines.slice(-1));
   if (joined === null) return [];
   const keys: Buffer[] = [];
   for (const from of lines.keys()) {

@@ -131,7 +131,8 @@ function setNewest(values: Map<string, number>, key: string, value: number): voi
 function pathFamilyOf(path: string): string | null {
   const start = path.indexOf('/', path.indexOf('//') + 2);
   if (start < 0) return null;
-  const [origin, pathname] = [path.slice(0, start), path.slice(start)];
+  const origin = path.slice(0, start);
+  const pathname = path.slice(start);
   const route = normalizePathIds(pathname);
   // A version such as `/v1` is normalized too, but it must not separate a path from its siblings.
   const hasId = normalizePathIds(pathname.replace(/\/v\d+(?=\/|$)/g, '')).includes('*');

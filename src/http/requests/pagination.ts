@@ -126,7 +126,8 @@ export const encodeExecutionListCursor = ({ scheduledAtMs, taskId, run }: Execut
 export function decodeExecutionListCursor(cursor: string): ExecutionPosition | null {
   // Unlike the times in other cursors, a due time need not be positive.
   const [, at, id = '', number = ''] = /^(-?\d{1,15}) (\d+) (\d+)$/.exec(decodeCursor('runs', cursor) ?? '') ?? [];
-  const [taskId, run] = [parseTaskId(id), parsePositiveInteger(number)];
+  const taskId = parseTaskId(id);
+  const run = parsePositiveInteger(number);
   return taskId === null || run === null ? null : { scheduledAtMs: Number(at), taskId, run };
 }
 
@@ -179,6 +180,8 @@ export function decodeReportCursor(cursor: string): ReportPosition | null {
 /** Decodes a cursor made of a time, a task ID and a number that distinguishes the task's entries at that time. */
 function decodePosition(kind: ListKind, cursor: string): { atMs: number; taskId: TaskId; number: number } | null {
   const [at = '', id = '', count = '', ...more] = decodeCursor(kind, cursor)?.split('-') ?? [];
-  const [atMs, taskId, number] = [parsePositiveInteger(at), parseTaskId(id), parsePositiveInteger(count)];
+  const atMs = parsePositiveInteger(at);
+  const taskId = parseTaskId(id);
+  const number = parsePositiveInteger(count);
   return atMs === null || taskId === null || number === null || more.length > 0 ? null : { atMs, taskId, number };
 }

@@ -63,7 +63,8 @@ export function parsePreconditions({
   'if-none-match': noneMatch,
 }: IncomingHttpHeaders): Result<RequestConditions | null, ApiError> {
   if (match === undefined && noneMatch === undefined) return ok(null);
-  const [expected, excluded] = [parseVersions(match), parseVersions(noneMatch)];
+  const expected = parseVersions(match);
+  const excluded = parseVersions(noneMatch);
   if (expected === null || excluded === null) {
     const detail = 'If-Match and If-None-Match must be * or ETags of a task, such as "128667766067560448-3"';
     return refused(apiError('if_match_refused', `${detail} including the quotes`));

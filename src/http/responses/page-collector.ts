@@ -20,7 +20,8 @@ export async function collectPage<Position>(
   read: (after: Position | null, itemsMax: number) => Promise<Batch<Position> | ApiError>,
 ): Promise<PageResponse | ApiError> {
   const items: RawJson[] = [];
-  let [chars, scanned] = [0, 0];
+  let chars = 0;
+  let scanned = 0;
   let position = after;
   try {
     for (;;) {

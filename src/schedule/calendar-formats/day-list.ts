@@ -72,7 +72,8 @@ export function parseLine(rawLine: string, location: string, nameCell?: string):
     .split(/\s#/, 1);
   const multipleDaysMessage = `${location} has more than one day: write a range as 2027-12-24/2027-12-31 or in columns named start and end, and other days on separate lines`;
   const days: number[] = [];
-  let [start, end] = [0, 0];
+  let start = 0;
+  let end = 0;
   for (const match of line.matchAll(DATE)) {
     const [date, year, , month = '', day = '', one = '', other = '', lastYear = ''] = match;
     if (year === undefined)

@@ -156,7 +156,8 @@ function expandEvent(
   if (!canBeMidnight) return timeOfDayError(event, start);
   const length = eventLengthDays(event, start, from);
   if (!length.ok) return length;
-  const [added, excepted] = [parseDayProperty(event, 'RDATE'), parseDayProperty(event, 'EXDATE')];
+  const added = parseDayProperty(event, 'RDATE');
+  const excepted = parseDayProperty(event, 'EXDATE');
   if (!added.ok) return added;
   if (!excepted.ok) return excepted;
   const [exceptedRule] = findProperties(event, 'EXRULE');

@@ -76,7 +76,8 @@ function nameDays(entries: readonly CalendarEntry[], events: readonly CalendarEn
   const omitted = events.filter(({ marker }) => marker?.kind === 'omitted');
   const named = [undefined, 'workday'].flatMap((kind) => {
     const isKind = ({ marker }: CalendarEntry): boolean => marker?.kind === kind;
-    const [listed, own] = [entries.filter(isKind), events.filter(isKind)];
+    const listed = entries.filter(isKind);
+    const own = events.filter(isKind);
     const unlisted = subtractSpans([EVERY_DAY], mergeDaySpans(listed.flatMap(({ days }) => days)));
     // A range that includes an unlisted day is out of date, so it loses its name.
     const current = own.map((event) => ({ ...event, days: event.days.filter((span) => !overlaps(span, unlisted)) }));

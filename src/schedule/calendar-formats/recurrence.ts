@@ -52,10 +52,13 @@ export function parseRule(value: string, startDay: number): RecurrenceRule | 'wi
   const until = one('UNTIL') === undefined ? null : parseDateTime(one('UNTIL') ?? '');
   if (frequency === undefined || ![...parts.keys()].every((name) => RULE_PARTS.test(name))) return null;
   if (one('UNTIL') !== undefined && until === null) return null;
-  const [interval, count] = [Number(one('INTERVAL') ?? 1), Number(one('COUNT') ?? Infinity)];
+  const interval = Number(one('INTERVAL') ?? 1);
+  const count = Number(one('COUNT') ?? Infinity);
   const weekdays = parts.get('BYDAY')?.map(parseWeekday);
   const weekStart = WEEKDAYS.indexOf(one('WKST') ?? 'MO');
-  const [months, monthDays, yearDays] = [numbers('BYMONTH'), numbers('BYMONTHDAY'), numbers('BYYEARDAY')];
+  const months = numbers('BYMONTH');
+  const monthDays = numbers('BYMONTHDAY');
+  const yearDays = numbers('BYYEARDAY');
   const positions = numbers('BYSETPOS');
   const counted = [interval, ...(count === Infinity ? [] : [count]), ...(months ?? []), ...(monthDays ?? [])];
   const isValid =
@@ -143,7 +146,8 @@ function daysOfPeriod(
   for (let day = fromDay; day < untilDay && budget.days >= 0; day += 1) {
     budget.days -= 1;
     const date = new Date(day * DAY_MS);
-    const [year, month] = [date.getUTCFullYear(), date.getUTCMonth()];
+    const year = date.getUTCFullYear();
+    const month = date.getUTCMonth();
     if (rule.months?.includes(month + 1) === false) day = Date.UTC(year, month + 1) / DAY_MS - 1;
     else if (matchesRule(rule, date)) days.push(day);
   }
@@ -164,7 +168,8 @@ function matchesRule({ frequency, months, monthDays, yearDays, weekdays }: Recur
   if (ofDay === undefined || ofDay.some(({ nth }) => nth === 0)) return true;
   // "The third Monday" is relative to the month, except in a yearly rule without BYMONTH.
   const { at, length } = frequency === 'YEARLY' && months === undefined ? positionInYear() : positionInMonth();
-  const [nth, nthLast] = [Math.ceil(at / 7), -Math.ceil((length - at + 1) / 7)];
+  const nth = Math.ceil(at / 7);
+  const nthLast = -Math.ceil((length - at + 1) / 7);
   return ofDay.some((one) => one.nth === nth || one.nth === nthLast);
 }
 

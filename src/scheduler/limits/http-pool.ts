@@ -42,7 +42,8 @@ export class HttpPool implements SlotPool {
   free(key: TargetQueueKey): number {
     const { usage } = this.#options;
     const lane = usage.lanes.get(formatLaneId(key));
-    const [due, slots] = [lane?.due ?? 0, this.#slotsOf(key.target)];
+    const due = lane?.due ?? 0;
+    const slots = this.#slotsOf(key.target);
     const free = this.#contendFor(key)
       ? Math.min(this.concurrencyOf(key) - due, slots - (usage.targets.get(key.target)?.claims ?? 0))
       : this.#claimsMax(key, lane) - due;

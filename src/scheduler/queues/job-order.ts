@@ -23,7 +23,8 @@ export function compareContenders(a: Contender, b: Contender): number {
   const byType =
     Number(mustYield(a)) - Number(mustYield(b)) || a.key.priority - b.key.priority || compareTypes(a.type, b.type);
   if (byType !== 0) return byType;
-  const [jobOfA, jobOfB] = [a.next(), b.next()];
+  const jobOfA = a.next();
+  const jobOfB = b.next();
   return (
     compareShares(jobOfA.share, jobOfB.share) ||
     Number(hadLastTurn(a, jobOfA.share)) - Number(hadLastTurn(b, jobOfB.share)) ||

@@ -15,7 +15,12 @@ const CHUNK_BITS = 10;
 const CHUNK_ENTRIES = 1 << CHUNK_BITS;
 const WORDS_PER_ENTRY = 8;
 /** The 32-bit words of an entry. The first two hold the due time. `NEXT` links a hash chain, or the free list. */
-const [ID_LOW, ID_HIGH, RUN, QUEUE, HEAP_INDEX, NEXT] = [2, 3, 4, 5, 6, 7];
+const ID_LOW = 2;
+const ID_HIGH = 3;
+const RUN = 4;
+const QUEUE = 5;
+const HEAP_INDEX = 6;
+const NEXT = 7;
 /** Runs are numbered from 1. */
 const NO_RUN = 0;
 const BUCKETS_MIN = 256;

@@ -63,7 +63,8 @@ export async function computeForecast(
   };
   const yieldIfNeeded = createPeriodicYield(TIME_SLICE_MS);
   let after: DuePosition | null = null;
-  let [expanded, steps] = [0, 0];
+  let expanded = 0;
+  let steps = 0;
   /** The number of expanded tasks that are due at the last instant read. */
   let tasksAtLastInstant = 0;
   while (expanded < EXPANDED_TASKS_MAX && steps < FORECAST_STEPS_MAX) {

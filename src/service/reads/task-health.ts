@@ -126,7 +126,8 @@ export class TaskHealthReader {
       filter.tag === NOTIFICATION_TAG ? filter : { ...filter, without: NOTIFICATION_TAG },
       signal,
     );
-    for (let [cursor, scanned] = [after, 0]; ; scanned += BATCH_SIZE) {
+    let cursor = after;
+    for (let scanned = 0; ; scanned += BATCH_SIZE) {
       signal?.throwIfAborted();
       const page = await readPage(cursor);
       const healths = await this.assess(page.tasks);
@@ -149,7 +150,8 @@ export class TaskHealthReader {
       return async (after: TaskId | null) =>
         toPage(await projection.listTaskSummaries(narrowed, after, BATCH_SIZE, signal));
     }
-    const [matches, compare] = [createTaskPredicate(filter), getTaskComparator(filter)];
+    const matches = createTaskPredicate(filter);
+    const compare = getTaskComparator(filter);
     const ids = unhealthy.tasks
       .filter(({ task, health }) => health.state === state && matches(task))
       .map(({ task }) => task.taskId)

@@ -83,7 +83,8 @@ export class ListedTaskIndex {
       .raw()
       .safeIntegers();
     const ids: bigint[] = [];
-    let [rows, chars] = [0, 0];
+    let rows = 0;
+    let chars = 0;
     for (const [id, length, isOneTimeJob] of definitions.iterate(from)) {
       if (rows >= INDEX_BACKFILL_STEP_ROWS || chars >= INDEX_BACKFILL_STEP_CHARS) return { ids, next: id };
       if (isOneTimeJob === 0n) ids.push(id);

@@ -188,7 +188,8 @@ export function createProjectionWrites(
     const id = BigInt(taskId);
     const { state, dueAtMs, finishedAtMs, status } = toTaskRow(task, false);
     const definitionRow = encodeTaskDefinition(task);
-    const [newHash, definitionHash] = [hashRow('task', taskId, status), hashRow('definition', taskId, definitionRow)];
+    const newHash = hashRow('task', taskId, status);
+    const definitionHash = hashRow('definition', taskId, definitionRow);
     newTasks.add(id, state, dueAtMs, finishedAtMs, 0, newHash, status);
     const labels = toTaskLabels(definition);
     newDefinitions.add(id, hasLabels(labels) ? 1 : 0, definitionHash, definitionRow);

@@ -18,7 +18,8 @@ export function createRowBatch(database: Database.Database, insert: string, colu
   const row = `(${Array(columns).fill('?').join(', ')})`;
   const prepare = (rows: number): Database.Statement<unknown[]> =>
     database.prepare(`${insert} VALUES ${Array(rows).fill(row).join(', ')}`);
-  const [one, many] = [prepare(1), prepare(ROWS_PER_STATEMENT)];
+  const one = prepare(1);
+  const many = prepare(ROWS_PER_STATEMENT);
   let buffered: unknown[] = [];
 
   return {

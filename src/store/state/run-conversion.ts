@@ -38,11 +38,13 @@ export function prepareRunConversion(
   return (after, throughTaskId) => {
     const converted: Row[] = [];
     let hashDelta = 0n;
-    let [rows, characters] = [0, 0];
+    let rows = 0;
+    let characters = 0;
     let through: RunRef | null = null;
     const range = select.iterate(BigInt(after.taskId), after.run, BigInt(throughTaskId), RUN_CONVERSION_STEP_ROWS);
     for (const [id, runNumber, state, endedAt, hash, before] of range) {
-      const [taskId, run] = [String(id) as TaskId, Number(runNumber)];
+      const taskId = String(id) as TaskId;
+      const run = Number(runNumber);
       const key = formatRunKey(taskId, run);
       const document = isCompactRun(before)
         ? before

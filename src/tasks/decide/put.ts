@@ -115,7 +115,8 @@ export const pickChanges = (fields: readonly TaskDraftKey[], draft: TaskDraft): 
 
 /** The fields that differ between two definitions. */
 export function changedFields(before: TaskDefinition, after: TaskDefinition): readonly TaskDraftKey[] {
-  const [one, other] = [definitionToDraft(before), definitionToDraft(after)];
+  const one = definitionToDraft(before);
+  const other = definitionToDraft(after);
   const fields = [...new Set([...Object.keys(one), ...Object.keys(other)])] as TaskDraftKey[];
   return fields.filter((field) => {
     if (field === 'tags') return !isDeepEqual(one.tags.toSorted(), other.tags.toSorted());

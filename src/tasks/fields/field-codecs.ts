@@ -195,7 +195,8 @@ const CALENDAR_NAME = new RegExp(CALENDAR_NAME_PATTERN);
 
 function parseDaySpan(value: string, { readInstant }: FieldValidators): DaySpan | null {
   const [, from = '', through = from] = DAYS.exec(value) ?? [];
-  const [fromMs, throughMs] = [readInstant(`${from}T00:00:00Z`), readInstant(`${through}T00:00:00Z`)];
+  const fromMs = readInstant(`${from}T00:00:00Z`);
+  const throughMs = readInstant(`${through}T00:00:00Z`);
   if (fromMs === null || throughMs === null || throughMs < fromMs) return null;
   return { fromDay: fromMs / DAY_MS, throughDay: throughMs / DAY_MS };
 }
@@ -280,7 +281,8 @@ export const successDeadlineField = (
   show(stored) {
     if (stored === undefined) return null;
     if ('withinMs' in stored) return { within: serializeDuration(stored.withinMs) };
-    const [hours, minutes] = [Math.floor(stored.byMinutes / 60), stored.byMinutes % 60];
+    const hours = Math.floor(stored.byMinutes / 60);
+    const minutes = stored.byMinutes % 60;
     return { succeeded_by: `${String(hours).padStart(2, '0')}:${String(minutes).padStart(2, '0')}` };
   },
   isValidStored: (value) => typeof value === 'object' && value !== null && Object.values(value).every(isCount),

@@ -32,7 +32,8 @@ export function getJobType({ name, callback: { url }, jobType }: NamespacedJob):
 
 const parseJobName = memoizeLast((name: string) => {
   const colon = name.indexOf(':');
-  const [app, job] = [name.slice(0, colon), name.slice(colon + 1)];
+  const app = name.slice(0, colon);
+  const job = name.slice(colon + 1);
   return colon >= 1 && JOB_TYPE.test(job) ? { app, job, url: `${formatReceiverUrl(app)}/${job}` } : null;
 });
 

@@ -120,7 +120,8 @@ export function clipSpan<Span extends OccurrenceSpan>(span: Span, fromMs: number
     if (atMs <= span.fromMs) return 0;
     return atMs > span.throughMs ? span.count : Math.ceil((atMs - span.fromMs) / stepMs);
   };
-  const [first, end] = [countBefore(fromMs), countBefore(untilMs)];
+  const first = countBefore(fromMs);
+  const end = countBefore(untilMs);
   if (end - first === span.count) return [span];
   const timeAt = (position: number): number => Math.floor(span.fromMs + position * stepMs);
   return first < end ? [{ ...span, fromMs: timeAt(first), throughMs: timeAt(end - 1), count: end - first }] : [];

@@ -83,7 +83,8 @@ export function recordBackfilledSpan(task: Task, span: DueSpan, version: number)
     else merged[merged.length - 1] = { ...last, throughMs: Math.max(last.throughMs, next.throughMs) };
   }
   const excess = merged.length - BACKFILLED_SPANS_MAX;
-  const [first, last] = [merged[0], merged[excess]];
+  const first = merged[0];
+  const last = merged[excess];
   if (version < FEATURE_LEVELS.mergedBackfills || excess <= 0 || first === undefined || last === undefined)
     return { ...task, backfilled: merged };
   return {

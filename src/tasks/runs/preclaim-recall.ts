@@ -16,7 +16,8 @@ export function recallPreclaims(
   const claimed = futureRuns.filter((execution) => !areClaimsReturned(execution));
   if (!decision.events.some(({ type }) => type === 'TaskCancelled'))
     return claimed.filter(({ run }) => withdrawn.includes(run)).every(recall) ? decision : null;
-  const [requires, events] = [[...decision.requires], [...decision.events]];
+  const requires = [...decision.requires];
+  const events = [...decision.events];
   for (const { taskId, run, scheduledAtMs } of claimed.filter(isPreclaimed).filter(recall)) {
     requires.push({ type: 'attempt-open', taskId, run, attempt: 1 });
     events.unshift({ type: 'AttemptWithheld', taskId, run, attempt: 1, nextAttemptAtMs: scheduledAtMs });

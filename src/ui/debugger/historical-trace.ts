@@ -41,7 +41,8 @@ export async function fetchHistoricalTrace(
   if (link.about === 'nothing')
     return { title: 'This link has no valid time range', detail: 'Part of the URL may be missing. Copy it again.' };
   const { fromMs, toMs } = link;
-  const [from, to] = [new Date(fromMs).toISOString(), new Date(toMs).toISOString()];
+  const from = new Date(fromMs).toISOString();
+  const to = new Date(toMs).toISOString();
   const result = await client.get<TraceResponse>('v1/debug/trace', { from, to, ...toTraceParams({ heartbeats }) });
   if (!result.ok) return result.problem;
   const { header, nodes, items } = result.value;

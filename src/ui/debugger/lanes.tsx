@@ -52,7 +52,8 @@ function Lane({ trace, lineIndex, selectLine, node }: LanesProps & { readonly no
       {/* biome-ignore lint/a11y: the event list selects the same lines with the keyboard */}
       <div class="lane-track" onClick={selectTime}>
         {listPeriods(trace, node).map(({ kind, label, fromMs, toMs }, index) => {
-          const [left, width] = [toPercent(fromMs), toPercent(toMs) - toPercent(fromMs)];
+          const left = toPercent(fromMs);
+          const width = toPercent(toMs) - toPercent(fromMs);
           return width < VISIBLE_PERCENT_MIN ? null : (
             <span
               key={index}

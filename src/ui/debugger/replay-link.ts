@@ -13,9 +13,11 @@ const REPLAY_AFTER_EVENT_MS = 5_000;
 /** Parses the URL fragment. Returns null if it has no replay parameters, so that the debugger opens normally. */
 export function parseReplayLink(hash: string): ReplayLink | null {
   const fields = new URLSearchParams(hash.replace(/^#/, ''));
-  const [from, to] = [fields.get('from'), fields.get('to')];
+  const from = fields.get('from');
+  const to = fields.get('to');
   if (from == null && to == null) return null;
-  const [fromMs, toMs] = [Date.parse(from ?? ''), Date.parse(to ?? '')];
+  const fromMs = Date.parse(from ?? '');
+  const toMs = Date.parse(to ?? '');
   return fromMs <= toMs ? { about: 'time', fromMs, toMs } : { about: 'nothing' };
 }
 

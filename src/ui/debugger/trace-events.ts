@@ -121,7 +121,8 @@ export function toChangeEvent(
     .filter((event) => run === undefined || !('run' in event) || event.run === run);
   const names = kind === 'task' ? TASK_MACHINE_EVENTS : EXECUTION_MACHINE_EVENTS;
   const type = (events.findLast((event) => Object.hasOwn(names, event.type)) ?? events[0])?.type ?? '';
-  const [from, to] = [before?.state ?? (kind === 'execution' ? 'due' : null), after?.state ?? null];
+  const from = before?.state ?? (kind === 'execution' ? 'due' : null);
+  const to = after?.state ?? null;
   return {
     lineIndex,
     at,

@@ -25,7 +25,8 @@ export function CancelQueuedDialog({ client, type: { namespace, app, job }, onDo
   const [problem, setProblem] = useState<RequestProblem | null>(null);
   async function send(isDryRun: boolean, filter: object): Promise<void> {
     const path = scopePath(namespace ?? '', 'v1/tasks/bulk/cancel');
-    let [count, failed] = [0, 0];
+    let count = 0;
+    let failed = 0;
     let cursor: string | null = null;
     do {
       setProgress({ isDryRun, isBusy: true, count, failed });

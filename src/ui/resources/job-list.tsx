@@ -83,7 +83,9 @@ const NO_JOBS = (
 export function JobList({ page }: { readonly page: PageContext }) {
   const state = useFetch<JobTypeListResponse>(page.client, useNamespacedPath('v1/job-types'), {}, REFRESH_INTERVAL_MS);
   const [problem, setProblem] = useState<RequestProblem | null>(null);
-  const [isOperator, user, isSchedulingPaused] = [useHasRole('operator'), useUser(), useSchedulingPaused(page)];
+  const isOperator = useHasRole('operator');
+  const user = useUser();
+  const isSchedulingPaused = useSchedulingPaused(page);
   async function togglePause({ namespace, app, job, paused, app_paused }: JobTypeResponse): Promise<void> {
     const body = JSON.stringify({ namespace: namespace ?? undefined, app, job: app_paused ? undefined : job });
     const result = await page.client.send('POST', `v1/cluster/${paused ? 'resume' : 'pause'}-jobs`, { body });

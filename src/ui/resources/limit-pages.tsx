@@ -34,7 +34,8 @@ function useLimits({ client }: PageContext, name?: string) {
 
 function LimitBadge({ limit }: { readonly limit: LimitResponse }) {
   const { concurrency, in_use: inUse, queued, queues } = limit;
-  const [namespace, user] = [useSelectedNamespace(), useUser()];
+  const namespace = useSelectedNamespace();
+  const user = useUser();
   if (concurrency !== null && inUse >= concurrency) return <Badge tone={queued ? 'warn' : 'accent'}>full</Badge>;
   if (queues.some(({ blocked_by: blocker }) => blocker === 'rate_limit'))
     return <Badge tone="warn">rate limited</Badge>;

@@ -93,7 +93,8 @@ function ActionDialog({ client, action, filter, description, onClose, onDone }: 
       ...(includesAtMostOnce || action === 'discard' ? {} : { delivery: 'at_least_once' }),
     };
     let cursor: string | null = null;
-    let [matched, done] = [0, 0];
+    let matched = 0;
+    let done = 0;
     do {
       const body: string = JSON.stringify({ filter: chosen, limit: BULK_BATCH_SIZE, cursor });
       const result = await sendWithRetries<RetryResponse>(

@@ -31,7 +31,8 @@ export function toSharedQuery(filter: RunListFilter, nowMs: number): Readonly<Re
   const { task, name, job, tag, target } = filter;
   // Runs are indexed by app and job type together.
   const app = job === '' ? '' : (parseWorkerTarget(target)?.name ?? '');
-  const [from, to] = [resolveTimeBound(filter.from, nowMs), resolveTimeBound(filter.to, nowMs)];
+  const from = resolveTimeBound(filter.from, nowMs);
+  const to = resolveTimeBound(filter.to, nowMs);
   const query = { task_id: task, name, app, job, tag, target, from, to };
   return Object.fromEntries(Object.entries(query).filter(([, value]) => value !== ''));
 }

@@ -35,7 +35,8 @@ export async function runBulkAction(
   const filters = await resolveBulkFilters(client, chosen);
   if (!filters.ok) return filters.problem;
   const path = `${'listPath' in chosen ? chosen.listPath : 'v1/tasks'}/bulk/${verb}`;
-  let [done, failed] = [0, 0];
+  let done = 0;
+  let failed = 0;
   let cause = 'please try again';
   for (const filter of filters.value) {
     let cursor: string | null = null;

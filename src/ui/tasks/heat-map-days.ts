@@ -41,7 +41,8 @@ export function buildHeatMapDays({ report, createdAtMs, today, startOfDayMs }: H
   const firstWeekday = (new Date(first).getUTCDay() + 6) % 7;
   return Array.from({ length: HEAT_MAP_DAYS }, (_, index): HeatMapDay => {
     const date = addDays(first, index);
-    const [fromMs, toMs] = [startOfDayMs(date), startOfDayMs(addDays(date, 1))];
+    const fromMs = startOfDayMs(date);
+    const toMs = startOfDayMs(addDays(date, 1));
     const cell = firstWeekday + index;
     const day = { date, fromMs, toMs, week: Math.floor(cell / 7), weekday: cell % 7 };
     const counts = countsByDate.get(date);

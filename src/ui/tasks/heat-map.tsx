@@ -84,7 +84,8 @@ function HeatMap({ taskId, days, timezone }: HeatMapProps) {
   useLayoutEffect(() => scroller.current?.scrollTo({ left: scroller.current.scrollWidth }), []);
 
   function showTooltip(index: number, cell: Element): void {
-    const [box, origin] = [cell.getBoundingClientRect(), root.current?.getBoundingClientRect()];
+    const box = cell.getBoundingClientRect();
+    const origin = root.current?.getBoundingClientRect();
     if (origin !== undefined) setTooltip({ index, left: box.x + box.width / 2 - origin.x, top: box.y - origin.y });
   }
   const hideTooltip = (): void => setTooltip(undefined);

@@ -54,7 +54,8 @@ export const describeSkipReason = (reason = ''): string => SKIP_REASON_LABELS[re
 /** Formats a range of missed due times, such as `2027-01-01 21:51:00–21:53:00 UTC`. Their number is not stored. */
 export function formatDueTimeRange(fromMs: number, throughMs: number): string {
   if (throughMs - fromMs < SECOND_MS) return formatDateTimeWithZone(fromMs);
-  const [from, through] = [formatDateTime(fromMs), formatDateTimeWithZone(throughMs)];
+  const from = formatDateTime(fromMs);
+  const through = formatDateTimeWithZone(throughMs);
   return through.startsWith(from.slice(0, DATE_CHARS))
     ? `${from}–${through.slice(DATE_CHARS)}`
     : `${from} – ${through}`;

@@ -29,7 +29,8 @@ export function buildRunRequest(typed: string, job: string | null = null): Manua
 
 /** Builds a backfill request, or returns null if the inputs are not a valid range. */
 export function buildBackfillRequest({ from, to }: { readonly from: string; readonly to: string }) {
-  const [fromMs, toMs] = [parseDateTimeInput(from), parseDateTimeInput(to)];
+  const fromMs = parseDateTimeInput(from);
+  const toMs = parseDateTimeInput(to);
   if (!(fromMs < toMs)) return null;
   return { from: new Date(fromMs).toISOString(), to: new Date(toMs).toISOString() };
 }

@@ -78,7 +78,8 @@ function DurationChart({ runs }: { readonly runs: readonly Execution[] }) {
     .flatMap(({ task_id, run, state, ended_at, attempts }) => {
       const last = attempts.at(-1);
       if (ended_at === null || last?.started_at == null) return [];
-      const [atMs, durationMs] = [Date.parse(last.started_at), attemptDurationMs(last)];
+      const atMs = Date.parse(last.started_at);
+      const durationMs = attemptDurationMs(last);
       return [{ run, url: runUrl(task_id, run), hasSucceeded: state === 'succeeded', atMs, durationMs }];
     })
     .sort((a, b) => a.atMs - b.atMs);

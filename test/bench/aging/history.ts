@@ -147,7 +147,8 @@ async function* measureIdle(cleanup: AsyncDisposableStack, setup: Setup, aged: B
     return node;
   });
   const measure = async (version: Version) => {
-    const [agedBefore, freshBefore] = [readCpuSeconds(aged[version]), readCpuSeconds(fresh[version])];
+    const agedBefore = readCpuSeconds(aged[version]);
+    const freshBefore = readCpuSeconds(fresh[version]);
     await sleep(IDLE_WINDOW_MS);
     const percent = (node: ObservedNode, before: number) =>
       ((readCpuSeconds(node) - before) * 100_000) / IDLE_WINDOW_MS;

@@ -60,7 +60,8 @@ async function importTasks(node: ObservedNode, count: number, hasKeys: boolean):
 }
 
 async function measureOneImport(node: ObservedNode, count: number, hasKeys: boolean) {
-  const [cpuBefore, bytesBefore] = [readCpuSeconds(node), readWrittenBytes(node)];
+  const cpuBefore = readCpuSeconds(node);
+  const bytesBefore = readWrittenBytes(node);
   const perSecond = await importTasks(node, count, hasKeys);
   const cpuUs = ((readCpuSeconds(node) - cpuBefore) * 1e6) / count;
   const bytes = (readWrittenBytes(node) - bytesBefore) / count;

@@ -32,7 +32,8 @@ export type Workload = (setup: Setup) => AsyncIterable<TableLine>;
 
 /** Runs `action` for both versions at the same time. Rejects only after both have ended, so that cleanup is complete. */
 export async function runConcurrently<T>(action: (version: Version) => Promise<T>): Promise<ByVersion<T>> {
-  const [current, release] = [action('current'), action('release')];
+  const current = action('current');
+  const release = action('release');
   await Promise.allSettled([current, release]);
   return { current: await current, release: await release };
 }

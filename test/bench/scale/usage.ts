@@ -27,7 +27,8 @@ export const formatMb = (bytes: number): string => `${(bytes / 1e6).toFixed(1)} 
 
 /** Returns a function that describes what the node has used since this call. */
 export function measureUsage(node: NodeProcess): () => string {
-  const [cpuSeconds, readBytes] = [readCpuSeconds(node), readReadBytes(node)];
+  const cpuSeconds = readCpuSeconds(node);
+  const readBytes = readReadBytes(node);
   return () =>
     `${(readCpuSeconds(node) - cpuSeconds).toFixed(2)} s of CPU time, ${formatMb(readReadBytes(node) - readBytes)} read, ${countSockets(node)} sockets`;
 }

@@ -42,7 +42,8 @@ export function summarizeHeap(text: string): HeapSummary {
 export function compareHeaps(before: HeapSummary, after: HeapSummary): readonly (Usage & { readonly name: string })[] {
   return [...new Set([...before.keys(), ...after.keys()])]
     .map((name) => {
-      const [earlier, later] = [before.get(name) ?? UNUSED, after.get(name) ?? UNUSED];
+      const earlier = before.get(name) ?? UNUSED;
+      const later = after.get(name) ?? UNUSED;
       return { name, count: later.count - earlier.count, bytes: later.bytes - earlier.bytes };
     })
     .sort((a, b) => b.bytes - a.bytes);

@@ -42,7 +42,8 @@ export interface SlowDisk {
 
 export function createSlowDisk(cleanup: AsyncDisposableStack, compiler: string): SlowDisk {
   const folder = createTempDir(cleanup, 'slow-disk');
-  const [library, counter] = [join(folder, 'slow-fsync.so'), join(folder, 'fsyncs')];
+  const library = join(folder, 'slow-fsync.so');
+  const counter = join(folder, 'fsyncs');
   execFileSync(compiler, ['-shared', '-fPIC', '-O2', '-o', library, '-x', 'c', '-', '-ldl'], { input: SOURCE });
   writeFileSync(counter, '');
   // PostgreSQL may run under another account.

@@ -145,7 +145,9 @@ async function startWorker(
 ): Promise<() => Promise<number>> {
   const starts = new Uint32Array(count);
   const drained = Promise.withResolvers<number>();
-  let [finished, running, runningMax] = [0, 0, 0];
+  let finished = 0;
+  let running = 0;
+  let runningMax = 0;
   const stop = await driver.startWorker(concurrency, async ({ index }: Payload) => {
     starts[index] = (starts[index] ?? 0) + 1;
     running += 1;

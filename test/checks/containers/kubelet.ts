@@ -33,7 +33,9 @@ export async function startKubelet(plane: ControlPlane, namespace: string, folde
   const base = `/api/v1/namespaces/${namespace}`;
   const host = await createPodHost(folder, POD_NAMES, `xcron-nodes.${namespace}.svc`);
   const running = new Map<string, Pod>();
-  const [broken, stale, ready] = [new Set<string>(), new Set<string>(), new Set<string>()];
+  const broken = new Set<string>();
+  const stale = new Set<string>();
+  const ready = new Set<string>();
   const deletions: Kubelet['deletions'] = [];
   let isStopped = false;
 

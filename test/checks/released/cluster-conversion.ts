@@ -37,7 +37,8 @@ export async function checkClusterConversion(
     assert.equal(code, 0, output);
   };
   // The aged tasks are not in the log. A restore discards the log, so the other members receive them in a snapshot.
-  const [aged, backup] = [join(directory, 'aged'), join(directory, 'aged.backup')];
+  const aged = join(directory, 'aged');
+  const backup = join(directory, 'aged.backup');
   await createAgedDirectory(releaseRoot, aged, AGED_TASKS);
   await runReleased('store', 'backup', backup, '--data-dir', aged);
   await runReleased('store', 'restore', backup, '--data-dir', join(directory, 'n1'), '--node-id', 'n1');

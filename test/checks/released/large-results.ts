@@ -32,9 +32,11 @@ async function createNode(t: TestContext, directory: string) {
 
 /** Opens a released directory with large results, and its backup. Both must be converted and keep every run. */
 export async function checkLargeResults(t: TestContext, directory: string, releaseRoot: string): Promise<void> {
-  const [upgraded, restored] = [await createNode(t, join(directory, 'a')), await createNode(t, join(directory, 'b'))];
+  const upgraded = await createNode(t, join(directory, 'a'));
+  const restored = await createNode(t, join(directory, 'b'));
   const { node } = upgraded;
-  const [current, released] = [node.program, commandLine(releaseRoot)];
+  const current = node.program;
+  const released = commandLine(releaseRoot);
   node.program = released;
   await upgraded.start();
   const repeat = defineJob('repeat', { run: ({ data }: JobRun<number>) => 'é'.repeat(data) });

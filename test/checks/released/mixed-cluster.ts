@@ -58,7 +58,8 @@ export function checkMixedClusterState({
     await scene.fireEverySecond(2);
     for (const [at, { node }] of [old, upgraded].entries()) {
       await retryOperation(cluster, 'transfer', { node_id: node.nodeId });
-      const [filled, emptied] = [`filled-${at}`, `emptied-${at}`];
+      const filled = `filled-${at}`;
+      const emptied = `emptied-${at}`;
       await put(node.url, [
         full,
         createFailingTask(entryVersion),

@@ -112,7 +112,9 @@ async function assertReports(cluster: ChaosCluster, lastMixedRunMs: number): Pro
   const { items } = await send(cluster, 'GET', '/v1/report?days=false');
   const reportOf = (key: keyof typeof PATHS): TaskReport =>
     (items as readonly TaskReport[]).find(({ task }) => task.key === key) ?? assert.fail(`${key} has no report`);
-  const [jittered, met, moved] = [reportOf('jittered'), reportOf('met'), reportOf('moved')];
+  const jittered = reportOf('jittered');
+  const met = reportOf('met');
+  const moved = reportOf('moved');
   const { created_at } = await send(cluster, 'GET', '/v1/tasks/key:jittered');
   assert.equal(jittered.unknown_period?.from, created_at);
   assert.ok(Date.parse(jittered.unknown_period?.to ?? '') > lastMixedRunMs - JITTER_MS, JSON.stringify(jittered));

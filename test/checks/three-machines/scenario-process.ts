@@ -40,7 +40,8 @@ async function restart(cluster: Cluster, load: Load, machine: Machine): Promise<
 }
 
 async function restartInTurn(cluster: Cluster, load: Load, context: TestContext): Promise<void> {
-  const [fromMs, repeats] = [performance.now(), load.countRepeats()];
+  const fromMs = performance.now();
+  const repeats = load.countRepeats();
   for (const machine of cluster.machines) await restart(cluster, load, machine);
   await load.waitForCallbacks();
   assert.equal(load.countRepeats(), repeats);

@@ -103,7 +103,8 @@ export const DEPLOY_SCENARIOS: Readonly<Record<string, Scenario>> = {
 
   'sync registers the schedules, and prunes only removed ones of its namespace': async (t, testbed, command) => {
     const queue = testbed.createQueue(t, command);
-    const [legacy, report] = [`${queue.name}:legacy`, `${queue.name}:report`];
+    const legacy = `${queue.name}:legacy`;
+    const report = `${queue.name}:report`;
     const previous = queue.startApp();
     const next = queue.startApp({ version: 2 });
     const staging = queue.startApp({ namespace: 'staging' });

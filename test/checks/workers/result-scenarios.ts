@@ -17,7 +17,8 @@ const testAwaitedResults =
   (hasOlderNode: boolean): Scenario =>
   async (t, testbed, command) => {
     const awaited = new Set<string>();
-    let [requestCount, pollCount] = [0, 0];
+    let requestCount = 0;
+    let pollCount = 0;
     const proxy = await startFakeNode(t, async (request) => {
       const { url, body } = request;
       const { machines } = testbed.cluster;

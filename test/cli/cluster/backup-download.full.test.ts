@@ -17,7 +17,8 @@ const TOKEN = 'token-of-the-backup-test';
 
 test('backups leave a running node', async (t) => {
   const directory = createTemporaryDirectory(t);
-  const [dataDir, scheduled] = [join(directory, 'data'), join(directory, 'scheduled')];
+  const dataDir = join(directory, 'data');
+  const scheduled = join(directory, 'scheduled');
   const settings = { backup_to: scheduled, backup_interval: '1s', backup_keep: 2 };
   const stored: unknown[] = [];
   const node = await startNode({

@@ -28,7 +28,8 @@ test('the folders are private, and no node has the secrets of the operator or of
 });
 
 test('--from changes only the certificates and keys of the nodes', async (t) => {
-  const [old, renewed] = [createTemporaryDirectory(t), createTemporaryDirectory(t)];
+  const old = createTemporaryDirectory(t);
+  const renewed = createTemporaryDirectory(t);
   await init(old);
   assert.match((await init(renewed, '--from', join(old, 'n1'))).err, /ca-key.pem is missing or damaged/);
   assert.equal((await init(renewed, '--from', join(old, 'operator'))).code, 0);
@@ -49,7 +50,8 @@ test('nothing is written if a folder exists or openssl is missing', async (t) =>
 });
 
 test('--from refuses to replace a NATS login, which the other servers would not know', async (t) => {
-  const [old, renewed] = [createTemporaryDirectory(t), createTemporaryDirectory(t)];
+  const old = createTemporaryDirectory(t);
+  const renewed = createTemporaryDirectory(t);
   await init(old);
   writeFileSync(join(old, 'operator/nats-seed-n2'), '');
   assert.match((await init(renewed, '--from', join(old, 'operator'))).err, /nats-seed-n2 is missing or damaged/);

@@ -29,7 +29,8 @@ test("the guide's token runs a crontab", async (t) => {
     t,
     `# xcron: name=tick\n@every 1s true\n${line('own', 'true', 'misfire=skip')}`,
   );
-  const [tick, own] = [await findTask('tick'), await findTask('own')];
+  const tick = await findTask('tick');
+  const own = await findTask('own');
   await waitForSuccess(tick.id, runner.output);
   assert.deepEqual([tick.misfire, tick.start_within, own.misfire, own.start_within], ['latest', '5m', 'skip', null]);
   assert.doesNotMatch(runner.output(), /warning/);

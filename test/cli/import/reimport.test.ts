@@ -174,10 +174,8 @@ test('reimporting reports tasks whose lines were changed or removed, and --prune
 
 test('a line that appears in two imported crontabs is one task, which --prune cancels only after both files drop the line', async (t) => {
   const { api, run } = await setUpImport(t);
-  const [one, other] = [
-    ['--timezone', 'UTC', '--set', 'web1'],
-    ['--timezone', 'UTC', '--set', 'web2'],
-  ];
+  const one = ['--timezone', 'UTC', '--set', 'web1'];
+  const other = ['--timezone', 'UTC', '--set', 'web2'];
   await run('0 1 * * * shared\n0 2 * * * one\n', ...one);
   assert.equal(
     (await run('0 1 * * * shared\n0 3 * * * two\n', ...other, '--prune')).err.match(/line|no longer in the file/),

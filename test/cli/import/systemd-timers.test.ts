@@ -24,7 +24,8 @@ describe('importing systemd timers', () => {
   });
 
   test('several timers are parsed from systemctl cat, from tail, or from concatenated files', () => {
-    const [one, other] = ['[Timer]\nOnCalendar=daily\n', '[Unit]\n[Timer]\nOnUnitActiveSec=90\nUnit=b.service\n'];
+    const one = '[Timer]\nOnCalendar=daily\n';
+    const other = '[Unit]\n[Timer]\nOnUnitActiveSec=90\nUnit=b.service\n';
     const expected = [
       ['0 0 * * *', null, 'systemctl start a.service'],
       ['@every 90s', null, 'systemctl start b.service'],

@@ -85,7 +85,8 @@ test('nodes use their own servers, and return to them after a restart', async (t
     nodes.map(listConnections),
     machines.map(({ port }) => [port]),
   );
-  const [[machine], [node]] = [machines, nodes];
+  const [machine] = machines;
+  const [node] = nodes;
   assert.ok(machine && node);
   const server = findServer(machine);
   assert.ok(server);

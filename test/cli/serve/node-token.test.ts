@@ -24,7 +24,8 @@ test('a private token is kept, and one that others could read or write is replac
 
 test('a link in place of the token is replaced, and its target is left alone', (t) => {
   const directory = createTemporaryDirectory(t);
-  const [path, target] = [join(directory, 'api-token'), join(directory, 'target')];
+  const path = join(directory, 'api-token');
+  const target = join(directory, 'target');
   const token = readToken(target);
   symlinkSync(target, path);
   assert.notEqual(readToken(path), token);

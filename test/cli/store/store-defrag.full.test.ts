@@ -47,7 +47,8 @@ describe('xcron store defrag', () => {
         'committed',
       );
     await node.stop();
-    const [bytes, verification] = [statSync(state).size, await recomputeStateHash(state)];
+    const bytes = statSync(state).size;
+    const verification = await recomputeStateHash(state);
     chmodSync(state, 0o640);
 
     const { code, out, err } = await defrag(directory);

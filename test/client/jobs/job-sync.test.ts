@@ -7,7 +7,8 @@ test('a schedule that waits for the quota does not keep the process alive', asyn
   const countTimers = (): number => process.getActiveResourcesInfo().filter((type) => type === 'Timeout').length;
   const client = { put: () => Promise.reject(new XcronError('full', { code: 'quota_exceeded', status: 429 })) };
   const schedules = [{ key: 'shop:digest', buildTask: async () => ({}) }];
-  const [before, onError] = [countTimers(), t.mock.fn()];
+  const before = countTimers();
+  const onError = t.mock.fn();
   const worker = await syncAndWork({ client, app: 'shop', schedules }, onError, () => ({ stop() {} }));
   t.after(() => worker.stop());
   assert.deepEqual([onError.mock.callCount(), countTimers()], [1, before]);

@@ -108,7 +108,8 @@ test('cancelQueued cancels the follow-ups of running keys, and their instants ca
 
 test('a job that fails after its follow-up was cancelled becomes a dead letter with its own payload', async (t) => {
   const node = await startNode({ log() {} });
-  const [started, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const started = Promise.withResolvers<void>();
+  const gate = Promise.withResolvers<void>();
   t.after(() => {
     gate.resolve();
     return node.stop();

@@ -6,7 +6,8 @@ import { XcronError } from '../../../src/client/errors.ts';
 import { createKeyQueue } from '../../../src/client/jobs/key-queue.ts';
 
 test('a write that waits for its key is sent in the trace of its own caller', async () => {
-  const [inOrder, trace] = [createKeyQueue(), new AsyncLocalStorage<string>()];
+  const inOrder = createKeyQueue();
+  const trace = new AsyncLocalStorage<string>();
   const writes = ['a', 'b', 'c'].map((id) =>
     trace.run(id, () => inOrder('key', async () => trace.getStore(), { kind: 'now' })),
   );

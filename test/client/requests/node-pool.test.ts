@@ -92,7 +92,8 @@ test('the client retries a node that has no leader while its request to an unres
 
 test('an abort signal or timeout ends a call, and the closing signal stops all retries', async (t) => {
   const frozen = await startFrozenNode(t);
-  const [one, closing] = [new AbortController(), new AbortController()];
+  const one = new AbortController();
+  const closing = new AbortController();
   const read = connect({ url: frozen.url }).get('1', { signal: one.signal });
   await frozen.waitForRequests(1);
   one.abort(new Error('no longer needed'));

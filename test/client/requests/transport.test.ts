@@ -156,7 +156,8 @@ for (const isAnnounced of [true, false])
   for (const options of [undefined, { timeoutMs: 30_000 }])
     test(`a loop of ${options ? 'single' : 'batched'} calls reconnects once after ${isAnnounced ? 'an announced' : 'an unannounced'} close`, async (t) => {
       // In a process of its own, the loop uses Node's undici instead of the one that this file imports.
-      let [connections, requests] = [0, 0];
+      let connections = 0;
+      let requests = 0;
       const server = createServer((request, response) => {
         const isLast = ++requests === 3;
         if (isLast && isAnnounced) response.setHeader('connection', 'close');

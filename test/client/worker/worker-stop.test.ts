@@ -44,7 +44,8 @@ test('only a handler that throws an ordinary error after the stop of its worker 
 });
 
 test('the reason of a stop is still an AbortError, and does not replace an earlier reason', () => {
-  const [stopped, cancelled] = [new Cancellation(), new Cancellation()];
+  const stopped = new Cancellation();
+  const cancelled = new Cancellation();
   cancelled.abort('the run was cancelled');
   for (const cancellation of [stopped, cancelled]) cancellation.abort(new WorkerStoppingError());
   const { reason } = stopped.signal;

@@ -11,7 +11,9 @@ import { ENTRY_VERSION, FEATURE_LEVELS } from '../../../src/tasks/log/entry-vers
 const ID = 'again' as CommandId;
 const NOW_MS = 1_000_000;
 const member = (nodeId: string): Member => ({ nodeId, instance: 'i', kind: 'voter' }) as unknown as Member;
-const [n1, n2, n3] = [member('n1'), member('n2'), member('n3')];
+const n1 = member('n1');
+const n2 = member('n2');
+const n3 = member('n3');
 
 interface LeaderSetup {
   readonly record?: OperationRecord;

@@ -92,7 +92,8 @@ test('the proxy gets HTTP callbacks with an absolute URL, and HTTPS callbacks th
 });
 
 test('an https proxy carries HTTP and HTTPS callbacks, and both certificates are verified', async (t) => {
-  const [proxyTls, targetTls] = [createSelfSigned('localhost'), createSelfSigned('hook.example')];
+  const proxyTls = createSelfSigned('localhost');
+  const targetTls = createSelfSigned('hook.example');
   const { requests, url } = await startProxy(t, 'me:pw', proxyTls);
   const plain = `http://hook.example:${(await startHttpTarget(t)).port}/a`;
   const { port } = await listen(

@@ -105,7 +105,8 @@ test('the connector blocks the cluster’s own ports, by IP literal and by host 
 test('the connector checks the peer address of the connected socket before sending', async (t) => {
   const target = await startRawTarget(t, () => {});
   // This guard changes its rules between the lookup and the connection, to simulate any mismatch between the two.
-  const [strict, open] = [createLoopbackGuard(false), createLoopbackGuard(true)];
+  const strict = createLoopbackGuard(false);
+  const open = createLoopbackGuard(true);
   let ruleReads = 0;
   const guard = {
     rules: () => {

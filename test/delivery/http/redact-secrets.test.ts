@@ -56,7 +56,8 @@ describe('secret redaction', () => {
       ['short', ['abab']],
       ['long', ['xababy', 'whsec_a2V5']],
     ]);
-    const [short, long] = ['$' + '{secret:short}', '$' + '{secret:long}'];
+    const short = '$' + '{secret:short}';
+    const long = '$' + '{secret:long}';
     assert.equal(redactSecrets('abab abababab, xababy!', exposed), `${short} ${short}, ${long}!`);
     assert.equal(redactSecrets('a2V5 and whsec_a2V5.', exposed), `${long} and ${long}.`);
   });

@@ -165,7 +165,8 @@ test('each queued attempt has its own queue timeout, regardless of the attempts 
 test('withhold() removes a queued attempt, and ignores in-flight and unknown ones', async (t) => {
   const target = await startManualTarget(t);
   const sender = createTestSender(t, { limits: { perTargetMax: 1 } });
-  const [inFlight, waiting] = [createCallbackRequest(target.url), createCallbackRequest(target.url)];
+  const inFlight = createCallbackRequest(target.url);
+  const waiting = createCallbackRequest(target.url);
   const outcomes = [inFlight, waiting].map((request) => sendAndWait(sender, request));
   await until('the first request has arrived', () => target.pending.length === 1);
   for (const key of [inFlight.key, waiting.key, waiting.key, 'unknown']) sender.withhold(key);
@@ -180,11 +181,9 @@ test('withhold() removes a queued attempt, and ignores in-flight and unknown one
 test('cancel() withholds queued and connecting attempts, aborts in-flight ones, and ignores unknown keys', async (t) => {
   const target = await startManualTarget(t);
   const sender = createTestSender(t, { limits: { perTargetMax: 1 }, lookup: () => {} });
-  const [inFlight, waiting, connecting] = [
-    createCallbackRequest(target.url),
-    createCallbackRequest(target.url),
-    createCallbackRequest('http://never.example/'),
-  ];
+  const inFlight = createCallbackRequest(target.url);
+  const waiting = createCallbackRequest(target.url);
+  const connecting = createCallbackRequest('http://never.example/');
   const outcomes = [inFlight, waiting, connecting].map((request) => sendAndWait(sender, request));
   await until('the first request has arrived', () => target.pending.length === 1);
   for (const { key } of [waiting, connecting, inFlight]) sender.cancel(key);
@@ -399,7 +398,8 @@ test('the DNS lookup concurrency is half of the libuv thread pool', () => {
 });
 
 test('the fair queue’s cost per request does not grow with the number of origins', () => {
-  const [origins, requests] = [3_000, 9_000];
+  const origins = 3_000;
+  const requests = 9_000;
   let checks = 0;
   const concurrencyOf = (): undefined => {
     checks += 1;

@@ -36,7 +36,8 @@ export async function createBaselineData(
   sink: Sink,
 ): Promise<BaselineData> {
   const dueMs = Math.ceil((Date.now() + DUE_MS) / 1_000) * 1_000;
-  const [stopped, killed] = [join(directory, 'stopped'), join(directory, 'killed')];
+  const stopped = join(directory, 'stopped');
+  const killed = join(directory, 'killed');
   const tasks: CreatedTask[] = [];
   const group = await openNodeGroup(size, stopped, 0);
   try {

@@ -31,7 +31,8 @@ export async function runDuplicates(testbed: QueueTestbed, killsLeader: boolean)
   const sendOnce = (copy: number) => app.pay.enqueue(`idempotent ${copy}`, { idempotencyKey: 'event-1' });
   const sendKept = (copy: number) => app.pay.enqueue(`kept ${copy}`, { key: 'library-1', ifExists: 'keep' });
   await using cleanup = new AsyncDisposableStack();
-  const [once, kept] = [[await sendOnce(1)], [await sendKept(1), await sendKept(2)]];
+  const once = [await sendOnce(1)];
+  const kept = [await sendKept(1), await sendKept(2)];
   cleanup.use(await startWorker(app, 4));
   cleanup.defer(release.resolve);
   await waitFor(
@@ -142,7 +143,9 @@ const FAILING_MINUTES = { min: 80, max: 360 };
 export async function runFailingKey(testbed: QueueTestbed): Promise<ScenarioOutcome> {
   const minutes = Math.max(FAILING_MINUTES.min, FAILING_MINUTES.max * testbed.scale);
   const alertMinutes: number[] = [];
-  let [minute, attempts, latestCall] = [0, 0, -1];
+  let minute = 0;
+  let attempts = 0;
+  let latestCall = -1;
   const url = await serve(testbed, async () => {
     alertMinutes.push(minute);
     return new Response(null, { status: 204 });

@@ -155,7 +155,9 @@ async function checkLine(client: Xcron, name: string, file: string, broken: stri
       outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + count);
   const sum = (field: 'due' | 'succeeded' | 'failed'): number =>
     reports.reduce((all, one) => all + one.total[field], 0);
-  const [due, succeeded, failed] = [sum('due'), sum('succeeded'), sum('failed')];
+  const due = sum('due');
+  const succeeded = sum('succeeded');
+  const failed = sum('failed');
   const accounted = [...outcomes.values()].reduce((all, count) => all + count, 0);
   if (succeeded === 0 || starts.length < succeeded || starts.length > succeeded + (outcomes.get('unknown') ?? 0))
     broken.push(`${name} started ${starts.length} times, but ${succeeded} runs succeeded and ${failed} failed`);

@@ -13,7 +13,8 @@ export const limitsScenario: Scenario = {
   goal: `no fault: a burst gets exactly its target's concurrency, and a slow target at least ${REACHED_RATE_MIN} of ${RATE_PER_SECOND} requests a second`,
   run: (context) =>
     withCluster(context, STABLE_LEADER, async ({ api, cleanup }) => {
-      const [busy, slow] = [await startTarget(cleanup, 500), await startTarget(cleanup, 4_000)];
+      const busy = await startTarget(cleanup, 500);
+      const slow = await startTarget(cleanup, 4_000);
       await api.operate('set-target', { url: busy.url, concurrency: CONCURRENCY });
       await api.operate('set-limit', { name: 'paced', rate: `${RATE_PER_SECOND}/s` });
       const due = dueAt(Date.now() + 3_000);

@@ -50,7 +50,8 @@ async function runPlannedOperations(
   commands: WorkerCommands,
 ): Promise<ScenarioOutcome> {
   const { api, cluster, cleanup } = fixture;
-  const [busy, paced] = [await startTarget(cleanup, 150), await startTarget(cleanup, 50)];
+  const busy = await startTarget(cleanup, 150);
+  const paced = await startTarget(cleanup, 50);
   await api.operate('set-target', { url: busy.url, concurrency: CONCURRENCY });
   await api.operate('set-limit', { name: 'paced', rate: `${RATE_PER_SECOND}/s` });
   const fieldsOf = (serial: number): object => (serial % 3 === 0 ? AT_MOST_ONCE : {});

@@ -6,7 +6,8 @@ import type { Scenario, ScenarioOutcome } from './scenario.ts';
 
 const REQUESTS = 6;
 /** Slow responses outlast the claim lease, and quick ones arrive during the stall. */
-const [SLOW_MS, QUICK_MS] = [7_000, 800];
+const SLOW_MS = 7_000;
+const QUICK_MS = 800;
 
 interface Stall {
   /** A former leader is a follower that still has open requests. */

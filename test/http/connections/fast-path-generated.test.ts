@@ -174,7 +174,8 @@ for (const [name, token, hasTls] of [
 ] as const)
   randomizedTest(`both paths treat the headers of clients, proxies and tracers alike, ${name}`, async (t) => {
     const certificate = hasTls ? createCertificate(t) : null;
-    const [fast, full] = [await startServer(t, token, certificate), await startServer(t, token, certificate)];
+    const fast = await startServer(t, token, certificate);
+    const full = await startServer(t, token, certificate);
     const fullPathRequests = countFullPathRequests(t);
     const random = createTestRandom(name);
     let socket = fast.open();

@@ -26,7 +26,8 @@ async function setUp(t: TestContext) {
       },
     },
   });
-  const [health, status] = [node.health(), node.status()];
+  const health = node.health();
+  const status = node.status();
   t.mock.method(node, 'health', () => ({ ...health, ready: state.ready }));
   t.mock.method(node, 'status', () => ({
     ...status,

@@ -98,7 +98,8 @@ for (const [name, recover] of [
       test(`${when} the conversion, a corrupt compact run is the only one that is lost`, async (t) => {
         const { root, directory, state, expected } = await createStore(t, convertedTasks);
         const [lost, ...runs] = expected.runs;
-        const [intact, corrupt] = [`[${lost?.scheduledAtMs},`, `[${Number(lost?.scheduledAtMs) + 1},`];
+        const intact = `[${lost?.scheduledAtMs},`;
+        const corrupt = `[${Number(lost?.scheduledAtMs) + 1},`;
         writeFileSync(state, readFileSync(state, 'latin1').replaceAll(intact, corrupt), 'latin1');
         const file = await recover(root, directory);
         assert.deepEqual(readRuns(file), { runs, compact: convertedTasks * RUNS_PER_TASK - 1 });

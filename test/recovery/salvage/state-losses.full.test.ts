@@ -38,12 +38,14 @@ describe('store rescue after one bit has flipped in a backup', () => {
   let count = 0;
   /** Flips the lowest bit of the last byte of `text`, in every stored copy of it, and rescues the result. */
   async function rescueFlipped(text: string, source = backup) {
-    const [original, bytes] = [readFileSync(source), readFileSync(source)];
+    const original = readFileSync(source);
+    const bytes = readFileSync(source);
     assert.ok(original.includes(text), `the backup does not contain ${text}`);
     for (let at = original.indexOf(text); at >= 0; at = original.indexOf(text, at + 1))
       bytes.writeUInt8(original.readUInt8(at + text.length - 1) ^ 1, at + text.length - 1);
     count += 1;
-    const [corrupt, file] = [join(directory, `corrupt-${count}`), join(directory, `rescued-${count}`)];
+    const corrupt = join(directory, `corrupt-${count}`);
+    const file = join(directory, `rescued-${count}`);
     writeFileSync(corrupt, bytes);
     const { code, out, err } = await runCliInProcess(['store', 'rescue', file, '--backup', corrupt]);
     assert.notEqual(code, 1, err);

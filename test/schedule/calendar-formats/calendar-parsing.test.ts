@@ -243,10 +243,8 @@ describe('expanding recurring events', () => {
   test('a biweekly rule starts its weeks on Monday unless WKST is Sunday', async () => {
     const rule = 'RRULE:FREQ=WEEKLY;INTERVAL=2;COUNT=4;BYDAY=TU,SU';
     const onward = 'RDATE:20270101';
-    const [monday, sunday] = [
-      await fromRule('20250805', rule, onward),
-      await fromRule('20250805', `${rule};WKST=SU`, onward),
-    ];
+    const monday = await fromRule('20250805', rule, onward);
+    const sunday = await fromRule('20250805', `${rule};WKST=SU`, onward);
     assert.deepEqual(monday, ['2025-08-05', '2025-08-10', '2025-08-19', '2025-08-24', '2027-01-01']);
     assert.deepEqual(sunday, ['2025-08-05', '2025-08-17', '2025-08-19', '2025-08-31', '2027-01-01']);
   });
@@ -380,7 +378,8 @@ function expandByBruteForce(rule: RuleParts, startDay: number): readonly string[
 }
 
 function matchesRule({ FREQ, BYMONTH, BYMONTHDAY, BYDAY }: RuleParts, day: number, startDay: number): boolean {
-  const [date, start] = [dateOf(day), dateOf(startDay)];
+  const date = dateOf(day);
+  const start = dateOf(startDay);
   const month = (of: number): string => dateOf(of).slice(0, 7);
   if (BYMONTH?.includes(Number(date.slice(5, 7))) === false) return false;
   if (BYMONTHDAY === undefined && BYDAY === undefined) {
@@ -396,7 +395,8 @@ function matchesRule({ FREQ, BYMONTH, BYMONTHDAY, BYDAY }: RuleParts, day: numbe
   const isWeekday = (text: string): boolean => {
     const position = Number.parseInt(text, 10);
     if (weekdayOf(day) !== text.slice(-2)) return false;
-    const [last, beyond] = [day - 7 * (position - Math.sign(position)), day - 7 * position];
+    const last = day - 7 * (position - Math.sign(position));
+    const beyond = day - 7 * position;
     return Number.isNaN(position) || (scope(last) === scope(day) && scope(beyond) !== scope(day));
   };
   return BYMONTHDAY?.some(isMonthDay) !== false && BYDAY?.some(isWeekday) !== false;

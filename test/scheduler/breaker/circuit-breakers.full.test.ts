@@ -159,7 +159,8 @@ test('a route that returns 502 for a random third of its requests does not count
 
 test('two routes of an origin go down and recover independently', () => {
   const downMs = 8 * MINUTE_MS;
-  const [good, bad] = [downFor(downMs), downFor(2 * downMs)];
+  const good = downFor(downMs);
+  const bad = downFor(2 * downMs);
   const world = new SchedulerSimulator({ respond: (request) => (request.url.endsWith('/bad') ? bad : good)(request) });
   const taskIds = createOneShots(world, downMs, (at) => callbackTo(`app.test/${at % 2 === 0 ? 'good' : 'bad'}`));
   world.advance(FROM_MS + MINUTE_MS);
@@ -259,7 +260,8 @@ test('when a failing health check is replaced, runs keep waiting until the new h
 });
 
 test('a large backlog behind a circuit breaker is counted, and sent after the recovery', () => {
-  const [downMs, count] = [8 * MINUTE_MS, 10_000];
+  const downMs = 8 * MINUTE_MS;
+  const count = 10_000;
   const world = new SchedulerSimulator({ respond: downFor(downMs, 'refused'), tickMs: LONG_TICK_MS });
   const taskIds = createOneShots(world, downMs - MINUTE_MS, undefined, count);
   world.advance(FROM_MS + downMs - SECOND_MS);
@@ -276,7 +278,8 @@ for (const failure of FAILURES)
     const taskIds = createOneShots(world, 8 * MINUTE_MS, changes);
     world.advance(FROM_MS + 10 * MINUTE_MS);
     const times = completionTimes(world, taskIds, FROM_MS + 8 * MINUTE_MS);
-    const [tookMs, baselineMs] = [last(times) - (times[0] ?? 0), measureBaselineMs(changes)];
+    const tookMs = last(times) - (times[0] ?? 0);
+    const baselineMs = measureBaselineMs(changes);
     assert.ok(tookMs <= (failure === 502 ? 1.3 : 1.2) * baselineMs, `it takes ${tookMs} ms instead of ${baselineMs}`);
     const delivered = succeeded(world);
     for (const { atMs } of delivered) {

@@ -206,7 +206,8 @@ test('connection attempts that began during an outage do not reopen the circuit 
   const world = new SchedulerSimulator({ respond: downFor(MINUTE_MS, 'refused') });
   const [taskId] = createOneShots(world, SECOND_MS, undefined, 1) as [TaskId];
   world.advance(FROM_MS + 30 * SECOND_MS);
-  const [task, execution] = [world.state.task(taskId), world.state.execution(taskId, 1)];
+  const task = world.state.task(taskId);
+  const execution = world.state.execution(taskId, 1);
   assert.ok(task !== undefined && execution !== undefined);
   while (outagesOf(world).includes('http://app.test down')) world.advance(100);
   world.leaderNode?.health.record(task, execution, { kind: 'unreachable', reason: 'connect_timeout' }, world.wallMs);

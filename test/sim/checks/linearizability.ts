@@ -155,7 +155,8 @@ function shortestCounterexample<State, Call, Result>(
     .map(returnOf)
     .filter(Number.isFinite)
     .sort((a, b) => a - b);
-  let [low, high] = [0, returns.length - 1];
+  let low = 0;
+  let high = returns.length - 1;
   while (low < high) {
     const middle = (low + high) >> 1;
     if (hasOrder(prefixAt(operations, returns[middle] ?? 0, model), model) === false) high = middle;

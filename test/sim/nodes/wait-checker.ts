@@ -64,7 +64,8 @@ export class WaitChecker {
     }
     if (!('attempt' in event)) return;
     const { taskId, run, attempt } = event;
-    const [task, execution] = [this.#state.task(taskId), this.#state.execution(taskId, run)];
+    const task = this.#state.task(taskId);
+    const execution = this.#state.execution(taskId, run);
     if (task === undefined || execution === undefined) return;
     if (event.type === 'ExecutionClaimed' || event.type === 'AttemptClaimed') {
       if (event.waits !== undefined) this.#check(execution, attempt, event.waits, atMs);
@@ -153,7 +154,8 @@ export class WaitChecker {
       const all = this.#periods.get(fact) ?? [];
       return all.slice(all.findLastIndex((period) => period.toMs <= fromMs) + 1);
     });
-    let [heldMs, throughMs] = [0, fromMs];
+    let heldMs = 0;
+    let throughMs = fromMs;
     for (const period of periods.sort((a, b) => a.fromMs - b.fromMs)) {
       const endMs = Math.min(period.toMs, toMs);
       heldMs += Math.max(0, endMs - Math.max(period.fromMs, throughMs));

@@ -150,7 +150,8 @@ function dueTimes(
 /** A pending run that jitter has delayed is due at the time of an edit, if the new schedule would overtake it. */
 function isCarriedRun({ plans }: TaskOwner, dueAtMs: number): boolean {
   const index = plans.findIndex(({ since }) => since.requestedAtMs <= dueAtMs && dueAtMs <= since.respondedAtMs);
-  const [before, after] = [plans[index - 1]?.schedule, plans[index]?.schedule];
+  const before = plans[index - 1]?.schedule;
+  const after = plans[index]?.schedule;
   if (before === undefined || after === undefined) return false;
   const pendingMs = schedulePlanner.nextFireMs(before, dueAtMs);
   if (pendingMs === null || schedulePlanner.nominalMs(before, pendingMs) > dueAtMs) return false;

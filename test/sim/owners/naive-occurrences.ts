@@ -140,7 +140,8 @@ function createIntervalSeries(definition: Definition, anchorMs: number): Series 
   if (isExactInterval(definition)) {
     const firstMs = starts_at === null ? anchorMs + everyMs : Date.parse(starts_at);
     const listTimes = (day: number): readonly PlannedTime[] => {
-      const [fromMs, untilMs] = [toInstantMs(timezone, day * DAY_MS), toInstantMs(timezone, (day + 1) * DAY_MS)];
+      const fromMs = toInstantMs(timezone, day * DAY_MS);
+      const untilMs = toInstantMs(timezone, (day + 1) * DAY_MS);
       const times: PlannedTime[] = [];
       let atMs = firstMs + Math.max(0, Math.ceil((fromMs - firstMs) / everyMs)) * everyMs;
       for (; atMs < untilMs; atMs += everyMs) times.push({ nominalMs: atMs, plannedMs: atMs });

@@ -54,7 +54,8 @@ logRecoveryContract('SQLite', () => {
       return (guardToo) => {
         closeDirectory();
         closeDirectory = () => undefined;
-        const [then, now] = [groupPaths(image), groupPaths(path)];
+        const then = groupPaths(image);
+        const now = groupPaths(path);
         for (const file of ['log', 'wal', ...(guardToo ? (['guard'] as const) : [])] as const)
           copyFileSync(then[file], now[file]);
         removeDirectory(image);

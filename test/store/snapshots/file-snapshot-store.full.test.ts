@@ -57,7 +57,8 @@ describe('snapshot installation crash safety (§7)', () => {
 
   /** Creates a node that has received a snapshot at `SNAPSHOT_INDEX`, and whose own log ends at `logEnd`. */
   async function createReceiver(logEnd: number): Promise<string> {
-    const [source, path] = [temporaryDirectory(), temporaryDirectory()];
+    const source = temporaryDirectory();
+    const path = temporaryDirectory();
     const leader = await openSnapshotNode(source);
     leader.log.persist({ hardState: { term: TERM, votedFor: null }, entries: logEntries(1, SNAPSHOT_INDEX, TERM) });
     for (let index = 1; index <= SNAPSHOT_INDEX; index += 1)

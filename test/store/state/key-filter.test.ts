@@ -122,7 +122,8 @@ async function assertFindsOnlyStoredKeys(projection: SqliteProjection): Promise<
 }
 
 test('a new key needs no lookup, and a stored one is found after a flush, a restart and a state transfer', async (t) => {
-  const [directory, otherDirectory] = [createDirectory(t), createDirectory(t)];
+  const directory = createDirectory(t);
+  const otherDirectory = createDirectory(t);
   const first = await openManualFlushProjection(directory);
   await storeKeys(first);
   await assertFindsOnlyStoredKeys(first);

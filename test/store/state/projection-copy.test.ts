@@ -29,7 +29,8 @@ test('a writer that is faster than the copy waits for it, so the WAL stays below
   const copied = copier.copyTo(copy, false).finally(() => {
     isCopied = true;
   });
-  let [commits, walBytesMax] = [0, 0];
+  let commits = 0;
+  let walBytesMax = 0;
   // Without backpressure, this loop would not let the copy advance.
   for (; !isCopied && commits < 30; commits += 1) {
     await copier.waitIfBehind();

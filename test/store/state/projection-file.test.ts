@@ -8,7 +8,8 @@ import { removeDirectory, temporaryDirectory } from '../log-directory.ts';
 test('opening the state empties the WAL that a crash left, and keeps its commits', (t) => {
   const directory = temporaryDirectory();
   t.after(() => removeDirectory(directory));
-  const [running, crashed] = [join(directory, 'running.db'), join(directory, 'crashed.db')];
+  const running = join(directory, 'running.db');
+  const crashed = join(directory, 'crashed.db');
   const database = openStateFile(running);
   database.exec("INSERT INTO names VALUES (1, 'committed')");
   for (const suffix of ['', '-wal']) copyFileSync(running + suffix, crashed + suffix);

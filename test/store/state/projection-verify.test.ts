@@ -28,10 +28,10 @@ function queryEverything(file: string): string {
   try {
     const all = (sql: string): unknown => database.prepare(sql).raw().all();
     const ids = database.prepare<[], bigint>('SELECT id FROM tasks').pluck().safeIntegers().all();
-    const [task, runs] = [
-      database.prepare('SELECT status, definition FROM tasks JOIN definitions USING (id) WHERE id = ?').raw(),
-      database.prepare('SELECT run, document FROM executions WHERE task_id = ?').raw(),
-    ];
+    const task = database
+      .prepare('SELECT status, definition FROM tasks JOIN definitions USING (id) WHERE id = ?')
+      .raw();
+    const runs = database.prepare('SELECT run, document FROM executions WHERE task_id = ?').raw();
     return JSON.stringify([
       ids.map((id) => [String(id), task.get(id), runs.all(id)]),
       all('SELECT due_at, CAST(id AS TEXT) FROM tasks WHERE due_at IS NOT NULL ORDER BY due_at, id'),

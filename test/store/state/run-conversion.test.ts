@@ -32,7 +32,8 @@ function createAgedTasks(t: TestContext) {
     given.apply({ requires: [], events: [{ type: 'RunsConverted', throughTaskId }], by: 'retention' });
   /** Applies the new entries to the file, compares it with the model, and counts the compact rows of each task. */
   async function sync(): Promise<unknown> {
-    const [projection, model] = [await openManualFlushProjection(directory), openMemoryProjection()];
+    const projection = await openManualFlushProjection(directory);
+    const model = openMemoryProjection();
     try {
       for (const [at, content] of given.entries.entries())
         for (const one of [projection, model])

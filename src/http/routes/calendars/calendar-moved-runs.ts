@@ -37,7 +37,8 @@ function listMoves(
   const pendingMs = before.nextFireMs(schedule, nowMs);
   let cursorMs = Math.min(nowMs + 1, pendingMs === null ? Infinity : before.nominalMs(schedule, pendingMs));
   for (;;) {
-    const [old, updated] = [findNext(before, cursorMs), findNext(after, cursorMs)];
+    const old = findNext(before, cursorMs);
+    const updated = findNext(after, cursorMs);
     const nominalMs = Math.min(old.nominalMs, updated.nominalMs);
     if (nominalMs > nowMs + MOVED_RUNS_DAYS * DAY_MS) return moves;
     const fromMs = old.nominalMs === nominalMs ? old.dueMs : null;

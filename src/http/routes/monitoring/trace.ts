@@ -170,10 +170,8 @@ function parseSpan({
   readonly to?: string;
 }): Result<TraceTimeRange, ApiError> | undefined {
   if (from === undefined && to === undefined) return undefined;
-  const [fromMs, untilMs] = [
-    from === undefined ? 0 : parseRfc3339(from),
-    to === undefined ? Number.MAX_SAFE_INTEGER : parseRfc3339(to),
-  ];
+  const fromMs = from === undefined ? 0 : parseRfc3339(from);
+  const untilMs = to === undefined ? Number.MAX_SAFE_INTEGER : parseRfc3339(to);
   if (fromMs === null) return refused(fieldError('validation_failed', '/from', INVALID_INSTANT_MESSAGE));
   if (untilMs === null) return refused(fieldError('validation_failed', '/to', INVALID_INSTANT_MESSAGE));
   return ok({ fromMs: Math.max(0, fromMs), untilMs: Math.max(0, untilMs) });

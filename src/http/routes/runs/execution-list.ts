@@ -113,7 +113,8 @@ function parseFilter(query: ApiRequest['query'], nowMs: number): Result<Executio
   const [from, to] = [query.from, query.to].map((text) => parseOptional(text, (one) => parseTimeBound(one, nowMs)));
   if (from === null) return invalid('from', INVALID_TIME_BOUND_MESSAGE);
   if (to === null) return invalid('to', INVALID_TIME_BOUND_MESSAGE);
-  const [fromMs, toMs] = [from && toUtcMs(from), to && toUtcMs(to)];
+  const fromMs = from && toUtcMs(from);
+  const toMs = to && toUtcMs(to);
   if (fromMs !== undefined && toMs !== undefined && toMs <= fromMs) return invalid('to', 'must be later than from');
   const excludesNotifications = query.notifications === 'false';
   return ok({

@@ -300,7 +300,9 @@ function createBulkHandler(type: RunCommandType): ApiRoute['handle'] {
       return apiError('cursor_refused', 'the cursor does not belong to this action');
     const isMatch = ({ task, execution }: ExecutionWithTask): boolean =>
       matchesFailureFilter(task, taskFilter) && matchesLastAttempt(filter, execution.attempts.at(-1));
-    let [scanned, matched, done] = [0, 0, 0];
+    let scanned = 0;
+    let matched = 0;
+    let done = 0;
     const outcomes: TaskOutcome[] = [];
     for (;;) {
       const batchSize = Math.min(BULK_ACTION_BATCH_SIZE, limit - scanned);

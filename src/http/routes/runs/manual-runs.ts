@@ -354,7 +354,8 @@ function parseBackfillRange(
   const end = to === undefined ? undefined : parseTimeBound(to, nowMs);
   if (end === null) return refused(fieldError('validation_failed', '/to', INVALID_TIME_BOUND_MESSAGE));
   const zone = findZone(getScheduleTimeZone(task.definition.schedule) ?? 'UTC') ?? UTC_ZONE;
-  const [fromMs, toMs] = [startOf(start, zone), end === undefined ? nowMs : endOf(end, zone)];
+  const fromMs = startOf(start, zone);
+  const toMs = end === undefined ? nowMs : endOf(end, zone);
   if (toMs <= fromMs) return refused(fieldError('validation_failed', '/to', 'must be later than from'));
   return ok({ fromMs, toMs, again, limit });
 }

@@ -135,7 +135,8 @@ export const occurrenceReportRoute: ApiRoute = {
       ...(query.tag === NOTIFICATION_TAG ? {} : { without: NOTIFICATION_TAG }),
     };
     const items: RawJson[] = [];
-    let [chars, spans] = [0, 0];
+    let chars = 0;
+    let spans = 0;
     let after: TaskId | null = page.value.after?.taskId ?? null;
     try {
       for (;;) {

@@ -221,7 +221,8 @@ const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute =
     const isCancel = bulkAction.type === 'CancelTask';
     // A job can start between the read and its cancellation.
     const guard = isCancel && filter.queued === true ? ({ ifQueued: true } as const) : {};
-    let [scanned, matched] = [0, 0];
+    let scanned = 0;
+    let matched = 0;
     const outcomes: TaskOutcome[] = [];
     for (;;) {
       const batchSize = Math.min(BULK_ACTION_BATCH_SIZE, limit - scanned);

@@ -43,7 +43,8 @@ export const scanNamedRuns = defineFileQuery('last-flush', (database: Database.D
          ORDER BY names.task_id DESC, run DESC LIMIT ${EXECUTION_SCAN_ROWS_MAX}`,
       )
       .raw();
-  const [byName, byPart] = [prepareSelect('folded = @name'), prepareSelect('instr(folded, @name) > 0')];
+  const byName = prepareSelect('folded = @name');
+  const byPart = prepareSelect('instr(folded, @name) > 0');
 
   return (filter: ExecutionFilter, after: RunRef | null): NamedRunPage => {
     const from = after ?? START;

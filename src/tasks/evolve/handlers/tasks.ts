@@ -39,7 +39,8 @@ export const taskHandlers = {
   TaskUpdated(state, event, { by, atMs, version }) {
     const { taskId, definition, nextAtMs } = event;
     const task = requireTask(state, taskId);
-    const [key, before] = [getNamespacedKey(definition), getNamespacedKey(task.definition)];
+    const key = getNamespacedKey(definition);
+    const before = getNamespacedKey(task.definition);
     if (key !== before) {
       // An updated task always holds its key. For a completed task, a precondition guarantees that.
       if (before !== null) state.removeKey(encodeTaskKeyRowKey(before));

@@ -25,7 +25,8 @@ export function parseActorLink(hash: string): ActorLink {
   const fields = new URLSearchParams(hash.replace(/^#/, ''));
   // `#task=ID&run=N` is an alias of `#actor=run:ID/N`.
   const run = fields.has('task') || fields.has('run') ? `run:${fields.get('task')}/${fields.get('run')}` : null;
-  const [actor, attempt] = [fields.get('actor') ?? run, fields.get('attempt') ?? ''];
+  const actor = fields.get('actor') ?? run;
+  const attempt = fields.get('attempt') ?? '';
   return {
     actor: actor === null ? null : parseActorRef(actor),
     machine: fields.get('machine'),

@@ -59,7 +59,8 @@ const toRestartEvent = ({ atMs, node, reason }: TransitionRecord): ActorEvent =>
 });
 
 function toElectionEvents(changes: readonly RoleChange[]): ActorEvent[] {
-  const [first, last] = [changes[0], changes.at(-1)];
+  const first = changes[0];
+  const last = changes.at(-1);
   if (first === undefined || last === undefined) return [];
   const links = linkLeaderChange(first, last);
   return changes.map((change) => {

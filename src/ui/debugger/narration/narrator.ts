@@ -263,7 +263,8 @@ function explainVoteRejection(
   const request = voteRequests.get(peer)?.says;
   const lastEntryTerm = ownLastTerm ?? log.get(last)?.term;
   const term = lastEntryTerm ?? 0;
-  const [lastTerm, lastIndex] = [Number(request?.lastTerm ?? term), Number(request?.lastIndex ?? last)];
+  const lastTerm = Number(request?.lastTerm ?? term);
+  const lastIndex = Number(request?.lastIndex ?? last);
   if (lastTerm < term || (lastTerm === term && lastIndex < last)) return `the log of ${peer} is behind its own`;
   if (leader !== null) return `it is still in contact with the leader, ${extractNodeId(leader)}`;
   if (vote !== null) return `it has voted for ${extractNodeId(vote)}`;

@@ -71,7 +71,8 @@ export interface ArrowLayout {
 export function findArrows({ arrows }: ChartLayout, { event, from, to }: Transition): readonly ArrowLayout[] {
   if (from === to) return [];
   const listFrom = (id: string) => arrows.filter((arrow) => arrow.to === to && arrow.from.includes(id));
-  const [own, inherited] = [listFrom(from), listFrom('')];
+  const own = listFrom(from);
+  const inherited = listFrom('');
   const labeled = [...own, ...inherited].find(({ lines }) => lines.some((line) => line.event === event));
   if (labeled !== undefined) return [labeled];
   return own.length > 0 ? own : inherited;

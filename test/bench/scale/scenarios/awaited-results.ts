@@ -46,7 +46,8 @@ export const measure: ScaleScenario = async (cleanup, share) => {
 async function probe(node: NodeProcess, seconds: number): Promise<string> {
   const describeUsage = measureUsage(node);
   const startCpu = process.cpuUsage();
-  let [failures, socketsMax] = [0, 0];
+  let failures = 0;
+  let socketsMax = 0;
   for (let second = 0; second < seconds; second += 1) {
     await sleep(1_000);
     const response = await fetch(`${node.url}/livez`).catch(() => null);

@@ -32,7 +32,8 @@ export const measure: ScaleScenario = async (cleanup, share) => {
   ] as const) {
     const options = { retry: { attempts: 10, backoff, backoff_max: backoff } };
     for (let done = 0; done < half; done += JOBS_PER_TYPE) {
-      const [job, count] = [`send-${done}`, Math.min(half - done, JOBS_PER_TYPE)];
+      const job = `send-${done}`;
+      const count = Math.min(half - done, JOBS_PER_TYPE);
       // The first worker of an app would get its backlog with slow start.
       await post(first, `/v1/receivers/${app}/poll`, { id: `${app}-${job}`, jobs: [job], take: 1, wait_ms: 1 });
       await enqueueCopies(first, { app, job, data: 'x'.repeat(100), options }, count);

@@ -71,7 +71,8 @@ export const measure: ScaleScenario = async (_, share) => {
   const jobs = Math.ceil(JOBS * share);
   const lines: string[] = [];
   for (const [withoutVariant, largeVariant] of PAIRS) {
-    const [without, large] = [await measureVariant(withoutVariant, jobs), await measureVariant(largeVariant, jobs)];
+    const without = await measureVariant(withoutVariant, jobs);
+    const large = await measureVariant(largeVariant, jobs);
     const ratio = ((large.bytesPerJob - without.bytesPerJob) / ADDED_BYTES).toFixed(2);
     lines.push(without.line, large.line, `${largeVariant.name} of ${ADDED_BYTES} bytes takes ${ratio} times its size`);
   }

@@ -42,7 +42,8 @@ export const measure: ScaleScenario = async (cleanup, share) => {
     Math.max(...(await Promise.all(nodes.map(({ port }) => readMetric(port, 'xcron_term')))));
   const termBefore = await readTerm();
   const usages = nodes.map(measureUsage);
-  const [failuresBefore, startedAtMs] = [failures, performance.now()];
+  const failuresBefore = failures;
+  const startedAtMs = performance.now();
   const { status } = await fetch(`${nodes[0]?.url}/v1/cluster/transfer`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },

@@ -58,7 +58,8 @@ export const measure: ScaleScenario = async (cleanup, share) => {
     await sendJson('POST', `${node.url}/v1/tasks/bulk`, { tasks: tasks.slice(at, at + BULK_TASKS_MAX) });
 
   async function observe(phase: string, forMs: number): Promise<readonly string[]> {
-    const [describeUsage, pollsBefore] = [measureUsage(node), counts.polls];
+    const describeUsage = measureUsage(node);
+    const pollsBefore = counts.polls;
     const probes: Promise<number | null>[] = [];
     const writes: Promise<number | null>[] = [];
     let socketsMax = 0;

@@ -16,7 +16,8 @@ export const measure: ScaleScenario = async (cleanup, share) => {
   const directory = createTempDir(cleanup, 'steady-jobs');
   const node = await startNodeIn(cleanup, directory);
   const paths = groupPaths(directory);
-  let [sent, done] = [0, 0];
+  let sent = 0;
+  let done = 0;
   const mail = defineJob<typeof PAYLOAD>('mail', {
     retention: '1m',
     run() {

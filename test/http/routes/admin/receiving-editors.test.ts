@@ -62,7 +62,8 @@ for (const namespace of [undefined, 'shop'])
     const { url, createToken, send, take } = await openNode(t);
     const prefix = namespace === undefined ? '/v1' : `/v1/namespaces/${namespace}`;
     const token = await createToken({ ...WEB, namespace });
-    const [client, admin] = [connect({ url, token, namespace }), connect({ url, token: ADMIN, namespace })];
+    const client = connect({ url, token, namespace });
+    const admin = connect({ url, token: ADMIN, namespace });
     const foreign = await admin.create({ ...dueTask('db', ['cron:db']), key: 'db:line' });
 
     const line = { ...dueTask('web', [TAG]), schedule: NEVER_DUE };

@@ -65,7 +65,8 @@ test('a waiting request reads each job once, and then only the jobs that change'
 test('the response to many jobs is delayed in proportion to their number', async (t) => {
   const { jobs, send, cancel, clock } = await start(t, 100);
   await cancel(jobs[0]);
-  const [many, one] = [send(jobs), send(jobs.slice(0, 1))];
+  const many = send(jobs);
+  const one = send(jobs.slice(0, 1));
   await clock.advance(9);
   assert.deepEqual([many.response, one.response.items.length], [undefined, 1]);
   await clock.advance(2);

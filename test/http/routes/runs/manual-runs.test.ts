@@ -114,8 +114,10 @@ test('a backfill supports dry runs, runs each due time once, reports progress an
 test('a long backfill range is processed in several requests through next_from', async () => {
   const server = createTestServer();
   const path = await create(server, { schedule: '* * * * *' });
-  const [fromMs, toMs] = [server.clock.nowMs() - 40 * 3_600_000, server.clock.nowMs()];
-  let [done, from] = [0, new Date(fromMs).toISOString() as string | null];
+  const fromMs = server.clock.nowMs() - 40 * 3_600_000;
+  const toMs = server.clock.nowMs();
+  let done = 0;
+  let from = new Date(fromMs).toISOString() as string | null;
   const batchSizes: unknown[] = [];
   while (from !== null) {
     const response = await server.inject('POST', `${path}/backfill`, {

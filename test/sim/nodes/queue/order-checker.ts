@@ -118,7 +118,8 @@ export class OrderChecker {
     const passed = this.#passed.get(rival) ?? { types: [], groups: [] };
     this.#passed.delete(rival);
 
-    const [startYields, rivalYields] = [this.#yields(start, start, turn), this.#yields(rival, start, turn)];
+    const startYields = this.#yields(start, start, turn);
+    const rivalYields = this.#yields(rival, start, turn);
     assertRule(startYields !== 'yes' || rivalYields !== 'no', 'Failing Jobs Yield', describe('most jobs are failing'));
     if (rivalYields === 'yes' && startYields === 'no') this.counts.byYield += 1;
     // Two failing jobs yield together.

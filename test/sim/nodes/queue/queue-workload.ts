@@ -131,7 +131,8 @@ export class QueueWorkload {
     const pickName = (count: number): string =>
       `${Math.floor(this.#serial / CALLS_PER_GENERATION)}-${random.below(count)}`;
     const kind = random.pick(['keep', 'keep', 'idempotent', 'idempotent', 'both'] as const);
-    const [key, idempotencyKey] = [pickName(2), pickName(6)];
+    const key = pickName(2);
+    const idempotencyKey = pickName(6);
     const items = Array.from({ length: 1 + random.below(3) }, (): JobItem => {
       const keyed = { key, if_exists: random.chance(0.8) ? 'keep' : 'replace' } as const;
       return {
@@ -145,7 +146,8 @@ export class QueueWorkload {
 
   #createItem(type: JobType, priorities: readonly (number | null)[] = PRIORITIES): JobItem {
     const random = this.#random;
-    const [group, priority] = [random.pick(GROUPS), random.pick(priorities)];
+    const group = random.pick(GROUPS);
+    const priority = random.pick(priorities);
     const retry = { attempts: type === 'webhook' ? 5 : 2, backoff: '100ms', backoff_max: '200ms' };
     this.#serial += 1;
     return {

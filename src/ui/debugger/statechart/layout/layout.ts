@@ -174,7 +174,9 @@ function sectionPath({ startPoint, bendPoints = [], endPoint }: ElkEdgeSection):
   const points = [startPoint, ...bendPoints, endPoint];
   const parts = [`M${roundToTenth(startPoint.x)} ${roundToTenth(startPoint.y)}`];
   for (let at = 1; at < points.length - 1; at += 1) {
-    const [before, corner, after] = [points[at - 1], points[at], points[at + 1]];
+    const before = points[at - 1];
+    const corner = points[at];
+    const after = points[at + 1];
     if (before === undefined || corner === undefined || after === undefined) break;
     const enter = stepToward(corner, before);
     const leave = stepToward(corner, after);

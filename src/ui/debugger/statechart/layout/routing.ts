@@ -90,7 +90,8 @@ function listCandidates(connection: Connection, { states, groups }: Boxes, area:
 }
 
 function drawFromState({ source, target }: Connection, bend: number): Route['curve'] {
-  const [from, to] = [centerOf(source), centerOf(target)];
+  const from = centerOf(source);
+  const to = centerOf(target);
   const length = distance(from, to);
   const middle = interpolate(from, to, 0.5);
   const control = { x: middle.x + ((to.y - from.y) / length) * bend, y: middle.y - ((to.x - from.x) / length) * bend };
