@@ -1,11 +1,16 @@
+declare const parsedAs: unique symbol;
+
+/** The JSON text of a value that the compiler has checked against the type `Value`. Any text will do for `unknown`. */
+export type JsonText<Value> = unknown extends Value ? string : string & { readonly [parsedAs]: Value };
+
 /**
  * JSON text that `serializeJson` embeds unchanged. Users' bodies and results are returned byte for byte, and
- * `JSON.rawJSON` accepts no objects or arrays.
+ * `JSON.rawJSON` accepts no objects or arrays. `Value` is the type of the parsed text, if it was checked.
  */
-export class RawJson {
-  readonly text: string;
+export class RawJson<Value = unknown> {
+  readonly text: JsonText<Value>;
 
-  constructor(text: string) {
+  constructor(text: JsonText<Value>) {
     this.text = text;
   }
 }

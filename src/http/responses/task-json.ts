@@ -18,7 +18,10 @@ import type { TaskSummary } from '../../tasks/task-summary.ts';
 import { serializeDuration } from '../../text/duration.ts';
 import { optionalRawJson, serializeJson, serializeMembers } from './raw-json.ts';
 
-export const toTimestamp = memoizeLast((ms: number | null) => (ms === null ? null : new Date(ms).toISOString()));
+export const toTimestamp = memoizeLast((ms: number | null) => (ms === null ? null : new Date(ms).toISOString())) as {
+  (ms: number): string;
+  (ms: number | null): string | null;
+};
 
 const instant = (ms: number): string => `"${new Date(ms).toISOString()}"`;
 const instantOrNull = (ms: number | null): string => (ms === null ? 'null' : instant(ms));
