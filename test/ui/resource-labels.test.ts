@@ -20,34 +20,22 @@ test('a target is shown as up only if there is evidence for it', () => {
   } as const;
   const outage = { target, state: 'down', since: SINCE, reason: '502' } as const;
   const worker = { ...up, target: 'xcron://mail' };
-  assert.deepEqual(
-    [
-      up,
-      { ...up, requests: 0 },
-      { ...up, requests: 0, in_flight: 2 },
-      { ...up, state: null },
-      { ...up, state: 'down' as const, outages: [outage] },
-      { ...up, outages: [{ ...outage, target: `${target}/users/*` }] },
-      worker,
-      { ...worker, queued: 2 },
-      { ...worker, connected_since: SINCE },
-      { ...worker, queued: 2, queues: [{ hold: 'paused', depth: 2 }] },
-      { ...worker, in_flight: 1 },
-    ].map((usage) => Object.values(describeCondition(usage))),
-    [
-      ['up', 'good', null],
-      ['no requests', 'idle', null],
-      ['no response yet', 'idle', null],
-      ['unknown', 'idle', null],
-      ['down', 'bad', SINCE],
-      ['1 path down', 'bad', SINCE],
-      ['not connected', 'idle', null],
-      ['disconnected', 'bad', null],
-      ['connected', 'good', null],
-      ['not connected', 'idle', null],
-      ['disconnected', 'bad', null],
-    ],
-  );
+  const cases = [
+    { usage: up, shown: ['up', 'good', null] },
+    { usage: { ...up, requests: 0 }, shown: ['no requests', 'idle', null] },
+    { usage: { ...up, requests: 0, in_flight: 2 }, shown: ['no response yet', 'idle', null] },
+    { usage: { ...up, state: null }, shown: ['unknown', 'idle', null] },
+    { usage: { ...up, state: 'down', outages: [outage] }, shown: ['down', 'bad', SINCE] },
+    { usage: { ...up, outages: [{ ...outage, target: `${target}/users/*` }] }, shown: ['1 path down', 'bad', SINCE] },
+    { usage: worker, shown: ['not connected', 'idle', null] },
+    { usage: { ...worker, queued: 2 }, shown: ['disconnected', 'bad', null] },
+    { usage: { ...worker, connected_since: SINCE }, shown: ['connected', 'good', null] },
+    { usage: { ...worker, queued: 2, queues: [{ hold: 'paused', depth: 2 }] }, shown: ['not connected', 'idle', null] },
+    { usage: { ...worker, in_flight: 1 }, shown: ['disconnected', 'bad', null] },
+  ] as const;
+  for (const { usage, shown } of cases) {
+    assert.deepEqual(Object.values(describeCondition(usage)), shown, JSON.stringify(usage));
+  }
 });
 
 test('a worker is named with its namespace, and an HTTP origin keeps its scheme', () => {
