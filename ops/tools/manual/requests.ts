@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { TSchema } from 'typebox';
 import { memberSchema } from '../../../src/admin/read-operations.ts';
 import { getRequiredRole } from '../../../src/http/auth/authorize.ts';
 import { taskCreateBodySchema } from '../../../src/http/requests/task-schema.ts';
@@ -11,7 +12,7 @@ import { type FieldRow, fieldRows, type JsonSchema } from './fields.ts';
 import { inlineCode, markdownTable, toSentence } from './markdown.ts';
 
 /** Response schemas that several routes share. Each is documented once. */
-const SHARED_RESPONSES: readonly (readonly [title: string, schema: JsonSchema])[] = [
+const SHARED_RESPONSES: readonly (readonly [title: string, schema: TSchema])[] = [
   ['Task', answers.taskSchema],
   ['Task reference', answers.taskReferenceSchema],
   ['Run', answers.executionSchema],
@@ -67,7 +68,7 @@ function findSharedSchema({
 }: JsonSchema): { readonly link: string; readonly rest: JsonSchema } | undefined {
   const isExtensionOf = (known: JsonSchema): boolean =>
     Object.entries(known.properties ?? {}).every(([name, one]) => isDeepStrictEqual(properties[name], one));
-  const [title, known] = SHARED_RESPONSES.find(([, one]) => isExtensionOf(one)) ?? [];
+  const [title, known]: readonly [string?, JsonSchema?] = SHARED_RESPONSES.find(([, one]) => isExtensionOf(one)) ?? [];
   if (title === undefined) return undefined;
   const rest = Object.entries(properties).filter(([name]) => known?.properties?.[name] === undefined);
   return { link: linkTo(title), rest: { properties: Object.fromEntries(rest) } };

@@ -9,12 +9,14 @@ import { type JsonText, type RawJson, serializeJson } from './raw-json.ts';
  */
 
 /** A value that serializes to `T`: an optional member may be undefined, and any part may be serialized already. */
-export type Serializable<T> = T extends object
-  ? { readonly [Key in keyof T]: Serializable<T[Key]> | (undefined extends T[Key] ? undefined : never) } | RawJson<T>
-  : T;
+export type Serializable<T> = T extends object ? Members<T> | RawJson<T> : T;
+
+type Members<T> = {
+  readonly [Key in keyof T]: Serializable<T[Key]> | (undefined extends T[Key] ? undefined : never);
+};
 
 /** What a mapper returns. With this as its declared type, the compiler also finds members that the schema lacks. */
-export type BodyOf<Schema extends TSchema> = Exclude<Serializable<JsonOf<Schema>>, RawJson>;
+export type BodyOf<Schema extends TSchema> = Members<JsonOf<Schema>>;
 
 export const jsonResponse = <Schema extends TSchema>(_schema: Schema, body: NoInfer<BodyOf<Schema>>, status = 200) =>
   ({ status, body: serializeJson(body) }) as ApiResponse<JsonOf<Schema>>;
@@ -24,6 +26,9 @@ export const pageResponse = <Schema extends TSchema>(
   page: NoInfer<Omit<BodyOf<Schema>, 'next_cursor'>>,
   nextCursor: string | null,
 ) => ({ page, nextCursor }) as PageResponse<JsonOf<Schema>>;
+
+export const serializeAs = <Schema extends TSchema>(_schema: Schema, value: NoInfer<BodyOf<Schema>>) =>
+  serializeJson(value) as JsonText<JsonOf<Schema>>;
 
 /** For hot paths, because it does not search the value for `RawJson`. The value must contain none. */
 export const stringifyAs = <Schema extends TSchema>(_schema: Schema, value: NoInfer<BodyOf<Schema>>) =>

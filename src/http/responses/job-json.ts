@@ -1,5 +1,13 @@
 import { Type } from 'typebox';
-import { closedObject, countSchema, nullable, timestampOrNull, timestampSchema } from '../../admin/schema-builders.ts';
+import {
+  closedObject,
+  countSchema,
+  type JsonOf,
+  nullable,
+  nullableObject,
+  timestampOrNull,
+  timestampSchema,
+} from '../../admin/schema-builders.ts';
 import type { JobView } from '../../service/reads/task-views.ts';
 import { type Attempt, countAttempts, type Execution } from '../../tasks/execution.ts';
 import { JOB_STATES, selectResultRun } from '../../tasks/jobs/job-state.ts';
@@ -7,8 +15,9 @@ import { RETAINED_ATTEMPTS_MAX } from '../../tasks/limits.ts';
 import { describeAttemptError } from '../../tasks/runs/attempt-errors.ts';
 import { listInterruptions } from '../../tasks/runs/interruptions.ts';
 import { enumSchema } from '../requests/task-schema.ts';
-import { toJobIdentity } from './job-summary.ts';
-import { optionalRawJson, serializeJson } from './raw-json.ts';
+import { type BodyOf, serializeAs } from './checked-json.ts';
+import { type JobIdentity, toJobIdentity } from './job-summary.ts';
+import { type JsonText, optionalRawJson } from './raw-json.ts';
 import { executionSchema, taskReferenceSchema } from './schemas.ts';
 import { toTimestamp } from './task-json.ts';
 
@@ -34,7 +43,7 @@ export const jobViewSchema = closedObject({
     JOB_STATES,
     '`scheduled` is due later, `queued` is due and waits, and `retrying` waits after a failed attempt. `paused` is paused individually: a pause of the job type changes no state. A job that has expired or was missed is `failed`.',
   ),
-  progress: Type.Unsafe<number | null>({ type: ['number', 'null'], description: 'In percent; 100 after a success.' }),
+  progress: nullable('number', 'In percent; 100 after a success.'),
   message: nullable('string', 'The message that came with the progress.'),
   attempt: countSchema('The attempts that were used. Snoozes and interruptions do not count.'),
   interruptions: Type.Optional(
@@ -43,32 +52,35 @@ export const jobViewSchema = closedObject({
     ),
   ),
   result: executionSchema.properties.result,
-  error: Type.Unsafe({
-    ...errorSchema,
-    type: ['object', 'null'],
-    description: 'The error of the last failed attempt, or why the job never ran. Null after a success.',
-  }),
+  error: nullableObject(
+    errorSchema,
+    'The error of the last failed attempt, or why the job never ran. Null after a success.',
+  ),
   created_at: timestampSchema('When the job was enqueued.'),
   started_at: timestampOrNull('When the first attempt started.'),
   finished_at: timestampOrNull('When the run ended.'),
 });
 
-export function serializeJob(job: JobView): string {
+export function serializeJob(job: JobView): JsonText<JsonOf<typeof jobViewSchema>> {
   const { task, run, state, execution } = job;
-  const { app, name, key } = toJobIdentity(task) ?? {};
+  // Only a job has a view, so the identity is defined.
+  const { app, name, key } = (toJobIdentity(task) ?? {}) as JobIdentity;
   const word = state === 'succeeded' ? { progress: 100, message: null } : execution?.attempts.at(-1)?.word;
   const first = execution?.attempts.find(hasStarted);
   const interruptions = execution === undefined ? 0 : listInterruptions(execution).length;
-  return serializeJson({
+  return serializeAs(jobViewSchema, {
     id: task.taskId,
     namespace: task.definition.namespace ?? null,
-    ...{ app, job: name, key, run },
+    app,
+    job: name,
+    key,
+    run,
     result_run: selectResultRun(task),
     state,
     progress: word?.progress ?? null,
     message: word?.message ?? null,
     attempt: execution === undefined ? 0 : countUsedAttempts(execution),
-    ...(interruptions === 0 ? {} : { interruptions }),
+    interruptions: interruptions === 0 ? undefined : interruptions,
     result: optionalRawJson(execution?.output),
     error: state === 'succeeded' ? null : describeFailure(job),
     created_at: toTimestamp(task.createdAtMs),
@@ -84,7 +96,7 @@ const hasStarted = ({ startedAtMs, result }: Attempt): boolean =>
 const countUsedAttempts = (execution: Execution): number =>
   countAttempts(execution) - execution.attempts.filter((one) => one.result === 'failed' && !hasStarted(one)).length;
 
-function describeFailure({ task, run, state, execution }: JobView): object | null {
+function describeFailure({ task, run, state, execution }: JobView): BodyOf<typeof errorSchema> | null {
   const failed = execution?.attempts.findLast(({ result, error }) => result === 'failed' || error !== null);
   if (failed !== undefined) {
     const { errorType: type = null, errorStack: stack = null, excerpt, error, status } = failed;

@@ -4,6 +4,7 @@ import { callbackAtLastAttempt } from '../../tasks/callbacks/callback-history.ts
 import type { Execution } from '../../tasks/execution.ts';
 import { getJobType } from '../../tasks/jobs/job-type.ts';
 import { PAYLOAD_PREVIEW_CHARS_MAX, previewPayload, type TaskSummary } from '../../tasks/task-summary.ts';
+import type { BodyOf } from './checked-json.ts';
 
 /** What tells the jobs of one type apart in a list of runs. A caller who sees a run may also read its task's body. */
 
@@ -23,8 +24,10 @@ export const jobSummarySchema = Type.Optional(
   ),
 );
 
+export type JobIdentity = Pick<BodyOf<typeof jobSummarySchema>, 'app' | 'name' | 'key'>;
+
 /** Returns undefined for a task that is no job. */
-export function toJobIdentity({ definition }: TaskSummary) {
+export function toJobIdentity({ definition }: TaskSummary): JobIdentity | undefined {
   const { name, key = null } = definition;
   const job = getJobType(definition);
   if (job === null || name === null) return undefined;
@@ -33,7 +36,10 @@ export function toJobIdentity({ definition }: TaskSummary) {
 }
 
 /** `next` stands for the run that has not started yet. */
-export function toJobSummary(task: TaskSummary, execution: Execution | 'next' | undefined): object | undefined {
+export function toJobSummary(
+  task: TaskSummary,
+  execution: Execution | 'next' | undefined,
+): BodyOf<typeof jobSummarySchema> | undefined {
   const identity = toJobIdentity(task);
   if (identity === undefined) return undefined;
   const preview = execution === undefined ? null : findPreview(task, execution);

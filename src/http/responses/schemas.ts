@@ -1,6 +1,15 @@
-import { type TSchema, Type } from 'typebox';
-import { closedObject, countSchema, nullable, timestampOrNull, timestampSchema } from '../../admin/schema-builders.ts';
+import { type Static, type TObject, type TProperties, type TSchema, type TUnsafe, Type } from 'typebox';
+import {
+  closedObject,
+  countSchema,
+  nullable,
+  nullableEnum,
+  nullableObject,
+  timestampOrNull,
+  timestampSchema,
+} from '../../admin/schema-builders.ts';
 import { DST_POLICIES } from '../../schedule/types.ts';
+import type { ResponseFields } from '../../tasks/fields/field-types.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { CAUSE_KINDS, HEALTH_STATES } from '../../tasks/health/health-states.ts';
 import { JOB_STATES } from '../../tasks/jobs/job-state.ts';
@@ -11,11 +20,9 @@ import { enumSchema } from '../requests/task-schema.ts';
 import { ERROR_CODES } from './error-catalogue.ts';
 import { jobSummarySchema } from './job-summary.ts';
 
-/** Response schemas for /openapi.json and the generated response types. Tests verify that real responses match them. */
+/** The response schemas that several routes share. */
 
 const id = Type.String({ pattern: '^[1-9][0-9]{0,18}$', description: 'The id of the task.' });
-const orNull = <T extends TSchema>(schema: T) => ({ ...schema, type: [(schema as { type?: string }).type, 'null'] });
-const enumOrNull = (values: readonly string[]) => ({ type: ['string', 'null'], enum: [...values, null] }) as TSchema;
 export const EXECUTION_STATES = [
   'attempting',
   'running',
@@ -26,7 +33,16 @@ export const EXECUTION_STATES = [
   'cancelled',
   'unknown',
 ] as const;
-const toSchema = (schema: TSchema | object): TSchema => Type.Unsafe(schema as TSchema);
+
+/** A closed object or null. Its keywords are in the order in which /openapi.json has published them. */
+const objectOrNull = <Properties extends TProperties>(description: string, properties: Properties) =>
+  Type.Unsafe<Static<TObject<Properties>> | null>({
+    type: ['object', 'null'],
+    description,
+    properties,
+    required: Type.Object(properties).required,
+    additionalProperties: false,
+  });
 
 const waitName = nullable('string', 'The limit or the target, if the reason has one.');
 
@@ -37,54 +53,45 @@ export const waitSchema = closedObject({
 });
 
 const queuedSchema = (description: string) =>
-  toSchema({
-    type: ['object', 'null'],
-    description,
-    properties: {
-      reason: { ...enumOrNull(RUN_WAIT_REASONS), description: 'What the run waits for now. Null if it is not known.' },
-      name: waitName,
-      since: timestampSchema('Since when the run or its next attempt has been due.'),
-    },
-    required: ['reason', 'name', 'since'],
-    additionalProperties: false,
+  objectOrNull(description, {
+    reason: nullableEnum(RUN_WAIT_REASONS, 'What the run waits for now. Null if it is not known.'),
+    name: waitName,
+    since: timestampSchema('Since when the run or its next attempt has been due.'),
   });
 
-const runSummary = {
-  properties: {
-    id: Type.String({ description: 'The id of the run, which the target receives as webhook-id.' }),
-    state: enumSchema(EXECUTION_STATES),
-    scheduled_at: timestampSchema('When the run was due.'),
-    ended_at: timestampOrNull('When the run ended. Null while it is running or waiting for its next attempt.'),
-    status: nullable('integer', 'The HTTP status of the last response.'),
-    error: nullable('string', 'The error, if no response was received.'),
-    attempts: countSchema('The number of attempts.'),
-  },
-  required: ['id', 'state', 'scheduled_at', 'ended_at', 'status', 'error', 'attempts'],
-  additionalProperties: false,
+const runSummaryFields = {
+  id: Type.String({ description: 'The id of the run, which the target receives as webhook-id.' }),
+  state: enumSchema(EXECUTION_STATES),
+  scheduled_at: timestampSchema('When the run was due.'),
+  ended_at: timestampOrNull('When the run ended. Null while it is running or waiting for its next attempt.'),
+  status: nullable('integer', 'The HTTP status of the last response.'),
+  error: nullable('string', 'The error, if no response was received.'),
+  attempts: countSchema('The number of attempts.'),
 };
 
-export const lastRunSchema = toSchema({
-  type: ['object', 'null'],
-  description: 'The most recent run; null before the first one, and after it was deleted.',
-  ...runSummary,
-});
+export const lastRunSchema = objectOrNull(
+  'The most recent run; null before the first one, and after it was deleted.',
+  runSummaryFields,
+);
+
+const recentRunSchema = Type.Object({ run: countSchema('The run number within the task.'), ...runSummaryFields });
 
 /** Schemas of the task fields that are declared in the field table (`task-fields.ts`). */
 const tableFields = Object.fromEntries(
   TASK_FIELD_ENTRIES.map(([name, { responseSchema, responseDescription }]) => [
     name,
-    toSchema(
+    Type.Unsafe(
       responseDescription === undefined ? responseSchema : { ...responseSchema, description: responseDescription },
     ),
   ]),
-);
+) as { [Name in keyof ResponseFields]: TUnsafe<ResponseFields[Name]> };
 
 const namespace = nullable('string', 'The namespace of the task. Null if it has none.');
 
 const callbackFields = {
   url: Type.String({ description: 'The URL that is called.' }),
   method: enumSchema(CALLBACK_METHODS),
-  headers: toSchema({
+  headers: Type.Unsafe<Record<string, string>>({
     type: 'object',
     additionalProperties: { type: 'string' },
     description: 'The headers that the task sets.',
@@ -143,11 +150,11 @@ export const taskSchema = closedObject({
   id,
   namespace,
   key: nullable('string', 'A client-chosen key that is unique among the scheduled and paused tasks of the namespace.'),
-  name: toSchema(orNull(Type.String())),
+  name: nullable('string'),
   tags: Type.Array(Type.String()),
   schedule: Type.String(),
   timezone: nullable('string', 'Null if the schedule needs no time zone.'),
-  dst: toSchema(enumOrNull(DST_POLICIES)),
+  dst: nullableEnum(DST_POLICIES),
   callback: closedObject(callbackFields),
   retry: closedObject({
     attempts: countSchema('The maximum number of attempts.'),
@@ -165,21 +172,19 @@ export const taskSchema = closedObject({
   ),
   health_since: Type.Optional(timestampOrNull('When the task entered its health state. Null if it is healthy.')),
   health_cause: Type.Optional(
-    toSchema({
-      type: ['object', 'null'],
-      description: 'Why the task is overdue, failing or blocked. Null in the other states.',
-      properties: {
-        kind: enumSchema(CAUSE_KINDS, 'The kind of cause, such as `target_down`, `limit` or `namespace_quota`.'),
-        name: nullable('string', 'The limit, the target or the worker.'),
-        heartbeats_stopped: Type.Boolean({
+    objectOrNull('Why the task is overdue, failing or blocked. Null in the other states.', {
+      kind: enumSchema(CAUSE_KINDS, 'The kind of cause, such as `target_down`, `limit` or `namespace_quota`.'),
+      name: nullable('string', 'The limit, the target or the worker.'),
+      heartbeats_stopped: Type.Optional(
+        Type.Boolean({
           description: 'For `no_worker`: true if the worker of a running job has stopped polling.',
         }),
-        interrupted: Type.Boolean({
+      ),
+      interrupted: Type.Optional(
+        Type.Boolean({
           description: 'For `failed_runs`: true if stopping workers have interrupted the job repeatedly.',
         }),
-      },
-      required: ['kind', 'name'],
-      additionalProperties: false,
+      ),
     }),
   ),
   version: Type.Integer({
@@ -224,10 +229,10 @@ export const listedTaskSchema = closedObject({
   ),
   recent_runs: Type.Optional(
     Type.Array(
-      toSchema({
+      Type.Unsafe<Static<typeof recentRunSchema>>({
         type: 'object',
-        properties: { run: countSchema('The run number within the task.'), ...runSummary.properties },
-        required: ['run', ...runSummary.required],
+        properties: recentRunSchema.properties,
+        required: recentRunSchema.required,
         additionalProperties: false,
       }),
       { description: 'Newest first. Present if `runs` was given.' },
@@ -271,24 +276,18 @@ const attemptSchema = closedObject({
     'string',
     'The beginning of the response (200 bytes of a successful one, 1,024 of others), or the message of the final report from the target.',
   ),
-  report: toSchema({
-    type: ['object', 'null'],
-    description: 'The last progress report from the target.',
-    properties: {
-      at: timestampSchema('When the report was received.'),
-      progress: { ...orNull(Type.Number()), description: 'In percent.' },
-      message: { ...orNull(Type.String()), description: 'The progress message from the target.' },
-    },
-    required: ['at', 'progress', 'message'],
-    additionalProperties: false,
+  report: objectOrNull('The last progress report from the target.', {
+    at: timestampSchema('When the report was received.'),
+    progress: nullable('number', 'In percent.'),
+    message: nullable('string', 'The progress message from the target.'),
   }),
   waits: Type.Array(waitSchema, {
     description: 'What the attempt waited for before it was sent, summed per reason. Empty if nothing was recorded.',
   }),
-  withheld_reason: toSchema({
-    ...enumOrNull(WITHHELD_CAUSES),
-    description: 'Why a `withheld` attempt was not sent. Null for other results, and if no reason was recorded.',
-  }),
+  withheld_reason: nullableEnum(
+    WITHHELD_CAUSES,
+    'Why a `withheld` attempt was not sent. Null for other results, and if no reason was recorded.',
+  ),
   deferred: Type.Optional(
     enumSchema(['rejected', 'snoozed'], 'Why a worker returned this `withheld` attempt for later.'),
   ),
@@ -329,7 +328,7 @@ export const executionSchema = closedObject({
   manual_retry: Type.Optional(
     closedObject(
       {
-        at: toSchema(timestampSchema('When the run was last retried manually.')),
+        at: timestampSchema('When the run was last retried manually.'),
         was_dead_letter: Type.Boolean({
           description: 'Whether the run had failed permanently before a manual retry.',
         }),
@@ -349,11 +348,10 @@ export const executionSchema = closedObject({
     }),
   ),
   sent: Type.Optional(
-    toSchema({
-      ...orNull(closedObject({ task_version: countSchema('The version of the task.'), ...callbackFields })),
-      description:
-        'The callback that the latest attempt sent, with secrets shown by name. Null if the task has changed since and that callback was not retained. Absent before the first attempt, and in lists.',
-    }),
+    nullableObject(
+      closedObject({ task_version: countSchema('The version of the task.'), ...callbackFields }),
+      'The callback that the latest attempt sent, with secrets shown by name. Null if the task has changed since and that callback was not retained. Absent before the first attempt, and in lists.',
+    ),
   ),
 });
 
@@ -374,10 +372,7 @@ export const failureGroupSchema = closedObject({
   count: countSchema('How many runs failed for this reason, among those that this page covers.'),
   first_at: timestampSchema('When the first of them failed.'),
   last_at: timestampSchema('When the last of them failed.'),
-  newest: toSchema({
-    ...orNull(executionSchema),
-    description: 'The newest of these runs, or null if it was just deleted.',
-  }),
+  newest: nullableObject(executionSchema, 'The newest of these runs, or null if it was just deleted.'),
 });
 
 const runsAndTasks = (description: string) =>
@@ -449,7 +444,7 @@ export const taskRecordSchema = closedObject({
   ),
 });
 
-export const pageSchema = (item: TSchema): TSchema =>
+export const pageSchema = <Item extends TSchema>(item: Item) =>
   closedObject({
     items: Type.Array(item),
     next_cursor: nullable('string', 'Null on the last page.'),

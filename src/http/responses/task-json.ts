@@ -1,3 +1,4 @@
+import type { JsonOf } from '../../admin/schema-builders.ts';
 import { memoizeLast } from '../../base/memoize-last.ts';
 import { callbackAtLastAttempt } from '../../tasks/callbacks/callback-history.ts';
 import { overrideCallbackBody } from '../../tasks/callbacks/callback-text.ts';
@@ -6,8 +7,8 @@ import { formatSchedule, getScheduleDstPolicy, getScheduleTimeZone } from '../..
 import { type Attempt, countAttempts, type Execution, type JobProgress, nominalMsOf } from '../../tasks/execution.ts';
 import type { DraftFields } from '../../tasks/fields/field-types.ts';
 import { extractScheduleRestrictions } from '../../tasks/fields/stored-fields.ts';
-import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
-import { HEALTHY, type TaskHealth } from '../../tasks/health/health.ts';
+import { type FieldName, TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
+import type { TaskHealth } from '../../tasks/health/health.ts';
 import type { JobState } from '../../tasks/jobs/job-state.ts';
 import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
 import { maskUrl } from '../../tasks/retries/outage.ts';
@@ -16,17 +17,34 @@ import { type QueuedStatus, sumWaits, toWait } from '../../tasks/runs/waits.ts';
 import type { Callback, Task, TaskDefinition, TaskId, TaskRecord } from '../../tasks/task.ts';
 import type { TaskSummary } from '../../tasks/task-summary.ts';
 import { serializeDuration } from '../../text/duration.ts';
-import { optionalRawJson, serializeJson, serializeMembers } from './raw-json.ts';
+import { type BodyOf, type Serializable, serializeAs } from './checked-json.ts';
+import { type JsonText, optionalRawJson, serializeJson } from './raw-json.ts';
+import {
+  executionSchema,
+  type lastRunSchema,
+  type taskRecordSchema,
+  type taskReferenceSchema,
+  type taskSchema,
+} from './schemas.ts';
+
+type TaskJson = JsonOf<typeof taskSchema>;
+type TaskBody = BodyOf<typeof taskSchema>;
+type ExecutionBody = BodyOf<typeof executionSchema>;
+type ExecutionJson = JsonOf<typeof executionSchema>;
+export type TaskText = JsonText<TaskJson>;
 
 export const toTimestamp = memoizeLast((ms: number | null) => (ms === null ? null : new Date(ms).toISOString())) as {
   (ms: number): string;
   (ms: number | null): string | null;
 };
 
-const instant = (ms: number): string => `"${new Date(ms).toISOString()}"`;
-const instantOrNull = (ms: number | null): string => (ms === null ? 'null' : instant(ms));
+/** A task's times rarely repeat, so the memo of `toTimestamp` would only add calls. */
+const instantOrNull = (ms: number | null): string | null => (ms === null ? null : new Date(ms).toISOString());
 
-/** Serializes a task for the /v1 API. Every write returns one, so it uses a template with precomputed defaults. */
+/**
+ * Serializes a task for the /v1 API. Every write returns one, so it is joined from checked parts: only the callback is
+ * searched for `RawJson`, and the defaults of the field table are precomputed.
+ */
 export function serializeTask(
   task: Task,
   newestRun: Execution | undefined,
@@ -34,40 +52,54 @@ export function serializeTask(
   health: TaskHealth | null,
   queued: QueuedStatus | null = null,
   jobState?: JobState,
-): string {
-  const { definition } = task;
+): TaskText {
+  const { definition, backfills = [] } = task;
   const { schedule, retry } = definition;
-  const jobField = jobState === undefined ? '' : `,"job_state":"${jobState}"`;
-  const liveFields =
-    health === null
-      ? ''
-      : `${jobField},${health === HEALTHY ? HEALTHY_MEMBERS : serializeHealth(health)},"queued":${JSON.stringify(toQueuedJson(queued))}`;
-  return (
-    `{"id":"${task.taskId}","namespace":${JSON.stringify(definition.namespace ?? null)},"key":${JSON.stringify(definition.key ?? null)},"name":${JSON.stringify(definition.name)},"tags":${JSON.stringify(definition.tags)}` +
-    `,"schedule":${JSON.stringify(formatSchedule(schedule))},"timezone":${JSON.stringify(getScheduleTimeZone(schedule))}` +
-    `,"dst":${JSON.stringify(getScheduleDstPolicy(schedule))},"callback":${serializeJson(toCallbackJson(definition.callback))}` +
-    `,"retry":{"attempts":${retry.attempts},"backoff":"${serializeDuration(retry.backoffMs)}","backoff_max":"${serializeDuration(retry.backoffMaxMs)}"}` +
-    `${tableFieldsJson(definition)}` +
-    `,"state":"${task.state}"${liveFields},"version":${task.version}` +
-    `,"next_at":${instantOrNull(nextAtMs(task))},"last_scheduled_at":${instantOrNull(task.lastScheduledAtMs)}` +
-    `,"run_count":${task.runCount},"open_executions":${task.openRuns.length}` +
-    `,"backfills":${backfillsJson(task)},"last_run":${lastRunJson(newestRun)}` +
-    `,"created_at":${instant(task.createdAtMs)},"updated_at":${instant(task.updatedAtMs)}` +
-    `,"finished_at":${instantOrNull(task.finishedAtMs)}${task.isOver === true ? ',"over":true' : ''}}`
-  );
-}
-
-function serializeHealth({ state, sinceMs, problems: [problem] }: TaskHealth): string {
-  const cause = problem && {
-    kind: problem.cause.kind,
-    name: problem.cause.limit ?? problem.cause.target,
-    heartbeats_stopped: problem.cause.isSilent,
-    interrupted: problem.cause.isInterrupted,
+  const head = {
+    id: task.taskId,
+    namespace: definition.namespace ?? null,
+    key: definition.key ?? null,
+    name: definition.name,
+    tags: definition.tags,
+    schedule: formatSchedule(schedule),
+    timezone: getScheduleTimeZone(schedule),
+    dst: getScheduleDstPolicy(schedule),
+  } satisfies Partial<TaskBody>;
+  const retryPolicy: TaskBody['retry'] = {
+    attempts: retry.attempts,
+    backoff: serializeDuration(retry.backoffMs),
+    backoff_max: serializeDuration(retry.backoffMaxMs),
   };
-  return serializeMembers({ health: state, health_since: toTimestamp(sinceMs), health_cause: cause ?? null });
+  const status: Omit<TaskBody, keyof typeof head | 'callback' | 'retry' | FieldName> = {
+    state: task.state,
+    job_state: health === null ? undefined : jobState,
+    health: health?.state,
+    health_since: health === null ? undefined : instantOrNull(health.sinceMs),
+    health_cause: health === null ? undefined : toHealthCause(health),
+    queued: health === null ? undefined : toQueuedJson(queued),
+    version: task.version,
+    next_at: instantOrNull(nextAtMs(task)),
+    last_scheduled_at: instantOrNull(task.lastScheduledAtMs),
+    run_count: task.runCount,
+    open_executions: task.openRuns.length,
+    backfills: backfills.map(toBackfillJson),
+    last_run: newestRun === undefined ? null : summarizeRun(newestRun),
+    created_at: new Date(task.createdAtMs).toISOString(),
+    updated_at: new Date(task.updatedAtMs).toISOString(),
+    finished_at: instantOrNull(task.finishedAtMs),
+    over: task.isOver || undefined,
+  };
+  return (JSON.stringify(head).slice(0, -1) +
+    `,"${'callback' satisfies keyof TaskBody}":${serializeJson(toCallbackJson(definition.callback))}` +
+    `,"${'retry' satisfies keyof TaskBody}":${JSON.stringify(retryPolicy)}` +
+    `${tableFieldsJson(definition)},${JSON.stringify(status).slice(1)}`) as TaskText;
 }
 
-const HEALTHY_MEMBERS = serializeHealth(HEALTHY);
+function toHealthCause({ problems: [problem] }: TaskHealth): TaskBody['health_cause'] {
+  if (problem === undefined) return null;
+  const { kind, limit, target, isSilent, isInterrupted } = problem.cause;
+  return { kind, name: limit ?? target, heartbeats_stopped: isSilent, interrupted: isInterrupted };
+}
 
 const FIELD_SERIALIZERS = TASK_FIELD_ENTRIES.map(([name, { member, show }]) => {
   const serialize = (stored: unknown): string => `,"${name}":${JSON.stringify(show(stored))}`;
@@ -94,13 +126,13 @@ function tableFieldsJson(definition: TaskDefinition): string {
   return json;
 }
 
-const backfillsJson = ({ backfills = [] }: Task): string =>
-  JSON.stringify(
-    backfills.map(({ fromMs, throughMs }) => ({ next: toTimestamp(fromMs), through: toTimestamp(throughMs) })),
-  );
-
-const lastRunJson = (run: Execution | undefined): string =>
-  run === undefined ? 'null' : JSON.stringify(summarizeRun(run));
+const toBackfillJson = ({
+  fromMs,
+  throughMs,
+}: NonNullable<Task['backfills']>[number]): TaskJson['backfills'][number] => ({
+  next: toTimestamp(fromMs),
+  through: toTimestamp(throughMs),
+});
 
 /**
  * Maps the internal state `held` to `attempting`. A run that was claimed ahead of time becomes visible only at its due
@@ -110,7 +142,7 @@ const publicState = (state: Execution['state']): Exclude<Execution['state'], 'he
   state === 'held' ? 'attempting' : state;
 
 /** Summarizes an execution: its state and the result of its last finished attempt. */
-export function summarizeRun(run: Execution) {
+export function summarizeRun(run: Execution): NonNullable<JsonOf<typeof lastRunSchema>> {
   const { executionId: id, state, scheduledAtMs, endedAtMs, attempts } = run;
   const last = attempts.at(-1);
   // While an attempt is in flight, the summary shows the result of the previous attempt.
@@ -129,7 +161,7 @@ export function summarizeRun(run: Execution) {
 /** A paused task keeps its due time but does not fire, so the API shows null. */
 const nextAtMs = (task: Task): number | null => (task.state === 'scheduled' ? nextPollAtMs(task) : null);
 
-const toCallbackJson = ({ url, method, headers, body }: Callback): object => ({
+const toCallbackJson = ({ url, method, headers, body }: Callback): TaskJson['callback'] => ({
   url,
   method,
   headers,
@@ -150,10 +182,10 @@ export function toOriginalApiTaskJson(requestedId: TaskId, task: Task): object {
 }
 
 /** The fields that identify the task of a run in a response. */
-export function toTaskReference({ taskId, definition, state }: TaskSummary) {
+export function toTaskReference({ taskId, definition, state }: TaskSummary): BodyOf<typeof taskReferenceSchema> {
   const { namespace = null, key = null, name, callback } = definition;
   const route = name === null && key === null ? maskUrl(callback.url) : null;
-  return { id: taskId, namespace, key, name, ...(route === null ? {} : { route }), state };
+  return { id: taskId, namespace, key, name, route: route ?? undefined, state };
 }
 
 /** Maps field names in commands to field names in the API. */
@@ -168,24 +200,24 @@ export function serializeExecutionDetail(
   execution: Execution,
   task: Task | undefined,
   queued: QueuedStatus | null,
-): string {
-  const sent = task === undefined || execution.attempts.length === 0 ? undefined : sentJson(execution, task);
+): JsonText<ExecutionJson> {
+  const lastAttempt = execution.attempts.at(-1);
+  const sent = task && lastAttempt && sentJson(execution, task, lastAttempt);
   const body = execution.own && (optionalRawJson(execution.own.body) ?? null);
-  return serializeJson({ ...toExecutionJson(execution, queued), sent, body });
+  return serializeAs(executionSchema, { ...toExecutionJson(execution, queued), sent, body });
 }
 
-function sentJson(execution: Execution, task: Task): object | null {
+function sentJson(execution: Execution, task: Task, attempt: Attempt): ExecutionBody['sent'] {
   const sentCallback = callbackAtLastAttempt(task, execution);
   if (sentCallback === null) return null;
-  const version = execution.attempts.at(-1)?.version;
-  return { task_version: version, ...toCallbackJson(overrideCallbackBody(sentCallback, execution.own)) };
+  return { task_version: attempt.version, ...toCallbackJson(overrideCallbackBody(sentCallback, execution.own)) };
 }
 
-const toQueuedJson = (queued: QueuedStatus | null) =>
+const toQueuedJson = (queued: QueuedStatus | null): ExecutionJson['queued'] =>
   queued && { reason: queued.reason, name: queued.name, since: toTimestamp(queued.sinceMs) };
 
 /** `queued` is the live status of the run, from the view `queueStatus`. A run that has ended has none. */
-export function toExecutionJson(execution: Execution, queued: QueuedStatus | null = null): object {
+export function toExecutionJson(execution: Execution, queued: QueuedStatus | null = null): ExecutionBody {
   return {
     id: execution.executionId,
     task_id: execution.taskId,
@@ -211,7 +243,7 @@ export function toExecutionJson(execution: Execution, queued: QueuedStatus | nul
   };
 }
 
-function attemptJson(record: Attempt) {
+function attemptJson(record: Attempt): Serializable<ExecutionJson['attempts'][number]> {
   return {
     number: record.number,
     node_id: record.nodeId,
@@ -227,14 +259,15 @@ function attemptJson(record: Attempt) {
     report: reportJson(record.word),
     waits: (record.waits ?? []).map(toWait),
     withheld_reason: record.withheldCause ?? null,
-    ...(record.deferred === 'interrupted' ? { interrupted: true } : { deferred: record.deferred }),
+    deferred: record.deferred === 'interrupted' ? undefined : record.deferred,
+    interrupted: record.deferred === 'interrupted' || undefined,
     error_type: record.errorType,
     error_stack: record.errorStack,
     worker: record.worker,
   };
 }
 
-const reportJson = (report: JobProgress | undefined) =>
+const reportJson = (report: JobProgress | undefined): ExecutionJson['attempts'][number]['report'] =>
   report === undefined ? null : { at: toTimestamp(report.atMs), progress: report.progress, message: report.message };
 
 export const toTaskRecordJson = ({
@@ -246,13 +279,13 @@ export const toTaskRecordJson = ({
   reason,
   changed,
   before,
-}: TaskRecord): object => ({
+}: TaskRecord): BodyOf<typeof taskRecordSchema> => ({
   at: toTimestamp(atMs),
   type,
   by,
-  ...(fromMs === undefined ? {} : { from: toTimestamp(fromMs) }),
-  ...(throughMs === undefined ? {} : { through: toTimestamp(throughMs) }),
+  from: fromMs === undefined ? undefined : toTimestamp(fromMs),
+  through: throughMs === undefined ? undefined : toTimestamp(throughMs),
   reason,
-  ...(changed === undefined ? {} : { changed: changed.map(toApiFieldName) }),
+  changed: changed?.map(toApiFieldName),
   before,
 });
