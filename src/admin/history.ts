@@ -9,8 +9,8 @@ import {
   UNNAMED_OPERATOR,
 } from '../tasks/cluster/cluster-history.ts';
 import type { OperationRecord } from '../tasks/cluster/operation.ts';
-import { type AdminOperation, adminSuccess } from './operation.ts';
-import { closedObject, nullable, timestampSchema } from './schema-builders.ts';
+import { adminSuccess, defineOperation } from './operation.ts';
+import { closedObject, nullable, nullableEnum, timestampSchema } from './schema-builders.ts';
 
 /** Maps membership changes to their kinds in the API. */
 const KIND_OF_CHANGE = {
@@ -37,12 +37,10 @@ const itemSchema = closedObject({
   by: nullable('string', 'Who requested the change, as shown in the audit log. Null if it was not requested.'),
   term: nullable('integer', 'The term that a new leader began.'),
   before: nullable('string', 'The previous leader, if the new leader knew it.'),
-  cause: Type.Unsafe<(typeof LEADERSHIP_CAUSES)[number] | null>({
-    type: ['string', 'null'],
-    enum: [...LEADERSHIP_CAUSES, null],
-    description:
-      'Why there is a new leader. The previous leader transferred leadership (`handed_over`), was `drained`, `stopped` or `removed`, its process had ended (`process_ended`), or it was `silent` for too long. `none_known`: the new leader had not seen a leader since it started.',
-  }),
+  cause: nullableEnum(
+    LEADERSHIP_CAUSES,
+    'Why there is a new leader. The previous leader transferred leadership (`handed_over`), was `drained`, `stopped` or `removed`, its process had ended (`process_ended`), or it was `silent` for too long. `none_known`: the new leader had not seen a leader since it started.',
+  ),
   request_id: nullable('string', 'The id of this operation in the audit log.'),
 });
 type HistoryItem = Static<typeof itemSchema>;
@@ -96,7 +94,7 @@ function buildHistory(node: SchedulerNode): readonly HistoryItem[] {
   return items.reverse();
 }
 
-export const historyOperation: AdminOperation = {
+export const historyOperation = defineOperation({
   name: 'history',
   access: 'read',
   scope: 'cluster',
@@ -106,7 +104,7 @@ export const historyOperation: AdminOperation = {
   output: closedObject({ items: Type.Array(itemSchema) }),
   errors: [],
   run: async (_input, { node }) => adminSuccess({ items: buildHistory(node) }),
-};
+});
 
 /** A human-readable description of a cluster event: what happened, and its cause or result. */
 interface HistoryDescription {

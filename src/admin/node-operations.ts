@@ -1,4 +1,4 @@
-import { type TObject, type TProperties, type TSchema, Type } from 'typebox';
+import { type TObject, type TProperties, Type } from 'typebox';
 import type { SchedulerNode } from '../node/api.ts';
 import type { AdminOperationOutcome, ClusterOperation } from '../tasks/cluster/operation.ts';
 import type { CommandId } from '../tasks/decide/command.ts';
@@ -7,12 +7,13 @@ import {
   type AdminContext,
   type AdminErrorCode,
   type AdminInput,
-  type AdminOperation,
   type AdminOutcome,
   adminFailure,
   adminSuccess,
+  type CheckedOperation,
   LOG_LEVELS,
   type LogLevel,
+  type ResultOf,
 } from './operation.ts';
 import { closedObject } from './schema-builders.ts';
 
@@ -35,25 +36,29 @@ const auditFields = {
   audited: Type.Boolean({ description: 'Whether the operation was recorded in the audit log.' }),
 };
 
-interface NodeOperationSpec {
-  readonly name: string;
+interface NodeOperationSpec<Name extends string, Output extends TProperties> {
+  readonly name: Name;
   readonly summary: string;
   readonly input?: TProperties;
-  readonly output?: Readonly<Record<string, TSchema>>;
+  /** The members of the result, in addition to `auditFields`. */
+  readonly output: Output;
   readonly errors?: readonly AdminErrorCode[];
   readonly operation: (nodeId: string, input: AdminInput) => ClusterOperation;
-  readonly execute: (input: AdminInput, context: AdminContext) => Promise<AdminOutcome>;
+  readonly execute: (
+    input: AdminInput,
+    context: AdminContext,
+  ) => Promise<AdminOutcome<object & ResultOf<TObject<Output>>>>;
 }
 
-function defineNodeOperation({
+function defineNodeOperation<Name extends string, Output extends TProperties>({
   name,
   summary,
   input = {},
-  output = {},
+  output,
   errors = [],
   operation,
   execute,
-}: NodeOperationSpec): AdminOperation {
+}: NodeOperationSpec<Name, Output>): CheckedOperation<Name, TObject<typeof auditFields & Output>> {
   const inputSchema: TObject = closedObject({ ...nodeIdField, ...input });
   return {
     name,
@@ -108,10 +113,11 @@ function runIdempotently({ node, requestId }: AdminContext, work: () => Promise<
   return outcome;
 }
 
-export const nodeOperations: readonly AdminOperation[] = [
+export const nodeOperations = [
   defineNodeOperation({
     name: 'snapshot',
     summary: 'Take a snapshot of the state now, and remove the log entries that no member needs any more',
+    output: {},
     errors: ['compaction_refused'],
     operation: (nodeId) => ({ type: 'compact-log', nodeId }),
     async execute(_input, { node }) {
@@ -150,7 +156,7 @@ export const nodeOperations: readonly AdminOperation[] = [
     async execute({ level }, { host }) {
       const before = host.logLevel();
       host.setLogLevel(level as LogLevel);
-      return adminSuccess({ level, before });
+      return adminSuccess({ level: String(level), before });
     },
   }),
   defineNodeOperation({
@@ -161,7 +167,7 @@ export const nodeOperations: readonly AdminOperation[] = [
     operation: (nodeId, { on }) => ({ type: 'set-trace', nodeId, on: on === true }),
     async execute({ on }, { node }) {
       node.tracer.setEnabled(on === true);
-      return adminSuccess({ on });
+      return adminSuccess({ on: on === true });
     },
   }),
 ];

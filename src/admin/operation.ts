@@ -6,6 +6,7 @@ import type { RequestContext } from '../service/client-request.ts';
 import type { Role } from '../tasks/access/grant.ts';
 import type { CommandId, RefusalCode } from '../tasks/decide/command.ts';
 import type { TaskId } from '../tasks/task.ts';
+import type { JsonOf } from './schema-builders.ts';
 
 /**
  * An admin operation. It is defined once, and exposed over NATS, HTTP and the command line. Results and errors are
@@ -34,6 +35,31 @@ export interface AdminOperation {
   readonly errors: readonly AdminErrorCode[];
   run(input: AdminInput, context: AdminContext): Promise<AdminOutcome>;
 }
+
+/** A value that serializes to `T`: an optional member may be undefined. */
+type WithUndefined<T> = T extends string | number
+  ? T
+  : T extends object
+    ? { readonly [Key in keyof T]: WithUndefined<T[Key]> | (undefined extends T[Key] ? undefined : never) }
+    : T;
+
+/** What an operation or one of its mappers returns for a schema. */
+export type ResultOf<Schema extends TSchema> = WithUndefined<JsonOf<Schema>>;
+
+/** An operation whose result the compiler has checked against its `output`. */
+export interface CheckedOperation<Name extends string, Output extends TSchema> extends AdminOperation {
+  readonly name: Name;
+  readonly output: Output;
+}
+
+interface AdminOperationDefinition<Name extends string, Output extends TSchema>
+  extends Omit<CheckedOperation<Name, Output>, 'run'> {
+  run(input: AdminInput, context: AdminContext): Promise<AdminOutcome<ResultOf<Output>>>;
+}
+
+export const defineOperation = <Name extends string, Output extends TSchema>(
+  operation: AdminOperationDefinition<Name, Output>,
+): CheckedOperation<Name, Output> => operation;
 
 /** The input of an admin operation, after validation against its schema. */
 export type AdminInput = Readonly<Record<string, unknown>>;
@@ -82,12 +108,13 @@ export interface AdminError {
   readonly taskId?: TaskId | null;
 }
 
-export type AdminOutcome =
-  | { readonly ok: true; readonly result: Readonly<Record<string, unknown>> }
+export type AdminOutcome<Value = unknown> =
+  | { readonly ok: true; readonly result: Value }
   | { readonly ok: false; readonly error: AdminError };
 
-export const adminSuccess = (result: Readonly<Record<string, unknown>>): AdminOutcome => ({ ok: true, result });
-export const adminFailure = (code: AdminErrorCode, detail: string): AdminOutcome => ({
+/** `Value` is inferred from the caller's return type, so that the compiler also finds members that the schema lacks. */
+export const adminSuccess = <Value>(result: NoInfer<Value>): AdminOutcome<Value> => ({ ok: true, result });
+export const adminFailure = (code: AdminErrorCode, detail: string): AdminOutcome<never> => ({
   ok: false,
   error: { code, detail },
 });
@@ -97,4 +124,4 @@ export const adminUnavailable = ({
 }: {
   readonly reason: UnavailableReason;
   readonly retryAfterMs: number;
-}): AdminOutcome => ({ ok: false, error: { code, detail: 'nothing was done', retryAfterMs } });
+}): AdminOutcome<never> => ({ ok: false, error: { code, detail: 'nothing was done', retryAfterMs } });

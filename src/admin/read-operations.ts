@@ -8,10 +8,10 @@ import type { OperationRecord } from '../tasks/cluster/operation.ts';
 import { toProblemJson } from '../tasks/cluster/problems.ts';
 import { toQuotaJson } from '../tasks/cluster/quotas.ts';
 import { toRetentionJson } from '../tasks/retention/retention-policy.ts';
-import { TRACE_FORMAT, TRACE_VERSION, type TraceHeader } from '../trace/format.ts';
+import { TRACE_FORMAT, TRACE_VERSION, type TraceHeader, type TraceRecord } from '../trace/format.ts';
 import { historyOperation } from './history.ts';
-import { type AdminOperation, adminSuccess, type HostProcessControls } from './operation.ts';
-import { closedObject, countSchema, nullable, timestampSchema } from './schema-builders.ts';
+import { adminSuccess, defineOperation, type HostProcessControls, type ResultOf } from './operation.ts';
+import { closedObject, countSchema, nullable, nullableEnum, timestampSchema } from './schema-builders.ts';
 
 /** Admin operations that read the cluster state as the receiving node sees it. They also work without a leader. */
 
@@ -20,7 +20,7 @@ const emptyInput = closedObject({});
 export const memberSchema = closedObject({
   node_id: Type.String({ description: 'The id of the member.' }),
   instance: Type.String({ description: 'The id of its data directory.' }),
-  kind: Type.Unsafe<string>({ type: 'string', enum: ['voter', 'learner', 'worker'] }),
+  kind: Type.Unsafe<'voter' | 'learner' | 'worker'>({ type: 'string', enum: ['voter', 'learner', 'worker'] }),
   role: nullable('string', 'Its Raft role, such as `leader`. Null if this node does not know it.'),
   drained: Type.Boolean({ description: 'Whether it is drained: it gets no new callbacks.' }),
   http_url: nullable('string', 'The address at which other nodes reach it. Null if it reports none.'),
@@ -59,7 +59,7 @@ export const clusterStatusSchema = closedObject({
   leader_id: nullable('string', 'The id of the leader. Null while there is no leader.'),
   commit_index: countSchema('The newest entry that is committed.'),
   applied_index: countSchema('The newest entry that this node has applied.'),
-  scheduling: Type.Unsafe<string>({ type: 'string', enum: ['running', 'paused'] }),
+  scheduling: Type.Unsafe<'running' | 'paused'>({ type: 'string', enum: ['running', 'paused'] }),
   paused_jobs: Type.Optional(
     Type.Array(
       closedObject({
@@ -70,7 +70,7 @@ export const clusterStatusSchema = closedObject({
       { description: 'The pauses set by `pause-jobs`. Absent if there are none.' },
     ),
   ),
-  limits: Type.Unsafe<Readonly<Record<string, unknown>>>({
+  limits: Type.Unsafe<Record<string, { concurrency: number | null; rate: string | null }>>({
     type: 'object',
     additionalProperties: {
       type: 'object',
@@ -107,7 +107,10 @@ export const clusterStatusSchema = closedObject({
   ),
 });
 
-export function toClusterStatusJson(node: SchedulerNode, host: HostProcessControls): Readonly<Record<string, unknown>> {
+export function toClusterStatusJson(
+  node: SchedulerNode,
+  host: HostProcessControls,
+): ResultOf<typeof clusterStatusSchema> {
   const status = node.status();
   const { state, ready, reason, warnings } = node.health();
   const pausedJobs = Object.entries(status.pausedJobs ?? {}).flatMap(([receiver, jobs]) =>
@@ -119,15 +122,15 @@ export function toClusterStatusJson(node: SchedulerNode, host: HostProcessContro
     state,
     ready,
     reason,
-    ...(warnings === undefined ? {} : { warnings }),
-    ...(status.problems && { problems: status.problems.map(toProblemJson) }),
+    warnings,
+    problems: status.problems?.map(toProblemJson),
     role: status.role,
     term: status.term,
     leader_id: status.leaderId,
     commit_index: status.commitIndex,
     applied_index: status.appliedIndex,
     scheduling: status.schedulingPaused ? 'paused' : 'running',
-    ...(pausedJobs.length === 0 ? {} : { paused_jobs: pausedJobs }),
+    paused_jobs: pausedJobs.length === 0 ? undefined : pausedJobs,
     limits: Object.fromEntries(Object.entries(status.limits ?? {}).map(([name, limit]) => [name, toLimitJson(limit)])),
     quotas: Object.fromEntries(Object.entries(status.quotas ?? {}).map(([name, quota]) => [name, toQuotaJson(quota)])),
     retention: toRetentionJson(status.retention),
@@ -136,7 +139,7 @@ export function toClusterStatusJson(node: SchedulerNode, host: HostProcessContro
   };
 }
 
-const toMemberJson = (member: ClusterStatus['members'][number]): Readonly<Record<string, unknown>> => ({
+const toMemberJson = (member: ClusterStatus['members'][number]): ResultOf<typeof memberSchema> => ({
   node_id: member.nodeId,
   instance: member.instance,
   kind: member.kind,
@@ -148,7 +151,7 @@ const toMemberJson = (member: ClusterStatus['members'][number]): Readonly<Record
   alive: member.alive,
 });
 
-const statusOperation: AdminOperation = {
+const statusOperation = defineOperation({
   name: 'status',
   access: 'read',
   scope: 'cluster',
@@ -157,9 +160,9 @@ const statusOperation: AdminOperation = {
   output: clusterStatusSchema,
   errors: [],
   run: async (_input, { node, host }) => adminSuccess(toClusterStatusJson(node, host)),
-};
+});
 
-const membersOperation: AdminOperation = {
+const membersOperation = defineOperation({
   name: 'members',
   access: 'read',
   scope: 'cluster',
@@ -168,39 +171,35 @@ const membersOperation: AdminOperation = {
   output: closedObject({ items: Type.Array(memberSchema) }),
   errors: [],
   run: async (_input, { node }) => adminSuccess({ items: node.status().members.map(toMemberJson) }),
-};
+});
 
-const auditOperation: AdminOperation = {
+const auditRecordSchema = closedObject({
+  at: Type.String({ description: 'When the operation was requested.' }),
+  by: Type.String({ description: 'Who requested it, such as `token:ci`.' }),
+  request_id: Type.String({
+    description: 'The id of the request. A repeated request with the same id is not executed again.',
+  }),
+  operation: Type.String({ description: 'The kind of the operation.' }),
+  details: Type.Unsafe<Record<string, unknown>>({ type: 'object', description: 'The parameters of the operation.' }),
+  outcome: nullableEnum(
+    ['done', 'refused', 'unknown'],
+    'Null while the operation is in progress, and also if the node that executed it was lost before the outcome was recorded.',
+  ),
+  reason: nullable('string', 'Why it was refused.'),
+  ended_at: nullable('string', 'When its outcome was recorded.'),
+});
+
+const auditOperation = defineOperation({
   name: 'audit',
   access: 'read',
   scope: 'cluster',
   summary:
     'List the operations that were requested and their outcomes, newest first, up to the last log entry that this node has applied',
   input: emptyInput,
-  output: closedObject({
-    items: Type.Array(
-      closedObject({
-        at: Type.String({ description: 'When the operation was requested.' }),
-        by: Type.String({ description: 'Who requested it, such as `token:ci`.' }),
-        request_id: Type.String({
-          description: 'The id of the request. A repeated request with the same id is not executed again.',
-        }),
-        operation: Type.String({ description: 'The kind of the operation.' }),
-        details: Type.Unsafe<unknown>({ type: 'object', description: 'The parameters of the operation.' }),
-        outcome: Type.Unsafe<string | null>({
-          type: ['string', 'null'],
-          enum: ['done', 'refused', 'unknown', null],
-          description:
-            'Null while the operation is in progress, and also if the node that executed it was lost before the outcome was recorded.',
-        }),
-        reason: nullable('string', 'Why it was refused.'),
-        ended_at: nullable('string', 'When its outcome was recorded.'),
-      }),
-    ),
-  }),
+  output: closedObject({ items: Type.Array(auditRecordSchema) }),
   errors: [],
   run: async (_input, { node }) => adminSuccess({ items: node.view('operations').map(toAuditRecordJson).toReversed() }),
-};
+});
 
 function toAuditRecordJson({
   atMs,
@@ -208,7 +207,7 @@ function toAuditRecordJson({
   requestId,
   operation,
   ended,
-}: OperationRecord): Readonly<Record<string, unknown>> {
+}: OperationRecord): ResultOf<typeof auditRecordSchema> {
   const { type, ...rest } = operation;
   const details = Object.entries(rest).map(([name, value]) => [toSnakeCase(name), value] as const);
   return {
@@ -234,7 +233,7 @@ export const createTraceHeader = (node: SchedulerNode, nodes: readonly string[])
   made: 'kept by a running node',
 });
 
-const readTraceOperation: AdminOperation = {
+const readTraceOperation = defineOperation({
   name: 'read-trace',
   access: 'read',
   exposesAllTasks: true,
@@ -264,8 +263,8 @@ const readTraceOperation: AdminOperation = {
     on: Type.Boolean({ description: 'Whether a trace is being recorded.' }),
     dropped: countSchema('The number of requested records that are no longer retained.'),
     newest: countSchema('The number of the newest record. If `items` ends before it, there are more records to read.'),
-    header: Type.Unsafe<unknown>({ type: 'object', description: 'The first line of a trace file.' }),
-    items: Type.Array(Type.Unsafe<unknown>({ type: 'object' }), { description: 'The trace records.' }),
+    header: Type.Unsafe<TraceHeader>({ type: 'object', description: 'The first line of a trace file.' }),
+    items: Type.Array(Type.Unsafe<TraceRecord>({ type: 'object' }), { description: 'The trace records.' }),
   }),
   errors: [],
   async run({ after, limit, watch_ms: watchMs }, { node }) {
@@ -280,12 +279,6 @@ const readTraceOperation: AdminOperation = {
       items: lines,
     });
   },
-};
+});
 
-export const readOperations: readonly AdminOperation[] = [
-  statusOperation,
-  membersOperation,
-  auditOperation,
-  historyOperation,
-  readTraceOperation,
-];
+export const readOperations = [statusOperation, membersOperation, auditOperation, historyOperation, readTraceOperation];

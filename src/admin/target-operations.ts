@@ -1,15 +1,14 @@
-import { type Static, Type } from 'typebox';
-import type { QueueBacklog, QueueStats, TargetStatus, TargetStatusList, WorkerBacklog } from '../rpc/target-status.ts';
+import { Type } from 'typebox';
+import type { QueueStats, TargetStatus, TargetStatusList, WorkerBacklog } from '../rpc/target-status.ts';
 import {
   JOB_HOLD_REASONS,
   type JobHoldReason,
   QUEUE_KINDS,
   type QueueKind,
   WAIT_REASONS,
-  type WaitReason,
 } from '../tasks/runs/queue-kinds.ts';
-import { type AdminOperation, adminSuccess, adminUnavailable } from './operation.ts';
-import { closedObject, countSchema, nullable, timestampSchema } from './schema-builders.ts';
+import { adminSuccess, adminUnavailable, defineOperation, type ResultOf } from './operation.ts';
+import { closedObject, countSchema, nullable, nullableEnum, timestampSchema } from './schema-builders.ts';
 
 /** Admin operations that list targets with their backlogs, and retry a target that is down. */
 
@@ -26,11 +25,6 @@ export const jobQueueFields = {
   ),
 };
 
-export const toJobQueueJson = ({ jobType, hold }: Pick<QueueStats, 'jobType' | 'hold'>) => ({
-  ...(jobType === undefined ? {} : { job: jobType }),
-  ...(hold === undefined ? {} : { hold }),
-});
-
 const queueSchema = closedObject({
   namespace: nullable('string', 'The namespace of its tasks. Null if they have none.'),
   limit: nullable('string', 'The limit that its tasks share. Null if they have none.'),
@@ -43,12 +37,10 @@ const queueSchema = closedObject({
   slow_path: Type.Boolean({ description: 'Whether it holds runs for paths whose last request was slow.' }),
   depth: Type.Integer({ minimum: 1, description: 'The number of due runs in it.' }),
   oldest_scheduled_at: timestampSchema('When its oldest run was due.'),
-  blocked_by: Type.Unsafe<WaitReason | null>({
-    type: ['string', 'null'],
-    enum: [...WAIT_REASONS, null],
-    description:
-      'What blocks the queue. Null if it only waits for its turn. `retry_budget` means that nothing succeeds on the route, so it gets at most 10 timed retries a second.',
-  }),
+  blocked_by: nullableEnum(
+    WAIT_REASONS,
+    'What blocks the queue. Null if it only waits for its turn. `retry_budget` means that nothing succeeds on the route, so it gets at most 10 timed retries a second.',
+  ),
   ...jobQueueFields,
 });
 const queuesSchema = Type.Array(queueSchema, { description: 'The largest queues, largest first.' });
@@ -132,18 +124,16 @@ const listSchema = closedObject({
 
 const toIsoOrNull = (atMs: number | null): string | null => (atMs === null ? null : new Date(atMs).toISOString());
 
-const toBacklogJson = ({ queued, queues }: QueueBacklog) => ({
-  queued,
-  queues: queues.map(({ namespace, limit, kind, isSlowPath, depth, oldestDueAtMs, blockedBy, ...job }) => ({
-    namespace,
-    limit,
-    kind,
-    slow_path: isSlowPath,
-    depth,
-    oldest_scheduled_at: new Date(oldestDueAtMs).toISOString(),
-    blocked_by: blockedBy,
-    ...toJobQueueJson(job),
-  })),
+const toQueueJson = (queue: Omit<QueueStats, 'target'>): ResultOf<typeof queueSchema> => ({
+  namespace: queue.namespace,
+  limit: queue.limit,
+  kind: queue.kind,
+  slow_path: queue.isSlowPath,
+  depth: queue.depth,
+  oldest_scheduled_at: new Date(queue.oldestDueAtMs).toISOString(),
+  blocked_by: queue.blockedBy,
+  job: queue.jobType,
+  hold: queue.hold,
 });
 
 const toWorkerJson = ({ depth, oldestDueAtMs, pollers, slots }: WorkerBacklog) => ({
@@ -153,28 +143,27 @@ const toWorkerJson = ({ depth, oldestDueAtMs, pollers, slots }: WorkerBacklog) =
   slots,
 });
 
-const toTargetListJson = ({ targets, overflow, isCut }: TargetStatusList): Static<typeof listSchema> => ({
-  items: targets.map(
-    ({ target, state, sinceMs, reason, waiting, oldestDueAtMs, concurrency, connected, worker, backlog }) => ({
-      target,
-      state,
-      since: toIsoOrNull(sinceMs),
-      reason,
-      waiting,
-      oldest_scheduled_at: toIsoOrNull(oldestDueAtMs),
-      concurrency,
-      ...(connected === undefined
-        ? {}
-        : { connected: { places: connected.places, since: new Date(connected.sinceMs).toISOString() } }),
-      ...(worker === undefined ? {} : { worker: toWorkerJson(worker) }),
-      ...(backlog === undefined ? {} : toBacklogJson(backlog)),
-    }),
-  ),
-  ...(overflow === undefined ? {} : { overflow: toBacklogJson(overflow) }),
+const toTargetJson = ({ connected, worker, backlog, ...status }: TargetStatus): ResultOf<typeof targetSchema> => ({
+  target: status.target,
+  state: status.state,
+  since: toIsoOrNull(status.sinceMs),
+  reason: status.reason,
+  waiting: status.waiting,
+  oldest_scheduled_at: toIsoOrNull(status.oldestDueAtMs),
+  concurrency: status.concurrency,
+  connected: connected && { places: connected.places, since: new Date(connected.sinceMs).toISOString() },
+  worker: worker && toWorkerJson(worker),
+  queued: backlog?.queued,
+  queues: backlog?.queues.map(toQueueJson),
+});
+
+const toTargetListJson = ({ targets, overflow, isCut }: TargetStatusList): ResultOf<typeof listSchema> => ({
+  items: targets.map(toTargetJson),
+  overflow: overflow && { queued: overflow.queued, queues: overflow.queues.map(toQueueJson) },
   more: isCut,
 });
 
-export const listTargetsOperation: AdminOperation = {
+export const listTargetsOperation = defineOperation({
   name: 'targets',
   access: 'read',
   exposesAllTasks: true,
@@ -190,11 +179,11 @@ export const listTargetsOperation: AdminOperation = {
     const [read] = await Promise.all([node.view('targets'), node.read('barrier')]);
     if (!read.ok) return adminUnavailable(read);
     const checks = Object.entries(node.view('healthChecks')).map(([prefix, url]) => ({ prefix, url }));
-    return adminSuccess({ ...toTargetListJson(read.value), ...(checks.length === 0 ? {} : { health_checks: checks }) });
+    return adminSuccess({ ...toTargetListJson(read.value), health_checks: checks.length === 0 ? undefined : checks });
   },
-};
+});
 
-export const retryTargetOperation: AdminOperation = {
+export const retryTargetOperation = defineOperation({
   name: 'retry-target',
   access: 'admin',
   role: 'editor',
@@ -215,4 +204,4 @@ export const retryTargetOperation: AdminOperation = {
     const retried = await node.retryTarget(String(url));
     return retried.ok ? adminSuccess(toTargetListJson(retried.value)) : adminUnavailable(retried);
   },
-};
+});

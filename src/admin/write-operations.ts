@@ -1,6 +1,6 @@
 import { type TProperties, Type } from 'typebox';
 import { ok, type Result, refused } from '../base/result.ts';
-import { OPERATION_REQUESTS } from '../cluster/admin/operations/catalog.ts';
+import { OPERATION_REQUESTS, type OperationRequestName } from '../cluster/admin/operations/catalog.ts';
 import type { OperationRequest } from '../cluster/admin/operations/definition.ts';
 import type { OperationOutcome } from '../rpc/outcomes.ts';
 import { TARGET_CONCURRENCY_MAX } from '../tasks/cluster/named-limits.ts';
@@ -15,11 +15,12 @@ import {
   type AdminContext,
   type AdminError,
   type AdminErrorCode,
-  type AdminOperation,
   type AdminOutcome,
   adminFailure,
   adminSuccess,
   adminUnavailable,
+  defineOperation,
+  type ResultOf,
 } from './operation.ts';
 import { closedObject } from './schema-builders.ts';
 
@@ -45,12 +46,10 @@ const submitOperation = (
   { node, requestContext, requestId }: AdminContext,
 ): Promise<OperationOutcome> => node.operate(operation, requestContext, requestId);
 
-function toAdminOutcome(outcome: OperationOutcome): AdminOutcome {
+function toAdminOutcome(outcome: OperationOutcome): AdminOutcome<ResultOf<typeof changedSchema>> {
   switch (outcome.outcome) {
-    case 'done': {
-      const { changed, warning } = outcome;
-      return adminSuccess(warning === undefined ? { changed } : { changed, warning });
-    }
+    case 'done':
+      return adminSuccess({ changed: outcome.changed, warning: outcome.warning });
     case 'refused':
       return adminFailure(outcome.code, outcome.message);
     case 'unavailable':
@@ -60,7 +59,7 @@ function toAdminOutcome(outcome: OperationOutcome): AdminOutcome {
   }
 }
 
-const runTaskOperation: AdminOperation = {
+const runTaskOperation = defineOperation({
   name: 'run-task',
   access: 'admin',
   role: 'editor',
@@ -110,9 +109,9 @@ const runTaskOperation: AdminOperation = {
         };
     }
   },
-};
+});
 
-export const setTargetOperation: AdminOperation = {
+export const setTargetOperation = defineOperation({
   name: 'set-target',
   access: 'admin',
   scope: 'cluster',
@@ -167,7 +166,7 @@ export const setTargetOperation: AdminOperation = {
     const warning = `${subject} applies to all of ${target}, not only to the path that you gave`;
     return toAdminOutcome(outcome.outcome === 'done' && ignoresPath ? { ...outcome, warning } : outcome);
   },
-};
+});
 
 function parseHealthCheck(
   prefixText: string,
@@ -181,13 +180,13 @@ function parseHealthCheck(
   return ok({ prefix: prefix.value, url: url.value });
 }
 
-function toAdminOperation(request: OperationRequest<ClusterOperation>): AdminOperation {
+function toAdminOperation(request: OperationRequest<ClusterOperation, OperationRequestName>) {
   const { name, summary, fields = {}, errors = [], toOperation } = request;
   const properties = Object.entries(fields).map(([field, { schema, isRequired }]) => [
     field,
     isRequired ? Type.Unsafe(schema) : Type.Optional(Type.Unsafe(schema)),
   ]);
-  return {
+  return defineOperation({
     name,
     access: 'admin',
     scope: 'cluster',
@@ -196,20 +195,16 @@ function toAdminOperation(request: OperationRequest<ClusterOperation>): AdminOpe
     output: changedSchema,
     errors: [...OPERATION_ERRORS, ...errors],
     run: async (input, context) => toAdminOutcome(await submitOperation(toOperation(input), context)),
-  };
+  });
 }
 
-export const writeOperations: readonly AdminOperation[] = [
-  ...OPERATION_REQUESTS.map(toAdminOperation),
-  setTargetOperation,
-  runTaskOperation,
-];
+export const writeOperations = [...OPERATION_REQUESTS.map(toAdminOperation), setTargetOperation, runTaskOperation];
 
 /**
  * A running cluster is never restored, because its log and its members hold everything that was acknowledged since the
  * backup. This operation only explains what to do instead.
  */
-export const restoreOperation: AdminOperation = {
+export const restoreOperation = defineOperation({
   name: 'restore',
   access: 'admin',
   scope: 'cluster',
@@ -223,4 +218,4 @@ export const restoreOperation: AdminOperation = {
       'live_restore_refused',
       "this cluster is running and would lose everything since the backup. Stop all its nodes, run 'xcron store restore FILE --data-dir NEW' for one of them, start it, and start the others with empty data directories and --join",
     ),
-};
+});

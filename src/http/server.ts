@@ -26,7 +26,9 @@ import {
 import { buildOpenApiDocument } from './openapi.ts';
 import type { TaskDefaults } from './requests/task-draft.ts';
 import { apiError } from './responses/api-error.ts';
-import type { ApiRoute } from './route.ts';
+import { stringifyAs } from './responses/checked-json.ts';
+import type { JsonText } from './responses/raw-json.ts';
+import { type ApiRoute, defineRoute } from './route.ts';
 import { API_ROUTES } from './routes/api-routes.ts';
 import { type BackupMetrics, createMetricsRegistry, createMetricsRoute } from './routes/monitoring/metrics.ts';
 import { readUiFiles } from './routes/ui-files.ts';
@@ -278,19 +280,20 @@ function buildRoutes(
     backups,
     certificateExpiresAtMs,
   });
-  let document: string | null = null;
-  const readOpenApi: ApiRoute = {
+  const documentSchema = Type.Object({});
+  let document: JsonText<object> | null = null;
+  const readOpenApi = defineRoute({
     id: 'readOpenApi',
     method: 'GET',
     path: '/openapi.json',
     summary: 'Get this OpenAPI document',
-    success: { status: 200, description: 'OpenAPI 3.1.', schema: Type.Object({}) },
+    success: { status: 200, description: 'OpenAPI 3.1.', schema: documentSchema },
     errors: [],
     handle() {
-      document ??= JSON.stringify(buildOpenApiDocument(routes, version, basePath));
+      document ??= stringifyAs(documentSchema, buildOpenApiDocument(routes, version, basePath));
       return { status: 200, body: document };
     },
-  };
+  });
   const routes: readonly ApiRoute[] = [...API_ROUTES, createMetricsRoute(registry), readOpenApi];
   return routes;
 }

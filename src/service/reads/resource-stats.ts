@@ -31,11 +31,15 @@ export interface PathStats extends RequestSummary {
   readonly path: string | null;
 }
 
+type Outage = TargetStatus & { readonly state: Exclude<TargetStatus['state'], 'up'> };
+
+const isOutage = (status: TargetStatus): status is Outage => status.state !== 'up';
+
 export interface TargetStats {
   readonly target: string;
   readonly state: TargetStatus['state'] | null;
   /** The origin itself and those of its paths that are not up. */
-  readonly outages: readonly TargetStatus[];
+  readonly outages: readonly Outage[];
   readonly tasks: number;
   readonly backlog: ResourceBacklog | null;
   readonly inFlight: number | null;
@@ -195,7 +199,7 @@ function buildTargetStats(snapshot: ResourceSnapshot, latency: PathLatencyReport
     return {
       target,
       state: isKnown ? (status?.state ?? 'up') : null,
-      outages: statuses.filter((one) => one.state !== 'up' && isVisible(one)),
+      outages: statuses.filter(isOutage).filter(isVisible),
       tasks: tasks?.tasks ?? 0,
       backlog: usage === undefined ? null : toBacklog(queuesByTarget.get(target)),
       inFlight: usage === undefined ? null : Math.max(0, claims.length - (usage.queuedAtSenders[target] ?? 0)),

@@ -13,7 +13,7 @@ import { SETTING_OPERATIONS } from './settings.ts';
 import { TOKEN_OPERATIONS } from './tokens.ts';
 
 /** Every operation that the audit log records. */
-const OPERATIONS: OperationTable = {
+const OPERATIONS = {
   ...MEMBER_OPERATIONS,
   ...SETTING_OPERATIONS,
   ...CALENDAR_OPERATIONS,
@@ -33,11 +33,15 @@ const OPERATIONS: OperationTable = {
     audit: ({ nodeId, on }, inflect) =>
       `${on ? inflect('start', 'started') : inflect('stop', 'stopped')} tracing consensus on ${nodeId}`,
   },
-};
+} satisfies OperationTable;
 
-export const OPERATION_REQUESTS: readonly OperationRequest<ClusterOperation>[] = Object.values(OPERATIONS).flatMap(
-  ({ request }) => request ?? [],
+const REQUESTS = Object.values(OPERATIONS).flatMap((definition) =>
+  'request' in definition ? [definition.request] : [],
 );
+
+export type OperationRequestName = (typeof REQUESTS)[number]['name'];
+
+export const OPERATION_REQUESTS: readonly OperationRequest<ClusterOperation, OperationRequestName>[] = REQUESTS;
 
 export const definitionOf = ({ type }: ClusterOperation): OperationDefinition<ClusterOperation> =>
   OPERATIONS[type] as OperationDefinition<ClusterOperation>;

@@ -33,9 +33,9 @@ export interface OperationDefinition<Operation> {
 /** Selects the infinitive or the past tense. */
 export type Inflector = (infinitive: string, past: string) => string;
 
-export interface OperationRequest<Operation> {
+export interface OperationRequest<Operation, Name extends string = string> {
   /** The last segment of the subject and of the path, and the name of the command. */
-  readonly name: string;
+  readonly name: Name;
   readonly summary: string;
   /** The description of the command. */
   readonly help: string;

@@ -218,7 +218,7 @@ export const MEMBER_OPERATIONS = {
       toOperation: (input) => ({ type: 'undrain-node', nodeId: String(input.node_id) }),
     },
   },
-} satisfies Partial<OperationTable>;
+} as const satisfies Partial<OperationTable>;
 
 const memberNotFound = (nodeId: string, members: readonly Member[]): OperationValidationResult =>
   refuse(

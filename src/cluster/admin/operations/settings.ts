@@ -330,7 +330,7 @@ export const SETTING_OPERATIONS = {
     validate: (operation, { meta }) => validateSetTarget(operation, meta),
     audit: describeTargetChange,
   },
-} satisfies Partial<OperationTable>;
+} as const satisfies Partial<OperationTable>;
 
 function validateSetRetention(changes: RetentionChanges, { retention }: StateMeta): OperationValidationResult {
   const problem =

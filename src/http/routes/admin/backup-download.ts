@@ -5,7 +5,7 @@ import type { OpenBackup } from '../../../recovery/backup-destination.ts';
 import { BACKUP_DOWNLOADS_MAX, BACKUP_IDLE_TIMEOUT_MS } from '../../../recovery/limits.ts';
 import { isCrossSiteRequest } from '../../auth/authenticate.ts';
 import { apiError } from '../../responses/api-error.ts';
-import type { ApiRoute, ResponseStream } from '../../route.ts';
+import { defineRoute, type ResponseStream } from '../../route.ts';
 
 const CONTENT_TYPE = 'application/vnd.sqlite3';
 const RESPONSE_HEAD = { status: 200, contentType: CONTENT_TYPE, headers: { 'cache-control': 'no-store' } };
@@ -13,7 +13,7 @@ const RESPONSE_HEAD = { status: 200, contentType: CONTENT_TYPE, headers: { 'cach
 /** The number of downloads in progress on each node. */
 const downloads = new WeakMap<SchedulerNode, number>();
 
-export const downloadBackupRoute: ApiRoute = {
+export const downloadBackupRoute = defineRoute({
   id: 'downloadBackup',
   method: 'GET',
   path: '/v1/backup',
@@ -63,7 +63,7 @@ export const downloadBackupRoute: ApiRoute = {
           .catch(() => to.destroy()),
     };
   },
-};
+});
 
 /** Sends the file at the pace of the client. Returns early if the client disconnects or stops reading. */
 async function sendBackup(backup: OpenBackup, to: ResponseStream, clock: Clock): Promise<void> {

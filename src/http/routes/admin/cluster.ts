@@ -1,27 +1,28 @@
 import { type TObject, type TSchema, Type } from 'typebox';
-import type { AdminError, AdminInput, AdminOperation } from '../../../admin/operation.ts';
+import type { AdminError, AdminInput, AdminOperation, CheckedOperation } from '../../../admin/operation.ts';
 import { ADMIN_OPERATIONS } from '../../../admin/operations.ts';
 import { clusterStatusSchema, toClusterStatusJson } from '../../../admin/read-operations.ts';
-import { closedObject } from '../../../admin/schema-builders.ts';
+import { closedObject, type JsonOf } from '../../../admin/schema-builders.ts';
 import { ok, type Result } from '../../../base/result.ts';
 import type { CommandId } from '../../../tasks/decide/command.ts';
 import { COMMAND_RESULT_RETENTION_MS } from '../../../tasks/limits.ts';
 import { buildIdempotencyKeyFormat, parseIdempotencyKey } from '../../requests/shared-parameters.ts';
 import { type ApiError, apiError, outcomeUnknownError, unavailableError } from '../../responses/api-error.ts';
+import { jsonResponse } from '../../responses/checked-json.ts';
 import { ERROR_CATALOGUE } from '../../responses/error-catalogue.ts';
-import type { ApiRequest, ApiRoute, HeaderParameter } from '../../route.ts';
+import { type ApiRequest, type ApiRoute, type CheckedRoute, defineRoute, type HeaderParameter } from '../../route.ts';
 
 /** /v1/cluster: the cluster status, and one route for each admin operation. */
 
-const readCluster: ApiRoute = {
+const readCluster = defineRoute({
   id: 'readCluster',
   method: 'GET',
   path: '/v1/cluster',
   summary: 'Read the state of the cluster, as this node sees it',
   success: { status: 200, description: 'The cluster.', schema: clusterStatusSchema },
   errors: [],
-  handle: (_request, { node, host }) => ({ status: 200, body: JSON.stringify(toClusterStatusJson(node, host)) }),
-};
+  handle: (_request, { node, host }) => jsonResponse(clusterStatusSchema, toClusterStatusJson(node, host)),
+});
 
 /**
  * The Idempotency-Key of admin operations. Unlike keys for new tasks, it is retained for a shorter time, and reuse is
@@ -33,11 +34,21 @@ const ADMIN_IDEMPOTENCY_HEADER: HeaderParameter = {
   form: buildIdempotencyKeyFormat(),
 };
 
-export function createAdminRoute(operation: AdminOperation): ApiRoute {
+type CamelCase<Name extends string> = Name extends `${infer Head}-${infer Tail}`
+  ? `${Head}${Capitalize<CamelCase<Tail>>}`
+  : Name;
+
+/** The route of each operation in a union. It sends the result, which `defineOperation` has checked. */
+type AdminRoute<Operation> =
+  Operation extends CheckedOperation<infer Name, infer Output>
+    ? CheckedRoute<`${CamelCase<Name>}Cluster`, JsonOf<Output>>
+    : never;
+
+export function createAdminRoute<Operation extends AdminOperation>(operation: Operation): AdminRoute<Operation> {
   const { name, access, summary, input, output, errors } = operation;
   const isRead = access === 'read';
   const hasInput = Object.keys(input.properties).length > 0;
-  return {
+  const route: ApiRoute = {
     id: `${camelCase(name)}Cluster`,
     method: isRead ? 'GET' : 'POST',
     path: `/v1/cluster/${name}`,
@@ -71,6 +82,7 @@ export function createAdminRoute(operation: AdminOperation): ApiRoute {
       return outcome.ok ? { status: 200, body: JSON.stringify(outcome.result) } : toApiError(outcome.error);
     },
   };
+  return route as AdminRoute<Operation>;
 }
 
 function deriveCommandId({ headers, json }: ApiRequest, { name }: AdminOperation): Result<CommandId | null, ApiError> {
@@ -111,7 +123,7 @@ function parseQueryInput(query: Readonly<Record<string, string>>, input: TObject
   return Object.fromEntries(numbers);
 }
 
-export const clusterRoutes: readonly ApiRoute[] = [
+export const clusterRoutes = [
   readCluster,
-  ...ADMIN_OPERATIONS.filter(({ name }) => name !== 'status').map(createAdminRoute),
+  ...ADMIN_OPERATIONS.filter((operation) => operation.name !== 'status').map(createAdminRoute),
 ];

@@ -3,24 +3,43 @@ import { closedObject, nullable } from '../../../admin/schema-builders.ts';
 import { dependsOnTaskId } from '../../../schedule/preview.ts';
 import { isBatchFull } from '../../../tasks/callbacks/large-bodies.ts';
 import { toLimitJson } from '../../../tasks/cluster/named-limits.ts';
+import { toQuotaJson } from '../../../tasks/cluster/quotas.ts';
 import { getImplicitAnchorMs, getSeed, listUnexportedState } from '../../../tasks/decide/initial-state.ts';
 import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification.ts';
 import { toRetentionJson } from '../../../tasks/retention/retention-policy.ts';
 import { parseTaskId, type Task } from '../../../tasks/task.ts';
 import { type InitialStateJson, initialStateSchema } from '../../requests/initial-state.ts';
 import { fieldError, unavailableError } from '../../responses/api-error.ts';
+import { type BodyOf, jsonResponse, pageResponse } from '../../responses/checked-json.ts';
 import { RawJson } from '../../responses/raw-json.ts';
 import { taskSchema } from '../../responses/schemas.ts';
 import { serializeTask } from '../../responses/task-json.ts';
-import type { ApiRoute } from '../../route.ts';
+import { defineRoute } from '../../route.ts';
 import { calendarFields, toCalendarJson } from '../calendars/calendar-json.ts';
 
 /** /v1/installation: the settings and tasks of all namespaces, for `xcron export --all` and `xcron apply`. */
 
-const inputOf = (operation: string) =>
-  Type.Unsafe<object>({ type: 'object', description: `The input of \`POST /v1/cluster/${operation}\`.` });
+const inputOf = <Input>(operation: string) =>
+  Type.Unsafe<Input>({ type: 'object', description: `The input of \`POST /v1/cluster/${operation}\`.` });
 
-const readInstallation: ApiRoute = {
+type LimitInput = { name: string } & ReturnType<typeof toLimitJson>;
+type ConcurrencyInput = { url: string; concurrency: number };
+type HealthCheckInput = { url: string; health_check: string };
+type QuotaInput = { namespace: string } & ReturnType<typeof toQuotaJson>;
+
+const installationSchema = closedObject({
+  calendars: Type.Array(closedObject(calendarFields), { description: 'All calendars.' }),
+  limits: Type.Array(inputOf<LimitInput>('set-limit'), { description: 'The named limits.' }),
+  targets: Type.Array(inputOf<ConcurrencyInput>('set-target'), { description: 'The concurrency of targets.' }),
+  health_checks: Type.Array(inputOf<HealthCheckInput>('set-target'), {
+    description: 'The health checks of URL prefixes.',
+  }),
+  quotas: Type.Array(inputOf<QuotaInput>('set-quota'), { description: 'The quotas of namespaces.' }),
+  retention: inputOf<ReturnType<typeof toRetentionJson>>('set-retention'),
+  scheduling_paused: Type.Boolean({ description: 'Whether all scheduling is paused.' }),
+});
+
+const readInstallation = defineRoute({
   id: 'readInstallation',
   method: 'GET',
   path: '/v1/installation',
@@ -29,15 +48,7 @@ const readInstallation: ApiRoute = {
   success: {
     status: 200,
     description: 'The settings. Each list is sorted.',
-    schema: closedObject({
-      calendars: Type.Array(closedObject(calendarFields), { description: 'All calendars.' }),
-      limits: Type.Array(inputOf('set-limit'), { description: 'The named limits.' }),
-      targets: Type.Array(inputOf('set-target'), { description: 'The concurrency of targets.' }),
-      health_checks: Type.Array(inputOf('set-target'), { description: 'The health checks of URL prefixes.' }),
-      quotas: Type.Array(inputOf('set-quota'), { description: 'The quotas of namespaces.' }),
-      retention: inputOf('set-retention'),
-      scheduling_paused: Type.Boolean({ description: 'Whether all scheduling is paused.' }),
-    }),
+    schema: installationSchema,
   },
   errors: [],
   async handle(_request, { node }) {
@@ -45,26 +56,33 @@ const readInstallation: ApiRoute = {
     const barrier = await node.read('barrier');
     if (!barrier.ok) return unavailableError(barrier.reason, barrier.retryAfterMs);
     const { limits = {}, targets = {}, quotas = {}, retention, schedulingPaused } = node.status();
-    const body = {
+    return jsonResponse(installationSchema, {
       calendars: Object.entries(node.view('calendars').days).map(([name, stored]) => toCalendarJson(name, stored)),
       limits: Object.entries(limits).map(([name, limit]) => ({ name, ...toLimitJson(limit) })),
       targets: Object.entries(targets).map(([url, { concurrency }]) => ({ url, concurrency })),
       health_checks: Object.entries(node.view('healthChecks')).map(([url, check]) => ({ url, health_check: check })),
-      quotas: Object.entries(quotas).map(([namespace, { tasks = null, inFlight = null }]) => ({
-        namespace,
-        tasks,
-        in_flight: inFlight,
-      })),
+      quotas: Object.entries(quotas).map(([namespace, quota]) => ({ namespace, ...toQuotaJson(quota) })),
       retention: toRetentionJson(retention),
       scheduling_paused: schedulingPaused,
-    };
-    return { status: 200, body: JSON.stringify(body) };
+    });
   },
-};
+});
 
 const TASKS_SCANNED_PER_PAGE = 200;
 
-const listInstallationTasks: ApiRoute = {
+const exportedTaskSchema = closedObject({
+  task: taskSchema,
+  initial: initialStateSchema,
+  has_next_run: Type.Boolean({ description: 'False if the last run of the task has started.' }),
+  not_exported: Type.Array(Type.String(), { description: 'Pending state that `initial` does not hold.' }),
+});
+
+const exportPageSchema = closedObject({
+  items: Type.Array(exportedTaskSchema),
+  next_cursor: nullable('string', 'Null on the last page.'),
+});
+
+const listInstallationTasks = defineRoute({
   id: 'listInstallationTasks',
   method: 'GET',
   path: '/v1/installation/tasks',
@@ -76,17 +94,7 @@ const listInstallationTasks: ApiRoute = {
   success: {
     status: 200,
     description: 'One page, without notification tasks. A page can be empty even if more tasks follow.',
-    schema: closedObject({
-      items: Type.Array(
-        closedObject({
-          task: taskSchema,
-          initial: initialStateSchema,
-          has_next_run: Type.Boolean({ description: 'False if the last run of the task has started.' }),
-          not_exported: Type.Array(Type.String(), { description: 'Pending state that `initial` does not hold.' }),
-        }),
-      ),
-      next_cursor: nullable('string', 'Null on the last page.'),
-    }),
+    schema: exportPageSchema,
   },
   errors: ['cursor_refused'],
   async handle({ query: { cursor }, signal }, { node, clock }) {
@@ -99,16 +107,18 @@ const listInstallationTasks: ApiRoute = {
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const items = read.value
       .filter(({ finishedAtMs, definition }) => finishedAtMs === null && !definition.tags.includes(NOTIFICATION_TAG))
-      .map((task) => ({
-        task: new RawJson(serializeTask(task, undefined, null)),
-        initial: toInitialStateJson(task),
-        has_next_run: task.nextAtMs !== null,
-        not_exported: listUnexportedState(task, clock.nowMs()),
-      }));
+      .map(
+        (task): BodyOf<typeof exportedTaskSchema> => ({
+          task: new RawJson(serializeTask(task, undefined, null)),
+          initial: toInitialStateJson(task),
+          has_next_run: task.nextAtMs !== null,
+          not_exported: listUnexportedState(task, clock.nowMs()),
+        }),
+      );
     const last = isBatchFull(read.value, TASKS_SCANNED_PER_PAGE) ? read.value.at(-1) : undefined;
-    return { page: { items }, nextCursor: last?.taskId ?? null };
+    return pageResponse(exportPageSchema, { items }, last?.taskId ?? null);
   },
-};
+});
 
 function toInitialStateJson({ taskId, state, scheduledRuns = 0, definition }: Task): InitialStateJson {
   const { schedule, maxRuns } = definition;
@@ -122,4 +132,4 @@ function toInitialStateJson({ taskId, state, scheduledRuns = 0, definition }: Ta
   };
 }
 
-export const installationRoutes: readonly ApiRoute[] = [readInstallation, listInstallationTasks];
+export const installationRoutes = [readInstallation, listInstallationTasks];

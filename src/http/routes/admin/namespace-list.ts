@@ -3,9 +3,22 @@ import { closedObject, countSchema } from '../../../admin/schema-builders.ts';
 import { NAMESPACE_LIST_MAX } from '../../limits.ts';
 import { consistencyQuerySchema, parseConsistency } from '../../requests/shared-parameters.ts';
 import { unavailableError } from '../../responses/api-error.ts';
-import type { ApiRoute } from '../../route.ts';
+import { jsonResponse } from '../../responses/checked-json.ts';
+import { defineRoute } from '../../route.ts';
 
-export const listNamespacesRoute: ApiRoute = {
+const namespaceListSchema = closedObject({
+  items: Type.Array(
+    closedObject({
+      name: Type.String({ description: 'The name of the namespace.' }),
+      tasks: countSchema('The number of its scheduled and paused tasks.'),
+    }),
+  ),
+  complete: Type.Boolean({
+    description: 'False if there are too many namespaces to list or tasks to count. `tasks` is then a lower bound.',
+  }),
+});
+
+export const listNamespacesRoute = defineRoute({
   id: 'listNamespaces',
   method: 'GET',
   path: '/v1/namespaces',
@@ -14,17 +27,7 @@ export const listNamespacesRoute: ApiRoute = {
   success: {
     status: 200,
     description: `Up to ${NAMESPACE_LIST_MAX} namespaces, sorted by name.`,
-    schema: closedObject({
-      items: Type.Array(
-        closedObject({
-          name: Type.String({ description: 'The name of the namespace.' }),
-          tasks: countSchema('The number of its scheduled and paused tasks.'),
-        }),
-      ),
-      complete: Type.Boolean({
-        description: 'False if there are too many namespaces to list or tasks to count. `tasks` is then a lower bound.',
-      }),
-    }),
+    schema: namespaceListSchema,
   },
   errors: [],
   async handle({ query, signal }, { node, caller }) {
@@ -37,6 +40,6 @@ export const listNamespacesRoute: ApiRoute = {
     const own = caller.namespace === null ? [] : [caller.namespace];
     const names = [...new Set([...own, ...indexed.value, ...counts.keys()])].sort();
     const items = names.slice(0, NAMESPACE_LIST_MAX).map((name) => ({ name, tasks: counts.get(name) ?? 0 }));
-    return { status: 200, body: JSON.stringify({ items, complete: isComplete && items.length === names.length }) };
+    return jsonResponse(namespaceListSchema, { items, complete: isComplete && items.length === names.length });
   },
-};
+});

@@ -1,7 +1,8 @@
 import { closedObject, nullable } from '../../../admin/schema-builders.ts';
 import { consistencyQuerySchema, parseConsistency } from '../../requests/shared-parameters.ts';
 import { apiError, unavailableError } from '../../responses/api-error.ts';
-import type { ApiRoute } from '../../route.ts';
+import { jsonResponse } from '../../responses/checked-json.ts';
+import { defineRoute } from '../../route.ts';
 
 const usageSchema = (subject: string) =>
   closedObject({
@@ -9,7 +10,12 @@ const usageSchema = (subject: string) =>
     used: nullable('integer', `The current number of ${subject}. Null if there is no quota.`),
   });
 
-export const readQuotaRoute: ApiRoute = {
+const quotaSchema = closedObject({
+  tasks: usageSchema('unfinished tasks'),
+  in_flight: usageSchema('requests in flight'),
+});
+
+export const readQuotaRoute = defineRoute({
   id: 'readQuota',
   method: 'GET',
   path: '/v1/namespaces/{namespace}/quota',
@@ -18,7 +24,7 @@ export const readQuotaRoute: ApiRoute = {
   success: {
     status: 200,
     description: 'The quotas. Only an operator can change them, with `POST /v1/cluster/set-quota`.',
-    schema: closedObject({ tasks: usageSchema('unfinished tasks'), in_flight: usageSchema('requests in flight') }),
+    schema: quotaSchema,
   },
   errors: [],
   async handle({ params: { namespace = '' }, query, signal }, { node, caller }) {
@@ -31,7 +37,9 @@ export const readQuotaRoute: ApiRoute = {
     const running = inFlight === null ? null : await node.read('running', undefined, { consistency: 'stale', signal });
     if (running?.ok === false) return unavailableError(running.reason, running.retryAfterMs);
     const requests = running?.value.runs.filter(({ execution }) => execution.state !== 'running').length ?? null;
-    const body = { tasks: { quota: tasks, used: unfinishedTasks }, in_flight: { quota: inFlight, used: requests } };
-    return { status: 200, body: JSON.stringify(body) };
+    return jsonResponse(quotaSchema, {
+      tasks: { quota: tasks, used: unfinishedTasks },
+      in_flight: { quota: inFlight, used: requests },
+    });
   },
-};
+});

@@ -2,11 +2,12 @@ import { Type } from 'typebox';
 import { nullable, timestampSchema } from '../../../admin/schema-builders.ts';
 import { formatAttemptKey } from '../../../delivery/in-flight-attempts.ts';
 import { hasOpenAttempt } from '../../../tasks/execution.ts';
-import type { MemberActors } from '../../../trace/actor-snapshot.ts';
+import type { ActorContext, MemberActors } from '../../../trace/actor-snapshot.ts';
 import { findTaskId } from '../../requests/task-lookup.ts';
 import { apiError, unavailableError } from '../../responses/api-error.ts';
+import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
 import { toTimestamp } from '../../responses/task-json.ts';
-import type { ApiRoute } from '../../route.ts';
+import { defineRoute } from '../../route.ts';
 
 /** Routes for the state machine actors that exist only in the memory of a node. */
 
@@ -23,7 +24,7 @@ const actorSchema = Type.Object({
   machine: Type.String({ description: 'The name of the state machine.' }),
   state: Type.String({ description: 'The current state.' }),
   active: Type.Boolean({ description: 'False once the actor has reached a final state.' }),
-  context: Type.Unsafe<unknown>({
+  context: Type.Unsafe<ActorContext>({
     type: 'object',
     description:
       'The context of the actor. For an `attempt`, `rate_limit` names the limit that delays it on its sender.',
@@ -33,26 +34,25 @@ const actorSchema = Type.Object({
   }),
 });
 
-const memberListSchema = Type.Object({
-  items: Type.Array(
-    Type.Object({
-      node_id: Type.String({ description: 'The id of the member.' }),
-      status: Type.Unsafe<MemberActors['status']>({
-        type: 'string',
-        enum: ['ok', 'unreachable', 'unsupported'],
-        description:
-          '`unreachable`: the member did not respond in time. `unsupported`: it was not queried, because the cluster has a member of an older version.',
-      }),
-      actors: Type.Array(actorSchema, {
-        description:
-          'The newest actor of each machine that has run in this process. For an unreachable member, this is its last report if it was shutting down, and otherwise empty.',
-      }),
-    }),
-    { description: 'One entry per queried member.' },
-  ),
+const memberSchema = Type.Object({
+  node_id: Type.String({ description: 'The id of the member.' }),
+  status: Type.Unsafe<MemberActors['status']>({
+    type: 'string',
+    enum: ['ok', 'unreachable', 'unsupported'],
+    description:
+      '`unreachable`: the member did not respond in time. `unsupported`: it was not queried, because the cluster has a member of an older version.',
+  }),
+  actors: Type.Array(actorSchema, {
+    description:
+      'The newest actor of each machine that has run in this process. For an unreachable member, this is its last report if it was shutting down, and otherwise empty.',
+  }),
 });
 
-const toMemberJson = (nodeId: string, member: MemberActors) => ({
+const memberListSchema = Type.Object({
+  items: Type.Array(memberSchema, { description: 'One entry per queried member.' }),
+});
+
+const toMemberJson = (nodeId: string, member: MemberActors): BodyOf<typeof memberSchema> => ({
   node_id: nodeId,
   status: member.status,
   actors: (member.actors ?? []).map(({ machine, state, isActive, context, transitions }) => ({
@@ -64,7 +64,7 @@ const toMemberJson = (nodeId: string, member: MemberActors) => ({
   })),
 });
 
-const listNodeActors: ApiRoute = {
+const listNodeActors = defineRoute({
   id: 'listNodeActors',
   method: 'GET',
   path: '/v1/debug/actors',
@@ -77,13 +77,13 @@ const listNodeActors: ApiRoute = {
     const items = await Promise.all(
       nodeIds.map(async (id) => toMemberJson(id, await node.view('actors', { nodeId: id, attemptKey: null }))),
     );
-    return { status: 200, body: JSON.stringify({ items }) };
+    return jsonResponse(memberListSchema, { items });
   },
-};
+});
 
 const UNKNOWN_RUN = apiError('execution_not_found', 'this task has no run with the number in the path');
 
-const readAttemptActor: ApiRoute = {
+const readAttemptActor = defineRoute({
   id: 'readAttemptActor',
   method: 'GET',
   path: '/v1/debug/actors/{task_id}/{run}',
@@ -103,13 +103,13 @@ const readAttemptActor: ApiRoute = {
     const execution = read.value;
     if (execution === undefined) return UNKNOWN_RUN;
     const attempt = hasOpenAttempt(execution) ? execution.attempts.at(-1) : undefined;
-    if (attempt === undefined) return { status: 200, body: '{"items":[]}' };
+    if (attempt === undefined) return jsonResponse(memberListSchema, { items: [] });
     const key = formatAttemptKey({ taskId, run: execution.run, attempt: attempt.number });
     const items = [
       toMemberJson(attempt.nodeId, await node.view('actors', { nodeId: attempt.nodeId, attemptKey: key })),
     ];
-    return { status: 200, body: JSON.stringify({ items }) };
+    return jsonResponse(memberListSchema, { items });
   },
-};
+});
 
-export const actorRoutes: readonly ApiRoute[] = [listNodeActors, readAttemptActor];
+export const actorRoutes = [listNodeActors, readAttemptActor];

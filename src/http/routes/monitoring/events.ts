@@ -17,13 +17,13 @@ import {
 } from '../../limits.ts';
 import { resolveTaskId, taskNotFoundError } from '../../requests/task-lookup.ts';
 import { type ApiError, apiError, unavailableError } from '../../responses/api-error.ts';
-import type { ApiRequest, ApiRoute, ResponseStream } from '../../route.ts';
+import { type ApiRequest, defineRoute, type ResponseStream } from '../../route.ts';
 
 /** /v1/events: the live event stream of the cluster. */
 
 const EVENT_KIND_PATTERN = `(${EVENT_KINDS.join('|')})`;
 
-const readEvents: ApiRoute = {
+const readEvents = defineRoute({
   id: 'readEvents',
   method: 'GET',
   path: '/v1/events',
@@ -77,7 +77,7 @@ const readEvents: ApiRoute = {
       stream: (output) => stream.start(subscribed.value, output),
     };
   },
-};
+});
 
 function parseResumePosition({ query, headers }: ApiRequest): EventStartPosition {
   // A browser that reconnects repeats the original URL, but sends the newer id in this header.
@@ -123,7 +123,7 @@ const subscriberLimitError = (limit: number, scope: string): ApiError => ({
 const eventIdRefused = (detail: string): ApiError =>
   apiError('event_id_refused', detail, [{ path: '/after', message: 'must be the id of an event, or oldest' }]);
 
-export const eventRoutes: readonly ApiRoute[] = [readEvents];
+export const eventRoutes = [readEvents];
 
 /**
  * Streams the event feed to one subscriber of `/v1/events` as Server-Sent Events (WHATWG HTML §9.2).

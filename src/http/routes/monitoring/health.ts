@@ -1,26 +1,25 @@
 import { Type } from 'typebox';
 import { toPublicHealth } from '../../../node/health.ts';
+import { jsonResponse } from '../../responses/checked-json.ts';
 import { healthSchema } from '../../responses/schemas.ts';
-import type { ApiRoute } from '../../route.ts';
+import { defineRoute } from '../../route.ts';
 
 /** Liveness and readiness probes. They need no token and are cheap. */
 
-const livez: ApiRoute = {
+const livenessSchema = Type.Object({ live: Type.Boolean({ description: 'Always true.' }) });
+
+const livez = defineRoute({
   id: 'readLiveness',
   method: 'GET',
   path: '/livez',
   summary: 'Check whether the process is alive; no response means that it is not',
   isPublic: true,
-  success: {
-    status: 200,
-    description: 'The process is alive.',
-    schema: Type.Object({ live: Type.Boolean({ description: 'Always true.' }) }),
-  },
+  success: { status: 200, description: 'The process is alive.', schema: livenessSchema },
   errors: [],
-  handle: () => ({ status: 200, body: '{"live":true}' }),
-};
+  handle: () => jsonResponse(livenessSchema, { live: true }),
+});
 
-const readyz: ApiRoute = {
+const readyz = defineRoute({
   id: 'readReadiness',
   method: 'GET',
   path: '/readyz',
@@ -35,8 +34,8 @@ const readyz: ApiRoute = {
   handle({ isTrusted }, { node }) {
     const health = node.health();
     const { ready, state, reason, warnings } = isTrusted?.() === true ? health : toPublicHealth(health);
-    return { status: ready ? 200 : 503, body: JSON.stringify({ ready, state, reason, warnings }) };
+    return jsonResponse(healthSchema, { ready, state, reason, warnings }, ready ? 200 : 503);
   },
-};
+});
 
-export const healthRoutes: readonly ApiRoute[] = [livez, readyz];
+export const healthRoutes = [livez, readyz];

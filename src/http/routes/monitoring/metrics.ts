@@ -7,7 +7,7 @@ import type { NodeMetrics } from '../../../observability/metrics.ts';
 import type { QueueMetrics } from '../../../observability/queue-metrics.ts';
 import type { WorkerMetrics } from '../../../observability/worker-backlog.ts';
 import { stripCalendarNamespace } from '../../../schedule/calendars.ts';
-import type { ApiRoute } from '../../route.ts';
+import { type CheckedRoute, defineRoute } from '../../route.ts';
 import { registerProcessMetrics } from './process-metrics.ts';
 
 /**
@@ -402,8 +402,8 @@ function registerMetric(
   registry.registerMetric(metric as unknown as Metric);
 }
 
-export function createMetricsRoute(registry: Registry): ApiRoute {
-  return {
+export function createMetricsRoute(registry: Registry): CheckedRoute {
+  return defineRoute({
     id: 'readMetrics',
     method: 'GET',
     path: '/metrics',
@@ -419,5 +419,5 @@ export function createMetricsRoute(registry: Registry): ApiRoute {
     async handle() {
       return { status: 200, body: await registry.metrics(), contentType: registry.contentType };
     },
-  };
+  });
 }

@@ -3,6 +3,7 @@ import { machines } from '../../../../machines/all.ts';
 import { createTraceHeader } from '../../../admin/read-operations.ts';
 import { closedObject, countSchema, optionalText, timestampSchema } from '../../../admin/schema-builders.ts';
 import { ok, type Result, refused } from '../../../base/result.ts';
+import type { StepRecord, TraceHeader, TransitionRecord } from '../../../trace/format.ts';
 import { mergeByTime } from '../../../trace/merge-by-time.ts';
 import type { TraceCursor, TracePage, TraceTimeRange } from '../../../trace/trace-page.ts';
 import type { TraceQuery } from '../../../trace/trace-query.ts';
@@ -10,7 +11,8 @@ import { isCrossSiteRequest } from '../../auth/authenticate.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../../requests/task-draft.ts';
 import { enumSchema, instantSchema } from '../../requests/task-schema.ts';
 import { type ApiError, apiError, fieldError } from '../../responses/api-error.ts';
-import type { ApiRequest, ApiRoute } from '../../route.ts';
+import { type BodyOf, stringifyAs } from '../../responses/checked-json.ts';
+import { type ApiRequest, defineRoute } from '../../route.ts';
 
 /**
  * The consensus trace of all members. A client polls at its own pace with the cursor from its last response, so a slow
@@ -20,7 +22,43 @@ import type { ApiRequest, ApiRoute } from '../../route.ts';
 const NODES_MAX = 64;
 const TARGET_CHARS_MAX = 2_048;
 
-export const clusterTraceRoute: ApiRoute = {
+const memberSchema = Type.Object({
+  node_id: Type.String({ description: 'The id of the member.' }),
+  answered: Type.Boolean({ description: 'Whether the member responded in time.' }),
+  skipped: countSchema('The number of its records that were skipped because they did not fit into one response.'),
+  restarted: Type.Boolean({ description: 'Whether the member has restarted since the last request.' }),
+  last_heartbeat: Type.Optional(
+    Type.Unsafe<StepRecord>({
+      type: 'object',
+      description: 'Its newest record, if a filter omitted it as a heartbeat. It has the state of an idle member.',
+    }),
+  ),
+  elections_complete: Type.Optional(
+    Type.Object(
+      {
+        from: timestampSchema('The start of that part.'),
+        to: timestampSchema('The end of that part.'),
+      },
+      {
+        description:
+          'The part of the time range for which `items` has every election message that the member sent or received.',
+      },
+    ),
+  ),
+});
+
+type MemberJson = BodyOf<typeof memberSchema>;
+
+const traceSchema = Type.Object({
+  header: Type.Unsafe<TraceHeader>({ type: 'object', description: 'The first line of a trace file.' }),
+  cursor: Type.String({ description: 'Send it as `after` to get the records that follow.' }),
+  nodes: Type.Array(memberSchema),
+  items: Type.Array(Type.Unsafe<StepRecord | TransitionRecord>({ type: 'object' }), {
+    description: 'The new records of all members.',
+  }),
+});
+
+export const clusterTraceRoute = defineRoute({
   id: 'readTrace',
   method: 'GET',
   path: '/v1/debug/trace',
@@ -60,40 +98,7 @@ export const clusterTraceRoute: ApiRoute = {
   success: {
     status: 200,
     description: 'The header and the new records of the trace, and whether each member responded.',
-    schema: Type.Object({
-      header: Type.Unsafe<unknown>({ type: 'object', description: 'The first line of a trace file.' }),
-      cursor: Type.String({ description: 'Send it as `after` to get the records that follow.' }),
-      nodes: Type.Array(
-        Type.Object({
-          node_id: Type.String({ description: 'The id of the member.' }),
-          answered: Type.Boolean({ description: 'Whether the member responded in time.' }),
-          skipped: countSchema(
-            'The number of its records that were skipped because they did not fit into one response.',
-          ),
-          restarted: Type.Boolean({ description: 'Whether the member has restarted since the last request.' }),
-          last_heartbeat: Type.Optional(
-            Type.Unsafe<unknown>({
-              type: 'object',
-              description:
-                'Its newest record, if a filter omitted it as a heartbeat. It has the state of an idle member.',
-            }),
-          ),
-          elections_complete: Type.Optional(
-            Type.Object(
-              {
-                from: timestampSchema('The start of that part.'),
-                to: timestampSchema('The end of that part.'),
-              },
-              {
-                description:
-                  'The part of the time range for which `items` has every election message that the member sent or received.',
-              },
-            ),
-          ),
-        }),
-      ),
-      items: Type.Array(Type.Unsafe<unknown>({ type: 'object' }), { description: 'The new records of all members.' }),
-    }),
+    schema: traceSchema,
   },
   errors: ['cursor_refused'],
   async handle({ query, headers }, { node }) {
@@ -114,7 +119,7 @@ export const clusterTraceRoute: ApiRoute = {
         node.view('trace', { nodeId, cursor: positions.get(nodeId) ?? null, span: span?.value, query: filters }),
       ),
     );
-    const nodes = nodeIds.map((nodeId, at) => {
+    const nodes = nodeIds.map((nodeId, at): MemberJson => {
       const page = pages[at] ?? null;
       // Historical records are numbered separately, so they do not advance the cursor.
       if (span !== undefined)
@@ -138,11 +143,11 @@ export const clusterTraceRoute: ApiRoute = {
     });
     const items = mergeByTime(pages.map((page) => page?.lines ?? []));
     const header = createTraceHeader(node, nodeIds);
-    return { status: 200, body: JSON.stringify({ header, cursor: formatCursor(positions), nodes, items }) };
+    return { status: 200, body: stringifyAs(traceSchema, { header, cursor: formatCursor(positions), nodes, items }) };
   },
-};
+});
 
-function toOptionalFields(page: TracePage | null): Readonly<Record<string, unknown>> {
+function toOptionalFields(page: TracePage | null): Pick<MemberJson, 'last_heartbeat' | 'elections_complete'> {
   const range = page?.electionsComplete;
   return {
     last_heartbeat: page?.lastHeartbeat,
