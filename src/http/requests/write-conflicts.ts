@@ -4,10 +4,10 @@ import { type ApiError, apiError, submitOutcomeToApiError } from '../responses/a
 import type { ApiResponse } from '../route.ts';
 
 /** Optimistic concurrency: `readAndWrite` is repeated while the task changes between its read and its write. */
-export async function retryOnConflict(
-  readAndWrite: (attempt: number) => Promise<ApiResponse | ApiError | 'conflict'>,
+export async function retryOnConflict<Body>(
+  readAndWrite: (attempt: number) => Promise<ApiResponse<Body> | ApiError | 'conflict'>,
   contendedMessage = `the request conflicted with concurrent changes ${UPDATE_ATTEMPTS_MAX} times; try again`,
-): Promise<ApiResponse | ApiError> {
+): Promise<ApiResponse<Body> | ApiError> {
   for (let attempt = 0; attempt < UPDATE_ATTEMPTS_MAX; attempt += 1) {
     const result = await readAndWrite(attempt);
     if (result !== 'conflict') return result;

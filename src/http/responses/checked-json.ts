@@ -1,7 +1,7 @@
 import type { TSchema } from 'typebox';
 import type { JsonOf } from '../../admin/schema-builders.ts';
 import type { ApiResponse, PageResponse } from '../route.ts';
-import { type JsonText, type RawJson, serializeJson } from './raw-json.ts';
+import { type JsonText, type RawJson, serializeJson, serializeMembers } from './raw-json.ts';
 
 /**
  * The functions that build response bodies. The schema argument is only for the compiler, which checks the value against
@@ -33,3 +33,13 @@ export const serializeAs = <Schema extends TSchema>(_schema: Schema, value: NoIn
 /** For hot paths, because it does not search the value for `RawJson`. The value must contain none. */
 export const stringifyAs = <Schema extends TSchema>(_schema: Schema, value: NoInfer<BodyOf<Schema>>) =>
   JSON.stringify(value) as JsonText<JsonOf<Schema>>;
+
+/** Adds members to a serialized object that has at least one. */
+export function appendMembers<Schema extends TSchema>(
+  _schema: Schema,
+  json: NoInfer<JsonText<JsonOf<Schema>>>,
+  members: NoInfer<Partial<BodyOf<Schema>>>,
+) {
+  const added = serializeMembers(members);
+  return (added === '' ? json : `${json.slice(0, -1)},${added}}`) as JsonText<JsonOf<Schema>>;
+}

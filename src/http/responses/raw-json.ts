@@ -37,9 +37,3 @@ export const serializeMembers = (members: object): string =>
     .filter(([, value]) => value !== undefined)
     .map(([name, value]) => `${JSON.stringify(name)}:${serializeJson(value)}`)
     .join();
-
-/** Adds members to a serialized object that has at least one. */
-export function appendMembers(json: string, members: object): string {
-  const added = serializeMembers(members);
-  return added === '' ? json : `${json.slice(0, -1)},${added}}`;
-}

@@ -14,7 +14,7 @@ import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
 import { maskUrl } from '../../tasks/retries/outage.ts';
 import { getJobDeadlineMs } from '../../tasks/runs/job.ts';
 import { type QueuedStatus, sumWaits, toWait } from '../../tasks/runs/waits.ts';
-import type { Callback, Task, TaskDefinition, TaskId, TaskRecord } from '../../tasks/task.ts';
+import type { Callback, Task, TaskDefinition, TaskRecord } from '../../tasks/task.ts';
 import type { TaskSummary } from '../../tasks/task-summary.ts';
 import { serializeDuration } from '../../text/duration.ts';
 import { type BodyOf, type Serializable, serializeAs } from './checked-json.ts';
@@ -27,7 +27,7 @@ import {
   type taskSchema,
 } from './schemas.ts';
 
-type TaskJson = JsonOf<typeof taskSchema>;
+export type TaskJson = JsonOf<typeof taskSchema>;
 type TaskBody = BodyOf<typeof taskSchema>;
 type ExecutionBody = BodyOf<typeof executionSchema>;
 type ExecutionJson = JsonOf<typeof executionSchema>;
@@ -167,19 +167,6 @@ const toCallbackJson = ({ url, method, headers, body }: Callback): TaskJson['cal
   headers,
   body: optionalRawJson(body),
 });
-
-/** A task in the original API. `requestedId` is the ID by which the client knows the task. */
-export function toOriginalApiTaskJson(requestedId: TaskId, task: Task): object {
-  const { schedule, callback } = task.definition;
-  return {
-    task_id: requestedId,
-    create_time: Math.floor(task.createdAtMs / 1_000),
-    type: schedule.kind === 'once' ? 2 : 1,
-    format: schedule.format,
-    run_count: task.runCount,
-    callback: { url: callback.url, body: optionalRawJson(callback.body) },
-  };
-}
 
 /** The fields that identify the task of a run in a response. */
 export function toTaskReference({ taskId, definition, state }: TaskSummary): BodyOf<typeof taskReferenceSchema> {

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { appendMembers, optionalRawJson, RawJson, serializeJson } from '../../../src/http/responses/raw-json.ts';
+import { Type } from 'typebox';
+import { appendMembers } from '../../../src/http/responses/checked-json.ts';
+import { optionalRawJson, RawJson, serializeJson } from '../../../src/http/responses/raw-json.ts';
 
 test('raw JSON is embedded byte for byte at any depth', () => {
   const text = '{ "id": 12345678901234567890, "id": 1.0, "name": "\\u00e9" }';
@@ -13,6 +15,6 @@ test('the values around raw JSON are serialized like JSON.stringify', () => {
 });
 
 test('a missing body is omitted, and the body null is kept', () => {
-  assert.equal(appendMembers('{"id":1}', { body: optionalRawJson(null) }), '{"id":1}');
-  assert.equal(appendMembers('{"id":1}', { body: optionalRawJson('null') }), '{"id":1,"body":null}');
+  assert.equal(appendMembers(Type.Unknown(), '{"id":1}', { body: optionalRawJson(null) }), '{"id":1}');
+  assert.equal(appendMembers(Type.Unknown(), '{"id":1}', { body: optionalRawJson('null') }), '{"id":1,"body":null}');
 });

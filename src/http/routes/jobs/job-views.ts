@@ -20,7 +20,9 @@ import { collectPage } from '../../responses/page-collector.ts';
 import { pageSchema } from '../../responses/schemas.ts';
 import type { ApiContext, ApiRoute } from '../../route.ts';
 
-async function serializeWithProgress(jobs: readonly JobView[], node: ApiContext['node']): Promise<readonly string[]> {
+const jobPageSchema = pageSchema(jobViewSchema);
+
+async function serializeWithProgress(jobs: readonly JobView[], node: ApiContext['node']) {
   const stored = jobs.flatMap(({ execution }) => execution ?? []);
   const live = new Map((await node.view('withProgress', stored)).map((execution) => [execution.taskId, execution]));
   return jobs.map((job) => serializeJob({ ...job, execution: live.get(job.task.taskId) }));
@@ -67,7 +69,7 @@ const listJobs: ApiRoute = {
   success: {
     status: 200,
     description: 'One page. It can be short or empty even if more jobs follow.',
-    schema: pageSchema(jobViewSchema),
+    schema: jobPageSchema,
   },
   errors: ['cursor_refused'],
   async handle({ query, signal }, { node, responseBudget }) {
@@ -78,7 +80,7 @@ const listJobs: ApiRoute = {
     if (!page.ok) return page.error;
     const filter = { ...parsed.value, newestFirst: query.order === 'newest' };
     let consistency = parseConsistency(query);
-    return collectPage(responseBudget, page.value, encodeTaskCursor, async (after, itemsMax) => {
+    return collectPage(jobPageSchema, responseBudget, page.value, encodeTaskCursor, async (after, itemsMax) => {
       const read = await node.read(
         'jobs',
         { filter, state, after, limit: PAGE_READ_BATCH_SIZE },

@@ -30,7 +30,8 @@ import {
 import { parseTaskFilter, QUEUED_DESCRIPTION, TASK_FILTER_PARAMETERS } from '../../requests/task-filter-parameters.ts';
 import { enumSchema } from '../../requests/task-schema.ts';
 import { type ApiError, apiError, fieldError, toProblemJson, unavailableError } from '../../responses/api-error.ts';
-import type { ApiRoute } from '../../route.ts';
+import { pageResponse } from '../../responses/checked-json.ts';
+import { defineRoute } from '../../route.ts';
 import {
   countCommitted,
   listFailures,
@@ -143,128 +144,95 @@ interface BulkAction {
 const mayHaveWaitingRun = ({ openRuns, nextAtMs }: TaskSummary, nowMs: number): boolean =>
   openRuns.length > 0 || (nextAtMs !== null && nextAtMs <= nowMs);
 
-const BULK_ACTIONS: Readonly<Record<string, BulkAction>> = {
-  pause: {
-    type: 'PauseTask',
-    alreadyDone: 'task_paused',
-    states: ['scheduled'],
-    summary: 'Pause all tasks that match a filter',
-  },
-  resume: {
-    type: 'ResumeTask',
-    alreadyDone: 'task_not_paused',
-    states: ['paused'],
-    summary: 'Resume all paused tasks that match a filter',
-  },
-  cancel: {
-    type: 'CancelTask',
-    alreadyDone: 'task_busy',
-    states: ['scheduled', 'paused'],
-    summary:
-      'Cancel all tasks that match a filter; `app`, `job`, `group` and `queued` select the one-time jobs of one namespace',
-  },
-  run: { type: 'RunTask', states: ['scheduled'], summary: 'Run all tasks that match a filter once, immediately' },
-  retry: {
-    type: 'RetryWaiting',
-    alreadyDone: 'run_not_failed',
-    states: ['scheduled'],
-    appliesTo: mayHaveWaitingRun,
-    summary:
-      'Immediately retry the runs that are waiting for their next attempt or their target, for all tasks that match a filter',
-  },
-};
-
 /**
  * Whether the action accepts an Idempotency-Key. Only `run` needs one, because repeating it would run the tasks twice.
  */
 const acceptsIdempotencyKey = ({ type }: BulkAction): boolean => type === 'RunTask';
 
-const createBulkActionRoute = (name: string, bulkAction: BulkAction): ApiRoute => ({
-  id: `${name}Tasks`,
-  method: 'POST',
-  path: `/v1/tasks/bulk/${name}`,
-  summary: bulkAction.summary,
-  isBulk: true,
-  body: bulkActionBody,
-  dryRunIn: 'body',
-  ...(acceptsIdempotencyKey(bulkAction) ? { headers: [RUN_KEY_HEADER] } : {}),
-  success: { status: 200, description: 'The number of tasks, and where to continue.', schema: bulkActionResponse },
-  errors: [
-    'cursor_refused',
-    ...(acceptsIdempotencyKey(bulkAction) ? (['idempotency_key_refused'] as const) : []),
-    'outcome_unknown',
-  ],
-  async handle({ json, headers, signal }, context) {
-    if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
-    const commandFor = createCommandBuilder(bulkAction, headers['idempotency-key']);
-    if ('failed' in commandFor) return commandFor;
-    const {
-      filter,
-      limit = BULK_TASKS_MAX,
-      cursor = null,
-      dry_run: isDryRun = false,
-    } = json.value as Static<typeof bulkActionBody>;
-    const { all = false, ids, ...criteria } = filter;
-    const hasCriteria = Object.keys(criteria).length > 0;
-    if (ids !== undefined && (hasCriteria || all))
-      return fieldError('validation_failed', '/filter/ids', 'cannot be combined with another filter');
-    if (!hasCriteria && ids === undefined && !all)
-      return fieldError('validation_failed', '/filter', 'must select tasks, or be {"all": true}');
-    if (filter.schedules !== undefined && (filter.app ?? filter.job ?? filter.group) === undefined)
-      return fieldError('validation_failed', '/filter/schedules', 'requires app, job or group');
-    const parsed = parseTaskFilter(criteria, '/filter');
-    if (!parsed.ok) return parsed.error;
-    const taskFilter = narrowToAction(parsed.value, bulkAction, filter.schedules);
-    let after = cursor === null ? null : decodeTaskCursor(cursor);
-    if (cursor !== null && after === null)
-      return apiError('cursor_refused', 'the cursor does not belong to this action');
-    const isCancel = bulkAction.type === 'CancelTask';
-    // A job can start between the read and its cancellation.
-    const guard = isCancel && filter.queued === true ? ({ ifQueued: true } as const) : {};
-    let scanned = 0;
-    let matched = 0;
-    const outcomes: TaskOutcome[] = [];
-    for (;;) {
-      const batchSize = Math.min(BULK_ACTION_BATCH_SIZE, limit - scanned);
-      const read = await readBatch(context.node, taskFilter, { ...filter, isDryRun }, after, batchSize, signal);
-      const batch = read.ok && !isDryRun ? ok(endAtLargeBodies(read.value)) : read;
-      const listed =
-        batch.ok && filter.queued === true ? await omitStarted(context.node, batch.value, isCancel) : batch;
-      // If no task has been processed yet, the client can retry the entire request. Otherwise the response reports the
-      // progress, and the next request resumes from the cursor.
-      if (!listed.ok && scanned === 0) return unavailableError(listed.reason, listed.retryAfterMs);
-      const tasks = listed.ok ? listed.value.rows : [];
-      const nowMs = context.clock.nowMs();
-      const matching = tasks.filter(
-        (task) =>
-          (bulkAction.states.includes(task.state) || task.state === filter.state) &&
-          bulkAction.appliesTo?.(task, nowMs) !== false,
-      );
-      matched += matching.length;
-      const commands = isDryRun ? [] : matching.map(({ taskId }) => ({ ...commandFor(taskId), ...guard }));
-      outcomes.push(...(await submitAll(commands, context)));
-      const done = countCommitted(outcomes);
-      const failures = listFailures(outcomes);
-      const [failure] = failures;
-      const hasUnknownOutcome = outcomes.some(({ outcome }) => outcome.outcome === 'unknown');
-      if (failure !== undefined && done === 0 && !hasUnknownOutcome) return failure.error;
-      // A short batch that is not the last one has large bodies, or has reached the scan limit of the health filter.
-      // It ends the request, unless the caller has listed the tasks.
-      const count = batch.ok ? batch.value.rows.length : 0;
-      scanned = count >= batchSize || ids !== undefined ? scanned + count : limit;
-      if (listed.ok) after = listed.value.through;
-      const isEnd = listed.ok && after === null;
-      if (listed.ok && !isEnd && scanned < limit && failure === undefined) continue;
-      const next = isEnd || after === null ? null : encodeTaskCursor(after);
-      const failed = failures.map(({ taskId, error }) => ({ task_id: taskId, error: toProblemJson(error) }));
-      return {
-        page: { matched, done, failed, ...listRefusals(outcomes, bulkAction.alreadyDone) },
-        nextCursor: next,
-        needsRecord: done > 0,
-      };
-    }
-  },
-});
+const createBulkActionRoute = <Name extends string>(name: Name, bulkAction: BulkAction) =>
+  defineRoute({
+    id: `${name}Tasks`,
+    method: 'POST',
+    path: `/v1/tasks/bulk/${name}`,
+    summary: bulkAction.summary,
+    isBulk: true,
+    body: bulkActionBody,
+    dryRunIn: 'body',
+    ...(acceptsIdempotencyKey(bulkAction) ? { headers: [RUN_KEY_HEADER] } : {}),
+    success: { status: 200, description: 'The number of tasks, and where to continue.', schema: bulkActionResponse },
+    errors: [
+      'cursor_refused',
+      ...(acceptsIdempotencyKey(bulkAction) ? (['idempotency_key_refused'] as const) : []),
+      'outcome_unknown',
+    ],
+    async handle({ json, headers, signal }, context) {
+      if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
+      const commandFor = createCommandBuilder(bulkAction, headers['idempotency-key']);
+      if ('failed' in commandFor) return commandFor;
+      const {
+        filter,
+        limit = BULK_TASKS_MAX,
+        cursor = null,
+        dry_run: isDryRun = false,
+      } = json.value as Static<typeof bulkActionBody>;
+      const { all = false, ids, ...criteria } = filter;
+      const hasCriteria = Object.keys(criteria).length > 0;
+      if (ids !== undefined && (hasCriteria || all))
+        return fieldError('validation_failed', '/filter/ids', 'cannot be combined with another filter');
+      if (!hasCriteria && ids === undefined && !all)
+        return fieldError('validation_failed', '/filter', 'must select tasks, or be {"all": true}');
+      if (filter.schedules !== undefined && (filter.app ?? filter.job ?? filter.group) === undefined)
+        return fieldError('validation_failed', '/filter/schedules', 'requires app, job or group');
+      const parsed = parseTaskFilter(criteria, '/filter');
+      if (!parsed.ok) return parsed.error;
+      const taskFilter = narrowToAction(parsed.value, bulkAction, filter.schedules);
+      let after = cursor === null ? null : decodeTaskCursor(cursor);
+      if (cursor !== null && after === null)
+        return apiError('cursor_refused', 'the cursor does not belong to this action');
+      const isCancel = bulkAction.type === 'CancelTask';
+      // A job can start between the read and its cancellation.
+      const guard = isCancel && filter.queued === true ? ({ ifQueued: true } as const) : {};
+      let scanned = 0;
+      let matched = 0;
+      const outcomes: TaskOutcome[] = [];
+      for (;;) {
+        const batchSize = Math.min(BULK_ACTION_BATCH_SIZE, limit - scanned);
+        const read = await readBatch(context.node, taskFilter, { ...filter, isDryRun }, after, batchSize, signal);
+        const batch = read.ok && !isDryRun ? ok(endAtLargeBodies(read.value)) : read;
+        const listed =
+          batch.ok && filter.queued === true ? await omitStarted(context.node, batch.value, isCancel) : batch;
+        // If no task has been processed yet, the client can retry the entire request. Otherwise the response reports the
+        // progress, and the next request resumes from the cursor.
+        if (!listed.ok && scanned === 0) return unavailableError(listed.reason, listed.retryAfterMs);
+        const tasks = listed.ok ? listed.value.rows : [];
+        const nowMs = context.clock.nowMs();
+        const matching = tasks.filter(
+          (task) =>
+            (bulkAction.states.includes(task.state) || task.state === filter.state) &&
+            bulkAction.appliesTo?.(task, nowMs) !== false,
+        );
+        matched += matching.length;
+        const commands = isDryRun ? [] : matching.map(({ taskId }) => ({ ...commandFor(taskId), ...guard }));
+        outcomes.push(...(await submitAll(commands, context)));
+        const done = countCommitted(outcomes);
+        const failures = listFailures(outcomes);
+        const [failure] = failures;
+        const hasUnknownOutcome = outcomes.some(({ outcome }) => outcome.outcome === 'unknown');
+        if (failure !== undefined && done === 0 && !hasUnknownOutcome) return failure.error;
+        // A short batch that is not the last one has large bodies, or has reached the scan limit of the health filter.
+        // It ends the request, unless the caller has listed the tasks.
+        const count = batch.ok ? batch.value.rows.length : 0;
+        scanned = count >= batchSize || ids !== undefined ? scanned + count : limit;
+        if (listed.ok) after = listed.value.through;
+        const isEnd = listed.ok && after === null;
+        if (listed.ok && !isEnd && scanned < limit && failure === undefined) continue;
+        const next = isEnd || after === null ? null : encodeTaskCursor(after);
+        const failed = failures.map(({ taskId, error }) => ({ task_id: taskId, error: toProblemJson(error) }));
+        const { refused } = listRefusals(outcomes, bulkAction.alreadyDone);
+        return { ...pageResponse(bulkActionResponse, { matched, done, failed, refused }, next), needsRecord: done > 0 };
+      }
+    },
+  });
 
 type ActionCommand = PauseTask | ResumeTask | CancelTask | RunTask | RetryWaitingRuns;
 type CommandBuilder = (taskId: TaskId) => ActionCommand;
@@ -383,6 +351,37 @@ async function readTasksById(
   return { ok: true, value: tasks.slice(0, count) };
 }
 
-export const bulkActionRoutes: readonly ApiRoute[] = Object.entries(BULK_ACTIONS).map(([name, bulkAction]) =>
-  createBulkActionRoute(name, bulkAction),
-);
+export const bulkActionRoutes = [
+  createBulkActionRoute('pause', {
+    type: 'PauseTask',
+    alreadyDone: 'task_paused',
+    states: ['scheduled'],
+    summary: 'Pause all tasks that match a filter',
+  }),
+  createBulkActionRoute('resume', {
+    type: 'ResumeTask',
+    alreadyDone: 'task_not_paused',
+    states: ['paused'],
+    summary: 'Resume all paused tasks that match a filter',
+  }),
+  createBulkActionRoute('cancel', {
+    type: 'CancelTask',
+    alreadyDone: 'task_busy',
+    states: ['scheduled', 'paused'],
+    summary:
+      'Cancel all tasks that match a filter; `app`, `job`, `group` and `queued` select the one-time jobs of one namespace',
+  }),
+  createBulkActionRoute('run', {
+    type: 'RunTask',
+    states: ['scheduled'],
+    summary: 'Run all tasks that match a filter once, immediately',
+  }),
+  createBulkActionRoute('retry', {
+    type: 'RetryWaiting',
+    alreadyDone: 'run_not_failed',
+    states: ['scheduled'],
+    appliesTo: mayHaveWaitingRun,
+    summary:
+      'Immediately retry the runs that are waiting for their next attempt or their target, for all tasks that match a filter',
+  }),
+];

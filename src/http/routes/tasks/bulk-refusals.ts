@@ -7,6 +7,7 @@ import type { ChangeCommand, RefusalCode } from '../../../tasks/decide/command.t
 import type { TaskId } from '../../../tasks/task.ts';
 import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import { type ApiError, submitOutcomeToApiError, toProblemJson } from '../../responses/api-error.ts';
+import type { BodyOf } from '../../responses/checked-json.ts';
 import { problemSchema } from '../../responses/schemas.ts';
 import type { ApiContext } from '../../route.ts';
 
@@ -65,7 +66,7 @@ export const listFailures = (outcomes: readonly TaskOutcome[]): readonly { taskI
 export function listRefusals(
   outcomes: readonly TaskOutcome[],
   alreadyDone?: RefusalCode,
-): { readonly refused?: readonly object[] } {
+): { readonly refused?: BodyOf<typeof refusedSchema> } {
   const harmless = ['task_not_found', 'task_finished', 'request_completed', alreadyDone];
   const refused = outcomes.flatMap(({ taskId, outcome }) =>
     outcome.outcome === 'refused' && !harmless.includes(outcome.refusal.code)

@@ -1,6 +1,6 @@
 import { setImmediate as othersTurn } from 'node:timers/promises';
 import { type Static, Type } from 'typebox';
-import { closedObject, nullable } from '../../../admin/schema-builders.ts';
+import { closedObject, type JsonOf, nullable } from '../../../admin/schema-builders.ts';
 import { invariant } from '../../../base/invariant.ts';
 import { ok, type Result, refused } from '../../../base/result.ts';
 import type { BulkItemOutcome, PutTaskResult, WriteCommand } from '../../../rpc/outcomes.ts';
@@ -24,7 +24,7 @@ import {
   TRACESTATE_HEADER,
 } from '../../requests/shared-parameters.ts';
 import { draftTask, formatFieldErrors } from '../../requests/task-draft.ts';
-import { taskCreateBodySchema } from '../../requests/task-schema.ts';
+import { enumSchema, taskCreateBodySchema } from '../../requests/task-schema.ts';
 import {
   type ApiError,
   apiError,
@@ -35,10 +35,11 @@ import {
   toProblemJson,
   unavailableError,
 } from '../../responses/api-error.ts';
-import { optionalRawJson, RawJson, serializeJson } from '../../responses/raw-json.ts';
+import { type BodyOf, jsonResponse, serializeAs } from '../../responses/checked-json.ts';
+import { RawJson } from '../../responses/raw-json.ts';
 import { problemSchema, taskSchema, writeEffectFields } from '../../responses/schemas.ts';
-import { serializeTask, toApiFieldName, toTimestamp } from '../../responses/task-json.ts';
-import type { ApiContext, ApiRoute } from '../../route.ts';
+import { serializeTask, type TaskJson, type TaskText, toApiFieldName, toTimestamp } from '../../responses/task-json.ts';
+import { type ApiContext, defineRoute } from '../../route.ts';
 import { needsAnotherCopy } from '../request-id.ts';
 import { assumeSchema, parseAssumedSettings } from './assumed-settings.ts';
 import { getLastRun } from './tasks.ts';
@@ -66,11 +67,7 @@ const bulkBody = closedObject({
 });
 
 const resultSchema = closedObject({
-  result: Type.Unsafe<string>({
-    type: 'string',
-    enum: ['created', 'changed', 'unchanged', 'refused'],
-    description: 'The result for this task.',
-  }),
+  result: enumSchema(['created', 'changed', 'unchanged', 'refused'], 'The result for this task.'),
   task_id: nullable('string', 'Null if there is no task.'),
   changed: Type.Array(Type.String(), { description: 'Names of the fields that had a different value.' }),
   over: Type.Optional(
@@ -91,6 +88,11 @@ const resultSchema = closedObject({
   error: Type.Optional(problemSchema),
   task: Type.Optional(taskSchema),
 });
+
+const resultListSchema = closedObject({ items: Type.Array(resultSchema) });
+
+type ResultJson = BodyOf<typeof resultSchema>;
+type RawResult = RawJson<JsonOf<typeof resultSchema>>;
 
 const validateTaskBody = lazyValidatorCompiler({
   schema: { ...taskCreateBodySchema, properties: { ...taskCreateBodySchema.properties, initial: initialStateSchema } },
@@ -129,27 +131,34 @@ function resultJson(
   { result, changed, isOver: over, nextRuns }: PutTaskResult,
   taskId: string | null,
   effects: WriteEffects,
-  task?: string,
-): object {
+  task?: TaskText,
+): ResultJson {
   return {
     result,
     task_id: over === true ? null : taskId,
     changed: changed.map(toApiFieldName),
     over,
-    next_runs: nextRuns && { before: nextRuns.beforeMs.map(toTimestamp), after: nextRuns.afterMs.map(toTimestamp) },
+    next_runs: nextRuns && {
+      before: nextRuns.beforeMs.map((ms) => toTimestamp(ms)),
+      after: nextRuns.afterMs.map((ms) => toTimestamp(ms)),
+    },
     ...effects,
-    task: optionalRawJson(task),
+    task: task === undefined ? undefined : new RawJson<TaskJson>(task),
   };
 }
 
-const refusedJson = (error: ApiError): object => ({
+const refusedJson = (error: ApiError): ResultJson => ({
   result: 'refused',
   task_id: error.taskId,
   changed: [],
   error: toProblemJson(error),
 });
 
-function outcomeJson(outcome: BulkItemOutcome, effects: WriteEffects, tasks: ReadonlyMap<TaskId, string>): object {
+function outcomeJson(
+  outcome: BulkItemOutcome,
+  effects: WriteEffects,
+  tasks: ReadonlyMap<TaskId, TaskText>,
+): ResultJson {
   if (outcome.outcome !== 'committed') return refusedJson(submitOutcomeToApiError(outcome));
   const { taskId, put, created } = outcome;
   return resultJson(
@@ -160,7 +169,7 @@ function outcomeJson(outcome: BulkItemOutcome, effects: WriteEffects, tasks: Rea
   );
 }
 
-const writeTasks: ApiRoute = {
+const writeTasks = defineRoute({
   id: 'writeTasks',
   method: 'POST',
   path: '/v1/tasks/bulk',
@@ -175,7 +184,7 @@ const writeTasks: ApiRoute = {
   success: {
     status: 200,
     description: 'The result for each task, in the same order. If one task is refused, the others are still written.',
-    schema: closedObject({ items: Type.Array(resultSchema) }),
+    schema: resultListSchema,
   },
   errors: ['idempotency_key_refused'],
   async handle({ json, headers, params: { namespace } }, context) {
@@ -198,9 +207,8 @@ const writeTasks: ApiRoute = {
     if (!longest.ok) return longest.error;
     const assumed =
       assume === undefined ? ok(undefined) : parseAssumedSettings(assume, isDryRun, context.clock.nowMs());
-    if (!assumed.ok)
-      return { status: 200, body: serializeJson({ items: tasks.map(() => refusedJson(assumed.error)) }) };
-    const batches: Promise<readonly RawJson[] | ApiError>[] = [];
+    if (!assumed.ok) return jsonResponse(resultListSchema, { items: tasks.map(() => refusedJson(assumed.error)) });
+    const batches: Promise<readonly RawResult[] | ApiError>[] = [];
     const inFlightKeys = new Set<string>();
     for (let from = 0; from < tasks.length; from += BULK_WRITE_BATCH_SIZE) {
       const writes = tasks.slice(from, from + BULK_WRITE_BATCH_SIZE).map((value, offset) => {
@@ -224,14 +232,14 @@ const writeTasks: ApiRoute = {
       }
       await othersTurn();
     }
-    const items: RawJson[] = [];
+    const items: RawResult[] = [];
     for (const batchResult of await Promise.all(batches)) {
       if ('failed' in batchResult) return batchResult;
       items.push(...batchResult);
     }
-    return { status: 200, body: serializeJson({ items }) };
+    return jsonResponse(resultListSchema, { items });
   },
-};
+});
 
 interface WriteGroup {
   /**
@@ -269,7 +277,7 @@ async function submitWrites(
   writes: readonly Result<WriteCommand, ApiError>[],
   context: ApiContext,
   budget: SizeBudget,
-): Promise<RawJson[] | ApiError> {
+): Promise<RawResult[] | ApiError> {
   const before = await Promise.all(
     writes.map((write) => {
       const key = write.ok && write.value.type === 'PutTask' ? write.value.draft.key : null;
@@ -277,7 +285,7 @@ async function submitWrites(
     }),
   );
   const planned = writes.map((write, at) => ({ write, before: before[at] }));
-  const items: RawJson[] = [];
+  const items: RawResult[] = [];
   // The request's size does not bound the stored bodies that its keys name.
   for (const batch of splitByBodySize(planned, (one) => one.before)) {
     const result = await submitBatch(batch, context, budget);
@@ -297,7 +305,7 @@ async function submitBatch(
   batch: readonly PlannedWrite[],
   context: ApiContext,
   budget: SizeBudget,
-): Promise<RawJson[] | ApiError> {
+): Promise<RawResult[] | ApiError> {
   const { node, requestContext } = context;
   const writes = batch.map(({ write }) => write);
   const commands = validCommands(writes);
@@ -346,8 +354,8 @@ async function serializeTasks(
   outcomes: readonly BulkItemOutcome[],
   node: ApiContext['node'],
   budget: SizeBudget,
-): Promise<ReadonlyMap<TaskId, string>> {
-  const jsonById = new Map<TaskId, string>();
+): Promise<ReadonlyMap<TaskId, TaskText>> {
+  const jsonById = new Map<TaskId, TaskText>();
   const ids = outcomes.flatMap((one) => (one.outcome === 'committed' ? [one.taskId] : []));
   if (budget.chars <= 0) return jsonById;
   const read = await Promise.all(ids.map((taskId) => node.read('task', taskId)));
@@ -366,7 +374,7 @@ async function dryRunWrites(
   writes: readonly Result<WriteCommand, ApiError>[],
   context: ApiContext,
   assumed: AssumedSettings | undefined,
-): Promise<RawJson[] | ApiError> {
+): Promise<RawResult[] | ApiError> {
   const dryRun = await context.node.dryRun(validCommands(writes), context.requestContext, assumed);
   if (!dryRun.ok) return unavailableError(dryRun.reason, dryRun.retryAfterMs);
   return mergeResults(writes, dryRun.value, (result, { draft }) =>
@@ -383,17 +391,16 @@ const validCommands = (writes: readonly Result<WriteCommand, ApiError>[]): reado
 function mergeResults<T>(
   writes: readonly Result<WriteCommand, ApiError>[],
   results: readonly T[],
-  toJson: (result: T, command: WriteCommand) => object,
-): RawJson[] {
+  toJson: (result: T, command: WriteCommand) => ResultJson,
+): RawResult[] {
   const remaining = results.values();
-  const items = writes.map((write) => {
-    if (!write.ok) return refusedJson(write.error);
+  // Each batch is serialized separately, so that a large response does not block the event loop.
+  return writes.map((write): RawResult => {
+    if (!write.ok) return new RawJson(serializeAs(resultSchema, refusedJson(write.error)));
     const { value: result } = remaining.next();
     invariant(result !== undefined, 'I10', 'a task has no result');
-    return toJson(result, write.value);
+    return new RawJson(serializeAs(resultSchema, toJson(result, write.value)));
   });
-  // Each batch is serialized separately, so that a large response does not block the event loop.
-  return items.map((item) => new RawJson(serializeJson(item)));
 }
 
-export const bulkWriteRoutes: readonly ApiRoute[] = [writeTasks];
+export const bulkWriteRoutes = [writeTasks];

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { Type } from 'typebox';
+import { type TProperties, Type } from 'typebox';
 import { closedObject } from '../../../admin/schema-builders.ts';
 import { ok, type Result, refused } from '../../../base/result.ts';
 import { destinationOf } from '../../../tasks/callbacks/destination.ts';
@@ -16,21 +16,16 @@ import { draftOriginalApiTask } from '../../requests/task-draft.ts';
 import { toClientView } from '../../requests/task-lookup.ts';
 import { originalApiCreateBodySchema, originalApiDeleteBodySchema } from '../../requests/task-schema.ts';
 import { type ApiError, apiError, submitOutcomeToApiError, unavailableError } from '../../responses/api-error.ts';
+import { jsonResponse, stringifyAs } from '../../responses/checked-json.ts';
 import { ERROR_CATALOGUE, type ErrorCode } from '../../responses/error-catalogue.ts';
-import { serializeJson } from '../../responses/raw-json.ts';
-import { toOriginalApiTaskJson } from '../../responses/task-json.ts';
-import type { ApiContext, ApiResponse, ApiRoute } from '../../route.ts';
+import { optionalRawJson } from '../../responses/raw-json.ts';
+import { type ApiContext, defineRoute } from '../../route.ts';
 
 /**
  * The original API (createTask, deleteTask, queryTask). It responds with status 200 and the envelope `{uuid, code,
  * message?, data?, warnings?}`.
  */
 export const ORIGINAL_API_PREFIX = '/xcron/';
-
-const envelope = (data: object, warnings: readonly string[] = []): ApiResponse => ({
-  status: 200,
-  body: serializeJson({ uuid: randomUUID(), code: 0, data, ...(warnings.length === 0 ? {} : { warnings }) }),
-});
 
 /**
  * Serializes an error as the envelope. Existing clients switch on the number, which belongs to the first invalid field.
@@ -40,8 +35,8 @@ export function toErrorEnvelope(error: ApiError): string {
   const { number } = ERROR_CATALOGUE[toOriginalApiErrorCode(error)];
   const { title } = ERROR_CATALOGUE[error.code];
   const message = error.detail === '' ? title : `${title}: ${error.detail}`;
-  const data = error.taskId === null ? {} : { data: { task_id: error.taskId } };
-  return JSON.stringify({ uuid: randomUUID(), code: number, message, ...data });
+  const data = error.taskId === null ? undefined : { task_id: error.taskId };
+  return stringifyAs(taskIdEnvelopeSchema, { uuid: randomUUID(), code: number, message, data });
 }
 
 /** Maps a validation error to the field-specific error code that clients of the original API expect. */
@@ -55,7 +50,7 @@ export function toOriginalApiErrorCode(error: ApiError): ErrorCode {
 }
 
 const TASK_ID = Type.String({ description: 'The id of the task.' });
-const envelopeSchema = (data: Parameters<typeof Type.Object>[0]) =>
+const envelopeSchema = <Data extends TProperties>(data: Data) =>
   Type.Object({
     uuid: Type.String({ description: 'A random id for each response.' }),
     code: Type.Integer({ description: '0, or the number of an error.' }),
@@ -63,8 +58,10 @@ const envelopeSchema = (data: Parameters<typeof Type.Object>[0]) =>
     data: Type.Optional(Type.Object(data)),
   });
 
+const taskIdEnvelopeSchema = envelopeSchema({ task_id: TASK_ID });
+
 const createdSchema = Type.Object({
-  ...envelopeSchema({ task_id: TASK_ID }).properties,
+  ...taskIdEnvelopeSchema.properties,
   warnings: Type.Optional(
     Type.Array(Type.String(), { description: 'One for each `/v1` field that was ignored. Absent if there is none.' }),
   ),
@@ -73,7 +70,7 @@ const createdSchema = Type.Object({
 const describeIgnoredField = (field: string): string =>
   `${field} was ignored: createTask reads only type, format, callback.url and callback.body; use POST /v1/tasks`;
 
-const createTask: ApiRoute = {
+const createTask = defineRoute({
   id: 'originalCreateTask',
   method: 'POST',
   path: '/xcron/createTask',
@@ -111,9 +108,11 @@ const createTask: ApiRoute = {
     if (timed !== draft.value && outcome.outcome === 'refused' && outcome.refusal.code === 'feature_level_too_low')
       outcome = await create(draft.value);
     if (outcome.outcome !== 'committed') return toOriginalFieldNames(submitOutcomeToApiError(outcome));
-    return envelope({ task_id: outcome.task.taskId }, json.ignoredFields?.map(describeIgnoredField));
+    const data = { task_id: outcome.task.taskId };
+    const warnings = json.ignoredFields?.length ? json.ignoredFields.map(describeIgnoredField) : undefined;
+    return { status: 200, body: stringifyAs(createdSchema, { uuid: randomUUID(), code: 0, data, warnings }) };
   },
-};
+});
 
 const UNIX_TIMESTAMP = /^\d+$/;
 
@@ -141,13 +140,13 @@ function toOriginalFieldNames(error: ApiError): ApiError {
  */
 const migratedTaskName = (taskId: TaskId) => ({ key: taskId });
 
-const deleteTask: ApiRoute = {
+const deleteTask = defineRoute({
   id: 'originalDeleteTask',
   method: 'POST',
   path: '/xcron/deleteTask',
   summary: 'Delete a task (createTask API)',
   body: originalApiDeleteBodySchema,
-  success: { status: 200, description: 'Deleted.', schema: envelopeSchema({ task_id: TASK_ID }) },
+  success: { status: 200, description: 'Deleted.', schema: taskIdEnvelopeSchema },
   errors: ['task_not_found', 'task_finished', 'outcome_unknown'],
   async handle({ json }, { node, requestContext }) {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
@@ -161,9 +160,9 @@ const deleteTask: ApiRoute = {
       if (migrated.value !== undefined) outcome = await cancel(migrated.value.taskId);
     }
     if (outcome.outcome !== 'committed') return submitOutcomeToApiError(outcome);
-    return envelope({ task_id: taskId.value });
+    return jsonResponse(taskIdEnvelopeSchema, { uuid: randomUUID(), code: 0, data: { task_id: taskId.value } });
   },
-};
+});
 
 /**
  * Parses `task_id`. Existing clients send it as a number, which JSON.parse would round above 2^53, so the digits are
@@ -177,27 +176,25 @@ function readTaskId(json: JsonBody): Result<TaskId, ApiError> {
   return refused(apiError('task_not_found', 'a task id is a whole number from 1 to 2^63 - 1, in decimal digits'));
 }
 
-const queryTask: ApiRoute = {
+const taskEnvelopeSchema = envelopeSchema({
+  task_id: TASK_ID,
+  create_time: Type.Integer({ description: 'Unix seconds.' }),
+  type: Type.Integer({ description: '1 for periodic, 2 for once.' }),
+  format: Type.String({ description: 'The schedule, as it was given.' }),
+  run_count: Type.Integer({ description: 'How many runs were started.' }),
+  callback: Type.Object({
+    url: Type.String({ description: 'The URL that is called.' }),
+    body: Type.Optional(Type.Unknown({ description: 'The body as it was given; absent if there is none.' })),
+  }),
+});
+
+const queryTask = defineRoute({
   id: 'originalQueryTask',
   method: 'GET',
   path: '/xcron/queryTask',
   summary: 'Read a task (createTask API)',
   query: closedObject({ task_id: Type.String({ description: 'The id that createTask returned.' }) }),
-  success: {
-    status: 200,
-    description: 'The task.',
-    schema: envelopeSchema({
-      task_id: TASK_ID,
-      create_time: Type.Integer({ description: 'Unix seconds.' }),
-      type: Type.Integer({ description: '1 for periodic, 2 for once.' }),
-      format: Type.String({ description: 'The schedule, as it was given.' }),
-      run_count: Type.Integer({ description: 'How many runs were started.' }),
-      callback: Type.Object({
-        url: Type.String({ description: 'The URL that is called.' }),
-        body: Type.Optional(Type.Unknown({ description: 'The body as it was given; absent if there is none.' })),
-      }),
-    }),
-  },
+  success: { status: 200, description: 'The task.', schema: taskEnvelopeSchema },
   errors: ['task_not_found'],
   async handle({ query }, { node }) {
     const requestedId = query.task_id ?? '';
@@ -212,8 +209,22 @@ const queryTask: ApiRoute = {
     if (read.value === undefined || read.value.state === 'cancelled') {
       return apiError('task_not_found', `no task has the id ${taskId}, or it was deleted`);
     }
-    return envelope(toOriginalApiTaskJson(taskId, await toClientView(read.value, node)));
+    const { createdAtMs, runCount, definition } = await toClientView(read.value, node);
+    const { schedule, callback } = definition;
+    return jsonResponse(taskEnvelopeSchema, {
+      uuid: randomUUID(),
+      code: 0,
+      data: {
+        // A migrated task is shown with the id by which the client knows it.
+        task_id: taskId,
+        create_time: Math.floor(createdAtMs / 1_000),
+        type: schedule.kind === 'once' ? 2 : 1,
+        format: schedule.format,
+        run_count: runCount,
+        callback: { url: callback.url, body: optionalRawJson(callback.body) },
+      },
+    });
   },
-};
+});
 
-export const originalApiRoutes: readonly ApiRoute[] = [createTask, deleteTask, queryTask];
+export const originalApiRoutes = [createTask, deleteTask, queryTask];

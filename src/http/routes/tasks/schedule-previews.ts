@@ -1,5 +1,5 @@
 import { type Static, Type } from 'typebox';
-import { closedObject } from '../../../admin/schema-builders.ts';
+import { closedObject, type JsonOf } from '../../../admin/schema-builders.ts';
 import { invariant } from '../../../base/invariant.ts';
 import { ok, type Result } from '../../../base/result.ts';
 import { describeSchedule } from '../../../schedule/describe.ts';
@@ -34,8 +34,9 @@ import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../../requests/task-draft
 import { findTask, toClientView } from '../../requests/task-lookup.ts';
 import { instantSchema } from '../../requests/task-schema.ts';
 import { type ApiError, apiError, fieldError } from '../../responses/api-error.ts';
+import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
 import { previewSchema } from '../../responses/schemas.ts';
-import type { ApiContext, ApiRequest, ApiResponse, ApiRoute } from '../../route.ts';
+import { type ApiContext, type ApiRequest, type ApiResponse, defineRoute } from '../../route.ts';
 
 /** Schedule previews: the fire times of a task that does not exist yet, and the next fire times of an existing task. */
 
@@ -58,9 +59,10 @@ const NEW_SCHEDULE_PARAMETER = Type.Optional(
       'A new schedule, in the same format as in a task. The response shows when the task would fire with this schedule and the parameters below. Omitted parameters use their defaults.',
   }),
 );
+type PreviewResponse = ApiResponse<JsonOf<typeof previewSchema>>;
 const PREVIEW_SUCCESS = { status: 200, description: 'The next times.', schema: previewSchema } as const;
 
-const previewSchedule: ApiRoute = {
+const previewSchedule = defineRoute({
   id: 'previewSchedule',
   method: 'GET',
   path: '/v1/schedule/preview',
@@ -69,16 +71,16 @@ const previewSchedule: ApiRoute = {
   success: PREVIEW_SUCCESS,
   errors: ['schedule_refused', 'timezone_refused'],
   handle: (request, context) => renameScheduleErrors(previewDraft(parseTimingQuery(request.query), request, context)),
-};
+});
 
 /** Renames `/schedule` to `/format` in field errors, to match the query parameter. */
-function renameScheduleErrors(response: ApiResponse | ApiError): ApiResponse | ApiError {
+function renameScheduleErrors(response: PreviewResponse | ApiError): PreviewResponse | ApiError {
   if (!('failed' in response)) return response;
   const errors = response.errors.map((error) => ({ ...error, path: error.path.replace(/^\/schedule$/, '/format') }));
   return { ...response, errors };
 }
 
-const previewNewTask: ApiRoute = {
+const previewNewTask = defineRoute({
   id: 'previewNewTask',
   method: 'POST',
   role: 'viewer',
@@ -94,13 +96,13 @@ const previewNewTask: ApiRoute = {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
     return previewDraft(json.value as Static<typeof previewBodySchema>, request, context);
   },
-};
+});
 
 function previewDraft(
   timing: TimingInput,
   { query, params }: ApiRequest,
   { caller, clock, defaults, node: { planner } }: ApiContext,
-): ApiResponse | ApiError {
+): PreviewResponse | ApiError {
   const { from } = query;
   const nowMs = from === undefined ? clock.nowMs() : parseRfc3339(from);
   if (nowMs === null) return fieldError('validation_failed', '/from', INVALID_INSTANT_MESSAGE);
@@ -120,7 +122,7 @@ function previewDraft(
   return previewResponse(times, describeTiming(created.value), dependsOnTaskId(schedule) ? example : null);
 }
 
-function refusalResponse({ code, message, errors }: Refusal, { schedule }: TaskDraft): ApiResponse | ApiError {
+function refusalResponse({ code, message, errors }: Refusal, { schedule }: TaskDraft): PreviewResponse | ApiError {
   if (code === 'instant_past') return previewResponse([], `Once, at ${schedule}`, message);
   return apiError(code === 'timezone_refused' ? code : 'schedule_refused', message, errors);
 }
@@ -142,7 +144,7 @@ const createPreviewContext = (nowMs: number, planner: SchedulePlanner): Decision
   level: ENTRY_VERSION,
 });
 
-const previewTask: ApiRoute = {
+const previewTask = defineRoute({
   id: 'previewTask',
   method: 'GET',
   path: '/v1/tasks/{task_id}/preview',
@@ -173,7 +175,7 @@ const previewTask: ApiRoute = {
       note,
     );
   },
-};
+});
 
 /**
  * Simulates a schedule change. An unchanged interval keeps its phase, and past runs still count toward the run limit.
@@ -256,13 +258,15 @@ function describeTiming({ definition: { schedule, maxRuns } }: Task, missingCale
   return `${describeSchedule(schedule)}${describeRestrictions(schedule, missingCalendars)}${runs}`;
 }
 
-function previewResponse(times: readonly PreviewTime[], text: string, note: string | null): ApiResponse {
-  const next = times.map(({ atMs, local, notes }) => ({
-    at: new Date(atMs).toISOString(),
-    local,
-    ...(notes.length === 0 ? {} : { note: notes.join('; ') }),
-  }));
-  return { status: 200, body: JSON.stringify({ next, text, ...(note === null ? {} : { note }) }) };
+function previewResponse(times: readonly PreviewTime[], text: string, note: string | null): PreviewResponse {
+  const next = times.map(
+    ({ atMs, local, notes }): BodyOf<typeof previewSchema.properties.next.items> => ({
+      at: new Date(atMs).toISOString(),
+      local,
+      note: notes.length === 0 ? undefined : notes.join('; '),
+    }),
+  );
+  return jsonResponse(previewSchema, { next, text, note: note ?? undefined });
 }
 
-export const schedulePreviewRoutes: readonly ApiRoute[] = [previewSchedule, previewNewTask, previewTask];
+export const schedulePreviewRoutes = [previewSchedule, previewNewTask, previewTask];

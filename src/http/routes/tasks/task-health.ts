@@ -10,9 +10,10 @@ import { NAMESPACE_PATTERN } from '../../namespaces.ts';
 import { CONSISTENCY_PARAMETER, parseConsistency } from '../../requests/shared-parameters.ts';
 import { enumSchema } from '../../requests/task-schema.ts';
 import { apiError, unavailableError } from '../../responses/api-error.ts';
+import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
 import { taskReferenceSchema } from '../../responses/schemas.ts';
 import { toTaskReference, toTimestamp } from '../../responses/task-json.ts';
-import type { ApiRoute } from '../../route.ts';
+import { defineRoute } from '../../route.ts';
 
 export const incidentSchema = closedObject({
   kind: enumSchema(CAUSE_KINDS, 'The cause that the tasks have in common.'),
@@ -55,7 +56,7 @@ export const healthReportSchema = closedObject({
   }),
 });
 
-export const taskHealthRoute: ApiRoute = {
+export const taskHealthRoute = defineRoute({
   id: 'readHealth',
   method: 'GET',
   path: '/v1/health',
@@ -89,11 +90,14 @@ export const taskHealthRoute: ApiRoute = {
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { counts, incidents, isTruncated } = read.value;
     const total = Object.values(counts).reduce((sum, tasks) => sum + tasks);
-    const body = { tasks: { total, ...counts }, incidents: incidents.map(toIncidentJson), truncated: isTruncated };
-    const problems = namespace === undefined ? node.status().problems?.map(toProblemJson) : undefined;
-    return { status: 200, body: JSON.stringify({ ...body, problems }) };
+    return jsonResponse(healthReportSchema, {
+      tasks: { total, ...counts },
+      incidents: incidents.map(toIncidentJson),
+      truncated: isTruncated,
+      problems: namespace === undefined ? node.status().problems?.map(toProblemJson) : undefined,
+    });
   },
-};
+});
 
 const toIncidentJson = ({
   cause,
@@ -104,7 +108,7 @@ const toIncidentJson = ({
   deadLetterCount,
   queued,
   tasks,
-}: Incident) => ({
+}: Incident): BodyOf<typeof incidentSchema> => ({
   kind: cause.kind,
   health: state,
   target: cause.target,

@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import type { JsonOf } from '../../../admin/schema-builders.ts';
 import { ok } from '../../../base/result.ts';
 import { scopeCallbackRules } from '../../../delivery/validate-callback.ts';
 import type { ReadOutcome } from '../../../rpc/outcomes.ts';
@@ -68,13 +69,14 @@ import {
   submitOutcomeToApiError,
   unavailableError,
 } from '../../responses/api-error.ts';
+import { appendMembers, type BodyOf, pageResponse } from '../../responses/checked-json.ts';
 import type { ErrorCode } from '../../responses/error-catalogue.ts';
 import { toJobSummary } from '../../responses/job-summary.ts';
 import { collectPage } from '../../responses/page-collector.ts';
-import { appendMembers, RawJson } from '../../responses/raw-json.ts';
-import { taskPageSchema, taskSchema } from '../../responses/schemas.ts';
-import { serializeTask, summarizeRun, toTimestamp } from '../../responses/task-json.ts';
-import type { ApiContext, ApiRequest, ApiResponse, ApiRoute, PageResponse } from '../../route.ts';
+import { type JsonText, RawJson } from '../../responses/raw-json.ts';
+import { listedTaskSchema, taskPageSchema, taskSchema } from '../../responses/schemas.ts';
+import { serializeTask, summarizeRun, type TaskJson, toTimestamp } from '../../responses/task-json.ts';
+import { type ApiContext, type ApiRequest, type ApiResponse, defineRoute, type PageResponse } from '../../route.ts';
 import { addWriteEffects, readTaskBeforePut } from './write-effects.ts';
 
 /** /v1/tasks: create, put, update, read and list tasks, and the actions on a single task. */
@@ -94,6 +96,8 @@ const FIELD_ERROR_CODES: readonly ErrorCode[] = [
   'task_too_large',
 ];
 
+type TaskPage = PageResponse<JsonOf<typeof taskPageSchema>>;
+type ListedTask = JsonOf<typeof listedTaskSchema>;
 type Headers = Readonly<Record<string, string>>;
 
 /** Builds the response for a task after a write or a linearizable read. */
@@ -102,7 +106,7 @@ export async function buildTaskResponse(
   task: Task,
   status = 200,
   headers: Headers = {},
-): Promise<ApiResponse> {
+): Promise<ApiResponse<TaskJson>> {
   if (task.runCount === 0 && status === 201 && task.version === 1)
     return toTaskResponse(toNewTaskView(task), status, headers);
   // Another node may have made the change, and this node may not have applied the newest run yet.
@@ -123,12 +127,12 @@ const toNewTaskView = (task: Task): TaskView => ({
 /** The view of a task whose runs cannot be read, because the node is stopping. */
 const toFallbackView = (task: Task): TaskView => ({ task, runs: [], health: assessTaskAlone(task) });
 
-function toTaskResponse(view: TaskView, status: number, headers: Headers): ApiResponse {
+function toTaskResponse(view: TaskView, status: number, headers: Headers): ApiResponse<TaskJson> {
   const body = serializeTask(view.task, getLastRun(view), view.health, view.queued, view.jobState);
   return { status, body, headers: { etag: computeTaskEtag(view.task, body), ...headers } };
 }
 
-const createTask: ApiRoute = {
+const createTask = defineRoute({
   id: 'createTask',
   method: 'POST',
   path: '/v1/tasks',
@@ -173,9 +177,9 @@ const createTask: ApiRoute = {
       : await buildTaskResponse(node, task, 201, { location, 'idempotent-replayed': 'true' });
     return addWriteEffects(response, context, task);
   },
-};
+});
 
-export const putTaskRoute: ApiRoute = {
+export const putTaskRoute = defineRoute({
   id: 'putTask',
   method: 'PUT',
   path: '/v1/tasks/{task_id}',
@@ -235,9 +239,9 @@ export const putTaskRoute: ApiRoute = {
     });
     return addWriteEffects(response, context, task, result === 'changed' ? before : undefined);
   },
-};
+});
 
-export const updateTaskRoute: ApiRoute = {
+export const updateTaskRoute = defineRoute({
   id: 'updateTask',
   method: 'PATCH',
   path: '/v1/tasks/{task_id}',
@@ -284,9 +288,9 @@ export const updateTaskRoute: ApiRoute = {
       return toConflictOrError(outcome);
     });
   },
-};
+});
 
-const readTask: ApiRoute = {
+const readTask = defineRoute({
   id: 'readTask',
   method: 'GET',
   path: '/v1/tasks/{task_id}',
@@ -309,9 +313,9 @@ const readTask: ApiRoute = {
     const view = await node.read('taskViews', { tasks: [task], runs: 1 }, { consistency: 'stale' });
     return toTaskResponse((view.ok ? view.value[0] : undefined) ?? toFallbackView(task), 200, {});
   },
-};
+});
 
-const listTasks: ApiRoute = {
+const listTasks = defineRoute({
   id: 'listTasks',
   method: 'GET',
   path: '/v1/tasks',
@@ -387,7 +391,7 @@ const listTasks: ApiRoute = {
       return listPage(context, { ...display, limit: page.value.limit, filter }, page.value.after);
     return listByHealth(context, { ...display, health, limit: page.value.limit, filter }, page.value.after);
   },
-};
+});
 
 /**
  * Builds a page of tasks in ID order. Tasks are read in batches, so that the page size and memory use stay bounded
@@ -397,9 +401,9 @@ async function listPage(
   { node, responseBudget }: ApiContext,
   options: ListOptions,
   from: TaskId | null,
-): Promise<PageResponse | ApiError> {
+): Promise<TaskPage | ApiError> {
   const { limit, runs, showsHealth } = options;
-  const items: RawJson[] = [];
+  const items: RawJson<ListedTask>[] = [];
   let chars = 0;
   let after = from;
   try {
@@ -414,7 +418,7 @@ async function listPage(
       if (!views.ok) return unavailableError(views.reason, views.retryAfterMs);
       for (const one of views.value.filter((view) => isShown(view, options))) {
         if (items.length === limit || chars >= PAGE_CHARS_MAX) {
-          return { page: { items }, nextCursor: after === null ? null : encodeTaskCursor(after) };
+          return pageResponse(taskPageSchema, { items }, after === null ? null : encodeTaskCursor(after));
         }
         const text = listedTaskJson(one, { runs, showsHealth });
         chars += text.length;
@@ -422,8 +426,8 @@ async function listPage(
         after = one.task.taskId;
         items.push(new RawJson(text));
       }
-      if (through === null) return { page: { items }, nextCursor: null };
-      if (chars >= PAGE_CHARS_MAX) return { page: { items }, nextCursor: encodeTaskCursor(through) };
+      if (through === null) return pageResponse(taskPageSchema, { items }, null);
+      if (chars >= PAGE_CHARS_MAX) return pageResponse(taskPageSchema, { items }, encodeTaskCursor(through));
       after = through;
       if (responseBudget.isFull) return backpressureError();
     }
@@ -499,7 +503,7 @@ async function listFailing(
   context: ApiContext,
   options: ListOptions,
   after: FailingTask | null,
-): Promise<PageResponse | ApiError> {
+): Promise<TaskPage | ApiError> {
   const read: BatchReader<FailingTask> = async (below, limit) => {
     const found = await context.node.read(
       'failingTasks',
@@ -522,7 +526,8 @@ async function listFailing(
   ]);
   if ('failed' in listed || totals?.ok !== true) return listed;
   const { rows, through } = totals.value;
-  return { ...listed, page: { total: rows.length, more: through !== null, ...listed.page } };
+  const counts: Partial<BodyOf<typeof taskPageSchema>> = { total: rows.length, more: through !== null };
+  return { ...listed, page: { ...counts, ...listed.page } };
 }
 
 function listByHealth(
@@ -557,9 +562,9 @@ function listInBatches<Position>(
   after: Position | null,
   read: BatchReader<Position>,
   cursorOf: (position: Position) => string,
-): Promise<PageResponse | ApiError> {
+): Promise<TaskPage | ApiError> {
   const { limit, runs } = options;
-  return collectPage(responseBudget, { limit, after }, cursorOf, async (position, itemsMax) => {
+  return collectPage(taskPageSchema, responseBudget, { limit, after }, cursorOf, async (position, itemsMax) => {
     const batchSize = Math.min(PAGE_READ_BATCH_SIZE, itemsMax);
     const batch = await read(position, batchSize);
     if (!batch.ok) return unavailableError(batch.reason, batch.retryAfterMs);
@@ -588,19 +593,17 @@ function listedTaskJson(
   { task, runs: newest, health, queued, jobState }: TaskView,
   { runs, showsHealth }: Pick<ListOptions, 'runs' | 'showsHealth'>,
   failingSinceMs?: number,
-): string {
-  const more = {
-    ...(runs === 0
-      ? {}
-      : {
-          schedule_text: describeSchedule(task.definition.schedule),
-          job: toJobSummary(task, 'next'),
-          recent_runs: newest.map((execution) => ({ run: execution.run, ...summarizeRun(execution) })),
-        }),
-    ...(failingSinceMs === undefined ? {} : { failing_since: toTimestamp(failingSinceMs) }),
-  };
+): JsonText<ListedTask> {
   const text = serializeTask(task, getLastRun({ task, runs: newest }), showsHealth ? health : null, queued, jobState);
-  return appendMembers(text, more);
+  const showsRuns = runs > 0;
+  return appendMembers(listedTaskSchema, text, {
+    schedule_text: showsRuns ? describeSchedule(task.definition.schedule) : undefined,
+    job: showsRuns ? toJobSummary(task, 'next') : undefined,
+    recent_runs: showsRuns
+      ? newest.map((execution) => ({ run: execution.run, ...summarizeRun(execution) }))
+      : undefined,
+    failing_since: failingSinceMs === undefined ? undefined : toTimestamp(failingSinceMs),
+  });
 }
 
 /** Returns the newest run of a task, or undefined if the task has never run or the run was purged. */
@@ -622,13 +625,13 @@ async function submitStateCommand(
   return outcome.outcome === 'committed' ? outcome.task : submitOutcomeToApiError(outcome);
 }
 
-function createActionRoute(
-  name: 'pause' | 'resume',
+function createActionRoute<Name extends 'pause' | 'resume'>(
+  name: Name,
   type: TaskStateCommand['type'],
   summary: string,
   errors: readonly ErrorCode[],
-): ApiRoute {
-  return {
+) {
+  return defineRoute({
     id: `${name}Task`,
     method: 'POST',
     path: `/v1/tasks/{task_id}/${name}`,
@@ -642,7 +645,7 @@ function createActionRoute(
       const done = await submitStateCommand(type, request, context);
       return 'failed' in done ? done : buildTaskResponse(context.node, done);
     },
-  };
+  });
 }
 
 const pauseTask = createActionRoute('pause', 'PauseTask', 'Pause a task', ['task_paused']);
@@ -653,7 +656,7 @@ const resumeTask = createActionRoute(
   ['task_not_paused', 'schedule_exhausted', 'schedule_refused'],
 );
 
-const deleteTask: ApiRoute = {
+const deleteTask = defineRoute({
   id: 'deleteTask',
   method: 'DELETE',
   path: '/v1/tasks/{task_id}',
@@ -667,6 +670,6 @@ const deleteTask: ApiRoute = {
     const done = await submitStateCommand('CancelTask', request, context);
     return 'failed' in done ? done : buildTaskResponse(context.node, done);
   },
-};
+});
 
-export const taskRoutes: readonly ApiRoute[] = [createTask, listTasks, readTask, pauseTask, resumeTask, deleteTask];
+export const taskRoutes = [createTask, listTasks, readTask, pauseTask, resumeTask, deleteTask];

@@ -10,36 +10,25 @@ import { type DroppedRun, listDroppedRuns } from '../../../tasks/occurrences/sch
 import type { Task, TaskDefinition, TaskId } from '../../../tasks/task.ts';
 import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import { DROPPED_RUNS_LISTED_MAX, DROPPED_RUNS_SCAN_MAX, PAGE_READ_BATCH_SIZE } from '../../limits.ts';
-import { appendMembers } from '../../responses/raw-json.ts';
-import { toTaskReference, toTimestamp } from '../../responses/task-json.ts';
+import { appendMembers, type BodyOf } from '../../responses/checked-json.ts';
+import { type droppedRunsSchema, taskSchema, type writeEffectFields } from '../../responses/schemas.ts';
+import { type TaskJson, toTaskReference, toTimestamp } from '../../responses/task-json.ts';
 import type { ApiContext, ApiResponse } from '../../route.ts';
 
 /** The side effects that the response to a write reports: warnings about settings, and dropped runs. */
 
-interface DroppedRunJson {
-  readonly task: ReturnType<typeof toTaskReference>;
-  readonly nominal_at: string | null;
-  readonly scheduled_at: string | null;
-}
-
-export interface WriteEffects {
-  readonly warnings?: readonly string[];
-  readonly dropped_runs?: {
-    readonly count: number;
-    readonly items: readonly DroppedRunJson[];
-    readonly incomplete?: true;
-  };
-}
+type DroppedRunJson = BodyOf<typeof droppedRunsSchema.properties.items.items>;
+export type WriteEffects = Pick<BodyOf<typeof taskSchema>, keyof typeof writeEffectFields>;
 
 /** Adds the effects of a write to the response for the task. `before` is the task before the write, if it existed. */
 export function addWriteEffects(
-  response: ApiResponse,
+  response: ApiResponse<TaskJson>,
   context: ApiContext,
   after: Task,
   before?: TaskSummary,
-): ApiResponse {
+): ApiResponse<TaskJson> {
   const effects = { ...findWarnings(after.definition, context), ...findRunsDroppedByEdit(before, after, context) };
-  return { ...response, body: appendMembers(response.body, effects) };
+  return { ...response, body: appendMembers(taskSchema, response.body, effects) };
 }
 
 function findWarnings(definition: TaskDefinition, { node, clock, defaults }: ApiContext): WriteEffects {
@@ -112,7 +101,7 @@ const droppedRunJson = (task: TaskSummary, run: DroppedRun): DroppedRunJson => (
   scheduled_at: toTimestamp(run.dueAtMs),
 });
 
-const truncateDroppedRuns = (runs: readonly DroppedRunJson[]) => ({
+const truncateDroppedRuns = (runs: readonly DroppedRunJson[]): BodyOf<typeof droppedRunsSchema> => ({
   count: runs.length,
   items: runs.slice(0, DROPPED_RUNS_LISTED_MAX),
 });
