@@ -1,5 +1,5 @@
 import { type TSchema, Type } from 'typebox';
-import { closedObject } from '../../admin/schema-builders.ts';
+import { closedObject, type JsonOf } from '../../admin/schema-builders.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
 import type { DuePosition } from '../../store/state/positions.ts';
 import type { ExecutionPosition } from '../../store/state/queries/executions.ts';
@@ -13,6 +13,7 @@ import {
   PAGE_ITEMS_MAX,
 } from '../limits.ts';
 import { type ApiError, apiError } from '../responses/api-error.ts';
+import type { BodyOf } from '../responses/checked-json.ts';
 import type { PageResponse } from '../route.ts';
 import { CONSISTENCY_PARAMETER } from './shared-parameters.ts';
 
@@ -76,21 +77,27 @@ export function parsePageQuery<Position>(
   );
 }
 
+interface Page<Item> {
+  readonly items: readonly Item[];
+  readonly next_cursor: string | null;
+}
+
 /**
  * Builds the response for one page. The caller fetches one item more than `limit` to detect a next page. `resumeCursor`
  * is the cursor for a scan that ended early.
  */
-export function buildPageResponse<Item>(
+export function buildPageResponse<Schema extends TSchema, Item>(
+  _itemSchema: Schema,
   items: readonly Item[],
   limit: number,
-  json: (item: Item) => object,
+  json: (item: Item) => NoInfer<BodyOf<Schema>>,
   cursorOf: (item: Item) => string,
   resumeCursor: string | null = null,
-): PageResponse {
+) {
   const page = items.slice(0, limit);
   const last = page.at(-1);
   const next = items.length > limit && last !== undefined ? cursorOf(last) : resumeCursor;
-  return { page: { items: page.map(json) }, nextCursor: next };
+  return { page: { items: page.map(json) } as object, nextCursor: next } as PageResponse<Page<JsonOf<Schema>>>;
 }
 
 /**

@@ -28,12 +28,16 @@ export interface OccurrenceCounts extends Readonly<Record<'due' | OutcomeCategor
   readonly isApproximate: boolean;
 }
 
+interface ExceptionSpan extends OutcomeSpan {
+  readonly category: 'failed' | 'missed';
+}
+
 interface TaskReport {
   readonly total: OccurrenceCounts;
   /** The days that have occurrences. `index` is the position of the day's start in `boundariesMs`. */
   readonly days: readonly { readonly index: number; readonly counts: OccurrenceCounts }[];
   /** The newest ranges of failed and missed occurrences, newest first. */
-  readonly exceptions: readonly OutcomeSpan[];
+  readonly exceptions: readonly ExceptionSpan[];
   readonly moreExceptions: number;
   /** The part of the period in which the task existed, but that its ledger does not cover. */
   readonly unknown: Period | null;
@@ -70,7 +74,7 @@ export function buildTaskReport(
  * Selects the failed and missed spans, which must be ordered by their start. Spans with the same outcome are joined if
  * no other outcome lies between them, so that a long outage is one exception.
  */
-function listExceptions(spans: readonly OutcomeSpan[]): readonly OutcomeSpan[] {
+function listExceptions(spans: readonly OutcomeSpan[]): readonly ExceptionSpan[] {
   const joined: OutcomeSpan[] = [];
   let earlierThroughMs = Number.NEGATIVE_INFINITY;
   for (const span of spans) {
@@ -83,7 +87,10 @@ function listExceptions(spans: readonly OutcomeSpan[]): readonly OutcomeSpan[] {
       joined.push(span);
     }
   }
-  return joined.filter(({ outcome }) => ['failed', 'missed'].includes(OUTCOME_CATEGORIES[outcome]));
+  return joined.flatMap((span) => {
+    const category = OUTCOME_CATEGORIES[span.outcome];
+    return category === 'failed' || category === 'missed' ? { ...span, category } : [];
+  });
 }
 
 function countOccurrences(spans: readonly OutcomeSpan[]): OccurrenceCounts {

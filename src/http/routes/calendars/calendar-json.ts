@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { closedObject, countSchema, nullable } from '../../../admin/schema-builders.ts';
+import { closedObject, nullable } from '../../../admin/schema-builders.ts';
 import {
   type CalendarContent,
   decodeCalendar,
@@ -8,10 +8,9 @@ import {
 } from '../../../schedule/calendar-content.ts';
 import { stripCalendarNamespace } from '../../../schedule/calendars.ts';
 import { enumSchema } from '../../requests/task-schema.ts';
-import { taskReferenceSchema } from '../../responses/schemas.ts';
-import { MOVED_RUNS_DAYS, MOVED_RUNS_LISTED_MAX } from './calendar-moved-runs.ts';
+import type { BodyOf } from '../../responses/checked-json.ts';
 
-/** The JSON form of a calendar, and its schemas. */
+/** The JSON form of a calendar, and its schema. */
 
 const dayList = (description: string) => Type.Array(Type.String(), { description });
 
@@ -34,35 +33,22 @@ export const calendarFields = {
   last_day: Type.String({ description: 'The last day off or extra workday in the calendar.' }),
 };
 
-export const movedRunsSchema = closedObject(
-  {
-    count: countSchema('The runs of one task on one day count as one.'),
-    items: Type.Array(
-      closedObject({
-        task: taskReferenceSchema,
-        nominal_at: Type.String({ description: 'The nominal time of the first run of that day.' }),
-        from: nullable('string', 'The due time before the change. Null if the run was skipped.'),
-        to: nullable('string', 'The due time after the change. Null if the run is skipped.'),
-      }),
-      { description: `The earliest ${MOVED_RUNS_LISTED_MAX} of them.` },
-    ),
-    incomplete: Type.Optional(Type.Literal(true, { description: 'True if not all tasks could be checked.' })),
-  },
-  {
-    description: `The runs of the next ${MOVED_RUNS_DAYS} days that the change moves, skips or restores. Absent if there are none.`,
-  },
-);
+export const calendarSchema = closedObject(calendarFields);
 
 /** `uploaded` replaces the stored events, which may be truncated. */
-export function toCalendarJson(qualifiedName: string, stored: string, uploaded?: CalendarContent['events']) {
+export function toCalendarJson(
+  qualifiedName: string,
+  stored: string,
+  uploaded?: CalendarContent['events'],
+): BodyOf<typeof calendarSchema> {
   const { daysOff, workdays, events: storedEvents } = decodeCalendar(stored);
   const events = (uploaded ?? storedEvents).map((event) => ({ ...event, days: event.days.map(formatDaySpan) }));
   return {
     name: stripCalendarNamespace(qualifiedName),
     namespace: qualifiedName.includes('/') ? qualifiedName.slice(0, qualifiedName.indexOf('/')) : null,
     days: daysOff.map(formatDaySpan),
-    ...(workdays.length === 0 ? {} : { workdays: workdays.map(formatDaySpan) }),
-    ...(events.length === 0 ? {} : { events }),
+    workdays: workdays.length === 0 ? undefined : workdays.map(formatDaySpan),
+    events: events.length === 0 ? undefined : events,
     last_day: findLastCalendarDate(stored),
   };
 }

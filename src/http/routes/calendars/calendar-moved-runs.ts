@@ -1,8 +1,12 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
+import { Type } from 'typebox';
+import { closedObject, countSchema, nullable } from '../../../admin/schema-builders.ts';
 import { DAY_MS } from '../../../schedule/calendar-formats/calendar-error.ts';
 import type { Schedule } from '../../../schedule/types.ts';
 import { createCalendarPlanner, schedulePlanner } from '../../../scheduler/schedule-planner.ts';
 import type { SchedulePlanner } from '../../../tasks/occurrences/due-times.ts';
+import type { BodyOf } from '../../responses/checked-json.ts';
+import { taskReferenceSchema } from '../../responses/schemas.ts';
 import { toTaskReference, toTimestamp } from '../../responses/task-json.ts';
 import type { ApiContext } from '../../route.ts';
 
@@ -13,6 +17,25 @@ export const MOVED_RUNS_LISTED_MAX = 50;
 const TASKS_MAX = 1_000;
 /** Each distinct schedule takes up to one comparison per day. */
 const SCHEDULES_MAX = 50;
+
+export const movedRunsSchema = closedObject(
+  {
+    count: countSchema('The runs of one task on one day count as one.'),
+    items: Type.Array(
+      closedObject({
+        task: taskReferenceSchema,
+        nominal_at: Type.String({ description: 'The nominal time of the first run of that day.' }),
+        from: nullable('string', 'The due time before the change. Null if the run was skipped.'),
+        to: nullable('string', 'The due time after the change. Null if the run is skipped.'),
+      }),
+      { description: `The earliest ${MOVED_RUNS_LISTED_MAX} of them.` },
+    ),
+    incomplete: Type.Optional(Type.Literal(true, { description: 'True if not all tasks could be checked.' })),
+  },
+  {
+    description: `The runs of the next ${MOVED_RUNS_DAYS} days that the change moves, skips or restores. Absent if there are none.`,
+  },
+);
 
 /** A due time is null if the run is skipped. */
 interface Move {
@@ -50,7 +73,12 @@ function listMoves(
 }
 
 /** Returns the `moved_runs` field for a calendar in its stored form, or nothing if no run moves. */
-export async function findMovedRuns(name: string, stored: string, { node, clock }: ApiContext, signal?: AbortSignal) {
+export async function findMovedRuns(
+  name: string,
+  stored: string,
+  { node, clock }: ApiContext,
+  signal?: AbortSignal,
+): Promise<BodyOf<typeof movedRunsSchema> | undefined> {
   const current = node.view('calendars').days;
   const proposed = { ...current, [name]: stored };
   const before = createCalendarPlanner(schedulePlanner, () => current);
@@ -79,12 +107,12 @@ export async function findMovedRuns(name: string, stored: string, { node, clock 
       .sort((one, other) => one.nominalMs - other.nominalMs)
       .slice(0, MOVED_RUNS_LISTED_MAX);
   }
-  if (count === 0 && !isIncomplete) return {};
+  if (count === 0 && !isIncomplete) return undefined;
   const items = earliest.map(({ task, nominalMs, fromMs, toMs }) => ({
     task: toTaskReference(task),
     nominal_at: toTimestamp(nominalMs),
     from: toTimestamp(fromMs),
     to: toTimestamp(toMs),
   }));
-  return { moved_runs: { count, items, ...(isIncomplete ? { incomplete: true } : {}) } };
+  return { count, items, incomplete: isIncomplete || undefined };
 }

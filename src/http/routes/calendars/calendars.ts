@@ -28,11 +28,12 @@ import {
   refusalToApiError,
   unavailableError,
 } from '../../responses/api-error.ts';
+import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
 import { droppedRunsSchema } from '../../responses/schemas.ts';
-import type { ApiContext, ApiRequest, ApiResponse, ApiRoute } from '../../route.ts';
+import { type ApiContext, type ApiRequest, defineRoute } from '../../route.ts';
 import { findRunsDroppedByCalendar } from '../tasks/write-effects.ts';
-import { calendarFields as calendar, movedRunsSchema, toCalendarJson } from './calendar-json.ts';
-import { findMovedRuns } from './calendar-moved-runs.ts';
+import { calendarFields, calendarSchema, toCalendarJson } from './calendar-json.ts';
+import { findMovedRuns, movedRunsSchema } from './calendar-moved-runs.ts';
 import {
   checkCalendarPreconditions,
   computeCalendarEtag,
@@ -102,7 +103,19 @@ async function waitForReschedule(node: SchedulerNode, clock: Clock, qualifiedNam
     await new Promise<void>((resolve) => clock.setTimer(RESCHEDULE_POLL_INTERVAL_MS, resolve));
 }
 
-const setCalendar: ApiRoute = {
+const writtenCalendarSchema = closedObject({
+  ...calendarFields,
+  changed: Type.Boolean({ description: 'False if the calendar already had these days and events.' }),
+  warnings: Type.Optional(
+    Type.Array(Type.String(), {
+      description: 'Undecodable text, patterns that match no event, and content that was not stored.',
+    }),
+  ),
+  moved_runs: Type.Optional(movedRunsSchema),
+  dropped_runs: Type.Optional(droppedRunsSchema),
+});
+
+const setCalendar = defineRoute({
   id: 'setCalendar',
   method: 'PUT',
   path: '/v1/calendars/{name}',
@@ -134,17 +147,7 @@ const setCalendar: ApiRoute = {
     status: 200,
     description: 'The stored calendar. Days before last year are dropped.',
     headers: ETAG_HEADER,
-    schema: closedObject({
-      ...calendar,
-      changed: Type.Boolean({ description: 'False if the calendar already had these days and events.' }),
-      warnings: Type.Optional(
-        Type.Array(Type.String(), {
-          description: 'Undecodable text, patterns that match no event, and content that was not stored.',
-        }),
-      ),
-      moved_runs: Type.Optional(movedRunsSchema),
-      dropped_runs: Type.Optional(droppedRunsSchema),
-    }),
+    schema: writtenCalendarSchema,
   },
   errors: [...PRECONDITION_ERRORS, 'operation_refused', 'feature_level_too_low', 'outcome_unknown'],
   async handle(request, context) {
@@ -167,21 +170,21 @@ const setCalendar: ApiRoute = {
     const isDryRun = query.dry_run === 'true';
     if (!isDryRun) await waitForReschedule(context.node, context.clock, qualifiedName);
     const warnings = [...read.value.warnings, ...describeUnstored(read.value, stored)];
-    const body = {
+    const response = jsonResponse(writtenCalendarSchema, {
       ...toCalendarJson(qualifiedName, stored, read.value.events),
       changed,
-      ...(warnings.length === 0 ? {} : { warnings }),
+      warnings: warnings.length === 0 ? undefined : warnings,
       ...(changed ? effects : {}),
-    };
+    });
     const headers = isDryRun ? {} : { etag: computeCalendarEtag(qualifiedName, stored) };
-    return { status: 200, body: JSON.stringify(body), headers, needsRecord: changed };
+    return { ...response, headers, needsRecord: changed };
   },
-};
+});
 
 interface WrittenCalendar {
   readonly stored: string;
   readonly changed: boolean;
-  readonly effects: object;
+  readonly effects: Pick<BodyOf<typeof writtenCalendarSchema>, 'moved_runs' | 'dropped_runs'>;
 }
 
 async function writeCalendar(
@@ -203,7 +206,7 @@ async function writeCalendar(
     stripCalendarEvents(current ?? '') === withoutEvents
       ? {}
       : {
-          ...(await findMovedRuns(name, days, context, signal)),
+          moved_runs: await findMovedRuns(name, days, context, signal),
           ...(await findRunsDroppedByCalendar(name, days, context, signal)),
         };
   if (request.query.dry_run === 'true') return { stored: days, changed: current !== days, effects };
@@ -250,7 +253,19 @@ const validateName = (localName: string): ApiError | null =>
 const notFound = (localName: string): ApiError =>
   apiError('calendar_not_found', `calendar ${JSON.stringify(localName)} does not exist`);
 
-const listCalendars: ApiRoute = {
+const calendarListSchema = closedObject({
+  items: Type.Array(
+    closedObject({
+      ...calendarFields,
+      tasks: Type.Optional(countSchema('The number of scheduled and paused tasks that use it.')),
+    }),
+  ),
+  complete: Type.Optional(
+    Type.Boolean({ description: 'False if there are too many tasks to count. `tasks` is then a lower bound.' }),
+  ),
+});
+
+const listCalendars = defineRoute({
   id: 'listCalendars',
   method: 'GET',
   path: '/v1/calendars',
@@ -266,17 +281,7 @@ const listCalendars: ApiRoute = {
   success: {
     status: 200,
     description: 'All calendars that tasks in this namespace can reference, sorted by name.',
-    schema: closedObject({
-      items: Type.Array(
-        closedObject({
-          ...calendar,
-          tasks: Type.Optional(countSchema('The number of scheduled and paused tasks that use it.')),
-        }),
-      ),
-      complete: Type.Optional(
-        Type.Boolean({ description: 'False if there are too many tasks to count. `tasks` is then a lower bound.' }),
-      ),
-    }),
+    schema: calendarListSchema,
   },
   errors: ['validation_failed'],
   async handle({ params, query, signal }, { node, caller }) {
@@ -293,17 +298,19 @@ const listCalendars: ApiRoute = {
       counts.set(resolved, (counts.get(resolved) ?? 0) + tasks);
     }
     const items = Object.entries(calendars)
-      .map(([qualifiedName, text]) => ({
-        ...toCalendarJson(qualifiedName, text),
-        ...(inventory === null ? {} : { tasks: counts.get(qualifiedName) ?? 0 }),
-      }))
+      .map(
+        ([qualifiedName, text]): BodyOf<typeof calendarListSchema.properties.items.items> => ({
+          ...toCalendarJson(qualifiedName, text),
+          tasks: inventory === null ? undefined : (counts.get(qualifiedName) ?? 0),
+        }),
+      )
       .filter((item) => listsAll || item.namespace === null || item.namespace === namespace)
       .sort((one, other) => (one.name < other.name ? -1 : 1));
-    return { status: 200, body: JSON.stringify({ items, complete: inventory?.value.isComplete }) };
+    return jsonResponse(calendarListSchema, { items, complete: inventory?.value.isComplete });
   },
-};
+});
 
-const readOneCalendar: ApiRoute = {
+const readOneCalendar = defineRoute({
   id: 'getCalendar',
   method: 'GET',
   path: '/v1/calendars/{name}',
@@ -314,7 +321,7 @@ const readOneCalendar: ApiRoute = {
     status: 200,
     description: 'The calendar.',
     headers: ETAG_HEADER,
-    schema: closedObject(calendar),
+    schema: calendarSchema,
   },
   errors: ['calendar_not_found', 'validation_failed'],
   async handle({ params: { name: localName = '', namespace } }, { node }) {
@@ -328,11 +335,16 @@ const readOneCalendar: ApiRoute = {
     const text = qualifiedName === undefined ? undefined : calendars[qualifiedName];
     if (qualifiedName === undefined || text === undefined) return notFound(localName);
     const headers = { etag: computeCalendarEtag(qualifiedName, text) };
-    return { status: 200, body: JSON.stringify(toCalendarJson(qualifiedName, text)), headers };
+    return { ...jsonResponse(calendarSchema, toCalendarJson(qualifiedName, text)), headers };
   },
-};
+});
 
-const removeCalendar: ApiRoute = {
+const removalSchema = closedObject({
+  name: calendarFields.name,
+  removed: Type.Boolean({ description: 'Always true.' }),
+});
+
+const removeCalendar = defineRoute({
   id: 'removeCalendar',
   method: 'DELETE',
   path: '/v1/calendars/{name}',
@@ -342,7 +354,7 @@ const removeCalendar: ApiRoute = {
   success: {
     status: 200,
     description: 'The calendar was removed.',
-    schema: closedObject({ name: calendar.name, removed: Type.Boolean({ description: 'Always true.' }) }),
+    schema: removalSchema,
   },
   errors: [
     ...PRECONDITION_ERRORS,
@@ -352,7 +364,7 @@ const removeCalendar: ApiRoute = {
     'feature_level_too_low',
     'outcome_unknown',
   ],
-  async handle({ params: { name: localName = '', namespace }, headers }, context): Promise<ApiResponse | ApiError> {
+  async handle({ params: { name: localName = '', namespace }, headers }, context) {
     const { node, requestContext } = context;
     const refusal = authorizeChange(context, namespace);
     if (refusal !== null) return refusal;
@@ -371,10 +383,10 @@ const removeCalendar: ApiRoute = {
         null,
       );
       if (outcome.outcome !== 'done') return operationOutcomeToApiError(outcome);
-      return { status: 200, body: JSON.stringify({ name: localName, removed: true }), needsRecord: true };
+      return { ...jsonResponse(removalSchema, { name: localName, removed: true }), needsRecord: true };
     });
   },
-};
+});
 
 const SCAN_BATCH_SIZE = 1_000;
 
@@ -412,4 +424,4 @@ async function checkNotInUse(
   }
 }
 
-export const calendarRoutes: readonly ApiRoute[] = [setCalendar, listCalendars, readOneCalendar, removeCalendar];
+export const calendarRoutes = [setCalendar, listCalendars, readOneCalendar, removeCalendar];

@@ -18,7 +18,7 @@ import { apiError, unavailableError } from '../../responses/api-error.ts';
 import { jobViewSchema, serializeJob } from '../../responses/job-json.ts';
 import { collectPage } from '../../responses/page-collector.ts';
 import { pageSchema } from '../../responses/schemas.ts';
-import type { ApiContext, ApiRoute } from '../../route.ts';
+import { type ApiContext, defineRoute } from '../../route.ts';
 
 const jobPageSchema = pageSchema(jobViewSchema);
 
@@ -28,7 +28,7 @@ async function serializeWithProgress(jobs: readonly JobView[], node: ApiContext[
   return jobs.map((job) => serializeJob({ ...job, execution: live.get(job.task.taskId) }));
 }
 
-const readJob: ApiRoute = {
+const readJob = defineRoute({
   id: 'readJob',
   method: 'GET',
   path: '/v1/jobs/{id}',
@@ -52,9 +52,9 @@ const readJob: ApiRoute = {
     if (body !== undefined) return { status: 200, body };
     return apiError('task_not_found', `no job has the id ${taskId}${run === undefined ? '' : ` and a run ${run}`}`);
   },
-};
+});
 
-const listJobs: ApiRoute = {
+const listJobs = defineRoute({
   id: 'listJobs',
   method: 'GET',
   path: '/v1/jobs',
@@ -94,6 +94,6 @@ const listJobs: ApiRoute = {
       return { texts: await serializeWithProgress(jobs, node), through, scanned: PAGE_READ_BATCH_SIZE };
     });
   },
-};
+});
 
-export const jobViewRoutes: readonly ApiRoute[] = [listJobs, readJob];
+export const jobViewRoutes = [listJobs, readJob];

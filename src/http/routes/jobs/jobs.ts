@@ -20,10 +20,11 @@ import {
   submitOutcomeToApiError,
   toProblemJson,
 } from '../../responses/api-error.ts';
+import { type BodyOf, stringifyAs } from '../../responses/checked-json.ts';
 import { ERROR_CATALOGUE } from '../../responses/error-catalogue.ts';
 import { problemSchema } from '../../responses/schemas.ts';
 import { toTimestamp } from '../../responses/task-json.ts';
-import type { ApiContext, ApiRoute, HeaderParameter } from '../../route.ts';
+import { type ApiContext, defineRoute, type HeaderParameter } from '../../route.ts';
 import { needsAnotherCopy } from '../request-id.ts';
 import { parseWriteCommand } from '../tasks/bulk-writes.ts';
 import { createOrderedSubmitter } from './item-order.ts';
@@ -49,6 +50,8 @@ const resultSchema = closedObject({
   error: Type.Optional(problemSchema),
 });
 
+const responseSchema = closedObject({ items: Type.Array(resultSchema) });
+
 /** A header, because a released node would reject an unknown field. */
 const GENERATED_IDS_HEADER: HeaderParameter = {
   name: 'Xcron-Generated-Ids',
@@ -59,7 +62,7 @@ const GENERATED_IDS_HEADER: HeaderParameter = {
 type Receipt = Omit<Static<typeof resultSchema>, 'error'>;
 type BatchedCreation = CreateTask & { readonly deduplicationId?: never };
 
-export const enqueueJobsRoute: ApiRoute = {
+export const enqueueJobsRoute = defineRoute({
   id: 'enqueueJobs',
   method: 'POST',
   path: '/v1/jobs',
@@ -72,7 +75,7 @@ export const enqueueJobsRoute: ApiRoute = {
     status: 200,
     description:
       'The result for each job, in the same order. A request with one job fails as a whole if its error is temporary.',
-    schema: closedObject({ items: Type.Array(resultSchema) }),
+    schema: responseSchema,
   },
   errors: ['outcome_unknown'],
   async handle({ json, headers, params: { namespace } }, context) {
@@ -93,10 +96,12 @@ export const enqueueJobsRoute: ApiRoute = {
     if (only?.ok === false && ERROR_CATALOGUE[only.error.code].status >= 500) return only.error;
     if (results.some((one) => !one.ok && needsAnotherCopy(one.error, context.requestContext)))
       return outcomeUnknownError(null);
-    const items = results.map((result) => (result.ok ? result.value : { error: toProblemJson(result.error) }));
-    return { status: 200, body: JSON.stringify({ items }) };
+    const items = results.map(
+      (result): BodyOf<typeof resultSchema> => (result.ok ? result.value : { error: toProblemJson(result.error) }),
+    );
+    return { status: 200, body: stringifyAs(responseSchema, { items }) };
   },
-};
+});
 
 /** Jobs without a key or an idempotency key share a batch. The others need their task exactly as the write left it, for the run number. */
 function submitJobs(
@@ -142,6 +147,6 @@ function toReceipt(task: TaskSummary, stored?: JobReceipt): Receipt {
   const { taskId, state, nextAtMs, runCount } = task;
   const run = stored?.run ?? getCurrentRun(task);
   const isPending = nextAtMs !== null && state !== 'paused' && run > runCount;
-  const receipt = { id: taskId, run, next_at: isPending ? toTimestamp(nextAtMs) : null };
+  const receipt: Receipt = { id: taskId, run, next_at: isPending ? toTimestamp(nextAtMs) : null };
   return stored?.isDuplicate ? { ...receipt, duplicate: true } : receipt;
 }

@@ -8,7 +8,8 @@ import { ERROR_STACK_BYTES_MAX, ERROR_TYPE_CHARS_MAX, JOB_MESSAGE_CHARS_MAX } fr
 import { authorizeReceiver, RECEIVER_NAME_PATTERN, RECEIVERS_PATH } from '../../connections/receiver-upgrade.ts';
 import { parseJobSettings } from '../../requests/job-settings.ts';
 import { apiError, unavailableError } from '../../responses/api-error.ts';
-import type { ApiRoute } from '../../route.ts';
+import { type BodyOf, stringifyAs } from '../../responses/checked-json.ts';
+import { defineRoute } from '../../route.ts';
 
 const ITEMS_MAX = 1_000;
 const JOB_SETTINGS_MAX = 200;
@@ -123,7 +124,14 @@ const jobSchema = Type.Object({
   body: nullable('string', 'The callback body.'),
 });
 
-export const pollReceiverRoute: ApiRoute = {
+const responseSchema = Type.Object({
+  jobs: Type.Array(jobSchema, { description: 'At most `take` jobs.' }),
+  stop: Type.Array(Type.String(), { description: 'The listed or watched leases that have ended.' }),
+  watched_by: Type.Optional(Type.String({ description: 'The id of the open poll that watches these jobs.' })),
+  relist: Type.Optional(Type.Boolean({ description: 'A failover has ended the watch. List all jobs again now.' })),
+});
+
+export const pollReceiverRoute = defineRoute({
   id: 'pollReceiver',
   method: 'POST',
   path: `${RECEIVERS_PATH}{name}/poll`,
@@ -136,12 +144,7 @@ export const pollReceiverRoute: ApiRoute = {
   success: {
     status: 200,
     description: 'New jobs, and the leases of the jobs that have to stop.',
-    schema: Type.Object({
-      jobs: Type.Array(jobSchema, { description: 'At most `take` jobs.' }),
-      stop: Type.Array(Type.String(), { description: 'The listed or watched leases that have ended.' }),
-      watched_by: Type.Optional(Type.String({ description: 'The id of the open poll that watches these jobs.' })),
-      relist: Type.Optional(Type.Boolean({ description: 'A failover has ended the watch. List all jobs again now.' })),
-    }),
+    schema: responseSchema,
   },
   errors: ['feature_level_too_low'],
   async handle({ params: { name = '', namespace }, json, onClosed, runPoll }, { node, caller }) {
@@ -159,11 +162,16 @@ export const pollReceiverRoute: ApiRoute = {
         'feature_level_too_low',
         'a member of the cluster still runs a version without polling: finish the upgrade first',
       );
-    const jobs = polled.jobs.map(({ lease, leaseMs, ...request }) => ({ lease, lease_ms: leaseMs, ...request }));
+    const jobs = polled.jobs.map(
+      ({ lease, leaseMs, ...request }): BodyOf<typeof jobSchema> => ({ lease, lease_ms: leaseMs, ...request }),
+    );
     const { stop, watchedBy, mustRelist } = polled;
-    return { status: 200, body: JSON.stringify({ jobs, stop, watched_by: watchedBy, relist: mustRelist }) };
+    return {
+      status: 200,
+      body: stringifyAs(responseSchema, { jobs, stop, watched_by: watchedBy, relist: mustRelist }),
+    };
   },
-};
+});
 
 function toWorkerPoll(receiver: string, body: Static<typeof pollBody>): WorkerPoll {
   const { worker = '', take = 0, wait_ms: waitMs = 0, released = [], lost = [], freed } = body;

@@ -2,13 +2,13 @@ import { Type } from 'typebox';
 import { RECEIVER_NAME_PATTERN, RECEIVERS_PATH } from '../../connections/receiver-upgrade.ts';
 import { emptyBodySchema } from '../../requests/task-schema.ts';
 import { apiError } from '../../responses/api-error.ts';
-import type { ApiRoute } from '../../route.ts';
+import { defineRoute } from '../../route.ts';
 
 /**
  * Documents the receiver endpoint, and rejects requests without the Upgrade header, which a proxy may have removed.
  * Real upgrades are handled in `receiver-upgrade.ts`.
  */
-export const connectReceiverRoute: ApiRoute = {
+export const connectReceiverRoute = defineRoute({
   id: 'connectReceiver',
   method: 'POST',
   path: `${RECEIVERS_PATH}{name}`,
@@ -30,4 +30,4 @@ export const connectReceiverRoute: ApiRoute = {
       'upgrade_missing',
       'the request has no "Upgrade: xcron". If it came through nginx, add: proxy_http_version 1.1; proxy_set_header Upgrade $http_upgrade; proxy_set_header Connection "upgrade";',
     ),
-};
+});

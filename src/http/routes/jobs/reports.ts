@@ -10,9 +10,10 @@ import {
   outcomeUnknownError,
   unavailableError,
 } from '../../responses/api-error.ts';
+import { stringifyAs } from '../../responses/checked-json.ts';
 import { reportResponseSchema } from '../../responses/schemas.ts';
 import { toTimestamp } from '../../responses/task-json.ts';
-import type { ApiRoute } from '../../route.ts';
+import { defineRoute } from '../../route.ts';
 
 const STATUSES = ['running', 'succeeded', 'failed'] as const;
 
@@ -44,7 +45,7 @@ const reportBody = closedObject({
  * Lets a target report the progress or result of a run. The callback's report token authenticates the request; targets
  * should not hold API tokens.
  */
-export const reportRunRoute: ApiRoute = {
+export const reportRunRoute = defineRoute({
   id: 'reportExecution',
   method: 'POST',
   path: '/v1/executions/{execution_id}/report',
@@ -71,7 +72,7 @@ export const reportRunRoute: ApiRoute = {
     const result = await node.report(id, token, { status, progress, message });
     switch (result.outcome) {
       case 'taken':
-        return { status: 200, body: JSON.stringify(reportResponseJson(result.execution)) };
+        return { status: 200, body: serializeReportedRun(result.execution) };
       case 'forged':
         return invalidTokenError('the token does not belong to this run');
       case 'late':
@@ -82,15 +83,16 @@ export const reportRunRoute: ApiRoute = {
         return outcomeUnknownError(result.taskId);
     }
   },
-};
+});
 
 const invalidTokenError = (detail: string): ApiError => ({
   ...apiError('report_token_refused', detail),
   headers: { 'www-authenticate': 'Bearer realm="xcron report"' },
 });
 
-const reportResponseJson = (execution: Execution) => ({
-  id: execution.executionId,
-  state: execution.state,
-  deadline_at: execution.state === 'running' ? toTimestamp(execution.nextAttemptAtMs) : null,
-});
+const serializeReportedRun = (execution: Execution) =>
+  stringifyAs(reportResponseSchema, {
+    id: execution.executionId,
+    state: execution.state as Exclude<Execution['state'], 'held'>,
+    deadline_at: execution.state === 'running' ? toTimestamp(execution.nextAttemptAtMs) : null,
+  });

@@ -1,15 +1,16 @@
 import { type Static, Type } from 'typebox';
-import { closedObject, countSchema } from '../../../admin/schema-builders.ts';
+import { closedObject, countSchema, type JsonOf } from '../../../admin/schema-builders.ts';
 import type { Consistency } from '../../../service/reads/dispatcher.ts';
 import { AWAITED_RUNS_MAX, type JobOutcome } from '../../../service/reads/job-outcomes.ts';
 import type { TaskId } from '../../../tasks/task.ts';
 import { enumSchema } from '../../requests/task-schema.ts';
 import { buildWaitParameter, parseWaitMs, waitUntil } from '../../requests/wait-parameter.ts';
 import { type ApiError, apiError, unavailableError } from '../../responses/api-error.ts';
-import { optionalRawJson, serializeJson } from '../../responses/raw-json.ts';
+import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
+import { type JsonText, optionalRawJson, RawJson, serializeJson } from '../../responses/raw-json.ts';
 import { executionSchema, taskReferenceSchema } from '../../responses/schemas.ts';
 import { toExecutionJson, toTaskReference } from '../../responses/task-json.ts';
-import type { ApiRoute } from '../../route.ts';
+import { defineRoute } from '../../route.ts';
 
 const JOBS_MAX = 2_000;
 const READ_BATCH_SIZE = 125;
@@ -47,7 +48,14 @@ const itemSchema = closedObject({
   state: Type.Optional(enumSchema(['failed', 'cancelled', 'skipped'], 'How the job ended, if no run shows it.')),
 });
 
-export const awaitJobsRoute: ApiRoute = {
+type Item = BodyOf<typeof itemSchema>;
+
+const responseSchema = closedObject({
+  items: Type.Array(itemSchema),
+  retry_after_ms: countSchema('The delay before the next request. It is 0 unless the node could not wait.'),
+});
+
+export const awaitJobsRoute = defineRoute({
   id: 'awaitJobs',
   method: 'POST',
   path: '/v1/jobs/results',
@@ -65,10 +73,7 @@ export const awaitJobsRoute: ApiRoute = {
     status: 200,
     description:
       'The jobs that have ended, up to about 1 MiB. A failed job has its `task`, and its last run if it had one. Send the other jobs again.',
-    schema: closedObject({
-      items: Type.Array(itemSchema),
-      retry_after_ms: countSchema('The delay before the next request. It is 0 unless the node could not wait.'),
-    }),
+    schema: responseSchema,
   },
   errors: [],
   async handle({ json, query, runWaiting }, { node, clock }) {
@@ -127,15 +132,19 @@ export const awaitJobsRoute: ApiRoute = {
       }, jobs.length);
     if (!hasWaited) await collect();
     const retryAfterMs = hasWaited || waitMs === 0 || isComplete() ? 0 : RETRY_AFTER_MS;
-    return error ?? { status: 200, body: `{"items":[${[...items.values()].join()}],"retry_after_ms":${retryAfterMs}}` };
+    // One `RawJson` for the whole list costs no call per job.
+    const list = new RawJson(`[${[...items.values()].join()}]` as JsonText<JsonOf<typeof responseSchema>['items']>);
+    return error ?? jsonResponse(responseSchema, { items: list, retry_after_ms: retryAfterMs });
   },
-};
+});
 
 function serializeItem(index: number, job: JobOutcome): string {
   const { outcome } = job;
-  if (outcome === 'not_found') return serializeJson({ index, outcome });
-  if (outcome === 'succeeded') return serializeJson({ index, outcome, result: optionalRawJson(job.execution.output) });
-  if ('state' in job) return serializeJson({ index, outcome, task: toTaskReference(job.task), state: job.state });
+  if (outcome === 'not_found') return serializeJson({ index, outcome } satisfies Item);
+  if (outcome === 'succeeded')
+    return serializeJson({ index, outcome, result: optionalRawJson(job.execution.output) } satisfies Item);
+  if ('state' in job)
+    return serializeJson({ index, outcome, task: toTaskReference(job.task), state: job.state } satisfies Item);
   const execution = job.execution === null ? undefined : toExecutionJson(job.execution);
-  return serializeJson({ index, outcome, task: toTaskReference(job.task), execution });
+  return serializeJson({ index, outcome, task: toTaskReference(job.task), execution } satisfies Item);
 }

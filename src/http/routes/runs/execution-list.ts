@@ -29,10 +29,11 @@ import {
   toUtcMs,
 } from '../../requests/time-bound.ts';
 import { type ApiError, fieldError, unavailableError } from '../../responses/api-error.ts';
+import { type BodyOf, pageResponse } from '../../responses/checked-json.ts';
 import { jobSummarySchema, toJobSummary } from '../../responses/job-summary.ts';
 import { EXECUTION_STATES, executionSchema, pageSchema, taskReferenceSchema } from '../../responses/schemas.ts';
 import { toExecutionJson, toTaskReference } from '../../responses/task-json.ts';
-import type { ApiRequest, ApiRoute } from '../../route.ts';
+import { type ApiRequest, defineRoute } from '../../route.ts';
 
 /** /v1/executions: the runs of all tasks. */
 
@@ -45,7 +46,9 @@ const listedExecutionSchema = closedObject({
   target: Type.String({ description: 'Scheme, host and port of the current callback of the task.' }),
 });
 
-export const listAllExecutionsRoute: ApiRoute = {
+const executionPageSchema = pageSchema(listedExecutionSchema);
+
+export const listAllExecutionsRoute = defineRoute({
   id: 'listAllExecutions',
   method: 'GET',
   path: '/v1/executions',
@@ -72,7 +75,7 @@ export const listAllExecutionsRoute: ApiRoute = {
     status: 200,
     description:
       'One page. A request scans a limited number of runs, so a page can be short or empty even if more pages follow.',
-    schema: pageSchema(listedExecutionSchema),
+    schema: executionPageSchema,
   },
   errors: ['cursor_refused'],
   async handle({ query, signal }, { node, clock }) {
@@ -90,15 +93,17 @@ export const listAllExecutionsRoute: ApiRoute = {
     const { rows, through } = read.value;
     const runs = rows.map(({ execution }) => execution);
     const [queued, live] = await Promise.all([node.view('queueStatus', runs), node.view('withProgress', runs)]);
-    const items = rows.map(({ task, execution }, index) => ({
-      ...toExecutionJson(live[index] ?? execution, queued[index]),
-      task: toTaskReference(task),
-      job: toJobSummary(task, execution),
-      target: originOf(task.definition) ?? task.definition.callback.url,
-    }));
-    return { page: { items }, nextCursor: through && encodeExecutionListCursor(through) };
+    const items = rows.map(
+      ({ task, execution }, index): BodyOf<typeof listedExecutionSchema> => ({
+        ...toExecutionJson(live[index] ?? execution, queued[index]),
+        task: toTaskReference(task),
+        job: toJobSummary(task, execution),
+        target: originOf(task.definition) ?? task.definition.callback.url,
+      }),
+    );
+    return pageResponse(executionPageSchema, { items }, through && encodeExecutionListCursor(through));
   },
-};
+});
 
 function parseFilter(query: ApiRequest['query'], nowMs: number): Result<ExecutionFilter, ApiError> {
   const invalid = (name: string, message: string) => refused(fieldError('validation_failed', `/${name}`, message));

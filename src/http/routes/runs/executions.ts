@@ -1,3 +1,4 @@
+import type { JsonOf } from '../../../admin/schema-builders.ts';
 import type { Consistency } from '../../../service/reads/dispatcher.ts';
 import { buildTaskHistory } from '../../../tasks/evolve/task-history.ts';
 import type { Execution } from '../../../tasks/execution.ts';
@@ -15,13 +16,14 @@ import { consistencyQuerySchema, parseConsistency } from '../../requests/shared-
 import { findTaskId, findTaskSummary, requestedTaskNotFoundError } from '../../requests/task-lookup.ts';
 import { waitQuerySchema, waitUntilFinished } from '../../requests/wait-parameter.ts';
 import { type ApiError, apiError, unavailableError } from '../../responses/api-error.ts';
+import { pageResponse } from '../../responses/checked-json.ts';
 import { executionSchema, pageSchema, taskRecordSchema } from '../../responses/schemas.ts';
 import { serializeExecutionDetail, toExecutionJson, toTaskRecordJson } from '../../responses/task-json.ts';
-import type { ApiContext, ApiRequest, ApiResponse, ApiRoute } from '../../route.ts';
+import { type ApiContext, type ApiRequest, type ApiResponse, defineRoute } from '../../route.ts';
 
 /** Routes for the history of a task: its executions with their attempts, and its own events. */
 
-const listExecutions: ApiRoute = {
+const listExecutions = defineRoute({
   id: 'listExecutions',
   method: 'GET',
   path: '/v1/tasks/{task_id}/executions',
@@ -48,15 +50,16 @@ const listExecutions: ApiRoute = {
       node.view('withProgress', read.value),
     ]);
     return buildPageResponse(
+      executionSchema,
       [...runs.entries()],
       limit,
       ([index, execution]) => toExecutionJson(execution, queued[index]),
       ([, { run }]) => encodeExecutionCursor(run),
     );
   },
-};
+});
 
-const readExecution: ApiRoute = {
+const readExecution = defineRoute({
   id: 'readExecution',
   method: 'GET',
   path: '/v1/tasks/{task_id}/executions/{run}',
@@ -72,9 +75,9 @@ const readExecution: ApiRoute = {
     if (run === null) return UNKNOWN_RUN;
     return buildExecutionResponse(await findRun(context, taskId, run, consistency), request, context);
   },
-};
+});
 
-const readExecutionById: ApiRoute = {
+const readExecutionById = defineRoute({
   id: 'readExecutionById',
   method: 'GET',
   path: '/v1/executions/{execution_id}',
@@ -86,7 +89,7 @@ const readExecutionById: ApiRoute = {
     const found = await findRunById(context, request);
     return buildExecutionResponse(found, request, context);
   },
-};
+});
 
 const UNKNOWN_RUN = apiError('execution_not_found', 'this task has no run with the number in the path');
 const UNKNOWN_ID = apiError(
@@ -129,7 +132,7 @@ async function buildExecutionResponse(
   current: Execution | ApiError,
   request: ApiRequest,
   context: ApiContext,
-): Promise<ApiResponse | ApiError> {
+): Promise<ApiResponse<JsonOf<typeof executionSchema>> | ApiError> {
   if ('failed' in current) return current;
   const { taskId, run } = current;
   const execution = await waitUntilFinished(request, context, {
@@ -144,19 +147,21 @@ async function buildExecutionResponse(
   return { status: 200, body: serializeExecutionDetail(live, task.ok ? task.value : undefined, queued) };
 }
 
-const listEvents: ApiRoute = {
+const eventPageSchema = pageSchema(taskRecordSchema);
+
+const listEvents = defineRoute({
   id: 'listTaskEvents',
   method: 'GET',
   path: '/v1/tasks/{task_id}/events',
   summary: 'List the events of the task itself, oldest first (only the newest 50 are kept)',
   query: consistencyQuerySchema,
-  success: { status: 200, description: 'All retained events.', schema: pageSchema(taskRecordSchema) },
+  success: { status: 200, description: 'All retained events.', schema: eventPageSchema },
   errors: ['task_not_found'],
   async handle(request, { node }) {
     const task = await findTaskSummary(request, node, parseConsistency(request.query));
     if ('failed' in task) return task;
-    return { page: { items: buildTaskHistory(task).map(toTaskRecordJson) }, nextCursor: null };
+    return pageResponse(eventPageSchema, { items: buildTaskHistory(task).map(toTaskRecordJson) }, null);
   },
-};
+});
 
-export const executionRoutes: readonly ApiRoute[] = [listExecutions, readExecution, readExecutionById, listEvents];
+export const executionRoutes = [listExecutions, readExecution, readExecutionById, listEvents];

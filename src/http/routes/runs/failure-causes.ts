@@ -1,6 +1,6 @@
 import type { RunFailure } from '../../../store/state/queries/failures.ts';
 import { destinationOf } from '../../../tasks/callbacks/destination.ts';
-import { DELIVERY_GUARANTEES, type DeliveryGuarantee } from '../../../tasks/fields/choices.ts';
+import type { DeliveryGuarantee } from '../../../tasks/fields/choices.ts';
 import type { TaskId } from '../../../tasks/task.ts';
 import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import { FAILURES_GROUPED_MAX } from '../../limits.ts';
@@ -12,9 +12,10 @@ import {
   parsePageQuery,
 } from '../../requests/pagination.ts';
 import { parseConsistency } from '../../requests/shared-parameters.ts';
+import { type BodyOf, pageResponse } from '../../responses/checked-json.ts';
 import { failureCausesSchema } from '../../responses/schemas.ts';
 import { toTimestamp } from '../../responses/task-json.ts';
-import type { ApiRoute } from '../../route.ts';
+import { defineRoute } from '../../route.ts';
 import { FAILURE_FILTER_PARAMETERS, formatFailureReason, parseFailureRange, scanFailures } from './failure-filter.ts';
 
 /** Dead letters grouped by target, job type, reason and error type, so that one outage or bug appears as one row. */
@@ -45,7 +46,7 @@ function countRun(to: RunCounter, taskId: TaskId): void {
  */
 const mayBeRetried = ({ state }: TaskSummary): boolean => state === 'scheduled' || state === 'completed';
 
-export const failureCausesRoute: ApiRoute = {
+export const failureCausesRoute = defineRoute({
   id: 'listFailureCauses',
   method: 'GET',
   path: '/v1/dead-letters/causes',
@@ -85,21 +86,35 @@ export const failureCausesRoute: ApiRoute = {
       },
     });
     if (!next.ok) return next.error;
-    const items = [...causes.values()].map(({ target, job, newest, runs, tasks, firstAtMs }) => ({
-      target,
-      job,
-      reason: formatFailureReason(newest),
-      error_type: newest.errorType ?? undefined,
-      runs,
-      tasks: tasks.size,
-      first_at: toTimestamp(firstAtMs),
-      last_at: toTimestamp(newest.endedAtMs),
-    }));
-    const sums = DELIVERY_GUARANTEES.map((delivery) => {
-      const { runs, tasks } = retriable[delivery];
-      return [delivery, { runs, tasks: tasks.size }];
-    });
-    const nextCursor = next.value && encodeDeadLetterCursor(next.value);
-    return { page: { items, retriable: Object.fromEntries(sums) }, nextCursor };
+    const items = [...causes.values()].map(toCauseJson);
+    const counts = {
+      at_least_once: toCountsJson(retriable.at_least_once),
+      at_most_once: toCountsJson(retriable.at_most_once),
+    };
+    return pageResponse(
+      failureCausesSchema,
+      { items, retriable: counts },
+      next.value && encodeDeadLetterCursor(next.value),
+    );
   },
-};
+});
+
+const toCountsJson = ({ runs, tasks }: RunCounter) => ({ runs, tasks: tasks.size });
+
+const toCauseJson = ({
+  target,
+  job,
+  newest,
+  runs,
+  tasks,
+  firstAtMs,
+}: Cause): BodyOf<typeof failureCausesSchema.properties.items.items> => ({
+  target,
+  job,
+  reason: formatFailureReason(newest),
+  error_type: newest.errorType ?? undefined,
+  runs,
+  tasks: tasks.size,
+  first_at: toTimestamp(firstAtMs),
+  last_at: toTimestamp(newest.endedAtMs),
+});

@@ -25,10 +25,11 @@ import {
   toProblemJson,
   unavailableError,
 } from '../../responses/api-error.ts';
+import { type BodyOf, pageResponse } from '../../responses/checked-json.ts';
 import { toJobSummary } from '../../responses/job-summary.ts';
 import { deadLetterSchema, failureGroupSchema, pageSchema, taskSchema } from '../../responses/schemas.ts';
 import { toExecutionJson, toTaskReference, toTimestamp } from '../../responses/task-json.ts';
-import type { ApiRoute, PageResponse } from '../../route.ts';
+import { type ApiContext, type ApiRequest, defineRoute } from '../../route.ts';
 import {
   countCommitted,
   listFailures,
@@ -56,7 +57,7 @@ import { toRunWithTaskJson } from './overview.ts';
 
 /** Lists the permanently failed executions of all tasks. */
 
-const listDeadLetters: ApiRoute = {
+const listDeadLetters = defineRoute({
   id: 'listDeadLetters',
   method: 'GET',
   path: '/v1/dead-letters',
@@ -76,6 +77,7 @@ const listDeadLetters: ApiRoute = {
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { rows, through } = read.value;
     return buildPageResponse(
+      deadLetterSchema,
       rows,
       limit,
       (run) => toRunWithTaskJson(run),
@@ -83,7 +85,7 @@ const listDeadLetters: ApiRoute = {
       through && encodeDeadLetterCursor(through),
     );
   },
-};
+});
 
 const encodeRowCursor = ({ execution: { taskId, run, endedAtMs } }: ExecutionWithTask): string =>
   encodeDeadLetterCursor({ taskId, run, endedAtMs: endedAtMs ?? 0 });
@@ -97,13 +99,15 @@ interface FailureGroup {
   firstAtMs: number;
 }
 
-const listFailureGroups: ApiRoute = {
+const groupPageSchema = pageSchema(failureGroupSchema);
+
+const listFailureGroups = defineRoute({
   id: 'listFailureGroups',
   method: 'GET',
   path: '/v1/dead-letters/groups',
   summary: `List dead letters, grouped by task, reason and error type, most recent first. Each page covers up to ${FAILURES_GROUPED_MAX} runs; \`next_cursor\` leads to earlier ones`,
   query: buildPageQuerySchema(EXECUTION_PAGE_LIMITS, FAILURE_FILTER_PARAMETERS),
-  success: { status: 200, description: 'One page.', schema: pageSchema(failureGroupSchema) },
+  success: { status: 200, description: 'One page.', schema: groupPageSchema },
   errors: ['cursor_refused'],
   async handle({ query, signal }, { node }) {
     const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeDeadLetterCursor);
@@ -132,11 +136,14 @@ const listFailureGroups: ApiRoute = {
     });
     if (!next.ok) return next.error;
     const items = await Promise.all([...groups.values()].map((group) => groupJson(node, group)));
-    return { page: { items }, nextCursor: next.value && encodeDeadLetterCursor(next.value) };
+    return pageResponse(groupPageSchema, { items }, next.value && encodeDeadLetterCursor(next.value));
   },
-};
+});
 
-async function groupJson(node: SchedulerNode, { task, newest, count, firstAtMs }: FailureGroup): Promise<object> {
+async function groupJson(
+  node: SchedulerNode,
+  { task, newest, count, firstAtMs }: FailureGroup,
+): Promise<BodyOf<typeof failureGroupSchema>> {
   const read = await node.read('execution', { taskId: newest.taskId, run: newest.run }, { consistency: 'stale' });
   const execution = read.ok ? read.value : undefined;
   return {
@@ -154,7 +161,7 @@ async function groupJson(node: SchedulerNode, { task, newest, count, firstAtMs }
 
 /** Retries a permanently failed run. The run keeps its ID, so that the target can distinguish it from a new run. */
 
-const retryRun: ApiRoute = {
+const retryRun = defineRoute({
   id: 'retryExecution',
   method: 'POST',
   path: '/v1/tasks/{task_id}/executions/{run}/retry',
@@ -180,9 +187,9 @@ const retryRun: ApiRoute = {
     'outcome_unknown',
   ],
   handle: createRunHandler('RetryRun', 202),
-};
+});
 
-const discardRun: ApiRoute = {
+const discardRun = defineRoute({
   ...retryRun,
   id: 'discardExecution',
   path: '/v1/tasks/{task_id}/executions/{run}/discard',
@@ -197,12 +204,12 @@ const discardRun: ApiRoute = {
     'outcome_unknown',
   ],
   handle: createRunHandler('DiscardRun', 200),
-};
+});
 
 type RunCommandType = 'RetryRun' | 'DiscardRun';
 
-function createRunHandler(type: RunCommandType, status: 200 | 202): ApiRoute['handle'] {
-  return async (request, { node, requestContext }) => {
+function createRunHandler(type: RunCommandType, status: 200 | 202) {
+  return async (request: ApiRequest, { node, requestContext }: ApiContext) => {
     const conditions = parsePreconditions(request.headers);
     if (!conditions.ok) return conditions.error;
     const taskId = await findTaskId(request, node);
@@ -253,28 +260,31 @@ const bulkResponse = closedObject({
   next_cursor: nullable('string', 'Send it with the same filter to continue; null after the last run.'),
 });
 
-const retryDeadLetters: ApiRoute = {
+const bulkSuccess = { status: 200, description: 'The number of runs, and where to continue.', schema: bulkResponse };
+
+const retryDeadLetters = defineRoute({
   id: 'retryDeadLetters',
   method: 'POST',
   path: '/v1/dead-letters/retry',
   summary: 'Retry the dead letters that match a filter, newest first; each request handles a limited number',
   body: bulkBody,
   dryRunIn: 'body',
-  success: { status: 200, description: 'The number of runs, and where to continue.', schema: bulkResponse },
+  success: bulkSuccess,
   errors: ['cursor_refused', 'outcome_unknown'],
   handle: createBulkHandler('RetryRun'),
-};
+});
 
-const discardDeadLetters: ApiRoute = {
+const discardDeadLetters = defineRoute({
   ...retryDeadLetters,
   id: 'discardDeadLetters',
   path: '/v1/dead-letters/discard',
   summary: 'Delete the dead letters that match a filter, newest first; each request handles a limited number',
+  success: bulkSuccess,
   handle: createBulkHandler('DiscardRun'),
-};
+});
 
 /** Lists the refusals that `listRefusals` omits, such as that of a cancelled task or of a run that was replaced. */
-function listSkipped(outcomes: readonly TaskOutcome[]): { readonly skipped?: readonly object[] } {
+function listSkipped(outcomes: readonly TaskOutcome[]): Pick<BodyOf<typeof bulkResponse>, 'skipped'> {
   const skipped = outcomes.flatMap(({ taskId, outcome }) =>
     outcome.outcome === 'refused' && listRefusals([{ taskId, outcome }], 'run_not_failed').refused === undefined
       ? { task_id: taskId, error: toProblemJson(submitOutcomeToApiError(outcome)) }
@@ -283,8 +293,8 @@ function listSkipped(outcomes: readonly TaskOutcome[]): { readonly skipped?: rea
   return skipped.length === 0 ? {} : { skipped };
 }
 
-function createBulkHandler(type: RunCommandType): ApiRoute['handle'] {
-  return async ({ json, signal }, context) => {
+function createBulkHandler(type: RunCommandType) {
+  return async ({ json, signal }: ApiRequest, context: ApiContext) => {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
     const body = json.value as Static<typeof bulkBody>;
     const { filter, limit = BULK_TASKS_MAX, cursor = null, dry_run: isDryRun = false } = body;
@@ -307,9 +317,12 @@ function createBulkHandler(type: RunCommandType): ApiRoute['handle'] {
     for (;;) {
       const batchSize = Math.min(BULK_ACTION_BATCH_SIZE, limit - scanned);
       const listed = await context.node.read('deadLetters', { after: below, limit: batchSize }, { signal });
-      const respond = (at: DeadLetter | null): PageResponse => ({
-        page: { matched, done, ...listRefusals(outcomes, 'run_not_failed'), ...listSkipped(outcomes) },
-        nextCursor: at && encodeDeadLetterCursor(at),
+      const respond = (at: DeadLetter | null) => ({
+        ...pageResponse(
+          bulkResponse,
+          { matched, done, ...listRefusals(outcomes, 'run_not_failed'), ...listSkipped(outcomes) },
+          at && encodeDeadLetterCursor(at),
+        ),
         needsRecord: done > 0,
       });
       // If some runs were already changed, report the progress. The next request gets the error if it persists.
@@ -342,7 +355,7 @@ function createBulkHandler(type: RunCommandType): ApiRoute['handle'] {
   };
 }
 
-export const failureRoutes: readonly ApiRoute[] = [
+export const failureRoutes = [
   listDeadLetters,
   failureCausesRoute,
   listFailureGroups,

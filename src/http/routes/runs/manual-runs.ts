@@ -42,9 +42,10 @@ import {
   submitOutcomeToApiError,
   unavailableError,
 } from '../../responses/api-error.ts';
+import { jsonResponse } from '../../responses/checked-json.ts';
 import { taskSchema } from '../../responses/schemas.ts';
 import { toTimestamp } from '../../responses/task-json.ts';
-import type { ApiRequest, ApiRoute } from '../../route.ts';
+import { type ApiRequest, defineRoute } from '../../route.ts';
 import { buildTaskResponse } from '../tasks/tasks.ts';
 
 /** Routes for manual runs: run now, skip the next run, and backfill. */
@@ -57,7 +58,7 @@ const runBody = closedObject({
   ),
 });
 
-const runTask: ApiRoute = {
+const runTask = defineRoute({
   id: 'runTask',
   method: 'POST',
   path: '/v1/tasks/{task_id}/run',
@@ -118,7 +119,7 @@ const runTask: ApiRoute = {
     if (outcome.outcome !== 'committed') return submitOutcomeToApiError(outcome);
     return buildTaskResponse(node, outcome.task, 202, { location: `${basePath}/v1/tasks/${taskId}/executions` });
   },
-};
+});
 
 const skipBody = closedObject({
   at: Type.Optional(
@@ -137,7 +138,7 @@ const skipResponseSchema = closedObject({
   }),
 });
 
-const skipRun: ApiRoute = {
+const skipRun = defineRoute({
   id: 'skipRun',
   method: 'POST',
   path: '/v1/tasks/{task_id}/skip',
@@ -193,7 +194,7 @@ const skipRun: ApiRoute = {
       return isNoLongerNext && (atMs === null || attempt === 0) ? 'conflict' : submitOutcomeToApiError(outcome);
     }, contendedMessage);
   },
-};
+});
 
 /**
  * Reads the newest runs, including any that a node has claimed before their due time. Skips the read if the task has
@@ -219,10 +220,8 @@ function nextDueAtMs(task: Task, newest: readonly Execution[], nowMs: number): n
 const wasSkipped = ({ records }: Task, atMs: number): boolean =>
   records.some(({ by, throughMs }) => by !== 'schedule' && throughMs === atMs);
 
-const skipResponse = (task: Task, atMs: number) => ({
-  status: 200,
-  body: JSON.stringify({ skipped_at: new Date(atMs).toISOString(), next_at: toTimestamp(nextPollAtMs(task)) }),
-});
+const skipResponse = (task: Task, atMs: number) =>
+  jsonResponse(skipResponseSchema, { skipped_at: toTimestamp(atMs), next_at: toTimestamp(nextPollAtMs(task)) });
 
 /**
  * A backfill runs past due times. Each request scans a limited number of them and returns the position to continue
@@ -274,7 +273,7 @@ const backfillResponseSchema = closedObject({
   next_from: timestampOrNull('Send it as `from` to continue. Null if the entire range was covered.'),
 });
 
-const backfillTask: ApiRoute = {
+const backfillTask = defineRoute({
   id: 'backfillTask',
   method: 'POST',
   path: '/v1/tasks/{task_id}/backfill',
@@ -324,7 +323,7 @@ const backfillTask: ApiRoute = {
       return toConflictOrError(outcome);
     });
   },
-};
+});
 
 async function findOccurrences(request: ApiRequest, node: SchedulerNode): Promise<TaskOccurrences | ApiError> {
   const task = await findTaskSummary(request, node);
@@ -379,20 +378,19 @@ async function scanDueTimes(
 }
 
 const backfillResponse = ({ spans, count, ranAlready, unknown, nextFromMs }: BackfillScan, done: number) => ({
-  status: 200,
   needsRecord: done > 0,
-  body: JSON.stringify({
+  ...jsonResponse(backfillResponseSchema, {
     matched: count,
     done,
     ran_already: ranAlready,
-    ...(unknown === 0 ? {} : { unknown }),
+    unknown: unknown === 0 ? undefined : unknown,
     first: toTimestamp(spans[0]?.fromMs ?? null),
     last: toTimestamp(spans.at(-1)?.throughMs ?? null),
     next_from: toTimestamp(nextFromMs),
   }),
 });
 
-const stopBackfill: ApiRoute = {
+const stopBackfill = defineRoute({
   id: 'stopBackfill',
   method: 'DELETE',
   path: '/v1/tasks/{task_id}/backfill',
@@ -426,6 +424,6 @@ const stopBackfill: ApiRoute = {
       return toConflictOrError(outcome);
     });
   },
-};
+});
 
-export const manualRunRoutes: readonly ApiRoute[] = [runTask, skipRun, backfillTask, stopBackfill];
+export const manualRunRoutes = [runTask, skipRun, backfillTask, stopBackfill];

@@ -28,13 +28,14 @@ import {
   toUtcMs,
 } from '../../requests/time-bound.ts';
 import { fieldError, unavailableError } from '../../responses/api-error.ts';
+import type { BodyOf } from '../../responses/checked-json.ts';
 import { missedRunsSchema, pageSchema } from '../../responses/schemas.ts';
 import { toTaskReference, toTimestamp } from '../../responses/task-json.ts';
-import type { ApiRoute } from '../../route.ts';
+import { defineRoute } from '../../route.ts';
 
 /** /v1/missed: the due times of all tasks that were skipped, so that a user can backfill some of them. */
 
-export const listMissedRoute: ApiRoute = {
+export const listMissedRoute = defineRoute({
   id: 'listMissed',
   method: 'GET',
   path: '/v1/missed',
@@ -92,14 +93,21 @@ export const listMissedRoute: ApiRoute = {
         (reason === undefined || findRecord(row)?.reason === reason),
     );
     const resumeCursor = through === null || recent.length < rows.length ? null : encodeMissedRunsCursor(through);
-    return buildPageResponse(matching, limit, missedJson, ({ row }) => encodeMissedRunsCursor(row), resumeCursor);
+    return buildPageResponse(
+      missedRunsSchema,
+      matching,
+      limit,
+      missedJson,
+      ({ row }) => encodeMissedRunsCursor(row),
+      resumeCursor,
+    );
   },
-};
+});
 
 const findRecord = ({ task, row: missed }: WithTask<MissedDueTimes>): TaskRecord | undefined =>
   task.records.find(({ atMs, fromMs }) => atMs === missed.atMs && fromMs === missed.fromMs);
 
-function missedJson(row: WithTask<MissedDueTimes>): object {
+function missedJson(row: WithTask<MissedDueTimes>): BodyOf<typeof missedRunsSchema> {
   const { task, row: missed } = row;
   const { reason, nominalMs } = findRecord(row) ?? {};
   return {

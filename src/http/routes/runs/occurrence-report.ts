@@ -1,10 +1,16 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { Type } from 'typebox';
-import { closedObject, countSchema, optionalText, timestampSchema } from '../../../admin/schema-builders.ts';
+import {
+  closedObject,
+  countSchema,
+  type JsonOf,
+  nullableObject,
+  optionalText,
+  timestampSchema,
+} from '../../../admin/schema-builders.ts';
 import type { TaskOccurrences } from '../../../service/reads/occurrences.ts';
 import type { TaskFilter } from '../../../store/state/task-filter.ts';
 import { getScheduleTimeZone } from '../../../tasks/decide/decide.ts';
-import { OUTCOME_CATEGORIES } from '../../../tasks/ledger/ledger-history.ts';
 import { buildTaskReport, type OccurrenceCounts, REPORT_EXCEPTIONS_MAX } from '../../../tasks/ledger/report.ts';
 import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification.ts';
 import { parseTaskId, type TaskId } from '../../../tasks/task.ts';
@@ -21,10 +27,11 @@ import { parseReportPeriod, REPORT_PERIOD_PARAMETERS, type ZonedPeriod } from '.
 import { parseConsistency } from '../../requests/shared-parameters.ts';
 import { enumSchema } from '../../requests/task-schema.ts';
 import { backpressureError, fieldError, unavailableError } from '../../responses/api-error.ts';
+import { type BodyOf, pageResponse, stringifyAs } from '../../responses/checked-json.ts';
 import { RawJson } from '../../responses/raw-json.ts';
 import { pageSchema, taskReferenceSchema } from '../../responses/schemas.ts';
 import { toTaskReference, toTimestamp } from '../../responses/task-json.ts';
-import type { ApiRoute } from '../../route.ts';
+import { defineRoute } from '../../route.ts';
 
 /** /v1/report: the outcomes of all occurrences in a period, for each task and day. */
 
@@ -62,12 +69,10 @@ const taskReportSchema = closedObject({
   timezone: Type.String({ description: 'The time zone of the days.' }),
   from: timestampSchema('The start of the period.'),
   to: timestampSchema('The end of the period (exclusive).'),
-  unknown_period: Type.Unsafe({
-    ...closedObject({ from: timestampSchema('Its start.'), to: timestampSchema('Its end (exclusive).') }),
-    type: ['object', 'null'],
-    description:
-      'The part of the period in which the task existed, but that its ledger does not cover. It is not counted.',
-  }),
+  unknown_period: nullableObject(
+    closedObject({ from: timestampSchema('Its start.'), to: timestampSchema('Its end (exclusive).') }),
+    'The part of the period in which the task existed, but that its ledger does not cover. It is not counted.',
+  ),
   total: occurrenceCountsSchema,
   days: Type.Optional(
     Type.Array(
@@ -84,7 +89,9 @@ const taskReportSchema = closedObject({
   more_exceptions: countSchema('The number of ranges that are not listed.'),
 });
 
-export const occurrenceReportRoute: ApiRoute = {
+const reportPageSchema = pageSchema(taskReportSchema);
+
+export const occurrenceReportRoute = defineRoute({
   id: 'readReport',
   method: 'GET',
   path: '/v1/report',
@@ -105,7 +112,7 @@ export const occurrenceReportRoute: ApiRoute = {
   success: {
     status: 200,
     description: 'One page, with one item per task. A page can be shorter than `limit` even if more tasks follow.',
-    schema: pageSchema(taskReportSchema),
+    schema: reportPageSchema,
   },
   errors: ['cursor_refused', 'timezone_refused'],
   async handle({ query, signal }, { node, clock, defaults, responseBudget }) {
@@ -127,14 +134,14 @@ export const occurrenceReportRoute: ApiRoute = {
       const read = await node.read('occurrences', { taskId: onlyId }, { consistency: parseConsistency(query), signal });
       if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
       const items = read.value === undefined ? [] : [new RawJson(serialize(read.value).text)];
-      return { page: { items }, nextCursor: null };
+      return pageResponse(reportPageSchema, { items }, null);
     }
     const filter: TaskFilter = {
       ...(query.key === undefined ? {} : { key: { key: query.key } }),
       ...(query.tag === undefined ? {} : { tag: query.tag }),
       ...(query.tag === NOTIFICATION_TAG ? {} : { without: NOTIFICATION_TAG }),
     };
-    const items: RawJson[] = [];
+    const items: RawJson<JsonOf<typeof taskReportSchema>>[] = [];
     let chars = 0;
     let spans = 0;
     let after: TaskId | null = page.value.after?.taskId ?? null;
@@ -150,7 +157,7 @@ export const occurrenceReportRoute: ApiRoute = {
         if (!tasks.ok) return unavailableError(tasks.reason, tasks.retryAfterMs);
         for (const { taskId } of tasks.value) {
           if (after !== null && (items.length === limit || chars >= PAGE_CHARS_MAX || spans >= REPORT_PAGE_SPANS_MAX))
-            return { page: { items }, nextCursor: encodeReportCursor({ nowMs, taskId: after }) };
+            return pageResponse(reportPageSchema, { items }, encodeReportCursor({ nowMs, taskId: after }));
           // The task was just read on this node, so a stale read of its ledger is current enough.
           const read = await node.read('occurrences', { taskId }, { consistency: 'stale', signal });
           if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
@@ -163,18 +170,18 @@ export const occurrenceReportRoute: ApiRoute = {
           responseBudget.add(text.length);
           await yieldToEventLoop();
         }
-        if (tasks.value.length < batchSize) return { page: { items }, nextCursor: null };
+        if (tasks.value.length < batchSize) return pageResponse(reportPageSchema, { items }, null);
         if (responseBudget.isFull) return backpressureError();
       }
     } finally {
       responseBudget.add(-chars);
     }
   },
-};
+});
 
-function taskReportJson({ task, history, nowMs }: TaskOccurrences, period: ZonedPeriod, withDays: boolean): string {
+function taskReportJson({ task, history, nowMs }: TaskOccurrences, period: ZonedPeriod, withDays: boolean) {
   const { total, days, exceptions, moreExceptions, unknown } = buildTaskReport(task, history, period, nowMs);
-  return JSON.stringify({
+  return stringifyAs(taskReportSchema, {
     task: toTaskReference(task),
     timezone: period.timezone,
     from: toTimestamp(period.fromMs),
@@ -182,10 +189,10 @@ function taskReportJson({ task, history, nowMs }: TaskOccurrences, period: Zoned
     unknown_period: unknown && { from: toTimestamp(unknown.fromMs), to: toTimestamp(unknown.toMs) },
     total: countsJson(total),
     days: withDays
-      ? days.map(({ index, counts }) => ({ date: period.dates[index], ...countsJson(counts) }))
+      ? days.map(({ index, counts }) => ({ date: period.dates[index] ?? '', ...countsJson(counts) }))
       : undefined,
-    exceptions: exceptions.map(({ outcome, fromMs, throughMs, count, isApproximate = false }) => ({
-      category: OUTCOME_CATEGORIES[outcome],
+    exceptions: exceptions.map(({ category, outcome, fromMs, throughMs, count, isApproximate = false }) => ({
+      category,
       outcome,
       from: toTimestamp(fromMs),
       through: toTimestamp(throughMs),
@@ -196,4 +203,7 @@ function taskReportJson({ task, history, nowMs }: TaskOccurrences, period: Zoned
   });
 }
 
-const countsJson = ({ isApproximate, ...counts }: OccurrenceCounts) => ({ ...counts, counts_only: isApproximate });
+const countsJson = ({ isApproximate, ...counts }: OccurrenceCounts): BodyOf<typeof occurrenceCountsSchema> => ({
+  ...counts,
+  counts_only: isApproximate,
+});

@@ -7,14 +7,26 @@ import { buildCountParameterSchema, EXECUTION_PAGE_LIMITS } from '../../requests
 import { CONSISTENCY_PARAMETER, consistencyQuerySchema, parseConsistency } from '../../requests/shared-parameters.ts';
 import { enumSchema } from '../../requests/task-schema.ts';
 import { unavailableError } from '../../responses/api-error.ts';
-import { serializeJson } from '../../responses/raw-json.ts';
+import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
 import { deadLetterSchema } from '../../responses/schemas.ts';
-import { toExecutionJson, toTaskReference } from '../../responses/task-json.ts';
-import type { ApiRoute } from '../../route.ts';
+import { toExecutionJson, toTaskReference, toTimestamp } from '../../responses/task-json.ts';
+import { defineRoute } from '../../route.ts';
 
 /** Routes for the overview: running executions, and the forecast for the next 24 hours. */
 
-const listRunning: ApiRoute = {
+const runningSchema = closedObject({
+  items: Type.Array(deadLetterSchema),
+  more: Type.Boolean({ description: 'Whether more runs than these are in progress.' }),
+  running_count: countSchema('How many runs are in flight or executing at their target. Covers all scanned runs.'),
+  queued_count: Type.Unsafe<number | null>({
+    type: ['integer', 'null'],
+    minimum: 0,
+    description:
+      'How many due runs are queued, on a node or on the leader. Only those on a node are listed. Null if the leader cannot be reached, and for a token that is restricted to tags.',
+  }),
+});
+
+const listRunning = defineRoute({
   id: 'listRunning',
   method: 'GET',
   path: '/v1/running',
@@ -36,17 +48,7 @@ const listRunning: ApiRoute = {
   success: {
     status: 200,
     description: 'Runs that are in progress, oldest first.',
-    schema: closedObject({
-      items: Type.Array(deadLetterSchema),
-      more: Type.Boolean({ description: 'Whether more runs than these are in progress.' }),
-      running_count: countSchema('How many runs are in flight or executing at their target. Covers all scanned runs.'),
-      queued_count: Type.Unsafe<number | null>({
-        type: ['integer', 'null'],
-        minimum: 0,
-        description:
-          'How many due runs are queued, on a node or on the leader. Only those on a node are listed. Null if the leader cannot be reached, and for a token that is restricted to tags.',
-      }),
-    }),
+    schema: runningSchema,
   },
   errors: [],
   async handle({ query, signal }, { node }) {
@@ -71,21 +73,34 @@ const listRunning: ApiRoute = {
       .map(({ task, execution }, index) =>
         toRunWithTaskJson({ task, execution: live[index] ?? execution }, queued[index]),
       );
-    const body = serializeJson({
+    return jsonResponse(runningSchema, {
       items,
       more: read.value.isTruncated || runs.length > limit,
       running_count: running,
       queued_count: depth === null ? null : depth + runs.length - running,
     });
-    return { status: 200, body };
   },
-};
+});
 
-export function toRunWithTaskJson({ task, execution }: ExecutionWithTask, queued: QueuedStatus | null = null): object {
+export function toRunWithTaskJson(
+  { task, execution }: ExecutionWithTask,
+  queued: QueuedStatus | null = null,
+): BodyOf<typeof deadLetterSchema> {
   return { task: toTaskReference(task), execution: toExecutionJson(execution, queued) };
 }
 
-const readForecast: ApiRoute = {
+const forecastSchema = closedObject({
+  from: timestampSchema('The first minute.'),
+  minutes: Type.Array(countSchema('Runs in this minute.'), {
+    description: 'One number for each minute of the next 24 hours; the first one includes overdue runs.',
+  }),
+  complete: Type.Boolean({
+    description:
+      'False if there are too many tasks: for the tasks that are due later, only the next run is then counted.',
+  }),
+});
+
+const readForecast = defineRoute({
   id: 'readForecast',
   method: 'GET',
   path: '/v1/schedule/forecast',
@@ -95,27 +110,15 @@ const readForecast: ApiRoute = {
   success: {
     status: 200,
     description: 'Numbers of runs. They are recomputed at most every 2 seconds.',
-    schema: closedObject({
-      from: timestampSchema('The first minute.'),
-      minutes: Type.Array(countSchema('Runs in this minute.'), {
-        description: 'One number for each minute of the next 24 hours; the first one includes overdue runs.',
-      }),
-      complete: Type.Boolean({
-        description:
-          'False if there are too many tasks: for the tasks that are due later, only the next run is then counted.',
-      }),
-    }),
+    schema: forecastSchema,
   },
   errors: [],
   async handle({ query, signal }, { node }) {
     const read = await node.read('forecast', undefined, { consistency: parseConsistency(query), signal });
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { fromMs, minutes, isComplete } = read.value;
-    return {
-      status: 200,
-      body: JSON.stringify({ from: new Date(fromMs).toISOString(), minutes, complete: isComplete }),
-    };
+    return jsonResponse(forecastSchema, { from: toTimestamp(fromMs), minutes, complete: isComplete });
   },
-};
+});
 
-export const overviewRoutes: readonly ApiRoute[] = [listRunning, readForecast];
+export const overviewRoutes = [listRunning, readForecast];
