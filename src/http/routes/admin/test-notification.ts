@@ -16,7 +16,7 @@ import { findTask } from '../../requests/task-lookup.ts';
 import { enumSchema } from '../../requests/task-schema.ts';
 import { type ApiError, apiError, fieldError, submitOutcomeToApiError } from '../../responses/api-error.ts';
 import { taskSchema } from '../../responses/schemas.ts';
-import type { ApiContext, ApiRoute } from '../../route.ts';
+import { type ApiContext, defineRoute } from '../../route.ts';
 import { buildTaskResponse } from '../tasks/tasks.ts';
 
 const testBody = closedObject({
@@ -46,7 +46,7 @@ type TestRequest = Static<typeof testBody>;
 
 const TEST_TEXT = 'This is a test notification from xcron';
 
-export const testNotificationRoute: ApiRoute = {
+export const testNotificationRoute = defineRoute({
   id: 'testNotification',
   method: 'POST',
   path: '/v1/notifications/test',
@@ -117,7 +117,7 @@ export const testNotificationRoute: ApiRoute = {
       ? buildTaskResponse(node, outcome.task, 202)
       : submitOutcomeToApiError(outcome);
   },
-};
+});
 
 const usesNodeUrl = ({ url, on = 'failure' }: TestRequest, task: Task | null): boolean =>
   url === undefined && (task === null ? on !== 'success' : on === 'failure' && task.definition.onFailure === undefined);
