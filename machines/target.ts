@@ -10,7 +10,9 @@ export type TargetLifecycleEvent =
   /** A probe has succeeded, a worker has connected, or the application has responded to a run. */
   | { type: 'ANSWER' }
   /** The backlog has drained. */
-  | { type: 'CATCH_UP' };
+  | { type: 'CATCH_UP' }
+  /** The outage ends without a recovery: no task calls the target any more, or the outage of its origin replaces it. */
+  | { type: 'RESET' };
 
 export const targetMachine = createMachine({
   types: {} as { events: TargetLifecycleEvent },
@@ -21,11 +23,11 @@ export const targetMachine = createMachine({
     down: {
       description:
         'An origin is unreachable or a health check fails, so a circuit breaker holds the runs. Or a route gets only gateway errors and timeouts, so its retries are paced.',
-      on: { ANSWER: 'returning' },
+      on: { ANSWER: 'returning', RESET: 'up' },
     },
     returning: {
       description: 'The target has recovered. Its backlog is released with slow start.',
-      on: { FALL: 'down', CATCH_UP: 'up' },
+      on: { FALL: 'down', CATCH_UP: 'up', RESET: 'up' },
     },
   },
 });

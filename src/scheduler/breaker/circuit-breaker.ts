@@ -85,7 +85,7 @@ export class CircuitBreaker extends TrackedTarget {
 
   /** Closes a breaker that is being removed, so that its queues drain. */
   discard(): void {
-    this.state = 'up';
+    this.reset();
     this.#wake(this.gate);
   }
 
@@ -128,11 +128,14 @@ export class CircuitBreaker extends TrackedTarget {
   }
 
   #release(nowMs: number): void {
-    if (this.state !== 'down') this.#budget.take(nowMs);
-    // This trial time is a fallback: the result of the trial sets an earlier one.
-    else if (this.kind.type === 'at_most_once')
+    if (this.state !== 'down') {
+      this.#budget.take(nowMs);
+    } else if (this.kind.type === 'at_most_once') {
+      // This trial time is a fallback: the result of the trial sets an earlier one.
       this.#trialAtMs = nowMs + Math.max(this.#backoffMs, TRIAL_INTERVAL_MIN_MS);
-    else this.#scheduleTrial(nowMs);
+    } else {
+      this.#scheduleTrial(nowMs);
+    }
   }
 
   /**

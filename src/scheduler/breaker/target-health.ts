@@ -388,7 +388,7 @@ export class TargetHealthTracker {
     this.#nextAtMs = Math.min(this.#nextAtMs, breaker.probeAtMs);
     // The outage of the breaker replaces those of its routes.
     for (const route of wasOpen ? [] : this.#routesUnder(breaker.name)) {
-      route.state = 'up';
+      route.reset();
       route.streak.count = 0;
     }
   }

@@ -9,7 +9,6 @@ export abstract class TrackedTarget {
   readonly name: string;
   /** Null for an HTTP target. */
   readonly app: string | null;
-  state: TargetState = 'up';
   sinceMs = 0;
   /** The last status or error, such as `502` or `connect_refused`. */
   reason = '';
@@ -17,6 +16,7 @@ export abstract class TrackedTarget {
   backAtMs = 0;
   /** The notification URLs that have received a backlog notification in this outage. */
   readonly notified = new Set<string>();
+  #state: TargetState = 'up';
   #delivered = 0;
   #deliveredAtMs = 0;
   #lastWaitingAtMs = 0;
@@ -24,6 +24,11 @@ export abstract class TrackedTarget {
   constructor(name: string) {
     this.name = name;
     this.app = destinationOf({ callback: { url: name } }).app;
+  }
+
+  /** Only the events of the target machine change it. */
+  get state(): TargetState {
+    return this.#state;
   }
 
   /** Whether the target covers all URLs under its name. */
@@ -48,32 +53,37 @@ export abstract class TrackedTarget {
 
   markDown(reason: string, sinceMs: number): void {
     this.reason = reason;
-    if (this.state === 'down') return;
-    this.state = transitionTarget(this.state, 'FALL');
+    if (this.#state === 'down') return;
+    this.#state = transitionTarget(this.#state, 'FALL');
     this.sinceMs = sinceMs;
     this.#delivered = 0;
   }
 
   recover(nowMs: number): void {
-    this.state = transitionTarget(this.state, 'ANSWER');
+    this.#state = transitionTarget(this.#state, 'ANSWER');
     this.backAtMs = nowMs;
     this.#deliveredAtMs = nowMs;
   }
 
+  /** Ends an outage without a recovery. */
+  reset(): void {
+    if (this.#state !== 'up') this.#state = transitionTarget(this.#state, 'RESET');
+  }
+
   countDelivery(scheduledAtMs: number, nowMs: number): void {
-    if (this.state !== 'returning' || scheduledAtMs >= this.backAtMs) return;
+    if (this.#state !== 'returning' || scheduledAtMs >= this.backAtMs) return;
     this.#delivered += 1;
     this.#deliveredAtMs = nowMs;
   }
 
   /** When the recovery ends. Runs that keep failing for their own reasons extend it by a bounded time only. */
   get recoveredAtMs(): number {
-    if (this.state !== 'returning') return Number.POSITIVE_INFINITY;
+    if (this.#state !== 'returning') return Number.POSITIVE_INFINITY;
     return this.#deliveredAtMs + (this.waiting === 0 ? RECOVERY_IDLE_MS : RECOVERY_IDLE_WITH_BACKLOG_MS);
   }
 
   finishRecovery(): void {
-    this.state = transitionTarget(this.state, 'CATCH_UP');
+    this.#state = transitionTarget(this.#state, 'CATCH_UP');
     this.notified.clear();
   }
 
