@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, test } from 'node:test';
+import { CronExpressionParser } from 'cron-parser';
 import { Cron } from 'croner';
 import { nextFireMs } from '../../src/schedule/next-fire.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
@@ -10,7 +11,7 @@ import { createScheduleContext, formatIsoSeconds, NEW_YEAR_2027 } from './schedu
 
 /**
  * Differential test: compares fire times in ten zones with unusual clock changes against a naive reference
- * implementation and against croner. To check other expressions, put them in a file, one per line, and set
+ * implementation, croner and cron-parser. To check other expressions, put them in a file, one per line, and set
  * `XCRON_CRON_LINES=FILE`.
  */
 const ZONES = [
@@ -110,14 +111,24 @@ const parseCronInZone = (line: string, timezone: string): CronSchedule | null =>
   return parsed.value.timezone === timezone ? parsed.value : null;
 };
 
-/**
- * croner does not know `L-2`. It also treats a star with a step as a restriction of the days, which crontab(5) does
- * not.
- */
-function differsInCroner({ fields }: CronSchedule): boolean {
+/** Both libraries treat a star with a step as a restriction of the days, which crontab(5) does not. */
+function hasStepBesideOtherDayField({ fields }: CronSchedule): boolean {
   const [, , , dates = '', , weekdays = ''] = fields.split(' ');
-  const isStep = [dates, weekdays].some((field) => field.startsWith('*/'));
-  return dates.includes('L-') || (isStep && dates !== '*' && weekdays !== '*');
+  return [dates, weekdays].some((field) => field.startsWith('*/')) && dates !== '*' && weekdays !== '*';
+}
+
+/** croner does not know `L-2`. */
+const differsInCroner = (schedule: CronSchedule): boolean =>
+  schedule.fields.includes('L-') || hasStepBesideOtherDayField(schedule);
+
+/** Returns the next fires by cron-parser, or null if it rejects the expression. */
+function firesByCronParser(fields: string, tz: string, afterMs: number, count: number): readonly number[] | null {
+  try {
+    const fires = CronExpressionParser.parse(fields, { tz, currentDate: new Date(afterMs) }).take(count);
+    return fires.map((fire) => fire.getTime());
+  } catch {
+    return null;
+  }
 }
 
 describe(`${LINES.length} cron expressions over ${YEARS} years`, () => {
@@ -162,5 +173,50 @@ describe(`${LINES.length} cron expressions over ${YEARS} years`, () => {
       }
       assert.ok(compared > 100, `${compared} fires were compared`);
     });
+
+    test(`${timezone}: fire times match cron-parser, except on the days of clock changes`, () => {
+      const isRegularDay = (atMs: number): boolean => periods.every(({ endMs }) => Math.abs(atMs - endMs) > DAY_MS);
+      let compared = 0;
+      for (const [line, schedule] of schedules) {
+        if (schedule === null || hasStepBesideOtherDayField(schedule)) continue;
+        for (const fromMs of [FROM_MS, FROM_MS + 180 * DAY_MS]) {
+          const expected = firesByCronParser(schedule.fields, timezone, fromMs, 4) ?? [];
+          const found = firesIn(fromMs, expected.at(-1) ?? fromMs, (afterMs) => nextFireMs(schedule, afterMs));
+          assertSameFires(line, found.filter(isRegularDay), expected.filter(isRegularDay), 'cron-parser');
+          compared += found.length;
+        }
+      }
+      assert.ok(compared > 100, `${compared} fires were compared`);
+    });
   }
+});
+
+describe('the differences from cron-parser that decision 0001 lists', () => {
+  const timezone = 'Europe/Berlin';
+  const differences = [
+    { line: '30 2 * * *', after: '2027-03-28T00:00Z', ours: '2027-03-28T01:00Z', theirs: '2027-03-28T01:30Z' },
+    { line: '0 */2 * * *', after: '2027-03-28T00:00Z', ours: '2027-03-28T02:00Z', theirs: '2027-03-28T01:00Z' },
+    { line: '0 0 */2 * 1', after: '2027-01-01T12:00Z', ours: '2027-01-10T23:00Z', theirs: '2027-01-02T23:00Z' },
+    { line: '0 9 * * 1/2', after: '2027-01-02T00:00Z', ours: '2027-01-04T08:00Z', theirs: '2027-01-03T08:00Z' },
+  ];
+  for (const { line, after, ours, theirs } of differences)
+    test(line, () => {
+      const schedule = parseCronInZone(line, timezone) ?? assert.fail(line);
+      assert.equal(nextFireMs(schedule, Date.parse(after)), Date.parse(ours));
+      assert.deepEqual(firesByCronParser(line, timezone, Date.parse(after), 1), [Date.parse(theirs)]);
+    });
+
+  const rejected = [
+    '0 22-2 * * *',
+    '0 0 * * FRI-SUN',
+    '1-5,3 * * * *',
+    '0 0 15W * *',
+    '0 0 L-3 * *',
+    '0 0 * * 1#1,1#3',
+  ];
+  for (const line of rejected)
+    test(`only xcron accepts ${line}`, () => {
+      assert.notEqual(parseCronInZone(line, timezone), null);
+      assert.equal(firesByCronParser(line, timezone, FROM_MS, 1), null);
+    });
 });
