@@ -1,7 +1,4 @@
-/**
- * Runs the client package on other runtimes and tools, against a real node. CI omits this check, because it installs
- * several large packages and builds a Next.js application: `npx node --test test/checks/client-runtimes.test.ts`.
- */
+/** Runs the client package on other runtimes and tools, against a real node. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { after, before, describe, test } from 'node:test';

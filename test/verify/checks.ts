@@ -45,6 +45,12 @@ const tests = (...files: readonly string[]): Check['command'] => [
   node,
   ...['--test', '--test-reporter=spec', '--test-concurrency=1', ...files],
 ];
+const knip = (...flags: readonly string[]): Check['command'] => [
+  bin('knip'),
+  '--no-progress',
+  '--no-config-hints',
+  ...flags,
+];
 const lintTests = (...names: readonly string[]) => tests(...names.map((name) => `test/lint/${name}.test.ts`));
 const checkTests = (...names: readonly string[]) => tests(...names.map((name) => `test/checks/${name}.test.ts`));
 
@@ -55,7 +61,7 @@ const QUIET_FAULTS = ['lost-wal', 'damaged-task', 'wrong-clock', 'clock-steps'];
 /** Further seeds, upgrades from older releases, and slow checks of deployments. Every other check is in CI. */
 const RELEASE_CHECKS = [
   ...['properties', 'simulated-nodes', 'simulator', 'kills', 'older-releases'],
-  ...['workers', 'package', 'nats-servers', 'three-machines', 'systemd', 'kubernetes', 'monitoring'],
+  ...['workers', 'package', 'client-runtimes', 'nats-servers', 'three-machines', 'systemd', 'kubernetes', 'monitoring'],
   ...['runbook', 'recipes', 'containers', 'helm', 'image', 'backups', 'vendure', 'wagtail', 'endpoints'],
 ];
 
@@ -70,7 +76,12 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
   const sim = (...flags: readonly string[]): Check['command'] => [node, 'test/sim/main.ts', ...flags];
   const checks: readonly Omit<Check, 'set'>[] = [
     { name: 'format-and-lint', lane: 'static', command: [bin('biome'), 'ci', '--error-on-warnings', '.'] },
-    { name: 'unused-exports', lane: 'static', command: [bin('knip'), '--no-progress', '--no-config-hints'] },
+    { name: 'unused-exports', lane: 'static', command: knip() },
+    {
+      name: 'unused-source',
+      lane: 'static',
+      command: knip('--production', '--config', 'test/verify/knip-production.ts'),
+    },
     { name: 'types', lane: 'static', command: [bin('tsc'), '-p', '.'] },
     { name: 'types-of-pages', lane: 'static', command: [bin('tsc'), '-p', 'src/ui'] },
     { name: 'layering', lane: 'static', command: lintTests('layering') },
@@ -136,6 +147,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
       needs: [FAKETIME, GO],
     },
     { name: 'deploy', lane: 'waits', command: faults('--scenario', 'deploy', '--rounds', '1'), needs: [FAKETIME] },
+    { name: 'client-runtimes', lane: 'waits', command: checkTests('client-runtimes') },
     { name: 'nats-servers', lane: 'waits', command: checkTests('nats-servers') },
     { name: 'receivers', lane: 'waits', command: checkTests('receivers'), needs: [GO] },
     { name: 'python-sdk', lane: 'waits', command: checkTests('python-sdk') },
