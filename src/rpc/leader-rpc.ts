@@ -72,12 +72,17 @@ export class LeaderClient {
     this.#send = send;
   }
 
-  call(rpcId: CommandId, call: RpcRequest, withinMs: number): Promise<RpcResult> {
+  call(rpcId: CommandId, request: RpcRequest, withinMs: number): Promise<RpcResult> {
     // An operator may repeat an operation while the first request is in flight. Both callers get the same result.
     const inFlight = this.#pending.get(rpcId);
     if (inFlight !== undefined) return inFlight.result;
     // The size is computed with the largest possible term.
-    const longest = { kind: RPC_KINDS.leaderRequest, askId: rpcId, ask: call, term: Number.MAX_SAFE_INTEGER } as const;
+    const longest = {
+      kind: RPC_KINDS.leaderRequest,
+      askId: rpcId,
+      ask: request,
+      term: Number.MAX_SAFE_INTEGER,
+    } as const;
     const { bytes } = toSizedRpcMessage(longest);
     if (this.#pending.size >= RPCS_PENDING_MAX || this.#pendingBytes + bytes > RPCS_PENDING_BYTES_MAX) {
       return Promise.resolve({ kind: 'overloaded' });
@@ -108,12 +113,12 @@ export class LeaderClient {
     return this.#leadership.remoteLeader !== null && this.#leadership.term === this.#bulkSupportTerm;
   }
 
-  handleResponse({ askId, answer, term }: RpcMessageOf<'leaderResponse'>): void {
-    if (answer.type === 'submitted' && answer.takesMany === true) this.#bulkSupportTerm = term;
+  handleResponse({ askId: rpcId, answer: response, term }: RpcMessageOf<'leaderResponse'>): void {
+    if (response.type === 'submitted' && response.takesMany === true) this.#bulkSupportTerm = term;
     // If the responder is not the leader, the RPC stays pending for the next leader. An earlier leader's response is
     // ignored once the request has gone to a later leader, which may still execute it.
-    if (answer.type === 'not-leading' || this.#pending.get(askId)?.sentTerm !== term) return;
-    this.#settle(askId, ({ sentToEarlierLeader }) => ({ kind: 'answered', response: answer, sentToEarlierLeader }));
+    if (response.type === 'not-leading' || this.#pending.get(rpcId)?.sentTerm !== term) return;
+    this.#settle(rpcId, ({ sentToEarlierLeader }) => ({ kind: 'answered', response, sentToEarlierLeader }));
     for (const next of this.#large.slice(0, LARGE_RPCS_IN_FLIGHT_MAX))
       if (next.sentTerm === null) this.#sendRequest(next);
   }
@@ -138,7 +143,7 @@ export class LeaderClient {
     pending.sentToEarlierLeader ||= pending.sentTerm !== null && pending.sentTerm !== term;
     pending.sentTerm = term;
     if (pending.bytes > LARGE_RPC_BYTES) pending.retryAtMs = this.#clock.monotonicMs() + LARGE_RPC_RETRY_MS;
-    this.#send(leader, { note: { ...pending.message, term }, bytes: pending.bytes });
+    this.#send(leader, { message: { ...pending.message, term }, bytes: pending.bytes });
   }
 
   #scheduleRetry(): void {
@@ -200,10 +205,10 @@ export class LeaderRpcServer {
   }
 
   handleRequest(from: MemberId, message: RpcRequestMessage): void {
-    const { askId, ask, term } = message;
+    const { askId: rpcId, ask: request, term } = message;
     const { leadership, handle, send, failed } = this.#options;
     const reply = (response: RpcResponse): void =>
-      send(from, toSizedRpcMessage({ kind: RPC_KINDS.leaderResponse, askId, answer: response, term }));
+      send(from, toSizedRpcMessage({ kind: RPC_KINDS.leaderResponse, askId: rpcId, answer: response, term }));
     if (leadership.term === term && leadership.isStartingTerm) {
       this.#defer(from, message);
       return;
@@ -212,25 +217,25 @@ export class LeaderRpcServer {
       reply({ type: 'not-leading' });
       return;
     }
-    const refused = this.#getCachedRefusal(askId, term);
+    const refused = this.#getCachedRefusal(rpcId, term);
     if (refused !== undefined) {
       reply(refused);
       return;
     }
     // A duplicate, or a request beyond the limits, is dropped. The client will retry.
-    if (this.#inFlight.has(askId) || this.#inFlight.size >= RPCS_PENDING_MAX) return;
-    const bytes = estimateJsonBytes(ask);
+    if (this.#inFlight.has(rpcId) || this.#inFlight.size >= RPCS_PENDING_MAX) return;
+    const bytes = estimateJsonBytes(request);
     if (this.#inFlightBytes + bytes > RPCS_PENDING_BYTES_MAX) return;
-    this.#inFlight.add(askId);
+    this.#inFlight.add(rpcId);
     this.#inFlightBytes += bytes;
     const finish = (): void => {
-      this.#inFlight.delete(askId);
+      this.#inFlight.delete(rpcId);
       this.#inFlightBytes -= bytes;
     };
-    handle(askId, ask).then(
+    handle(rpcId, request).then(
       (response) => {
         finish();
-        if (isRefusal(response) && term === this.#refusedTerm) this.#cacheRefusal(askId, response);
+        if (isRefusal(response) && term === this.#refusedTerm) this.#cacheRefusal(rpcId, response);
         reply(response);
       },
       (error: unknown) => {
@@ -246,14 +251,15 @@ export class LeaderRpcServer {
    * would stay occupied meanwhile.
    */
   #defer(from: MemberId, message: RpcRequestMessage): void {
+    const { askId: rpcId, ask: request } = message;
     const isFirst = this.#deferred.size === 0;
-    if (!this.#deferred.has(message.askId)) {
-      const bytes = estimateJsonBytes(message.ask);
+    if (!this.#deferred.has(rpcId)) {
+      const bytes = estimateJsonBytes(request);
       if (this.#deferred.size >= RPCS_PENDING_MAX || this.#deferredBytes + bytes > RPCS_PENDING_BYTES_MAX) return;
       this.#deferredBytes += bytes;
     }
     // A duplicate for a later term replaces the first request.
-    this.#deferred.set(message.askId, { from, message });
+    this.#deferred.set(rpcId, { from, message });
     if (isFirst) this.#handleDeferred().catch((error: unknown) => this.#options.failed(from, error));
   }
 
@@ -361,9 +367,11 @@ export class LeaderForwarder {
       if (outcome.outcome === 'unknown') {
         mayHaveRun = true;
         lastUnknown = outcome;
+      } else {
+        // `unavailable` for this attempt does not mean that an earlier attempt was not executed.
+        const needsRetry = outcome.outcome === 'unavailable' && (outcome.reason === 'no_leader' || mayHaveRun);
+        if (!needsRetry) return outcome;
       }
-      // `unavailable` for this attempt does not mean that an earlier attempt was not executed.
-      else if (outcome.outcome !== 'unavailable' || (outcome.reason !== 'no_leader' && !mayHaveRun)) return outcome;
       if (clock.monotonicMs() >= getDeadlineMs()) return mayHaveRun ? request.unknown(lastUnknown) : outcome;
       if (isLeader === leadership.mayDecide) await leadership.waitForChange(RETRY_DELAY_MS);
     }

@@ -159,6 +159,7 @@ export type RpcMessage =
       readonly host?: HostStatus;
     }
   | { readonly kind: typeof RPC_KINDS.peerStatuses; readonly members: readonly PeerStatus[] }
+  /** `askId`, `ask` and `answer` are the released wire names of an RPC's id, request and response. */
   | {
       readonly kind: typeof RPC_KINDS.leaderRequest;
       readonly askId: CommandId;
@@ -394,12 +395,12 @@ const MEMBER_BYTES_MAX = 192;
 
 /** An RPC message with its size, which is computed once when the message is created. */
 export interface SizedRpcMessage {
-  readonly note: RpcMessage;
+  readonly message: RpcMessage;
   readonly bytes: number;
 }
 
 export const toSizedRpcMessage = (rpcMessage: RpcMessage): SizedRpcMessage => ({
-  note: rpcMessage,
+  message: rpcMessage,
   bytes: estimateJsonBytes(rpcMessage),
 });
 
@@ -465,7 +466,7 @@ export function* splitIntoBatches(
     yield* reserve(bytes);
     batch.raft.push(message);
   }
-  for (const { note: rpcMessage, bytes } of notes) {
+  for (const { message: rpcMessage, bytes } of notes) {
     if (bytes > capacity) {
       onTooLarge();
       continue;

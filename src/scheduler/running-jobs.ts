@@ -1,5 +1,5 @@
 import type { Clock } from '../base/clock.ts';
-import { Heap } from '../collections/heap-and-queue.ts';
+import { Heap } from '../collections/heap.ts';
 import { YoungGenerationMap } from '../collections/young-map.ts';
 import type { Projection } from '../store/state/projection.ts';
 import { hasLargeBody } from '../tasks/callbacks/large-bodies.ts';

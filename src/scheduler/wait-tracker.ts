@@ -103,7 +103,11 @@ export class WaitTracker {
     if (!isRetry && nowMs - dueAtMs < RECORDED_WAIT_MIN_MS) return NO_WAITS;
     const record = this.#find({ taskId: task.taskId, run: execution?.run ?? null });
     const endedAtMs = execution?.attempts.at(-1)?.endedAtMs ?? task.createdAtMs;
-    const fromMs = Math.max(endedAtMs, Math.min(dueAtMs, nowMs, (isRetry ? record?.releasedAtMs : null) ?? nowMs));
+    // The backoff ends when the retry is due, or earlier if it was released because its target has recovered.
+    const releasedAtMs = isRetry ? record?.releasedAtMs : null;
+    const readyAtMs = Math.min(dueAtMs, releasedAtMs ?? nowMs, nowMs);
+    // An attempt cannot have waited before the previous one ended, or before its task existed.
+    const fromMs = Math.max(endedAtMs, readyAtMs);
     const backoff = isRetry ? capWaits([['backoff', fromMs - endedAtMs]], nowMs - endedAtMs) : NO_WAITS;
 
     const resumedAtMs = task.records.findLast(({ type }) => type === 'TaskResumed')?.atMs ?? fromMs;

@@ -1,7 +1,6 @@
 /**
  * The duration syntax of the API, settings, command line and schedules: one or more terms such as `250ms`, `1m30s`,
  * `1.5h`, `2d` or `5 minutes`. A day has 24 hours. Units are lowercase, because `1M` could mean a month.
- * `client/duration.ts` has a copy, because the client loads no other code.
  */
 
 const UNITS: readonly (readonly [names: string, ms: number])[] = [

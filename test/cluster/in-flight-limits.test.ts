@@ -41,9 +41,9 @@ test('a follower reports its in-flight limit to a new leader immediately and the
     leadership: leadership as never,
     httpUrl: null,
     inFlight,
-    send(_to, { note }, isUrgent) {
+    send(_to, { message }, isUrgent) {
       // Released versions drop a message without a URL, and ignore a wildcard URL.
-      assert.deepEqual(note, { kind: 'here', httpUrl: 'http://0.0.0.0', inFlight });
+      assert.deepEqual(message, { kind: 'here', httpUrl: 'http://0.0.0.0', inFlight });
       urgent.push(isUrgent);
     },
   });

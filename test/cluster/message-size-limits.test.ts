@@ -208,7 +208,7 @@ test('the RPC outbox of a peer is bounded by bytes, and an oversized message is 
 });
 
 const rpcsThatFit = Math.floor(RPCS_PENDING_BYTES_MAX / createLargeMessage().bytes);
-const large: RpcRequest = (createLargeMessage().note as Extract<RpcMessage, { kind: 'ask' }>).ask;
+const large: RpcRequest = (createLargeMessage().message as Extract<RpcMessage, { kind: 'ask' }>).ask;
 const askId = (at: number): CommandId => `n1/i1/1/${at}` as CommandId;
 
 test('the RPC client that calls the leader limits the total bytes of its pending requests', async () => {

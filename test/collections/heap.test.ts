@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { Heap } from '../../src/collections/heap-and-queue.ts';
+import { Heap } from '../../src/collections/heap.ts';
 import { randomizedTest } from '../support/randomized.ts';
 
 randomizedTest('a heap pops in sorted order after filtering and further pushes', () => {

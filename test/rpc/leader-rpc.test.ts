@@ -33,7 +33,7 @@ function leaderOfTermTwo(handle: () => Promise<RpcResponse>) {
     leadership,
     clock: systemClock,
     handle,
-    send: (_, { note }) => responses.push(note),
+    send: (_, { message }) => responses.push(message),
     failed: assert.fail,
   });
   return { server, responses, leadership };
@@ -85,7 +85,7 @@ test('the leader does not execute a request that was addressed to another term',
 test('the RPC client ignores the old leader’s rejection after resending to the new leader', async () => {
   const leadership = new LeadershipTracker(systemClock, n1);
   const sent: SizedRpcMessage[] = [];
-  const client = new LeaderClient(systemClock, leadership, (_, note) => sent.push(note));
+  const client = new LeaderClient(systemClock, leadership, (_, message) => sent.push(message));
   leadership.setLeader(n2, 1);
   let settled = false;
   const outcome = client.call(askId, request, 60_000).finally(() => {
@@ -94,7 +94,7 @@ test('the RPC client ignores the old leader’s rejection after resending to the
   leadership.setLeader(n3, 2);
   client.leaderChanged();
   assert.deepEqual(
-    sent.map(({ note }) => note.kind === 'ask' && note.term),
+    sent.map(({ message }) => message.kind === 'ask' && message.term),
     [1, 2],
   );
   client.handleResponse({ kind: 'answer', askId, answer: refused, term: 1 });
@@ -107,7 +107,7 @@ test('the RPC client ignores the old leader’s rejection after resending to the
 test('concurrent RPCs with the same id share one request and get the same response', async () => {
   const leadership = new LeadershipTracker(systemClock, n1);
   const sent: SizedRpcMessage[] = [];
-  const client = new LeaderClient(systemClock, leadership, (_, note) => sent.push(note));
+  const client = new LeaderClient(systemClock, leadership, (_, message) => sent.push(message));
   leadership.setLeader(n2, 1);
   const pending = [client.call(askId, request, 60_000), client.call(askId, request, 60_000)];
   assert.equal(sent.length, 1);
@@ -147,7 +147,7 @@ test('a duplicate of a partly rejected bulk request gets the cached response and
   }
   assert.equal(decided, 1);
   assert.deepEqual(
-    responses.map((note) => note.kind === 'answer' && note.answer),
+    responses.map((message) => message.kind === 'answer' && message.answer),
     [partialResult, partialResult],
   );
 });
@@ -156,8 +156,8 @@ test('only a few large requests are on their way at once, and small ones overtak
   const sent: string[] = [];
   const leadership = new LeadershipTracker(systemClock, n1);
   leadership.setLeader(n2, 2);
-  const client = new LeaderClient(systemClock, leadership, (_, { note }) =>
-    sent.push('askId' in note ? note.askId : ''),
+  const client = new LeaderClient(systemClock, leadership, (_, { message }) =>
+    sent.push('askId' in message ? message.askId : ''),
   );
   t.after(() => client.stop());
   const large = { ...request, nodeId: 'x'.repeat(700_000) };

@@ -41,7 +41,7 @@ test('a duration needs a lowercase unit after every number', () => {
     assert.deepEqual([parseDuration(text), parseInClient(text)], [null, null], text);
 });
 
-randomizedTest('the parser, its copy in the client and the schema pattern agree on any text', () => {
+randomizedTest('the parser, the client and the schema pattern agree on any text', () => {
   const part = fc.constantFrom(...'1|30|1.5|.| |ms|s|sec|m|min|h|hours|d|w|M|x|2d|1m|0.4ms'.split('|'));
   const property = fc.property(fc.array(part, { maxLength: 5 }), (parts) => {
     const text = parts.join('');

@@ -1,5 +1,5 @@
 import { addToCount } from '../../collections/count-map.ts';
-import { Heap } from '../../collections/heap-and-queue.ts';
+import { Heap } from '../../collections/heap.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import { formatLaneId, type TargetQueueKey } from '../queues/queue-key.ts';
 import type { QueuePriority } from '../queues/ready-queues.ts';

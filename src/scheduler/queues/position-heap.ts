@@ -1,4 +1,4 @@
-import { Heap } from '../../collections/heap-and-queue.ts';
+import { Heap } from '../../collections/heap.ts';
 import type { PositionEntry, PositionStore } from './position-store.ts';
 
 const CAPACITY_MIN = 4;

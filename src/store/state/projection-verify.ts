@@ -187,7 +187,16 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
   }
 
   function* tasks(): Generator<CheckedRow> {
-    type Row = readonly [bigint, string, bigint, TaskState, bigint | null, bigint | null, bigint, bigint];
+    type Row = readonly [
+      id: bigint,
+      status: string,
+      hash: bigint,
+      state: TaskState,
+      dueAt: bigint | null,
+      finishedAt: bigint | null,
+      history: bigint,
+      endedRuns: bigint,
+    ];
     const scan = rows<[], Row>(
       `SELECT id, status, hash, state, due_at, finished_at, history, (
          SELECT count(*) FROM executions WHERE task_id = id AND ended_at IS NOT NULL AND executions.state <> 'failed'
@@ -211,16 +220,22 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
     const isFoundByKey = prepareKeyLookupCheck(database);
     const missedOf = createMissedRowsCheck(database, appliedIndex);
     const listedSql = isListedTaskIndexComplete(database) ? 'definitions.id IN listed_tasks' : 'NULL';
-    const scan = rows<[], readonly [bigint, string, bigint, bigint, bigint | null, bigint | null]>(
+    type Row = readonly [
+      id: bigint,
+      text: string,
+      hash: bigint,
+      labelled: bigint,
+      taskId: bigint | null,
+      listed: bigint | null,
+    ];
+    const scan = rows<[], Row>(
       `SELECT definitions.id, definition, definitions.hash, labelled, tasks.id, ${listedSql}
        FROM definitions LEFT JOIN tasks ON tasks.id = definitions.id`,
     );
     for (const [id, text, hash, labelled, taskId, listed] of scan.iterate())
       yield checkRow('definition', String(id), text, hash, () => {
         if (taskId === null) return false;
-        // Most definitions have no name, tags or skipped due times. Not parsing those halves the total verification
-        // time.
-        if (text.startsWith(UNLABELLED_PREFIX) && !INDEXED_CONTENT.test(text)) return labelled === 0n && listed !== 0n;
+        if (isPlainDefinition(text)) return labelled === 0n && listed !== 0n;
         const task = decodeTask(String(id) as TaskId, '{}', text);
         const labels = toTaskLabels(task.definition);
         const name = getSearchableName(labels);
@@ -299,6 +314,12 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
 const UNLABELLED_PREFIX = '{"definition":{"name":null,"tags":[],';
 /** Matches the other parts of a definition from which index rows are derived. */
 const INDEXED_CONTENT = /"(?:DueTimesSkipped|calendars|history)"/;
+
+/**
+ * Whether the text shows that no index rows derive from the definition. That holds for most, and not parsing them halves
+ * the time of a verification. Any other text is parsed, so a different order of members would only cost time.
+ */
+const isPlainDefinition = (text: string): boolean => text.startsWith(UNLABELLED_PREFIX) && !INDEXED_CONTENT.test(text);
 
 const equalsColumn = (stored: bigint | null, value: number | null): boolean =>
   stored === null ? value === null : value !== null && stored === BigInt(value);

@@ -172,7 +172,7 @@ function scanRange(
   const endMs = Math.min(toMs, nowMs + 1, task.state === 'scheduled' ? (task.nextAtMs ?? toMs) : toMs);
   // A change can move an occurrence into a range that was backfilled without it, so the ledger takes precedence.
   const taken = [...(task.backfills ?? []), ...(again || task.ledger !== undefined ? [] : (task.backfilled ?? []))];
-  const hasRun = again ? () => false : createHasRunCheck(task, newest, context);
+  const checkRun = again ? () => 'not_run' : createRunCheck(task, newest, context);
   const spans = [...before.spans];
   let { count, ranAlready, unknown, lastMs } = before;
   let atMs = planner.nextFireMs(task.definition.schedule, (before.nextFromMs ?? fromMs) - 1);
@@ -180,9 +180,9 @@ function scanRange(
     const dueAtMs = atMs;
     if (count + ranAlready + unknown >= limit)
       return { spans, count, ranAlready, unknown, nextFromMs: dueAtMs, lastMs };
-    const ran = hasRun(dueAtMs);
-    if (ran !== false || taken.some(overlaps(dueAtMs))) {
-      if (ran === null) unknown += 1;
+    const verdict = checkRun(dueAtMs);
+    if (verdict !== 'not_run' || taken.some(overlaps(dueAtMs))) {
+      if (verdict === 'unknown') unknown += 1;
       else ranAlready += 1;
       lastMs = null;
       continue;
@@ -205,12 +205,12 @@ export const overlaps =
   (span: DueSpan): boolean =>
     span.fromMs <= throughMs && fromMs <= span.throughMs;
 
-/** Returns a function that tells whether a due time has run, or null if that is unknown. */
-function createHasRunCheck(
+/** Returns a function that finds out whether a due time has run. It uses the exact sources first. */
+function createRunCheck(
   task: TaskSummary,
   newest: readonly Execution[],
   { planner, history }: ScanContext,
-): (dueAtMs: number) => boolean | null {
+): (dueAtMs: number) => 'ran' | 'not_run' | 'unknown' {
   const contiguous = takeContiguousRuns(newest);
   const claimed = contiguous.filter(({ trigger, attempts }) => trigger !== 'manual' && attempts.length > 0);
   // A run that was replaced by another had already started, so its target may have done the work.
@@ -230,13 +230,21 @@ function createHasRunCheck(
   const pending = new Set(task.carried?.map(({ nominalMs }) => nominalMs));
   return (dueAtMs) => {
     const nominalMs = planner.nominalMs(task.definition.schedule, dueAtMs);
-    if (usedDueMs.has(dueAtMs) || ran.has(nominalMs) || pending.has(nominalMs)) return true;
+    if (usedDueMs.has(dueAtMs) || ran.has(nominalMs) || pending.has(nominalMs)) return 'ran';
+
+    // The run is not retained, but the ledger may remember it.
+    const sentByLedger = wasSent(nominalMs);
+    if (sentByLedger === false) return 'not_run';
+
+    // Without the ledger, it has not run if its run would still be retained, or if the task was idle then.
     const wasBackfilled = task.backfilled?.some(overlaps(dueAtMs)) === true;
-    const mayHaveRun =
-      wasSent(nominalMs) ?? (wasBackfilled || (dueAtMs < knownSinceMs && !idle.some(overlaps(dueAtMs))));
-    if (!mayHaveRun) return false;
+    if (sentByLedger === null && !wasBackfilled) {
+      if (dueAtMs >= knownSinceMs || idle.some(overlaps(dueAtMs))) return 'not_run';
+    }
+
+    // A merged range or span also covers due times that did not run, so only an exact one is proof.
     const isInExactRange = wasBackfilled && dueAtMs >= (task.backfilledExactFromMs ?? -Infinity);
-    return isInExactRange || isInExactSpan(nominalMs) ? true : null;
+    return isInExactRange || isInExactSpan(nominalMs) ? 'ran' : 'unknown';
   };
 }
 

@@ -6,23 +6,32 @@ import { toEnqueuedJob } from '../../../src/client/jobs/job-result.ts';
 import { JOB_WAITER } from '../../../src/client/jobs/job-task-client.ts';
 import { createJobWaiter } from '../../../src/client/jobs/job-waiter.ts';
 
+/** A request for results that the test has not answered yet. */
+interface OpenPoll {
+  readonly jobs: readonly { readonly id: string; readonly run: number }[];
+  readonly waitMs: number;
+  respond(items?: readonly object[]): void;
+  fail(error: unknown): void;
+}
+
 /** A client whose polls stay open until the test ends them. */
 function createClient(closing?: AbortSignal) {
-  const polls = new Set();
+  const polls = new Set<OpenPoll>();
   const sent = { ids: 0, pollsMax: 0 };
-  const call = ({ text, waitMs }, { signal }) =>
+  const call = ({ text, waitMs }: { text: string; waitMs: number }, { signal }: { signal: AbortSignal }) =>
     new Promise((resolve, reject) => {
       const { jobs } = JSON.parse(text);
       const respond = (items = []) => polls.delete(poll) && resolve({ json: { items, retry_after_ms: 0 } });
       const fail = (error) => polls.delete(poll) && reject(error);
-      const poll = { jobs, waitMs, respond, fail };
+      const poll: OpenPoll = { jobs, waitMs, respond, fail };
       signal.addEventListener('abort', () => fail(signal.reason));
       sent.ids += jobs.length;
       sent.pollsMax = Math.max(sent.pollsMax, polls.add(poll).size);
     });
   const client = { [JOB_WAITER]: createJobWaiter('/v1/jobs/results', call, closing) };
-  const result = (id, options?) => toEnqueuedJob(client, 'a:b', { id: `${id}`, run: 1, next_at: null }).result(options);
-  async function endPolls(end): Promise<void> {
+  const result = (id: number | string, options?: { signal?: AbortSignal; timeout?: number | string }) =>
+    toEnqueuedJob(client, 'a:b', { id: `${id}`, run: 1, next_at: null }).result(options);
+  async function endPolls(end: (poll: OpenPoll) => void): Promise<void> {
     await setImmediate();
     for (const poll of [...polls]) end(poll);
     await setImmediate();

@@ -61,31 +61,3 @@ export class Heap<T> {
     this.#items = [];
   }
 }
-
-/** A FIFO queue. `Array.shift` moves every item, which takes 5 µs with 10,000 items. */
-export class Queue<T> {
-  #items: (T | undefined)[] = [];
-  /** The index of the first remaining item. */
-  #head = 0;
-
-  get size(): number {
-    return this.#items.length - this.#head;
-  }
-
-  push(item: T): void {
-    this.#items.push(item);
-  }
-
-  shift(): T | undefined {
-    const item = this.#items[this.#head];
-    if (this.size === 0) return undefined;
-    this.#items[this.#head] = undefined;
-    this.#head += 1;
-    // Compact only when half of the array is empty, so that the amortized cost is at most one move per item.
-    if (2 * this.#head >= this.#items.length) {
-      this.#items = this.#items.slice(this.#head);
-      this.#head = 0;
-    }
-    return item;
-  }
-}
