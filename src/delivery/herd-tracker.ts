@@ -8,6 +8,9 @@ import { HERD_CONNECT_AHEAD_MS, HERD_CONNECTIONS_MAX, HERD_SIZE_MIN } from './li
 interface Herd {
   size: number;
   readonly sizeByOrigin: Map<string, number>;
+  /** The early connections that each origin has got, and those that are left. */
+  readonly grantedByOrigin: Map<string, number>;
+  ungranted: number;
   timer: Timer | null;
 }
 
@@ -24,7 +27,7 @@ export class HerdTracker {
   }
 
   add(dueAtMs: number, origin: string): void {
-    const herd = this.#herds.get(dueAtMs) ?? { size: 0, sizeByOrigin: new Map(), timer: null };
+    const herd = this.#herds.get(dueAtMs) ?? createHerd();
     this.#herds.set(dueAtMs, herd);
     herd.size += 1;
     addToCount(herd.sizeByOrigin, origin, 1);
@@ -48,18 +51,27 @@ export class HerdTracker {
     for (const { timer } of this.#herds.values()) timer?.cancel();
   }
 
-  /** Divides the connections among the origins by their size. It runs again if more preclaims join the herd. */
+  /** Divides the connections among the origins, largest first. It runs again if more preclaims join the herd. */
   #connect(dueAtMs: number, herd: Herd): void {
     herd.timer = null;
     const dueInMs = dueAtMs - this.#clock.nowMs();
     if (dueInMs <= 0) return;
     const connectionsPerCallback = Math.min(1, HERD_CONNECTIONS_MAX / herd.size);
-    let remaining = HERD_CONNECTIONS_MAX;
-    for (const [origin, size] of herd.sizeByOrigin) {
-      const count = Math.min(remaining, Math.ceil(connectionsPerCallback * size));
-      if (count === 0) return;
-      this.#sender.connectEarly?.(origin, count, dueInMs);
-      remaining -= count;
+    for (const [origin, size] of [...herd.sizeByOrigin].sort(([, one], [, other]) => other - one)) {
+      const granted = herd.grantedByOrigin.get(origin) ?? 0;
+      const added = Math.min(herd.ungranted, Math.ceil(connectionsPerCallback * size) - granted);
+      if (added <= 0) continue;
+      herd.grantedByOrigin.set(origin, granted + added);
+      herd.ungranted -= added;
+      this.#sender.connectEarly?.(origin, granted + added, dueInMs);
     }
   }
 }
+
+const createHerd = (): Herd => ({
+  size: 0,
+  sizeByOrigin: new Map(),
+  grantedByOrigin: new Map(),
+  ungranted: HERD_CONNECTIONS_MAX,
+  timer: null,
+});

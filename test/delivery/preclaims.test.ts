@@ -155,8 +155,28 @@ test('the HTTPS origins of a herd share its early connections, which are opened 
 test('a herd with more origins than early connections opens no more than its limit', () => {
   const { clock, opened, hold } = createHerdFixture();
   for (let host = 0; host < 1_000; host += 1) hold(1, `https://${host}.example`);
+  hold(1_000, 'https://largest');
   clock.pass(999);
-  assert.equal(opened.length, 100);
+  assert.deepEqual(opened[0]?.slice(0, 2), ['https://largest', 50]);
+  assert.equal(opened.length, 51);
+});
+
+test('preclaims that arrive after a herd has got its early connections share the same limit', () => {
+  const { clock, opened, hold } = createHerdFixture();
+  clock.pass(700);
+  for (const [origin, size] of [
+    ['https://a', 40],
+    ['https://a', 20],
+    ['https://b', 128],
+    ['https://c', 128],
+  ] as const) {
+    hold(size, origin);
+    clock.pass(10);
+  }
+  assert.deepEqual(
+    opened.map(([origin, count]) => `${origin} ${count}`),
+    ['https://a 40', 'https://a 60', 'https://b 40'],
+  );
 });
 
 test('no connection is opened early for a few runs, for spread-out runs, or for cancelled ones', () => {

@@ -12,8 +12,9 @@ import { type GuardedConnector, type PendingConnection, toConnectorTarget } from
 export interface EarlyConnections {
   open(url: HttpUrl): void;
   /**
-   * Connects like the guarded connector, but with the origin's oldest early connection if it has one: a server that
-   * handles one connection at a time waits on that one. If the early connection fails, a new one is opened.
+   * Connects like the guarded connector, but with an early connection if the origin has one. It prefers one that is
+   * ready, and then the oldest: a server that handles one connection at a time waits on that one. If the early
+   * connection fails, or expires during its handshake, a new one is opened.
    */
   connect(origin: string, target: buildConnector.Options, callback: buildConnector.Callback): PendingConnection;
   /** Closes the origin's oldest early connection, if it has one. */
@@ -79,7 +80,8 @@ export function createEarlyConnections(
       size += 1;
     },
     connect(origin, target, callback) {
-      const [early] = unusedByOrigin.get(origin) ?? [];
+      const unused = [...(unusedByOrigin.get(origin) ?? [])];
+      const early = unused.find(({ socket }) => isUsable(socket)) ?? unused[0];
       if (early === undefined) return connector(target, callback);
       remove(early);
       let abortedWith: ConnectFailure | null = null;
@@ -94,14 +96,9 @@ export function createEarlyConnections(
         if (abortedWith === null) replacement = connector(target, callback);
         else callback(abortedWith, null);
       };
-      if (early.socket === null) {
-        // From now on, the connect timeout of the attempt applies.
-        early.expiry.cancel();
-        early.onHandshakeEnded = handOver;
-      } else {
-        // A close that has already arrived is read first.
-        clock.nextTurn(handOver);
-      }
+      // A close that has already arrived is read in the next turn, before the socket is handed over.
+      if (early.socket === null) early.onHandshakeEnded = handOver;
+      else clock.nextTurn(handOver);
       return {
         abort(failure) {
           abortedWith = failure;

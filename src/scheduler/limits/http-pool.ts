@@ -4,6 +4,7 @@ import {
   IDLE_TARGET_PRECLAIMS_PER_SLOT,
   ON_TIME_THRESHOLD_MS,
   PRECLAIM_RATE_WINDOW_MS,
+  SLOW_LANES_REMEMBERED_MAX,
   TARGET_EXTRA_PRECLAIMS_MAX,
   TARGET_QUEUED_CLAIMS_MAX,
   TARGET_QUEUED_CLAIMS_PER_SLOT,
@@ -29,6 +30,8 @@ export class HttpPool implements SlotPool {
   readonly #options: HttpPoolOptions;
   /** Per shared target: the lanes that want its slots, each with its sender, least recently served first. */
   readonly #contenders = new Map<string, Map<string, string>>();
+  /** The lanes whose last burst began with a slow response or none, oldest first. They outlive their usage. */
+  readonly #slowLanes = new Set<string>();
 
   constructor(options: HttpPoolOptions) {
     this.#options = options;
@@ -63,7 +66,9 @@ export class HttpPool implements SlotPool {
     if (lane === undefined || key.lane === 'failing') return free;
     this.#rollWindow(lane);
     let bonus = lane.completedBefore;
-    if (lane.due === 0 && lane.ahead >= free && key.lane !== 'slow paths' && usage.admitsHerd) {
+    // Other runs of a slow target would wait for the whole herd in the sender's queue.
+    const isSlow = key.lane === 'slow paths' || this.#slowLanes.has(lane.id);
+    if (lane.due === 0 && lane.ahead >= free && !isSlow && usage.admitsHerd) {
       const concurrency = this.concurrencyOf(key);
       if (free > concurrency) bonus = Math.max(bonus, IDLE_TARGET_PRECLAIMS_PER_SLOT * concurrency);
     }
@@ -88,6 +93,11 @@ export class HttpPool implements SlotPool {
     if (didRespond !== null) {
       this.#rollWindow(lane);
       lane.isQuick = didRespond && usage.monotonicMs - slot.sinceMs < ON_TIME_THRESHOLD_MS;
+      // The first request of a burst has not waited in a queue, so it shows the target's response time.
+      if (lane.completed + lane.completedBefore === 0) {
+        if (lane.isQuick) this.#slowLanes.delete(lane.id);
+        else this.#rememberSlow(lane.id);
+      }
       lane.completed += Number(didRespond);
     }
     usage.remove(slot, this.#slotsOf(key.target));
@@ -120,6 +130,12 @@ export class HttpPool implements SlotPool {
 
   clear(): void {
     this.#contenders.clear();
+    this.#slowLanes.clear();
+  }
+
+  #rememberSlow(laneId: string): void {
+    const [oldest] = this.#slowLanes.add(laneId);
+    if (this.#slowLanes.size > SLOW_LANES_REMEMBERED_MAX && oldest !== undefined) this.#slowLanes.delete(oldest);
   }
 
   #slotsOf(target: string): number {

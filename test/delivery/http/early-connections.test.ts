@@ -102,7 +102,7 @@ for (const [name, spoil] of [
     assert.deepEqual(target.requests, [1]);
   });
 
-for (const ending of ['succeeds', 'fails'])
+for (const ending of ['succeeds', 'fails', 'stalls'])
   test(`an attempt takes an early connection during its handshake, and is sent if that ${ending}`, async (t) => {
     const { target, clock, sender, origin, send } = await setUp(t);
     const { accept } = target;
@@ -111,23 +111,35 @@ for (const ending of ['succeeds', 'fails'])
     await until('it is connected', () => target.accepted.length === 1);
     const status = send();
     await new Promise(setImmediate);
-    clock.pass(2_000);
     target.accept = accept;
     const [socket = assert.fail()] = target.accepted;
     if (ending === 'succeeds') accept(socket);
-    else socket.destroy();
+    else if (ending === 'fails') socket.destroy();
+    else clock.pass(999);
     assert.equal(await status, 200);
     assert.equal(target.accepted.length, ending === 'succeeds' ? 1 : 2);
   });
 
+test('an attempt prefers an early connection that is ready to an older one that is not', async (t) => {
+  const { target, sender, origin, send } = await setUp(t);
+  const { accept } = target;
+  target.accept = (socket) => target.accepted.length === 1 || accept(socket);
+  sender.connectEarly?.(origin, 1, 350);
+  await until('the first is connected', () => target.accepted.length === 1);
+  sender.connectEarly?.(origin, 2, 350);
+  await until('the second is secured', () => target.secured.length === 1);
+  assert.equal(await send(), 200);
+  assert.equal(target.accepted.length, 2);
+});
+
 test('an attempt that waits for an early handshake ends at the connect timeout, and closes the connection', async (t) => {
-  const { target, clock, sender, origin } = await setUp(t);
+  const { target, clock, sender, origin } = await setUp(t, { limits: { connectMsMax: 100 } });
   target.accept = (socket) => socket.resume();
   sender.connectEarly?.(origin, 1, 350);
   await until('it is connected', () => target.accepted.length === 1);
   const sent = sendAndWait(sender, createCallbackRequest(`${origin}/`));
   await new Promise(setImmediate);
-  clock.pass(5_000);
+  clock.pass(100);
   const outcome = await sent;
   assert.equal(outcome.kind === 'error' && outcome.error, 'connect_timeout');
   await until('it is closed', () => target.accepted.every(({ closed }) => closed));
