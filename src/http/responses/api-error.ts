@@ -83,6 +83,6 @@ export function toProblemJson(error: ApiError): BodyOf<typeof problemSchema> {
     code: error.code,
     detail: error.detail,
     errors: error.errors,
-    ...(error.taskId === null ? {} : { task_id: error.taskId }),
+    task_id: error.taskId ?? undefined,
   };
 }
