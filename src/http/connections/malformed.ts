@@ -3,8 +3,9 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Clock } from '../../base/clock.ts';
 import { REQUEST_HEAD_BYTES_MAX, REQUEST_HEADERS_MAX } from '../limits.ts';
-import { type ApiError, apiError, toProblemJson } from '../responses/api-error.ts';
+import { type ApiError, apiError } from '../responses/api-error.ts';
 import { ERROR_CATALOGUE } from '../responses/error-catalogue.ts';
+import { toProblemJson } from '../responses/problem-json.ts';
 import { getStatusText } from './fast-path.ts';
 
 /**

@@ -2,9 +2,7 @@ import type { OperationOutcome, SubmitOutcome, UnavailableReason } from '../../r
 import type { Refusal } from '../../tasks/decide/command.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { BACKPRESSURE_RETRY_AFTER_MS } from '../limits.ts';
-import type { BodyOf } from './checked-json.ts';
 import { ERROR_CATALOGUE, type ErrorCode } from './error-catalogue.ts';
-import type { problemSchema } from './schemas.ts';
 
 export interface FieldError {
   /** JSON Pointer (RFC 6901) to the invalid field in the request. */
@@ -69,20 +67,4 @@ export function submitOutcomeToApiError(outcome: Exclude<SubmitOutcome, { readon
     case 'unknown':
       return outcomeUnknownError(outcome.taskId);
   }
-}
-
-const PROBLEM_TYPE_PREFIX = 'urn:xcron:error:';
-
-/** Converts the error to problem+json (RFC 9457). */
-export function toProblemJson(error: ApiError): BodyOf<typeof problemSchema> {
-  const { status, title } = ERROR_CATALOGUE[error.code];
-  return {
-    type: `${PROBLEM_TYPE_PREFIX}${error.code}`,
-    title,
-    status,
-    code: error.code,
-    detail: error.detail,
-    errors: error.errors,
-    task_id: error.taskId ?? undefined,
-  };
 }

@@ -11,9 +11,10 @@ import {
   type StreamingResponse,
 } from '../route.ts';
 import { ORIGINAL_API_PREFIX, toErrorEnvelope, toOriginalApiErrorCode } from '../routes/tasks/original-api.ts';
-import { type ApiError, apiError, toProblemJson } from './api-error.ts';
+import { type ApiError, apiError } from './api-error.ts';
 import { decryptRequestCursor, encryptCursor } from './encrypted-cursors.ts';
 import { ERROR_CATALOGUE } from './error-catalogue.ts';
+import { toProblemJson } from './problem-json.ts';
 import { serializeJson } from './raw-json.ts';
 
 /**

@@ -13,15 +13,10 @@ import { extractRawJsonItems } from '../../../text/json-span.ts';
 import { BULK_WRITE_BATCH_SIZE } from '../../limits.ts';
 import { createJobParser, type JobRequest, toJobError } from '../../requests/job-request.ts';
 import { parseTraceHeaders, TRACEPARENT_HEADER, TRACESTATE_HEADER } from '../../requests/shared-parameters.ts';
-import {
-  type ApiError,
-  apiError,
-  outcomeUnknownError,
-  submitOutcomeToApiError,
-  toProblemJson,
-} from '../../responses/api-error.ts';
+import { type ApiError, apiError, outcomeUnknownError, submitOutcomeToApiError } from '../../responses/api-error.ts';
 import { type BodyOf, stringifyAs } from '../../responses/checked-json.ts';
 import { ERROR_CATALOGUE } from '../../responses/error-catalogue.ts';
+import { toProblemJson } from '../../responses/problem-json.ts';
 import { problemSchema } from '../../responses/schemas.ts';
 import { toTimestamp } from '../../responses/task-json.ts';
 import { type ApiContext, defineRoute, type HeaderParameter } from '../../route.ts';

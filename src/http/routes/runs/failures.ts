@@ -18,15 +18,10 @@ import { IF_MATCH_HEADER, parsePreconditions } from '../../requests/precondition
 import { NON_EMPTY_FILTER, parseConsistency } from '../../requests/shared-parameters.ts';
 import { findTaskId } from '../../requests/task-lookup.ts';
 import { emptyBodySchema } from '../../requests/task-schema.ts';
-import {
-  apiError,
-  fieldError,
-  submitOutcomeToApiError,
-  toProblemJson,
-  unavailableError,
-} from '../../responses/api-error.ts';
+import { apiError, fieldError, submitOutcomeToApiError, unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, pageResponse } from '../../responses/checked-json.ts';
 import { toJobSummary } from '../../responses/job-summary.ts';
+import { toProblemJson } from '../../responses/problem-json.ts';
 import { deadLetterSchema, failureGroupSchema, pageSchema, taskSchema } from '../../responses/schemas.ts';
 import { toExecutionJson, toTaskReference, toTimestamp } from '../../responses/task-json.ts';
 import { type ApiContext, type ApiRequest, defineRoute } from '../../route.ts';

@@ -29,8 +29,9 @@ import {
 } from '../../requests/shared-parameters.ts';
 import { parseTaskFilter, QUEUED_DESCRIPTION, TASK_FILTER_PARAMETERS } from '../../requests/task-filter-parameters.ts';
 import { enumSchema } from '../../requests/task-schema.ts';
-import { type ApiError, apiError, fieldError, toProblemJson, unavailableError } from '../../responses/api-error.ts';
+import { type ApiError, apiError, fieldError, unavailableError } from '../../responses/api-error.ts';
 import { pageResponse } from '../../responses/checked-json.ts';
+import { toProblemJson } from '../../responses/problem-json.ts';
 import { defineRoute } from '../../route.ts';
 import {
   countCommitted,

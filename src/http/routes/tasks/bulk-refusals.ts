@@ -6,8 +6,9 @@ import { splitByBodySize } from '../../../tasks/callbacks/large-bodies.ts';
 import type { ChangeCommand, RefusalCode } from '../../../tasks/decide/command.ts';
 import type { TaskId } from '../../../tasks/task.ts';
 import type { TaskSummary } from '../../../tasks/task-summary.ts';
-import { type ApiError, submitOutcomeToApiError, toProblemJson } from '../../responses/api-error.ts';
+import { type ApiError, submitOutcomeToApiError } from '../../responses/api-error.ts';
 import type { BodyOf } from '../../responses/checked-json.ts';
+import { toProblemJson } from '../../responses/problem-json.ts';
 import { problemSchema } from '../../responses/schemas.ts';
 import type { ApiContext } from '../../route.ts';
 

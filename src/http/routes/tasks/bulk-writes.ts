@@ -32,10 +32,10 @@ import {
   outcomeUnknownError,
   refusalToApiError,
   submitOutcomeToApiError,
-  toProblemJson,
   unavailableError,
 } from '../../responses/api-error.ts';
 import { type BodyOf, jsonResponse, serializeAs } from '../../responses/checked-json.ts';
+import { toProblemJson } from '../../responses/problem-json.ts';
 import { RawJson } from '../../responses/raw-json.ts';
 import { problemSchema, taskSchema, writeEffectFields } from '../../responses/schemas.ts';
 import { serializeTask, type TaskJson, type TaskText, toApiFieldName, toTimestamp } from '../../responses/task-json.ts';
