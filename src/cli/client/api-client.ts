@@ -4,9 +4,11 @@ import { describeForeignResponse, isGatewayStatus } from '../../client/errors.ts
 import { createNodePool, parseNodeUrls } from '../../client/requests/node-pool.ts';
 import { type CopyOutcome, RequestCopies } from '../../client/requests/request-id.ts';
 import { addNamespaceToPath } from '../../http/namespaces.ts';
+import type { ResponseOf, RouteId } from '../../http/response-types.ts';
 import { tryParseJson } from '../../text/try-parse-json.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
+import type { ReceivedFrom } from './received.ts';
 
 /**
  * The HTTP client of the CLI. It fails over between nodes when that is safe, and maps every failure to an exit code
@@ -14,13 +16,13 @@ import { EXIT_CODES, type ExitCode } from '../action.ts';
  */
 
 /** The result of one API request: the successful response, or a failure with its exit code and message. */
-export type ApiResponse =
+export type ApiResponse<Body = unknown> =
   | {
       readonly ok: true;
       readonly status: number;
       /** The raw response body. Re-serializing `json` would lose digits of long numbers. */
       readonly text: string;
-      readonly json: unknown;
+      readonly json: Body;
       /** Whether the node replayed the result of an earlier request with the same Idempotency-Key. */
       readonly replayed: boolean;
     }
@@ -48,7 +50,7 @@ interface ResponseHead {
   readonly headers: IncomingHttpHeaders;
 }
 
-export interface ApiRequest {
+interface HttpRequest {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   readonly path: string;
   readonly body?: string;
@@ -60,9 +62,20 @@ export interface ApiRequest {
   readonly expectedField?: string;
 }
 
+type FieldOf<Body> = Body extends unknown ? keyof Body & string : never;
+
+export interface ApiRequest<Id extends RouteId = RouteId> extends HttpRequest {
+  /** The operation id of the route, which determines the type of the response. */
+  readonly route?: Id;
+  readonly expectedField?: FieldOf<ResponseOf<Id>>;
+}
+
 export interface ApiClient extends ClientOptions {
   /** A caller that may repeat a write passes the same `copies` each time. */
-  send(request: ApiRequest, copies?: RequestCopies<ApiResponse>): Promise<ApiResponse>;
+  send<Id extends RouteId>(
+    request: ApiRequest<Id>,
+    copies?: RequestCopies<ApiResponse>,
+  ): Promise<ApiResponse<ReceivedFrom<Id>>>;
   /** Opens a streaming GET response. Reading the body throws if the connection breaks. */
   open(path: string, signal: AbortSignal, kind?: StreamKind): Promise<OpenStreamResult>;
 }
@@ -118,7 +131,7 @@ export function createApiClient({ server: given, token, namespace }: ClientOptio
   const toConnectionFailure = (server: string, isWrite: boolean, error: unknown): ApiFailure =>
     connectionFailure({ server, servers }, isWrite, error);
 
-  async function sendTo(server: string, request: ApiRequest, signal: AbortSignal): Promise<ApiResponse> {
+  async function sendTo(server: string, request: HttpRequest, signal: AbortSignal): Promise<ApiResponse> {
     const isWrite = request.method !== 'GET';
     const headers = {
       accept: 'application/json, application/problem+json',
@@ -160,11 +173,11 @@ export function createApiClient({ server: given, token, namespace }: ClientOptio
     },
     token,
     namespace,
-    async send(request, copies = createRequestCopies()) {
+    async send<Id extends RouteId>(request: ApiRequest<Id>, copies = createRequestCopies()) {
       const isIdempotent = isIdempotentRequest(request);
       let failure: ApiFailure | null = null;
-      return nodes.request<ApiResponse>(async (server, signal) => {
-        const sendCopy = (headers: ApiRequest['headers']) =>
+      const response = await nodes.request<ApiResponse>(async (server, signal) => {
+        const sendCopy = (headers: HttpRequest['headers']) =>
           sendTo(server, { ...request, headers: { ...request.headers, ...headers } }, signal);
         const result = await (request.method === 'GET' ? sendCopy({}) : copies.send(sendCopy));
         if (result.ok || !canFailOver(result, isIdempotent)) {
@@ -174,6 +187,7 @@ export function createApiClient({ server: given, token, namespace }: ClientOptio
         if (failure === null || failurePriority(result) >= failurePriority(failure)) failure = result;
         return { result: failure, isRetryable: true };
       }, isIdempotent);
+      return response as ApiResponse<ReceivedFrom<Id>>;
     },
     async open(path, signal, { contentType, description, headersTimeoutMs } = EVENT_STREAM) {
       const server = await nodes.findResponsive(signal);
@@ -205,7 +219,7 @@ export function createApiClient({ server: given, token, namespace }: ClientOptio
 }
 
 /** Whether the request has no additional effect if two nodes receive it. */
-const isIdempotentRequest = ({ method, headers = {} }: ApiRequest): boolean =>
+const isIdempotentRequest = ({ method, headers = {} }: HttpRequest): boolean =>
   method === 'GET' ||
   Object.keys(headers).some((name) => name.toLowerCase() === 'idempotency-key') ||
   (method === 'PUT' && !Object.keys(headers).some((name) => /^if-/i.test(name)));
@@ -421,12 +435,12 @@ const INITIAL_BACKOFF_MS = 50;
  * `isIdempotent` states that a retry is harmless if an earlier attempt was executed but its response was lost.
  * `mayHaveExecuted` reports that this may have happened.
  */
-export async function sendWithRetries(
+export async function sendWithRetries<Id extends RouteId>(
   client: ApiClient,
-  request: ApiRequest,
+  request: ApiRequest<Id>,
   isIdempotent = true,
   copies = createRequestCopies(),
-): Promise<{ readonly response: ApiResponse; readonly mayHaveExecuted: boolean }> {
+): Promise<{ readonly response: ApiResponse<ReceivedFrom<Id>>; readonly mayHaveExecuted: boolean }> {
   let unknown: ApiFailure | undefined;
   let mayHaveExecuted = false;
   for (let attempt = 1; ; attempt += 1) {

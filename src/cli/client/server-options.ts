@@ -56,7 +56,7 @@ function isPlainUrl(text: string): boolean {
 
 /**
  * Creates the API client from the options and the environment. If an option is invalid, prints the error and returns
- * null; the command then exits with EXIT.usage.
+ * null; the command then exits with `EXIT_CODES.usage`.
  */
 export function openClient(options: ServerOptions, { terminal, environment }: CommandContext): ApiClient | null {
   const given = options.server ?? (environment.XCRON_SERVER || undefined);
