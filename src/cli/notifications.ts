@@ -3,9 +3,10 @@ import { NOTIFICATION_FORMATS } from '../tasks/fields/choices.ts';
 import { escapeControlCharacters } from '../text/untrusted-text.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from './action.ts';
 import { type ApiClient, type ApiResponse, sendWithRetries } from './client/api-client.ts';
+import type { ReceivedFrom } from './client/received.ts';
 import { addTaskServerOptions, type OutputOptions, openClient, printFailure } from './client/server-options.ts';
 import { buildTaskPath } from './client/task-requests.ts';
-import { getJsonField, getStringField, readPage } from './client/task-responses.ts';
+import type { ReceivedAttempt, ReceivedRun } from './client/task-responses.ts';
 
 interface TestOptions extends OutputOptions {
   readonly url?: string;
@@ -49,16 +50,21 @@ async function sendTestNotification(options: TestOptions, context: CommandContex
   if (client === null || reader === null) return EXIT_CODES.usage;
   const { url, task, on, format } = options;
   const body = JSON.stringify({ url, task, on, format });
-  const created = await client.send({ method: 'POST', path: '/v1/notifications/test', body, expectedField: 'id' });
+  const created = await client.send({
+    route: 'testNotification',
+    method: 'POST',
+    path: '/v1/notifications/test',
+    body,
+    expectedField: 'id',
+  });
   if (!created.ok) return printFailure(terminal, created);
-  const id = getStringField(created.json, 'id');
+  const { id = '' } = created.json;
   const runs = await waitForFirstAttempt(reader, buildTaskPath(id));
   if (!runs.ok) return printFailure(terminal, runs);
-  const [execution = null] = readPage(runs.json).items;
-  const attempt = findEndedAttempt(execution);
-  const isDelivered = getStringField(execution, 'state') === 'succeeded';
-  const result = `${isDelivered ? 'delivered' : 'not delivered'}: ${formatResponse(attempt)}`;
-  terminal.out(options.json === true ? JSON.stringify(execution) : `${result}\nDetails: xcron task history ${id}`);
+  const run = runs.json.items?.[0];
+  const isDelivered = run?.state === 'succeeded';
+  const result = `${isDelivered ? 'delivered' : 'not delivered'}: ${formatResponse(findEndedAttempt(run))}`;
+  terminal.out(options.json === true ? JSON.stringify(run ?? null) : `${result}\nDetails: xcron task history ${id}`);
   return isDelivered ? EXIT_CODES.done : EXIT_CODES.refused;
 }
 
@@ -69,28 +75,28 @@ const POLLS_MAX = 45;
  * Returns the runs of the task once an attempt has ended. A run would keep waiting for an unreachable target, so the
  * task is cancelled if it has not finished.
  */
-async function waitForFirstAttempt(client: ApiClient, taskPath: string): Promise<ApiResponse> {
-  const read = async (suffix: string): Promise<ApiResponse> =>
-    (await sendWithRetries(client, { method: 'GET', path: `${taskPath}${suffix}` })).response;
+async function waitForFirstAttempt(
+  client: ApiClient,
+  path: string,
+): Promise<ApiResponse<ReceivedFrom<'listExecutions'>>> {
+  const taskRequest = { route: 'readTask', method: 'GET', path: `${path}?wait=1s` } as const;
+  const runsRequest = { route: 'listExecutions', method: 'GET', path: `${path}/executions` } as const;
   for (let polls = 1; ; polls += 1) {
-    const task = await read('?wait=1s');
+    const { response: task } = await sendWithRetries(client, taskRequest);
     if (!task.ok) return task;
-    const runs = await read('/executions');
-    if (!runs.ok || getStringField(task.json, 'state') !== 'scheduled') return runs;
-    if (polls < POLLS_MAX && findEndedAttempt(readPage(runs.json).items[0]) === undefined) continue;
-    const cancelled = await client.send({ method: 'DELETE', path: taskPath });
-    return cancelled.ok || cancelled.code === 'task_finished' ? read('/executions') : cancelled;
+    const { response: runs } = await sendWithRetries(client, runsRequest);
+    if (!runs.ok || task.json.state !== 'scheduled') return runs;
+    if (polls < POLLS_MAX && findEndedAttempt(runs.json.items?.[0]) === undefined) continue;
+    const cancelled = await client.send({ route: 'deleteTask', method: 'DELETE', path });
+    if (!cancelled.ok && cancelled.code !== 'task_finished') return cancelled;
+    return (await sendWithRetries(client, runsRequest)).response;
   }
 }
 
-function findEndedAttempt(execution: unknown): unknown {
-  const attempts = getJsonField(execution, 'attempts');
-  if (!Array.isArray(attempts)) return undefined;
-  return attempts.find((attempt) => (getJsonField(attempt, 'status') ?? getJsonField(attempt, 'error')) != null);
-}
+const findEndedAttempt = (run: ReceivedRun | undefined): ReceivedAttempt | undefined =>
+  run?.attempts?.find(({ status, error }) => (status ?? error) != null);
 
-function formatResponse(attempt: unknown): string {
+function formatResponse(attempt: ReceivedAttempt | undefined): string {
   if (attempt === undefined) return 'no attempt has ended; the target may be down, see "xcron target list"';
-  const outcome = getJsonField(attempt, 'status') ?? getJsonField(attempt, 'error');
-  return escapeControlCharacters(`${outcome} ${getStringField(attempt, 'excerpt')}`.trim());
+  return escapeControlCharacters(`${attempt.status ?? attempt.error} ${attempt.excerpt ?? ''}`.trim());
 }

@@ -1,13 +1,13 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { request } from 'undici';
 import { isGatewayStatus } from '../client/errors.ts';
-import type { NodeHealth } from '../node/health.ts';
 import type { NodeFlags } from '../server/config/configuration.ts';
 import { parseDuration } from '../text/duration.ts';
 import { tryParseJson } from '../text/try-parse-json.ts';
 import { escapeControlCharacters } from '../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from './action.ts';
 import { CERTIFICATE_ERROR_CODE, causeOf, readBodyWithLimit } from './client/api-client.ts';
+import type { ReceivedFrom } from './client/received.ts';
 import { printUsageError } from './client/server-options.ts';
 import { generateToken } from './serve/node-token.ts';
 import { locateOwnNode, type OwnNode } from './serve/own-node.ts';
@@ -69,7 +69,7 @@ async function fetchReadiness({ url, readToken }: OwnNode): Promise<Readiness> {
 }
 
 function interpretResponse(url: string, status: number, text: string): Readiness {
-  const health = (tryParseJson(text) ?? {}) as Partial<NodeHealth>;
+  const health = (tryParseJson(text) ?? {}) as ReceivedFrom<'readReadiness'>;
   const warnings = Array.isArray(health.warnings) ? health.warnings.map(String) : [];
   if (health.ready === true) return { kind: 'ready', warnings };
   if (health.ready === false) return { kind: 'pending', reason: String(health.reason), warnings };

@@ -1,5 +1,3 @@
-import { getJsonField } from './task-responses.ts';
-
 /**
  * Returns the tag that marks the tasks of a set, by which the set can be listed. A set consists of the tasks created
  * from a task file or a crontab. A task belongs to several sets if the same line appears in several crontabs.
@@ -9,13 +7,8 @@ const PREFIX = 'set:';
 
 export const isSetTag = (tag: string): boolean => tag.startsWith(PREFIX);
 
-/** Returns the tags of a task in a response or a request. */
-export function getTaskTags(task: unknown): readonly string[] {
-  const tags = getJsonField(task, 'tags');
-  return Array.isArray(tags) ? tags.filter((tag) => typeof tag === 'string') : [];
+/** Returns the sets of a task in a response or in a user's file, whose tags may be invalid. */
+export function getTaskSetNames({ tags }: { readonly tags?: unknown }): readonly string[] {
+  const names = Array.isArray(tags) ? tags.filter((tag) => typeof tag === 'string') : [];
+  return names.filter(isSetTag).map((tag) => tag.slice(PREFIX.length));
 }
-
-export const getTaskSetNames = (task: unknown): readonly string[] =>
-  getTaskTags(task)
-    .filter(isSetTag)
-    .map((tag) => tag.slice(PREFIX.length));

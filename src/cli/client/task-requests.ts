@@ -2,7 +2,7 @@ import { PAGE_ITEMS_MAX } from '../../http/limits.ts';
 import { extractRawJsonItems } from '../../text/json-span.ts';
 import { type ApiClient, type ApiFailure, sendWithRetries } from './api-client.ts';
 import { forEachConcurrently } from './in-parallel.ts';
-import { getStringField, readPage } from './task-responses.ts';
+import type { ReceivedTask } from './task-responses.ts';
 
 /** Returns the API path of a task, given its id or `key:NAME`. */
 export const buildTaskPath = (name: string): string => `/v1/tasks/${encodeURIComponent(name)}`;
@@ -21,25 +21,25 @@ export function toQueryString(parameters: Readonly<Record<string, string | undef
 export async function forEachTask(
   client: ApiClient,
   filter: Readonly<Record<string, string | undefined>>,
-  onTask: (task: unknown, json: () => string) => void,
-  onOtherNamespace: (task: unknown) => void = () => {},
+  onTask: (task: ReceivedTask, json: () => string) => void,
+  onOtherNamespace: (task: ReceivedTask) => void = () => {},
 ): Promise<ApiFailure | null> {
   let cursor: string | undefined;
   do {
     const path = `/v1/tasks${toQueryString({ ...filter, limit: String(PAGE_ITEMS_MAX), cursor })}`;
-    const response = await client.send({ method: 'GET', path, expectedField: 'items' });
+    const response = await client.send({ route: 'listTasks', method: 'GET', path, expectedField: 'items' });
     if (!response.ok) return response;
-    const page = readPage(response.json);
+    const { items = [], next_cursor } = response.json;
     let texts: readonly string[] | undefined;
-    for (const [at, task] of page.items.entries()) {
+    for (const [at, task] of items.entries()) {
       const json = (): string => {
         texts ??= extractRawJsonItems(response.text, ['items']);
         return texts[at] ?? '{}';
       };
-      if (client.namespace === null && getStringField(task, 'namespace') !== '') onOtherNamespace(task);
+      if (client.namespace === null && task.namespace) onOtherNamespace(task);
       else onTask(task, json);
     }
-    cursor = page.nextCursor ?? undefined;
+    cursor = next_cursor ?? undefined;
   } while (cursor !== undefined);
   return null;
 }
@@ -51,10 +51,11 @@ export const ACTIVE_TASK_STATES = ['scheduled', 'paused'] as const;
 export function forEachTaskByKey(
   client: ApiClient,
   keys: Iterable<string>,
-  onTask: (key: string, task: { readonly json: unknown; readonly text: string } | null) => void,
+  onTask: (key: string, task: { readonly json: ReceivedTask; readonly text: string } | null) => void,
 ): Promise<ApiFailure | null> {
   return forEachConcurrently(new Set(keys), async (key) => {
     const { response } = await sendWithRetries(client, {
+      route: 'readTask',
       method: 'GET',
       path: buildTaskPath(`key:${key}`),
       expectedField: 'id',

@@ -1,9 +1,36 @@
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import type { ReceivedFrom, ReceivedItem } from './received.ts';
 
-/**
- * The fields of a task response that the CLI reads. Any field may be missing, because the node may be older or newer
- * than the CLI.
- */
+export type ReceivedTask = ReceivedFrom<'readTask'>;
+export type ReceivedRun = ReceivedItem<'listExecutions'>;
+export type ReceivedAttempt = NonNullable<ReceivedRun['attempts']>[number];
+
+/** Prefixes a name with its namespace, unless the user has selected one. */
+export const qualifyName = (
+  name: string,
+  namespace: string | null | undefined,
+  selectedNamespace: string | null,
+): string => (namespace && selectedNamespace === null ? `${namespace}/${name}` : name);
+
+/** Names a task by its key, or else by its id and name. */
+export function formatTaskReference(
+  task: Pick<ReceivedTask, 'id' | 'namespace' | 'key' | 'name'> | undefined,
+  selectedNamespace: string | null,
+): string {
+  const { id = '', namespace, key, name } = task ?? {};
+  const reference = key ? `key:${key}` : `${id} ${name ?? ''}`.trimEnd();
+  return escapeControlCharacters(qualifyName(reference, namespace, selectedNamespace));
+}
+
+/** Formats the progress of an open attempt, or the HTTP status with an excerpt, or the error if there was no response. */
+export function formatAttemptResponse({ result, report, status, excerpt, error }: ReceivedAttempt): string {
+  const percent = report?.progress == null ? '' : `${report.progress} %`;
+  const progress = `${percent} ${report?.message ?? ''}`.trim();
+  if (result === 'open' && progress !== '') return progress;
+  return status == null ? (error ?? '') : `${status} ${excerpt ?? ''}`.trim();
+}
+
+// LEGACY
 export interface TaskView {
   readonly id: string;
   readonly namespace: string;
@@ -31,25 +58,6 @@ export interface LastRunView {
   /** The HTTP status, or the error if there was no response. */
   readonly response: string;
   readonly attempts: string;
-}
-
-export interface ExecutionView {
-  readonly id: string;
-  readonly run: string;
-  readonly trigger: string;
-  readonly scheduledAt: string;
-  readonly state: string;
-  readonly attempts: readonly AttemptView[];
-}
-
-export interface AttemptView {
-  readonly number: string;
-  readonly result: string;
-  readonly node: string;
-  readonly startedAt: string;
-  readonly durationMs: string;
-  /** The HTTP status with an excerpt of a failed response, or the error if there was no response. */
-  readonly response: string;
 }
 
 export interface ResponsePage {
@@ -103,41 +111,6 @@ const readLastRun = (json: unknown): LastRunView => ({
   attempts: getStringField(json, 'attempts'),
 });
 
-export function readExecution(json: unknown): ExecutionView {
-  const attempts = getJsonField(json, 'attempts');
-  return {
-    id: getStringField(json, 'id'),
-    run: getStringField(json, 'run'),
-    trigger: getStringField(json, 'trigger'),
-    scheduledAt: getStringField(json, 'scheduled_at'),
-    state: getStringField(json, 'state'),
-    attempts: Array.isArray(attempts) ? attempts.map(readAttempt) : [],
-  };
-}
-
-function readAttempt(json: unknown): AttemptView {
-  const startedAt = getStringField(json, 'started_at');
-  const tookMs = Date.parse(getStringField(json, 'ended_at')) - Date.parse(startedAt);
-  const status = getStringField(json, 'status');
-  return {
-    number: getStringField(json, 'number'),
-    result: getStringField(json, 'result'),
-    node: getStringField(json, 'node_id'),
-    startedAt,
-    durationMs: Number.isNaN(tookMs) ? '' : `${tookMs} ms`,
-    response:
-      formatProgressReport(json) ||
-      (status === '' ? getStringField(json, 'error') : `${status} ${getStringField(json, 'excerpt')}`.trim()),
-  };
-}
-
-/** Formats the progress that the target has reported for an attempt that is still in progress. */
-function formatProgressReport(attempt: unknown): string {
-  const report = getStringField(attempt, 'result') === 'open' ? getJsonField(attempt, 'report') : null;
-  const progress = getStringField(report, 'progress');
-  return `${progress === '' ? '' : `${progress} %`} ${getStringField(report, 'message')}`.trim();
-}
-
 export function getJsonField(json: unknown, key: string): unknown {
   if (typeof json !== 'object' || json === null || !Object.hasOwn(json, key)) return undefined;
   return (json as Readonly<Record<string, unknown>>)[key];
@@ -152,11 +125,4 @@ export function getStringField(json: unknown, key: string): string {
 export function getArrayField(json: unknown, key: string): readonly unknown[] {
   const value = getJsonField(json, key);
   return Array.isArray(value) ? value : [];
-}
-
-/** Names a task by its key, or else by its id and name. The namespace is shown unless the user has selected one. */
-export function formatTaskReference(task: unknown, selectedNamespace: string | null): string {
-  const [id, namespace, key, name] = ['id', 'namespace', 'key', 'name'].map((field) => getStringField(task, field));
-  const prefix = namespace === '' || selectedNamespace !== null ? '' : `${namespace}/`;
-  return escapeControlCharacters(`${prefix}${key === '' ? `${id} ${name}`.trimEnd() : `key:${key}`}`);
 }

@@ -1,27 +1,27 @@
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import type { Terminal } from '../terminal.ts';
-import { formatTaskReference, getArrayField, getJsonField, getStringField } from './task-responses.ts';
+import { formatTaskReference, type ReceivedTask } from './task-responses.ts';
 
 /** Prints the side effects that the response to a write reports: warnings and dropped runs. */
 
-export const readWarnings = (json: unknown): readonly string[] => getArrayField(json, 'warnings').map(String);
+type WriteEffects = Pick<ReceivedTask, 'warnings' | 'dropped_runs'>;
 
-export function printWriteEffects(terminal: Terminal, json: unknown, namespace: string | null): void {
-  for (const warning of readWarnings(json)) terminal.err(`xcron: warning: ${escapeControlCharacters(warning)}`);
-  printDroppedRuns(terminal, getJsonField(json, 'dropped_runs'), namespace);
+export function printWriteEffects(terminal: Terminal, effects: WriteEffects, namespace: string | null): void {
+  for (const warning of effects.warnings ?? []) terminal.err(`xcron: warning: ${escapeControlCharacters(warning)}`);
+  printDroppedRuns(terminal, effects.dropped_runs, namespace);
 }
 
-export function printDroppedRuns(terminal: Terminal, dropped: unknown, namespace: string | null): void {
-  const items = getArrayField(dropped, 'items');
-  for (const item of items) {
-    const nominalAt = getStringField(item, 'nominal_at');
-    const dueAt = getStringField(item, 'scheduled_at');
+export function printDroppedRuns(
+  terminal: Terminal,
+  dropped: WriteEffects['dropped_runs'],
+  namespace: string | null,
+): void {
+  const { items = [], count = 0, incomplete } = dropped ?? {};
+  for (const { task, nominal_at: nominalAt = '', scheduled_at: dueAt = '' } of items) {
     const times = escapeControlCharacters(nominalAt === dueAt ? nominalAt : `${nominalAt} (due at ${dueAt})`);
-    const task = formatTaskReference(getJsonField(item, 'task'), namespace);
-    terminal.err(`xcron: the change dropped the run of ${task} for ${times}`);
+    terminal.err(`xcron: the change dropped the run of ${formatTaskReference(task, namespace)} for ${times}`);
   }
-  const more = Number(getStringField(dropped, 'count')) - items.length;
+  const more = count - items.length;
   if (more > 0) terminal.err(`xcron: the change dropped ${more} more ${more === 1 ? 'run' : 'runs'}`);
-  if (getJsonField(dropped, 'incomplete') === true)
-    terminal.err('xcron: not all tasks were checked for dropped runs: see "xcron task missed"');
+  if (incomplete) terminal.err('xcron: not all tasks were checked for dropped runs: see "xcron task missed"');
 }

@@ -4,8 +4,7 @@ import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, sendWithRetries } from '../client/api-client.ts';
 import { type OutputOptions, openClient, printFailure, printJson, printUsageError } from '../client/server-options.ts';
-import { getJsonField, getStringField, readExecution, readPage } from '../client/task-responses.ts';
-import { getCountField } from '../tasks/bulk-change.ts';
+import { formatAttemptResponse } from '../client/task-responses.ts';
 import { toJobFilter } from '../tasks/filter-options.ts';
 import { readBodyOption } from '../tasks/task-request.ts';
 
@@ -28,18 +27,23 @@ export async function enqueueJob(job: string, options: EnqueueOptions, context: 
   const item = JSON.stringify({ ...toJobFilter({ job }), key, group, url, delay: options.delay });
   // The payload is inserted verbatim, because parsing would lose digits of long numbers.
   const body = `{"jobs":[${data === null ? item : `${item.slice(0, -1)},"data":${data.value}}`}]}`;
-  const response = await client.send({ method: 'POST', path: '/v1/jobs', body, expectedField: 'items' });
+  const response = await client.send({
+    route: 'enqueueJobs',
+    method: 'POST',
+    path: '/v1/jobs',
+    body,
+    expectedField: 'items',
+  });
   if (!response.ok) return printFailure(terminal, response);
-  const [receipt] = readPage(response.json).items;
-  const id = getStringField(receipt, 'id');
-  if (id === '') {
-    terminal.err(`xcron: ${escapeControlCharacters(getStringField(getJsonField(receipt, 'error'), 'detail'))}`);
+  const { id, run = 0, error } = response.json.items?.[0] ?? {};
+  if (id === undefined) {
+    terminal.err(`xcron: ${escapeControlCharacters(error?.detail ?? '')}`);
     return EXIT_CODES.refused;
   }
   const summary = `job ${escapeControlCharacters(id)} enqueued`;
   if (options.wait === true) {
     terminal.err(`${summary}; waiting for its result`);
-    return printResult(client, { id, run: getCountField(receipt, 'run') }, options, context);
+    return printResult(client, { id, run }, options, context);
   }
   if (options.json === true) return printJson(terminal, response);
   terminal.out(summary);
@@ -54,25 +58,27 @@ async function printResult(
 ): Promise<ExitCode> {
   const path = '/v1/jobs/results?wait=10s';
   const body = JSON.stringify({ jobs: [job] });
+  const request = { route: 'awaitJobs', method: 'POST', path, body, expectedField: 'items' } as const;
   for (let respondedAtMs = performance.now(); ; ) {
-    const { response } = await sendWithRetries(client, { method: 'POST', path, body, expectedField: 'items' });
+    const { response } = await sendWithRetries(client, request);
     if (!response.ok && response.isGatewayError && performance.now() - respondedAtMs < GATEWAY_OUTAGE_MS_MAX) continue;
     respondedAtMs = performance.now();
     // The job exists, so the exit code must not imply that nothing was executed.
     if (!response.ok) return printFailure(terminal, { ...response, exit: EXIT_CODES.unknown }, 'no result yet');
-    const [item] = readPage(response.json).items;
+    const item = response.json.items?.[0];
     if (item === undefined) {
-      await delay(getCountField(response.json, 'retry_after_ms'));
+      await delay(response.json.retry_after_ms ?? 0);
       continue;
     }
-    const outcome = getStringField(item, 'outcome');
+    const { outcome, state, execution } = item;
     const result = extractRawJson(extractRawJsonItems(response.text, ['items'])[0] ?? '{}', ['result']);
     if (json === true) printJson(terminal, response);
     else if (result !== null) terminal.out(result);
     if (outcome === 'succeeded') return EXIT_CODES.done;
-    const { state, attempts } = readExecution(getJsonField(item, 'execution'));
-    const hasFailed = state === 'failed' || getStringField(item, 'state') === 'failed';
-    const cause = hasFailed ? `failed: ${attempts.at(-1)?.response ?? 'no attempt'}` : 'was cancelled or skipped';
+    const attempt = execution?.attempts?.at(-1);
+    const failure = attempt === undefined ? 'no attempt' : formatAttemptResponse(attempt);
+    const cause =
+      execution?.state === 'failed' || state === 'failed' ? `failed: ${failure}` : 'was cancelled or skipped';
     terminal.err(`xcron: the job ${outcome === 'not_found' ? 'is no longer stored' : escapeControlCharacters(cause)}`);
     return outcome === 'not_found' ? EXIT_CODES.unknown : EXIT_CODES.checkFailed;
   }

@@ -1,20 +1,16 @@
-import type { OccurrenceCounts, TaskReport } from '../../client/responses.ts';
 import type { ApiClient } from '../client/api-client.ts';
-import { getStringField, readPage } from '../client/task-responses.ts';
-import { COUNT_COLUMNS, type ReportRow } from './report-table.ts';
+import { COUNT_COLUMNS, type OccurrenceCounts, type ReportRow, type TaskReport } from './report-table.ts';
 
 /** Sums the reports of the jobs of one type. */
 
-export const toJobTypeKey = (namespace: string | null, name: string | null): string =>
+export const toJobTypeKey = (namespace: string | null | undefined, name: string | null): string =>
   JSON.stringify([namespace ?? '', name]);
 
 /** Returns no keys if the node is too old or the token is scoped to tags. Each job then keeps its own row. */
 export async function fetchJobTypeKeys(client: ApiClient): Promise<ReadonlySet<string>> {
-  const response = await client.send({ method: 'GET', path: '/v1/job-types' });
-  const keys = (response.ok ? readPage(response.json).items : []).map((type) =>
-    toJobTypeKey(getStringField(type, 'namespace'), `${getStringField(type, 'app')}:${getStringField(type, 'job')}`),
-  );
-  return new Set(keys);
+  const response = await client.send({ route: 'listJobTypes', method: 'GET', path: '/v1/job-types' });
+  const { items = [] } = response.ok ? response.json : {};
+  return new Set(items.map(({ namespace, app = '', job = '' }) => toJobTypeKey(namespace, `${app}:${job}`)));
 }
 
 export function addJobReport(sum: ReportRow | undefined, report: TaskReport): ReportRow {

@@ -1,19 +1,21 @@
-import type { OccurrenceCounts, TaskReport } from '../../client/responses.ts';
+import type { ResponseOf } from '../../http/response-types.ts';
 import { formatTable } from '../../text/table.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
-import { formatTaskReference } from '../client/task-responses.ts';
+import { formatTaskReference, qualifyName } from '../client/task-responses.ts';
 
 export const COUNT_COLUMNS = ['due', 'succeeded', 'failed', 'skipped', 'missed', 'pending'] as const;
 const COUNT_HEADERS = COUNT_COLUMNS.map((column) => column.toUpperCase());
 const EXCEPTIONS_SHOWN_MAX = 100;
+
+export type TaskReport = ResponseOf<'readReport'>['items'][number];
+export type OccurrenceCounts = TaskReport['total'];
 
 /** The report of a task, or the sum over the jobs of one type. */
 export type ReportRow = TaskReport & { readonly isJobType?: true };
 
 function formatLabel({ task, isJobType }: ReportRow, namespace: string | null): string {
   if (!isJobType) return formatTaskReference(task, namespace);
-  const prefix = task.namespace === null || namespace !== null ? '' : `${task.namespace}/`;
-  return escapeControlCharacters(`${prefix}${task.name}`);
+  return escapeControlCharacters(qualifyName(task.name ?? '', task.namespace, namespace));
 }
 
 const formatCounts = (counts: OccurrenceCounts): readonly string[] =>

@@ -1,11 +1,9 @@
-import type { TaskReport } from '../../client/responses.ts';
 import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound } from '../../http/requests/time-bound.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { sendWithRetries } from '../client/api-client.ts';
 import { type OutputOptions, openClient, printFailure, printUsageError } from '../client/server-options.ts';
 import { toQueryString } from '../client/task-requests.ts';
-import { readPage } from '../client/task-responses.ts';
 import { addJobReport, fetchJobTypeKeys, toJobTypeKey } from './job-type-reports.ts';
 import {
   COUNT_COLUMNS,
@@ -14,6 +12,7 @@ import {
   formatSummary,
   formatUnknownPeriod,
   type ReportRow,
+  type TaskReport,
 } from './report-table.ts';
 
 export interface ReportOptions extends OutputOptions {
@@ -51,20 +50,21 @@ export async function printReport(options: ReportOptions, context: CommandContex
   let cursor: string | undefined;
   do {
     const path = `/v1/report${toQueryString({ since, until, timezone, key, tag, days, cursor })}`;
-    const { response } = await sendWithRetries(client, { method: 'GET', path, expectedField: 'items' });
+    const request = { route: 'readReport', method: 'GET', path, expectedField: 'items' } as const;
+    const { response } = await sendWithRetries(client, request);
     if (!response.ok) {
       const exit = printFailure(terminal, response);
       return response.code === 'validation_failed' || response.code === 'timezone_refused' ? EXIT_CODES.usage : exit;
     }
     if (options.json === true) terminal.out(response.text.trimEnd());
     if (options.csv === true && cursor === undefined) terminal.out(CSV_HEADER);
-    const page = readPage(response.json);
-    for (const report of page.items as readonly TaskReport[]) {
+    // Every release that has this route sends all the fields that its schema requires.
+    for (const report of response.json.items as readonly TaskReport[]) {
       const type = toJobTypeKey(report.task.namespace, report.task.name);
       if (jobTypes?.has(type)) jobSums.set(type, addJobReport(jobSums.get(type), report));
       else addRow(report);
     }
-    cursor = page.nextCursor ?? undefined;
+    cursor = response.json.next_cursor ?? undefined;
   } while (cursor !== undefined);
   for (const sum of jobSums.values()) addRow(sum);
   // A mistyped filter must not make a check pass.

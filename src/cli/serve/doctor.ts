@@ -15,7 +15,6 @@ import { dirname, join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { systemClock } from '../../base/clock.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
-import type { ClusterProblem } from '../../client/responses.ts';
 import {
   createSecretStore,
   isNamespaceDirectory,
@@ -24,7 +23,6 @@ import {
 } from '../../delivery/validate-callback.ts';
 import { type CertificateFiles, readCertificate } from '../../http/connections/certificates.ts';
 import { CERTIFICATE_WARNING_MS } from '../../leader/problem-checks.ts';
-import type { NodeHealth } from '../../node/health.ts';
 import { findSystemTzdata, isNewerThanBundled } from '../../node/system-tzdata.ts';
 import { testDestination } from '../../recovery/backup-destination.ts';
 import { parseBackupLocation } from '../../recovery/backup-location.ts';
@@ -40,6 +38,7 @@ import { findNatsServer } from '../../server/nats-server-program.ts';
 import { createBackupDestination } from '../../server/scheduled-backups.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import type { ReceivedFrom } from '../client/received.ts';
 import { locateOwnNode } from './own-node.ts';
 import { loadConfigurationOrReport } from './print-problems.ts';
 
@@ -373,7 +372,7 @@ const fetchFromNode = (url: string, token: string | null): Promise<Response> =>
 async function fetchNodeWarnings(url: string, token: string | null): Promise<Result<readonly string[], string> | null> {
   try {
     const response = await fetchFromNode(`${url}/readyz`, token);
-    const { ready, reason, warnings } = (await response.json()) as Partial<NodeHealth>;
+    const { ready, reason, warnings } = (await response.json()) as ReceivedFrom<'readReadiness'>;
     if (typeof ready !== 'boolean') return null;
     const reasons = typeof reason === 'string' ? [reason] : [];
     return ok([...reasons, ...(Array.isArray(warnings) ? warnings.map(String) : [])]);
@@ -390,7 +389,7 @@ async function fetchNodeWarnings(url: string, token: string | null): Promise<Res
 async function fetchProblems(url: string, token: string | null): Promise<readonly string[]> {
   try {
     const response = await fetchFromNode(`${url}/v1/cluster`, token);
-    const { problems } = (await response.json()) as { readonly problems?: readonly ClusterProblem[] };
+    const { problems } = (await response.json()) as ReceivedFrom<'readCluster'>;
     // Calendars have their own check, which also works below feature level 11.
     if (problems !== undefined)
       return problems.filter(({ kind }) => kind !== 'calendar_expiring').map(({ text }) => String(text));

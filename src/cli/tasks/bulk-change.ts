@@ -2,8 +2,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, createRequestCopies, sendWithRetries } from '../client/api-client.ts';
+import type { ReceivedFrom } from '../client/received.ts';
 import { openClient, printFailure, printUsageError, type ServerOptions } from '../client/server-options.ts';
-import { getJsonField, getStringField, readPage } from '../client/task-responses.ts';
 import { showProgress, type Terminal } from '../terminal.ts';
 import { type JobFilterOptions, toJobFilter } from './filter-options.ts';
 
@@ -26,20 +26,27 @@ export interface TaskFilterOptions extends ServerOptions, JobFilterOptions {
   readonly isQuiet?: boolean;
 }
 
-export type BulkAction = 'pause' | 'resume' | 'run' | 'cancel' | 'cancelJobs' | 'retry' | 'discard' | 'hurry';
+const BULK_ACTIONS = {
+  pause: { route: 'pauseTasks', path: '/v1/tasks/bulk/pause', done: 'paused', noun: 'tasks' },
+  resume: { route: 'resumeTasks', path: '/v1/tasks/bulk/resume', done: 'resumed', noun: 'tasks' },
+  run: { route: 'runTasks', path: '/v1/tasks/bulk/run', done: 'run manually', noun: 'tasks' },
+  cancel: { route: 'cancelTasks', path: '/v1/tasks/bulk/cancel', done: 'cancelled', noun: 'tasks' },
+  cancelJobs: { route: 'cancelTasks', path: '/v1/tasks/bulk/cancel', done: 'cancelled', noun: 'jobs' },
+  retry: { route: 'retryDeadLetters', path: '/v1/dead-letters/retry', done: 'retried', noun: 'runs' },
+  discard: { route: 'discardDeadLetters', path: '/v1/dead-letters/discard', done: 'discarded', noun: 'runs' },
+  hurry: { route: 'retryTasks', path: '/v1/tasks/bulk/retry', done: 'retried now', noun: 'tasks with waiting runs' },
+} as const;
 
-const BULK_ACTIONS: Readonly<
-  Record<BulkAction, { readonly path: string; readonly done: string; readonly noun: string }>
-> = {
-  pause: { path: '/v1/tasks/bulk/pause', done: 'paused', noun: 'tasks' },
-  resume: { path: '/v1/tasks/bulk/resume', done: 'resumed', noun: 'tasks' },
-  run: { path: '/v1/tasks/bulk/run', done: 'run manually', noun: 'tasks' },
-  cancel: { path: '/v1/tasks/bulk/cancel', done: 'cancelled', noun: 'tasks' },
-  cancelJobs: { path: '/v1/tasks/bulk/cancel', done: 'cancelled', noun: 'jobs' },
-  retry: { path: '/v1/dead-letters/retry', done: 'retried', noun: 'runs' },
-  discard: { path: '/v1/dead-letters/discard', done: 'discarded', noun: 'runs' },
-  hurry: { path: '/v1/tasks/bulk/retry', done: 'retried now', noun: 'tasks with waiting runs' },
-};
+export type BulkAction = keyof typeof BULK_ACTIONS;
+
+/** Only actions on tasks report `failed`, and only actions on dead letters report `skipped`. */
+type BulkPage = ReceivedFrom<'pauseTasks'> & Pick<ReceivedFrom<'retryDeadLetters'>, 'skipped'>;
+
+function buildBulkRequest(action: BulkAction, filter: object, cursor: string | null, isDryRun: boolean) {
+  const { route, path } = BULK_ACTIONS[action];
+  const body = JSON.stringify({ filter, cursor, dry_run: isDryRun });
+  return { route, method: 'POST', path, body, expectedField: 'matched' } as const;
+}
 
 const PRINTED_FAILURES_MAX = 20;
 /** How long to wait for an unavailable node in the middle of a bulk action, so that it can restart. */
@@ -69,7 +76,7 @@ export async function runBulkAction(
     return printUsageError(terminal, `specify which ${BULK_ACTIONS[action].noun}: by id, --tag, --name or --all`);
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
-  const { path, done: pastTense, noun } = BULK_ACTIONS[action];
+  const { done: pastTense, noun } = BULK_ACTIONS[action];
   const filter = toApiFilter(options);
   let matched = 0;
   let done = 0;
@@ -87,7 +94,7 @@ export async function runBulkAction(
   const stopProgress = showProgress(terminal, () => ({ done: matched, total, label }));
   // Count the total only for an interactive progress bar, because counting puts load on the node.
   if (terminal.redraw !== undefined && !dryRun)
-    countMatching(client, path, filter).then(
+    countMatching(client, action, filter).then(
       (matchCount) => {
         total = matchCount;
       },
@@ -96,13 +103,8 @@ export async function runBulkAction(
   let copies = createRequestCopies();
   try {
     do {
-      const body = JSON.stringify({ filter, cursor, dry_run: dryRun });
-      const { response } = await sendWithRetries(
-        client,
-        { method: 'POST', path, body, expectedField: 'matched' },
-        action !== 'run',
-        copies,
-      );
+      const request = buildBulkRequest(action, filter, cursor, dryRun);
+      const { response } = await sendWithRetries(client, request, action !== 'run', copies);
       if (
         !response.ok &&
         response.exit === EXIT_CODES.unavailable &&
@@ -121,12 +123,13 @@ export async function runBulkAction(
         if (cursor !== null) terminal.err(`${formatSummary()} before the error. ${formatResumeHint(action, cursor)}`);
         return exit;
       }
-      matched += getCountField(response.json, 'matched');
-      done += getCountField(response.json, 'done');
-      failed += printFailedItems(getJsonField(response.json, 'failed'), failed, terminal);
-      refused += printFailedItems(getJsonField(response.json, 'refused'), refused, terminal);
-      skipped += printFailedItems(getJsonField(response.json, 'skipped'), skipped, terminal);
-      cursor = readPage(response.json).nextCursor;
+      const page: BulkPage = response.json;
+      matched += page.matched ?? 0;
+      done += page.done ?? 0;
+      failed += printFailedItems(page.failed, failed, terminal);
+      refused += printFailedItems(page.refused, refused, terminal);
+      skipped += printFailedItems(page.skipped, skipped, terminal);
+      cursor = page.next_cursor ?? null;
     } while (cursor !== null);
   } finally {
     stopProgress();
@@ -140,15 +143,15 @@ export async function runBulkAction(
 }
 
 /** Counts the tasks that currently match the filter, with a dry run. Returns null if a request fails. */
-async function countMatching(client: ApiClient, path: string, filter: object): Promise<number | null> {
+async function countMatching(client: ApiClient, action: BulkAction, filter: object): Promise<number | null> {
   let matched = 0;
   let cursor: string | null = null;
   do {
-    const body = JSON.stringify({ filter, cursor, dry_run: true });
-    const response = await client.send({ method: 'POST', path, body, expectedField: 'matched' });
+    const request = buildBulkRequest(action, filter, cursor, true);
+    const response = await client.send(request);
     if (!response.ok) return null;
-    matched += getCountField(response.json, 'matched');
-    cursor = readPage(response.json).nextCursor;
+    matched += response.json.matched ?? 0;
+    cursor = response.json.next_cursor ?? null;
   } while (cursor !== null);
   return matched;
 }
@@ -156,18 +159,11 @@ async function countMatching(client: ApiClient, path: string, filter: object): P
 const formatResumeHint = (action: BulkAction, cursor: string): string =>
   action === 'run' ? `To continue, add --cursor ${cursor}` : 'Repeat the command to continue.';
 
-function printFailedItems(failed: unknown, printedCount: number, terminal: Terminal): number {
-  if (!Array.isArray(failed)) return 0;
-  for (const item of failed.slice(0, Math.max(0, PRINTED_FAILURES_MAX - printedCount)))
-    terminal.err(
-      `task ${escapeControlCharacters(getStringField(item, 'task_id'))}: ${escapeControlCharacters(getStringField(getJsonField(item, 'error'), 'detail'))}`,
-    );
+function printFailedItems(failed: BulkPage['failed'], printedCount: number, terminal: Terminal): number {
+  if (failed === undefined) return 0;
+  for (const { task_id = '', error } of failed.slice(0, Math.max(0, PRINTED_FAILURES_MAX - printedCount)))
+    terminal.err(escapeControlCharacters(`task ${task_id}: ${error?.detail ?? ''}`));
   return failed.length;
 }
-
-export const getCountField = (json: unknown, key: string): number => {
-  const value = getJsonField(json, key);
-  return typeof value === 'number' ? value : 0;
-};
 
 const formatCount = (number: number): string => number.toLocaleString('en-US');

@@ -5,12 +5,11 @@ import {
   type OutputOptions,
   openClient,
   printFailure,
-  printJson,
   printUsageError,
   type ServerOptions,
 } from '../client/server-options.ts';
+import { printResponse } from '../client/show-response.ts';
 import { buildTaskPath } from '../client/task-requests.ts';
-import { getJsonField, getStringField } from '../client/task-responses.ts';
 
 export interface SkipOptions extends OutputOptions {
   readonly at?: string;
@@ -21,16 +20,12 @@ export async function skipRun(id: string, options: SkipOptions, context: Command
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
   const { at } = options;
-  const request = { method: 'POST', path: `${buildTaskPath(id)}/skip`, body: JSON.stringify({ at }) } as const;
+  const body = JSON.stringify({ at });
+  const request = { route: 'skipRun', method: 'POST', path: `${buildTaskPath(id)}/skip`, body } as const;
   const { response } = await sendWithRetries(client, request, at !== undefined);
-  if (!response.ok) return printFailure(terminal, response);
-  if (options.json === true) return printJson(terminal, response);
-  const nextAt = getStringField(response.json, 'next_at');
-  const next = nextAt === '' ? 'that was its last run' : `next at ${escapeControlCharacters(nextAt)}`;
-  terminal.out(
-    `the run due at ${escapeControlCharacters(getStringField(response.json, 'skipped_at'))} is skipped; ${next}`,
-  );
-  return EXIT_CODES.done;
+  return printResponse(terminal, response, options, ({ skipped_at = '', next_at }) => [
+    `the run due at ${skipped_at} is skipped; ${next_at ? `next at ${next_at}` : 'that was its last run'}`,
+  ]);
 }
 
 export interface BackfillOptions extends ServerOptions {
@@ -50,14 +45,15 @@ export async function backfillTask(id: string, options: BackfillOptions, context
   if (stop === (options.from !== undefined)) return printUsageError(terminal, 'give either --from or --stop');
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
-  if (stop) return stopBackfill(id, client, context);
+  const path = `${buildTaskPath(id)}/backfill`;
+  if (stop) return stopBackfill(path, client, context);
   let runs = 0;
   let ranAlready = 0;
   let unknown = 0;
   const formatSummary = (): string => `${runs} ${runs === 1 ? 'run' : 'runs'} ${dryRun ? 'would be ' : ''}requested`;
   for (let from = options.from ?? ''; from !== ''; ) {
     const body = JSON.stringify({ from, to, again, dry_run: dryRun });
-    const request = { method: 'POST', path: `${buildTaskPath(id)}/backfill`, body, expectedField: 'matched' } as const;
+    const request = { route: 'backfillTask', method: 'POST', path, body, expectedField: 'matched' } as const;
     const { response } = await sendWithRetries(client, request, !again);
     if (!response.ok) {
       const exit = printFailure(terminal, response);
@@ -65,11 +61,10 @@ export async function backfillTask(id: string, options: BackfillOptions, context
         terminal.err(`${formatSummary()} before the error. To continue, give --from ${escapeControlCharacters(from)}`);
       return exit;
     }
-    runs += Number(getStringField(response.json, 'matched'));
-    ranAlready += Number(getStringField(response.json, 'ran_already'));
-    unknown += Number(getJsonField(response.json, 'unknown') ?? 0);
-    const next = getJsonField(response.json, 'next_from');
-    from = typeof next === 'string' ? next : '';
+    runs += response.json.matched ?? 0;
+    ranAlready += response.json.ran_already ?? 0;
+    unknown += response.json.unknown ?? 0;
+    from = response.json.next_from ?? '';
   }
   terminal.out(
     `${formatSummary()}${ranAlready === 0 ? '' : `; ${ranAlready} had run already (--again runs them, too)`}`,
@@ -81,8 +76,8 @@ export async function backfillTask(id: string, options: BackfillOptions, context
   return EXIT_CODES.done;
 }
 
-async function stopBackfill(id: string, client: ApiClient, { terminal }: CommandContext): Promise<ExitCode> {
-  const { response } = await sendWithRetries(client, { method: 'DELETE', path: `${buildTaskPath(id)}/backfill` });
+async function stopBackfill(path: string, client: ApiClient, { terminal }: CommandContext): Promise<ExitCode> {
+  const { response } = await sendWithRetries(client, { route: 'stopBackfill', method: 'DELETE', path });
   if (!response.ok) return printFailure(terminal, response);
   terminal.out('stopped; runs that have already started continue');
   return EXIT_CODES.done;

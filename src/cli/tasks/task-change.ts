@@ -8,9 +8,9 @@ import {
   printFailure,
   printUsageError,
 } from '../client/server-options.ts';
+import { printResponse } from '../client/show-response.ts';
 import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
-import { getStringField, readPage, readTask } from '../client/task-responses.ts';
-import { getCountField, hasTaskFilter, runBulkAction, type TaskFilterOptions } from './bulk-change.ts';
+import { hasTaskFilter, runBulkAction, type TaskFilterOptions } from './bulk-change.ts';
 import { toJobFilter } from './filter-options.ts';
 import { readBodyOption } from './task-request.ts';
 
@@ -23,10 +23,15 @@ const PAST_TENSE: Readonly<Record<TaskAction, string>> = {
   cancel: 'cancelled',
 };
 
-function buildActionRequest(action: TaskAction, id: string, body: string | null): ApiRequest {
+function buildActionRequest(
+  action: TaskAction,
+  id: string,
+  body: string | null,
+): ApiRequest<'deleteTask' | 'pauseTask' | 'resumeTask' | 'runTask'> {
   const path = buildTaskPath(id);
-  if (action === 'cancel') return { method: 'DELETE', path };
-  return { method: 'POST', path: `${path}/${action}`, ...(body === null ? {} : { body: `{"body":${body}}` }) };
+  if (action === 'cancel') return { route: 'deleteTask', method: 'DELETE', path };
+  const request = { route: `${action}Task`, method: 'POST', path: `${path}/${action}` } as const;
+  return body === null ? request : { ...request, body: `{"body":${body}}` };
 }
 
 interface ChangeOptions extends OutputOptions, TaskFilterOptions {
@@ -62,12 +67,9 @@ export async function applyTaskAction(
       if (exit === EXIT_CODES.unavailable) return exit;
       continue;
     }
-    if (options.json === true) terminal.out(response.text.trimEnd());
-    else {
-      const { nextAt } = readTask(response.json);
-      const next = action === 'resume' && nextAt !== '' ? `, next at ${escapeControlCharacters(nextAt)}` : '';
-      terminal.out(`task ${escapeControlCharacters(id)} ${PAST_TENSE[action]}${next}`);
-    }
+    printResponse(terminal, response, options, ({ next_at }) => [
+      `task ${id} ${PAST_TENSE[action]}${action === 'resume' && next_at ? `, next at ${next_at}` : ''}`,
+    ]);
   }
   if (action === 'run' && exit === EXIT_CODES.done) await warnIfSchedulingPaused(client, context);
   return exit;
@@ -94,13 +96,14 @@ export async function retryOrDiscardRuns(
   if (run === undefined) {
     // Fetch the task first: the filter accepts only ids, and a nonexistent task should be an error rather than "0
     // runs".
-    const found = await client.send({ method: 'GET', path });
+    const found = await client.send({ route: 'readTask', method: 'GET', path });
     if (!found.ok) return printFailure(terminal, found);
-    const taskId = readTask(found.json).id;
+    const taskId = found.json.id ?? '';
     const isQuiet = action === 'retry' && (await retryWaiting(client, taskId, options, context));
     return runBulkAction(action, { ...options, taskId, isQuiet }, context);
   }
-  const response = await client.send({ method: 'POST', path: `${path}/executions/${run}/${action}` });
+  const route = `${action}Execution` as const;
+  const response = await client.send({ route, method: 'POST', path: `${path}/executions/${run}/${action}` });
   if (!response.ok) return printFailure(terminal, response);
   terminal.out(
     `run ${run} of task ${escapeControlCharacters(id)} ${action === 'retry' ? 'is being retried' : 'is discarded'}`,
@@ -126,10 +129,10 @@ async function retryWaiting(
   { terminal }: CommandContext,
 ): Promise<boolean> {
   const body = JSON.stringify({ filter: { ids: [taskId] }, dry_run: isDryRun === true });
-  const response = await client.send({ method: 'POST', path: '/v1/tasks/bulk/retry', body });
+  const response = await client.send({ route: 'retryTasks', method: 'POST', path: '/v1/tasks/bulk/retry', body });
   // Failures are ignored: an older node lacks this route, and any other error is reported by the following request for
   // the failed runs.
-  const isWaiting = response.ok && getCountField(response.json, isDryRun === true ? 'matched' : 'done') > 0;
+  const isWaiting = response.ok && (response.json[isDryRun === true ? 'matched' : 'done'] ?? 0) > 0;
   if (isWaiting) terminal.out(`waiting runs ${isDryRun === true ? 'would be' : 'are'} retried now`);
   return isWaiting;
 }
@@ -140,8 +143,8 @@ async function warnIfJobType({ name = '', ...options }: TaskFilterOptions, conte
   // The bulk action opens its own client, and reports any problem with the options.
   const client = openClient(options, { ...context, terminal: { ...context.terminal, err() {} } });
   const path = `/v1/tasks${toQueryString({ ...toJobFilter({ job: name }), limit: '1' })}`;
-  const response = await client?.send({ method: 'GET', path });
-  if (client === null || !response?.ok || readPage(response.json).items.length === 0) return;
+  const response = await client?.send({ route: 'listTasks', method: 'GET', path });
+  if (client === null || !response?.ok || !response.json.items?.length) return;
   context.terminal.err(
     `xcron: --name also matches schedules and longer names. To cancel only the jobs of this type, use "xcron job cancel ${name}${formatNamespaceFlag(client)}".`,
   );
@@ -149,8 +152,8 @@ async function warnIfJobType({ name = '', ...options }: TaskFilterOptions, conte
 
 /** Warns if all scheduling is paused, because that also holds back manual runs. */
 async function warnIfSchedulingPaused(client: ApiClient, { terminal }: CommandContext): Promise<void> {
-  const status = await client.send({ method: 'GET', path: '/v1/cluster' });
-  if (status.ok && getStringField(status.json, 'scheduling') === 'paused')
+  const status = await client.send({ route: 'readCluster', method: 'GET', path: '/v1/cluster' });
+  if (status.ok && status.json.scheduling === 'paused')
     terminal.err('All scheduling is paused: the callback is sent after "xcron cluster resume".');
 }
 

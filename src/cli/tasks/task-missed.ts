@@ -1,12 +1,12 @@
 import { EXECUTION_PAGE_ITEMS_MAX } from '../../http/limits.ts';
 import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound } from '../../http/requests/time-bound.ts';
 import type { SkipReason } from '../../tasks/task.ts';
-import { formatTable } from '../../text/table.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import type { ReceivedItem } from '../client/received.ts';
 import { type OutputOptions, openClient, printFailure, printUsageError } from '../client/server-options.ts';
+import { formatCells, printLines } from '../client/show-response.ts';
 import { toQueryString } from '../client/task-requests.ts';
-import { formatTaskReference, getJsonField, getStringField, readPage } from '../client/task-responses.ts';
+import { formatTaskReference } from '../client/task-responses.ts';
 
 export interface MissedOptions extends OutputOptions {
   readonly key?: string;
@@ -16,6 +16,8 @@ export interface MissedOptions extends OutputOptions {
   readonly limit: number;
   readonly all?: true;
 }
+
+const HEADERS = ['FROM', 'THROUGH', 'NOMINAL', 'REASON', 'TASK'];
 
 const REASONS: readonly string[] = Object.keys({
   no_sender: true,
@@ -45,30 +47,25 @@ export async function listMissed(options: MissedOptions, context: CommandContext
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
   const wanted = options.all === true ? Number.POSITIVE_INFINITY : options.limit;
-  const items: unknown[] = [];
+  const items: ReceivedItem<'listMissed'>[] = [];
   let cursor: string | undefined;
   // A filtered page can be short or empty although more pages follow.
   do {
     const limit = String(Math.min(EXECUTION_PAGE_ITEMS_MAX, wanted - items.length));
     const path = `/v1/missed${toQueryString({ key, tag, reason, since, limit, cursor })}`;
-    const response = await client.send({ method: 'GET', path, expectedField: 'items' });
+    const response = await client.send({ route: 'listMissed', method: 'GET', path, expectedField: 'items' });
     if (!response.ok) return printFailure(terminal, response);
     if (options.json === true) terminal.out(response.text.trimEnd());
-    const page = readPage(response.json);
-    items.push(...page.items);
-    cursor = page.nextCursor ?? undefined;
+    items.push(...(response.json.items ?? []));
+    cursor = response.json.next_cursor ?? undefined;
   } while (cursor !== undefined && items.length < wanted && !terminal.stdoutClosed.aborted);
   if (options.json === true) return EXIT_CODES.done;
-  const rows = items.map((item) => [
-    ...['from', 'through', 'nominal_at', 'reason'].map(
-      (field) => escapeControlCharacters(getStringField(item, field)) || '-',
-    ),
-    formatTaskReference(getJsonField(item, 'task'), client.namespace),
+  const rows = items.map(({ from, through, nominal_at, reason, task }) => [
+    ...[from, through, nominal_at, reason].map((cell) => cell || '-'),
+    formatTaskReference(task, client.namespace),
   ]);
   if (rows.length === 0) terminal.err(describeEmptyList(options));
-  else
-    for (const line of formatTable(['FROM', 'THROUGH', 'NOMINAL', 'REASON', 'TASK'], rows, terminal.width, ['NOMINAL']))
-      terminal.out(line);
+  else printLines(terminal, formatCells(HEADERS, rows, terminal.width, ['NOMINAL']));
   if (cursor !== undefined) terminal.err(`showing the newest ${rows.length}; for more, give --limit N or --all`);
   return EXIT_CODES.done;
 }

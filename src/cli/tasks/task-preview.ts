@@ -1,9 +1,8 @@
-import { formatTable } from '../../text/table.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type OutputOptions, openClient, printFailure, printJson, printUsageError } from '../client/server-options.ts';
+import { formatCells, printLines } from '../client/show-response.ts';
 import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
-import { getJsonField, getStringField } from '../client/task-responses.ts';
 import { readFieldOptions } from './field-options.ts';
 import type { TaskFieldOptions } from './task-request.ts';
 
@@ -32,19 +31,14 @@ export async function previewSchedule(
   const path = isTask
     ? `${buildTaskPath(line)}/preview${toQueryString({ count })}`
     : `/v1/schedule/preview${toQueryString({ format: line, timezone, count, ...extraParams })}`;
-  const response = await client.send({ method: 'GET', path });
+  const response = await client.send({ route: isTask ? 'previewTask' : 'previewSchedule', method: 'GET', path });
   if (!response.ok) return printFailure(terminal, response);
   if (options.json === true) return printJson(terminal, response);
-  const description = getStringField(response.json, 'text');
-  if (description !== '') terminal.out(escapeControlCharacters(description));
-  const next = getJsonField(response.json, 'next');
-  const fires: readonly unknown[] = Array.isArray(next) ? next : [];
-  const rows = fires.map((fire) =>
-    ['at', 'local', 'note'].map((key) => escapeControlCharacters(getStringField(fire, key))),
-  );
-  const note = getStringField(response.json, 'note');
-  if (note !== '') terminal.err(escapeControlCharacters(note));
+  const { text, note, next = [] } = response.json;
+  if (text) printLines(terminal, [text]);
+  if (note) terminal.err(escapeControlCharacters(note));
+  const rows = next.map((fire) => [fire.at, fire.local, fire.note]);
   if (rows.length === 0) terminal.err('the schedule never fires again');
-  else for (const row of formatTable(['AT', 'LOCAL', ''], rows, terminal.width)) terminal.out(row);
+  else printLines(terminal, formatCells(['AT', 'LOCAL', ''], rows, terminal.width));
   return EXIT_CODES.done;
 }

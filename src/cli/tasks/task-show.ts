@@ -1,37 +1,28 @@
 import { EXECUTION_PAGE_ITEMS_MAX, PAGE_ITEMS_MAX } from '../../http/limits.ts';
-import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { formatFieldValue } from '../../tasks/fields/field-codecs.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { formatCommandResult } from '../../tasks/jobs/command-result.ts';
 import { isPathOfOrigin, maskUrl, parseTargetKeys, targetCoversUrl } from '../../tasks/retries/outage.ts';
-import { type DiagnosedRun, diagnoseRuns } from '../../tasks/runs/diagnosis.ts';
-import { formatTable } from '../../text/table.ts';
+import { diagnoseRuns } from '../../tasks/runs/diagnosis.ts';
 import { escapeControlCharacters, truncateText } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { type OutputOptions, openClient, printFailure, printJson, printUsageError } from '../client/server-options.ts';
+import { type Cells, formatCells, printLines } from '../client/show-response.ts';
 import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
-import {
-  type ExecutionView,
-  getArrayField,
-  getJsonField,
-  getStringField,
-  readExecution,
-  readPage,
-  readTask,
-  type TaskView,
-} from '../client/task-responses.ts';
-import type { Terminal } from '../terminal.ts';
+import { qualifyName, type ReceivedAttempt, type ReceivedRun, type ReceivedTask } from '../client/task-responses.ts';
 import { type JobFilterOptions, toJobFilter } from './filter-options.ts';
 import { findTasksByName } from './find-by-name.ts';
 import { describeQueued, describeRunDelays } from './run-delays.ts';
 import {
   describeFailedWorkers,
+  describeOutcome,
   type FieldRow,
   fetchJobRows,
   fetchMissedReasons,
-  readTerminalExecution,
-  readTerminalTask,
+  formatLastResponse,
+  formatRunState,
+  isWorkerTask,
 } from './terminal-views.ts';
 
 export interface ListOptions extends OutputOptions, JobFilterOptions {
@@ -57,7 +48,7 @@ export async function listTasks(options: ListOptions, context: CommandContext): 
       `--limit is ${options.limit}; allowed: 1 to ${PAGE_ITEMS_MAX} (--all lists everything)`,
     );
   }
-  let cursor: string | null = null;
+  let cursor: string | undefined;
   let shown = 0;
   do {
     const query = toQueryString({
@@ -71,162 +62,148 @@ export async function listTasks(options: ListOptions, context: CommandContext): 
       ...toJobFilter(options),
       queued: options.queued?.toString(),
       limit: String(options.all === true ? PAGE_ITEMS_MAX : options.limit - shown),
-      cursor: cursor ?? undefined,
+      cursor,
     });
-    const response = await client.send({ method: 'GET', path: `/v1/tasks${query}` });
+    const response = await client.send({ route: 'listTasks', method: 'GET', path: `/v1/tasks${query}` });
     if (!response.ok) return printFailure(terminal, response);
-    const page = readPage(response.json);
-    cursor = page.nextCursor;
-    if (options.json === true) terminal.out(response.text.trimEnd());
-    else if (page.items.length > 0) {
+    const { items = [], next_cursor } = response.json;
+    cursor = next_cursor ?? undefined;
+    if (options.json === true) printJson(terminal, response);
+    else if (items.length > 0) {
       const isPiped = terminal.width === undefined;
-      const lines = formatTaskTable(
-        page.items.map(isPiped ? readTask : readTerminalTask),
-        client.namespace,
-        terminal.width,
-      );
+      const lines = formatTaskTable(items, client.namespace, isPiped, terminal.width);
       // A pipe gets the header row only once. On a terminal, each page may have other columns.
-      for (const line of shown === 0 || !isPiped ? lines : lines.slice(1)) terminal.out(line);
+      printLines(terminal, shown === 0 || !isPiped ? lines : lines.slice(1));
     }
     if (terminal.stdoutClosed.aborted) return EXIT_CODES.done;
-    shown += page.items.length;
+    shown += items.length;
     // A page of a list by health can be empty although more tasks follow.
-  } while (cursor !== null && (options.all === true || (options.health !== undefined && shown < options.limit)));
+  } while (cursor !== undefined && (options.all === true || (options.health !== undefined && shown < options.limit)));
   if (options.json === true) return EXIT_CODES.done;
   if (shown === 0) terminal.err('no tasks');
-  else if (cursor !== null) terminal.err(`showing the first ${shown}; for more, give --limit N or --all`);
+  else if (cursor !== undefined) terminal.err(`showing the first ${shown}; for more, give --limit N or --all`);
   return EXIT_CODES.done;
 }
 
-const formatCell = (value: string, fallback: string): string =>
-  value === '' ? fallback : escapeControlCharacters(value);
+const orDash = (value: Cells[number]): string => `${value ?? ''}` || '-';
 
 /** Formats the name, key or route of a task, prefixed with its namespace if the list spans several namespaces. */
-function formatTaskName({ namespace, name, key, url }: TaskView, selectedNamespace: string | null): string {
-  const label = name || (key === '' ? (maskUrl(url) ?? '') : `key:${key}`);
-  const shown = formatCell(truncateText(label, NAME_SHOWN_CHARS_MAX), '-');
-  return namespace === '' || selectedNamespace !== null ? shown : `${escapeControlCharacters(namespace)}/${shown}`;
+function formatTaskName({ namespace, name, key, callback }: ReceivedTask, selectedNamespace: string | null): string {
+  const label = name || (key ? `key:${key}` : maskUrl(callback?.url ?? '')) || '-';
+  return qualifyName(truncateText(label, NAME_SHOWN_CHARS_MAX), namespace, selectedNamespace);
 }
 
 function formatTaskTable(
-  tasks: readonly TaskView[],
+  tasks: readonly ReceivedTask[],
   selectedNamespace: string | null,
+  hasApiValues: boolean,
   width?: number,
 ): readonly string[] {
   const rows = tasks.map((task) => [
-    escapeControlCharacters(task.id),
-    escapeControlCharacters(task.state),
-    formatCell(task.nextAt, '-'),
-    escapeControlCharacters(task.schedule),
+    task.id,
+    task.state,
+    orDash(task.next_at),
+    task.schedule,
     formatTaskName(task, selectedNamespace),
-    formatCell(task.health.state, '-'),
-    formatCell(`${task.lastRun.state} ${task.lastRun.response}`.trim(), '-'),
+    orDash(task.health),
+    orDash(`${formatRunState(task.last_run?.state, hasApiValues)} ${formatLastResponse(task, hasApiValues)}`.trim()),
   ]);
-  return formatTable(['ID', 'STATE', 'NEXT', 'SCHEDULE', 'NAME', 'HEALTH', 'LAST RUN'], rows, width, [
-    'SCHEDULE',
-    'LAST RUN',
-    'NEXT',
-  ]);
+  const headers = ['ID', 'STATE', 'NEXT', 'SCHEDULE', 'NAME', 'HEALTH', 'LAST RUN'];
+  return formatCells(headers, rows, width, ['SCHEDULE', 'LAST RUN', 'NEXT']);
 }
 
 export async function showTask(id: string, options: OutputOptions, context: CommandContext): Promise<ExitCode> {
+  const { terminal } = context;
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
-  const response = await client.send({ method: 'GET', path: buildTaskPath(id) });
+  const response = await client.send({ route: 'readTask', method: 'GET', path: buildTaskPath(id) });
   if (!response.ok) {
-    const { terminal } = context;
     const mayBeName = response.code !== null && !response.affectsAllRequests && !/^(?:\d*$|key:)/.test(id);
     if (!mayBeName) return printFailure(terminal, response);
     const found = await findTasksByName(client, id);
     if (!found.ok) return printFailure(terminal, found.error);
     const { tasks, isComplete } = found.value;
     const [first, second] = tasks;
-    if (isComplete && first !== undefined && second === undefined) return showTask(first.id, options, context);
+    if (isComplete && first?.id !== undefined && second === undefined) return showTask(first.id, options, context);
     const problem = isComplete ? `${tasks.length || 'no'} tasks have the name` : 'too many tasks match the name';
     terminal.err(`xcron: ${problem} "${escapeControlCharacters(id)}": give an id, or key:KEY`);
     if (first !== undefined)
-      for (const line of formatTaskTable(tasks, client.namespace, terminal.width)) terminal.err(line);
+      for (const line of formatTaskTable(tasks, client.namespace, true, terminal.width)) terminal.err(line);
     return response.exit;
   }
-  if (options.json === true) return printJson(context.terminal, response);
-  const isPiped = context.terminal.width === undefined;
-  const task = (isPiped ? readTask : readTerminalTask)(response.json);
-  const jobRows = !isPiped && parseWorkerTarget(task.url) ? await fetchJobRows(task, response.text, client) : [];
-  const downTarget = task.state === 'scheduled' ? await findDownTarget(task, client) : undefined;
-  printTask(context.terminal, task, downTarget, formatFieldRows(response.json), jobRows);
-  return EXIT_CODES.done;
+  if (options.json === true) return printJson(terminal, response);
+  const task = response.json;
+  const isPiped = terminal.width === undefined;
+  const jobRows = !isPiped && isWorkerTask(task) ? await fetchJobRows(task, response.text, client) : [];
+  const outage = task.state === 'scheduled' ? await fetchOutage(task.callback?.url ?? '', client) : null;
+  const rows = [...formatTaskRows(task, outage, isPiped), ...jobRows];
+  const width = Math.max(...rows.map(([label]) => label.length));
+  const lines = rows.map(([label, value]) => `${label.padEnd(width)}  ${orDash(value)}`);
+  return printLines(terminal, lines);
 }
 
 /**
- * Returns the task's target if it is down. Returns undefined if the request fails, as it may for a token that is
- * restricted to some tasks.
+ * Describes the outage that explains why a due task is not running. Returns null if the target is up or the request
+ * fails, as it may for a token that is restricted to some tasks.
  */
-async function findDownTarget({ url }: TaskView, client: ApiClient): Promise<unknown> {
-  const response = await client.send({ method: 'GET', path: '/v1/targets' });
-  const targets = response.ok ? readPage(response.json).items : [];
-  const checks = response.ok ? getJsonField(response.json, 'health_checks') : undefined;
-  const prefixes = Array.isArray(checks) ? checks.map((check) => getStringField(check, 'prefix')) : [];
+async function fetchOutage(url: string, client: ApiClient): Promise<string | null> {
+  const response = await client.send({ route: 'listTargets', method: 'GET', path: '/v1/targets' });
+  if (!response.ok) return null;
+  const { items = [], health_checks: checks = [] } = response.json;
   const covers = (name: string): boolean =>
     targetCoversUrl(name, url) ||
-    (prefixes.includes(name) && isPathOfOrigin(`${parseTargetKeys(url).location}/`, name));
-  return targets.find(
-    (target) => getStringField(target, 'state') === 'down' && covers(getStringField(target, 'target')),
-  );
+    (checks.some(({ prefix }) => prefix === name) && isPathOfOrigin(`${parseTargetKeys(url).location}/`, name));
+  const down = items.find(({ state, target = '' }) => state === 'down' && covers(target));
+  return down ? `has been down since ${down.since ?? ''} (${down.reason ?? ''}), so runs may be delayed` : null;
 }
 
-/** Describes the outage that explains why a due task is not running. */
-const describeOutage = (target: unknown): string =>
-  `has been down since ${getStringField(target, 'since')} (${getStringField(target, 'reason')}), so runs may be delayed`;
-
-function formatHealth({ health: { state, since, kind, name } }: TaskView): string {
-  const cause = `${kind.replaceAll('_', ' ')} ${name}`.trim();
-  return `${state}${since === '' ? '' : ` since ${since}`}${cause === '' ? '' : ` (${cause})`}`;
+function formatHealth({ health, health_since: since, health_cause }: ReceivedTask): string {
+  const { kind = '', name } = health_cause ?? {};
+  const cause = `${kind.replaceAll('_', ' ')} ${name ?? ''}`.trim();
+  return `${health ?? ''}${since ? ` since ${since}` : ''}${cause ? ` (${cause})` : ''}`;
 }
 
-function formatLastRun({ lastRun: { state, at, response, attempts } }: TaskView): string {
-  const attemptCount = Number(attempts) > 1 ? `${attempts} attempts` : '';
-  return [state, at, response, attemptCount].filter((part) => part !== '').join(' · ');
+function formatLastRun(task: ReceivedTask, isPiped: boolean): string {
+  const { state, ended_at, scheduled_at, attempts = 0 } = task.last_run ?? {};
+  const attemptCount = attempts > 1 ? `${attempts} attempts` : '';
+  return [formatRunState(state, isPiped), ended_at ?? scheduled_at, formatLastResponse(task, isPiped), attemptCount]
+    .filter(Boolean)
+    .join(' · ');
 }
 
 /**
  * Formats the fields from the table in `task-fields.ts`: those that are set, and those that are relevant to every task.
  */
-const formatFieldRows = (response: unknown): readonly FieldRow[] =>
+const formatFieldRows = (task: ReceivedTask): readonly FieldRow[] =>
   TASK_FIELD_ENTRIES.flatMap(([name, { label, show }]) => {
-    const value = formatFieldValue(getJsonField(response, name));
+    const value = formatFieldValue(task[name]);
     const isShown = value !== '' && (label === undefined || value !== formatFieldValue(show(undefined)));
     return isShown ? [[name.replaceAll('_', ' '), value]] : [];
   });
 
-function printTask(
-  terminal: Terminal,
-  task: TaskView,
-  downTarget: unknown,
-  fields: readonly FieldRow[],
-  jobRows: readonly FieldRow[],
-): void {
-  const rows: readonly FieldRow[] = [
+function formatTaskRows(task: ReceivedTask, outage: string | null, isPiped: boolean): readonly FieldRow[] {
+  const { method = '', url = '' } = task.callback ?? {};
+  const backfills = task.backfills?.map(({ next = '', through = '' }) => `${next} to ${through}`).join(', ');
+  const ifSet = (label: string, value: Cells[number]): readonly FieldRow[] => (value ? [[label, value]] : []);
+  return [
     ['task', task.id],
-    ...(task.namespace === '' ? [] : [['namespace', task.namespace] as const]),
+    ...ifSet('namespace', task.namespace),
     ['key', task.key],
     ['name', task.name],
     ['state', task.state],
     ['health', formatHealth(task)],
     ['schedule', task.schedule],
     ['timezone', task.timezone],
-    ['next', task.nextAt],
-    ...(downTarget === undefined ? [] : [['target', describeOutage(downTarget)] as const]),
-    ['last run', formatLastRun(task)],
-    ...(task.backfills === '' ? [] : [['backfill', task.backfills] as const]),
-    ['callback', `${task.method} ${task.url}`.trim()],
-    ['tags', task.tags],
-    ...fields,
+    ['next', task.next_at],
+    ...ifSet('target', outage),
+    ['last run', formatLastRun(task, isPiped)],
+    ...ifSet('backfill', backfills),
+    ['callback', !isPiped && isWorkerTask(task) ? url : `${method} ${url}`.trim()],
+    ['tags', task.tags?.join(', ')],
+    ...formatFieldRows(task),
     ['version', task.version],
-    ['created', task.createdAt],
-    ...jobRows,
+    ['created', task.created_at],
   ];
-  const width = Math.max(...rows.map(([label]) => label.length));
-  for (const [label, value] of rows) terminal.out(`${label.padEnd(width)}  ${formatCell(value, '-')}`);
 }
 
 export async function showHistory(
@@ -241,48 +218,27 @@ export async function showHistory(
     return printUsageError(terminal, `--limit is ${options.limit}; allowed: 1 to ${EXECUTION_PAGE_ITEMS_MAX}`);
   }
   const path = `${buildTaskPath(id)}/executions${toQueryString({ limit: String(options.limit) })}`;
-  const response = await client.send({ method: 'GET', path });
+  const response = await client.send({ route: 'listExecutions', method: 'GET', path });
   if (!response.ok) return printFailure(terminal, response);
   if (options.json === true) return printJson(terminal, response);
-  const page = readPage(response.json);
-  const task = await client.send({ method: 'GET', path: buildTaskPath(id) });
+  const { items: runs = [], next_cursor } = response.json;
+  const task = await client.send({ route: 'readTask', method: 'GET', path: buildTaskPath(id) });
   const isPiped = terminal.width === undefined;
-  const hasWorker = task.ok && parseWorkerTarget(readTask(task.json).url) !== null;
-  const isJob = !isPiped && hasWorker;
-  const executions = page.items.map((item) => (isPiped ? readExecution(item) : readTerminalExecution(item, isJob)));
-  const lines = formatTable(
-    [
-      'RUN',
-      'SCHEDULED',
-      'EXECUTION',
-      'STATE',
-      'ATTEMPT',
-      'RESULT',
-      isJob ? 'DETAILS' : 'RESPONSE',
-      'STARTED',
-      'TOOK',
-      'NODE',
-    ],
-    executions.flatMap(formatHistoryRows),
-    terminal.width,
-    ['EXECUTION', 'NODE', 'STARTED', 'TOOK'],
-  );
-  if (page.items.length === 0) terminal.err('no runs yet');
-  else for (const line of lines) terminal.out(line);
-  for (const line of page.items.flatMap(describeRunDelays)) terminal.err(line);
-  if (!isPiped)
-    for (const line of page.items.flatMap(describeFailedWorkers)) terminal.err(escapeControlCharacters(line));
-  const queued = task.ok ? describeQueued(task.json) : '';
-  if (queued !== '') terminal.err(`The next run is queued ${escapeControlCharacters(queued)}`);
-  const missed = task.ok ? await fetchMissedReasons(readTask(task.json).id, executions, client) : [];
-  for (const line of missed) terminal.err(escapeControlCharacters(line));
-  if (page.nextCursor !== null) terminal.err('there are older runs; for more, give --limit N');
-  const [newest] = page.items;
-  const output = formatCommandResult(getJsonField(newest, 'result'));
-  if (output !== null) terminal.err(indentLines(`Run ${getStringField(newest, 'run')}, ${output}`));
-  const reason = describeLatestFailure(page.items);
+  const hasWorker = task.ok && isWorkerTask(task.json);
+  if (runs.length === 0) terminal.err('no runs yet');
+  else printLines(terminal, formatHistoryTable(runs, hasWorker, terminal.width));
+  const printNote = (line: string): void => terminal.err(escapeControlCharacters(line));
+  runs.flatMap(describeRunDelays).forEach(printNote);
+  if (!isPiped) runs.flatMap(describeFailedWorkers).forEach(printNote);
+  if (task.ok && task.json.queued) printNote(`The next run is queued ${describeQueued(task.json.queued)}`);
+  if (task.ok && !isPiped) for (const line of await fetchMissedReasons(task.json, runs, client)) printNote(line);
+  if (next_cursor != null) printNote('there are older runs; for more, give --limit N');
+  const { run = '', result } = runs[0] ?? {};
+  const output = formatCommandResult(result);
+  if (output !== null) terminal.err(indentLines(`Run ${run}, ${output}`));
+  const reason = describeLatestFailure(runs);
   if (reason !== null) terminal.err(reason);
-  const diagnosis = hasWorker ? null : describeDiagnosis(page.items);
+  const diagnosis = hasWorker ? null : describeDiagnosis(runs);
   if (diagnosis !== null) terminal.err(diagnosis);
   return EXIT_CODES.done;
 }
@@ -294,46 +250,50 @@ const indentLines = (text: string): string =>
  * Returns the stack of the latest failed attempt, or the reason that it got no response. Both are too long for a table
  * cell. Returns null if there is neither.
  */
-function describeLatestFailure(executions: readonly unknown[]): string | null {
-  for (const execution of executions) {
-    const attempts = getJsonField(execution, 'attempts');
-    const last: unknown = Array.isArray(attempts) ? attempts.at(-1) : undefined;
-    const run = `Run ${getStringField(execution, 'run')}`;
-    const stack = getStringField(last, 'error_stack');
-    if (stack !== '') return indentLines(`${run}, ${stack}`);
-    const reason = getStringField(last, 'status') === '' ? getStringField(last, 'excerpt') : '';
-    const error = getStringField(last, 'deferred') || getStringField(last, 'error');
-    if (reason !== '') return escapeControlCharacters(`${run}, ${error}: ${reason}`);
+function describeLatestFailure(runs: readonly ReceivedRun[]): string | null {
+  for (const { run = '', attempts } of runs) {
+    const { error_stack, status, excerpt, deferred, error } = attempts?.at(-1) ?? {};
+    if (error_stack) return indentLines(`Run ${run}, ${error_stack}`);
+    if (status == null && excerpt) return escapeControlCharacters(`Run ${run}, ${deferred ?? error ?? ''}: ${excerpt}`);
   }
   return null;
 }
 
-function describeDiagnosis(executions: readonly unknown[]): string | null {
-  const runs = executions.map((execution) => ({
-    run: Number(getStringField(execution, 'run')),
-    attempts: getArrayField(execution, 'attempts') as DiagnosedRun['attempts'],
-  }));
-  const diagnosis = diagnoseRuns(runs);
+function describeDiagnosis(runs: readonly ReceivedRun[]): string | null {
+  const withDefaults = ({ task_version = 0, result, status = null, error = null }: ReceivedAttempt) => ({
+    task_version,
+    result: result ?? '',
+    status,
+    error,
+  });
+  const diagnosis = diagnoseRuns(
+    runs.map(({ run = 0, attempts = [] }) => ({ run, attempts: attempts.map(withDefaults) })),
+  );
   if (diagnosis === null) return null;
   const { run, cause, remedy, options } = diagnosis;
   return `Run ${run} ${cause}. ${remedy}\nFor example: xcron task update ID ${options}`;
 }
 
-/** Formats one row for the execution and its first attempt, and one row for each further attempt. */
-function formatHistoryRows(execution: ExecutionView): readonly (readonly string[])[] {
-  const head = [execution.run, execution.scheduledAt, execution.id, execution.state].map((cell) =>
-    formatCell(cell, '-'),
-  );
-  if (execution.attempts.length === 0) return [head];
-  return execution.attempts.map((attempt, position) => [
-    ...(position === 0 ? head : ['', '', '', '']),
-    ...[
-      attempt.number,
-      attempt.result,
-      truncateText(attempt.response, RESPONSE_SHOWN_CHARS_MAX),
-      attempt.startedAt,
-      attempt.durationMs,
-      attempt.node,
-    ].map((cell) => formatCell(cell, '-')),
-  ]);
+/** Formats one row for each run and its first attempt, and one row for each further attempt. */
+function formatHistoryTable(runs: readonly ReceivedRun[], hasWorker: boolean, width?: number): readonly string[] {
+  const isPiped = width === undefined;
+  const isJob = hasWorker && !isPiped;
+  const rows = runs.flatMap(({ run, scheduled_at, id, state, attempts = [] }) => {
+    const head = [run, scheduled_at, id, formatRunState(state, isPiped)].map(orDash);
+    if (attempts.length === 0) return [head];
+    return attempts.map((attempt, position) => [
+      ...(position === 0 ? head : ['', '', '', '']),
+      ...toAttemptCells(attempt, isPiped, isJob).map(orDash),
+    ]);
+  });
+  const attemptHeaders = ['ATTEMPT', 'RESULT', isJob ? 'DETAILS' : 'RESPONSE', 'STARTED', 'TOOK', 'NODE'];
+  const headers = ['RUN', 'SCHEDULED', 'EXECUTION', 'STATE', ...attemptHeaders];
+  return formatCells(headers, rows, width, ['EXECUTION', 'NODE', 'STARTED', 'TOOK']);
+}
+
+function toAttemptCells(attempt: ReceivedAttempt, isPiped: boolean, isJob: boolean): Cells {
+  const { number, started_at, ended_at, node_id } = attempt;
+  const { result, details } = describeOutcome(attempt, isPiped, isJob);
+  const took = started_at && ended_at ? `${Date.parse(ended_at) - Date.parse(started_at)} ms` : null;
+  return [number, result, truncateText(details, RESPONSE_SHOWN_CHARS_MAX), started_at, took, node_id];
 }

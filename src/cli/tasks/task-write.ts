@@ -5,11 +5,10 @@ import {
   type OutputOptions,
   openClient,
   printFailure,
-  printJson,
   printUsageError,
 } from '../client/server-options.ts';
+import { printResponse } from '../client/show-response.ts';
 import { buildTaskPath } from '../client/task-requests.ts';
-import { readTask } from '../client/task-responses.ts';
 import { printWriteEffects } from '../client/write-effects.ts';
 import { buildTaskRequestBody, type TaskFieldOptions } from './task-request.ts';
 
@@ -25,6 +24,7 @@ export async function createTask(options: CreateOptions, context: CommandContext
   if (!request.ok) return printUsageError(terminal, request.error);
   const key = options.idempotencyKey;
   const response = await client.send({
+    route: 'createTask',
     method: 'POST',
     path: '/v1/tasks',
     body: request.value,
@@ -40,14 +40,10 @@ export async function createTask(options: CreateOptions, context: CommandContext
     return exit;
   }
   printWriteEffects(terminal, response.json, client.namespace);
-  if (options.json === true) return printJson(terminal, response);
-  const task = readTask(response.json);
-  const next = task.nextAt === '' ? 'no upcoming run' : `next at ${task.nextAt}`;
   const replayNote = response.replayed ? ' (created by an earlier request with this key)' : '';
-  terminal.out(
-    `task ${escapeControlCharacters(task.id)}${replayNote} · ${escapeControlCharacters(next)} · ${escapeControlCharacters(task.url)}`,
-  );
-  return EXIT_CODES.done;
+  return printResponse(terminal, response, options, ({ id = '', next_at, callback }) => [
+    `task ${id}${replayNote} · ${next_at ? `next at ${next_at}` : 'no upcoming run'} · ${callback?.url ?? ''}`,
+  ]);
 }
 
 export interface UpdateOptions extends OutputOptions, TaskFieldOptions {}
@@ -61,6 +57,7 @@ export async function updateTask(id: string, options: UpdateOptions, context: Co
   if (!request.ok) return printUsageError(terminal, request.error);
   if (request.value === '{}') return printUsageError(terminal, 'give at least one change, such as --schedule @daily');
   const response = await client.send({
+    route: 'updateTask',
     method: 'PATCH',
     path: buildTaskPath(id),
     body: request.value,
@@ -68,11 +65,7 @@ export async function updateTask(id: string, options: UpdateOptions, context: Co
   });
   if (!response.ok) return printFailure(terminal, response);
   printWriteEffects(terminal, response.json, client.namespace);
-  const { nextAt } = readTask(response.json);
-  if (options.json === true) terminal.out(response.text.trimEnd());
-  else
-    terminal.out(
-      `task ${escapeControlCharacters(id)} changed${nextAt === '' ? '' : `, next at ${escapeControlCharacters(nextAt)}`}`,
-    );
-  return EXIT_CODES.done;
+  return printResponse(terminal, response, options, ({ next_at }) => [
+    `task ${id} changed${next_at ? `, next at ${next_at}` : ''}`,
+  ]);
 }

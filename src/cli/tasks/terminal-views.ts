@@ -1,4 +1,3 @@
-import type { Execution, MissedRuns } from '../../client/responses.ts';
 import { EXECUTION_PAGE_ITEMS_MAX } from '../../http/limits.ts';
 import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { formatCommandResult } from '../../tasks/jobs/command-result.ts';
@@ -6,101 +5,92 @@ import { getJobType } from '../../tasks/jobs/job-type.ts';
 import { describeWorker, formatErrorMessage } from '../../tasks/runs/attempt-errors.ts';
 import { extractRawJson, extractRawJsonItems } from '../../text/json-span.ts';
 import type { ApiClient } from '../client/api-client.ts';
+import type { Cells } from '../client/show-response.ts';
 import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
 import {
-  type ExecutionView,
-  getArrayField,
-  getJsonField,
-  getStringField,
-  readExecution,
-  readPage,
-  readTask,
-  type TaskView,
+  formatAttemptResponse,
+  type ReceivedAttempt,
+  type ReceivedRun,
+  type ReceivedTask,
 } from '../client/task-responses.ts';
 
 /** Tasks and runs in the dashboard's words, for a terminal. Piped output keeps the values of the API. */
 
-export type FieldRow = readonly [label: string, value: string];
+export type FieldRow = readonly [label: string, value: Cells[number]];
+
+export const isWorkerTask = (task: ReceivedTask): boolean => parseWorkerTarget(task.callback?.url) !== null;
 
 /** Only a policy ends a run as `skipped`. A due time that a person skips has no run. */
-const formatRunState = (state: string): string => (state === 'skipped' ? 'missed' : state);
+export const formatRunState = (state: ReceivedRun['state'], isPiped: boolean): string =>
+  state === 'skipped' && !isPiped ? 'missed' : (state ?? '');
 
-export function readTerminalTask(json: unknown): TaskView {
-  const task = readTask(json);
-  const lastRun = { ...task.lastRun, state: formatRunState(task.lastRun.state) };
-  if (parseWorkerTarget(task.url) === null) return { ...task, lastRun };
-  return {
-    ...task,
-    method: '',
-    lastRun: { ...lastRun, response: getStringField(getJsonField(json, 'last_run'), 'error') },
-  };
+/** Returns the HTTP status of the last run, or the error if there was no response. */
+export function formatLastResponse(task: ReceivedTask, isPiped: boolean): string {
+  const { status, error } = task.last_run ?? {};
+  const isJob = !isPiped && isWorkerTask(task);
+  return status == null || isJob ? (error ?? '') : String(status);
 }
 
-const isInterrupted = (attempt: unknown): boolean => getJsonField(attempt, 'interrupted') === true;
-
-export function readTerminalExecution(json: unknown, isJob: boolean): ExecutionView {
-  const execution = readExecution(json);
-  const attempts = execution.attempts.map((view, index) => {
-    const attempt = getArrayField(json, 'attempts')[index];
-    if (isInterrupted(attempt)) return { ...view, result: 'interrupted', response: '' };
-    const deferred = getStringField(attempt, 'deferred');
-    if (deferred !== '') return { ...view, result: deferred === 'snoozed' ? deferred : 'deferred', response: '' };
-    return isJob && view.result !== 'open' ? { ...view, response: formatJobError(attempt) } : view;
-  });
-  return { ...execution, state: formatRunState(execution.state), attempts };
+/** Returns the result of an attempt, and its response or error. */
+export function describeOutcome(attempt: ReceivedAttempt, isPiped: boolean, isJob: boolean) {
+  const { result, interrupted, deferred } = attempt;
+  if (isPiped) return { result, details: formatAttemptResponse(attempt) };
+  if (interrupted) return { result: 'interrupted', details: '' };
+  if (deferred) return { result: deferred === 'snoozed' ? deferred : 'deferred', details: '' };
+  return { result, details: isJob && result !== 'open' ? formatJobError(attempt) : formatAttemptResponse(attempt) };
 }
 
 /** Returns a line for each worker that has failed attempts of a run. A narrow table has no room for host names. */
-export function describeFailedWorkers(json: unknown): readonly string[] {
-  const attempts = getArrayField(json, 'attempts') as Execution['attempts'];
-  return [...Map.groupBy(attempts, ({ worker }) => worker && describeWorker(worker))].flatMap(([worker, failed]) => {
+export function describeFailedWorkers({ run, attempts = [] }: ReceivedRun): readonly string[] {
+  const byWorker = Map.groupBy(
+    attempts,
+    ({ worker }) => worker && describeWorker({ host: worker.host ?? null, pid: worker.pid ?? null }),
+  );
+  return [...byWorker].flatMap(([worker, failed]) => {
     const numbers = `attempt${failed.length > 1 ? 's' : ''} ${failed.map(({ number }) => number).join(', ')}`;
-    return worker === undefined ? [] : [`Run ${getStringField(json, 'run')}, ${numbers} ran on ${worker}`];
+    return worker === undefined ? [] : [`Run ${run ?? ''}, ${numbers} ran on ${worker}`];
   });
 }
 
 /** Returns a line for each missed run whose reason the node still knows. The run itself does not store it. */
 export async function fetchMissedReasons(
-  taskId: string,
-  executions: readonly ExecutionView[],
+  { id = '' }: ReceivedTask,
+  runs: readonly ReceivedRun[],
   client: ApiClient,
 ): Promise<readonly string[]> {
-  const missed = executions.filter(({ state }) => state === 'missed');
+  const missed = runs.filter(({ state }) => state === 'skipped');
   if (missed.length === 0) return [];
-  const response = await client.send({
-    method: 'GET',
-    path: `/v1/missed${toQueryString({ task_id: taskId, limit: String(EXECUTION_PAGE_ITEMS_MAX) })}`,
-  });
-  const ranges = (response.ok ? readPage(response.json).items : []) as readonly MissedRuns[];
-  return missed.flatMap(({ run, scheduledAt }) => {
-    const reason = ranges.find(({ from, through }) => from <= scheduledAt && scheduledAt <= through)?.reason;
+  const path = `/v1/missed${toQueryString({ task_id: id, limit: String(EXECUTION_PAGE_ITEMS_MAX) })}`;
+  const response = await client.send({ route: 'listMissed', method: 'GET', path });
+  const { items = [] } = response.ok ? response.json : {};
+  return missed.flatMap(({ run = '', scheduled_at: dueAt = '' }) => {
+    const reason = items.find(({ from, through }) => from && through && from <= dueAt && dueAt <= through)?.reason;
     return reason === undefined ? [] : [`Run ${run} was missed: ${reason}`];
   });
 }
 
-function formatJobError(attempt: unknown): string {
-  if (getStringField(attempt, 'result') === 'succeeded') return '';
-  const type = getStringField(attempt, 'error_type') || getStringField(attempt, 'error');
-  return formatErrorMessage(type, getStringField(attempt, 'excerpt'));
-}
+const formatJobError = ({ result, error_type, error, excerpt }: ReceivedAttempt): string =>
+  result === 'succeeded' ? '' : formatErrorMessage(error_type || error || '', excerpt ?? '');
 
 /** Returns the payload of a job, and the result or the error of its latest run. `taskText` is the task's JSON. */
-export async function fetchJobRows(task: TaskView, taskText: string, client: ApiClient): Promise<readonly FieldRow[]> {
+export async function fetchJobRows(
+  task: ReceivedTask,
+  taskText: string,
+  client: ApiClient,
+): Promise<readonly FieldRow[]> {
+  const hasEnvelope = getJobType({ name: task.name, callback: { url: task.callback?.url ?? '' } }) !== null;
   // Raw JSON keeps the digits of large numbers.
-  const hasEnvelope = getJobType({ name: task.name, callback: task }) !== null;
   const payload = toRows('payload', extractRawJson(taskText, ['callback', 'body', ...(hasEnvelope ? ['data'] : [])]));
-  const runs = await client.send({ method: 'GET', path: `${buildTaskPath(task.id)}/executions?limit=1` });
+  const path = `${buildTaskPath(task.id ?? '')}/executions?limit=1`;
+  const runs = await client.send({ route: 'listExecutions', method: 'GET', path });
   if (!runs.ok) return [...payload, ...toRows('result', `could not be read: ${runs.message}`)];
   const [runText = '{}'] = extractRawJsonItems(runs.text, ['items']);
-  const [run] = readPage(runs.json).items;
-  const attempt = getArrayField(run, 'attempts').findLast(
-    (one) =>
-      getStringField(one, 'result') !== 'open' && getStringField(one, 'deferred') !== 'snoozed' && !isInterrupted(one),
-  );
+  const { attempts = [], result } = runs.json.items?.[0] ?? {};
+  const ended = attempts.findLast((one) => one.result !== 'open' && one.deferred !== 'snoozed' && !one.interrupted);
   return [
     ...payload,
-    ...toRows('result', formatCommandResult(getJsonField(run, 'result')) ?? extractRawJson(runText, ['result'])),
-    ...toRows('error', getStringField(attempt, 'error_stack') || formatJobError(attempt)),
+    ...toRows('result', formatCommandResult(result) ?? extractRawJson(runText, ['result'])),
+    ...(ended === undefined ? [] : toRows('error', ended.error_stack || formatJobError(ended))),
   ];
 }
 
