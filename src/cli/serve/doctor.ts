@@ -22,6 +22,7 @@ import {
   SECRET_NAME_REGEX,
 } from '../../delivery/validate-callback.ts';
 import { type CertificateFiles, readCertificate } from '../../http/connections/certificates.ts';
+import type { ResponseOf } from '../../http/response-types.ts';
 import { CERTIFICATE_WARNING_MS } from '../../leader/problem-checks.ts';
 import { findSystemTzdata, isNewerThanBundled } from '../../node/system-tzdata.ts';
 import { testDestination } from '../../recovery/backup-destination.ts';
@@ -38,7 +39,6 @@ import { findNatsServer } from '../../server/nats-server-program.ts';
 import { createBackupDestination } from '../../server/scheduled-backups.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import type { ReceivedFrom } from '../client/received.ts';
 import { locateOwnNode } from './own-node.ts';
 import { loadConfigurationOrReport } from './print-problems.ts';
 
@@ -372,7 +372,7 @@ const fetchFromNode = (url: string, token: string | null): Promise<Response> =>
 async function fetchNodeWarnings(url: string, token: string | null): Promise<Result<readonly string[], string> | null> {
   try {
     const response = await fetchFromNode(`${url}/readyz`, token);
-    const { ready, reason, warnings } = (await response.json()) as ReceivedFrom<'readReadiness'>;
+    const { ready, reason, warnings } = (await response.json()) as Partial<ResponseOf<'readReadiness'>>;
     if (typeof ready !== 'boolean') return null;
     const reasons = typeof reason === 'string' ? [reason] : [];
     return ok([...reasons, ...(Array.isArray(warnings) ? warnings.map(String) : [])]);
@@ -389,7 +389,7 @@ async function fetchNodeWarnings(url: string, token: string | null): Promise<Res
 async function fetchProblems(url: string, token: string | null): Promise<readonly string[]> {
   try {
     const response = await fetchFromNode(`${url}/v1/cluster`, token);
-    const { problems } = (await response.json()) as ReceivedFrom<'readCluster'>;
+    const { problems } = (await response.json()) as Partial<ResponseOf<'readCluster'>>;
     // Calendars have their own check, which also works below feature level 11.
     if (problems !== undefined)
       return problems.filter(({ kind }) => kind !== 'calendar_expiring').map(({ text }) => String(text));
