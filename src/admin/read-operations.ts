@@ -8,7 +8,13 @@ import type { OperationRecord } from '../tasks/cluster/operation.ts';
 import { toProblemJson } from '../tasks/cluster/problems.ts';
 import { toQuotaJson } from '../tasks/cluster/quotas.ts';
 import { toRetentionJson } from '../tasks/retention/retention-policy.ts';
-import { TRACE_FORMAT, TRACE_VERSION, type TraceHeader, type TraceRecord } from '../trace/format.ts';
+import {
+  type StepRecord,
+  TRACE_FORMAT,
+  TRACE_VERSION,
+  type TraceHeader,
+  type TransitionRecord,
+} from '../trace/format.ts';
 import { historyOperation } from './history.ts';
 import { adminSuccess, defineOperation, type HostProcessControls, type ResultOf } from './operation.ts';
 import { closedObject, countSchema, nullable, nullableEnum, timestampSchema } from './schema-builders.ts';
@@ -264,7 +270,9 @@ const readTraceOperation = defineOperation({
     dropped: countSchema('The number of requested records that are no longer retained.'),
     newest: countSchema('The number of the newest record. If `items` ends before it, there are more records to read.'),
     header: Type.Unsafe<TraceHeader>({ type: 'object', description: 'The first line of a trace file.' }),
-    items: Type.Array(Type.Unsafe<TraceRecord>({ type: 'object' }), { description: 'The trace records.' }),
+    items: Type.Array(Type.Unsafe<StepRecord | TransitionRecord>({ type: 'object' }), {
+      description: 'The trace records.',
+    }),
   }),
   errors: [],
   async run({ after, limit, watch_ms: watchMs }, { node }) {

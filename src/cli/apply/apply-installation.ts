@@ -1,9 +1,9 @@
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, createApiClient } from '../client/api-client.ts';
+import type { ReceivedFrom } from '../client/received.ts';
 import { printFailure } from '../client/server-options.ts';
-import { getArrayField, getJsonField, getStringField } from '../client/task-responses.ts';
-import { printDroppedRuns, readWarnings } from '../client/write-effects.ts';
+import { printDroppedRuns } from '../client/write-effects.ts';
 import type { Terminal } from '../terminal.ts';
 import { type ApplyOutcome, printApplyErrors, printApplyOutcome, toOutcomeJson } from './outcome.ts';
 import { planSettings, type SettingChange } from './settings-plan.ts';
@@ -76,9 +76,10 @@ async function writeSettings(
   for (const { namespace, request, title } of changes) {
     const response = await createApiClient({ ...root, namespace }).send(request);
     if (!response.ok) return printFailure(terminal, response, title);
-    for (const warning of readWarnings(response.json))
-      terminal.err(`xcron: warning: ${title}: ${escapeControlCharacters(warning)}`);
-    printDroppedRuns(terminal, getJsonField(response.json, 'dropped_runs'), namespace);
+    // Only the response for a calendar has these fields.
+    const { warnings = [], dropped_runs }: ReceivedFrom<'setCalendar'> = response.json;
+    for (const warning of warnings) terminal.err(`xcron: warning: ${title}: ${escapeControlCharacters(warning)}`);
+    printDroppedRuns(terminal, dropped_runs, namespace);
   }
   return null;
 }
@@ -118,17 +119,15 @@ function printOutcomes(
   }
 }
 
-function formatMoves(movedRuns: unknown): readonly string[] {
-  const lines = getArrayField(movedRuns, 'items').map((move) => {
-    const task = getJsonField(move, 'task');
-    const name = [getStringField(task, 'namespace'), getStringField(task, 'key') || getStringField(task, 'id')];
-    const [from, to] = ['from', 'to'].map((field) => getStringField(move, field) || 'no run');
-    return `run of ${name.filter((part) => part !== '').join('/')}  ${from} → ${to}`;
+function formatMoves({ items = [], count = 0, incomplete }: SettingChange['movedRuns'] = {}): readonly string[] {
+  const lines = items.map(({ task = {}, from, to }) => {
+    const name = [task.namespace, task.key || task.id].filter(Boolean).join('/');
+    return `run of ${name}  ${from ?? 'no run'} → ${to ?? 'no run'}`;
   });
-  const unlisted = Number(getJsonField(movedRuns, 'count') ?? 0) - lines.length;
+  const unlisted = count - lines.length;
   return [
     ...lines,
     ...(unlisted > 0 ? [`… and ${unlisted} more runs`] : []),
-    ...(getJsonField(movedRuns, 'incomplete') === true ? ['not all tasks of the calendar were checked'] : []),
+    ...(incomplete ? ['not all tasks of the calendar were checked'] : []),
   ];
 }

@@ -3,9 +3,9 @@ import { extractRawJson, extractRawJsonItems } from '../../text/json-span.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { createApiClient } from '../client/api-client.ts';
+import type { ReceivedFrom } from '../client/received.ts';
 import { openClient, printFailure } from '../client/server-options.ts';
 import { toQueryString } from '../client/task-requests.ts';
-import { getArrayField, getJsonField, getStringField, readPage } from '../client/task-responses.ts';
 import { adaptBodyToFormat, type ExportedTask, type ExportOptions, formatTaskFile, toExportedTask } from './export.ts';
 import { SETTING_SECTIONS } from './section-names.ts';
 import { omitNulls } from './sections.ts';
@@ -20,36 +20,39 @@ export async function exportInstallation(options: ExportOptions, context: Comman
   const selected = openClient(options, context);
   if (selected === null) return EXIT_CODES.usage;
   const client = createApiClient({ ...selected, namespace: null });
-  const settings = await client.send({ method: 'GET', path: '/v1/installation', expectedField: 'limits' });
+  const settings = await client.send({
+    route: 'readInstallation',
+    method: 'GET',
+    path: '/v1/installation',
+    expectedField: 'limits',
+  });
   if (!settings.ok) return printFailure(terminal, settings);
   const warnings: string[] = [];
-  if (getJsonField(settings.json, 'scheduling_paused') === true)
+  if (settings.json.scheduling_paused)
     warnings.push('all scheduling is paused, and the file does not record that: its tasks run when it is applied');
   const tasks = new Map<string, ExportedTask>();
   let cursor: string | undefined;
   do {
     const path = `/v1/installation/tasks${toQueryString({ cursor })}`;
-    const response = await client.send({ method: 'GET', path, expectedField: 'items' });
+    const response = await client.send({ route: 'listInstallationTasks', method: 'GET', path, expectedField: 'items' });
     if (!response.ok) return printFailure(terminal, response);
-    const page = readPage(response.json);
+    const { items = [], next_cursor } = response.json;
     const texts = extractRawJsonItems(response.text, ['items']);
-    for (const [index, item] of page.items.entries()) {
-      const task = getJsonField(item, 'task');
-      const [namespace = '', key = ''] = ['namespace', 'key'].map((field) => getStringField(task, field));
-      const subject = `task ${key || getStringField(task, 'id')}${namespace === '' ? '' : ` in namespace ${namespace}`}`;
-      const pending = getArrayField(item, 'not_exported');
+    for (const [index, { task = {}, initial = {}, has_next_run, not_exported: pending = [] }] of items.entries()) {
+      const namespace = task.namespace ?? '';
+      const key = task.key ?? '';
+      const subject = `task ${key || (task.id ?? '')}${namespace === '' ? '' : ` in namespace ${namespace}`}`;
       if (key === '')
         warnings.push(`${subject} was skipped because it has no key: "xcron task update ID --key KEY" sets one`);
-      else if (getJsonField(item, 'has_next_run') !== true)
-        warnings.push(`${subject} was skipped because its last run has started`);
+      else if (!has_next_run) warnings.push(`${subject} was skipped because its last run has started`);
       else {
         if (pending.length > 0) warnings.push(`${subject} was exported without: ${pending.join(', ')}`);
         const exported = toExportedTask(task, extractRawJson(texts[index] ?? '{}', ['task', 'callback', 'body']), null);
-        const complete = addTaskState(exported, namespace, getJsonField(item, 'initial'));
+        const complete = addTaskState(exported, namespace, initial);
         tasks.set(`${namespace}\n${key}`, adaptBodyToFormat(complete, options.format));
       }
     }
-    cursor = page.nextCursor ?? undefined;
+    cursor = next_cursor ?? undefined;
   } while (cursor !== undefined);
   const sorted = [...tasks].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, task]) => task);
   terminal.out(formatTaskFile(sorted, toSections(settings.json), options.format).trimEnd());
@@ -57,14 +60,14 @@ export async function exportInstallation(options: ExportOptions, context: Comman
   return EXIT_CODES.done;
 }
 
-function addTaskState(task: ExportedTask, namespace: string, initial: unknown): ExportedTask {
+function addTaskState(task: ExportedTask, namespace: string, initial: JsonObject): ExportedTask {
   const { callback, ...rest } = task.fields;
   const definition: JsonObject = rest;
   // Older versions stored an interval of days without a time zone. It must not get the default zone of the new node.
   const parsed = parseSchedule(String(definition.schedule), { timezone: 'UTC', dst: 'once', nowMs: 0, seed: '' });
   const needsZone = parsed.ok && parsed.value.kind === 'every' && parsed.value.timezone !== undefined;
   const zone = needsZone && definition.timezone === undefined ? { timezone: 'UTC' } : {};
-  const state = isJsonObject(initial) && Object.keys(initial).length > 0 ? { initial } : {};
+  const state = Object.keys(initial).length > 0 ? { initial } : {};
   return {
     ...task,
     fields: { ...(namespace === '' ? {} : { namespace }), ...definition, ...zone, ...state, callback },
@@ -72,11 +75,11 @@ function addTaskState(task: ExportedTask, namespace: string, initial: unknown): 
 }
 
 /** Omits empty lists, nulls (which TOML lacks) and the computed `last_day` of a calendar. */
-function toSections(installation: unknown): JsonObject {
+function toSections(installation: ReceivedFrom<'readInstallation'>): JsonObject {
   const toEntry = ({ last_day: _, ...entry }: JsonObject): JsonObject => omitNulls(entry);
   return Object.fromEntries(
     SETTING_SECTIONS.flatMap((name): [string, unknown][] => {
-      const value = getJsonField(installation, name);
+      const value = installation[name];
       if (isJsonObject(value)) return [[name, toEntry(value)]];
       return Array.isArray(value) && value.length > 0 ? [[name, value.map(toEntry)]] : [];
     }),

@@ -9,10 +9,10 @@ import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { openClient, printFailure, type ServerOptions } from '../client/server-options.ts';
 import { formatSetTag } from '../client/sets.ts';
 import { ACTIVE_TASK_STATES, forEachTask } from '../client/task-requests.ts';
-import { getJsonField, getStringField } from '../client/task-responses.ts';
+import type { ReceivedTask } from '../client/task-responses.ts';
 import { formatNameList } from '../terminal.ts';
 import { UNICODE_SPACE } from './pasted-yaml.ts';
-import { isJsonObject, type JsonObject, parseTaskFile } from './task-files.ts';
+import { type JsonObject, parseTaskFile } from './task-files.ts';
 
 export interface ExportOptions extends ServerOptions {
   readonly all?: true;
@@ -35,15 +35,12 @@ export async function exportTasks(options: ExportOptions, context: CommandContex
   const otherNamespaces = new Set<string>();
   let unkeyed = 0;
   for (const state of ACTIVE_TASK_STATES) {
-    const collect = (task: unknown, json: () => string): void => {
-      if (getStringField(task, 'key') === '') unkeyed += 1;
+    const collect = (task: ReceivedTask, json: () => string): void => {
+      if (!task.key) unkeyed += 1;
       else tasks.push(toExportedTask(task, extractRawJson(json(), ['callback', 'body']), set ?? null));
     };
-    const failure = await forEachTask(
-      client,
-      { tag, state },
-      collect,
-      (task) => void otherNamespaces.add(getStringField(task, 'namespace')),
+    const failure = await forEachTask(client, { tag, state }, collect, (task) =>
+      otherNamespaces.add(task.namespace ?? ''),
     );
     if (failure !== null) return printFailure(terminal, failure);
   }
@@ -94,12 +91,13 @@ export const TASK_FIELD_DEFAULTS: JsonObject = {
   },
 };
 
-export function toExportedTask(response: unknown, body: string | null, set: string | null): ExportedTask {
-  const { key: _, callback, tags, ...rest } = isJsonObject(response) ? response : {};
-  const { body: __, ...request } = isJsonObject(callback) ? callback : {};
-  const exportedTags = Array.isArray(tags) ? tags.filter((tag) => set === null || tag !== formatSetTag(set)) : [];
+/** Fields that only a newer node has are exported too. */
+export function toExportedTask(task: ReceivedTask, body: string | null, set: string | null): ExportedTask {
+  const { key: _, callback = {}, tags = [], ...rest } = task;
+  const { body: __, ...request } = callback;
+  const exportedTags = tags.filter((tag) => set === null || tag !== formatSetTag(set));
   const writableFields = Object.entries(rest).filter(([name]) => !READ_ONLY_FIELDS.includes(name));
-  const key = getStringField(response, 'key');
+  const key = task.key ?? '';
   const fields = { key, ...omitDefaults({ ...Object.fromEntries(writableFields), tags: exportedTags }) };
   return { key, fields: { ...fields, callback: omitDefaults(request) }, body };
 }
@@ -107,8 +105,7 @@ export function toExportedTask(response: unknown, body: string | null, set: stri
 const omitDefaults = (fields: JsonObject): JsonObject =>
   Object.fromEntries(
     Object.entries(fields).filter(
-      ([name, value]) =>
-        value !== null && JSON.stringify(value) !== JSON.stringify(getJsonField(TASK_FIELD_DEFAULTS, name)),
+      ([name, value]) => value !== null && JSON.stringify(value) !== JSON.stringify(TASK_FIELD_DEFAULTS[name]),
     ),
   );
 

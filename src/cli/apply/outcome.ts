@@ -3,7 +3,6 @@ import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
 import { formatNamespaceFlag } from '../client/server-options.ts';
 import { formatSetTag } from '../client/sets.ts';
-import { getArrayField } from '../client/task-responses.ts';
 import { printDroppedRuns } from '../client/write-effects.ts';
 import { formatNameList, type Terminal } from '../terminal.ts';
 import type { FieldDiff } from './diff.ts';
@@ -38,7 +37,7 @@ export interface ApplyOutcome {
   /** The warnings for all tasks in the files, including the unchanged ones. */
   readonly warnings: readonly { readonly key: string; readonly message: string }[];
   /** The `dropped_runs` of each change that dropped pending runs. */
-  readonly droppedRuns: readonly unknown[];
+  readonly droppedRuns: readonly NonNullable<TaskApplyResult['droppedRuns']>[];
 }
 
 interface OutputOptions {
@@ -131,8 +130,7 @@ function formatChange({ task, result, changed, owner, fields = [], nextRuns }: A
   return [`${line.trimEnd()}${ownerSuffix}`, ...rows.map((row) => `${' '.repeat(RESULT_CHARS + 4)}${row}`)];
 }
 
-function formatNextRuns(nextRuns: unknown): readonly string[] {
-  const [before = [], after = []] = ['before', 'after'].map((field) => getArrayField(nextRuns, field));
+function formatNextRuns({ before = [], after = [] }: TaskApplyResult['nextRuns'] = {}): readonly string[] {
   return Array.from({ length: Math.max(before.length, after.length) }, (_, index) => index)
     .filter((index) => before[index] !== after[index])
     .map((index) =>
@@ -170,6 +168,6 @@ export function toOutcomeJson(outcome: ApplyOutcome): object {
     not_in_files: unlisted.map(toReference),
     in_other_namespaces: elsewhere.map(toReference),
     ...(warnings.length === 0 ? {} : { warnings }),
-    ...(droppedRuns.length === 0 ? {} : { dropped_runs: droppedRuns.flatMap((one) => getArrayField(one, 'items')) }),
+    ...(droppedRuns.length === 0 ? {} : { dropped_runs: droppedRuns.flatMap(({ items = [] }) => items) }),
   };
 }

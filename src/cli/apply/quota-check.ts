@@ -1,6 +1,5 @@
 import type { ApiClient, ApiFailure } from '../client/api-client.ts';
 import { forEachTaskByKey } from '../client/task-requests.ts';
-import { getJsonField, getStringField } from '../client/task-responses.ts';
 import type { TaskApplyResult } from './remote-state.ts';
 
 const FITS = { ok: true, refusals: [] } as const;
@@ -16,11 +15,12 @@ export async function checkTaskQuota(
 ): Promise<{ readonly ok: true; readonly refusals: readonly string[] } | ApiFailure> {
   const { namespace } = client;
   if (namespace === null || changes.length === 0) return FITS;
-  const read = await client.send({ method: 'GET', path: `/v1/namespaces/${namespace}/quota`, expectedField: 'tasks' });
+  const path = `/v1/namespaces/${namespace}/quota`;
+  const read = await client.send({ route: 'readQuota', method: 'GET', path, expectedField: 'tasks' });
   // A token with tags may not read the quota, and a node without the route has no quotas.
   if (!read.ok) return read.code === 'forbidden' || read.code === 'route_not_found' ? FITS : read;
-  const [stored, used] = ['quota', 'used'].map((field) => getJsonField(getJsonField(read.json, 'tasks'), field));
-  if (typeof stored !== 'number' || typeof used !== 'number') return FITS;
+  const { quota: stored, used } = read.json.tasks ?? {};
+  if (stored == null || used == null) return FITS;
   const quota = raisedQuota ?? stored;
   const kept = used - cancelledCount;
   if (kept + changes.length <= quota) return FITS;
@@ -29,7 +29,7 @@ export async function checkTaskQuota(
   const rescheduled = changes.filter(({ changed }) => changed.some((field) => REVIVING_FIELDS.includes(field)));
   const keys = rescheduled.map(({ task }) => task.key);
   const failure = await forEachTaskByKey(client, keys, (_key, task) => {
-    if (getStringField(task?.json, 'state') === 'completed') added += 1;
+    if (task?.json.state === 'completed') added += 1;
   });
   if (failure !== null) return failure;
   if (added === 0 || kept + added <= quota) return FITS;

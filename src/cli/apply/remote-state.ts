@@ -1,12 +1,15 @@
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type ApiClient, type ApiFailure, createApiClient, sendWithRetries } from '../client/api-client.ts';
+import type { ReceivedItem } from '../client/received.ts';
 import { formatSetTag, getTaskSetNames } from '../client/sets.ts';
 import { ACTIVE_TASK_STATES, forEachTask, forEachTaskByKey } from '../client/task-requests.ts';
-import { getJsonField, getStringField, readPage } from '../client/task-responses.ts';
-import { readWarnings } from '../client/write-effects.ts';
+import type { ReceivedTask } from '../client/task-responses.ts';
 import { showProgress, type Terminal } from '../terminal.ts';
 import type { Assumptions } from './settings-plan.ts';
 import { findPastEndTime, type TaskFileEntry } from './task-files.ts';
+
+type WriteResult = ReceivedItem<'writeTasks'>;
+type WriteError = NonNullable<WriteResult['error']>;
 
 /** A scheduled or paused task that exists on the node. */
 export interface RemoteTask {
@@ -37,7 +40,7 @@ export async function fetchRemoteState(
   for (const set of sets)
     for (const state of ACTIVE_TASK_STATES) {
       const failure = await forEachTask(client, { tag: formatSetTag(set), state }, (task, json) => {
-        const key = getStringField(task, 'key');
+        const key = task.key ?? '';
         if (wanted.has(key)) present.set(key, json());
         if (!keys.has(key)) unlisted.push(toRemoteTask(task));
       });
@@ -62,9 +65,9 @@ export async function findTasksInOtherNamespaces(
 ): Promise<{ readonly ok: true; readonly tasks: readonly RemoteTask[] } | ApiFailure> {
   const keys = new Set(created.map(({ task }) => task.key));
   const tasks: RemoteTask[] = [];
-  const collect = (task: unknown): void => {
-    if (keys.has(getStringField(task, 'key')) && getStringField(task, 'namespace') !== (client.namespace ?? ''))
-      tasks.push(toRemoteTask(task));
+  const collect = (item: ReceivedTask): void => {
+    const task = toRemoteTask(item);
+    if (keys.has(task.key) && task.namespace !== (client.namespace ?? '')) tasks.push(task);
   };
   const unscopedClient = createApiClient({ ...client, namespace: null });
   for (const set of keys.size === 0 ? [] : sets)
@@ -75,11 +78,11 @@ export async function findTasksInOtherNamespaces(
   return { ok: true, tasks };
 }
 
-const toRemoteTask = (task: unknown): RemoteTask => ({
-  id: getStringField(task, 'id'),
-  key: getStringField(task, 'key'),
-  namespace: getStringField(task, 'namespace'),
-  url: getStringField(getJsonField(task, 'callback'), 'url'),
+const toRemoteTask = ({ id, key, namespace, callback }: ReceivedTask): RemoteTask => ({
+  id: id ?? '',
+  key: key ?? '',
+  namespace: namespace ?? '',
+  url: callback?.url ?? '',
 });
 
 /**
@@ -148,10 +151,9 @@ export interface TaskApplyResult {
   /** The task counts as unchanged because it finished so long ago that the node no longer retains it. */
   readonly isPurged?: boolean;
   readonly warnings?: readonly string[];
-  /** The `dropped_runs` of the response, if the change dropped pending runs. */
-  readonly droppedRuns?: unknown;
-  /** The `next_runs` of a dry run, if the change moves runs. */
-  readonly nextRuns?: unknown;
+  readonly droppedRuns?: WriteResult['dropped_runs'];
+  /** Only in a dry run, if the change moves runs. */
+  readonly nextRuns?: WriteResult['next_runs'];
 }
 
 interface BulkSendResult {
@@ -200,27 +202,22 @@ export async function sendTaskBatches(
   try {
     for (const batch of splitIntoBatches(tasks)) {
       const body = `{"dry_run":${dryRun},${assumed}"tasks":[${batch.map(({ json }) => json).join(',')}]}`;
-      const request = { method: 'POST', path: '/v1/tasks/bulk', body, expectedField: 'items' } as const;
+      const request = {
+        route: 'writeTasks',
+        method: 'POST',
+        path: '/v1/tasks/bulk',
+        body,
+        expectedField: 'items',
+      } as const;
       const { response } = await sendWithRetries(client, request);
       if (!response.ok) return response;
-      const { items } = readPage(response.json);
       for (const [at, task] of batch.entries()) {
-        const item = items[at];
-        const result = getStringField(item, 'result');
-        const error = getJsonField(item, 'error');
-        if (getStringField(error, 'code') === 'quota_exceeded') overQuota.push(task);
-        if (result === 'refused' && isPastError(task, error)) past.push(task);
-        else if (result === 'refused') refusals.push(...formatTaskErrors(task, error));
-        else
-          changes.push({
-            task,
-            result,
-            changed: toStringArray(getJsonField(item, 'changed')),
-            isPurged: getJsonField(item, 'over') === true,
-            warnings: readWarnings(item),
-            droppedRuns: getJsonField(item, 'dropped_runs'),
-            nextRuns: getJsonField(item, 'next_runs'),
-          });
+        const item = response.json.items?.[at] ?? {};
+        const { error = {} } = item;
+        if (error.code === 'quota_exceeded') overQuota.push(task);
+        if (item.result !== 'refused') changes.push(toApplyResult(task, item));
+        else if (isPastError(task, error)) past.push(task);
+        else refusals.push(...formatTaskErrors(task, error));
       }
     }
   } finally {
@@ -229,9 +226,18 @@ export async function sendTaskBatches(
   return { ok: true, changes, refusals, overQuota, past };
 }
 
-const isPastError = (task: TaskFileEntry, error: unknown): boolean =>
-  getStringField(error, 'code') === 'instant_past' ||
-  (getStringField(error, 'detail').includes('never fires with this ends_at') && findPastEndTime(task) !== null);
+const toApplyResult = (task: TaskFileEntry, item: WriteResult): TaskApplyResult => ({
+  task,
+  result: item.result ?? '',
+  changed: item.changed ?? [],
+  isPurged: item.over === true,
+  warnings: item.warnings ?? [],
+  droppedRuns: item.dropped_runs,
+  nextRuns: item.next_runs,
+});
+
+const isPastError = (task: TaskFileEntry, { code, detail = '' }: WriteError): boolean =>
+  code === 'instant_past' || (detail.includes('never fires with this ends_at') && findPastEndTime(task) !== null);
 
 function* splitIntoBatches(tasks: readonly TaskFileEntry[]): Generator<readonly TaskFileEntry[]> {
   let batch: TaskFileEntry[] = [];
@@ -253,18 +259,9 @@ function* splitIntoBatches(tasks: readonly TaskFileEntry[]): Generator<readonly 
  * Formats the validation errors of a task. The node identifies an invalid field by a JSON Pointer, which is mapped to a
  * line of the file.
  */
-function formatTaskErrors(task: TaskFileEntry, error: unknown): string[] {
-  const reported = getJsonField(error, 'errors');
-  const errors =
-    Array.isArray(reported) && reported.length > 0
-      ? reported
-      : [{ path: '', message: getStringField(error, 'detail') }];
-  return errors.map((one) => {
-    const path = getStringField(one, 'path');
+function formatTaskErrors(task: TaskFileEntry, { errors = [], detail = '' }: WriteError): string[] {
+  return (errors.length > 0 ? errors : [{ path: '', message: detail }]).map(({ path = '', message = '' }) => {
     const field = path.slice(1).replaceAll('/', '.');
-    return `${task.locate(path)}: ${field === '' ? '' : `${escapeControlCharacters(field)}: `}${escapeControlCharacters(getStringField(one, 'message'))}`;
+    return `${task.locate(path)}: ${escapeControlCharacters(field === '' ? message : `${field}: ${message}`)}`;
   });
 }
-
-const toStringArray = (value: unknown): readonly string[] =>
-  Array.isArray(value) ? value.filter((one): one is string => typeof one === 'string') : [];

@@ -15,6 +15,7 @@ export interface OperationSection {
   /** What the output calls one entry. */
   readonly label: string;
   readonly operation: string;
+  readonly route: 'setLimitCluster' | 'setTargetCluster' | 'setQuotaCluster' | 'setRetentionCluster';
   /** The field that identifies an entry. Null if the section is a single object instead of a list. */
   readonly idField: string | null;
   readonly valueFields: readonly string[];
@@ -26,6 +27,7 @@ export const OPERATION_SECTIONS: Readonly<Record<OperationSectionName, Operation
   limits: {
     label: 'limit',
     operation: 'set-limit',
+    route: 'setLimitCluster',
     idField: 'name',
     valueFields: ['concurrency', 'rate'],
     normalize(entry) {
@@ -38,6 +40,7 @@ export const OPERATION_SECTIONS: Readonly<Record<OperationSectionName, Operation
   targets: {
     label: 'target',
     operation: 'set-target',
+    route: 'setTargetCluster',
     idField: 'url',
     valueFields: ['concurrency'],
     normalize({ url, concurrency = null }) {
@@ -50,6 +53,7 @@ export const OPERATION_SECTIONS: Readonly<Record<OperationSectionName, Operation
   health_checks: {
     label: 'health check',
     operation: 'set-target',
+    route: 'setTargetCluster',
     idField: 'url',
     valueFields: ['health_check'],
     normalize({ url, health_check: check }) {
@@ -64,6 +68,7 @@ export const OPERATION_SECTIONS: Readonly<Record<OperationSectionName, Operation
   quotas: {
     label: 'quota',
     operation: 'set-quota',
+    route: 'setQuotaCluster',
     idField: 'namespace',
     valueFields: ['tasks', 'in_flight'],
     normalize: (entry) => ok({ tasks: null, in_flight: null, ...entry }),
@@ -71,6 +76,7 @@ export const OPERATION_SECTIONS: Readonly<Record<OperationSectionName, Operation
   retention: {
     label: 'retention',
     operation: 'set-retention',
+    route: 'setRetentionCluster',
     idField: null,
     valueFields: ['runs', 'age', 'dead_letters', 'finished_tasks', 'finished_jobs'],
     normalize({ runs, age, dead_letters: deadLetters, finished_tasks: finishedTasks, finished_jobs: finishedJobs }) {

@@ -3,10 +3,10 @@ import { qualifyCalendarName } from '../../schedule/calendars.ts';
 import { CALENDAR_NAME_PATTERN } from '../../tasks/fields/field-codecs.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type ApiClient, type ApiFailure, type ApiRequest, createApiClient } from '../client/api-client.ts';
-import { getArrayField, getJsonField, getStringField } from '../client/task-responses.ts';
+import type { ReceivedFrom } from '../client/received.ts';
 import type { FieldDiff } from './diff.ts';
 import type { OperationSectionName } from './section-names.ts';
-import { OPERATION_SECTIONS, parseSectionEntry } from './sections.ts';
+import { OPERATION_SECTIONS, type OperationSection, parseSectionEntry } from './sections.ts';
 import { type FileSection, isJsonObject, type JsonObject } from './task-files.ts';
 
 /** Compares the calendars and settings of an installation file with those on the node. Nothing is written here. */
@@ -17,10 +17,9 @@ export interface SettingChange {
   readonly title: string;
   readonly result: 'created' | 'changed' | 'unchanged';
   readonly fields: readonly FieldDiff[];
-  /** The `moved_runs` of a calendar. */
-  readonly movedRuns?: unknown;
+  readonly movedRuns?: ReceivedFrom<'setCalendar'>['moved_runs'];
   readonly namespace: string | null;
-  readonly request: ApiRequest;
+  readonly request: ApiRequest<'setCalendar' | OperationSection['route']>;
   /** A new or lower task quota is written last, because a namespace may hold more tasks than its quota allows. */
   readonly followsTasks: boolean;
 }
@@ -48,7 +47,7 @@ export async function planSettings(
   const plan: SettingsPlan = { ok: true, changes: [], assume, raisedQuotas: new Map(), problems: [] };
   // A token of one namespace can apply its calendars, but cannot read the installation.
   const current = sections.some(({ name }) => name !== 'calendars')
-    ? await client.send({ method: 'GET', path: '/v1/installation', expectedField: 'limits' })
+    ? await client.send({ route: 'readInstallation', method: 'GET', path: '/v1/installation', expectedField: 'limits' })
     : null;
   if (current?.ok === false) return current;
   const locations = new Map<string, string>();
@@ -65,7 +64,7 @@ export async function planSettings(
         planned =
           name === 'calendars'
             ? await planCalendar(client, entry, plan.assume)
-            : planOperation(name as OperationSectionName, entry, current?.json, plan);
+            : planOperation(name as OperationSectionName, entry, current?.json ?? {}, plan);
       if (typeof planned === 'string') plan.problems.push(`${location}: ${escapeControlCharacters(planned)}`);
       else if ('ok' in planned) return planned;
       else {
@@ -82,31 +81,27 @@ export async function planSettings(
 function planOperation(
   name: OperationSectionName,
   entry: JsonObject,
-  installation: unknown,
+  installation: ReceivedFrom<'readInstallation'>,
   { assume, raisedQuotas }: SettingsPlan,
 ): SettingChange | string {
   const section = OPERATION_SECTIONS[name];
-  const { label, operation, idField, valueFields } = section;
+  const { label, operation, route, idField, valueFields } = section;
   const parsed = parseSectionEntry(section, entry);
   if (!parsed.ok) return parsed.error;
   const wanted = parsed.value;
   const id = idField === null ? '' : String(wanted[idField]);
-  const stored = [getJsonField(installation, name)]
-    .flat()
-    .find((one) => idField === null || getStringField(one, idField) === id);
+  const storedEntries: readonly JsonObject[] = [installation[name] ?? []].flat();
+  const stored = storedEntries.find((one) => idField === null || one[idField] === id);
   const fields = valueFields
-    .map((field) => ({
-      field,
-      before: String(getJsonField(stored, field) ?? '-'),
-      after: String(wanted[field] ?? '-'),
-    }))
+    .map((field) => ({ field, before: String(stored?.[field] ?? '-'), after: String(wanted[field] ?? '-') }))
     .filter(({ before, after }) => before !== after);
   if (name === 'limits') assume.limits.push(id);
   const quota = Number(wanted.tasks ?? Infinity);
-  const followsTasks = name === 'quotas' && quota < Number(getJsonField(stored, 'tasks') ?? Infinity);
+  const followsTasks = name === 'quotas' && quota < Number(stored?.tasks ?? Infinity);
   if (name === 'quotas' && !followsTasks) raisedQuotas.set(id, quota);
   // An omitted setting would keep its value.
   const cleared = name === 'retention' ? Object.fromEntries(fields.map(({ field }) => [field, null])) : {};
+  const body = JSON.stringify({ ...cleared, ...wanted });
   const difference = stored === undefined ? 'created' : 'changed';
   return {
     section: name,
@@ -114,7 +109,7 @@ function planOperation(
     result: fields.length === 0 ? 'unchanged' : difference,
     fields,
     namespace: null,
-    request: { method: 'POST', path: `/v1/cluster/${operation}`, body: JSON.stringify({ ...cleared, ...wanted }) },
+    request: { route, method: 'POST', path: `/v1/cluster/${operation}`, body },
     followsTasks,
   };
 }
@@ -140,18 +135,19 @@ async function planCalendar(
   if (notList !== undefined) return `${notList} must be a list`;
   const client = createApiClient({ ...root, namespace });
   const path = `/v1/calendars/${name}`;
-  const request = { method: 'PUT', path: `${path}?keep_past=true`, body: JSON.stringify(content) } as const;
+  const body = JSON.stringify(content);
+  const request = { route: 'setCalendar', method: 'PUT', path: `${path}?keep_past=true`, body } as const;
   const dryRun = await client.send({ ...request, path: `${request.path}&dry_run=true`, expectedField: 'changed' });
   // The line in the message refers to the request body, not to the file.
   if (!dryRun.ok) return dryRun.code === 'validation_failed' ? dryRun.message.replaceAll(' in line 1', '') : dryRun;
   const title = `calendar ${qualifyCalendarName(namespace ?? undefined, name)}`;
   const change = { section: 'calendars', title, fields: [], namespace, request, followsTasks: false };
-  if (getJsonField(dryRun.json, 'changed') !== true) return { ...change, result: 'unchanged' };
-  const stored = await client.send({ method: 'GET', path, expectedField: 'days' });
+  const { changed, days = [], workdays = [], moved_runs } = dryRun.json;
+  if (!changed) return { ...change, result: 'unchanged' };
+  const stored = await client.send({ route: 'getCalendar', method: 'GET', path, expectedField: 'days' });
   if (!stored.ok && stored.code !== 'calendar_not_found') return stored;
-  const [days, workdays] = ['days', 'workdays'].map((field) => getArrayField(dryRun.json, field));
   assume.calendars.push({ name, ...(namespace === null ? {} : { namespace }), days, workdays });
   // Without a calendar of its own, a namespace gets the global one of that name.
-  const exists = stored.ok && getJsonField(stored.json, 'namespace') === namespace;
-  return { ...change, result: exists ? 'changed' : 'created', movedRuns: getJsonField(dryRun.json, 'moved_runs') };
+  const exists = stored.ok && stored.json.namespace === namespace;
+  return { ...change, result: exists ? 'changed' : 'created', movedRuns: moved_runs };
 }

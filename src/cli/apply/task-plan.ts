@@ -111,7 +111,7 @@ export async function executeTaskPlan(
   if (expected.isDryRun) return ok(expected);
   for (const { from, to } of renamed) {
     const body = JSON.stringify({ key: to.task.key });
-    const response = await client.send({ method: 'PATCH', path: buildTaskPath(from.id), body });
+    const response = await client.send({ route: 'updateTask', method: 'PATCH', path: buildTaskPath(from.id), body });
     if (!response.ok) return refused(printFailure(terminal, response, `task ${escapeControlCharacters(from.key)}`));
   }
   const applyResult = await sendTaskBatches(
@@ -128,7 +128,7 @@ export async function executeTaskPlan(
     return refused(printApplyErrors(refusals, options, terminal, outcome));
   }
   for (const { id } of expected.cancelled) {
-    const response = await client.send({ method: 'DELETE', path: buildTaskPath(id) });
+    const response = await client.send({ route: 'deleteTask', method: 'DELETE', path: buildTaskPath(id) });
     if (!response.ok) return refused(printFailure(terminal, response, `task ${escapeControlCharacters(id)}`));
   }
   const retried = await sendTaskBatches(client, overQuota, { dryRun: false, terminal });

@@ -1,16 +1,17 @@
 import { type Command, Option } from 'commander';
 import { OPERATION_REQUESTS } from '../../cluster/admin/operations/catalog.ts';
 import type { RequestField } from '../../cluster/admin/operations/definition.ts';
+import type { RouteId } from '../../http/response-types.ts';
 import { TRACE_PAGE_RECORDS_MAX } from '../../observability/limits.ts';
-import { formatTable } from '../../text/table.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import type { EndRecord } from '../../trace/format.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, createPeerClient } from '../client/api-client.ts';
+import type { ReceivedFrom } from '../client/received.ts';
 import { addServerOptions, openClient, printFailure, type ServerOptions } from '../client/server-options.ts';
-import { getJsonField, getStringField } from '../client/task-responses.ts';
+import { printResponse, showResponse } from '../client/show-response.ts';
+import { formatAudit, formatClusterStatus, formatHistory, formatMembers } from './cluster-views.ts';
 import type { InitOptions } from './init.ts';
-import { formatProblem } from './status.ts';
 
 const collect = (value: string, previous: readonly string[] = []): readonly string[] => [...previous, value];
 
@@ -46,17 +47,30 @@ export function addClusterCommands(program: Command, run: ActionRunner): void {
       run((context) => runAdminOperation(name, buildInput(argument, options), options, context));
   const actionWithoutInput = (name: string) => async (options: ClusterOptions) =>
     run((context) => runAdminOperation(name, {}, options, context));
+  const show =
+    <Id extends RouteId>(
+      route: Id,
+      path: string,
+      format: (body: ReceivedFrom<Id>, width?: number) => readonly string[],
+    ) =>
+    (options: ClusterOptions) =>
+      run((context) =>
+        showResponse({ route, method: 'GET', path }, options, context, (body) => format(body, context.terminal.width)),
+      );
 
-  for (const [name, description] of [
-    ['status', 'show the state of the cluster, as seen by the node that you connect to'],
-    ['members', 'list the members; only the leader knows their replication lag'],
-    ['audit', 'list the operations that were requested and their outcomes, newest first'],
-    ['history', 'list cluster events and their causes: leader changes, nodes, membership, operations'],
-  ] as const) {
-    addSubcommand(name, description).action((options: ClusterOptions) =>
-      run((context) => showCluster(name, options, context)),
-    );
-  }
+  addSubcommand('status', 'show the state of the cluster, as seen by the node that you connect to').action(
+    show('readCluster', '/v1/cluster', formatClusterStatus),
+  );
+  addSubcommand('members', 'list the members; only the leader knows their replication lag').action(
+    show('membersCluster', '/v1/cluster/members', formatMembers),
+  );
+  addSubcommand('audit', 'list the operations that were requested and their outcomes, newest first').action(
+    show('auditCluster', '/v1/cluster/audit', formatAudit),
+  );
+  addSubcommand(
+    'history',
+    'list cluster events and their causes: leader changes, nodes, membership, operations',
+  ).action(show('historyCluster', '/v1/cluster/history', formatHistory));
 
   for (const { name, help, fields = {} } of OPERATION_REQUESTS) {
     const command = addSubcommand(name, help);
@@ -155,27 +169,25 @@ export async function runAdminOperation(
   const client = await openClientForNode(options, context);
   if (typeof client === 'number') return client;
   const body = JSON.stringify({ ...input, ...(options.node === undefined ? {} : { node_id: options.node }) });
-  const response = await client.send({ method: 'POST', path: `/v1/cluster/${operation}`, body });
+  // All operations that report `changed` and `warning` share the schema of this route. Other fields are only listed.
+  const response = await client.send({ route: 'pauseCluster', method: 'POST', path: `/v1/cluster/${operation}`, body });
   if (!response.ok) {
     const isRestoreWithoutNode = operation === 'restore' && response.exit !== EXIT_CODES.refused;
     return printFailure(terminal, isRestoreWithoutNode ? { ...response, message: OFFLINE_RESTORE_HELP } : response);
   }
-  if (options.json === true) terminal.out(response.text.trimEnd());
-  else terminal.out(formatOperationResult(operation, response.json));
-  const warning = getStringField(response.json, 'warning');
-  if (warning !== '') terminal.err(`xcron: ${escapeControlCharacters(warning)}`);
+  printResponse(terminal, response, options, (result) => [formatOperationResult(operation, result)]);
+  const { warning } = response.json;
+  if (warning) terminal.err(`xcron: ${escapeControlCharacters(warning)}`);
   return EXIT_CODES.done;
 }
 
-function formatOperationResult(operation: string, json: unknown): string {
-  if (getJsonField(json, 'changed') === false) return `${operation}: nothing to change`;
-  const results = Object.entries((json ?? {}) as Readonly<Record<string, unknown>>)
-    .filter(([name]) => name !== 'changed' && name !== 'warning')
-    .map(
-      ([name, value]) =>
-        `${name}=${escapeControlCharacters(typeof value === 'string' ? value : JSON.stringify(value))}`,
-    );
-  return [`${operation}: done`, ...results].join('  ');
+function formatOperationResult(operation: string, result: ReceivedFrom<'pauseCluster'>): string {
+  const { changed, warning: _, ...others } = result;
+  if (changed === false) return `${operation}: nothing to change`;
+  const fields = Object.entries(others).map(
+    ([name, value]) => `${name}=${typeof value === 'string' ? value : JSON.stringify(value)}`,
+  );
+  return [`${operation}: done`, ...fields].join('  ');
 }
 
 /**
@@ -187,14 +199,11 @@ async function openClientForNode(options: ClusterOptions, context: CommandContex
   if (client === null) return EXIT_CODES.usage;
   if (options.node === undefined) return client;
   const { terminal } = context;
-  const status = await client.send({ method: 'GET', path: '/v1/cluster' });
+  const status = await client.send({ route: 'readCluster', method: 'GET', path: '/v1/cluster' });
   if (!status.ok) return printFailure(terminal, status);
-  if (getStringField(status.json, 'node_id') === options.node) return client;
-  const members = getJsonField(status.json, 'members');
-  const wanted = (Array.isArray(members) ? members : []).find(
-    (item) => getStringField(item, 'node_id') === options.node,
-  );
-  const url = getStringField(wanted, 'http_url');
+  if (status.json.node_id === options.node) return client;
+  const wanted = status.json.members?.find(({ node_id }) => node_id === options.node);
+  const url = wanted?.http_url ?? '';
   const peerClient = createPeerClient(client, url);
   if (peerClient !== null) return peerClient;
   const downgradeReason = `is at ${escapeControlCharacters(url)}, and a request made through https is not forwarded unencrypted`;
@@ -206,146 +215,6 @@ async function openClientForNode(options: ClusterOptions, context: CommandContex
   return EXIT_CODES.refused;
 }
 
-const PATHS = {
-  status: '/v1/cluster',
-  members: '/v1/cluster/members',
-  audit: '/v1/cluster/audit',
-  history: '/v1/cluster/history',
-} as const;
-
-async function showCluster(
-  view: keyof typeof PATHS,
-  options: ClusterOptions,
-  context: CommandContext,
-): Promise<ExitCode> {
-  const { terminal } = context;
-  const client = openClient(options, context);
-  if (client === null) return EXIT_CODES.usage;
-  const response = await client.send({ method: 'GET', path: PATHS[view] });
-  if (!response.ok) return printFailure(terminal, response);
-  if (options.json === true) terminal.out(response.text.trimEnd());
-  else for (const line of formatView(view, response.json, terminal.width)) terminal.out(line);
-  return EXIT_CODES.done;
-}
-
-function formatView(view: keyof typeof PATHS, json: unknown, width?: number): readonly string[] {
-  switch (view) {
-    case 'status':
-      return [
-        ...formatStatusSummary(json),
-        ...toArray(getJsonField(json, 'problems')).map(formatProblem),
-        ...formatRetention(getJsonField(json, 'retention')),
-        '',
-        ...formatMemberTable(getJsonField(json, 'members'), width),
-        ...formatLimitTable(getJsonField(json, 'limits'), width),
-        ...formatJobPauseTable(getJsonField(json, 'paused_jobs'), width),
-      ];
-    case 'members':
-      return formatMemberTable(getJsonField(json, 'items'), width);
-    case 'audit':
-      return formatAuditTable(getJsonField(json, 'items'), width);
-    case 'history':
-      return formatHistoryTable(getJsonField(json, 'items'), width);
-  }
-}
-
-function formatStatusSummary(json: unknown): readonly string[] {
-  const formatField = (name: string): string => escapeControlCharacters(getStringField(json, name)) || '-';
-  const reason = getStringField(json, 'reason');
-  return [
-    `cluster ${formatField('cluster_id')}, seen by ${formatField('node_id')}: ${formatField('role')} in term ${formatField('term')}, leader ${formatField('leader_id')}`,
-    `committed to entry ${formatField('commit_index')}, applied to entry ${formatField('applied_index')}; scheduling ${formatField('scheduling')}`,
-    getJsonField(json, 'ready') === true
-      ? 'ready'
-      : `not ready: ${reason === '' ? formatField('state') : escapeControlCharacters(reason)}`,
-    ...toArray(getJsonField(json, 'warnings')).map((text) => `warning: ${escapeControlCharacters(String(text))}`),
-  ];
-}
-
-/** Older nodes do not report their retention settings. */
-function formatRetention(json: unknown): readonly string[] {
-  if (json == null) return [];
-  const age = getJsonField(json, 'age') === null ? '' : ` for up to ${formatCell(json, 'age')}`;
-  const jobs =
-    getJsonField(json, 'finished_jobs') == null ? '' : `, finished jobs ${formatCell(json, 'finished_jobs')}`;
-  return [
-    `retention: ${formatCell(json, 'runs')} runs per task${age}, dead letters ${formatCell(json, 'dead_letters')}, finished tasks ${formatCell(json, 'finished_tasks')}${jobs}`,
-  ];
-}
-
-const toArray = (items: unknown): readonly unknown[] => (Array.isArray(items) ? items : []);
-const formatCell = (json: unknown, name: string): string => escapeControlCharacters(getStringField(json, name)) || '-';
-
-function formatMemberTable(items: unknown, width?: number): readonly string[] {
-  const rows = toArray(items).map((item) => [
-    formatCell(item, 'node_id'),
-    formatCell(item, 'kind'),
-    formatCell(item, 'role'),
-    getJsonField(item, 'alive') === true ? 'yes' : 'no',
-    getJsonField(item, 'drained') === true ? 'yes' : 'no',
-    formatCell(item, 'match_index'),
-    formatCell(item, 'lag_ms'),
-    formatCell(item, 'http_url'),
-    formatCell(item, 'instance'),
-  ]);
-  return formatTable(['NODE', 'KIND', 'ROLE', 'ALIVE', 'DRAINED', 'MATCH', 'LAG_MS', 'HTTP', 'INSTANCE'], rows, width, [
-    'INSTANCE',
-    'MATCH',
-  ]);
-}
-
-/** Formats the table of named limits. Returns no lines if there are no limits. */
-function formatLimitTable(limits: unknown, width?: number): readonly string[] {
-  const rows = Object.entries(limits ?? {}).map(([name, limit]) => [
-    escapeControlCharacters(name),
-    formatCell(limit, 'concurrency'),
-    formatCell(limit, 'rate'),
-  ]);
-  return rows.length === 0 ? [] : ['', ...formatTable(['LIMIT', 'CONCURRENCY', 'RATE'], rows, width)];
-}
-
-function formatJobPauseTable(pauses: unknown, width?: number): readonly string[] {
-  const rows = toArray(pauses).map((pause) => [
-    getJsonField(pause, 'job') === null ? '(all)' : formatCell(pause, 'job'),
-    formatCell(pause, 'app'),
-    formatCell(pause, 'namespace'),
-  ]);
-  return rows.length === 0 ? [] : ['', ...formatTable(['PAUSED JOB', 'APP', 'NAMESPACE'], rows, width)];
-}
-
-function formatAuditTable(items: unknown, width?: number): readonly string[] {
-  const rows = toArray(items).map((item) => [
-    formatCell(item, 'at'),
-    formatCell(item, 'by'),
-    formatCell(item, 'operation'),
-    formatAuditOutcome(item),
-    escapeControlCharacters(JSON.stringify(getJsonField(item, 'details') ?? {})),
-  ]);
-  return formatTable(['AT', 'BY', 'OPERATION', 'OUTCOME', 'DETAILS'], rows, width);
-}
-
-function formatHistoryTable(items: unknown, width?: number): readonly string[] {
-  const rows = toArray(items).map((item) => {
-    const repetitions =
-      Number(getJsonField(item, 'times')) > 1
-        ? `${formatCell(item, 'times')} times since ${formatCell(item, 'first_at')}`
-        : '';
-    return [
-      formatCell(item, 'at'),
-      formatCell(item, 'what'),
-      [escapeControlCharacters(getStringField(item, 'why')), repetitions].filter(Boolean).join('; '),
-    ];
-  });
-  return formatTable(['AT', 'EVENT', 'CAUSE OR OUTCOME'], rows, width);
-}
-
-function formatAuditOutcome(record: unknown): string {
-  const outcome = getStringField(record, 'outcome');
-  const reason = getStringField(record, 'reason');
-  if (outcome === '') return 'unknown';
-  return escapeControlCharacters(reason === '' ? outcome : `${outcome}: ${reason}`);
-}
-
 /** Prints the entire recorded trace, page by page, in the format of the simulator's `--trace` output. */
 async function showTrace(options: ClusterOptions, context: CommandContext): Promise<ExitCode> {
   const { terminal } = context;
@@ -355,24 +224,23 @@ async function showTrace(options: ClusterOptions, context: CommandContext): Prom
   let lines = 0;
   for (let until = 1; after < until; ) {
     const response = await client.send({
+      route: 'readTraceCluster',
       method: 'GET',
       path: `/v1/cluster/read-trace?after=${after}&limit=${TRACE_PAGE_RECORDS_MAX}`,
     });
     if (!response.ok) return printFailure(terminal, response);
-    const items = toArray(getJsonField(response.json, 'items'));
-    const dropped = getJsonField(response.json, 'dropped');
+    const { items = [], on, header, newest = 0, dropped } = response.json;
     if (after === 0) {
-      if (items.length === 0 && getJsonField(response.json, 'on') !== true)
-        terminal.err('no trace is recorded: "xcron cluster trace on" starts one');
-      terminal.out(JSON.stringify(getJsonField(response.json, 'header')));
+      if (items.length === 0 && !on) terminal.err('no trace is recorded: "xcron cluster trace on" starts one');
+      terminal.out(JSON.stringify(header));
       // Records that are added while this command runs are omitted. Otherwise the trace would never end, because
       // reading it adds records.
-      until = Number(getJsonField(response.json, 'newest'));
-    } else if (dropped !== 0) terminal.err(`xcron: ${String(dropped)} lines were dropped before they could be read`);
+      until = newest;
+    } else if (dropped !== 0) terminal.err(`xcron: ${dropped} lines were dropped before they could be read`);
     for (const line of items) terminal.out(JSON.stringify(line));
     if (items.length === 0 || terminal.stdoutClosed.aborted) break;
     lines += items.length;
-    after = Number(getJsonField(items.at(-1), 'line'));
+    after = items.at(-1)?.line ?? until;
   }
   terminal.out(JSON.stringify({ what: 'end', lines } satisfies EndRecord));
   return EXIT_CODES.done;

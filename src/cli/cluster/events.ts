@@ -12,7 +12,7 @@ import {
   printUsageError,
   type ServerOptions,
 } from '../client/server-options.ts';
-import { getJsonField, getStringField } from '../client/task-responses.ts';
+import { toQueryString } from '../client/task-requests.ts';
 import { waitForStopOrClosedPipe } from '../process-exit.ts';
 
 export function addEventsCommand(program: Command, run: ActionRunner): void {
@@ -76,30 +76,25 @@ const ID_CHARS = 18;
 /** The placeholder for Raft events, which have no timestamp. */
 const NO_TIME = '-'.padEnd(24);
 
-/** Formats an event as one human-readable line: time, kind, task and the remaining fields. */
-function formatEventLine(data: string): string {
-  const event: unknown = JSON.parse(data);
-  const at = getStringField(event, 'at');
-  const columns = [
-    at === '' ? NO_TIME : escapeControlCharacters(at),
-    escapeControlCharacters(getStringField(event, 'kind')).padEnd(KIND_CHARS),
-    (escapeControlCharacters(getStringField(event, 'task_id')) || '-').padEnd(ID_CHARS),
-    ...formatEventDetails(event),
-  ];
-  return columns.join('  ').trimEnd();
+/** The event stream is text, so its events have no response schema. */
+interface EventColumns {
+  readonly at?: string | null;
+  readonly kind?: string;
+  readonly task_id?: string | null;
 }
 
-function formatEventDetails(event: unknown): readonly string[] {
-  if (typeof event !== 'object' || event === null) return [];
-  return Object.keys(event)
-    .filter((name) => !OMITTED_DETAIL_FIELDS.has(name))
-    .map((name) => [name, getJsonField(event, name)] as const)
-    .filter(([, value]) => value !== null && !(Array.isArray(value) && value.length === 0))
-    .map(
-      ([name, value]) =>
-        `${escapeControlCharacters(name)}=${escapeControlCharacters(typeof value === 'string' ? value : JSON.stringify(value))}`,
-    );
+/** Formats an event as one human-readable line: time, kind, task and the remaining fields. */
+function formatEventLine(data: string): string {
+  const event: EventColumns = JSON.parse(data);
+  const details = Object.entries(event)
+    .filter(([name, value]) => !OMITTED_DETAIL_FIELDS.has(name) && !isEmpty(value))
+    .map(([name, value]) => `${name}=${typeof value === 'string' ? value : JSON.stringify(value)}`);
+  const kind = (event.kind ?? '').padEnd(KIND_CHARS);
+  const taskId = (event.task_id || '-').padEnd(ID_CHARS);
+  return escapeControlCharacters([event.at || NO_TIME, kind, taskId, ...details].join('  ')).trimEnd();
 }
+
+const isEmpty = (value: unknown): boolean => value === null || (Array.isArray(value) && value.length === 0);
 
 /**
  * Options for tailing the events of a cluster. If a node stops or the connection breaks, the stream resumes at the next
@@ -141,7 +136,8 @@ async function tailEvents(options: TailOptions): Promise<ApiFailure | null> {
   let consecutiveFailures = 0;
   while (!signal.aborted) {
     const client = servers.current;
-    const opened = await client.open(eventsPath(options.query, lastId), signal);
+    const path = `/v1/events${toQueryString({ ...options.query, after: lastId ?? undefined })}`;
+    const opened = await client.open(path, signal);
     if (signal.aborted) return null;
     if (opened.ok) {
       if (hasConnected) onConnectionMessage(`resuming at ${client.server}`);
@@ -163,14 +159,6 @@ async function tailEvents(options: TailOptions): Promise<ApiFailure | null> {
     servers.next();
   }
   return null;
-}
-
-function eventsPath(query: TailOptions['query'], after: string | null): string {
-  const params = new URLSearchParams();
-  for (const [name, value] of Object.entries({ ...query, after: after ?? undefined })) {
-    if (value !== undefined) params.set(name, value);
-  }
-  return params.size === 0 ? '/v1/events' : `/v1/events?${params}`;
 }
 
 /** Reads until the stream ends or breaks. Resolves to the event id after which to resume. */
@@ -229,11 +217,9 @@ export class FailoverServerList {
 
   /** Adds newly reported members to the list. Returns whether the URLs of all members are known. */
   async #discover(client: ApiClient): Promise<boolean> {
-    const response = await client.send({ method: 'GET', path: '/v1/cluster' });
-    const members = response.ok ? getJsonField(response.json, 'members') : null;
-    const urls = Array.isArray(members)
-      ? members.map((one) => getStringField(one, 'http_url').replace(/\/+$/, ''))
-      : [];
+    const response = await client.send({ route: 'readCluster', method: 'GET', path: '/v1/cluster' });
+    if (!response.ok) return false;
+    const urls = (response.json.members ?? []).map(({ http_url }) => (http_url ?? '').replace(/\/+$/, ''));
     const newUrls = urls.filter((url) => !this.#clients.some(({ server }) => server === url));
     this.#clients = [...this.#clients, ...newUrls.flatMap((url) => createPeerClient(this.#seed, url) ?? [])];
     return urls.length > 0 && urls.every((url) => url !== '');

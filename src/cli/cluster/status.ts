@@ -1,21 +1,18 @@
 import type { Command } from 'commander';
-import type { HealthReport } from '../../client/responses.ts';
 import { HEALTH_STATES } from '../../tasks/health/health-states.ts';
 import { formatIncident } from '../../tasks/health/incident-title.ts';
-import { formatTable } from '../../text/table.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
-import {
-  addTaskServerOptions,
-  type OutputOptions,
-  openClient,
-  printFailure,
-  printJson,
-} from '../client/server-options.ts';
+import type { ReceivedFrom } from '../client/received.ts';
+import { addTaskServerOptions, type OutputOptions, openClient, printFailure } from '../client/server-options.ts';
+import { formatCells, printResponse } from '../client/show-response.ts';
 import { toQueryString } from '../client/task-requests.ts';
-import { getStringField } from '../client/task-responses.ts';
 import type { Terminal } from '../terminal.ts';
+import { formatProblem } from './cluster-views.ts';
+
+type HealthReport = ReceivedFrom<'readHealth'>;
+type Incident = NonNullable<HealthReport['incidents']>[number];
 
 export function addStatusCommand(program: Command, run: ActionRunner): void {
   addTaskServerOptions(program.command('status'))
@@ -29,39 +26,46 @@ async function showStatus(options: OutputOptions, context: CommandContext): Prom
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
   const path = `/v1/health${toQueryString({ namespace: client.namespace ?? undefined })}`;
-  const response = await client.send({ method: 'GET', path, expectedField: 'incidents' });
+  const response = await client.send({ route: 'readHealth', method: 'GET', path, expectedField: 'incidents' });
   if (!response.ok) {
     const code = printFailure(terminal, response);
     if (code === EXIT_CODES.unavailable && response.retryAfterMs !== null) await printUnreadyReason(client, terminal);
     return code;
   }
-  const report = response.json as HealthReport;
-  const { problems = [] } = report;
-  if (options.json === true) printJson(terminal, response);
-  else for (const line of [...problems.map(formatProblem), ...formatStatus(report, terminal.width)]) terminal.out(line);
-  if (report.truncated)
+  const { incidents = [], problems = [], truncated } = response.json;
+  printResponse(terminal, response, options, (report) => [
+    ...problems.map(formatProblem),
+    ...formatStatus(report, terminal.width),
+  ]);
+  if (truncated)
     terminal.err('The cluster has too many unhealthy tasks to read them all, so their counts are lower bounds.');
-  if (report.incidents.length + problems.length > 0) return EXIT_CODES.checkFailed;
-  return report.truncated ? EXIT_CODES.unknown : EXIT_CODES.done;
+  if (incidents.length + problems.length > 0) return EXIT_CODES.checkFailed;
+  return truncated ? EXIT_CODES.unknown : EXIT_CODES.done;
 }
 
 /** Only the node's own status distinguishes a cluster without a leader from a node that is not a member. */
 async function printUnreadyReason(client: ApiClient, terminal: Terminal): Promise<void> {
-  const response = await client.send({ method: 'GET', path: '/v1/cluster' });
+  const response = await client.send({ route: 'readCluster', method: 'GET', path: '/v1/cluster' });
   if (!response.ok) return;
-  const reason = getStringField(response.json, 'reason');
-  if (reason === '') return;
-  terminal.err(escapeControlCharacters(`${getStringField(response.json, 'node_id')} is not ready: ${reason}`));
+  const { node_id = '', reason } = response.json;
+  if (reason) terminal.err(escapeControlCharacters(`${node_id} is not ready: ${reason}`));
 }
 
-export const formatProblem = (json: unknown): string =>
-  escapeControlCharacters(`problem since ${getStringField(json, 'since')}: ${getStringField(json, 'text')}`);
-
-function formatStatus({ tasks, incidents, truncated }: HealthReport, width?: number): readonly string[] {
-  const counts = `Tasks: ${HEALTH_STATES.map((state) => `${tasks[state]} ${state}`).join(' · ')}`;
+function formatStatus({ tasks = {}, incidents = [], truncated }: HealthReport, width?: number): readonly string[] {
+  const counts = `Tasks: ${HEALTH_STATES.map((state) => `${tasks[state] ?? '-'} ${state}`).join(' · ')}`;
   if (incidents.length === 0) return truncated ? [counts] : ['No incidents.', counts];
-  const rows = incidents.map((one) =>
-    [one.health, formatIncident(one), `${one.task_count}`, `${one.queued}`, one.since].map(escapeControlCharacters),
-  );
-  return [...formatTable(['HEALTH', 'INCIDENT', 'TASKS', 'QUEUED', 'SINCE'], rows, width), '', counts];
+  const rows = incidents.map((one) => [one.health, formatTitle(one), one.task_count, one.queued, one.since]);
+  return [...formatCells(['HEALTH', 'INCIDENT', 'TASKS', 'QUEUED', 'SINCE'], rows, width), '', counts];
+}
+
+function formatTitle(incident: Incident): string {
+  const { kind = 'queued', target = null, limit = null, cause = null, task_count = 0 } = incident;
+  const tasks = (incident.tasks ?? []).map(({ id = '', namespace = null, key = null, name = null }) => ({
+    id,
+    namespace,
+    key,
+    name,
+  }));
+  // A newer node may report a kind that has no title here.
+  return formatIncident({ ...incident, kind, target, limit, cause, task_count, tasks }) ?? kind;
 }

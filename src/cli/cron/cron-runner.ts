@@ -186,6 +186,7 @@ export class CronRunner {
     const { api, app } = this.#options;
     return this.#request('no line can start yet', this.#stopping.signal, async (context) => {
       const poll = await api.send({
+        route: 'pollReceiver',
         method: 'POST',
         path: `/v1/receivers/${app}/poll`,
         body: JSON.stringify({ id: crypto.randomUUID() }),

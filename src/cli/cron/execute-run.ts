@@ -2,6 +2,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { type Xcron, XcronError } from '../../client/client.ts';
 import type { JobResult } from '../../client/worker/worker-job.ts';
 import type { ReceivedRun } from '../../client/worker/worker-types.ts';
+import { formatScheduledExecutionId } from '../../tasks/execution.ts';
+import type { TaskId } from '../../tasks/task.ts';
 import { OBSERVATION_INTERVAL_MS } from './agreement.ts';
 import type { LineExecutor } from './line-executor.ts';
 import { REMOVED_TAG } from './line-schedules.ts';
@@ -18,7 +20,7 @@ export function executeRun(
   client: Xcron,
 ): Promise<JobResult> {
   // As on the node, `overlap` does not hold back a manual run.
-  const appliesOverlap = run.id === `${run.taskId}-${run.scheduledAt.getTime()}`;
+  const appliesOverlap = isScheduledRun(run);
   if ((line.settings.attempts ?? 1) > 1) return executor.execute(line, { cancelled: run.signal, appliesOverlap });
   const cancel = new AbortController();
   const finished = new AbortController();
@@ -34,6 +36,13 @@ export function executeRun(
   });
   return Promise.race([result, lost]);
 }
+
+/**
+ * A poll does not report what triggered a run. Only its id does: that of a scheduled run ends with the scheduled time,
+ * and that of a manual run with its number. The ids are released, because targets receive them as `webhook-id`.
+ */
+const isScheduledRun = ({ id, taskId, scheduledAt }: ReceivedRun): boolean =>
+  id === formatScheduledExecutionId(taskId as TaskId, scheduledAt.getTime());
 
 /** Returns false if no node responds. The task of a removed line is cancelled without an intent to end its commands. */
 async function isCancelled({ id, taskId }: ReceivedRun, client: Xcron): Promise<boolean> {

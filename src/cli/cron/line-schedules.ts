@@ -40,7 +40,7 @@ function toTask(app: string, line: CronLine, timezone: string, isOutdated: boole
     overlap,
     misfire: misfire ?? (isOutdated ? 'skip' : 'latest'),
     ...(!isOutdated && misfire === undefined && { start_within: START_WITHIN }),
-    ...(!isOutdated && { description: keepEnd(escapeControlCharacters(location), DESCRIPTION_CHARS_MAX) }),
+    ...(!isOutdated && { description: toDescription(location) }),
     deadline: serializeDuration(Math.min(deadline + DEADLINE_MARGIN_MS, JOB_DEADLINE_MAX_MS)),
     ...(delayMs > 0 && { jitter: serializeDuration(delayMs) }),
   };
@@ -105,8 +105,18 @@ export async function syncSchedules(
   return isAccepted;
 }
 
-const isFromFile = ({ description }: Task, path: string): boolean =>
-  description != null && escapeControlCharacters(path).endsWith(description.replace(/^…|:\d+$/g, ''));
+/** The location of a line, `PATH:LINE`. One that is too long loses its beginning, which `…` replaces. */
+const toDescription = (location: string): string => keepEnd(escapeControlCharacters(location), DESCRIPTION_CHARS_MAX);
+
+/**
+ * A task stores its file only in its description, so this reverses `toDescription` as far as possible. If the end of
+ * the path matches another file too, the task is only pruned later, once that file is usable again.
+ */
+function isFromFile({ description }: Task, path: string): boolean {
+  if (description == null) return false;
+  const pathEnd = description.replace(/^…/, '').replace(/:\d+$/, '');
+  return escapeControlCharacters(path).endsWith(pathEnd);
+}
 
 const isUnsupportedField = (error: unknown): boolean =>
   error instanceof XcronError &&

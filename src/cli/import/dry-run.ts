@@ -34,7 +34,7 @@ export function dryRunImport(
   const nowMs = Date.now();
   for (const line of lines) {
     const { schedule } = line.job;
-    const zone = line.timezone ?? (found.get(line)?.timezone || 'UTC');
+    const zone = line.timezone ?? (found.get(line)?.item.timezone || 'UTC');
     const parsed = parseSchedule(schedule, { timezone: zone, dst: line.dst, nowMs, seed: line.key });
     if (parsed.ok) {
       const needsTaskId = dependsOnTaskId(parsed.value);

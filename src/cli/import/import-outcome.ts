@@ -199,7 +199,7 @@ const describeSimilarTasks = ({ plan, file }: ImportOutcome): readonly LineDiagn
   [...plan.similar].map(([{ line }, task]) => {
     const [set] = getTaskSetNames(task);
     const note = set === undefined ? '' : ` for the ${IMPORT_KIND_LABELS[file.kind].noun} "${set}"`;
-    const reason = `task ${task.id} runs this command at ${task.schedule}${note}, and keeps running. If this line replaces it: xcron task cancel ${task.id}`;
+    const reason = `task ${task.id} runs this command at ${task.job.schedule}${note}, and keeps running. If this line replaces it: xcron task cancel ${task.id}`;
     return { line, reason };
   });
 

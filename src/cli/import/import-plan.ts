@@ -1,16 +1,22 @@
 import type { ApiClient, ApiFailure } from '../client/api-client.ts';
-import { formatSetTag, getTaskSetNames, getTaskTags } from '../client/sets.ts';
+import { formatSetTag, getTaskSetNames } from '../client/sets.ts';
 import { ACTIVE_TASK_STATES, forEachTask, forEachTaskByKey } from '../client/task-requests.ts';
-import { getJsonField, readTask, type TaskView } from '../client/task-responses.ts';
+import type { ReceivedTask } from '../client/task-responses.ts';
+import { getJsonField } from '../client/task-responses.ts';
 import { extractImportedCommand, type ImportedJob } from './import-entry.ts';
 import { deriveTaskName, type ImportLine, serializeJob } from './import-requests.ts';
 
 /** An existing task that an import has created, or may have created. */
-export interface ImportedTask extends Omit<TaskView, 'tags'> {
+export interface ImportedTask {
+  readonly id: string;
+  /** Empty if the task has no key. */
+  readonly key: string;
+  readonly state: string;
+  readonly url: string;
   readonly job: ImportedJob;
   readonly tags: readonly string[];
   /** The raw task, as the node returned it. */
-  readonly item: unknown;
+  readonly item: ReceivedTask;
 }
 
 export interface ImportPlan {
@@ -159,10 +165,9 @@ async function fetchImportedTasks(
   return [...imported.values()];
 }
 
-function toImportedTask(item: unknown): ImportedTask {
-  const task = readTask(item);
-  const body = getJsonField(getJsonField(item, 'callback'), 'body');
+function toImportedTask(item: ReceivedTask): ImportedTask {
+  const { id = '', key, state = '', schedule = '', tags = [], callback: { url = '', body } = {} } = item;
   const stdin = getJsonField(body, 'stdin');
-  const job = { schedule: task.schedule, command: extractImportedCommand(body) };
-  return { ...task, tags: getTaskTags(item), item, job: typeof stdin === 'string' ? { ...job, stdin } : job };
+  const job = { schedule, command: extractImportedCommand(body), ...(typeof stdin === 'string' && { stdin }) };
+  return { id, key: key ?? '', state, url, job, tags, item };
 }

@@ -5,7 +5,7 @@ import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { DEFAULT_RETRY_POLICY } from '../../tasks/limits.ts';
 import { parseDuration, serializeDuration } from '../../text/duration.ts';
 import { shellQuote } from '../../text/shell-quote.ts';
-import { getJsonField, getStringField } from '../client/task-responses.ts';
+import type { ReceivedTask } from '../client/task-responses.ts';
 import { formatNameList } from '../terminal.ts';
 import { type ImportedTask, normalizeSchedule } from './import-plan.ts';
 import type { ImportLine } from './import-requests.ts';
@@ -27,83 +27,85 @@ interface TaskDrift {
  * Compares every field that the import sets, except for the key, the tags and the name, which do not affect behaviour.
  * Fields that only the task has were set by its owner, and are ignored.
  */
-export function findTaskDrift({ body, job, isPaused }: ImportLine, task: ImportedTask): readonly TaskDrift[] {
-  const changes: TaskDrift[] = [];
-  const requested: unknown = JSON.parse(body);
-  const compare = (
-    name: string,
-    current: string,
-    desired: string,
-    isSame = current === desired,
-    option = name,
-  ): void => {
-    if (isSame) return;
-    const description = current === '' ? `no ${name}` : `${name} ${current}`;
-    changes.push({ current: description, desired, option: `--${option.replaceAll('_', '-')} ${shellQuote(desired)}` });
-  };
+export function findTaskDrift({ body, isPaused }: ImportLine, { item: current }: ImportedTask): readonly TaskDrift[] {
+  // The fields of a create request have the same names and forms as those of a response.
+  const desired: ReceivedTask = JSON.parse(body);
+  return [
+    ...compareSchedules(current, desired),
+    ...compareAttempts(current, desired),
+    ...compareOtherFields(current, desired),
+    ...compareBodies(current.callback?.body, desired.callback?.body),
+    ...comparePause(current, isPaused),
+  ];
+}
 
-  const isSameSchedule = normalizeSchedule(job.schedule) === normalizeSchedule(task.schedule);
-  compare('schedule', task.schedule, job.schedule, isSameSchedule);
-  const timezone = getStringField(requested, 'timezone');
-  const dst = getStringField(requested, 'dst');
+function toDrift(name: string, current: string, desired: string, option = name.replaceAll('_', '-')): TaskDrift {
+  const description = current === '' ? `no ${name}` : `${name} ${current}`;
+  return { current: description, desired, option: `--${option} ${shellQuote(desired)}` };
+}
+
+function compareSchedules(current: ReceivedTask, { schedule = '', timezone, dst }: ReceivedTask): readonly TaskDrift[] {
+  const drift: TaskDrift[] = [];
+  const currentSchedule = current.schedule ?? '';
+  if (normalizeSchedule(schedule) !== normalizeSchedule(currentSchedule))
+    drift.push(toDrift('schedule', currentSchedule, schedule));
   // An interval has neither a time zone nor a DST policy, and a schedule with a zone prefix uses that zone.
-  if (timezone !== '' && task.timezone !== '' && !/^(?:CRON_)?TZ=/.test(job.schedule))
-    compare('timezone', task.timezone, timezone, isSameZone(timezone, task.timezone));
-  if (dst !== '' && getStringField(task.item, 'dst') !== '') compare('dst', getStringField(task.item, 'dst'), dst);
-  // Earlier releases imported backoffLimit: 0 as one attempt, which does not wait for a target that is down.
-  const hasSingleAttempt = getStringField(getJsonField(task.item, 'retry'), 'attempts') === '1';
-  const attempts =
-    hasSingleAttempt && getStringField(requested, 'delivery') === 'at_most_once'
-      ? String(DEFAULT_RETRY_POLICY.attempts)
-      : getStringField(getJsonField(requested, 'retry'), 'attempts');
-  if (attempts !== '')
-    compare(
-      'attempts',
-      getStringField(getJsonField(task.item, 'retry'), 'attempts'),
-      attempts,
-      undefined,
-      'retry-attempts',
-    );
-  for (const [name, field] of TASK_FIELD_ENTRIES) {
-    const given = getJsonField(requested, name);
-    const existing = getJsonField(task.item, name);
-    // An older node does not return all fields.
-    if (given === undefined || given === null || existing === undefined) continue;
-    const read = field.read(given, NO_CHECKS);
-    compare(name, formatFieldValue(existing), formatFieldValue(read.ok ? field.show(read.value ?? undefined) : given));
-  }
+  const hasZonePrefix = /^(?:CRON_)?TZ=/.test(schedule);
+  if (timezone && current.timezone && !hasZonePrefix && !isSameZone(timezone, current.timezone))
+    drift.push(toDrift('timezone', current.timezone, timezone));
+  if (dst && current.dst && dst !== current.dst) drift.push(toDrift('dst', current.dst, dst));
+  return drift;
+}
 
-  const [desiredBody, currentBody] = [requested, task.item].map((one) =>
-    getJsonField(getJsonField(one, 'callback'), 'body'),
-  );
-  if (!isDeepStrictEqual(desiredBody, currentBody)) {
-    const names = Object.keys({ ...Object(currentBody), ...Object(desiredBody) });
-    const differingKeys = names.filter(
-      (name) => !isDeepStrictEqual(getJsonField(desiredBody, name), getJsonField(currentBody, name)),
-    );
-    const hasDifferingKeys = typeof currentBody === 'object' && differingKeys.length > 0;
-    const current = `a different ${hasDifferingKeys ? formatNameList(differingKeys) : 'body'}`;
-    changes.push({ current, desired: '', option: `--body ${shellQuote(JSON.stringify(desiredBody))}` });
-  }
-  if (isPaused !== null && isPaused !== (task.state === 'paused'))
-    changes.push({ current: isPaused ? 'not paused' : 'paused', desired: '', option: null });
-  return changes;
+function compareAttempts({ retry }: ReceivedTask, desired: ReceivedTask): readonly TaskDrift[] {
+  // Earlier releases imported backoffLimit: 0 as one attempt, which does not wait for a target that is down.
+  const isEarlierImport = retry?.attempts === 1 && desired.delivery === 'at_most_once';
+  const attempts = isEarlierImport ? DEFAULT_RETRY_POLICY.attempts : desired.retry?.attempts;
+  if (attempts === undefined || attempts === retry?.attempts) return [];
+  return [toDrift('attempts', `${retry?.attempts ?? ''}`, `${attempts}`, 'retry-attempts')];
+}
+
+function compareOtherFields(current: ReceivedTask, desired: ReceivedTask): readonly TaskDrift[] {
+  return TASK_FIELD_ENTRIES.flatMap(([name, field]) => {
+    const given = desired[name];
+    // An older node does not return all fields.
+    if (given == null || current[name] === undefined) return [];
+    const read = field.read(given, NO_CHECKS);
+    const desiredText = formatFieldValue(read.ok ? field.show(read.value ?? undefined) : given);
+    const currentText = formatFieldValue(current[name]);
+    return currentText === desiredText ? [] : [toDrift(name, currentText, desiredText)];
+  });
+}
+
+function compareBodies(current: unknown, desired: unknown): readonly TaskDrift[] {
+  if (isDeepStrictEqual(current, desired)) return [];
+  const names = typeof current === 'object' ? findDifferingMembers(Object(current), Object(desired)) : [];
+  const description = `a different ${names.length > 0 ? formatNameList(names) : 'body'}`;
+  return [{ current: description, desired: '', option: `--body ${shellQuote(JSON.stringify(desired))}` }];
+}
+
+const findDifferingMembers = (one: Record<string, unknown>, other: Record<string, unknown>): readonly string[] =>
+  Object.keys({ ...one, ...other }).filter((name) => !isDeepStrictEqual(one[name], other[name]));
+
+function comparePause({ state }: ReceivedTask, isPaused: boolean | null): readonly TaskDrift[] {
+  if (isPaused === null || isPaused === (state === 'paused')) return [];
+  return [{ current: isPaused ? 'not paused' : 'paused', desired: '', option: null }];
 }
 
 /** Describes a different retry backoff, which only the HTTP API can change. */
 export function describeBackoffDrift({ body }: ImportLine, { id, item }: ImportedTask): readonly string[] {
-  const desired = getJsonField(JSON.parse(body), 'retry');
-  const current = getJsonField(item, 'retry');
-  const format = (retry: unknown): string =>
-    ['backoff', 'backoff_max']
-      .map((name) => serializeDuration(parseDuration(getStringField(retry, name)) ?? 0))
-      .join(' to ');
-  if (desired === undefined || getStringField(current, 'backoff') === '' || format(current) === format(desired))
-    return [];
+  const { retry }: ReceivedTask = JSON.parse(body);
+  if (retry === undefined || item.retry?.backoff === undefined) return [];
+  const current = formatBackoff(item.retry);
+  const desired = formatBackoff(retry);
+  if (current === desired) return [];
   return [
-    `the task exists, with a backoff from ${format(current)} instead of ${format(desired)}. To change that: PATCH /v1/tasks/${id} with ${JSON.stringify({ retry: desired })}`,
+    `the task exists, with a backoff from ${current} instead of ${desired}. To change that: PATCH /v1/tasks/${id} with ${JSON.stringify({ retry })}`,
   ];
 }
+
+const formatBackoff = ({ backoff = '', backoff_max = '' }: NonNullable<ReceivedTask['retry']>): string =>
+  [backoff, backoff_max].map((text) => serializeDuration(parseDuration(text) ?? 0)).join(' to ');
 
 /** Validation is the node's job. Here, both sides only need to be normalized in the same way. */
 const NO_CHECKS: FieldValidators = {

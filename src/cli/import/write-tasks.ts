@@ -43,11 +43,12 @@ export async function createImportedTasks(
     label: 'lines imported',
   }));
   const stopped = await forEachConcurrently(lines, async ({ line, body, key, isPaused }) => {
-    const request = { method: 'POST', path: '/v1/tasks', body, expectedField: 'id' } as const;
+    const request = { route: 'createTask', method: 'POST', path: '/v1/tasks', body, expectedField: 'id' } as const;
     const { response, mayHaveExecuted } = await sendWithRetries(client, request);
     if (response.ok || (response.code === 'key_taken' && mayHaveExecuted)) {
       const path = `${buildTaskPath(`key:${key}`)}/pause`;
-      const paused = isPaused ? (await sendWithRetries(client, { method: 'POST', path })).response : response;
+      const pause = { route: 'pauseTask', method: 'POST', path } as const;
+      const paused = isPaused ? (await sendWithRetries(client, pause)).response : response;
       if (isPaused && !paused.ok && paused.code !== 'task_paused')
         unknown.push({ line, reason: `the task was created, but not paused: ${paused.message}` });
       else {
@@ -92,7 +93,7 @@ export async function addTasksToSet(client: ApiClient, found: ImportPlan['found'
       tags: [...otherTags.filter((tag) => !isSetTag(tag)), ...sets],
       ...(key === '' ? { key: line.key } : {}),
     };
-    await client.send({ method: 'PATCH', path: buildTaskPath(id), body: JSON.stringify(changes) });
+    await client.send({ route: 'updateTask', method: 'PATCH', path: buildTaskPath(id), body: JSON.stringify(changes) });
     return null;
   });
 }
@@ -113,9 +114,10 @@ export async function pruneRemovedTasks(
     const body = JSON.stringify({
       tags: isShared ? tags.filter((tag) => tag !== setTag) : [...tags, LINE_REMOVED_TAG],
     });
-    const tagResponse = await client.send({ method: 'PATCH', path: buildTaskPath(id), body });
+    const path = buildTaskPath(id);
+    const tagResponse = await client.send({ route: 'updateTask', method: 'PATCH', path, body });
     const response =
-      isShared || !tagResponse.ok ? tagResponse : await client.send({ method: 'DELETE', path: buildTaskPath(id) });
+      isShared || !tagResponse.ok ? tagResponse : await client.send({ route: 'deleteTask', method: 'DELETE', path });
     if (!response.ok) return response;
     pending.delete(removed);
     return null;
