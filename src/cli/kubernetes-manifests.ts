@@ -1,7 +1,7 @@
 import { ok, type Result, refused } from '../base/result.ts';
 import { UNDECODABLE_MARKER } from '../text/text-encoding.ts';
 import { stripCodeFences } from './apply/pasted-yaml.ts';
-import { getJsonField, getStringField } from './client/task-responses.ts';
+import { getJsonField, getStringField } from './file-fields.ts';
 import { documentToValue, jsonToYaml, parseYamlText, type TextSyntaxError } from './yaml-parser.ts';
 
 /** A Kubernetes object, parsed from YAML or JSON. */

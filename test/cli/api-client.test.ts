@@ -22,11 +22,11 @@ test('a command that computes for longer than the keep-alive timeout sends its n
   t.after(() => server.close().closeAllConnections());
   const client = createApiClient({ server: `http://127.0.0.1:${server.address().port}`, token: null, namespace: null });
 
-  assert.equal((await client.send({ method: 'POST', path: '/', body: '{}' })).ok, true);
+  assert.equal((await client.send({ route: 'createTask', method: 'POST', path: '/', body: '{}' })).ok, true);
   // Like the parsing of a large task file, the computation follows file I/O.
   await stat(import.meta.filename);
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_100);
-  assert.equal((await client.send({ method: 'POST', path: '/', body: '{}' })).ok, true);
+  assert.equal((await client.send({ route: 'createTask', method: 'POST', path: '/', body: '{}' })).ok, true);
 
   assert.equal(clientPorts.size, 2);
 });
@@ -36,7 +36,7 @@ for (const status of [502, 503, 504])
     const statuses = [status, status, 200];
     const node = await startFakeNode(t, () => ({ status: statuses.shift() ?? 500, body: '{"items":[]}' }));
     const client = createApiClient({ server: node.url, token: null, namespace: null });
-    const request = { method: 'POST', path: '/', body: '{}' } as const;
+    const request = { route: 'createTask', method: 'POST', path: '/', body: '{}' } as const;
     assert.equal((await sendWithRetries(client, request, false)).response.ok, false);
     assert.equal(node.requests.length, 1);
     const { response, mayHaveExecuted } = await sendWithRetries(client, request);

@@ -12,7 +12,7 @@ import { normalizeToml, suggestTomlFix } from '../../text/did-you-mean.ts';
 import { normalizeLineEndings, UNDECODABLE_MARKER } from '../../text/text-encoding.ts';
 import { escapeControlCharacters, truncateText } from '../../text/untrusted-text.ts';
 import { formatSetTag } from '../client/sets.ts';
-import { getJsonField } from '../client/task-responses.ts';
+import { getJsonField } from '../file-fields.ts';
 import { describeJsonError, documentToValue, jsonToYaml, parseYamlText } from '../yaml-parser.ts';
 import { stripCodeFences } from './pasted-yaml.ts';
 import { SETTING_SECTIONS } from './section-names.ts';

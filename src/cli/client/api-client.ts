@@ -66,7 +66,7 @@ type FieldOf<Body> = Body extends unknown ? keyof Body & string : never;
 
 export interface ApiRequest<Id extends RouteId = RouteId> extends HttpRequest {
   /** The operation id of the route, which determines the type of the response. */
-  readonly route?: Id;
+  readonly route: Id;
   readonly expectedField?: FieldOf<ResponseOf<Id>>;
 }
 

@@ -1,5 +1,5 @@
 import type { SchedulerDialect } from '../../schedule/dialect-differences.ts';
-import { getJsonField, getStringField } from '../client/task-responses.ts';
+import { getJsonField, getStringField } from '../file-fields.ts';
 import type { SettingReport } from './setting-table.ts';
 
 /**

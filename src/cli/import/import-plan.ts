@@ -2,7 +2,7 @@ import type { ApiClient, ApiFailure } from '../client/api-client.ts';
 import { formatSetTag, getTaskSetNames } from '../client/sets.ts';
 import { ACTIVE_TASK_STATES, forEachTask, forEachTaskByKey } from '../client/task-requests.ts';
 import type { ReceivedTask } from '../client/task-responses.ts';
-import { getJsonField } from '../client/task-responses.ts';
+import { getJsonField } from '../file-fields.ts';
 import { extractImportedCommand, type ImportedJob } from './import-entry.ts';
 import { deriveTaskName, type ImportLine, serializeJob } from './import-requests.ts';
 

@@ -1,5 +1,5 @@
 import { translateDayFields } from '../../schedule/dialect-differences.ts';
-import { getJsonField, getStringField } from '../client/task-responses.ts';
+import { getJsonField, getStringField } from '../file-fields.ts';
 import { type KubernetesManifest, parseKubernetesManifests } from '../kubernetes-manifests.ts';
 import { formatNameList } from '../terminal.ts';
 import { extractImportedCommand, type ImportEntry, type ImportFile, type RejectedEntry } from './import-entry.ts';
