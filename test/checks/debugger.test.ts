@@ -7,7 +7,7 @@ import type { Browser, Page } from 'playwright-core';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { StepRecord, TraceRecord } from '../../src/trace/format.ts';
 import { readTrace, writeTrace } from '../../src/trace/read-trace.ts';
-import type { ClusterHistoryResponse } from '../../src/ui/api/dashboard-responses.ts';
+import type { ClusterHistoryResponse } from '../../src/ui/api/responses.ts';
 import { replayUrl } from '../../src/ui/debugger/replay-link.ts';
 import { createTask, readJson } from '../harness/client.ts';
 import { type NatsCluster, openNatsCluster } from '../harness/nats-cluster.ts';

@@ -81,6 +81,7 @@ describe('the layering checker', () => {
     ['src/node/a.ts', "import { listen } from '../http/server.ts';", /node may not know http/],
     ['src/http/a.ts', "import { Log } from '../store/log.ts';", /http may import types of store only/],
     ['src/embedded/a.ts', "import { serve } from '../cli/serve/serve.ts';", /embedded may not know cli/],
+    ['src/ui/a.ts', "import { type Route } from '../http/route.ts';", /ui may import types of http only/],
     ['src/server/a.ts', "import type { Terminal } from '../cli/terminal.ts';", /server may not know cli/],
     ['src/node/a.ts', "import { run } from '../sim/run.ts';", /node may not know sim/],
     ['src/cli/a.ts', "import { given } from '../../test/tasks/given.ts';", /production code only/],

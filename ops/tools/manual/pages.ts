@@ -11,7 +11,7 @@ import { recordExamples } from './examples.ts';
 import { renderImportTable } from './import-tables.ts';
 import { renderAlertsTable, renderMetricsTable } from './metrics.ts';
 import { renderRequestSections } from './requests.ts';
-import { renderResponseTypes } from './response-types.ts';
+import { RESPONSE_TYPES_PATH, renderResponseTypes } from './response-types.ts';
 import { renderSettingsTable } from './settings.ts';
 
 /**
@@ -39,7 +39,7 @@ export async function generatePages(): Promise<ReadonlyMap<string, string>> {
   const pages = new Map([
     ['docs/errors.md', renderErrorsPage()],
     ['docs/contributing/state-machines.md', renderMachinesPage(machines)],
-    ...renderResponseTypes(ROOT),
+    [RESPONSE_TYPES_PATH, renderResponseTypes(ROOT)],
   ]);
   for (const page of ['ops/runbook.md', ...globSync('docs/*.md', { cwd: ROOT }).sort()]) {
     if (pages.has(page)) continue;

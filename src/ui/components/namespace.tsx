@@ -1,4 +1,5 @@
 import type { ApiClient } from '../api/client.ts';
+import type { ResponseOf } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { useUser } from './permission.tsx';
 import { createSharedPreference } from './preferences.ts';
@@ -26,12 +27,7 @@ export function NamespaceSwitcher({ client }: { readonly client: ApiClient }) {
   const user = useUser();
   const namespace = useSelectedNamespace();
   const path = user !== null && user.namespace === null ? 'v1/namespaces' : null;
-  const { value } = useFetch<{ readonly items: readonly { readonly name: string }[] }>(
-    client,
-    path,
-    {},
-    REFRESH_INTERVAL_MS,
-  );
+  const { value } = useFetch<ResponseOf<'listNamespaces'>>(client, path, {}, REFRESH_INTERVAL_MS);
   const names = new Set([...(value?.items ?? []).map(({ name }) => name), ...(namespace === '' ? [] : [namespace])]);
   if (names.size === 0) return null;
   return (

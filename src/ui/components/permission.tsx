@@ -1,17 +1,13 @@
 import { type ComponentChildren, createContext } from 'preact';
 import { useContext, useLayoutEffect, useState } from 'preact/hooks';
 import { hasRole, type Role } from '../../tasks/access/grant.ts';
+import type { ResponseOf } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import type { PageContext } from '../page.ts';
 import { Alert } from './alert.tsx';
 
 /** The permissions of the user's token. Pages use them to hide actions; the node enforces them regardless. */
-interface WhoAmI {
-  readonly name: string;
-  readonly role: Role;
-  /** The token's namespace, or null if it has none. */
-  readonly namespace: string | null;
-}
+type WhoAmI = ResponseOf<'whoAmI'>;
 
 const UserContext = createContext<WhoAmI | null>(null);
 const REFRESH_INTERVAL_MS = 60_000;

@@ -1,5 +1,6 @@
 import type { TraceHeader, TraceRecord } from '../../trace/format.ts';
 import type { ApiClient } from '../api/client.ts';
+import type { TraceResponse } from '../api/responses.ts';
 import { toTraceParams } from './live-trace.ts';
 import type { ReplayLink } from './replay-link.ts';
 import type { ElectionCoverage } from './replay-narration.ts';
@@ -15,17 +16,6 @@ export interface HistoricalTrace {
   /** The number of lines that did not fit into the response. */
   readonly skipped: number;
   readonly coverage: ElectionCoverage;
-}
-
-interface TraceResponse {
-  readonly header: TraceHeader;
-  readonly nodes: readonly {
-    readonly node_id: string;
-    readonly answered: boolean;
-    readonly skipped: number;
-    readonly elections_complete?: { readonly from: string; readonly to: string };
-  }[];
-  readonly items: readonly TraceRecord[];
 }
 
 export interface TraceLoadError {

@@ -1,8 +1,9 @@
-import type { StepRecord, TraceHeader, TraceRecord } from '../../trace/format.ts';
+import type { TraceHeader, TraceRecord } from '../../trace/format.ts';
 import { mergeByTime } from '../../trace/merge-by-time.ts';
 import type { TraceQuery } from '../../trace/trace-query.ts';
 import type { ApiClient, QueryParams } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
+import type { TraceResponse } from '../api/responses.ts';
 
 /**
  * Tails the traces of all members by polling the connected node. Each request resumes at the cursor of the previous
@@ -22,19 +23,6 @@ export interface TraceListener {
   received(received: TraceBatch): void;
   /** Called when a request fails, and with null once the node responds again. */
   onError(problem: RequestProblem | null): void;
-}
-
-interface TraceResponse {
-  readonly header: TraceHeader;
-  readonly cursor: string;
-  readonly nodes: readonly {
-    readonly node_id: string;
-    readonly answered: boolean;
-    readonly skipped: number;
-    readonly restarted: boolean;
-    readonly last_heartbeat?: StepRecord;
-  }[];
-  readonly items: readonly TraceRecord[];
 }
 
 /** The time between polls. A hidden tab does not poll, so the nodes soon stop tracing for it. */

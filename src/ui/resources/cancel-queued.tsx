@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { type ApiClient, BULK_BATCH_SIZE, sendWithRetries } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
-import type { BulkResponse, JobTypeResponse, Task } from '../api/responses.ts';
+import type { BulkResponse, JobTypeResponse, ResponseOf } from '../api/responses.ts';
 import { ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
 import { Dialog } from '../components/dialog.tsx';
@@ -50,7 +50,7 @@ export function CancelQueuedDialog({ client, type: { namespace, app, job }, onDo
   /** Later jobs are not counted, so they are not cancelled. The bound comes from the node, whose clock may differ. */
   async function countQueued(): Promise<void> {
     const query = { app, job, order: 'newest', limit: 1 };
-    const newest = await client.get<{ readonly items: readonly Task[] }>(scopePath(namespace ?? '', 'v1/tasks'), query);
+    const newest = await client.get<ResponseOf<'listTasks'>>(scopePath(namespace ?? '', 'v1/tasks'), query);
     if (!newest.ok) return setProblem(newest.problem);
     const createdTo = new Date((Date.parse(newest.value.items[0]?.created_at ?? '') || 0) + 1).toISOString();
     const counted = { app, job, queued: true, created_to: createdTo };

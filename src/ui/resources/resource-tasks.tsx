@@ -1,7 +1,7 @@
 import { CalendarClock } from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import type { QueryParams } from '../api/client.ts';
-import type { PaginatedResponse, TaskWithRuns } from '../api/responses.ts';
+import type { TaskListWithRuns, TaskWithRuns } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { Button } from '../components/button.tsx';
 import { Fetched } from '../components/fetched.tsx';
@@ -53,7 +53,7 @@ interface ResourceTasksProps {
 export function ResourceTasks({ page, namespace, filter, isUser = () => true }: ResourceTasksProps) {
   const [{ state, cursors }, setView] = useState({ state: 'scheduled', cursors: [] as readonly string[] });
   const cursor = cursors.at(-1) ?? null;
-  const { value, problem, current } = useFetch<PaginatedResponse<TaskWithRuns>>(
+  const { value, problem, current } = useFetch<TaskListWithRuns>(
     page.client,
     scopePath(namespace, 'v1/tasks'),
     { ...filter, state, cursor, order: 'newest', notifications: 'false', limit: PAGE_SIZE, runs: RECENT_RUNS },

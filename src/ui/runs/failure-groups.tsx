@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { ApiClient } from '../api/client.ts';
-import type { FailureCause, FailureGroup, PaginatedResponse } from '../api/responses.ts';
+import type { FailureCause, FailureGroup, ResponseOf } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { Button } from '../components/button.tsx';
 import { Fetched } from '../components/fetched.tsx';
@@ -28,7 +28,7 @@ interface FailureGroupsProps {
 export function FailureGroups({ client, filter, cause, onDone }: FailureGroupsProps) {
   const [limit, setLimit] = useState(COLLAPSED_TASKS);
   const path = scopePath(useSelectedNamespace(), 'v1/dead-letters/groups');
-  const fetched = useFetch<PaginatedResponse<FailureGroup>>(client, path, { ...filter, limit }, POLL_INTERVAL_MS);
+  const fetched = useFetch<ResponseOf<'listFailureGroups'>>(client, path, { ...filter, limit }, POLL_INTERVAL_MS);
   useEffect(fetched.reload, [cause.runs, cause.last_at]);
   const isJob = cause.job !== undefined;
   const columns: readonly Column<FailureGroup>[] = [

@@ -1,5 +1,5 @@
 import { SkipForward } from 'lucide-preact';
-import type { MissedRuns, PaginatedResponse } from '../api/responses.ts';
+import type { MissedRuns, ResponseOf } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { StateBadge } from '../components/badge.tsx';
 import { Button } from '../components/button.tsx';
@@ -33,7 +33,7 @@ export function MissedList({ page: { client, events }, filter, cursors }: RunLis
   const { from, to, ...shared } = toSharedQuery(filter, Date.now());
   const query = { ...shared, since: from, until: to, limit: PAGE_SIZE, cursor: position.cursor };
   const path = scopePath(useSelectedNamespace(), 'v1/missed');
-  const fetched = useFetch<PaginatedResponse<MissedRuns>>(client, path, query, FALLBACK_POLL_INTERVAL_MS);
+  const fetched = useFetch<ResponseOf<'listMissed'>>(client, path, query, FALLBACK_POLL_INTERVAL_MS);
   const { value, current, reload } = fetched;
   useReloadOnEvent(events, ({ kind }) => kind === 'DueTimesSkipped', reload);
   const isEditor = useHasRole('editor');

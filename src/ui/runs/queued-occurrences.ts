@@ -1,7 +1,7 @@
 import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import { matchesTarget } from '../../tasks/callbacks/target-filter.ts';
 import type { ApiClient } from '../api/client.ts';
-import type { ListedTask, PaginatedResponse, Task } from '../api/responses.ts';
+import type { ListedTask, ResponseOf, Task } from '../api/responses.ts';
 import { type FetchState, useFetch } from '../api/use-fetch.ts';
 import { scopePath, useSelectedNamespace } from '../components/namespace.tsx';
 import { type RunListFilter, TASK_ID_PATTERN } from '../route.ts';
@@ -42,7 +42,7 @@ export function useQueuedOccurrences(
   const notifications = showsNotifications(filter) ? '' : 'false';
   const query =
     task === '' ? { name, job, tag, target, notifications, order: 'next', runs: 1, limit: OCCURRENCES_MAX + 1 } : {};
-  const { value, problem, current, reload } = useFetch<PaginatedResponse<Task> | Task>(client, path, query, intervalMs);
+  const { value, problem, current, reload } = useFetch<ResponseOf<'listTasks'> | Task>(client, path, query, intervalMs);
   const loaded = current ? value : null;
   const tasks = loaded === null ? [] : 'items' in loaded ? loaded.items : matchesTask(filter, loaded) ? [loaded] : [];
   const all = tasks.flatMap((one) => toOccurrence(one) ?? []);

@@ -1,4 +1,4 @@
-import type { ListedExecution, PaginatedResponse } from '../api/responses.ts';
+import type { ResponseOf } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { Alert } from '../components/alert.tsx';
 import { Fetched } from '../components/fetched.tsx';
@@ -32,7 +32,7 @@ export function RunList({ page, filter, cursors }: RunListProps) {
     limit: PAGE_SIZE,
     cursor: position.cursor ?? '',
   };
-  const fetched = useFetch<PaginatedResponse<ListedExecution>>(page.client, 'v1/executions', query, POLL_INTERVAL_MS);
+  const fetched = useFetch<ResponseOf<'listAllExecutions'>>(page.client, 'v1/executions', query, POLL_INTERVAL_MS);
   const { problem, current } = fetched;
   const showsQueued = ['', QUEUED_STATE, IN_PROGRESS_STATES].includes(filter.state);
   const listsOccurrences = showsQueued && position.cursor === null;

@@ -1,6 +1,6 @@
 import type { ApiClient, ApiResult, QueryParams } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
-import type { Execution, PaginatedResponse, Task } from '../api/responses.ts';
+import type { Execution, ResponseOf, Task } from '../api/responses.ts';
 import { TASK_ID_PATTERN } from '../route.ts';
 import { type ParsedRunId, parseRunId, type SearchResult, toRunResult, toTaskResult } from './results.ts';
 
@@ -49,7 +49,7 @@ export async function searchTasksAndRuns({
     ...Object.entries(FILTER_CHARS_MAX)
       .filter(([, charsMax]) => text.length <= charsMax)
       .map(([filter]) =>
-        get<PaginatedResponse<Task>>('v1/tasks', { [filter]: text, order: 'newest', limit: RESULTS_MAX }).then(
+        get<ResponseOf<'listTasks'>>('v1/tasks', { [filter]: text, order: 'newest', limit: RESULTS_MAX }).then(
           mapResult(({ items, next_cursor }) => ({
             results: items.map(toTaskResult),
             isTruncated: next_cursor !== null,
@@ -91,7 +91,7 @@ async function findRun(
   const [task, runs] = await Promise.all([
     get<Task>(`v1/tasks/${taskId}`),
     run === null
-      ? get<PaginatedResponse<Execution>>(path, { limit: RUN_SCAN_LIMIT }).then(mapResult(({ items }) => items))
+      ? get<ResponseOf<'listExecutions'>>(path, { limit: RUN_SCAN_LIMIT }).then(mapResult(({ items }) => items))
       : get<Execution>(`${path}/${run}`).then(mapResult((execution) => [execution])),
   ]);
   if (!task.ok) return task;

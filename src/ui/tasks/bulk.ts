@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { type ApiClient, type ApiResult, BULK_BATCH_SIZE, type QueryParams, sendWithRetries } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
-import type { BulkResponse, PaginatedResponse } from '../api/responses.ts';
+import type { BulkResponse, ResponseOf } from '../api/responses.ts';
 import { pluralize } from '../components/numbers.ts';
 import type { TaskListFilter } from '../route.ts';
 import { showsOneTimeJobs, toListQuery } from './list-filters.ts';
@@ -74,7 +74,7 @@ async function resolveBulkFilters(client: ApiClient, chosen: BulkActionScope): P
   let cursor: string | null = null;
   do {
     const query: QueryParams = { ...toListQuery(chosen.matching), limit: IDS_MAX, cursor };
-    const result = await client.get<PaginatedResponse<{ readonly id: string }>>(chosen.listPath, query);
+    const result = await client.get<ResponseOf<'listTasks'>>(chosen.listPath, query);
     if (!result.ok) return result;
     if (result.value.items.length > 0) filters.push({ ids: result.value.items.map(({ id }) => id) });
     cursor = result.value.next_cursor;

@@ -1,6 +1,6 @@
 import { CalendarDays } from 'lucide-preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
-import type { PaginatedResponse, Task, TaskReport } from '../api/responses.ts';
+import type { ResponseOf, Task } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { ProblemAlert } from '../components/alert.tsx';
 import { Panel } from '../components/panel.tsx';
@@ -30,7 +30,7 @@ export function HeatMapPanel({ page, task }: { readonly page: PageContext; reado
   const timezone = useDisplayZone() === 'utc' ? 'UTC' : Intl.DateTimeFormat().resolvedOptions().timeZone;
   // One day more than the map shows, so that its first day is complete.
   const query = { task_id: task.id, since: '366d', timezone };
-  const fetched = useFetch<PaginatedResponse<TaskReport>>(page.client, 'v1/report', query, POLL_INTERVAL_MS);
+  const fetched = useFetch<ResponseOf<'readReport'>>(page.client, 'v1/report', query, POLL_INTERVAL_MS);
   const { problem } = fetched;
   useReloadOnEvent(page.events, (event) => event.task_id === task.id, fetched.reload, RELOAD_THROTTLE_MS);
   const report = fetched.current ? fetched.value?.items[0] : undefined;

@@ -7,7 +7,7 @@ import { DEFAULT_JOB_DEADLINE_MS, DEFAULT_RETRY_POLICY } from '../../tasks/limit
 import { serializeDuration } from '../../text/duration.ts';
 import type { ApiClient } from '../api/client.ts';
 import { prettyPrintJson } from '../api/json-text.ts';
-import type { Calendar, PaginatedResponse, Task, TaskWithBody } from '../api/responses.ts';
+import type { CalendarListResponse, Task, TaskWithBody } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { CopyButton } from '../components/copy-button.tsx';
 import { Panel } from '../components/panel.tsx';
@@ -119,7 +119,7 @@ const CALENDAR_NAME = new RegExp(CALENDAR_NAME_PATTERN);
 /** Links each calendar to its page. A calendar of the task's namespace takes precedence over a global one. */
 function ExcludedDays({ client, task: { except, namespace } }: TaskDetailsProps) {
   const path = namespace === null ? null : `v1/namespaces/${namespace}/calendars`;
-  const { value } = useFetch<PaginatedResponse<Calendar>>(client, path, {}, 0);
+  const { value } = useFetch<CalendarListResponse>(client, path, {}, 0);
   const qualify = (name: string): string =>
     value?.items.some((one) => one.name === name && one.namespace === namespace) ? `${namespace}/${name}` : name;
   return (

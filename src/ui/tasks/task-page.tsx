@@ -3,10 +3,9 @@ import { useEffect } from 'preact/hooks';
 import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import { diagnoseRuns } from '../../tasks/runs/diagnosis.ts';
 import {
-  type Execution,
-  type PaginatedResponse,
   type Preview,
   parseTaskResponse,
+  type ResponseOf,
   type Task,
   type TaskRecord,
   type TaskWithBody,
@@ -56,7 +55,7 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
   const path = `v1/tasks/${taskId}`;
   const fetched = useFetch<TaskWithBody>(client, path, {}, POLL_INTERVAL_MS, parseTaskResponse);
   const { value: task, problem } = fetched;
-  const runs = useFetch<PaginatedResponse<Execution>>(
+  const runs = useFetch<ResponseOf<'listExecutions'>>(
     client,
     `${path}/executions`,
     { limit: RUNS_MAX },
@@ -200,7 +199,7 @@ function UpcomingRuns({ preview, schedule }: { readonly preview: Preview; readon
 /** Shows the task's own history, including missed due times. */
 function TaskHistory({ page, taskId }: { readonly page: PageContext; readonly taskId: string }) {
   const path = `v1/tasks/${taskId}/events`;
-  const { value, reload } = useFetch<PaginatedResponse<TaskRecord>>(page.client, path, {}, HISTORY_POLL_INTERVAL_MS);
+  const { value, reload } = useFetch<ResponseOf<'listTaskEvents'>>(page.client, path, {}, HISTORY_POLL_INTERVAL_MS);
   useReloadOnEvent(page.events, (event) => event.task_id === taskId, reload);
   if (value === null) return null;
   return (

@@ -2,7 +2,7 @@ import { CalendarClock, Globe, type LucideIcon, Play, Server } from 'lucide-prea
 import { useState } from 'preact/hooks';
 import { originOf } from '../../../tasks/callbacks/destination.ts';
 import type { RequestProblem } from '../../api/problem.ts';
-import type { Execution, NamedTask, PaginatedResponse, Task, TaskWithRuns } from '../../api/responses.ts';
+import type { Execution, ResponseOf, Task, TaskListWithRuns } from '../../api/responses.ts';
 import { type FetchState, useFetch } from '../../api/use-fetch.ts';
 import { useDebounced } from '../../components/debounced-filter.ts';
 import { escapeBidiOverrides } from '../../components/names.ts';
@@ -121,18 +121,22 @@ function useTaskSearch({ client, events }: PageContext, text: string) {
   const intervalMs = text === '' ? LIST_REFRESH_MS : SEARCH_REFRESH_MS;
   const runId = parseRunId(text);
   const taskId = runId?.taskId ?? (TASK_ID_PATTERN.test(text) ? text : null);
-  type TaskPage = PaginatedResponse<TaskWithRuns>;
-  const byName = useFetch<TaskPage>(
+  const byName = useFetch<TaskListWithRuns>(
     client,
     path,
     { ...query, ...(text === '' ? { notifications: 'false' } : { name: text }) },
     intervalMs,
   );
-  const byKeyOrUrl = useFetch<TaskPage>(client, text === '' ? null : path, { ...query, search: text }, intervalMs);
+  const byKeyOrUrl = useFetch<TaskListWithRuns>(
+    client,
+    text === '' ? null : path,
+    { ...query, search: text },
+    intervalMs,
+  );
   const byId = useFetch<Task>(client, taskId === null ? null : `v1/tasks/${taskId}`, {}, intervalMs);
   const byRunId = useFetch<Execution>(client, runId === null ? null : `v1/executions/${runId.id}`, {}, intervalMs);
   const runsPath = useNamespacedPath('v1/executions');
-  const newestRuns = useFetch<PaginatedResponse<Execution & { readonly task: NamedTask }>>(
+  const newestRuns = useFetch<ResponseOf<'listAllExecutions'>>(
     client,
     text === '' ? runsPath : null,
     { limit: ROWS_MAX, notifications: 'false' },

@@ -1,14 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { ApiClient } from '../../api/client.ts';
-import type {
-  Execution,
-  HealthReport,
-  ListedExecution,
-  NamedTask,
-  PaginatedResponse,
-  RecentRun,
-  Task,
-} from '../../api/responses.ts';
+import type { Execution, HealthReport, NamedTask, RecentRun, ResponseOf, Task } from '../../api/responses.ts';
 import { useFetch } from '../../api/use-fetch.ts';
 import { formatState } from '../../components/badge.tsx';
 import { formatTaskLabel } from '../../components/names.ts';
@@ -111,12 +103,7 @@ export function useUrgentRows(client: ApiClient, isEnabled: boolean) {
   );
   const runsPath = useNamespacedPath('v1/executions');
   const query = { state: 'attempting,running', limit: RUNNING_ROWS_MAX, notifications: 'false' };
-  const open = useFetch<PaginatedResponse<ListedExecution>>(
-    client,
-    isEnabled ? runsPath : null,
-    query,
-    LIST_REFRESH_MS,
-  );
+  const open = useFetch<ResponseOf<'listAllExecutions'>>(client, isEnabled ? runsPath : null, query, LIST_REFRESH_MS);
   const [affected, setAffected] = useState<readonly Task[]>([]);
   useEffect(() => {
     const controller = new AbortController();

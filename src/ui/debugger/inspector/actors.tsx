@@ -1,7 +1,7 @@
 import { useEffect, useMemo, useRef } from 'preact/hooks';
 import type { StepRecord, TransitionRecord } from '../../../trace/format.ts';
 import type { RequestProblem } from '../../api/problem.ts';
-import type { Execution, PaginatedResponse, Target, Task, TaskRecord } from '../../api/responses.ts';
+import type { Execution, Override, ResponseOf, Target, Task, TraceResponse } from '../../api/responses.ts';
 import { type FetchState, useFetch } from '../../api/use-fetch.ts';
 import { ProblemAlert } from '../../components/alert.tsx';
 import { EmptyState, SkeletonLines } from '../../components/placeholders.tsx';
@@ -86,18 +86,16 @@ export function NodeActor({
   return <ActorPanel actor={actor} title={`Node ${actor.id}`} views={views} machine={link.machine} />;
 }
 
+/** The trace of one machine has only its steps and transitions. */
+type MachineTrace = Override<TraceResponse, { items: readonly (StepRecord | TransitionRecord)[] }>;
+
 /** Reads a node's events from the trace history, again whenever one of its actors changes. */
 function useNodeHistory({ client }: PageContext, nodeId: string, member: MemberActors | null, selected: string | null) {
   const version = JSON.stringify(member?.actors);
   const useRecords = (machine: string | null) => {
     const path = member === null || machine === null ? null : 'v1/debug/trace';
     const query = { from: new Date(0).toISOString(), machine: machine ?? '' };
-    const request = useFetch<{ readonly items: readonly (StepRecord | TransitionRecord)[] }>(
-      client,
-      path,
-      query,
-      NODE_HISTORY_INTERVAL_MS,
-    );
+    const request = useFetch<MachineTrace>(client, path, query, NODE_HISTORY_INTERVAL_MS);
     useEffect(request.reload, [version]);
     return request;
   };
@@ -131,8 +129,8 @@ function useSender({ client }: PageContext, run: Execution | null | undefined): 
 export function TaskActor({ page, actor, link }: ActorProps) {
   const path = `v1/tasks/${actor.id}`;
   const task = useFetch<Task>(page.client, path, {}, FALLBACK_INTERVAL_MS);
-  const records = useFetch<PaginatedResponse<TaskRecord>>(page.client, `${path}/events`, {}, FALLBACK_INTERVAL_MS);
-  const runs = useFetch<PaginatedResponse<Execution>>(
+  const records = useFetch<ResponseOf<'listTaskEvents'>>(page.client, `${path}/events`, {}, FALLBACK_INTERVAL_MS);
+  const runs = useFetch<ResponseOf<'listExecutions'>>(
     page.client,
     `${path}/executions`,
     { limit: LISTED_RUNS_MAX },

@@ -1,4 +1,5 @@
 import { useRef } from 'preact/hooks';
+import type { TargetList } from '../../api/responses.ts';
 import { type FetchState, useFetch } from '../../api/use-fetch.ts';
 import { useUser } from '../../components/permission.tsx';
 import { useDisplayZone } from '../../components/time-zone.ts';
@@ -63,7 +64,7 @@ const parseScopedTargets = (text: string): TargetStates => toScopedTargetStates(
 /** A token that belongs to a namespace may not list all targets, but the statistics have the states of its own. */
 function useTargets({ client }: PageContext, intervalMs: number): FetchState<TargetStates> {
   const isScoped = (useUser()?.namespace ?? null) !== null;
-  const all = useFetch<TargetStates>(client, isScoped ? null : 'v1/targets', {}, intervalMs);
+  const all = useFetch<TargetList>(client, isScoped ? null : 'v1/targets', {}, intervalMs);
   const scoped = useFetch(client, isScoped ? 'v1/targets/stats' : null, {}, LISTED_INTERVAL_MS, parseScopedTargets);
   return isScoped ? scoped : all;
 }

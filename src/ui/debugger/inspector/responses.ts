@@ -1,22 +1,8 @@
-/** The response of `/v1/debug/actors`. */
-export interface MemberActorsResponse {
-  readonly items: readonly MemberActors[];
-}
+import type { Override, ResponseOf } from '../../api/responses.ts';
 
-export interface MemberActors {
-  readonly node_id: string;
-  /** The page sets `disconnected` while its own request fails. */
-  readonly status: 'ok' | 'unreachable' | 'unsupported' | 'disconnected';
-  readonly actors: readonly {
-    readonly machine: string;
-    readonly state: string;
-    readonly active: boolean;
-    readonly context: Readonly<Record<string, string | number | boolean | null>>;
-    readonly transitions: readonly {
-      readonly at: string;
-      readonly event: string;
-      readonly from: string | null;
-      readonly to: string;
-    }[];
-  }[];
-}
+type ReportedMember = ResponseOf<'listNodeActors'>['items'][number];
+
+/** The page sets `disconnected` while its own request fails. */
+export type MemberActors = Override<ReportedMember, { status: ReportedMember['status'] | 'disconnected' }>;
+
+export type MemberActorsResponse = Override<ResponseOf<'listNodeActors'>, { items: readonly MemberActors[] }>;

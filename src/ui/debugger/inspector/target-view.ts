@@ -1,7 +1,7 @@
 import { parseWorkerTarget } from '../../../tasks/callbacks/receiver.ts';
 import { findTargetEvent } from '../../../tasks/lifecycle.ts';
 import { describeAttemptError } from '../../../tasks/runs/attempt-errors.ts';
-import type { Target as ListedTarget, TargetStatsResponse } from '../../api/responses.ts';
+import type { Target as ListedTarget, TargetList, TargetStatsResponse } from '../../api/responses.ts';
 import { pluralize } from '../../components/numbers.ts';
 import { formatActorLink } from './actor-link.ts';
 import { type ActorEvent, type ActorView, type Explanation, inState } from './actor-view.ts';
@@ -11,9 +11,8 @@ import { toEntries } from './past-context.ts';
 type Target = Pick<ListedTarget, 'target' | 'state'> & Partial<ListedTarget>;
 
 /** The response of `/v1/targets`, or its equivalent for a token that belongs to a namespace. */
-export interface TargetStates {
+export interface TargetStates extends Pick<TargetList, 'more'> {
   readonly items: readonly Target[];
-  readonly more: boolean;
   /** The list has only the origins of one namespace, with their outages. */
   readonly isScoped?: true;
 }
