@@ -169,6 +169,20 @@ describe('the Runs page and the task page in a browser', () => {
     assert.deepEqual(pageErrors, []);
   });
 
+  test('the table fits a laptop while a run with a long name waits to retry', async (t) => {
+    const { respond } = target;
+    t.after(() => {
+      target.respond = respond;
+    });
+    target.respond = () => 500;
+    const key = 'nightly-invoice-export-for-the-billing-team';
+    const { task } = await client.put(key, { schedule: '@yearly', callback: callback('busy') });
+    await client.run({ key });
+    const { page } = await openPage(t, browser, `${node.url}/#/runs?task=${task.id}`);
+    await page.getByRole('cell', { name: 'waiting to retry' }).waitFor();
+    assert.equal(await page.locator('.table-scroll').evaluate((frame) => frame.scrollWidth - frame.clientWidth), 0);
+  });
+
   test('the heat map is operated by keyboard, and a day links to its runs', async (t) => {
     // The map appears only for a task whose runs go back weeks.
     const old = await startRestartableNode(t, new Date(Date.now() - 21 * 86_400_000).toISOString());
