@@ -7,6 +7,7 @@ import {
   type QueueKind,
   WAIT_REASONS,
 } from '../tasks/runs/queue-kinds.ts';
+import { formatTimestamp } from '../text/timestamp.ts';
 import { adminSuccess, adminUnavailable, defineOperation, type ResultOf } from './operation.ts';
 import { closedObject, countSchema, nullable, nullableEnum, timestampSchema } from './schema-builders.ts';
 
@@ -122,8 +123,6 @@ const listSchema = closedObject({
   more: Type.Boolean({ description: 'Whether the list is truncated.' }),
 });
 
-const toIsoOrNull = (atMs: number | null): string | null => (atMs === null ? null : new Date(atMs).toISOString());
-
 const toQueueJson = (queue: Omit<QueueStats, 'target'>): ResultOf<typeof queueSchema> => ({
   namespace: queue.namespace,
   limit: queue.limit,
@@ -138,7 +137,7 @@ const toQueueJson = (queue: Omit<QueueStats, 'target'>): ResultOf<typeof queueSc
 
 const toWorkerJson = ({ depth, oldestDueAtMs, pollers, slots }: WorkerBacklog) => ({
   depth,
-  oldest_scheduled_at: toIsoOrNull(oldestDueAtMs),
+  oldest_scheduled_at: formatTimestamp(oldestDueAtMs),
   pollers,
   slots,
 });
@@ -146,10 +145,10 @@ const toWorkerJson = ({ depth, oldestDueAtMs, pollers, slots }: WorkerBacklog) =
 const toTargetJson = ({ connected, worker, backlog, ...status }: TargetStatus): ResultOf<typeof targetSchema> => ({
   target: status.target,
   state: status.state,
-  since: toIsoOrNull(status.sinceMs),
+  since: formatTimestamp(status.sinceMs),
   reason: status.reason,
   waiting: status.waiting,
-  oldest_scheduled_at: toIsoOrNull(status.oldestDueAtMs),
+  oldest_scheduled_at: formatTimestamp(status.oldestDueAtMs),
   concurrency: status.concurrency,
   connected: connected && { places: connected.places, since: new Date(connected.sinceMs).toISOString() },
   worker: worker && toWorkerJson(worker),

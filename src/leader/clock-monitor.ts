@@ -4,6 +4,7 @@ import type { NodeContext } from '../replication/node-context.ts';
 import { CLOCK_JUMP_MS_MIN } from '../scheduler/limits.ts';
 import type { BackwardClockStep, ClockJump } from '../tasks/entities.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
+import { formatTimestamp } from '../text/timestamp.ts';
 import type { LeaderEvents } from './events.ts';
 
 interface ClockMonitorOptions extends Pick<NodeContext, 'projection' | 'replica' | 'leadership'> {
@@ -13,10 +14,8 @@ interface ClockMonitorOptions extends Pick<NodeContext, 'projection' | 'replica'
 
 const WARNING_DURATION_MS = 86_400_000;
 
-const formatTime = (ms: number): string => new Date(ms).toISOString();
-
 function describeClockStep({ fromMs, toMs, isOver }: BackwardClockStep): string {
-  const what = `the clock went back from ${formatTime(fromMs)} to ${formatTime(toMs)}`;
+  const what = `the clock went back from ${formatTimestamp(fromMs)} to ${formatTimestamp(toMs)}`;
   return isOver
     ? `${what}: due times were recomputed; callbacks that were sent too early are not sent again`
     : `${what}: due times are being recomputed`;
@@ -53,7 +52,7 @@ export class ClockMonitor {
     const { setBack, logTimeMs } = projection.entities.meta();
     const warnings: string[] = [];
     if (implausibleMs !== null)
-      warnings.push(`this machine’s clock is wrong (it shows ${formatTime(implausibleMs)}): correct it`);
+      warnings.push(`this machine’s clock is wrong (it shows ${formatTimestamp(implausibleMs)}): correct it`);
     if (setBack !== undefined && logTimeMs - setBack.toMs < WARNING_DURATION_MS)
       warnings.push(describeClockStep(setBack));
     return warnings;

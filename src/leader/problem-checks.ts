@@ -1,3 +1,4 @@
+import { DAY_MS } from '../base/time-units.ts';
 import type { HostStatus } from '../rpc/messages.ts';
 import { findLastCalendarDate } from '../schedule/calendar-content.ts';
 import { CALENDAR_EXPIRY_WARNING_DAYS } from '../schedule/limits.ts';
@@ -5,7 +6,6 @@ import type { CheckOutcome } from '../tasks/cluster/problems.ts';
 
 /** The thresholds and texts of cluster problems. A text changes rarely, because each change is a log entry. */
 
-const DAY_MS = 86_400_000;
 const UNREACHABLE_AFTER_MS = 10_000;
 export const CERTIFICATE_WARNING_MS = 7 * DAY_MS;
 /** A disk is nearly full below this, or without room for a copy of the state, as in the alert XcronDiskFillsUp. */

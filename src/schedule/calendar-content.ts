@@ -1,3 +1,4 @@
+import { DAY_MS } from '../base/time-units.ts';
 import { mergeDaySpans } from './days-off.ts';
 import type { DaySpan } from './types.ts';
 
@@ -31,7 +32,6 @@ export const CALENDAR_EVENT_TEXT_CHARS_MAX = 80;
 /** The size of one calendar's stored events. A yearly event takes about 70 characters for ten years. */
 export const CALENDAR_EVENTS_CHARS_MAX = 16_000;
 
-const DAY_MS = 86_400_000;
 const RADIX = 36;
 
 export const formatEpochDay = (day: number): string => new Date(day * DAY_MS).toISOString().slice(0, 10);

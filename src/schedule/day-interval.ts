@@ -1,9 +1,9 @@
+import { DAY_MS } from '../base/time-units.ts';
 import type { CompiledCron } from './compiled-cron.ts';
 import type { ScheduleToken } from './cron-expression.ts';
 import { DAY_SEC, type Zone } from './time-zone.ts';
 import type { IntervalSchedule, Schedule } from './types.ts';
 
-const DAY_MS = DAY_SEC * 1_000;
 const MONTHS = Array.from({ length: 12 }, (_, month) => month + 1);
 const EVERY_DAY = { dates: [], specialDates: [], weekdays: [], specialWeekdays: [], bothMustMatch: true } as const;
 

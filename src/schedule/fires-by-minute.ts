@@ -1,7 +1,6 @@
+import { MINUTE_MS } from '../base/time-units.ts';
 import { getZonedCron, nextFireMs } from './next-fire.ts';
 import type { Schedule } from './types.ts';
-
-const MINUTE_MS = 60_000;
 
 /**
  * Counts a schedule's fires in each minute, from the fire at `firstMs` until `untilMs`. It takes one step per minute,

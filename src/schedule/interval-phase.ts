@@ -1,7 +1,6 @@
-import { DAY_SEC, findZone, UTC_ZONE } from './time-zone.ts';
+import { DAY_MS } from '../base/time-units.ts';
+import { findZone, UTC_ZONE } from './time-zone.ts';
 import type { IntervalSchedule, Schedule, ScheduleParseContext } from './types.ts';
-
-const DAY_MS = DAY_SEC * 1_000;
 
 /** Anchors an interval without `starts_at` so that it keeps the fires of a previous one of the same length. */
 export function keepIntervalPhase(schedule: Schedule, { previous, within, nowMs }: ScheduleParseContext): Schedule {

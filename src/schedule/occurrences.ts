@@ -1,3 +1,4 @@
+import { DAY_MS } from '../base/time-units.ts';
 import type { CompiledCron } from './compiled-cron.ts';
 import { localToInstantSec } from './cron-fires.ts';
 import { isDayInterval } from './day-interval.ts';
@@ -31,8 +32,6 @@ import type { CronSchedule, IntervalSchedule, OccurrenceSpan, Schedule } from '.
  */
 
 type Recurring = CronSchedule | IntervalSchedule;
-
-const DAY_MS = DAY_SEC * 1_000;
 
 const compiledOf = (schedule: Recurring): ZonedCron | null =>
   schedule.kind === 'cron' || isDayInterval(schedule) ? getZonedCron(schedule) : null;

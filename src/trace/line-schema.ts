@@ -1,15 +1,13 @@
+import { isRecord } from '../base/is-record.ts';
 import type { TraceHeader } from './format.ts';
 
 /** Validates that a parsed trace line has all fields that the debugger reads. Extra fields are ignored. */
 
-type Fields = Readonly<Record<string, unknown>>;
 type Check = (value: unknown) => boolean;
 
 const isText: Check = (value) => typeof value === 'string';
 const isNumber: Check = (value) => typeof value === 'number' && Number.isFinite(value);
 const isCount: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
-const isRecord = (value: unknown): value is Fields =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 const isTextOrNull: Check = (value) => value === null || isText(value);
 const optional =
   (check: Check): Check =>

@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
+import { isRecord } from '../../base/is-record.ts';
 import { describeForeignResponse, isGatewayStatus } from '../../client/errors.ts';
 import { createNodePool, parseNodeUrls } from '../../client/requests/node-pool.ts';
 import { type CopyOutcome, RequestCopies } from '../../client/requests/request-id.ts';
@@ -387,9 +388,6 @@ function readProblem(json: unknown): ProblemDetails | null {
   }));
   return { title: text('title'), code: text('code'), detail: text('detail'), errors };
 }
-
-const isRecord = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /** Formats a problem as its detail followed by one line per invalid field, without repeating a message. */
 function formatProblem({ title, detail, errors }: ProblemDetails): string {

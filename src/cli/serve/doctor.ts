@@ -15,6 +15,7 @@ import { dirname, join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { systemClock } from '../../base/clock.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
+import { DAY_MS } from '../../base/time-units.ts';
 import {
   createSecretStore,
   isNamespaceDirectory,
@@ -402,7 +403,6 @@ async function fetchProblems(url: string, token: string | null): Promise<readonl
   }
 }
 
-const DAY_MS = 86_400_000;
 /** Calendar and namespace names contain no character that the metrics format escapes. */
 const CALENDAR_SAMPLE =
   /^xcron_calendar_last_day_timestamp_seconds\{calendar="([^"]*)",task_namespace="([^"]*)"\} (\d+)$/gm;

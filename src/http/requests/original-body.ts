@@ -1,3 +1,4 @@
+import { isRecord } from '../../base/is-record.ts';
 import { ok, type Result } from '../../base/result.ts';
 import { extractRawJson } from '../../text/json-span.ts';
 import { findJsonSyntaxError } from '../../text/json-syntax-error.ts';
@@ -32,9 +33,9 @@ const V1_FIELD_NAMES: readonly string[] = [
 ];
 
 function listIgnoredFields(value: unknown): readonly string[] {
-  if (!isObject(value)) return [];
+  if (!isRecord(value)) return [];
   const callback = value[findKey(value, 'callback') ?? 'callback'];
-  const ofCallback = isObject(callback) ? listV1Fields(callback, CALLBACK_FIELD_NAMES) : [];
+  const ofCallback = isRecord(callback) ? listV1Fields(callback, CALLBACK_FIELD_NAMES) : [];
   return [...listV1Fields(value, FIELD_NAMES), ...ofCallback.map((name) => `callback.${name}`)];
 }
 
@@ -47,12 +48,9 @@ function listV1Fields(object: object, usedNames: readonly string[]): readonly st
 const findKey = (object: object, name: string): string | undefined =>
   Object.hasOwn(object, name) ? name : Object.keys(object).findLast((key) => key.toLowerCase() === name);
 
-const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
-
 /** Whether the object has only known field names. Almost all requests do, and need no normalization. */
 const hasOnlyKnownFields = (value: unknown, names: readonly string[]): boolean =>
-  !isObject(value) ||
+  !isRecord(value) ||
   Object.keys(value).every(
     (key) => names.includes(key) && (key !== 'callback' || hasOnlyKnownFields(value[key], CALLBACK_FIELD_NAMES)),
   );
@@ -64,7 +62,7 @@ function parseIgnoringTrailingText(bytes: Buffer): Result<JsonBody, ApiError> {
 
 /** Rebuilds the object at `path` with only the known field names, in lowercase. Values are copied verbatim. */
 function normalizeFields(text: string, value: unknown, path: readonly string[], names: readonly string[]): string {
-  if (!isObject(value) || hasOnlyKnownFields(value, names)) return extractRawJson(text, path) ?? '';
+  if (!isRecord(value) || hasOnlyKnownFields(value, names)) return extractRawJson(text, path) ?? '';
   const members = names.flatMap((name) => {
     const actualName = findKey(value, name);
     if (actualName === undefined) return [];

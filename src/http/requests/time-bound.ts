@@ -1,3 +1,4 @@
+import { DAY_MS } from '../../base/time-units.ts';
 import { parseTimestamp } from '../../schedule/instant.ts';
 import { parseDuration } from '../../text/duration.ts';
 
@@ -10,7 +11,6 @@ export const TIME_BOUND_CHARS_MAX = 40;
 export const INVALID_TIME_BOUND_MESSAGE =
   'must be a duration such as 30d or 2h, a date such as 2027-03-14, or a timestamp such as 2027-03-14T07:00:00Z';
 
-const DAY_MS = 86_400_000;
 const DATE = /^\d{4}-\d{2}-\d{2}$/;
 
 /**

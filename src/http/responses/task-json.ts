@@ -17,6 +17,7 @@ import { type QueuedStatus, sumWaits, toWait } from '../../tasks/runs/waits.ts';
 import type { Callback, Task, TaskDefinition, TaskRecord } from '../../tasks/task.ts';
 import type { TaskSummary } from '../../tasks/task-summary.ts';
 import { serializeDuration } from '../../text/duration.ts';
+import { formatTimestamp } from '../../text/timestamp.ts';
 import { type BodyOf, type Serializable, serializeAs } from './checked-json.ts';
 import { type JsonText, optionalRawJson, serializeJson } from './raw-json.ts';
 import {
@@ -37,9 +38,6 @@ export const toTimestamp = memoizeLast((ms: number | null) => (ms === null ? nul
   (ms: number): string;
   (ms: number | null): string | null;
 };
-
-/** A task's times rarely repeat, so the memo of `toTimestamp` would only add calls. */
-const instantOrNull = (ms: number | null): string | null => (ms === null ? null : new Date(ms).toISOString());
 
 /**
  * Serializes a task for the /v1 API. Every write returns one, so it is joined from checked parts: only the callback is
@@ -74,19 +72,19 @@ export function serializeTask(
     state: task.state,
     job_state: health === null ? undefined : jobState,
     health: health?.state,
-    health_since: health === null ? undefined : instantOrNull(health.sinceMs),
+    health_since: health === null ? undefined : formatTimestamp(health.sinceMs),
     health_cause: health === null ? undefined : toHealthCause(health),
     queued: health === null ? undefined : toQueuedJson(queued),
     version: task.version,
-    next_at: instantOrNull(nextAtMs(task)),
-    last_scheduled_at: instantOrNull(task.lastScheduledAtMs),
+    next_at: formatTimestamp(nextAtMs(task)),
+    last_scheduled_at: formatTimestamp(task.lastScheduledAtMs),
     run_count: task.runCount,
     open_executions: task.openRuns.length,
     backfills: backfills.map(toBackfillJson),
     last_run: newestRun === undefined ? null : summarizeRun(newestRun),
     created_at: new Date(task.createdAtMs).toISOString(),
     updated_at: new Date(task.updatedAtMs).toISOString(),
-    finished_at: instantOrNull(task.finishedAtMs),
+    finished_at: formatTimestamp(task.finishedAtMs),
     over: task.isOver || undefined,
   };
   return (JSON.stringify(head).slice(0, -1) +
@@ -138,7 +136,7 @@ const toBackfillJson = ({
  * Maps the internal state `held` to `attempting`. A run that was claimed ahead of time becomes visible only at its due
  * time, when it is being sent.
  */
-const publicState = (state: Execution['state']): Exclude<Execution['state'], 'held'> =>
+export const publicState = (state: Execution['state']): Exclude<Execution['state'], 'held'> =>
   state === 'held' ? 'attempting' : state;
 
 /** Summarizes an execution: its state and the result of its last finished attempt. */

@@ -1,4 +1,5 @@
 import { type Result, refused } from '../../base/result.ts';
+import { DAY_MS } from '../../base/time-units.ts';
 import { formatEpochDay } from '../../schedule/calendar-content.ts';
 
 /** Error types and helpers shared by the calendar parsers. */
@@ -14,8 +15,6 @@ export type CalendarResult<T> = Result<T, CalendarError>;
 export const CALENDAR_ENTRIES_MAX = 5_000;
 /** Maximum length of a line or name quoted in an error message. */
 const ERROR_EXCERPT_CHARS_MAX = 60;
-
-export const DAY_MS = 86_400_000;
 
 export const refuseCalendar = (message: string) => refused<CalendarError>({ message });
 

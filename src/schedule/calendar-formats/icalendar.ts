@@ -1,7 +1,8 @@
 import { ok } from '../../base/result.ts';
+import { DAY_MS } from '../../base/time-units.ts';
 import type { DaySpan } from '../../schedule/types.ts';
 import type { CalendarEntry } from './calendar-entry.ts';
-import { type CalendarResult, DAY_MS, refuseCalendar, truncateForMessage } from './calendar-error.ts';
+import { type CalendarResult, refuseCalendar, truncateForMessage } from './calendar-error.ts';
 import {
   type EventComponent,
   findProperties,

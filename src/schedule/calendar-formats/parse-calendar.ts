@@ -1,9 +1,10 @@
 import { ok } from '../../base/result.ts';
+import { DAY_MS } from '../../base/time-units.ts';
 import { CALENDAR_SPANS_MAX, formatEpochDay } from '../../schedule/calendar-content.ts';
 import type { DaySpan } from '../../schedule/types.ts';
 import { decodeText, detectEncoding, normalizeLineEndings } from '../../text/text-encoding.ts';
 import type { CalendarEntry } from './calendar-entry.ts';
-import { type CalendarResult, DAY_MS, refuseCalendar } from './calendar-error.ts';
+import { type CalendarResult, refuseCalendar } from './calendar-error.ts';
 import { parseDayList } from './day-list.ts';
 import { parseICalendar } from './icalendar.ts';
 import { parseJsonCalendar } from './json-calendar.ts';

@@ -1,5 +1,5 @@
+import { DAY_MS } from '../../base/time-units.ts';
 import type { DaySpan } from '../../schedule/types.ts';
-import { DAY_MS } from './calendar-error.ts';
 import { localDay, parseDateTime } from './date-values.ts';
 
 /** A recurrence rule for all-day events (RFC 5545 §3.3.10). Negative positions count from the end. */

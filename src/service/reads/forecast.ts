@@ -1,4 +1,5 @@
 import { type Clock, createPeriodicYield } from '../../base/clock.ts';
+import { MINUTE_MS } from '../../base/time-units.ts';
 import { countFiresByMinute } from '../../schedule/fires-by-minute.ts';
 import type { DuePosition, ProjectionPage } from '../../store/state/positions.ts';
 import type { Projection } from '../../store/state/projection.ts';
@@ -19,7 +20,6 @@ export interface RunForecast {
   readonly isComplete: boolean;
 }
 
-const MINUTE_MS = 60_000;
 const FORECAST_MINUTES = 1_440;
 /** The minimum time that a forecast is cached. A forecast that was slow to compute is cached for longer. */
 const FORECAST_TTL_MIN_MS = 2_000;

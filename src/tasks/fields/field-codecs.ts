@@ -1,4 +1,5 @@
 import { ok, type Result, refused } from '../../base/result.ts';
+import { DAY_MS } from '../../base/time-units.ts';
 import type { DaySpan } from '../../schedule/types.ts';
 import { DURATION_CHARS_MAX, DURATION_PATTERN, parseDuration, serializeDuration } from '../../text/duration.ts';
 
@@ -187,7 +188,6 @@ export const instantField: FieldCodec<string, number, string | null> = {
 const DAY = '[0-9]{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12][0-9]|3[01])';
 export const DATE_OR_RANGE_PATTERN = `^(${DAY})(?:/(${DAY}))?$`;
 const DAYS = new RegExp(DATE_OR_RANGE_PATTERN);
-const DAY_MS = 86_400_000;
 const dateOf = (day: number): string => new Date(day * DAY_MS).toISOString().slice(0, 10);
 /** A calendar name starts with a letter, so that it cannot be mistaken for a date. */
 export const CALENDAR_NAME_PATTERN = '^[A-Za-z][A-Za-z0-9._-]{0,63}$';

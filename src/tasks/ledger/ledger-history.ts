@@ -1,3 +1,4 @@
+import { DAY_MS } from '../../base/time-units.ts';
 import type { OccurrenceSpan } from '../../schedule/types.ts';
 import type { IdempotencyRecord } from '../entities.ts';
 import { isEnded } from '../evolve/evolve-execution.ts';
@@ -107,8 +108,6 @@ function outcomeOfOpenRun(task: TaskSummary, execution: Execution, nowMs: number
     return 'paused';
   return findUnsentReason(execution) === null ? 'in_flight' : 'waiting';
 }
-
-const DAY_MS = 86_400_000;
 
 const stepOf = ({ fromMs, throughMs, count }: OccurrenceSpan): number =>
   count === 1 ? 0 : (throughMs - fromMs) / (count - 1);

@@ -1,3 +1,4 @@
+import { DAY_MS } from '../../base/time-units.ts';
 import type { OccurrenceSpan } from '../../schedule/types.ts';
 import type { EntityStore, IdempotencyRecord } from '../entities.ts';
 import type { Ledger, PackedSpan, Task, TaskId } from '../task.ts';
@@ -47,7 +48,6 @@ const REPEAT = 32;
 const APPROXIMATE = 64;
 
 // These values determine the hashed rows, so they can only change together with the entry version.
-const DAY_MS = 86_400_000;
 export const LEDGER_RETENTION_MS = 366 * DAY_MS;
 /** A UTC day with more spans keeps only one count per outcome. */
 const SPANS_PER_DAY_MAX = 32;

@@ -1,4 +1,5 @@
 import { serializeDuration } from '../../text/duration.ts';
+import { formatTimestamp } from '../../text/timestamp.ts';
 import type { Outage, TargetChanges, TargetRecovery } from '../retries/outage.ts';
 import type { TaskDefinition } from '../task.ts';
 import { buildNotificationTask, type NotificationLabels, type NotificationRecipient } from './notification.ts';
@@ -19,7 +20,7 @@ export function buildOutageNotification(
     down: down.slice(0, TARGETS_LISTED_MAX).map(toOutageJson),
     back: back.slice(0, TARGETS_LISTED_MAX).map((one) => ({
       ...toOutageJson(one),
-      back_at: toIsoString(one.backAtMs),
+      back_at: formatTimestamp(one.backAtMs),
       delivered: one.delivered,
       took: serializeDuration(one.tookMs),
       waiting: one.waiting,
@@ -44,7 +45,7 @@ export function buildBacklogNotification(
   const runs =
     waiting === 1 ? `1 run${where} has waited ${longest}` : `${waiting} runs${where} have waited up to ${longest}`;
   const text = `${runs} for ${nameOf(target)}, which ${formatDownSince(target, nowMs)}`;
-  const oldest = toIsoString(oldestDueAtMs);
+  const oldest = formatTimestamp(oldestDueAtMs);
   const body = { type: 'execution.waiting', text, ...toOutageJson(target), waiting, oldest_scheduled_at: oldest };
   return buildNotificationTask(receiver, { name: 'runs that wait for a target', ...labels, body, text, atMs: nowMs });
 }
@@ -55,9 +56,8 @@ interface WaitingRuns {
   readonly oldestDueAtMs: number;
 }
 
-const toIsoString = (atMs: number): string => new Date(atMs).toISOString();
 const nameOf = ({ target }: Outage): string => target.replace(/^https?:\/\//, '');
-const toOutageJson = ({ target, sinceMs, reason }: Outage) => ({ target, since: toIsoString(sinceMs), reason });
+const toOutageJson = ({ target, sinceMs, reason }: Outage) => ({ target, since: formatTimestamp(sinceMs), reason });
 
 /** Returns one line for each of the first few targets, and one line that counts the rest. */
 export const formatDownTargets = (down: readonly Outage[], nowMs: number): readonly string[] =>
@@ -76,8 +76,8 @@ export function formatLines<T>(
 }
 
 function formatDownSince({ sinceMs, reason }: Outage, nowMs: number): string {
-  const [day = '', time = ''] = toIsoString(sinceMs).split('T');
-  const isToday = toIsoString(nowMs).startsWith(day);
+  const [day = '', time = ''] = formatTimestamp(sinceMs).split('T');
+  const isToday = formatTimestamp(nowMs).startsWith(day);
   return `has been down since ${isToday ? '' : `${day} `}${time.slice(0, 5)} UTC (${reason})`;
 }
 

@@ -1,3 +1,4 @@
+import { DAY_MS } from '../../base/time-units.ts';
 import { serializeDuration } from '../../text/duration.ts';
 import {
   DEAD_LETTER_RETENTION_MS,
@@ -9,7 +10,6 @@ import {
 
 /** The configurable retention limits: the cluster's defaults, and a task's `history` field. */
 
-const DAY_MS = 86_400_000;
 export const RETAINED_RUNS_MAX = 1_000;
 const RETENTION_AGE_MIN_MS = 60_000;
 const RETENTION_AGE_MAX_MS = 366 * DAY_MS;

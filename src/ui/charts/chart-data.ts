@@ -1,3 +1,5 @@
+import { HOUR_MS, MINUTE_MS, SECOND_MS } from '../../base/time-units.ts';
+
 /** The data of a time series chart, and the arithmetic for its axes. */
 
 export interface ChartSeries {
@@ -23,9 +25,6 @@ export interface ChartData {
   readonly series: readonly ChartSeries[];
 }
 
-const SECOND_MS = 1_000;
-const MINUTE_MS = 60_000;
-const HOUR_MS = 3_600_000;
 const VALUE_INTERVALS_MAX = 4;
 
 /** The tick steps from 10 seconds to 12 hours, where decimal steps would not be round. */

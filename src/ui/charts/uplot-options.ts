@@ -1,4 +1,5 @@
 import uPlot from 'uplot';
+import { DAY_MS } from '../../base/time-units.ts';
 import { formatDateTime } from '../components/relative-time.ts';
 import { getDisplayZone } from '../components/time-zone.ts';
 import {
@@ -35,7 +36,6 @@ const TOKEN_BY_TONE: Readonly<Record<ChartSeries['tone'], string>> = {
 /** A shorter drag counts as a click. */
 const DRAG_PIXELS_MIN = 6;
 const BAR_PIXELS_MAX = 28;
-const DAY_MS = 86_400_000;
 
 /** Places each value at the centre of its bucket. Stacked bars are drawn tallest first, so their order is reversed. */
 export function toPlotData({ timesMs, bucketMs = 0, series }: ChartData): uPlot.AlignedData {

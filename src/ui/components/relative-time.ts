@@ -1,3 +1,4 @@
+import { DAY_MS } from '../../base/time-units.ts';
 import { formatDisplayZoneName, getDisplayZone } from './time-zone.ts';
 
 /** The units of a relative time, each with the number of them that make up the next unit. */
@@ -8,8 +9,6 @@ const UNITS: readonly (readonly [ms: number, perNext: number, one: string, many:
   [3_600_000, 24, 'h', 'h'],
   [86_400_000, Number.POSITIVE_INFINITY, 'day', 'days'],
 ];
-
-const DAY_MS = 86_400_000;
 
 /**
  * Formats a time as "in 5 min" or "5 min ago". Rounds to the nearest unit, so that 119 seconds is not shown as one

@@ -1,3 +1,5 @@
+import { formatTimestamp } from '../../text/timestamp.ts';
+
 /** The debugger's URL fragment that selects a historical time range. */
 export type ReplayLink =
   | { readonly about: 'time'; readonly fromMs: number; readonly toMs: number }
@@ -21,8 +23,6 @@ export function parseReplayLink(hash: string): ReplayLink | null {
   return fromMs <= toMs ? { about: 'time', fromMs, toMs } : { about: 'nothing' };
 }
 
-const toIsoString = (atMs: number): string => new Date(atMs).toISOString();
-
 /** Returns the debugger URL that replays the events around a point in time. */
 export const replayUrl = (atMs: number): string =>
-  `./debug#from=${toIsoString(atMs - REPLAY_BEFORE_EVENT_MS)}&to=${toIsoString(atMs + REPLAY_AFTER_EVENT_MS)}`;
+  `./debug#from=${formatTimestamp(atMs - REPLAY_BEFORE_EVENT_MS)}&to=${formatTimestamp(atMs + REPLAY_AFTER_EVENT_MS)}`;

@@ -1,9 +1,8 @@
+import { HOUR_MS } from '../../base/time-units.ts';
 import type { CountsResponse, StatisticsResponse } from '../api/responses.ts';
 import { formatStartTime } from '../components/relative-time.ts';
 
 /** Prepares the statistics of a node for the figures and charts of the overview page. */
-
-const HOUR_MS = 3_600_000;
 
 /** Each time range, and the window of `GET /v1/stats` that contains it. */
 export const STATISTICS_RANGES = {

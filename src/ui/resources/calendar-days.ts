@@ -1,8 +1,7 @@
+import { DAY_MS } from '../../base/time-units.ts';
 import { CALENDAR_EXPIRY_WARNING_DAYS } from '../../schedule/limits.ts';
 
 /** Date arithmetic for calendars. A day is text such as `2027-01-01`, which sorts chronologically. */
-
-const DAY_MS = 86_400_000;
 
 export interface DayRange {
   readonly from: string;

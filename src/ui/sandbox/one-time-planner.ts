@@ -1,9 +1,8 @@
 import { ok } from '../../base/result.ts';
+import { DAY_MS } from '../../base/time-units.ts';
 import type { Schedule } from '../../schedule/types.ts';
 import { toSingleSpan } from '../../tasks/evolve/evolve-occurrences.ts';
 import type { SchedulePlanner } from '../../tasks/occurrences/due-times.ts';
-
-const DAY_MS = 86_400_000;
 
 function nextFireMs(schedule: Schedule, afterMs: number): number | null {
   if (schedule.kind !== 'once') throw new Error('the sandbox has only one-time tasks');

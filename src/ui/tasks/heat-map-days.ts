@@ -1,3 +1,4 @@
+import { DAY_MS } from '../../base/time-units.ts';
 import type { OccurrenceCounts, TaskReport } from '../api/responses.ts';
 
 /** The days of a task's calendar heat map, computed from its report. */
@@ -19,7 +20,6 @@ export interface HeatMapDay {
 }
 
 const HEAT_MAP_DAYS = 365;
-const DAY_MS = 86_400_000;
 const CATEGORIES = ['failed', 'missed', 'succeeded', 'skipped', 'pending'] as const;
 
 interface HeatMapInput {

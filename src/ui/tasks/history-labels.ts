@@ -1,3 +1,4 @@
+import { SECOND_MS } from '../../base/time-units.ts';
 import type { TaskRecord } from '../api/responses.ts';
 import { formatDateTime, formatDateTimeWithZone } from '../components/relative-time.ts';
 
@@ -60,5 +61,4 @@ export function formatDueTimeRange(fromMs: number, throughMs: number): string {
     ? `${from}–${through.slice(DATE_CHARS)}`
     : `${from} – ${through}`;
 }
-const SECOND_MS = 1_000;
 const DATE_CHARS = 'YYYY-MM-DD '.length;

@@ -1,7 +1,7 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { Type } from 'typebox';
 import { closedObject, countSchema, nullable } from '../../../admin/schema-builders.ts';
-import { DAY_MS } from '../../../schedule/calendar-formats/calendar-error.ts';
+import { DAY_MS } from '../../../base/time-units.ts';
 import type { Schedule } from '../../../schedule/types.ts';
 import { createCalendarPlanner, schedulePlanner } from '../../../scheduler/schedule-planner.ts';
 import type { SchedulePlanner } from '../../../tasks/occurrences/due-times.ts';
@@ -12,8 +12,8 @@ import type { ApiContext } from '../../route.ts';
 
 /** Predicts how a calendar update changes the future runs of its tasks. */
 
-export const MOVED_RUNS_DAYS = 366;
-export const MOVED_RUNS_LISTED_MAX = 50;
+const MOVED_RUNS_DAYS = 366;
+const MOVED_RUNS_LISTED_MAX = 50;
 const TASKS_MAX = 1_000;
 /** Each distinct schedule takes up to one comparison per day. */
 const SCHEDULES_MAX = 50;

@@ -12,7 +12,7 @@ import {
 } from '../../responses/api-error.ts';
 import { stringifyAs } from '../../responses/checked-json.ts';
 import { reportResponseSchema } from '../../responses/schemas.ts';
-import { toTimestamp } from '../../responses/task-json.ts';
+import { publicState, toTimestamp } from '../../responses/task-json.ts';
 import { defineRoute } from '../../route.ts';
 
 const STATUSES = ['running', 'succeeded', 'failed'] as const;
@@ -93,6 +93,6 @@ const invalidTokenError = (detail: string): ApiError => ({
 const serializeReportedRun = (execution: Execution) =>
   stringifyAs(reportResponseSchema, {
     id: execution.executionId,
-    state: execution.state as Exclude<Execution['state'], 'held'>,
+    state: publicState(execution.state),
     deadline_at: execution.state === 'running' ? toTimestamp(execution.nextAttemptAtMs) : null,
   });

@@ -1,4 +1,5 @@
 import type Database from 'better-sqlite3';
+import { MINUTE_MS } from '../../../base/time-units.ts';
 import type { Schedule } from '../../../schedule/types.ts';
 import type { EntityRef } from '../../../tasks/log/entry.ts';
 import { nextPollAtMs } from '../../../tasks/occurrences/due-times.ts';
@@ -48,7 +49,6 @@ interface DueFilter {
 type DueLimit = Pick<DueFilter, 'untilMs'>;
 type TaskPosition = Omit<DuePosition, 'run'>;
 
-const MINUTE_MS = 60_000;
 const DUE_TASKS = { from: 'tasks', where: 'due_at <= @untilMs', keys: { dueAtMs: 'due_at', taskId: 'id' } };
 const DUE_RUNS = { ...DUE_TASKS, from: 'executions', keys: { dueAtMs: 'due_at', ...RUN_KEYS } };
 

@@ -1,4 +1,5 @@
 import { extractNodeId } from '../../../raft/types.ts';
+import { formatTimestamp } from '../../../text/timestamp.ts';
 import type { StepRecord, TraceRecord, TransitionRecord } from '../../../trace/format.ts';
 import { type RoleTransition, replayRoleMachine } from '../../../trace/role-replay.ts';
 import { runsUrl } from '../../route.ts';
@@ -10,8 +11,6 @@ import type { ActorEvent, ContextEntry, Explanation } from './actor-view.ts';
 
 /** A leader fails some time before a follower notices, and its successor needs a moment to resume the runs. */
 const FAILOVER_MARGIN_MS = 2_000;
-
-const toIsoString = (atMs: number): string => new Date(atMs).toISOString();
 
 export const toEntries = (fields: Readonly<Record<string, ContextEntry[1]>>): readonly ContextEntry[] =>
   Object.entries(fields).map(([name, value]) =>
@@ -48,7 +47,7 @@ const isProcessStart = ({ machine, event }: TransitionRecord): boolean => machin
 
 /** A leader that is killed records no role change, so only its restart explains why it no longer leads. */
 const toRestartEvent = ({ atMs, node, reason }: TransitionRecord): ActorEvent => ({
-  at: toIsoString(atMs),
+  at: formatTimestamp(atMs),
   event: 'restart',
   from: null,
   to: null,
@@ -68,7 +67,7 @@ function toElectionEvents(changes: readonly RoleChange[]): ActorEvent[] {
     const { type, ...payload } = change.event;
     const origin = change.event.type === first.event.type ? '' : `, after it ${describeRoleChange(first)}`;
     return {
-      at: toIsoString(record.atMs),
+      at: formatTimestamp(record.atMs),
       event: type,
       from: from.role,
       to: to.role,
@@ -90,8 +89,8 @@ function linkLeaderChange({ from, record }: RoleChange, last: RoleChange): Expla
   const previous = { label: `Previous leader ${id}`, href: formatActorLink({ kind: 'node', id }, 'node') };
   if (last.to.leader === null) return [previous];
   const range = {
-    from: toIsoString(record.atMs - FAILOVER_MARGIN_MS),
-    to: toIsoString(last.record.atMs + FAILOVER_MARGIN_MS),
+    from: formatTimestamp(record.atMs - FAILOVER_MARGIN_MS),
+    to: formatTimestamp(last.record.atMs + FAILOVER_MARGIN_MS),
   };
   return [previous, { label: 'Runs due during this leader change', href: `./${runsUrl(range)}` }];
 }
@@ -166,7 +165,7 @@ export function extractLifecycleEvents(
     const action = machine === 'shutdown' ? 'was asked to stop' : machine === 'node' && NODE_EVENT_CAUSES.get(event);
     const text = `${nodeId} ${action}${cause === undefined ? '' : `; ${cause}`}.`;
     return {
-      at: toIsoString(record.atMs),
+      at: formatTimestamp(record.atMs),
       event: isStart ? 'start' : event,
       from: isStart ? null : from,
       to: event === 'exit' ? null : to,
