@@ -45,7 +45,7 @@ export class TargetTracer {
     if (from === to) return;
     if (to === 'up' && this.#states.size > TRACED_HEALTHY_TARGETS_MAX) this.#states.delete(name);
     else this.#states.set(name, to);
-    // `watched` reports a state without a transition: the first one, or one after several changes between two polls.
+    // `watched` reports a state without a transition: the first one, or that of a target that no task calls any more.
     const event = from === undefined ? null : findTargetEvent(from, to);
     this.#options.tracer.recordTransition('target', name, event ?? 'watched', event === null ? to : (from ?? to), to);
   }

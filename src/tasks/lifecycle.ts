@@ -63,6 +63,10 @@ export function transitionTarget(from: TargetState, event: TargetLifecycleEvent[
   return to as TargetState;
 }
 
-/** Returns the event that leads from one state of a target to another, or null if there is no such transition. */
+/**
+ * Returns the event that leads from one observed state of a target to the next, or null if it is not known. A `RESET`
+ * cannot be told from a quick recovery, so it is never returned.
+ */
 export const findTargetEvent = (from: TargetState, to: TargetState): string | null =>
-  Object.entries(targetTransitions[from] ?? {}).find(([, state]) => state === to)?.[0] ?? null;
+  Object.entries(targetTransitions[from] ?? {}).find(([event, state]) => state === to && event !== 'RESET')?.[0] ??
+  null;

@@ -11,7 +11,9 @@ import { withSteppedCluster } from '../harness/stepped-cluster.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
 import { draft } from '../tasks/scenario.ts';
 
-const [n1, n2, outsider] = ['n1/i', 'n2/i', 'n9/i'] as [MemberId, MemberId, MemberId];
+const n1 = 'n1/i' as MemberId;
+const n2 = 'n2/i' as MemberId;
+const outsider = 'n9/i' as MemberId;
 const configuration = { members: ['n1', 'n2'].map((nodeId) => ({ nodeId, instance: 'i' })) };
 const inFlight = { max: 4_096, incarnation: 3 };
 

@@ -134,7 +134,7 @@ export function findPackedDeclarations(path: string, source: string): string[] {
     const itemsAt = index + head.length;
     const end = itemsAt + argumentsTextOf(code, itemsAt).length;
     // A literal that is mapped or sorted is data.
-    if (!code.startsWith(';', end) && !code.startsWith(' as const;', end)) return [];
+    if (!code.startsWith(';', end) && !code.startsWith(' as ', end)) return [];
     return [`${path}:${code.slice(0, index).split('\n').length} packs declarations: write one statement for each`];
   });
 }

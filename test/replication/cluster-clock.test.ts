@@ -240,7 +240,9 @@ test('cluster time discards clock samples sent by non-voters, even if those node
   const clock = createClockAt(1_000_000);
   const core = createLeaderCore();
   const time = createClusterClock(clock, () => core);
-  const [first, second, third] = [a, b, c] as MemberId[] as [MemberId, MemberId, MemberId];
+  const first = a as MemberId;
+  const second = b as MemberId;
+  const third = c as MemberId;
   core.voters = { incoming: [first, second], outgoing: null };
   time.addSample(third, 9_000_000, 9_000_000);
   core.voters = { incoming: [first, second, third], outgoing: null };

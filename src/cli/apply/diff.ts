@@ -1,7 +1,8 @@
+import { isRecord } from '../../base/is-record.ts';
 import { minifyJson } from '../../tasks/callbacks/callback-text.ts';
 import { extractRawJson } from '../../text/json-span.ts';
 import { TASK_FIELD_DEFAULTS } from './export.ts';
-import { isJsonObject, type JsonObject } from './task-files.ts';
+import type { JsonObject } from './task-files.ts';
 
 /** The current value of a field on the node, and its value after the change. */
 export interface FieldDiff {
@@ -39,12 +40,12 @@ const NONE = '-';
 function flattenFields(json: string, changed: readonly string[]): ReadonlyMap<string, string> {
   const values = new Map<string, string>();
   const add = (path: string, value: unknown): void => {
-    if (isJsonObject(value)) for (const [name, inner] of Object.entries(value)) add(`${path}.${name}`, inner);
+    if (isRecord(value)) for (const [name, inner] of Object.entries(value)) add(`${path}.${name}`, inner);
     else if (Array.isArray(value)) values.set(path, value.toSorted().join(', ') || NONE);
     else if (value !== null) values.set(path, String(value));
   };
   const task = JSON.parse(json) as JsonObject;
-  const { body: _, method = TASK_FIELD_DEFAULTS.method, ...request } = isJsonObject(task.callback) ? task.callback : {};
+  const { body: _, method = TASK_FIELD_DEFAULTS.method, ...request } = isRecord(task.callback) ? task.callback : {};
   const withDefaults: JsonObject = {
     ...TASK_FIELD_DEFAULTS,
     ...task,

@@ -1,3 +1,4 @@
+import { isRecord } from '../../base/is-record.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import { extractRawJson, extractRawJsonItems } from '../../text/json-span.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
@@ -9,7 +10,7 @@ import { toQueryString } from '../client/task-requests.ts';
 import { adaptBodyToFormat, type ExportedTask, type ExportOptions, formatTaskFile, toExportedTask } from './export.ts';
 import { SETTING_SECTIONS } from './section-names.ts';
 import { omitNulls } from './sections.ts';
-import { isJsonObject, type JsonObject } from './task-files.ts';
+import type { JsonObject } from './task-files.ts';
 
 /**
  * `xcron export --all`: prints the settings and the unfinished tasks of all namespaces. The output is sorted, so that
@@ -80,7 +81,7 @@ function toSections(installation: ReceivedFrom<'readInstallation'>): JsonObject 
   return Object.fromEntries(
     SETTING_SECTIONS.flatMap((name): [string, unknown][] => {
       const value = installation[name];
-      if (isJsonObject(value)) return [[name, toEntry(value)]];
+      if (isRecord(value)) return [[name, toEntry(value)]];
       return Array.isArray(value) && value.length > 0 ? [[name, value.map(toEntry)]] : [];
     }),
   );

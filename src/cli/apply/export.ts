@@ -70,11 +70,26 @@ export interface ExportedTask {
 }
 
 /** Fields that the API returns for a task, but does not accept when a task is created. */
-const READ_ONLY_FIELDS = [
-  ...['id', 'state', 'version', 'next_at', 'last_scheduled_at', 'run_count', 'open_executions', 'last_run'],
-  ...['namespace', 'backfills', 'health', 'health_since', 'health_cause', 'queued', 'job_state'],
-  ...['created_at', 'updated_at', 'finished_at'],
-];
+const READ_ONLY_FIELDS: readonly string[] = [
+  'id',
+  'state',
+  'version',
+  'next_at',
+  'last_scheduled_at',
+  'run_count',
+  'open_executions',
+  'last_run',
+  'namespace',
+  'backfills',
+  'health',
+  'health_since',
+  'health_cause',
+  'queued',
+  'job_state',
+  'created_at',
+  'updated_at',
+  'finished_at',
+] satisfies (keyof ReceivedTask)[];
 
 export const TASK_FIELD_DEFAULTS: JsonObject = {
   name: null,

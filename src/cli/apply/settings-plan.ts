@@ -1,3 +1,4 @@
+import { isRecord } from '../../base/is-record.ts';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../http/namespaces.ts';
 import { qualifyCalendarName } from '../../schedule/calendars.ts';
 import { CALENDAR_NAME_PATTERN } from '../../tasks/fields/field-codecs.ts';
@@ -7,7 +8,7 @@ import type { ReceivedFrom } from '../client/received.ts';
 import type { FieldDiff } from './diff.ts';
 import type { OperationSectionName } from './section-names.ts';
 import { OPERATION_SECTIONS, type OperationSection, parseSectionEntry } from './sections.ts';
-import { type FileSection, isJsonObject, type JsonObject } from './task-files.ts';
+import type { FileSection, JsonObject } from './task-files.ts';
 
 /** Compares the calendars and settings of an installation file with those on the node. Nothing is written here. */
 
@@ -60,7 +61,7 @@ export async function planSettings(
     for (const [index, entry] of [value].flat().entries()) {
       const location = `${file}: ${name}${isList ? `, entry ${index + 1}` : ''}`;
       let planned: SettingChange | ApiFailure | string = 'must be an object';
-      if (isJsonObject(entry))
+      if (isRecord(entry))
         planned =
           name === 'calendars'
             ? await planCalendar(client, entry, plan.assume)

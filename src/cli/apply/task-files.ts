@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { parse as parseToml, TomlDate, TomlError } from 'smol-toml';
 import { isMap, isNode, isSeq } from 'yaml';
+import { isRecord } from '../../base/is-record.ts';
 import { ok, type Result, refused } from '../../base/result.ts';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../http/namespaces.ts';
 import { tokenize } from '../../schedule/cron-expression.ts';
@@ -86,11 +87,11 @@ export function parseTaskFile(
   const fileNamespace = typeof namespace === 'string' ? namespace : null;
   if (fileNamespace !== null && !isNamespace(fileNamespace))
     problems.push(`${name}: "namespace" ${NAMESPACE_FORMAT_MESSAGE}`);
-  if (!isJsonObject(defaults)) problems.push(`${name}: "defaults" must be an object with task fields`);
+  if (!isRecord(defaults)) problems.push(`${name}: "defaults" must be an object with task fields`);
   const effectiveSet = givenSet ?? (typeof set === 'string' ? set : null);
   const tasks: TaskFileEntry[] = [];
   for (const task of parsed.value.tasks.flatMap(expandKubernetesList)) {
-    const prepared = prepareTask(name, task, isJsonObject(defaults) ? defaults : {}, effectiveSet);
+    const prepared = prepareTask(name, task, isRecord(defaults) ? defaults : {}, effectiveSet);
     if (prepared.ok) tasks.push(prepared.value);
     else problems.push(prepared.error);
   }
@@ -119,7 +120,7 @@ function prepareTask(
   set: string | null,
 ): Result<TaskFileEntry, string> {
   const locate = (pointer = '') => `${name}:${lineOf(pointer.split('/').slice(1))}`;
-  if (!isJsonObject(value))
+  if (!isRecord(value))
     return refused(`${locate()}: a task must be an object with fields such as "key", "schedule" and "callback"`);
   const manifest = describeKubernetesManifest(value);
   if (manifest !== null) return refused(`${locate()}: ${manifest}`);
@@ -144,7 +145,7 @@ function prepareTask(
     set !== null && Array.isArray(tags) ? { ...fields, tags: [...new Set([...tags, formatSetTag(set)])] } : fields;
   const withKey = (other: string) => serializeTask({ ...tagged, key: other }, body);
   const { callback } = fields;
-  const url = isJsonObject(callback) && typeof callback.url === 'string' ? callback.url : '';
+  const url = isRecord(callback) && typeof callback.url === 'string' ? callback.url : '';
   return ok({ key, namespace, json: withKey(key), withKey, url, locate });
 }
 
@@ -166,7 +167,7 @@ function mergeDefaults(defaults: JsonObject, task: JsonObject): JsonObject {
   const all: Record<string, unknown> = { ...defaults };
   for (const [field, value] of Object.entries(task)) {
     const common = all[field];
-    all[field] = field !== 'body' && isJsonObject(common) && isJsonObject(value) ? mergeDefaults(common, value) : value;
+    all[field] = field !== 'body' && isRecord(common) && isRecord(value) ? mergeDefaults(common, value) : value;
   }
   return all;
 }
@@ -176,7 +177,7 @@ function mergeDefaults(defaults: JsonObject, task: JsonObject): JsonObject {
  * precedence.
  */
 function bodyJsonOf({ callback: own }: JsonObject, { callback }: JsonObject): string | null {
-  const json = isJsonObject(callback) && !(isJsonObject(own) && 'body' in own) ? callback.body_json : undefined;
+  const json = isRecord(callback) && !(isRecord(own) && 'body' in own) ? callback.body_json : undefined;
   return json === undefined ? null : String(json);
 }
 
@@ -189,7 +190,7 @@ function serializeTask(fields: JsonObject, bodyText: string | null): string {
   // A file may give a Unix timestamp as a number, but the API expects a string.
   const isNumber = typeof schedule === 'number' || typeof schedule === 'bigint';
   const task = stringifyWithBigInt({ ...rest, schedule: isNumber ? String(schedule) : schedule });
-  if (!isJsonObject(callback)) return appendJsonMember(task, 'callback', stringifyWithBigInt(callback ?? null));
+  if (!isRecord(callback)) return appendJsonMember(task, 'callback', stringifyWithBigInt(callback ?? null));
   const { body, body_json: _, ...request } = callback;
   const written = bodyText ?? (body === undefined ? null : stringifyWithBigInt(body));
   return appendJsonMember(
@@ -210,9 +211,6 @@ const stringifyWithBigInt = (value: unknown): string =>
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
-export const isJsonObject = (value: unknown): value is JsonObject =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
-
 /** The parsed content of a task file, independent of the file format. */
 interface ParsedFile {
   /** The top-level fields other than `tasks`, such as `set` and `defaults`. */
@@ -230,7 +228,7 @@ interface ParsedTask {
 
 /** Expands a Kubernetes manifest of kind List, in which `kubectl get -o yaml` wraps multiple manifests. */
 function expandKubernetesList(task: ParsedTask): readonly ParsedTask[] {
-  const { kind, items } = isJsonObject(task.value) ? task.value : {};
+  const { kind, items } = isRecord(task.value) ? task.value : {};
   if (kind !== 'List' || !Array.isArray(items)) return [task];
   return items.map((value: unknown, at) => ({
     value,
@@ -274,7 +272,7 @@ function parseTomlFile(name: string, text: string): Result<ParsedFile, string> {
 
 /** TOML has no null, so `on_failure = {}` stands for a null URL, which disables the failure callback. */
 const convertEmptyOnFailure = (task: unknown): unknown =>
-  isJsonObject(task) && isDeepStrictEqual(task.on_failure, {}) ? { ...task, on_failure: { url: null } } : task;
+  isRecord(task) && isDeepStrictEqual(task.on_failure, {}) ? { ...task, on_failure: { url: null } } : task;
 
 /** Converts TOML dates to ISO strings, which the API expects. */
 function convertDatesToStrings(value: unknown): unknown {
@@ -313,7 +311,7 @@ function parseYamlFile(name: string, source: string): Result<ParsedFile, string>
     if (value.value === null) continue;
     const hasTopFields = isMap(root) && ['tasks', ...SETTING_SECTIONS].some((field) => root.has(field));
     const list = hasTopFields ? root.get('tasks', true) : root;
-    const values = isJsonObject(value.value) && list !== root ? value.value.tasks : value.value;
+    const values = isRecord(value.value) && list !== root ? value.value.tasks : value.value;
     if (list !== root) {
       const own = omitTasks(value.value as JsonObject);
       if (top !== null && !isDeepStrictEqual(top, own))

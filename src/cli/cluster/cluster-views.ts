@@ -1,13 +1,10 @@
 import type { ReceivedFrom, ReceivedItem } from '../client/received.ts';
-import { type Cells, formatCells } from '../client/show-response.ts';
+import { formatCells, orDash } from '../client/show-response.ts';
 
 /** Formats the responses that `xcron cluster` shows. The lines may contain users' text, unescaped. */
 
 type ClusterStatus = ReceivedFrom<'readCluster'>;
 type Problem = NonNullable<ClusterStatus['problems']>[number];
-
-/** Shows a missing or empty value as a dash. */
-export const orDash = (value: Cells[number]): string => `${value ?? ''}` || '-';
 
 export const formatProblem = ({ since = '', text = '' }: Problem): string => `problem since ${since}: ${text}`;
 

@@ -8,7 +8,7 @@ import { escapeControlCharacters, truncateText } from '../../text/untrusted-text
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { type OutputOptions, openClient, printFailure, printJson, printUsageError } from '../client/server-options.ts';
-import { type Cells, formatCells, printLines } from '../client/show-response.ts';
+import { type Cells, formatCells, orDash, printLines } from '../client/show-response.ts';
 import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
 import { qualifyName, type ReceivedAttempt, type ReceivedRun, type ReceivedTask } from '../client/task-responses.ts';
 import { type JobFilterOptions, toJobFilter } from './filter-options.ts';
@@ -84,8 +84,6 @@ export async function listTasks(options: ListOptions, context: CommandContext): 
   else if (cursor !== undefined) terminal.err(`showing the first ${shown}; for more, give --limit N or --all`);
   return EXIT_CODES.done;
 }
-
-const orDash = (value: Cells[number]): string => `${value ?? ''}` || '-';
 
 /** Formats the name, key or route of a task, prefixed with its namespace if the list spans several namespaces. */
 function formatTaskName({ namespace, name, key, callback }: ReceivedTask, selectedNamespace: string | null): string {

@@ -134,7 +134,6 @@ function isDeepEqual(one: unknown, other: unknown): boolean {
   if (typeof one !== 'object' || typeof other !== 'object' || one === null || other === null)
     return (one ?? null) === (other ?? null);
   if (Array.isArray(one) !== Array.isArray(other)) return false;
-  const [left, right] = [one, other] as readonly Readonly<Record<string, unknown>>[];
   const members = new Set([...Object.keys(one), ...Object.keys(other)]);
-  return [...members].every((member) => isDeepEqual(left?.[member], right?.[member]));
+  return [...members].every((member) => isDeepEqual(Reflect.get(one, member), Reflect.get(other, member)));
 }
