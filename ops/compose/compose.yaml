@@ -1,5 +1,5 @@
 # Three nodes and a cluster of three NATS servers on one machine, for evaluation and as a template for three machines.
-#   cp env.example .env, fill it, docker compose up --detach     (docs/docker.md)
+#   cp env.example .env, fill it, docker compose up --detach     (docs/install.md)
 name: xcron
 
 x-nats: &nats

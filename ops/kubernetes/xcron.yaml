@@ -1,4 +1,4 @@
-# Three nodes of xcron. docs/kubernetes.md says how to build the image and make the secret.
+# Three nodes of xcron. docs/install.md says how to build the image and make the secret.
 # Clients use the service "xcron", which routes to any node.
 apiVersion: v1
 kind: Service

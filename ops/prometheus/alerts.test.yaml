@@ -183,7 +183,7 @@ tests:
         exp_samples:
           - { labels: '{alertname="XcronNodeDown",instance="n3"}', value: 1 }
 
-  - name: the sizes of docs/sizing.md raise no alert, and the thresholds grow with the state
+  - name: the sizes of docs/performance.md raise no alert, and the thresholds grow with the state
     interval: 1m
     input_series:
       - { series: 'up{job="xcron",instance="n1"}', values: "1+0x60" }

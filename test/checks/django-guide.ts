@@ -5,7 +5,7 @@ import type { TestContext } from 'node:test';
 import { findBlock, openGuideNode, quote } from '../e2e/guide-tokens.ts';
 import { waitFor } from '../harness/wait.ts';
 
-export const DJANGO_PAGE = 'docs/django.md';
+export const DJANGO_PAGE = 'docs/python-sdk.md';
 
 export function readGuideSettings(url: string, token: string): string {
   const settings = findBlock(DJANGO_PAGE, 'XcronBackend').replace('http://127.0.0.1:8100', url);

@@ -155,7 +155,7 @@ describe('the npm package', () => {
       run(process.execPath, [npm, ...INSTALL, tarball], program);
       assert.match(run(join(program, 'node_modules', '.bin', 'xcron'), ['--version'], program), /^\d+\.\d+\.\d+$/);
       run('tar', ['-xzf', tarball, '-C', unpacked, '--strip-components=1'], other);
-      const [, steps = ''] = /&& (cp .* npm ci .*)\)$/m.exec(readFileSync(join(ROOT, 'docs/systemd.md'), 'utf8')) ?? [];
+      const [, steps = ''] = /&& (cp .* npm ci .*)\)$/m.exec(readFileSync(join(ROOT, 'docs/install.md'), 'utf8')) ?? [];
       run('sh', ['-c', steps.replace('npm ci', `'${process.execPath}' '${npm}' ci --prefer-offline`)], unpacked);
       assert.match(run(join(unpacked, 'src/cli/xcron.mjs'), ['doctor', '--http-port', '0'], unpacked), /^ok +SQLite/m);
     } finally {

@@ -13,7 +13,7 @@ import { bootVirtualMachine, type VirtualMachine, WAIT_TIMEOUT_S } from './syste
 
 /** Runs both units of ops/systemd under a real systemd, with the commands of the manual. The tests run in order. */
 
-const BLOCKS = ['docs/systemd.md', 'docs/migrate-from-cron.md'].flatMap((page) =>
+const BLOCKS = ['docs/install.md', 'docs/crontabs.md'].flatMap((page) =>
   extractCodeBlocks(readProjectFile(page)).map(({ source }) => source),
 );
 /** Returns the first block of the manual that contains the text. */

@@ -8,7 +8,7 @@ import { createTemporaryDirectory, startFakeNode } from '../cli/cli-harness.ts';
 import { captureChildOutput } from '../harness/node-process.ts';
 import { createTestServer } from '../http/test-server.ts';
 
-/** Runs the script of docs/migrate-from-bullmq.md against a mock of BullMQ. */
+/** Runs the script of docs/migrate-from-queues.md against a mock of BullMQ. */
 
 /** What `getJobSchedulers` of BullMQ 6.9.0 returned, and the `runs` that BullMQ computes for each scheduler. */
 const RECORDED = [
@@ -120,7 +120,7 @@ async function migrate(t: TestContext, schedulers: readonly object[], jobs: read
       close() {}
     }`,
   );
-  const page = readFileSync(new URL('../../docs/migrate-from-bullmq.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../docs/migrate-from-queues.md', import.meta.url), 'utf8');
   const script = (/```js\n(.*?)```/s.exec(page)?.[1] ?? '')
     .replace("'bullmq'", "'./bullmq.mjs'")
     .replace('xcron/client', new URL('../../src/client/client.ts', import.meta.url).href)

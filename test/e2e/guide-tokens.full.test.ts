@@ -10,11 +10,11 @@ import { NEVER_DUE } from '../harness/running-node.ts';
 import { until, waitFor } from '../harness/wait.ts';
 import { findBlock, METRICS_TOKEN, NODE_TOKEN, openGuideNode, quote } from './guide-tokens.ts';
 
-const AUTHENTICATION = 'docs/authentication.md';
+const AUTHENTICATION = 'docs/security.md';
 const JOBS = 'docs/jobs.md';
 const WORKERS = 'docs/workers.md';
 
-test('authentication.md: each token does what the page says', async (t) => {
+test('security.md: each token does what the page says', async (t) => {
   const { url, createNamedToken, mustRun, cli, runShell } = await openGuideNode(t);
   await runShell('', `XCRON_API_TOKEN=${NODE_TOKEN}\n${findBlock(AUTHENTICATION, 'authorization: Bearer')}`);
   const ci = await createNamedToken(AUTHENTICATION, 'ci');
@@ -105,8 +105,8 @@ test('jobs.md: separate tokens register, run, count and pause jobs', async (t) =
   await assert.rejects(deployer.remind.pause(), { status: 403 });
 });
 
-test('deploying-jobs.md: each environment deploys and works with its token, and an operator rolls back', async (t) => {
-  const page = 'docs/deploying-jobs.md';
+test('jobs.md: each environment deploys and works with its token, and an operator rolls back', async (t) => {
+  const page = 'docs/jobs.md';
   const { url, createNamedToken, createToken, mustRun, runModule } = await openGuideNode(t);
   let source = findBlock(page, "namespace: 'staging'");
   for (const namespace of ['production', 'staging']) {
@@ -124,8 +124,8 @@ test('deploying-jobs.md: each environment deploys and works with its token, and 
   for (const command of findBlock(page, 'pause-jobs').trim().split('\n')) await mustRun(operator, command);
 });
 
-test('schedules-as-code.md: the role that the page names applies and exports an installation', async (t) => {
-  const page = 'docs/schedules-as-code.md';
+test('tasks.md: the role that the page names applies and exports an installation', async (t) => {
+  const page = 'docs/tasks.md';
   const { folder, createToken, cli, mustRun, runShell } = await openGuideNode(t);
   const token = await createToken(quote(page, /changing settings needs the `(\w+)` role/));
   assert.match(await runShell(token, findBlock(page, 'cat > installation.yaml')), /key: newsletter/);
@@ -144,8 +144,8 @@ test('backups.md: the role that the page names downloads a backup', async (t) =>
   assert.ok(existsSync(join(folder, 'backups', 'download.backup')));
 });
 
-test('retention.md: the role that the page names changes the retention', async (t) => {
-  const page = 'docs/retention.md';
+test('backups.md: the role that the page names changes the retention', async (t) => {
+  const page = 'docs/backups.md';
   const { createToken, mustRun } = await openGuideNode(t);
   const token = await createToken(quote(page, /The operation needs the `(\w+)` role/));
   for (const command of findBlock(page, 'set-retention --runs 200').trim().split('\n')) await mustRun(token, command);
@@ -169,7 +169,7 @@ test('monitoring.md: the metrics token reads the metrics and nothing else', asyn
   assert.equal((await cli(METRICS_TOKEN, 'xcron task list')).code, 1);
 });
 
-test('long-running-jobs.md: a target reports with its report token alone', async (t) => {
+test('http-callbacks.md: a target reports with its report token alone', async (t) => {
   const { admin, runShell, waitForSuccess } = await openGuideNode(t);
   const { url, requests } = await startFakeNode(t, () => ({ status: 202 }));
   const { id } = await admin.create({ schedule: 'now', completion: 'report', callback: { url } });
@@ -178,7 +178,7 @@ test('long-running-jobs.md: a target reports with its report token alone', async
     () => 'no callback has arrived',
   );
   const variables = `url='${headers['xcron-report-url']}' token='${headers['xcron-report-token']}'`;
-  await runShell('', `${variables}\n${quote('docs/long-running-jobs.md', /^curl --retry .*/m)}`);
+  await runShell('', `${variables}\n${quote('docs/http-callbacks.md', /^curl --retry .*/m)}`);
   await waitForSuccess(id);
 });
 

@@ -8,7 +8,7 @@
 export type Harness = 'raft' | 'nodes' | 'polling' | 'backlogs' | 'edits' | 'owners' | 'scheduler' | 'faults';
 
 interface Exemption {
-  /** The first cell of its row in docs/known-issues.md or docs/delivery-guarantees.md. */
+  /** The first cell of its row in docs/known-issues.md or docs/guarantees.md. */
   readonly symptom: string;
   readonly harnesses: readonly Harness[];
 }
@@ -173,6 +173,6 @@ export function formatExemptions(mode: Harness | 'mixed-timeouts', runs: readonl
     const total = runs.reduce((sum, counts) => sum + (counts[name] ?? 0), 0);
     return total > 0 || harnesses.includes(harness) ? [`  ${name} ${total}: ${symptom}`] : [];
   });
-  const heading = 'exemptions (docs/known-issues.md, docs/delivery-guarantees.md):';
+  const heading = 'exemptions (docs/known-issues.md, docs/guarantees.md):';
   return lines.length === 0 ? 'exemptions: none' : [heading, ...lines].join('\n');
 }

@@ -46,7 +46,7 @@ describe('better-sqlite3 binary compatibility', () => {
   });
 
   test('the better-sqlite3 binaries require the glibc version that the docs state', () => {
-    const [, documented] = /glibc (2\.\d+) or newer/.exec(readProjectFile('docs/platforms.md')) ?? [];
+    const [, documented] = /glibc (2\.\d+) or newer/.exec(readProjectFile('docs/install.md')) ?? [];
     for (const machine of ['linux-x64', 'linux-arm64'])
       assert.equal(readRequiredGlibcVersion(`${BINARIES}/${machine}.node`), documented, machine);
   });

@@ -1,4 +1,4 @@
-"""A backend for the Tasks framework of Django 6 and its backport. docs/django.md shows how to use it."""
+"""A backend for the Tasks framework of Django 6 and its backport. docs/python-sdk.md shows how to use it."""
 
 from __future__ import annotations
 

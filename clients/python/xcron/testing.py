@@ -1,4 +1,4 @@
-"""Records and runs jobs in tests, without a node. docs/testing.md shows how to use it."""
+"""Records and runs jobs in tests, without a node. docs/python-sdk.md shows how to use it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-# docs/kubernetes.md explains how to install the chart.
+# docs/install.md explains how to install the chart.
 
 # single: one node. sidecar: three pods, each with a NATS server. external: three pods that use an existing NATS.
 # An upgrade cannot change between one pod and three.

@@ -17,7 +17,7 @@ const VERSION_LOCATIONS: readonly (readonly [path: string, before: RegExp])[] = 
   ['package-lock.json', /^ {2}"version": "|^ {4}"": \{\n {6}"name": "[^"]*",\n {6}"version": "/gm],
   ['clients/python/pyproject.toml', /^version = "/gm],
   ['README.md', /^The current version is /gm],
-  ['docs/systemd.md', /^VERSION=/gm],
+  ['docs/install.md', /^VERSION=/gm],
   ['docs/upgrades.md', /^VERSION=/gm],
   ['ops/kubernetes/xcron.yaml', /^ *image: xcron:/gm],
   ['ops/helm/xcron/Chart.yaml', /^(?:version|appVersion): /gm],

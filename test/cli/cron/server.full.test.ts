@@ -9,7 +9,7 @@ import { openTcpProxy } from '../../harness/tcp-proxy.ts';
 import { until, waitFor } from '../../harness/wait.ts';
 import { isAlive, line } from './runner-fixture.ts';
 
-const GUIDE = 'docs/migrate-from-cron.md';
+const GUIDE = 'docs/crontabs.md';
 
 /** Runs the guide's commands for several machines, with a proxy in place of its three nodes. */
 async function followGuide(t: TestContext, crontab: string, createToken = findBlock(GUIDE, 'xcron token create')) {
