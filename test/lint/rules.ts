@@ -159,7 +159,7 @@ export function checkFileLength(path: string, source: string): string[] {
 
 /** File names that other tools or languages expect, which are exempt from kebab-case. */
 const CONVENTIONAL_NAME =
-  /^(?:[A-Z]+(?:\.md)?|Dockerfile|Chart\.yaml|_[a-z-]+\.tpl|\.[a-z-]+|[a-z_]+\.py|[a-z][a-z_]*\.go)$/;
+  /^(?:[A-Z]+(?:\.md)?|Dockerfile|ISSUE_TEMPLATE|Chart\.yaml|_[a-z-]+\.tpl|\.[a-z-]+|[a-z_]+\.py|[a-z][a-z_]*\.go)$/;
 const KEBAB = /^[a-z0-9]+(?:[-.][a-z0-9]+)*$/;
 const GENERIC_NAME = /^_?(?:utils?|helpers?|misc|common|lib)(?:\.|$)/;
 
