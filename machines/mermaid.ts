@@ -38,7 +38,7 @@ export function renderMachinesPage(machines: Readonly<Record<string, AnyStateMac
   const sections = [
     '# State machines',
     '',
-    'These diagrams show all states in xcron. They are generated from the state machines that the nodes run (`machines/`).',
+    'These diagrams are generated from the state machines that the nodes run (`machines/`). [Decision 0004](../decisions/0004-attempt-actors.md) lists the steps of an attempt that are outside them.',
     '',
   ];
   for (const [name, machine] of Object.entries(machines)) {

@@ -447,7 +447,7 @@ export class Replica {
 /**
  * Decides when a turn starts (group commit). Requests that arrive together share one fsync. As long as each poll of the
  * sockets brings more requests, the turn waits for another poll; otherwise those requests would wait for this fsync and
- * then for their own (decision 0022).
+ * then for their own (decision 0019).
  */
 export class TurnScheduler {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'nextTurn'>;

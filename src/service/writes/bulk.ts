@@ -13,7 +13,7 @@ import type { Leader } from './write.ts';
 
 /**
  * A batch of tasks that another node sent in one RPC. Storing a result per task would cost more than the rest of its
- * creation (decision 0016), so simple creations share one result. It is written before them and records the id that
+ * creation (decision 0019), so simple creations share one result. It is written before them and records the id that
  * precedes their consecutive ids. If the RPC is retried after an election, each task is looked up by id. A missing task
  * was never created, because a new leader has applied everything that an earlier one can have committed, unless the RPC
  * is so old that retention may have deleted the task.

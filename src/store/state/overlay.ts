@@ -492,7 +492,7 @@ function createCollection<V, N>(
  * Lazy materialization of new tasks, which saves memory. Most tasks are not read again before they are flushed. Until
  * then, only the text of the log entry that created them is retained, and many tasks share that text. A read rebuilds
  * the task from the text. As objects, these tasks would survive the young generation of the garbage collector, which
- * would cost more than anything else except socket writes (decision 0009). The worker thread also builds the rows from
+ * would cost more than anything else except socket writes (decision 0019). The worker thread also builds the rows from
  * this text.
  */
 export interface Creations {

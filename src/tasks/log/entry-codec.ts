@@ -13,7 +13,7 @@ import { ENTRY_VERSION, FEATURE_LEVELS } from './entry-version.ts';
 /**
  * Log entry codec. An entry is JSON, and each decision is encoded when it is made. Most of a log consists of simple
  * task creations and successful runs, so these have a compact encoding that speeds up the log, replication and decoding
- * (decision 0020).
+ * (decision 0019).
  */
 type CompactDecision = CompactCreation | CompactClaim | CompactSuccess;
 
@@ -94,7 +94,7 @@ function expandDecision(decision: LogDecision | CompactDecision | null, version:
 /**
  * The compact form of a simple task creation. It holds only the non-default fields, and its only preconditions are
  * that the id is new and that its idempotency key (since entry version 11) and its key (since 10) are unused,
- * and that its request (since 12) has not completed (decision 0020).
+ * and that its request (since 12) has not completed (decision 0019).
  */
 interface CompactCreation {
   readonly created: {
@@ -239,7 +239,7 @@ function expandCreation({ created, by }: CompactCreation, version: number): LogD
 }
 
 /**
- * A successful fire consists of two decisions, and most of their fields can be derived (0020). The compact forms hold
+ * A successful fire consists of two decisions, and most of their fields can be derived (0019). The compact forms hold
  * the rest. The types enforce this: if an event gets a new field, this file does not compile until the field is encoded
  * too. Otherwise a reader of the log would apply a different event than the writer (I4).
  */
