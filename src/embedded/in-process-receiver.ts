@@ -50,6 +50,7 @@ export function connectInProcessReceivers(
 /**
  * Starts a node whose apps run their workers in-process. A movable clock needs that, because it would advance past a
  * due run while a polling worker is between two polls.
+ * Such a worker declares no job types, so it fails the attempts of unknown ones.
  */
 export async function startWithInProcessApps(
   start: (options: NodeOptions) => Promise<EmbeddedNode>,

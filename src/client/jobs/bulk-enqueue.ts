@@ -21,7 +21,11 @@ const BATCH_CHARS_MAX = 2 * 1_024 * 1_024;
 
 type Outcome = EnqueuedJob | Error;
 
-/** Sends the items of `enqueueMany` for one job, a batch at a time. */
+/**
+ * Sends the items of `enqueueMany` for one job, a batch at a time. The items of an iterable that is not an array are
+ * merged only within a batch. Items without a key keep their order, unless one is retried or their payloads exceed
+ * about 5 KB, which splits a batch into several requests.
+ */
 export function createBulkEnqueuer(submit: (item: unknown, batch: JobBatch) => Promise<EnqueuedJob>) {
   /** For each unfinished call, oldest first, a function that submits its remaining items with a key. */
   const flushers = new Set<(key: unknown) => void>();

@@ -112,7 +112,7 @@ export function createApp<Jobs extends AppJobs>(
       const { concurrency = 1 } = options;
       if (!Number.isSafeInteger(concurrency) || concurrency < 1)
         throw new TypeError(`concurrency is ${concurrency}; allowed: a positive integer`);
-      // The worker of an app with more jobs than a poll can list gets all of them.
+      // The worker of an app with more jobs than a poll can list gets all of them, and fails unknown types.
       const declared = definitions.length > POLL_ITEMS_MAX ? undefined : definitions.map((job) => job.name);
       const jobSettings = declareJobSettings(definitions);
       const start = () => startWorker({ ...options, name, jobs: declared, jobSettings }, runJob);

@@ -50,6 +50,10 @@ export async function syncSchedules(
   return keys;
 }
 
+/**
+ * A schedule whose `ends_at` or timestamp has passed is still accepted if it is unchanged. So is one whose time is over
+ * seven days old, if the job has no active schedule.
+ */
 async function register(
   { client, app }: AppSchedules,
   { key, buildTask }: JobSchedule,

@@ -29,7 +29,10 @@ export type KeyQueue = <T>(key: string, write: Write<T>, options: WriteOptions) 
 /** A write with its own timeout cannot join a batch, so a wait below this share of the timeout is not deducted. */
 const BRIEF_WAIT_SHARE = 0.05;
 
-/** Sends the writes of a key in order, so that the last call of a process wins, even if requests are retried. */
+/**
+ * Sends the writes of a key in order, so that the last call of a process wins, even if requests are retried. Calls with
+ * `keep` and different options are sent together, and so in any order.
+ */
 export function createKeyQueue(): KeyQueue {
   const waitingByKey = new Map<string, QueuedWrite[][]>();
 

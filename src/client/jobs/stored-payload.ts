@@ -74,7 +74,8 @@ const PIN_ROUNDS_MAX = 3;
 
 /**
  * The output of the schema cannot be stored, because the worker would transform it again. So the input is edited, and
- * the edits are kept only where parsing still gives the same output.
+ * the edits are kept only where parsing still gives the same output. A stripped field therefore stays if a transform
+ * needs it, and a default that a transform changes is chosen again in each attempt.
  */
 async function pinPayload(job: JobDefinition, input: unknown, output: unknown): Promise<unknown> {
   const findConflicts = async (candidate: unknown): Promise<readonly string[]> => {

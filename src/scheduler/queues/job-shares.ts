@@ -40,7 +40,10 @@ type GroupName = string | undefined | null;
 
 const NO_LARGE_JOB: TypeShare['lastLarge'] = { weight: 0, untilStarts: 0 };
 
-/** Counts the running jobs of each app, job type and group, for `job-order.ts`. */
+/**
+ * Counts the running jobs of each app, job type and group, for `job-order.ts`. A new leader orders only the jobs that
+ * it has read so far.
+ */
 export class JobShares {
   readonly #apps = new Map<string, AppShare>();
   #groupCount = 0;

@@ -15,6 +15,7 @@ import { ResultCache } from './result-cache.ts';
 import { namespaceField, narrowToNamespace } from './scope-rules.ts';
 
 const JOB_TYPES_LISTED_MAX = 1_000;
+/** From this many running jobs or dead letters, the counts are `partial`. They are never a snapshot. */
 const RUNS_COUNTED_MAX = 50_000;
 const RUN_PAGE_SIZE = 1_000;
 /** A count of dead letters is reused for this long per run, which is about 20 times what it costs. */

@@ -24,6 +24,7 @@ function mayRestart(task: Task, execution: Execution): boolean {
   return hasCallbackOfRun(task, execution) && !hasOtherDelivery;
 }
 
+/** Such a run shows no payload, and its task shows the replacement's. A retry is refused with `run_not_failed`. */
 export const LOST_REPLACEMENT_CAUSE = {
   error: 'replacement_lost',
   detail:
