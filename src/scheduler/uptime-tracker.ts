@@ -12,7 +12,10 @@ export class UptimeTracker {
   presentSinceMs = 0;
   /** The end of the last downtime after which workers get time to reconnect. Constant downtime stops moving it. */
   graceSinceMs = 0;
-  /** When the cluster is last known to have been up before its last downtime. */
+  /**
+   * When the cluster is last known to have been up before its last downtime. After a restart of a single node, that is
+   * its last write.
+   */
   lastUpAtMs = 0;
   #period: SchedulingPeriod | null = null;
   #isScheduling = false;

@@ -244,7 +244,10 @@ export class CronRunner {
     }
   }
 
-  /** The nodes decide which runs are missed or skipped, so a runner only reads that. */
+  /**
+   * The nodes decide which runs are missed or skipped, so a runner only reads that. It logs each within five seconds,
+   * until the stop signal.
+   */
   async #logMissedRuns({ client, app, namespace, log }: ScheduleContext): Promise<void> {
     const lastAt = this.#missedAt;
     for await (const { task, at, from, reason } of client.missed({ tag: toOwnerTag(app), since: '1m' })) {

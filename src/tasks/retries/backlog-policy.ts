@@ -130,7 +130,7 @@ function waitDeadlineOf(
 
 /**
  * Returns when the run is superseded because the next one is due. Manual runs, backfill runs and the runs of a task
- * with `misfire: all` are never superseded.
+ * with `misfire: all` are never superseded. After a schedule change, the run waits until the new schedule is first due.
  */
 export function supersededAtMs(
   task: Task,
