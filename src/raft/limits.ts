@@ -5,6 +5,7 @@ export const APPEND_BYTES_MAX = 256 * 1_024;
 export const APPEND_ENTRIES_MAX = 1_024;
 /** Flow control: maximum unacknowledged appends per peer. */
 export const IN_FLIGHT_MESSAGES_MAX = 64;
+/** The link to a follower that catches up must carry this within the NATS servers' `write_deadline` and ping limits. */
 export const IN_FLIGHT_BYTES_MAX = 4 * 1_024 * 1_024;
 /** Maximum appends to one peer per turn, so that catching up a peer does not block the event loop. */
 export const APPENDS_PER_TURN_MAX = 8;

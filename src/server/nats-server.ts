@@ -114,7 +114,8 @@ function spawnServer(
   config: string,
   logProblem: (line: string) => void,
 ): ServerProcess {
-  // The flags override the file, so that the log goes to stderr. In its own process group, the server gets no Ctrl-C.
+  // The flags override `log_file` and `syslog`, so that the log goes to stderr. In its own process group, the server
+  // gets no Ctrl-C. It runs in the directory of its configuration, so that relative paths in that file work.
   const args = ['-c', WATCHDOG_SCRIPT, 'sh', file, '-c', config, '--log=', '--syslog=false', '--remote_syslog='];
   const child = spawn('/bin/sh', args, { cwd: dirname(config), env, detached: true });
   const started = Promise.withResolvers<boolean>();
@@ -159,7 +160,10 @@ function redact(text: string): string {
   return escapeControlCharacters(redacted.slice(0, LINE_CHARS_MAX));
 }
 
-/** Omits repetitions that differ only in ports, ids and attempts. Limits the rate, as any client can cause errors. */
+/**
+ * Logs each problem once a minute, and omits repetitions that differ only in ports, ids and attempts. Limits the rate,
+ * as any client can cause errors.
+ */
 export function createProblemLogger(log: Pick<Logger, 'warn'>): (problem: string) => void {
   let logged = new Set<string>();
   let resetAtMs = 0;

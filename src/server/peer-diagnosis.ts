@@ -4,7 +4,9 @@ import { sleep, systemClock } from '../base/clock.ts';
 import { type NatsConnectionConfig, type ProbeResult, probeServer } from '../cluster/nats-connection.ts';
 import type { SchedulerNode } from '../node/api.ts';
 
+/** While peers are missing, the node tests the NATS ports of the hosts in its `nats_url` this often. */
 const INTERVAL_MS = 5_000;
+/** Each cause is logged once, and again after this time. */
 const REPEAT_LOG_MS = 600_000;
 const ROUTE_URL = /nats(?:-route)?:\/\/[^\s"',]+:\d+/g;
 

@@ -17,7 +17,7 @@ import { type CommandBlock, parseRunbookSections, type RunbookSection } from './
 
 /** Runs the runbook's commands verbatim on a fake machine that lives in one folder (runbook/machine.ts). */
 
-const GUIDES = ['systemd', 'docker', 'kubernetes', 'upgrades', 'backups', 'monitoring'];
+const GUIDES = ['install', 'upgrades', 'backups', 'monitoring'];
 const runbook = ['runbook.md', ...GUIDES.map((name) => `../docs/${name}.md`)]
   .map((page) => readFileSync(pathOf(ROOT, 'ops', page), 'utf8'))
   .join('\n')
@@ -247,7 +247,8 @@ describe('the runbook', () => {
   });
   test('the runbook names the current version and links only to existing sections', () => {
     for (const [, named] of runbook.matchAll(/^VERSION=(.*)$/gm)) assert.equal(named, version);
-    const anchors = [...sections.keys()].map((title) => title.toLowerCase().replace(/ /g, '-'));
+    const titles = [...runbook.matchAll(/^##+ (.+)$/gm)].map(([, title = '']) => title.toLowerCase());
+    const anchors = titles.map((title) => title.replace(/[^\w -]/g, '').replaceAll(' ', '-'));
     for (const [, anchor = ''] of runbook.matchAll(/\]\(#([\w-]+)\)/g)) assert.ok(anchors.includes(anchor), anchor);
   });
 });

@@ -55,6 +55,17 @@ test('the docs only use npx with --no, so it cannot download an unrelated xcron 
   assert.deepEqual([...new Set(commands)], ['npx --no -- xcron']);
 });
 
+test('the commands that docs/upgrades.md repeats are those of docs/install.md, where they are tested', () => {
+  const repeats = /repeats tested commands of install\.md -->\n```sh\n([\s\S]*?)\n```/g;
+  const lines = [...readProjectFile('docs/upgrades.md').matchAll(repeats)].flatMap(([, text = '']) => text.split('\n'));
+  const tested = new Set(readProjectFile('docs/install.md').split('\n'));
+  assert.ok(lines.length > 0);
+  assert.deepEqual(
+    lines.filter((line) => !tested.has(line)),
+    [],
+  );
+});
+
 test('docs/events.md lists every event kind', () => {
   const page = readProjectFile('docs/events.md');
   assert.deepEqual(
