@@ -82,6 +82,17 @@ test('python-sdk.md: the worker of the app works with the token of jobs.md', asy
   assert.equal((await admin.get({ key: 'clinic:report' }))?.state, 'scheduled');
 });
 
+test('python-sdk.md: the job with retries prints the result that the page names', async (t) => {
+  const page = 'docs/python-sdk.md';
+  const { createNamedToken, write, start, runShell } = await openGuideNode(t);
+  const token = await createNamedToken(JOBS, 'clinic-app');
+  const app = findBlock(page, 'class Reminder').replace('"clinic"', `"clinic", xcron.Client(token="${token}")`);
+  write('clinic.py', `${app}\n${findBlock(page, 'def send_invoice')}`);
+  start('', 'python3', ...quote(page, /^python (-u -m xcron work .*)/m).split(' '));
+  const printed = await runShell('', findBlock(page, 'send_invoice.enqueue').replace(/^python /, 'python3 '));
+  assert.equal(printed.trim(), quote(page, /the command prints `(.+?)`/));
+});
+
 test('jobs.md: separate tokens register, run, count and pause jobs', async (t) => {
   const { url, createToken } = await openGuideNode(t);
   const report = defineJob('report', { schedule: NEVER_DUE, run: () => {} });

@@ -36,7 +36,10 @@ def _warn_once(alias: str) -> None:
 
 
 def _with_delay(item: JobItem[Any]) -> JobItem[Any]:
-    """Replaces `at`, because a node keeps a job with a key and an instant for days, regardless of its `retention`."""
+    """
+    Replaces `at`, because a node keeps a job with a key and an instant for days, regardless of its `retention`.
+    The application's clock therefore decides when `run_after` is due.
+    """
     options = dict(item._options)
     if (at := options.pop("at", None)) is not None and (seconds := at.timestamp() - time.time()) > 0:
         options["delay"] = f"{math.ceil(seconds * 1000)}ms"

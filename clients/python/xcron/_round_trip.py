@@ -22,6 +22,7 @@ def _to_stored_payload(hint: Any, data: object, *, is_recurring: bool, keeps_uns
         with suppress(ValueError):
             return _round_trip(hint, data, is_recurring, omits_unset=True)
     # The defaults of a model are needed where they select its class in a union, or where it arrives as a dict.
+    # A payload with an unset None is then rejected, unless a Literal field selects the class instead.
     return _round_trip(hint, data, is_recurring, omits_unset=False, checks_unset=keeps_unset)
 
 

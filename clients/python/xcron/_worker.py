@@ -163,7 +163,10 @@ class Receiver:
         self._cancel_at = math.inf
 
     def run(self, *, stop_timeout: Duration | None = None) -> None:
-        """Handles runs until SIGTERM or Ctrl-C, then stops like `stop(stop_timeout, exiting=True)`."""
+        """
+        Handles runs until SIGTERM or Ctrl-C, then stops like `stop(stop_timeout, exiting=True)`. A second Ctrl-C ends
+        the wait for the handlers, but Python's exit still waits for their `multiprocessing` children.
+        """
         stop_timeout = None if stop_timeout is None else _to_seconds(stop_timeout, "stop_timeout")
         signals: SimpleQueue[None] = SimpleQueue()  # Unlike an event, it is safe in a signal handler.
 

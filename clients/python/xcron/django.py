@@ -122,6 +122,7 @@ class XcronBackend(BaseTaskBackend):
             at = timezone.make_aware(at, timezone.get_default_timezone())
         options: dict[str, Any] = {"priority": priority, "at": at if at and at > datetime.now(at.tzinfo) else None}
         if self._waits_for_commit(job):
+            # The job has no ID before the commit, so a random key finds it. Until then, only this process has a result.
             key = _hash_path(task.module_path) + secrets.token_hex(10)
             call["id"] = f"{key}-{task.queue_name}"
             result = self._result(task, call["id"], call)
@@ -139,6 +140,7 @@ class XcronBackend(BaseTaskBackend):
         return bool(self.options.get("ENQUEUE_ON_COMMIT"))
 
     def _end_deferral(self, result: TaskResult, error: Exception | None) -> None:
+        """Runs after the commit. Until then, the result is READY and `task_enqueued` has not been sent."""
         if error is None:
             signals.task_enqueued.send_robust(type(self), task_result=result)
         else:
@@ -163,7 +165,7 @@ class XcronBackend(BaseTaskBackend):
             last_attempted_at=_local(attempts[-1]["started_at"] if attempts else view["started_at"]),
             finished_at=_local(view["finished_at"]),
             errors=[_stored_error(one) for one in attempts if one["result"] in ("failed", "lost")],
-            worker_ids=[one["node_id"] for one in attempts],
+            worker_ids=[one["node_id"] for one in attempts],  # They do not identify the worker's process.
             _return_value=view.get("result"),
         )
 
@@ -315,7 +317,10 @@ def _fail(result: TaskResult, error: BaseException) -> TaskResult:
 
 
 def _stored_error(attempt: Any) -> TaskError:
-    """An attempt can also fail outside the task, for example when its lease expires."""
+    """
+    An attempt can also fail outside the task, for example when its lease expires. A node stores only the newest
+    traceback, so older errors have just their message.
+    """
     path = attempt.get("error_type") or ""
     text = attempt.get("error_stack") or attempt["excerpt"] or attempt["error"] or attempt["result"]
     return TaskError(exception_class_path=path if "." in path else "xcron.JobFailedError", traceback=text)
