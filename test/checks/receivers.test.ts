@@ -33,7 +33,7 @@ const TYPESCRIPT = {
   command: [process.execPath, 'target.ts'],
 } as const;
 const SIGNED_TARGET = { ...TYPESCRIPT, page: 'security', marker: 'verifyCallback' };
-const LONG_JOB_TARGET = { ...TYPESCRIPT, page: 'long-running-jobs', marker: 'xcron.report' };
+const LONG_JOB_TARGET = { ...TYPESCRIPT, page: 'http-callbacks', marker: 'xcron.report' };
 const TYPESCRIPT_WORKER = { ...TYPESCRIPT, page: 'workers', marker: 'received' };
 const PYTHON_WORKER = {
   language: 'python',

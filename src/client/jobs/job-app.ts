@@ -75,7 +75,10 @@ type Serialized<T> = T extends { toJSON(): infer Json }
     ? { [Key in keyof T]: Serialized<T[Key]> }
     : T;
 
-/** Starts the worker of an app: a polling worker, or an in-process one for a node with a movable clock. */
+/**
+ * Starts the worker of an app: a polling worker, or an in-process one for a node with a movable clock. With the latter,
+ * a notification that names a job does not get the job's `retry` and `timeout`.
+ */
 export type WorkerStarter = (
   options: Pick<ReceiveOptions, 'name' | 'jobs' | 'jobSettings' | 'concurrency' | 'onError'>,
   runJob: JobRunner,

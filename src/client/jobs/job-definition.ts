@@ -76,7 +76,10 @@ export function checkPriority(priority: number | null | undefined, subject: stri
   throw new TypeError(`${subject} must be a number from 1 (most urgent) to 5, but is ${found}`);
 }
 
-/** With more jobs, their names and settings might not fit into a poll. */
+/**
+ * With more jobs, their names and settings might not fit into a poll. A notification that names a job of such an app
+ * gets the default `retry` and `timeout`.
+ */
 const DECLARING_JOBS_MAX = 200;
 
 /** Returns the settings that a worker declares, because no SDK enqueues the notifications that name its jobs. */

@@ -247,7 +247,8 @@ function formatRunsUrl(httpUrl: string, { definition }: TaskSummary, { type }: R
 
 /**
  * The node's default URL can be a credential. Its notification inherits neither the namespace nor the tags, so no scoped
- * token can read, change or rerun it. Outside the namespace, only a shared secret can sign it.
+ * token can read, change or rerun it. Outside the namespace, only a shared secret can sign it. If the task's secret
+ * exists only in its namespace, the node's `--signature` applies instead.
  */
 function addressToOperator(
   call: NotificationRecipient,

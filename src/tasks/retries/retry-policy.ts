@@ -50,6 +50,7 @@ export interface TargetHealthView {
 
 const isSamePolicy = (a: RetryPolicy, b: RetryPolicy): boolean =>
   a.attempts === b.attempts && a.backoffMs === b.backoffMs && a.backoffMaxMs === b.backoffMaxMs;
+/** The default of the first release does not count as a custom policy either, even if a user has set its values. */
 const isDefaultPolicy = (retry: RetryPolicy): boolean =>
   isSamePolicy(retry, DEFAULT_RETRY_POLICY) || isSamePolicy(retry, FIRST_RELEASE_RETRY_POLICY);
 /**
