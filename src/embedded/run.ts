@@ -94,7 +94,10 @@ async function runInDirectory(
     connectInProcessReceivers(opened.value.receivers, options.receivers ?? {}, options.namespace, opened.value.node);
     return opened.value;
   };
-  /** Restarts the node on the same port, because the host program keeps using its client. */
+  /**
+   * Restarts the node on the same port, because the host program keeps using its client. If the disk fills again during
+   * the restart, the node stays down, and the host must start a new one.
+   */
   const restart = (): void => {
     starting = starting
       .then(async () => {

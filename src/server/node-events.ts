@@ -58,6 +58,7 @@ export function createNodeEventLogger(
       if (ready) log.info('ready');
       else log.info({ state }, reason ?? state);
     },
+    /** The log gives no reason for a leadership transfer. `xcron cluster history` does. */
     roleChanged(role, term) {
       log.info({ role, term }, 'role changed');
       if (role !== 'recovering') return;

@@ -159,7 +159,8 @@ export class AdminService {
 
   /**
    * Executes a node-local operation and records it in the audit log. The operation runs even if there is no leader to
-   * record it. The result is reported to the leader in the background.
+   * record it. The result is reported to the leader in the background. If the requests to several nodes share an id,
+   * the audit log names only one of those nodes.
    */
   async operateLocally<T>(
     operation: ClusterOperation,

@@ -126,7 +126,8 @@ export const isLocalhost = (hostname: string): boolean => /(^|\.)localhost\.?$/i
 
 /**
  * Returns why a host is denied, based on its name or literal address. Null if it is allowed, or if that depends on a
- * DNS lookup.
+ * DNS lookup. A callback to another name of a cluster node is therefore accepted at creation, and rejected on each
+ * attempt.
  */
 export function findHostDenyReason(hostname: string, port: number, rules: AddressRules): string | null {
   if (isIP(hostname) !== 0) return addressDenyReason(hostname, port, rules);

@@ -48,6 +48,11 @@ export function acceptRequestId(route: ApiRoute): ApiRoute {
 const isDryRun = ({ query, json }: ApiRequest): boolean =>
   query.dry_run === 'true' || (json?.value as { readonly dry_run?: unknown } | null | undefined)?.dry_run === true;
 
+/**
+ * A replayed response can show later changes to the task, and omit `changed` and `dropped_runs`. After a node failure,
+ * a repeated bulk action, backfill, calendar change or token revocation can omit what the other copy did, or get a 404
+ * or 412.
+ */
 async function handleCopy(
   givenId: string,
   isRetry: boolean,

@@ -19,7 +19,10 @@ export interface BlockedTask extends TaskIdAndName {
 
 export interface Safeguards {
   readonly stateLosses: readonly StateLoss[];
-  /** Tasks that are paused because a calendar or a limit of theirs is missing. */
+  /**
+   * Tasks that are paused because a calendar or a limit of theirs is missing. If a namespace's calendar was lost and a
+   * global one has its name, a resumed task uses the global one, so upload the calendar first.
+   */
   readonly blocked: readonly BlockedTask[];
   readonly rebuiltExpectations: number;
   /** Whether the rescue paused all scheduling, because an operator's pause may have been lost. */

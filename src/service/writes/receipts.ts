@@ -13,7 +13,11 @@ import { type Leader, type Plan, reply } from './write.ts';
 
 const OUT_OF_SCOPE = 'the idempotency key was used for a job that your token cannot access';
 
-/** Drops a call whose `idempotency_key` has the record `first`. */
+/**
+ * Drops a call whose `idempotency_key` has the record `first`. Once the job is deleted, its key also drops the calls of
+ * a token that is scoped to other tags. Without a request id, the retry of the call that created the job is reported as
+ * a duplicate.
+ */
 export async function planDuplicate(
   leader: Leader,
   call: JobCall,

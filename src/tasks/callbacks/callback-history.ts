@@ -12,7 +12,8 @@ const CALLBACK_CHARS_MAX = 4_096;
 
 /**
  * Returns the history entry for a callback that is being replaced, or undefined if the callback is unchanged or was
- * never sent.
+ * never sent. A secret that an edit removes during a run is still redacted from its result only if the former callback
+ * is retained.
  */
 export function archiveCallback({ definition, runCount, version }: Task, next: Callback): FormerCallback | undefined {
   const { callback } = definition;

@@ -134,6 +134,11 @@ export function labelOverdue(task: Task, spans: readonly OccurrenceSpan[]): read
   ]);
 }
 
+/**
+ * A `previous_workday` run that was never pending also counts as `no_sender` if a change moved it into the past while a
+ * run was overdue. That happens if it was due before the task's creation, or if over 100 runs were due before their
+ * nominal times.
+ */
 export const outcomeOfSkip = ({ reason, dropped }: DueTimesSkipped, by: string): StoredOutcome =>
   dropped === 'excluded' ? dropped : (reason ?? (by === 'schedule' ? 'no_sender' : 'manual'));
 

@@ -244,7 +244,11 @@ function selectClosedSpans(task: Task, spans: readonly PackedSpan[], writtenMs: 
   return closed.length < PAGE_SPANS_MIN ? [] : closed;
 }
 
-/** Adds a span. A day with more than `SPANS_PER_DAY_MAX` spans loses its exact times and keeps a count per outcome. */
+/**
+ * Adds a span. A day with more than `SPANS_PER_DAY_MAX` spans loses its exact times and keeps a count per outcome. A
+ * backfill of such a day cannot be matched with its first outcome, so the day keeps its missed runs and has too few of
+ * another outcome.
+ */
 function addSpan(spans: readonly PackedSpan[], added: PackedSpan): readonly PackedSpan[] {
   const day = dayOf(added[1]);
   // The limit applies separately to first outcomes and to later ones (`REPEAT`). A backfill therefore keeps its exact

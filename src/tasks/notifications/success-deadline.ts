@@ -26,6 +26,8 @@ import { DEADLINE_CHECK_MAX_MS, resumesAtMsOf } from './monitored-tasks.ts';
  * fail, hang or wait for their target, the task may have been paused and forgotten, or no node may have been running.
  * The check is therefore based on the schedule, not on the runs that were sent. A watch names the run that it expects,
  * so a later change cannot alter what was due.
+ *
+ * If the schedule and then `expect` change while a run is queued, an alert can name a time at which no run was due.
  */
 
 type ExpectedRun = NonNullable<DeadlineWatch['expected']>;

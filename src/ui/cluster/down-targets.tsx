@@ -31,7 +31,10 @@ export function useDownTargets({ client, events }: PageContext): DownTargetList 
 
 const affectsTargets = ({ kind }: LiveEvent): boolean => kind === 'TargetsChanged' || kind === 'AttemptFailed';
 
-/** Returns the down or recovering target that this task's runs are waiting for, if there is one. */
+/**
+ * Returns the down or recovering target that this task's runs are waiting for, if there is one. It matches only the
+ * origin and route, so it misses a failing health check of a path prefix, which the overview shows.
+ */
 export function findDownTarget(task: CallbackOwner, { targets }: DownTargetList): Target | undefined {
   const url = resolveCallbackUrl(task);
   return targets.find(({ target }) => targetCoversUrl(target, url));

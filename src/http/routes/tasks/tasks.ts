@@ -606,7 +606,10 @@ function listedTaskJson(
   });
 }
 
-/** Returns the newest run of a task, or undefined if the task has never run or the run was purged. */
+/**
+ * Returns the newest run of a task, or undefined if the task has never run or the run was purged. During a backfill, it
+ * can be the next queued run, which has not started.
+ */
 export const getLastRun = ({ task, runs: [newest] }: Pick<TaskView, 'task' | 'runs'>): Execution | undefined =>
   newest?.run === task.runCount ? newest : undefined;
 

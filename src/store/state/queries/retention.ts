@@ -233,7 +233,8 @@ const computePruneThreshold = (retainedRuns: number): number => retainedRuns + c
 
 /**
  * Makes the partial index `tasks_prunable` match the cluster's retention settings. It contains only the tasks over the
- * default count, so it is nearly empty. A rebuild reads the table `tasks` once.
+ * default count, so it is nearly empty. A rebuild reads the table `tasks` once. It takes 0.3 s or more per million
+ * tasks, so callbacks are late once after `set-retention --runs`.
  */
 export function updatePrunableIndex(database: Database.Database, { retention }: StateMeta): void {
   const threshold = computePruneThreshold(resolveRetention(retention).runs);
