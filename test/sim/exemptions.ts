@@ -18,7 +18,7 @@ export const EXEMPTIONS = {
 
   /** An unsent `at_most_once` run is lost with a node other than the leader that claimed it. */
   claimGoesToFailedNode: {
-    symptom: 'After a worker node fails, an unsent `at_most_once` run ends as `unknown`',
+    symptom: 'After a sender node fails, an unsent `at_most_once` run ends as `unknown`',
     harnesses: ['nodes'],
   },
   oldRateAfterChange: { symptom: 'A lowered rate limit applies a few seconds late', harnesses: ['nodes'] },
