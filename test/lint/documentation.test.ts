@@ -2,6 +2,8 @@ import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
+import { executionMachine } from '../../machines/execution.ts';
+import { toMermaid } from '../../machines/mermaid.ts';
 import { EVENT_KINDS } from '../../src/observability/events/feed-event.ts';
 import { listProjectFiles, ROOT, readProjectFile } from '../support/project-files.ts';
 
@@ -74,6 +76,17 @@ test('docs/events.md lists every event kind', () => {
   );
 });
 
+test("every arrow in the diagram of a run's life is a transition of its state machine", () => {
+  const arrowsOf = (diagram: string): readonly string[] => diagram.match(/\S+ --> [^\s:]+/g) ?? [];
+  const transitions = arrowsOf(toMermaid(executionMachine));
+  const arrows = arrowsOf(readProjectFile('docs/concepts.md'));
+  assert.ok(arrows.length > 5);
+  assert.deepEqual(
+    arrows.filter((arrow) => !transitions.includes(arrow)),
+    [],
+  );
+});
+
 test('the HTTP reference describes every field', () => {
   const rows = readProjectFile('docs/http-api.md').match(/^\| `[\w.[\]]+` \|.*$/gm) ?? [];
   assert.ok(rows.length > 300);
@@ -97,38 +110,38 @@ test('every docs page is reachable from the README within two links', () => {
 
 /** Terms that evaluators and on-call engineers search for, each with the page that it must lead to. */
 const SEARCH_TERMS = {
-  'rate limit': 'rate-limits',
-  'circuit breaker': 'circuit-breaker',
+  'rate limit': 'limits',
+  'circuit breaker': 'failures',
   'high availability': 'high-availability',
   failover: 'high-availability',
-  authentication: 'authentication',
+  authentication: 'security',
   notification: 'alerts',
   SDK: 'typescript-sdk',
-  'daylight saving': 'time-zones',
+  'daylight saving': 'schedules',
   latency: 'performance',
   SSRF: 'security',
   throughput: 'performance',
-  'cron expression': 'cron-expressions',
-  'delayed job': 'cron-expressions',
-  'holiday calendar': 'holiday-calendars',
-  backfill: 'backfills',
-  'dead letter': 'retries',
-  idempotency: 'delivery-guarantees',
-  concurrency: 'rate-limits',
-  'health check': 'circuit-breaker',
+  'cron expression': 'schedules',
+  'delayed job': 'schedules',
+  'holiday calendar': 'schedules',
+  backfill: 'tasks',
+  'dead letter': 'failures',
+  idempotency: 'guarantees',
+  concurrency: 'limits',
+  'health check': 'failures',
   webhook: 'http-callbacks',
   worker: 'workers',
-  'multi-tenancy': 'authentication',
-  TLS: 'authentication',
+  'multi-tenancy': 'security',
+  TLS: 'security',
   Prometheus: 'metrics',
   configuration: 'settings',
-  Docker: 'docker',
-  Kubernetes: 'kubernetes',
+  Docker: 'install',
+  Kubernetes: 'install',
   restore: 'backups',
   upgrade: 'upgrades',
-  BullMQ: 'migrate-from-bullmq',
-  Celery: 'migrate-from-celery',
-  Django: 'django',
+  BullMQ: 'migrate-from-queues',
+  Celery: 'migrate-from-queues',
+  Django: 'python-sdk',
 };
 
 test('each common search term occurs in a title or heading of its page', () => {

@@ -20,6 +20,8 @@ import { describeIdleCluster, describeOpening } from './summaries.ts';
  * The sandbox: three nodes that run the real consensus and task code in the deterministic simulator, with a narration. Time
  * advances only when the caller requests the next sentence. The same scenario yields the same trace, regardless of how
  * many steps it is played in.
+ *
+ * Tasks run once, and the leader claims each run at its due time, whereas a real leader may claim runs in advance.
  */
 
 const CLUSTER_SHAPE = { nodes: 3, voters: 3, tickMs: 5, compactAfterEntries: 1_000_000 };
