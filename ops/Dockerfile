@@ -1,4 +1,5 @@
 # docker build -f ops/Dockerfile -t xcron .   (from the repository root)
+# "buildah bud --format docker -f ops/Dockerfile -t xcron ." builds the same image.
 FROM node:24-slim AS build
 WORKDIR /source
 COPY package.json package-lock.json .npmrc ./

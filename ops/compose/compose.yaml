@@ -1,5 +1,7 @@
 # Three nodes and a cluster of three NATS servers on one machine, for evaluation and as a template for three machines.
 #   cp env.example .env, fill it, docker compose up --detach     (docs/install.md)
+# To run "xcron store" commands, stop the node and mount its volume:
+#   docker run --rm --volume xcron_n1:/var/lib/xcron xcron store check --data-dir /var/lib/xcron
 name: xcron
 
 x-nats: &nats

@@ -1,5 +1,6 @@
 # Three nodes of xcron. docs/install.md says how to build the image and make the secret.
 # Clients use the service "xcron", which routes to any node.
+# To rotate cluster-secret, change the Secret, and then delete all three pods together. For HTTPS, see ops/kubernetes-https.
 apiVersion: v1
 kind: Service
 metadata:
@@ -116,6 +117,7 @@ spec:
             - { name: secrets, mountPath: /etc/xcron/secrets, readOnly: true }
       volumes:
         # Secrets for callback signatures and headers: see docs/security.md.
+        #   kubectl create secret generic xcron-callbacks --from-file=billing
         - name: secrets
           secret: { secretName: xcron-callbacks, optional: true }
   volumeClaimTemplates:

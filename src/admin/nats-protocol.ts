@@ -7,7 +7,8 @@ import type { AdminError, AdminInput, AdminOperation, AdminOutcome } from './ope
 /**
  * The JSON wire format of admin operations over NATS. A request is `{"v":1,"request_id":"…", …input}`, and an empty
  * message means version 1 without input. A response is `{"v":1,"node_id":"n1","ok":true,"result":{…}}`, or has
- * `"ok":false` and an error.
+ * `"ok":false` and an error. Requests with the same `request_id` and input are executed once, for as long as the result
+ * is retained (COMMAND_RESULT_RETENTION_MS, or the cache of node-operations.ts).
  */
 
 const PROTOCOL_VERSION = 1;

@@ -1,7 +1,10 @@
 import type { Logger } from 'pino';
 import { fingerprintFiles, type NatsServerFiles, readNatsServerFiles } from './nats-server-files.ts';
 
-/** Makes a nats-server reload its files when they have changed, and knows which ones it uses. */
+/**
+ * Makes a nats-server reload its files when they have changed, and knows which ones it uses. A change of the server's
+ * name or listen addresses needs a restart.
+ */
 export class NatsServerReloader {
   readonly #config: string;
   readonly #log: Logger;

@@ -22,7 +22,7 @@ interface CredentialReloaderOptions {
 
 /**
  * Reads the NATS credential and certificates from their files, and keeps the last usable value of each. The connections
- * of a node share one reloader.
+ * of a node share one reloader. A credential in an environment variable changes only with a restart.
  */
 export class CredentialReloader {
   readonly #options: CredentialReloaderOptions;

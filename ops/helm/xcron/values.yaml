@@ -2,6 +2,8 @@
 
 # single: one node. sidecar: three pods, each with a NATS server. external: three pods that use an existing NATS.
 # An upgrade cannot change between one pod and three.
+# Sidecars accept clients only from their own pod, so use external if applications need xcron's events or admin API on
+# NATS. Releases that share NATS servers each need their own settings.cluster.
 mode: single
 
 image:
@@ -17,6 +19,10 @@ fullnameOverride: ""
 
 # An existing Secret with the key api-token. Three pods also need cluster-secret, and sidecar mode needs nats-password,
 # which must consist of letters and digits. The default is the name of the resources.
+# To rotate a key, change it while all pods are ready, and then:
+# - cluster-secret: do nothing. Pods reload it within about a minute, which may cause an election.
+# - api-token, metrics-token: run "kubectl rollout restart statefulset/xcron".
+# - nats-password of the sidecars: delete all three pods together, because a rolling restart would stall. Runs wait meanwhile.
 existingSecret: ""
 
 # Other settings from docs/settings.md, by flag name. Example: { default-timezone: Europe/Berlin }
@@ -33,9 +39,14 @@ maintenance: false
 # Makes pods with an empty volume join the existing cluster instead of bootstrapping one. Set it after a restore.
 join: false
 # With OnDelete, an upgrade replaces no pod until you delete it. Use it to repair a pod that is down.
+# Delete that pod first, and then each other pod once all three are ready. Finally, upgrade with RollingUpdate again.
+# With RollingUpdate, "helm upgrade" checks the pods first, and needs permission to read pods and Secrets.
+# If Helm 4 reports an invalid rollingUpdate, add --server-side=false.
 updateStrategy: RollingUpdate
 
 persistence:
+  # To enlarge the volumes, raise spec.resources.requests.storage with "kubectl edit pvc data-xcron-N", if the storage class
+  # allows it. To change this value too, run "kubectl delete statefulset xcron --cascade=orphan" before the upgrade.
   size: 10Gi
   # The default is the cluster's default class.
   storageClass: ""
@@ -73,6 +84,7 @@ backup:
     # Leave it empty to use the role of the service account or the host.
     existingSecret: ""
   # A PersistentVolumeClaim for the backups. Three pods need the access mode ReadWriteMany.
+  # The backups are in /var/backups/xcron/scheduled.
   existingClaim: ""
 
 # The secrets that tasks use for signatures and headers. Each key of a Secret is one secret.
@@ -122,5 +134,6 @@ podSecurityContext: {}
 securityContext: {}
 
 # Additional volumes, and their mounts in the xcron container, in Kubernetes syntax.
+# To trust a private CA, mount its certificate, and set NODE_EXTRA_CA_CERTS in extraEnv.
 extraVolumes: []
 extraVolumeMounts: []

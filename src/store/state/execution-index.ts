@@ -18,7 +18,8 @@ export const SCHEDULED_AT_SQL = `CAST(substr(document,
  * The table `execution_times` orders all executions by due time. It is a table instead of an index, because
  * `CREATE INDEX` would block the first start on the file of an older xcron, for minutes if the file is large.
  *
- * This row of `meta` holds the applied index for which the table is complete. It is absent during a backfill.
+ * This row of `meta` holds the applied index for which the table is complete. It is absent during a backfill,
+ * which therefore begins again after a restart or a state transfer. Meanwhile, the runs of all tasks cannot be listed.
  */
 export const EXECUTION_INDEX_MARKER = 'execution_times_index';
 

@@ -7,7 +7,7 @@ import { FLUSH_SLICE_CHARS_MAX, INDEX_BACKFILL_STEP_ROWS } from './projection-li
  * keeps only the head of a large document, and the rest is stored in parts of equal size, which fill their pages and
  * are updated in place. The hash covers the whole document, so the state hash does not depend on the layout (I4).
  *
- * After an upgrade, each node moves older results and stack traces above about 700 bytes to this layout. Defragmenting
+ * After an upgrade, each node moves older runs of at least HEAD_BYTES_MIN + PART_BYTES to this layout. Defragmenting
  * completes the move.
  *
  * `hash` is that of the run. With it, a salvage distinguishes current parts from leftovers in free pages.

@@ -23,7 +23,16 @@ export const ENTRY_VERSION = 14;
 /** The entry version that every released xcron can read. Older versions are no longer written. */
 export const FIRST_RELEASED_ENTRY_VERSION = 7;
 
-/** The feature level that every member must have before the leader uses each feature. */
+/**
+ * The feature level that every member must have before the leader uses each feature. Until then, the cluster behaves
+ * like its oldest member. For example:
+ * - Below 13, a crontab line that downtime delays by more than ten seconds is skipped without an alert.
+ * - Below 12, request ids are ignored, so a late copy of a request can undo a later call. A leader change can turn a
+ *   backlog into misfires.
+ * - Below 11, `SnoozeError` acts as `RetryAfterError`, a target's concurrency is approximate, and `xcron-attempt`
+ *   counts `withheld` attempts.
+ * - Below 10, workers fall back to the Upgrade protocol. Reports later show the time before the ledger as unknown.
+ */
 export const FEATURE_LEVELS = {
   /** Runs are claimed before their due time. An older member would show such a run as in flight. */
   preclaims: 8,
