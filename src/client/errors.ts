@@ -77,7 +77,12 @@ export class RetryAfterError extends Error {
   }
 }
 
-/** Throw this from a worker's handler to run the job again after `delay`, without using an attempt. */
+/**
+ * Throw this from a worker's handler to run the job again after `delay`, without using an attempt. The history shows a
+ * `withheld` attempt. A snooze lasts at least a second, and must end before `give_up_after`. Without that field, a run
+ * can snooze during its first seven days, for up to seven days at a time. Beyond these limits, and in an HTTP callback,
+ * it acts as a `RetryAfterError`.
+ */
 export class SnoozeError extends RetryAfterError {
   static {
     shareErrorClass(SnoozeError, 'SnoozeError');
@@ -91,7 +96,10 @@ export class SnoozeError extends RetryAfterError {
   }
 }
 
-/** The worker's schema rejects a payload that the producer's accepted, so another version of the worker may run it. */
+/**
+ * The worker's schema rejects a payload that the producer's accepted, so another version of the worker may run it. A
+ * payload that was not validated, or that goes to an endpoint, fails at once.
+ */
 export class PayloadRejectedError extends NonRetryableError {
   static {
     shareErrorClass(PayloadRejectedError, 'PayloadRejectedError');

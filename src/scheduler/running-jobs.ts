@@ -23,7 +23,10 @@ interface RunningJobsOptions {
   readonly scanner: Pick<DueScanner, 'refresh'>;
 }
 
-/** A large job takes a whole poll. If it counted as one job, small jobs would also get only one per poll. */
+/**
+ * A large job (LARGE_BODY_CHARS) takes a whole poll. If it counted as one job, small jobs would also get only one per
+ * poll. They still wait for the polls of a burst of large jobs, unless those have their own app.
+ */
 const LARGE_JOB_WEIGHT = 8;
 
 interface RunningJob {

@@ -79,6 +79,7 @@ class Client:
     node when one does not respond. `timeout` limits a call including its retries, in seconds. `try_timeout` limits each
     request to a node: a healthy node responds within 5 seconds, even if only to report that there is no leader. The
     client is thread-safe. `proxy` is the URL of an outbound HTTP proxy, which the workers of its apps use too.
+    HTTP_PROXY and HTTPS_PROXY are ignored. The proxy must allow CONNECT to the node's port, even for an http:// node.
     """
 
     _is_fake = False  # True inside a FakeQueue.

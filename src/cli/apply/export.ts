@@ -24,6 +24,7 @@ export interface ExportOptions extends ServerOptions {
 /**
  * `xcron export`: prints the scheduled and paused tasks as a file for `xcron apply`. Applying that file is a no-op. A
  * file covers one namespace, so tasks in other namespaces are omitted, and those namespaces are listed in a warning.
+ * It has no `initial`, so on another cluster an interval without `starts_at` counts from the time of the apply.
  */
 export async function exportTasks(options: ExportOptions, context: CommandContext): Promise<ExitCode> {
   const { terminal } = context;

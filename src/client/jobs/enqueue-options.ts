@@ -7,7 +7,10 @@ import type { NewJob } from './job-task-client.ts';
 export interface EnqueueOptions extends CallOptions {
   /** A job has at most one pending run per key. A later call replaces the payload and the time of that run. */
   readonly key?: string | undefined;
-  /** With `keep`, the call changes nothing while the job of its `key` is unfinished. The default is `replace`. */
+  /**
+   * With `keep`, the call changes nothing while the job of its `key` is unfinished. A dead letter is finished. With
+   * `cron`, `keep` only creates a missing schedule. The default is `replace`.
+   */
   readonly ifExists?: 'replace' | 'keep' | undefined;
   /** Creates one job per value for 24 hours, with the first payload. An integer equals its decimal string. */
   readonly idempotencyKey?: string | number | bigint | undefined;

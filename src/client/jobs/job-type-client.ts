@@ -26,12 +26,18 @@ export interface JobFilter {
 export interface JobTypeClient<Result = unknown> {
   /** Reads a job by the id that `enqueue` returned. Returns null if this type has no such job. */
   get(id: string, options?: ReadOptions): Promise<JobStatus<Result> | null>;
-  /** Waits for a job by its id, like the `result()` of its handle. */
+  /**
+   * Waits for a job by its id, like the `result()` of its handle. While a running key has a follow-up, it waits for the
+   * follow-up, whereas `get` and the earlier handle refer to the running job.
+   */
   result(id: string, options?: CallOptions): Promise<Result>;
   /** Iterates over the matching jobs. Pages are fetched on demand. */
   list(filter?: JobFilter, options?: ReadOptions): AsyncGenerator<JobStatus<Result>, void, undefined>;
   counts(options?: CallOptions): Promise<JobCounts>;
-  /** New jobs are accepted and wait, and running ones finish. Like `resume`, it needs the role `operator`. */
+  /**
+   * New jobs are accepted and wait, and running ones finish. Like `resume`, it needs the role `operator`. The type need
+   * not exist yet, so a misspelt name is not an error.
+   */
   pause(options?: CallOptions): Promise<void>;
   resume(options?: CallOptions): Promise<void>;
   /**

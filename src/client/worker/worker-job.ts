@@ -138,7 +138,10 @@ export const catchHandlerErrors =
 const BUSY_DELAY_MS_MIN = 1_000;
 const BUSY_DELAY_MS_MAX = 30_000;
 
-/** Wraps an executor so that it snoozes a run whose earlier attempt it is still executing. */
+/**
+ * Wraps an executor so that it snoozes a run whose earlier attempt it is still executing. The job of a hung handler
+ * therefore fails only at the limit of snoozes, which `give_up_after` sets.
+ */
 export function deferRunningRuns(execute: Executor): Executor {
   const startedAtMsByRun = new Map<string, number>();
   return async (job, cancellation) => {

@@ -22,7 +22,6 @@ export function parseProgress(percent: number, message: string | undefined): Pro
     throw new TypeError(`progress() needs a number and optionally a string, not ${typeof percent}, ${typeof message}`);
   // The cut must not leave half of a surrogate pair.
   const shortened = message?.slice(0, MESSAGE_CHARS_MAX).replace(/[\ud800-\udbff]$/, '');
-  // `NaN`, as in `0 / 0`, counts as 0.
   return { percent: Math.min(Math.max(percent || 0, 0), 100), message: shortened };
 }
 

@@ -18,7 +18,10 @@ export interface ReceiveOptions {
   readonly jobs?: readonly string[] | undefined;
   /** The `retry` and `timeout` of up to 200 job types, for the notifications that name them. */
   readonly jobSettings?: Readonly<Record<string, object>> | undefined;
-  /** Polls with the global `fetch`, so that its outbound proxy and its dispatcher apply. It costs more CPU time. */
+  /**
+   * Polls with the global `fetch`, so that its outbound proxy and its dispatcher apply. It costs more CPU time. The
+   * workers of `xcron cron` and `xcron listen` do not set it, and so connect directly.
+   */
   readonly useFetch?: boolean | undefined;
   /** @deprecated Use `concurrency`, which takes precedence. */
   readonly atOnce?: number;

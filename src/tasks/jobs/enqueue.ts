@@ -32,6 +32,7 @@ type EnqueuePlan =
   | { readonly kind: 'unchanged'; readonly task: Task }
   | { readonly kind: 'duplicate'; readonly task: Task };
 
+/** How many started instants a key remembers while its task is retained (J2). */
 const REMEMBERED_INSTANTS_MAX = 16;
 
 /** `holder` is the newest task that held the key, and `claimedRun` the run that `findClaimedInstant` names. */

@@ -33,7 +33,10 @@ export interface WorkerResult extends WorkerFailure {
   readonly output?: string;
 }
 
-/** A lease is renewed in the log once this share of it is used. Workers send heartbeats after a third. */
+/**
+ * A lease is renewed in the log once this share of it is used, so the run's `deadline_at` can be that much too early.
+ * Workers send heartbeats after a third.
+ */
 const RENEW_AFTER_SHARE = 1 / 4;
 
 /** Returns the attempt if a worker still holds its lease. With `completion: report`, the lease ends with the result. */
