@@ -23,6 +23,7 @@ type recordedJob struct {
 
 // Record makes Enqueue keep the app's jobs in memory until stop is called, for tests without a node. Options are recorded, but
 // have no effect, and neither has Pause. Cancel, CancelQueued, Counts and List find no job. A job runs once, in RunRecorded or in its Result.
+// Result then returns the handler's own error. Get and the payload limit work as usual.
 func (a *App) Record() (stop func()) {
 	a.setRecorded([]*recordedJob{})
 	return func() { a.setRecorded(nil) }

@@ -95,7 +95,7 @@ export async function startWithInProcessApps(
     ...node.client,
     app: (name, jobs, appOptions) =>
       createApp({ ...appOptions, client, name, namespace: options.namespace }, jobs, startWorker),
-    // The node notifies only polling workers of a cancellation.
+    // The node notifies only polling workers of a cancellation, so a bulk one or `overlap: replace` aborts no signal.
     async cancel(task, callOptions) {
       const cancelled = await node.client.cancel(task, callOptions);
       for (const [cancellation, taskId] of running)

@@ -76,7 +76,8 @@ export interface MovableClock {
   now(): Date;
   /**
    * Moves the clock forward by a duration such as `90s`, `5m` or `36h`, or to an instant. Every callback that becomes
-   * due in that interval is sent at its scheduled time. The promise resolves when all of them have completed.
+   * due in that interval is sent at its scheduled time. The promise resolves when all of them have completed. It also
+   * waits for long-running callbacks, until they stop reporting for a second.
    */
   advance(by: string | Date): Promise<void>;
 }

@@ -74,7 +74,14 @@ class App:
     @overload
     def job(self, /, **settings: Unpack[_JobSettings]) -> _JobDecorator: ...
     def job(self, handler: Any = None, /, **settings: Any) -> Any:
-        """Decorates a function as a job. The annotation of its parameter validates the payload."""
+        """
+        Decorates a function as a job. The annotation of its parameter validates the payload.
+
+        A payload that would arrive changed is rejected, such as a subclass or a `SecretStr`. Classes in a union
+        therefore need different fields, or a `Literal` field. A `datetime` keeps its instant and offset, but not the
+        name of its zone. A dataclass ignores unknown fields, and a Pydantic model does not send private attributes.
+        Defaults are stored, so every attempt gets the same values. For new ones in each run of a schedule, pass a dict.
+        """
         if handler is None:
             return partial(self.job, **settings)
         if not callable(handler):
@@ -91,6 +98,7 @@ class App:
         """
         Decorates a generator function that yields once, or a function that returns a context manager. It gets the run,
         and surrounds every handler in the handler's thread or task. The first middleware is the outermost.
+        It must not block around an async handler. It also sees a `SnoozeError` and an invalid payload.
         """
         if not callable(hook) or inspect.iscoroutinefunction(hook) or inspect.isasyncgenfunction(inspect.unwrap(hook)):
             raise TypeError("middleware must be a function without `async`, because it also surrounds sync handlers")

@@ -47,7 +47,10 @@ def _with_delay(item: JobItem[Any]) -> JobItem[Any]:
 
 
 class _DeferredEnqueue:
-    """Calls `on_end` with None or the error. It raises nothing, because Django would skip its remaining hooks."""
+    """
+    Calls `on_end` with None or the error. It raises nothing, because Django would skip its remaining hooks. The log
+    record of an error has the result, with the task's arguments, in its attribute `task_result`.
+    """
 
     def __init__(self, job: Job[Any, Any], item: JobItem[Any], result: Any, on_end: Callable[[Any], None]) -> None:
         job._encode(item, None)  # An invalid call fails now, while the transaction can still roll back.

@@ -141,7 +141,10 @@ class Job(_JobType, Generic[_Data, _Return]):
     async def aenqueue(
         self, data: _Data | None = _NO_PAYLOAD, *, key: _Id | None = None, **options: Unpack[_Options]
     ) -> EnqueuedJob:
-        """Like `enqueue`, for asyncio. A call that is cancelled after it has started may still take effect."""
+        """
+        Like `enqueue`, for asyncio. A call that is cancelled after it has started may still take effect. Calls that
+        overlap have no order.
+        """
         return await self._write(key, options, lambda: self.enqueue(data, key=key, **options))
 
     async def aschedule(

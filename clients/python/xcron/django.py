@@ -57,7 +57,17 @@ _lock = threading.Lock()
 
 
 class XcronBackend(BaseTaskBackend):
-    """Each queue is an app, and each task is a job of that app."""
+    """
+    Each queue is an app, and each task is a job of that app. The queue `mail` is the app `APP--mail`.
+
+    The option TIMEOUT is the seconds for which a call retries, and PROXY is the URL of an outbound proxy. In JOBS, an
+    `on_failure` URL can name a task as `xcron://APP/DOTTED.PATH`. A worker runs the tasks of each installed app's
+    `tasks` module, of TASK_MODULES, and of the modules that are imported at its start.
+
+    A task is never interrupted, but `current_run` lets it check for a cancellation. `task_started` and `task_finished`
+    are sent for each attempt. On Django 6, the signals and exceptions are those of `django.tasks`, even with the
+    backport.
+    """
 
     supports_async_task = supports_defer = supports_get_result = supports_priority = True
 
@@ -147,6 +157,10 @@ class XcronBackend(BaseTaskBackend):
             _fail(result, error)
 
     def get_result(self, result_id: str) -> TaskResult:
+        """
+        A task that waits for a retry is READY, and a cancelled one is FAILED. Raises TaskResultDoesNotExist once
+        retention has deleted the job. A result ID is not always the ID of the job.
+        """
         result_id, client = str(result_id), self._app("default").client
         if deferred := _deferred.get(result_id):
             return replace(deferred.result, errors=[], worker_ids=[])

@@ -105,7 +105,14 @@ class RecordedJob:
 
 
 class FakeQueue:
-    """A context manager that replaces the nodes for all apps and threads. With `inline`, each call ends with `run`."""
+    """
+    A context manager that replaces the nodes for all apps and threads. With `inline`, each call ends with `run`.
+
+    Payloads and results pass through the real encoding, and middleware runs. Keys, duplicates, cancellation, counts,
+    pauses, `get` and `list` work. `result` runs its job if that is due, and otherwise raises TimeoutError. Priorities,
+    limits, deadlines and notifications have no effect, and neither has Django's ENQUEUE_ON_COMMIT. Other requests,
+    such as `sync`, raise NotImplementedError. A worker that the test starts still uses the nodes.
+    """
 
     def __init__(self, *, inline: bool = False) -> None:
         self.jobs: list[RecordedJob] = []  # In the order of their calls.

@@ -7,7 +7,10 @@ import { parsePayload, validatePayload } from './job-payload.ts';
 /** `input` is the payload as JSON. `pinned` also has the defaults that the schema chose, and no stripped fields. */
 type Payloads = Record<'input' | 'pinned', unknown>;
 
-/** Adds the size of the payload to that of its batch before it first waits. */
+/**
+ * Rejects a value whose content JSON would drop, but omits functions and `undefined` as JSON does. Adds the size of the
+ * payload to that of its batch before it first waits.
+ */
 export async function preparePayload(job: JobDefinition, data: unknown, batch?: { chars: number }): Promise<Payloads> {
   // This rejects a cycle, in which the search for losses would not end. A BigInt is rejected below, by its path.
   const text = JSON.stringify({ data }, (_, value) => (typeof value === 'bigint' ? null : value));

@@ -15,11 +15,15 @@ export type {
   StopOptions,
 } from './worker-types.ts';
 
-/** Starts a worker that passes the runs for `xcron://NAME/…` to `handler`. */
+/**
+ * Starts a worker that passes the runs for `xcron://NAME/…` to `handler`. A `fetch` handler responds as it would to an
+ * HTTP callback, and notices a cancellation through `request.signal`.
+ */
 export function receive(options: ReceiveOptions, handler: Handler): Receiving;
 /**
  * Overload for a `node:http` listener, such as an Express app. It is a separate signature because TypeScript could not
- * infer the type of `run` from a union of both function types.
+ * infer the type of `run` from a union of both function types. A cancellation emits the response's `close` event. A
+ * listener that a shutdown interrupts uses up an attempt.
  */
 export function receive(options: ReceiveOptions, listener: RequestListener): Receiving;
 export function receive(options: ReceiveOptions, handler: Handler | RequestListener): Receiving {
