@@ -11,7 +11,7 @@ export type TraceContextMode = (typeof TRACE_CONTEXT_MODES)[number];
 
 /**
  * Returns the trace context of the request that created the run, unchanged. In the mode `always`, other runs start a
- * new trace, which all of their attempts share.
+ * new trace, which all of their attempts share. Its parent span does not exist.
  */
 export function resolveTraceContext(
   task: Task,

@@ -17,7 +17,10 @@ export interface MissingReportOptions {
 export const isReportOverdue = ({ state, nextAttemptAtMs }: Execution, nowMs: number): boolean =>
   state === 'running' && nextAttemptAtMs !== null && nextAttemptAtMs <= nowMs;
 
-/** Extends or fails a job whose report is overdue. */
+/**
+ * Extends or fails a job whose report is overdue. The runs of a paused task are never due, so their deadlines are
+ * checked when it resumes.
+ */
 export function decideMissingReport(
   task: Task,
   execution: Execution,

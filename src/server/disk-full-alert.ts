@@ -18,6 +18,7 @@ const QUIET_MS = 60_000;
  * The alert outlives the restarts of the node, so a disk that soon fills again causes no further notification.
  * The format, secrets, signature, proxy and SSRF guard apply as for other notifications. If the disk is full at the
  * first start, `cluster_id` is empty, and the node's port stays closed until there is space.
+ * The notification that resolves the problem has `writes_stopped: false`. Both are retried from memory.
  */
 export function createDiskFullAlert(values: SettingValues, log: Logger, clock: Clock = systemClock) {
   const { nodeId: subject, signature, notificationFormat: format } = values;

@@ -20,6 +20,8 @@ const NO_RESERVATION: QuotaReservation = { release() {} };
  * Enforces task quotas on the leader (invariant I13). A decision that creates or revives a task is proposed only while
  * the applied usage plus the reservations is below the quota. A new leader decides only after it has applied all
  * entries of its predecessors, so reservations need not survive a failover.
+ *
+ * Only the writes of clients reserve. Notifications and calendar changes can therefore exceed the quota.
  */
 export class TaskQuotaGuard {
   readonly #projection: Pick<Projection, 'entities' | 'taskUsage'>;

@@ -16,7 +16,10 @@ export type BreakerKind =
   /** The origin is unreachable, or no worker is connected. */
   | { readonly type: 'origin'; readonly hasTrials: () => boolean }
   | { readonly type: 'health_check'; readonly url: string }
-  /** An `at_most_once` run got a gateway error. The breaker holds the other such runs of its route and namespace. */
+  /**
+   * An `at_most_once` run got a gateway error. The breaker holds the other such runs of its route and namespace, and
+   * sends one at a time. The gap doubles from one second to five minutes, until the application responds.
+   */
   | { readonly type: 'at_most_once' };
 
 /**

@@ -61,6 +61,7 @@ const MANUAL_COMMAND_TYPES: Readonly<Record<ManualRunCommand['type'], true>> = {
 export const isManualRunCommand = (command: { readonly type: ChangeCommand['type'] }): command is ManualRunCommand =>
   command.type in MANUAL_COMMAND_TYPES;
 
+/** Deletes the run from the history, so reports no longer know the outcome of a one-time task. */
 export function decideDiscard({ taskId, run }: DiscardRun, execution: Execution | undefined): ManualDecisionResult {
   if (execution?.state !== 'failed') {
     const why = execution === undefined ? 'does not exist, or is no longer retained' : 'has not failed permanently';

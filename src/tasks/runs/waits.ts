@@ -35,7 +35,10 @@ export interface QueuedStatus {
   readonly sinceMs: number;
 }
 
-/** The leader and the sender each store the waits of an attempt only if they add up to this. */
+/**
+ * The leader and the sender each store the waits of an attempt only if they add up to this. Until then the waits are in
+ * memory, so those on an earlier leader or a lost node have no recorded reason.
+ */
 export const RECORDED_WAIT_MIN_MS = 500;
 
 export const toWait = ([reason, durationMs, name]: StoredWait): Wait => ({
