@@ -14,7 +14,7 @@ import { createTempDir, startBenchCluster, startBenchNode } from './own-servers.
 const PER_SECOND = 500;
 /** Three nodes on two cores wait for a core at higher rates, which would be measured instead. */
 const CLUSTER_PER_SECOND = 100;
-const WARM_UP_SECONDS = 6;
+const WARM_UP_SECONDS = 20;
 const SECONDS = 20;
 /** Long enough for one node to create a million tasks. */
 const IMPORT_SECONDS = 110;

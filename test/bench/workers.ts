@@ -84,7 +84,10 @@ function printRow(row: Row, results: readonly Result[], others: readonly string[
       ),
     );
     const goal = (topology === ONE_NODE ? row.goal : undefined) ?? '-';
-    console.log(`| ${[row.label, topology, formatValue(median(ours.figures)), ...comparisons, goal].join(' | ')} |`);
+    const cold = ours.coldFigure === null ? '-' : formatValue(ours.coldFigure);
+    console.log(
+      `| ${[row.label, topology, formatValue(median(ours.figures)), cold, ...comparisons, goal].join(' | ')} |`,
+    );
   }
 }
 
@@ -102,7 +105,7 @@ async function compare({ rows, nodes, rounds, baselines, peers: peerIds, package
 
   const describeLoad = (): string => `${cpus().length} cores, load ${loadavg()[0]?.toFixed(1)}`;
   const others = [...peers, ...checkouts].map(({ name }) => name);
-  const columns = ['work', 'nodes', 'xcron', ...others, 'goal'];
+  const columns = ['work', 'nodes', 'xcron', 'just after its start', ...others, 'goal'];
   console.log(`before: ${describeLoad()}`);
   console.log(`Calls or jobs a second with ${CALLERS} callers, unless the row differs. After each other figure is the`);
   console.log(`ratio of xcron to it in the same round, as the median (and range) of ${rounds} rounds.\n`);

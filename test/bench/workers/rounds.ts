@@ -9,10 +9,14 @@ export interface Result {
   readonly contender: Contender;
   /** One figure per round. */
   readonly figures: number[];
+  /** The figure of the first round after the start. Null if the row warms up with another workload. */
+  coldFigure: number | null;
 }
 
 const SEQUENTIAL_JOBS = 20;
 const WARM_UP_JOBS = 3_000;
+/** The rates of a new process keep rising for several seconds of load. */
+const WARM_UP_MS = 15_000;
 
 async function runWorkload({ client, jobShare }: Contender, queue: string, workload: Workload): Promise<number> {
   if (workload.kind === 'drain') await client.measure({ queue, workload: { kind: 'preload', count: workload.count } });
@@ -78,7 +82,9 @@ export async function measureRow(
   // Waits for every start, so that a failed one leaves no other server behind.
   const starts = systems.map((start) => start(cleanup, disk?.environment ?? process.env));
   await Promise.allSettled(starts);
-  const results: Result[] = (await Promise.all(starts)).flat().map((contender) => ({ contender, figures: [] }));
+  const results: Result[] = (await Promise.all(starts))
+    .flat()
+    .map((contender) => ({ contender, figures: [], coldFigure: null }));
   let queues = 0;
   const takeTurn = async (contender: Contender, measurement: Measurement): Promise<number> => {
     const figure = await measure(contender, `bench-${queues++}`, measurement);
@@ -86,9 +92,14 @@ export async function measureRow(
     for (const { url } of contender.nodes) await flushState(url);
     return figure;
   };
-  for (const { contender } of results) {
+  const warmUp = warmUpFor(row);
+  for (const result of results) {
+    const { contender } = result;
     if (disk !== null) await assertIsDelayed(contender, disk);
-    await takeTurn(contender, warmUpFor(row));
+    const warmAtMs = performance.now() + WARM_UP_MS;
+    const firstFigure = await takeTurn(contender, warmUp);
+    if (warmUp === row.measurement) result.coldFigure = firstFigure;
+    while (performance.now() < warmAtMs) await takeTurn(contender, warmUp);
   }
   for (let round = 0; round < rounds; round += 1)
     for (const { contender, figures } of round % 2 === 0 ? results : results.toReversed())
