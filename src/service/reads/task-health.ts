@@ -63,7 +63,7 @@ const RUNS_PER_END = 3;
 /** A result is cached in proportion to its cost. A small one is always current. */
 const CACHE_MS_PER_SCANNED_TASK = 4;
 const UNCACHED_TASKS_MAX = 200;
-/** With a million tasks, the counts `total` and `paused` lag by about a minute. */
+/** With a million tasks, the counts `total` and `paused` are cached for 50 seconds. */
 const CACHE_MS_PER_COUNTED_TASK = 0.05;
 const UNCACHED_TOTAL_MAX = 10_000;
 const CACHED_SCOPES_MAX = 1_000;

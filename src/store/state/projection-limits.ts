@@ -76,8 +76,8 @@ export const KEY_FILTER_KEYS_MIN = 2 ** 19;
 /** Enough for 16 million keys. With more, a growing share of new keys needs a lookup. */
 export const KEY_FILTER_BYTES_MAX = 32 * 2 ** 20;
 /**
- * The number of tasks that one retention query examines. With a cluster-wide `age` and 100,000 tasks, a run can
- * therefore stay about 17 minutes longer.
+ * The number of tasks that one retention query examines. With a cluster-wide `age`, every task is a candidate, so in a
+ * large cluster a run can stay for minutes after it has expired.
  */
 export const PRUNE_SCAN_TASKS_MAX = 2_500;
 /** The maximum number of runs per task in one response to a retention query. */

@@ -191,6 +191,7 @@ export class EventStream implements EventSubscriber {
     this.#write(`id: ${id}\nevent: gap\ndata: ${JSON.stringify(data)}\n\n`);
   }
 
+  /** After `stopping`, a client resumes on another node. After `token`, it reconnects to learn the cause. */
   ended(reason: 'stopping' | 'storage_failed' | 'token'): void {
     this.#write(`event: end\ndata: ${JSON.stringify({ kind: 'end', reason })}\n\n`);
     this.#output?.end();

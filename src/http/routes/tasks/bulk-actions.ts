@@ -46,7 +46,7 @@ import {
 
 /**
  * Bulk actions on all tasks that match a filter. Each request processes a limited number of tasks and returns a cursor
- * for the next request.
+ * for the next request. Each task is a separate change, so a large action occupies every node for a while.
  */
 
 const CRITERIA = {
