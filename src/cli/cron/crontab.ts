@@ -73,6 +73,7 @@ export function parseCrontab(text: string, syntax: Syntax): ParsedCrontab {
   let comment: { readonly line: number; readonly settings: LineSettings } | null = null;
   for (const [index, raw] of [...text.split('\n'), ''].entries()) {
     const line = index + 1;
+    // Unlike in Debian's cron, a command loses its trailing spaces, and a quoted value keeps them.
     const content = raw.trim();
     const fail = (reason: string): void => void errors.push({ line, reason });
     const [, settingsText] = SETTINGS_COMMENT.exec(content) ?? [];

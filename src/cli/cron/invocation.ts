@@ -33,6 +33,10 @@ try {
 require('node:fs').accessSync(file, require('node:fs').constants.X_OK);
 process.execve(file, [file, ...args], env);`;
 
+/**
+ * Another user's command gets only HOME, LOGNAME, USER, SHELL, PATH and the file's variables. A command of the runner's
+ * own user also inherits its environment. In cron's dialect, a command starts in HOME, or in / if that is missing.
+ */
 export function buildInvocation(
   { command, input, variables, account }: CronLine,
   { dialect }: Pick<CronOptions, 'dialect'>,

@@ -148,7 +148,8 @@ function detectCronImplementation({ path, comments, commands }: UserColumnHints)
 
 /**
  * Splits a command from its standard input according to crontab(5): `\%` is a literal percent sign, the first unescaped
- * `%` ends the command, and each further one is a line break in the standard input.
+ * `%` ends the command, and each further one is a line break in the standard input. Two backslashes stay, as in
+ * cronie, whereas Debian's cron makes them one.
  */
 export function parseCronCommand(written: string): Pick<CrontabTask, 'command' | 'stdin' | 'isSingle'> {
   // BSD crons allow flags before the command. Only `-s` matters here; the other flags control mail and syslog.

@@ -27,6 +27,7 @@ export interface ImportOptions extends OutputOptions, Omit<ImportTaskSettings, '
   readonly repeat?: true;
 }
 
+/** With several files, `--json` prints `{"files": […]}` instead of a single document. */
 export async function importTasks(
   files: readonly string[],
   options: ImportOptions,
