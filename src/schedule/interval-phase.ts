@@ -2,7 +2,10 @@ import { DAY_MS } from '../base/time-units.ts';
 import { findZone, UTC_ZONE } from './time-zone.ts';
 import type { IntervalSchedule, Schedule, ScheduleParseContext } from './types.ts';
 
-/** Anchors an interval without `starts_at` so that it keeps the fires of a previous one of the same length. */
+/**
+ * Anchors an interval without `starts_at` so that it keeps the fires of a previous one of the same length. An interval
+ * therefore keeps its phase when `starts_at` is removed.
+ */
 export function keepIntervalPhase(schedule: Schedule, { previous, within, nowMs }: ScheduleParseContext): Schedule {
   if (schedule.kind !== 'every' || previous?.kind !== 'every' || schedule.everyMs !== previous.everyMs) return schedule;
   if (within?.startsAtMs !== undefined) return schedule;

@@ -48,7 +48,7 @@ export async function runCron(
   if (unusable.some((path) => files.isArgument(path))) return EXIT_CODES.usage;
   const system = findSystemTimeZone();
   const crontab = toCrontab(files.files, system.zone, options, options.dryRun ? print : () => {});
-  // An existing app may have stored the zone that was misread.
+  // An existing app may have stored the zone that was misread. `--dry-run` does not see that zone.
   if (!crontab.ok && (options.dryRun || system.misread === null)) return printUsageError(terminal, crontab.error);
   if (crontab.ok && options.dryRun) {
     printPreview(crontab.value, terminal);

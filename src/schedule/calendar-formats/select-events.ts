@@ -31,6 +31,7 @@ const findMatches = (patterns: readonly string[], text: string): readonly string
 const searchTextOf = ({ name, description, categories }: CalendarEntry): string =>
   [name, description, ...categories].map(normalizeLabel).join('\n');
 
+/** `exclude` takes precedence over `include`, which can turn an observance into a day off. */
 function applyFilters(entry: CalendarEntry, { include, exclude }: EventFilters): Marker | null {
   const { marker, name } = entry;
   const text = searchTextOf(entry);
