@@ -109,7 +109,10 @@ function isGroupable({ definition }: TaskSummary, end: RunEndEvent, { isRecovery
   return getJobType(definition) !== null && !isSoleSchedule;
 }
 
-/** Groups chat messages about jobs. Returns null if the run gets a notification of its own. */
+/**
+ * Groups chat messages about jobs by namespace, recipient, job type and error type. Returns null if the run gets a
+ * notification of its own.
+ */
 function groupMessage(
   task: TaskSummary,
   end: RunEndEvent,

@@ -37,7 +37,8 @@ export interface QueuedStatus {
 
 /**
  * The leader and the sender each store the waits of an attempt only if they add up to this. Until then the waits are in
- * memory, so those on an earlier leader or a lost node have no recorded reason.
+ * memory, so those on an earlier leader or a lost node have no recorded reason. Neither do downtime and the wait for
+ * a worker's next poll.
  */
 export const RECORDED_WAIT_MIN_MS = 500;
 
