@@ -18,7 +18,8 @@ type progress struct {
 	Message string `json:"message,omitempty"`
 }
 
-// Progress reports progress from 0 to 100 without waiting for the node. message may be empty. It does nothing for an HTTP callback.
+// Progress reports progress from 0 to 100 without waiting for the node. message may be empty, and is cut to 200
+// characters. Progress does nothing for an HTTP callback, or with the upgrade protocol.
 func (run Run) Progress(percent int, message string) {
 	if percent < 0 {
 		percent = 0

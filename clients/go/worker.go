@@ -22,7 +22,7 @@ type Worker struct {
 	// default logs the error, with the stack of a panic.
 	OnError func(err error, run *Run)
 	// How long a graceful shutdown waits for the handlers. After that, the worker cancels their contexts, and abandons those
-	// that have not returned two seconds later. Zero means no limit.
+	// that have not returned two seconds later. Zero means no limit. Sending the results can take ten more seconds.
 	StopTimeout time.Duration
 	// Set it if the process exits when Work returns. Abandoned attempts then fail at once, not when their leases expire.
 	ExitsAfterStop bool

@@ -70,7 +70,8 @@ export type StartNode = (options?: NodeOptions) => Promise<EmbeddedNode>;
 
 /**
  * A manually advanced clock for tests. Time is frozen between calls of `advance`, and several nodes can share one
- * clock.
+ * clock. Rate limits count both advanced and real time. With this clock, a job's `signal` aborts after `cancel` on the
+ * node's client, but not after a bulk cancellation or `overlap: 'replace'`.
  */
 export interface MovableClock {
   now(): Date;

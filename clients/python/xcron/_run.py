@@ -71,7 +71,10 @@ class Run:
         return cast(_Cancellation, self.cancelled)
 
     def progress(self, percent: float, message: str | None = None) -> None:
-        """Reports progress from 0 to 100 without waiting for the node. It does nothing for an HTTP callback."""
+        """
+        Reports progress from 0 to 100 without waiting for the node. The message is cut to 200 characters.
+        It does nothing for an HTTP callback, or with the upgrade protocol.
+        """
         if isinstance(percent, (str, bytes, type(None))):
             raise TypeError(f"percent must be a number, not {percent!r}")
         if (report := self.__dict__.get("_on_progress")) is not None:

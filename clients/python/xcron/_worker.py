@@ -196,6 +196,7 @@ class Receiver:
         Stops accepting runs, waits for the handlers in flight and sends their results. After `timeout` seconds, the
         worker cancels the handlers, and abandons those that have not returned two seconds later. Set `exiting` if
         the process is about to exit: abandoned attempts then fail at once, and not when their leases expire.
+        The worker then tries to send the results for at most ten seconds.
         """
         seconds = math.inf if timeout is None else _to_seconds(timeout, "timeout")
         with self._changed:

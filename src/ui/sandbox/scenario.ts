@@ -47,7 +47,7 @@ export const emptyScenario: SandboxScenario = { seed: DEFAULT_SEED, actions: [] 
 
 /**
  * Encodes a scenario as a URL fragment, such as `#v=0.1.0&seed=1&do=BCJKx0.4GSs0`. Each action has the time since the
- * previous one, an action code and a node index.
+ * previous one, an action code and a node index. The link replays exactly only in the same version of xcron.
  */
 export function encodeScenarioLink({ seed, actions, fromUs }: SandboxScenario, version: string): string {
   let lastUs = 0;
