@@ -26,7 +26,8 @@ interface Defragmentation {
 
 /**
  * `xcron store defrag`: rewrites the state file of a stopped node without its free pages. The new file replaces the old
- * one only after it is verified, so an interruption loses nothing. Throws `StorageRefused`.
+ * one only after it is verified, so an interruption loses nothing. It refuses a directory without a state or without
+ * space for the copy (exit code 1), and throws `StorageRefused` if the node is running or its state is corrupt (74).
  */
 export async function defragmentState(dataDirectory: string): Promise<Result<Defragmentation, string>> {
   const identity = readIdentity(dataDirectory);

@@ -18,6 +18,11 @@ export interface S3Options {
 /** Sends a request with retries. It rejects with a message that is safe to log. */
 export type S3Caller = <T>(method: string, send: (s3: S3) => Promise<T>) => Promise<T>;
 
+/**
+ * Credentials come from the access key with its optional `AWS_SESSION_TOKEN`, a profile, a web identity token, or the
+ * role of the container or EC2 instance (unless `AWS_EC2_METADATA_DISABLED=true`). Requests trust the same CAs as
+ * callbacks, and ignore proxies.
+ */
 export async function createS3Caller({ endpoint, region, addressing, environment }: S3Options): Promise<S3Caller> {
   const origin = endpoint === null ? null : new URL(endpoint).origin;
   const signingRegion = region || (origin === null && (await findAmazonRegion(environment))) || 'us-east-1';

@@ -19,6 +19,7 @@ const QUIET_MS = 60_000;
  * The format, secrets, signature, proxy and SSRF guard apply as for other notifications. If the disk is full at the
  * first start, `cluster_id` is empty, and the node's port stays closed until there is space.
  * The notification that resolves the problem has `writes_stopped: false`. Both are retried from memory.
+ * A restart of the process forgets the alert, which is then never resolved.
  */
 export function createDiskFullAlert(values: SettingValues, log: Logger, clock: Clock = systemClock) {
   const { nodeId: subject, signature, notificationFormat: format } = values;

@@ -42,6 +42,7 @@ export const RECONNECT_GRACE_MS = 2 * (RECONNECT_WAIT_MS + RECONNECT_JITTER_MS);
 /**
  * A connection is closed after two missed pings without any message. Raft must detect a hung broker quickly. Snapshots,
  * operators and event subscribers can wait longer, and each ping wakes an idle node twice.
+ * Writes stall for about three seconds before the nodes fail over from a hung broker.
  */
 export const RAFT_PING_INTERVAL_MS = 1_000;
 export const PING_INTERVAL_MS = 4_000;

@@ -346,7 +346,8 @@ class SubscriptionSet {
  * In-flight DNS lookups by host name. They use the system resolver, including /etc/hosts and search domains. Such a
  * lookup cannot be cancelled, and blocks a thread until the name servers respond or it times out
  * (docs/decisions/0025-dns-bulkheads.md). So all connections share one lookup per name. A connection that times out
- * stops waiting, and rejoins the same lookup when it retries.
+ * stops waiting, and rejoins the same lookup when it retries. A pending lookup can keep the process alive for about
+ * ten seconds after an embedded node has stopped.
  */
 const serverLookups = new Map<string, Promise<void>>();
 

@@ -17,7 +17,10 @@ const BACKUP_STREAM: StreamKind = {
 };
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
-/** `xcron cluster backup --output`. The file gets its name only after it matches the checksum that the node sent. */
+/**
+ * `xcron cluster backup --output`. The file gets its name only after it matches the checksum that the node sent.
+ * Standard output is written before that check, so the caller must discard it unless the exit code is 0.
+ */
 export async function downloadBackup(
   client: ApiClient,
   { output, json }: { readonly output: string; readonly json?: true },

@@ -73,6 +73,8 @@ interface AttemptOptions {
  * - undici 8 waits for one turn of the event loop before it writes to an idle connection. If the close has already
  *   arrived, it uses a new connection.
  *
+ * A request on a reused connection to a dead machine gets no error, so it waits for its full timeout.
+ *
  * This is one object without closures, because one is allocated per attempt, and garbage collection dominates the cost
  * of a burst (decision 0019).
  */

@@ -370,7 +370,7 @@ export async function verifyInBackground(
   try {
     return await new Promise<StateVerification>((resolve, reject) => {
       stop = () => {
-        // The thread may exit much later, when the current SQLite call returns.
+        // The thread may exit much later, when the current SQLite call returns, so a large node stops slowly.
         void worker.terminate();
         reject(new Error(`the check of ${file} was aborted`));
       };
