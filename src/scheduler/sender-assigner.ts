@@ -22,7 +22,8 @@ interface SenderAssignerOptions {
  *
  * - An HTTP target has one sender. It is the leader, which shares whole targets with the worker nodes if there are any.
  * - The leader sends for every rate limit, because only a single clock can enforce a rate.
- * - If that sender cannot connect, the target or rate limit takes a detour through the next node.
+ * - If that sender cannot connect, the target or rate limit takes a detour through the next node. An error status or a
+ *   missing secret is not a failure to connect.
  * - The leader serves the workers that poll. An Upgrade worker gets its jobs from the node that it is connected to.
  */
 export class SenderAssigner {

@@ -27,7 +27,9 @@ interface CertificateRequest {
   readonly extensions: readonly string[];
 }
 
+/** Twenty years. */
 const CA_DAYS = 7_305;
+/** Five years. */
 const NATS_DAYS = 1_826;
 /**
  * Apple's verifier rejects a server certificate that is valid for more than 825 days (support article HT210176). The

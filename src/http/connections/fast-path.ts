@@ -24,7 +24,8 @@ import { getReadSignal } from './read-signal.ts';
  * parser, request object and response object. That saves 6 µs out of 30.
  *
  * At the first request that does not qualify or must be rejected, the connection and its unprocessed bytes are handed
- * to node:http permanently. Rejections are therefore written in only one place.
+ * to node:http permanently. Rejections are therefore written in only one place. A read or a poll is such a request,
+ * so at high rates a proxy should give `POST /v1/jobs` its own pool of connections.
  */
 interface FastPath {
   accept(socket: Socket): void;

@@ -20,6 +20,7 @@ export const SCHEDULED_AT_SQL = `CAST(substr(document,
  *
  * This row of `meta` holds the applied index for which the table is complete. It is absent during a backfill,
  * which therefore begins again after a restart or a state transfer. Meanwhile, the runs of all tasks cannot be listed.
+ * The backfill temporarily needs about 25 bytes of disk space per run.
  */
 export const EXECUTION_INDEX_MARKER = 'execution_times_index';
 

@@ -26,12 +26,16 @@ export const FIRST_RELEASED_ENTRY_VERSION = 7;
 /**
  * The feature level that every member must have before the leader uses each feature. Until then, the cluster behaves
  * like its oldest member. For example:
- * - Below 13, a crontab line that downtime delays by more than ten seconds is skipped without an alert.
+ * - Below 14, an older node gives a recurring task no longer timeout, and hangs up on a response after 64 KiB.
+ * - Below 13, a crontab line that downtime delays by more than ten seconds is skipped without an alert. An
+ *   older node counts a handler that a stopping worker has interrupted as failed.
  * - Below 12, request ids are ignored, so a late copy of a request can undo a later call. A leader change can turn a
- *   backlog into misfires.
+ *   backlog into misfires. Older nodes reject a cancellation by job type with `validation_failed`.
  * - Below 11, `SnoozeError` acts as `RetryAfterError`, a target's concurrency is approximate, and `xcron-attempt`
  *   counts `withheld` attempts.
  * - Below 10, workers fall back to the Upgrade protocol. Reports later show the time before the ledger as unknown.
+ *   Calendars store only days off, and older nodes ignore their patterns and `--dry-run`.
+ * - Below 9, older nodes respond to the paths of a namespace with 404.
  */
 export const FEATURE_LEVELS = {
   /** Runs are claimed before their due time. An older member would show such a run as in flight. */

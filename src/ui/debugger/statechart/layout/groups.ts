@@ -24,7 +24,10 @@ export function groupEdges(edges: readonly GroupedEdge[]): readonly GroupedEdge[
   return best !== undefined && edges.length - best.length >= ARROWS_SAVED_MIN ? groupEdges(best) : edges;
 }
 
-/** Moves the transitions that all states of a group have from their own arrows to arrows of the group. */
+/**
+ * Moves the transitions that all states of a group have from their own arrows to arrows of the group. An arrow from a
+ * group's dashed box therefore applies to every state inside it.
+ */
 function extractSharedEdges(edges: readonly GroupedEdge[], group: readonly string[]): readonly GroupedEdge[] {
   return edges
     .flatMap((edge) => {
