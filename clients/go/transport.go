@@ -216,6 +216,7 @@ var httpClient = &http.Client{
 
 // newTransport keeps the proxy and the certificates of base, unless a wrapper hides them. It closes idle connections before
 // the node does. It uses only HTTP/1.1, because a dead HTTP/2 connection survives the timeouts of its requests.
+// By default, the proxy comes from the environment, and does not apply to localhost and loopback addresses.
 func newTransport(base http.RoundTripper) *http.Transport {
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSHandshakeTimeout: 10 * time.Second}
 	if plain, isPlain := base.(*http.Transport); isPlain {

@@ -93,7 +93,10 @@ export class ClaimProposer {
     return claims.map((claim) => withWaits(claim, this.#options.waits.collect(task, execution, claim.dueAtMs, nowMs)));
   }
 
-  /** Binds claims to waiting polls, so that any leader can release them if the poll is lost. */
+  /**
+   * Binds claims to waiting polls, so that any leader can release them if the poll is lost. Prefetched and rate-limited
+   * jobs stay unbound unless they need a free slot, so they wait for their `timeout` if this leader fails.
+   */
   #bindToPolls(
     { definition }: Task,
     key: TargetQueueKey,

@@ -64,6 +64,7 @@ export const hasTaskFilter = (options: TaskFilterOptions): boolean =>
 /**
  * Applies an action to all tasks that match a filter, one page per request. If the node becomes unavailable midway, the
  * command retries for a limited time. Repeating the command continues with the remaining tasks.
+ * It continues past a task that it cannot change, and then exits with 1.
  */
 export async function runBulkAction(
   action: BulkAction,

@@ -39,7 +39,10 @@ export interface JobClient<Input = unknown, Result = unknown> extends JobTypeCli
    * `timeoutMs` applies to each request. After one has failed, the remaining items get the error code `not_sent`.
    */
   enqueueMany(items: Iterable<EnqueueItem<Input>>, options?: CallOptions): Promise<(EnqueuedJob<Result> | Error)[]>;
-  /** Cancels the job with this key. Returns false if there is none, or if it has finished. */
+  /**
+   * Cancels the job with this key. Returns false if there is none, or if it has finished. To cancel a job without a
+   * key, pass its id to the `cancel` of the client.
+   */
   cancel(key: string, options?: CallOptions): Promise<boolean>;
 }
 
@@ -57,7 +60,10 @@ interface AppMethods {
   handler(options: JobHandlerOptions): (request: Request) => Promise<Response>;
 }
 
-/** The jobs of an app. `then` is reserved, because it would make the app look like a promise. */
+/**
+ * The jobs of an app. `work`, `sync` and `handler` are reserved for its methods, and `then` because it would make the
+ * app look like a promise. Pass a job with such a name under another property.
+ */
 export type AppJobs = Readonly<Record<string, JobDefinition>> & {
   readonly [Name in keyof AppMethods | 'then']?: never;
 };

@@ -82,7 +82,10 @@ const WAIT_MS_MAX = 10_000;
 const RESULTS_WAIT_MS_MAX = 500;
 /** A node requires a heartbeat within a third of the lease, and ignores one before a quarter. */
 const HEARTBEAT_LEASE_SHARE = 0.3;
-/** How much longer than its wait a poll may take. The margin shrinks with the lease, to leave time for a failover. */
+/**
+ * How much longer than its wait a poll may take. The margin shrinks with the lease, to leave time for a failover. A job
+ * with a lease of at least five seconds thus survives a frozen node, if the retry reaches another one.
+ */
 const RESPONSE_MARGIN_MS_MAX = 5_000;
 const RESPONSE_MARGIN_MS_MIN = 500;
 const RESPONSE_MARGIN_STOPPING_MS = 2_000;

@@ -1,7 +1,7 @@
 import { byteLength } from '../byte-length.ts';
 
 const MESSAGE_CHARS_MAX = 200;
-/** What a poll has room for, beside its results and leases. */
+/** What a poll has room for, beside its results and leases. That is 256 KiB a second, so many jobs take turns. */
 const POLL_BYTES_MAX = 64 * 1_024;
 const SEND_INTERVAL_MS = 250;
 

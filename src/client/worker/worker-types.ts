@@ -76,7 +76,10 @@ export interface ReceivedRun {
    * occupied until the handler returns.
    */
   readonly signal: AbortSignal;
-  /** Reports progress from 0 to 100 in the background. It extends no deadline, and has no effect behind an endpoint. */
+  /**
+   * Reports progress from 0 to 100 in the background, and cuts the message to 200 characters. It extends no deadline,
+   * and has no effect behind an endpoint or with the upgrade protocol.
+   */
   readonly progress: (percent: number, message?: string) => void;
 }
 

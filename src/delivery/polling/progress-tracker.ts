@@ -14,7 +14,10 @@ interface Entry {
   readonly receivedAtMs: number;
 }
 
-/** The newest progress of each open attempt, on the leader. If it is full, it drops the value that is oldest. */
+/**
+ * The newest progress of each open attempt, on the leader. If it is full, it drops the value that is oldest. It is in
+ * memory, so a failover can show an older value until the worker's next heartbeat.
+ */
 export class ProgressTracker {
   readonly #options: Pick<NodeContext, 'projection' | 'clock' | 'failed'>;
   readonly #entries = new Map<string, Entry>();
