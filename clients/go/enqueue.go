@@ -25,9 +25,10 @@ type EnqueueOptions struct {
 
 // Enqueue stores a job. With nil options, it runs as soon as a worker has a free slot.
 //
-// It refuses a payload that would arrive changed, with these exceptions. Unexported fields and those tagged `json:"-"`
-// are not sent, and a type with UnmarshalJSON or UnmarshalText decides what it keeps. With omitempty, an empty slice or
-// map arrives as nil. A value in an any arrives in its JSON form, but an integer that a float64 would round is refused.
+// It refuses a payload that would arrive changed, with these exceptions. Unexported fields beside exported ones, and
+// fields tagged `json:"-"`, are not sent. A type with UnmarshalJSON or UnmarshalText decides what it keeps. With
+// omitempty, an empty slice or map arrives as nil. A value in an any arrives in its JSON form, but an integer that a
+// float64 would round is refused.
 func (j *JobType[T, R]) Enqueue(ctx context.Context, data T, options *EnqueueOptions) (*EnqueuedJob[R], error) {
 	ctx, cancel := context.WithTimeout(ctx, orDefault(j.app.client.Timeout, callTimeout))
 	defer cancel()

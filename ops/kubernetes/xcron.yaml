@@ -1,6 +1,7 @@
 # Three nodes of xcron. docs/install.md says how to build the image and make the secret.
 # Clients use the service "xcron", which routes to any node.
-# To rotate cluster-secret, change the Secret, and then delete all three pods together. For HTTPS, see ops/kubernetes-https.
+# To rotate cluster-secret, change the Secret, and then delete all three pods together.
+# For HTTPS, see ops/kubernetes-https.
 apiVersion: v1
 kind: Service
 metadata:

@@ -192,7 +192,10 @@ invariant(
   'the header timeout must be shorter than the request timeout',
 );
 
-/** The maximum number of waiting reads. It leaves half of the connections to other requests. */
+/**
+ * The maximum number of waiting reads. It leaves half of the connections to other requests. SDKs before 0.3.0 repeat a
+ * rejected one up to 20 times a second.
+ */
 export const WAITING_REQUESTS_MAX = 2_048;
 /** The jobs of all requests that wait for results. Each job has a listener in memory. */
 export const AWAITED_JOBS_MAX = 200_000;

@@ -54,7 +54,6 @@ export class BacklogMonitor implements LeaderService {
   }
 }
 
-/** These queues do not cause the warning that a queue is falling behind. */
 const isReportedElsewhere = ({ blockedBy, hold }: QueueStats): boolean =>
   (blockedBy === 'target_down' && hold === undefined) || blockedBy === 'retry_budget' || blockedBy === 'no_sender';
 

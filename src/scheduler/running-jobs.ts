@@ -57,7 +57,7 @@ interface Stopping {
  * A cancellation, a replacement or a deadline ends an attempt before its handler. The job then keeps the slot of its
  * named limit, and both its retry and the next run of its key wait (Q11, J5). That lasts for at most one lease. Only the
  * leader's memory has this, so an election ends the wait. Nothing waits for an expired lease, an endpoint, a worker
- * that does not poll, or a `node:http` listener, which returns no promise.
+ * that does not poll, or a `node:http` listener that returns no promise, such as an Express app.
  */
 export class RunningJobs {
   readonly #options: RunningJobsOptions;

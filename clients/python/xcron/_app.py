@@ -80,7 +80,8 @@ class App:
         A payload that would arrive changed is rejected, such as a subclass or a `SecretStr`. Classes in a union
         therefore need different fields, or a `Literal` field. A `datetime` keeps its instant and offset, but not the
         name of its zone. A dataclass ignores unknown fields, and a Pydantic model does not send private attributes.
-        Defaults are stored, so every attempt gets the same values. For new ones in each run of a schedule, pass a dict.
+        A generated default, such as a random ID, is stored, so every attempt gets the same value. For a new one in
+        each run of a schedule, pass a dict.
         """
         if handler is None:
             return partial(self.job, **settings)

@@ -22,7 +22,8 @@ fullnameOverride: ""
 # To rotate a key, change it while all pods are ready, and then:
 # - cluster-secret: do nothing. Pods reload it within about a minute, which may cause an election.
 # - api-token, metrics-token: run "kubectl rollout restart statefulset/xcron".
-# - nats-password of the sidecars: delete all three pods together, because a rolling restart would stall. Runs wait meanwhile.
+# - nats-password of the sidecars: delete all three pods together, because a rolling restart would stall.
+#   Runs wait meanwhile.
 existingSecret: ""
 
 # Other settings from docs/settings.md, by flag name. Example: { default-timezone: Europe/Berlin }
@@ -45,8 +46,9 @@ join: false
 updateStrategy: RollingUpdate
 
 persistence:
-  # To enlarge the volumes, raise spec.resources.requests.storage with "kubectl edit pvc data-xcron-N", if the storage class
-  # allows it. To change this value too, run "kubectl delete statefulset xcron --cascade=orphan" before the upgrade.
+  # To enlarge the volumes, raise spec.resources.requests.storage with "kubectl edit pvc data-xcron-N", if the storage
+  # class allows it. To change this value too, run "kubectl delete statefulset xcron --cascade=orphan" before the
+  # upgrade.
   size: 10Gi
   # The default is the cluster's default class.
   storageClass: ""

@@ -10,7 +10,6 @@ export const OBSERVATION_INTERVAL_MS = 5_000;
 export const AGREEMENT_MS = 60_000;
 /** A runner that was frozen or cut off for longer may have missed another one. */
 const GAP_MS_MAX = 3 * OBSERVATION_INTERVAL_MS;
-/** Runners warn when their files have differed for this long. */
 export const LASTING_DISAGREEMENT_MS = 300_000;
 
 /** `lasting` is returned once per LASTING_DISAGREEMENT_MS while files differ. */

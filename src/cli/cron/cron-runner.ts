@@ -245,8 +245,8 @@ export class CronRunner {
   }
 
   /**
-   * The nodes decide which runs are missed or skipped, so a runner only reads that. It logs each within five seconds,
-   * until the stop signal.
+   * The nodes decide which runs are missed or skipped, so a runner only reads that. It does so with each sync of its
+   * schedules, and so not after the stop signal.
    */
   async #logMissedRuns({ client, app, namespace, log }: ScheduleContext): Promise<void> {
     const lastAt = this.#missedAt;

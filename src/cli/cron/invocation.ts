@@ -35,7 +35,8 @@ process.execve(file, [file, ...args], env);`;
 
 /**
  * Another user's command gets only HOME, LOGNAME, USER, SHELL, PATH and the file's variables. A command of the runner's
- * own user also inherits its environment. In cron's dialect, a command starts in HOME, or in / if that is missing.
+ * own user inherits the runner's environment, except for the `XCRON_` variables. In cron's dialect, a command starts in
+ * HOME, or in / if it cannot enter HOME.
  */
 export function buildInvocation(
   { command, input, variables, account }: CronLine,

@@ -51,7 +51,6 @@ export async function withRestoreSource(
     addressing: settings.backupS3Addressing ?? null,
     environment,
   });
-  // The download needs space in `TMPDIR`.
   const temporary = createTempDir(join(tmpdir(), 'xcron-restore-'));
   try {
     let file: string;

@@ -64,7 +64,8 @@ export const hasTaskFilter = (options: TaskFilterOptions): boolean =>
 /**
  * Applies an action to all tasks that match a filter, one page per request. If the node becomes unavailable midway, the
  * command retries for a limited time. Repeating the command continues with the remaining tasks.
- * It continues past a task that it cannot change, and then exits with 1.
+ * The command continues past a task that it cannot change. It then exits with `refused`, or with `unknown` if a change
+ * may have taken effect.
  */
 export async function runBulkAction(
   action: BulkAction,

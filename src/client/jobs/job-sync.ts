@@ -51,8 +51,8 @@ export async function syncSchedules(
 }
 
 /**
- * A schedule whose `ends_at` or timestamp has passed is still accepted if it is unchanged. So is one whose time is over
- * seven days old, if the job has no active schedule.
+ * The node accepts a schedule whose `ends_at` or timestamp has passed if it is unchanged. It also accepts one whose
+ * time is over seven days old, if the job has no active schedule (`planPut`).
  */
 async function register(
   { client, app }: AppSchedules,

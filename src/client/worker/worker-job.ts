@@ -140,7 +140,7 @@ const BUSY_DELAY_MS_MAX = 30_000;
 
 /**
  * Wraps an executor so that it snoozes a run whose earlier attempt it is still executing. The job of a hung handler
- * therefore fails only at the limit of snoozes, which `give_up_after` sets.
+ * therefore fails only when it can no longer snooze: at `give_up_after`, or else after seven days.
  */
 export function deferRunningRuns(execute: Executor): Executor {
   const startedAtMsByRun = new Map<string, number>();

@@ -15,7 +15,7 @@ export interface HttpUrl {
   /** Without the brackets of an IPv6 address. */
   readonly hostname: string;
   readonly port: number;
-  /** Path and query, with non-ASCII letters percent-encoded. The fragment is never sent (RFC 9110 §4.2.5). */
+  /** Path and query, with non-ASCII characters percent-encoded. The fragment is never sent (RFC 9110 §4.2.5). */
   readonly path: string;
 }
 

@@ -3,10 +3,7 @@ import type { WorkerPoll } from '../../rpc/poll-messages.ts';
 import type { PollClient, PollOutcome } from '../../service/poll-relay.ts';
 import { CONNECTION_SHARES } from '../limits.ts';
 
-/**
- * Long enough for the leader to claim a queued job for the poll. SDKs before 0.3.0 repeat a poll that was not allowed
- * to wait up to 20 times a second.
- */
+/** Long enough for the leader to claim a queued job for the poll. */
 const BRIEF_WAIT_MS = 20;
 const ROUND_MS = 100;
 const ROUNDS_PER_PERIOD = 3;

@@ -104,7 +104,10 @@ export const RUN_READS = {
   }),
 };
 
-/** The maximum number of open attempts scanned to find the longest-running ones. */
+/**
+ * The scan for the longest-running attempts stops one page after this many open attempts, or once it has found
+ * CLAIM_PAGE_SIZE running ones. `GET /v1/running` can therefore omit some of the oldest.
+ */
 const CLAIM_SCAN_MAX = 2_000;
 
 const CLAIM_PAGE_SIZE = 500;

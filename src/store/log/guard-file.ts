@@ -8,8 +8,9 @@ import { syncDirectory } from '../durable-file.ts';
  * The guard file is a high-water mark that records the minimum that the log must contain. It is needed because SQLite
  * silently truncates a corrupt log: after one flipped bit, 28 of 100 commits remained. Invariant: the guard is never
  * ahead of the log. It is written after each commit, and is lowered and fsynced before a commit that replaces entries.
- * A rolled-back directory is detected only if its log is older than the guard or the state, if the leader has not
- * changed since, or if the peers have seen more starts of the node than it records. The node then catches up before
+ *
+ * A rolled-back directory is detected in only three cases: its log is older than the guard or the state, the leader has
+ * not changed since, or the peers have seen more starts of the node than it records. The node then catches up before
  * voting or refuses to start. On a full or failing disk it does not restart, and its directory must be emptied.
  */
 export interface GuardRecord {

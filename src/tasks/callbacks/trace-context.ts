@@ -11,7 +11,10 @@ const TRACEPARENT_PATTERN = /^00-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-
 const TRACEPARENT_CHARS = 55;
 /** A key, and a value of printable ASCII characters other than `,` and `=`. */
 const MEMBER_PATTERN = /^[a-z0-9][a-z0-9_*/@-]{0,255}=[ -+\--<>-~]{1,256}$/;
-/** These limits are those of W3C Trace Context §3.3.1. A longer `tracestate` is truncated. */
+/**
+ * These limits are those of W3C Trace Context §3.3.1. A `tracestate` with too many members is dropped, and one with too
+ * many characters is truncated.
+ */
 const MEMBERS_MAX = 32;
 const TRACESTATE_CHARS_MAX = 512;
 const LARGE_MEMBER_CHARS = 128;

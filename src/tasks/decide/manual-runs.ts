@@ -31,8 +31,9 @@ import {
  * Decides client commands on individual runs: trigger a run now, retry a run, skip the next run, or backfill past due
  * times.
  *
- * A completed task that is still retained accepts manual runs and backfills, but has no run to skip. A manual run ignores
- * `misfire`, and `overlap` applies to the runs that fall due while it is open. A skipped run does not count as missed.
+ * A completed task that is still retained accepts manual runs and backfills, but has no run to skip. A manual run
+ * ignores `misfire`, and `overlap` applies to the runs that fall due while it is open. A skipped run does not count as
+ * missed.
  */
 
 interface ManualDecision {

@@ -12,9 +12,8 @@ import type { SchedulePlanner } from './due-times.ts';
  * thousand open runs. Only the first run waits in the state, together with the remaining ranges, and starting it
  * creates the next one. A backfill therefore survives a failover, and cancelling its task stays cheap.
  *
- * A backfill follows the task's `starts_at`, `ends_at`, `except`, `jitter` and `limit`, and runs what `misfire` skipped.
- * Unless `overlap` is `allow`, it waits for scheduled runs. It waits while the task is paused, and its remaining ranges
- * use the new schedule after a change.
+ * A backfill follows the task's `starts_at`, `ends_at`, `except`, `jitter` and `limit`, and runs what `misfire`
+ * skipped. It waits while the task is paused.
  */
 
 interface NextBackfillRun {

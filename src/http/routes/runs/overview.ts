@@ -26,7 +26,6 @@ const runningSchema = closedObject({
   }),
 });
 
-/** The scan stops after about 500 in-flight or 2,000 claimed runs, so it can omit some of the oldest. */
 const listRunning = defineRoute({
   id: 'listRunning',
   method: 'GET',
