@@ -4,6 +4,7 @@
  * Create the token with `xcron token create shop --role editor --receive vendure`.
  *
  * Each queue is a job type, so its name cannot contain a colon, a space or a slash. A result can have 16 KiB.
+ * The strategy is tested with Vendure 3.5.4.
  */
 import { randomInt } from 'node:crypto';
 import { type JobListOptions, JobState } from '@vendure/common/lib/generated-types';

@@ -8,7 +8,10 @@ const LINE_CHARS_MAX = 16_384;
 const ESCAPE_SEQUENCE = /\x1b(?:\[[0-?]{0,64}[ -/]{0,4}[@-~]|\][^\x07\x1b\n]{0,512}(?:\x07|\x1b\\)|\([0-B])/g;
 const UNPRINTABLE = /(?:(?![\t\n])[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]){1,4096}/gu;
 
-/** Converts the bytes that a command prints to lines of plain text for the log, and keeps the last of them. */
+/**
+ * Converts the bytes that a command prints to lines of plain text for the log, and keeps the last of them. The log has
+ * one format: all output follows the name of its crontab line, and the stream is not named.
+ */
 export class CommandOutput {
   readonly #prefix: string;
   readonly #log: (lines: string) => void;

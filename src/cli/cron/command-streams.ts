@@ -27,7 +27,10 @@ export interface OutputSink {
 const CHUNK_BYTES = 65_536;
 /** A pipe holds at most 1 MiB (pipe(7)). */
 const DRAINED_CHUNKS_MAX = 16;
-/** Takes a pipe over when its input ends, as it does with the runner. A daemon that prints would otherwise get SIGPIPE. */
+/**
+ * Takes a pipe over when its input ends, as it does with the runner. A daemon that prints would otherwise get SIGPIPE.
+ * So the daemons that commands leave behind survive the runner, but their later output is discarded.
+ */
 const SPARE_READER_SCRIPT = 'read -r line; exec cat <&3';
 
 /**

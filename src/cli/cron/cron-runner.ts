@@ -108,6 +108,10 @@ export class CronRunner {
     });
   }
 
+  /**
+   * Takes no more runs, and waits for the running commands, including `@reboot`. With `--seamless-restart`, it does not
+   * wait for `@reboot`, and takes runs until the commands that are running now have ended. It then waits for the rest.
+   */
   async stop(code: ExitCode): Promise<void> {
     if (this.#stopping.signal.aborted) return;
     const { executor, isSeamless } = this.#options;
@@ -130,7 +134,10 @@ export class CronRunner {
     this.#options.executor.terminateAll();
   }
 
-  /** The stop signal may come later, and a shutdown during a restart sends no further one. */
+  /**
+   * No line starts while systemd reports a shutdown. A due line goes to another runner, starts after the boot, or
+   * alerts as missed. The stop signal may come later, and a shutdown during a restart sends no further one.
+   */
   #stopForShutdown(): void {
     if (!this.#closing.signal.aborted)
       this.#options.terminal.err('xcron: no line starts, because the machine shuts down');
@@ -246,7 +253,7 @@ export class CronRunner {
 
   /**
    * The nodes decide which runs are missed or skipped, so a runner only reads that. It does so with each sync of its
-   * schedules, and so not after the stop signal.
+   * schedules, every five seconds, and so not after the stop signal. The end of a slow command adds no further warning.
    */
   async #logMissedRuns({ client, app, namespace, log }: ScheduleContext): Promise<void> {
     const lastAt = this.#missedAt;

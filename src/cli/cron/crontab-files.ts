@@ -46,7 +46,11 @@ export class CrontabFiles {
     });
   }
 
-  /** Reads the files that have changed and then stayed unchanged. Returns whether that has changed the crontab. */
+  /**
+   * Reads the files that have changed and then stayed unchanged. Returns whether that has changed the crontab. The
+   * runner calls this every five seconds. The lines of an emptied file keep running until it is read, after a minute or
+   * at once on SIGHUP, and then count as removed.
+   */
   check(): boolean {
     const before = this.files;
     const paths = this.#list();

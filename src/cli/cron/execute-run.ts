@@ -13,6 +13,9 @@ import type { CronLine } from './load-crontab.ts';
  * Executes a run that a node has handed out. A lost lease ends a command only if its line has further attempts. The node
  * does not say why it has ended an attempt, so the runner reads that from the task until the command has finished.
  * After a cancellation, the command's output is only in the log.
+ *
+ * If a command continues without its lease, the alert names its host, and only the runner's log has its result. The
+ * runner still enforces `deadline` and `overlap`, and ends the command if the line's task is cancelled.
  */
 export function executeRun(
   line: CronLine,

@@ -36,7 +36,7 @@ process.execve(file, [file, ...args], env);`;
 /**
  * Another user's command gets only HOME, LOGNAME, USER, SHELL, PATH and the file's variables. A command of the runner's
  * own user inherits the runner's environment, except for the `XCRON_` variables. In cron's dialect, a command starts in
- * HOME, or in / if it cannot enter HOME.
+ * HOME, or in / if it cannot enter HOME. Root runs another user's command with that user's groups and home.
  */
 export function buildInvocation(
   { command, input, variables, account }: CronLine,

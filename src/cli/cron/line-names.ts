@@ -23,7 +23,10 @@ function findProgram(command: string): string {
   return program.slice(0, PROGRAM_CHARS_MAX) || 'command';
 }
 
-/** Returns the default name of each line. Identical commands also hash their schedule, and then their position. */
+/**
+ * Returns the default name of each line: its program, and a hash of its user, command and input. Identical commands
+ * also hash their schedule, and then their position.
+ */
 export function nameLines(lines: readonly LineIdentity[]): readonly string[] {
   const toCommandKey = ({ user, command, input }: LineIdentity): string => JSON.stringify([user, command, input]);
   const linesByCommand = Map.groupBy(lines, toCommandKey);

@@ -16,9 +16,16 @@ export interface ScheduleContext {
 
 /** Marks a task that is paused only until its running commands have finished, and is then cancelled. */
 export const REMOVED_TAG = 'cron-removed';
-/** The runner enforces a deadline itself, and needs this long to end the command and to report its output. */
+/**
+ * The runner enforces a deadline itself, and needs this long to end the command and to report its output. A task
+ * therefore shows a `deadline` that is 30 seconds longer than its line's.
+ */
 const DEADLINE_MARGIN_MS = 3 * KILL_GRACE_MS;
 
+/**
+ * Of several due times within this limit, the latest runs, and those of the last minute may too. A line that is later
+ * is missed: that alerts, connected runners log it, and `xcron task missed` lists it.
+ */
 const START_WITHIN = '5m';
 
 export const toOwnerTag = (app: string): string => `cron:${app}`;
@@ -140,6 +147,7 @@ async function restore({ client }: ScheduleContext, key: string, task: NewTask):
 }
 
 /**
+ * Cancels the task of a removed line, without an alert. Only tasks with the tag `cron:APP` are pruned.
  * A cancellation would end running commands, so it waits for them. The pause prevents further ones, and keeps due runs
  * from failing for lack of a worker.
  */

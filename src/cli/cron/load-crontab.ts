@@ -93,7 +93,7 @@ function checkEntries(
     else if (settings.name !== undefined) linesByName.set(settings.name, line);
     const context = { timezone: timezone ?? 'UTC', dst: 'once', nowMs: Date.now(), seed: path } as const;
     const parsed = schedule === null ? null : parseSchedule(schedule, context);
-    // People disable a line with a date such as February 31.
+    // People disable a line with a date such as February 31, so a line that never fires only causes a warning.
     const isDisabled = parsed?.ok === false && parsed.error.code === 'schedule_never_fires';
     if (parsed?.ok === false) (isDisabled ? warnings : errors).push({ line, reason: parsed.error.message });
     const account = user === null || parsed?.ok === false ? ok(null) : findAccount(user);

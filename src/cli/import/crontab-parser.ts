@@ -15,7 +15,7 @@ export interface CrontabTask {
   readonly line: number;
   /** The schedule: five fields, six with seconds first, or a macro such as @daily. */
   readonly schedule: string;
-  /** The rest of the line: the command that cron would run. */
+  /** The rest of the line: the command that cron would run. The user column of a system crontab is dropped. */
   readonly command: string;
   /** The standard input that cron would give the command: the text after an unescaped `%`. */
   readonly stdin?: string;
