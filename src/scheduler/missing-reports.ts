@@ -19,7 +19,7 @@ export const isReportOverdue = ({ state, nextAttemptAtMs }: Execution, nowMs: nu
 
 /**
  * Extends or fails a job whose report is overdue. The runs of a paused task are never due, so their deadlines are
- * checked when it resumes.
+ * checked when it resumes. Their reports are accepted meanwhile.
  */
 export function decideMissingReport(
   task: Task,

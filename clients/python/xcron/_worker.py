@@ -105,6 +105,7 @@ class Receiver:
     The worker calls the handler `work` in up to `concurrency` threads (`at_once` is an alias). If the handler raises,
     the run is retried. If it returns an awaitable, the worker awaits it on `loop`, or else on its own event loop.
     `on_error` receives handler errors with their run, and connection errors with None. By default they are logged.
+    `proxy` is the URL of an outbound HTTP proxy, as for `Client`.
     """
 
     def __init__(

@@ -2,7 +2,10 @@ import type { AcceptedRun } from '../types.ts';
 
 /** Options for a worker, which needs no public URL. A worker polls the nodes for the runs of `xcron://NAME/…`. */
 export interface ReceiveOptions {
-  /** The URLs of the nodes, or of a load balancer. The worker fails over to the next URL when a poll fails. */
+  /**
+   * The URLs of the nodes, or of a load balancer. The worker fails over to the next URL when a poll fails, or after at
+   * most 15 seconds without a response.
+   */
   readonly url?: string | readonly string[] | undefined;
   /**
    * The worker name: the `NAME` in the callback URL `xcron://NAME/…` of its tasks. Several processes can share a name.
@@ -78,7 +81,9 @@ export interface ReceivedRun {
   readonly signal: AbortSignal;
   /**
    * Reports progress from 0 to 100 in the background, and cuts the message to 200 characters. It extends no deadline,
-   * and has no effect behind an endpoint or with the upgrade protocol.
+   * and has no effect behind an endpoint or with the upgrade protocol. Call it as often as you like: it returns at
+   * once, and the worker sends the newest value when the event loop is free, normally within a second. The percentage
+   * is clamped to its range, and 0.4 means 0.4%, not 40%.
    */
   readonly progress: (percent: number, message?: string) => void;
 }
@@ -99,7 +104,8 @@ export interface StopOptions {
   readonly timeout?: number | string | undefined;
   /**
    * Set it if the process exits as soon as `stop` has returned. The attempts of handlers that ignore their signals are
-   * then reported as failed, so that their retries need not wait for the lease.
+   * then reported as failed, so that their retries need not wait for the lease. Each uses up an attempt, and an
+   * `at_most_once` run fails.
    */
   readonly exiting?: boolean | undefined;
 }

@@ -107,7 +107,8 @@ let lastFormatted = { atMs: Number.NaN, text: '' };
 
 /**
  * Builds the request headers as a flat list of names and values. Task headers with forbidden names are omitted, because
- * a stored task may predate a rule. xcron's own headers come last.
+ * a stored task may predate a rule. xcron's own headers come last. A task's `user-agent` replaces xcron's. A body is
+ * sent as `application/json` unless the task's headers name another type.
  */
 export function buildRequestHeaders(request: CallbackRequest, startedAtMs: number, userAgent: string): string[] {
   const wire: string[] = [];

@@ -213,7 +213,8 @@ export class PollServer {
     const watcher = this.#newJobWatchers.get(workerKey);
     if (watcher === undefined || jobs.length === 0) return undefined;
     for (const job of jobs) this.#watch({ watcher, lease: job.lease.id, subject: toAttemptRef(job) });
-    // A copy of the heartbeat would not watch them, so it must not wait.
+    // A copy of the heartbeat would not watch them, so it must not wait. A new leader has not seen the heartbeat, so if
+    // a proxy repeats it there, the `stop` of a watched job waits for the next heartbeat.
     this.#markSeen(qualifyPollId(watcher.poll.receiver, watcher.poll.id));
     return watcher.poll.id;
   }

@@ -29,7 +29,10 @@ const isRecent = ({ openPolls, presentUntilMs }: Registration, nowMs: number): b
 const toAttemptWorker = ({ host, pid }: WorkerIdentity = {}): AttemptWorker | undefined =>
   (host ?? pid) === undefined ? undefined : { host: host?.toWellFormed() ?? null, pid: pid ?? null };
 
-/** The worker processes that have polled this leader, and their leases. Scheduling does not depend on it. */
+/**
+ * The worker processes that have polled this leader, and their leases. Scheduling does not depend on it. A stopped
+ * process stays listed until its leases end. After an election, each process reappears with its next poll.
+ */
 export class WorkerRegistry {
   readonly #clock: Clock;
   readonly #processes = new Map<string, Registration>();

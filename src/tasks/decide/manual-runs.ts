@@ -33,7 +33,8 @@ import {
  *
  * A completed task that is still retained accepts manual runs and backfills, but has no run to skip. A manual run
  * ignores `misfire`, and `overlap` applies to the runs that fall due while it is open. A skipped run does not count as
- * missed.
+ * missed. The run that is skipped is the next one after `starts_at`, `ends_at`, `except` and `jitter` have applied. A
+ * paused task rejects manual runs, skips and backfills.
  */
 
 interface ManualDecision {

@@ -30,7 +30,8 @@ export function computeCronTimeoutMs(
 
 /**
  * Returns the timeout of a run's open attempt. If the default was too short for a recurring HTTP task, the run's further
- * attempts get the cron timeout. A manual run gets that of the task's next scheduled run.
+ * attempts get the cron timeout. A manual run gets that of the task's next scheduled run. A `timeout` of exactly
+ * 30 seconds is stored as the default. Any other value applies to every attempt.
  */
 export function getAttemptTimeoutMs({ definition }: Task, execution: Execution, planner: SchedulePlanner): number {
   const { timeoutMs, schedule } = definition;

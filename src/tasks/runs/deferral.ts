@@ -9,6 +9,7 @@ import type { Task } from '../task.ts';
 /**
  * Deferral: a worker returns a job for later. The attempt is stored as withheld, so retry policies, circuit breakers,
  * task health and failure statistics ignore it. Unlike other withheld attempts, it has reached the application.
+ * Until it is due again, the job is `scheduled`, not `retrying`.
  */
 
 interface DeferredResult {
