@@ -29,6 +29,14 @@ export const readRaftInitialState = ({
   featureLevel: featureLevel ?? ENTRY_VERSION,
 });
 
+/**
+ * A failover from a leader that hangs takes one to two election timeouts, and so does the first election. Meanwhile,
+ * callbacks are late, and requests wait or fail. Three seconds suit stalls of two seconds, and nodes that repeat their
+ * elections because they are short of CPU.
+ *
+ * Different timeouts are safe, so a rolling restart can change the setting. The leader is stable only once every voter
+ * has the longer one.
+ */
 export const computeRaftTimings = (electionTimeoutMs: number = ELECTION_TIMEOUT_MIN_MS): RaftTimings => ({
   heartbeatMs: RAFT_HEARTBEAT_INTERVAL_MS,
   electionTimeoutMinMs: electionTimeoutMs,

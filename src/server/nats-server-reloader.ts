@@ -3,7 +3,8 @@ import { fingerprintFiles, type NatsServerFiles, readNatsServerFiles } from './n
 
 /**
  * Makes a nats-server reload its files when they have changed, and knows which ones it uses. A change of the server's
- * name or listen addresses needs a restart.
+ * name or listen addresses needs a restart. If a new file is unusable, the server keeps the previous ones only while it
+ * runs, so the file must be corrected before the next restart.
  */
 export class NatsServerReloader {
   readonly #config: string;

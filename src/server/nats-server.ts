@@ -36,7 +36,10 @@ export interface SupervisedNatsServer {
   stop(): Promise<void>;
 }
 
-/** Starts this machine's nats-server, restarts it whenever it exits, and makes it reload files that have changed. */
+/**
+ * Starts this machine's nats-server, restarts it whenever it exits, and makes it reload files that have changed. The
+ * server starts before the node, and stops after it. Its warnings and errors go to the node's log.
+ */
 export async function superviseNatsServer(config: string, log: Logger): Promise<Result<SupervisedNatsServer, string>> {
   if (!existsSync(config)) return refused(`nats_server_config = "${escapeControlCharacters(config)}" does not exist`);
   const program = findNatsServer(process.env);

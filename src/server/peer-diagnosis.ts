@@ -19,7 +19,10 @@ interface PeerDiagnosisOptions {
   readonly log: Logger;
 }
 
-/** Finds out why peers are missing, in a cluster whose nodes run their own NATS servers. Runs until `signal` aborts. */
+/**
+ * Finds out why peers are missing, in a cluster whose nodes run their own NATS servers. Runs until `signal` aborts.
+ * The causes are warnings in /readyz, `xcron cluster status` and `xcron doctor`.
+ */
 export async function diagnosePeers(options: PeerDiagnosisOptions, signal: AbortSignal): Promise<void> {
   const { node, report, log } = options;
   const loggedAtMs = new Map<string, number>();

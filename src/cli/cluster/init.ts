@@ -23,7 +23,7 @@ import { type ClusterPlan, formatNatsSettings, formatNodeSettings, formatOperato
 
 export interface InitOptions {
   readonly dir: string;
-  /** The operator's folder of an earlier run, whose CA and secrets are kept. */
+  /** The operator's folder of an earlier run, whose CA and secrets are kept. So are its API names, by default. */
   readonly from?: string;
   readonly worker?: readonly string[];
   readonly add?: readonly string[];
@@ -75,6 +75,10 @@ export async function initCluster(
   }
 }
 
+/**
+ * Each folder has its own NATS login, `nats-seed`. The operator's folder also has a copy of each node's, whereas
+ * `nats-server.conf` has only the public keys.
+ */
 async function generateFolders(
   plan: ClusterPlan,
   kept: OperatorFolder | null,

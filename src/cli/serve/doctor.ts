@@ -83,7 +83,8 @@ const checkResult = (
 
 /**
  * `xcron doctor`: checks whether a node can run here. Each check performs the real operation: it writes a file, binds
- * the port or samples the clock.
+ * the port or samples the clock. It also checks SQLite, the time zone data and the backup destination. For a running
+ * node, it prints the warnings, the cluster problems and the expiry of the certificates in use.
  */
 export async function runDoctor(flags: NodeFlags, { terminal, environment }: CommandContext): Promise<ExitCode> {
   const configuration = loadConfigurationOrReport(flags, environment, terminal);

@@ -7,7 +7,8 @@ import { IS_ONE_TIME_JOB_SQL } from './task-target.ts';
  * millions of jobs, and an enqueue writes nothing. It is not a partial index, whose creation would block the start.
  *
  * This row of `meta` holds the applied index for which the table is complete. It is absent during a backfill, and
- * outdated after an older xcron has written to the file.
+ * outdated after an older xcron has written to the file. Until it is complete, the dashboard's list of tasks is slow
+ * if many jobs are stored.
  */
 export const LISTED_TASKS_MARKER = 'listed_tasks_index';
 

@@ -36,6 +36,7 @@ export const FIRST_RELEASED_ENTRY_VERSION = 7;
  * - Below 10, workers fall back to the Upgrade protocol. Reports later show the time before the ledger as unknown.
  *   Calendars store only days off, and older nodes ignore their patterns and `--dry-run`.
  * - Below 9, older nodes respond to the paths of a namespace with 404.
+ * - Below 8, tasks have no keys, which `xcron task import` needs.
  */
 export const FEATURE_LEVELS = {
   /** Runs are claimed before their due time. An older member would show such a run as in flight. */
