@@ -14,6 +14,7 @@ import (
 // Methods identify a task by its ID, or by "key:" followed by its key.
 type Client struct {
 	// One node URL, or a comma-separated list. If a node does not respond, the client fails over to the next.
+	// The default is XCRON_URL, then XCRON_SERVER, then http://127.0.0.1:8000.
 	URL       string
 	Token     string
 	Namespace string

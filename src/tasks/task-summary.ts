@@ -12,7 +12,7 @@ interface PayloadPreview {
   readonly isTruncated: boolean;
 }
 
-/** A callback whose body was left out. */
+/** A callback whose body was left out. Lists of runs show its preview, so they read no large payload. */
 interface CallbackWithoutBody extends Omit<Callback, 'body'> {
   readonly bodyChars: number;
   readonly preview: PayloadPreview | null;

@@ -5,18 +5,24 @@ import type { NewJob } from './job-task-client.ts';
 /** The options of `enqueue`, `schedule` and the items of `enqueueMany`, and their translation into a job's fields. */
 
 export interface EnqueueOptions extends CallOptions {
-  /** A job has at most one pending run per key. A later call replaces the payload and the time of that run. */
+  /**
+   * A job has at most one pending run per key. A later call replaces the payload and the time of that run. If the run
+   * waits for a worker, `enqueue` keeps its position for up to half of `give_up_after`, and `schedule` moves it. If it
+   * waits for a retry, a new run replaces it. If the job has finished or was cancelled, the call creates a new run.
+   */
   readonly key?: string | undefined;
   /**
    * With `keep`, the call changes nothing while the job of its `key` is unfinished. A dead letter is finished. With
    * `cron`, `keep` only creates a missing schedule. The default is `replace`.
    */
   readonly ifExists?: 'replace' | 'keep' | undefined;
-  /** Creates one job per value for 24 hours, with the first payload. An integer equals its decimal string. */
+  /**
+   * Creates one job per value and job type for 24 hours, with the first payload. An integer equals its decimal string.
+   */
   readonly idempotencyKey?: string | number | bigint | undefined;
   /** 1 to 5, most urgent first. It overrides the priority of the definition. */
   readonly priority?: number | undefined;
-  /** Replaces the `retry` of the definition for this job. */
+  /** Replaces the `retry` of the definition for this job. Omitted fields get their defaults. */
   readonly retry?: NewRetry | undefined;
   /** Groups, such as customers, share the slots of the workers fairly. An integer equals its decimal string. */
   readonly group?: string | number | bigint | undefined;
@@ -45,7 +51,10 @@ export type ScheduleOptions = EnqueueOptions &
         readonly key: string;
       }>
     | Timing<{
-        /** A cron expression or an interval. The job recurs until its key is cancelled. */
+        /**
+         * A cron expression or an interval. The job recurs until its key is cancelled. `sync` neither updates nor
+         * prunes it.
+         */
         readonly cron: string;
         readonly timezone?: string | undefined;
         readonly key: string;

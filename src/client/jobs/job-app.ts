@@ -32,7 +32,10 @@ export type EnqueueItem<Input = unknown> = (undefined extends Input
 export interface JobClient<Input = unknown, Result = unknown> extends JobTypeClient<Result> {
   /** Runs the job as soon as possible. If a run with the same key has already started, another run follows it. */
   enqueue(data: Input, options?: EnqueueOptions): Promise<EnqueuedJob<Result>>;
-  /** Runs the job later. A call with a `key` and `at` or `cron` is safe to repeat. */
+  /**
+   * Runs the job later. A call with a `key` and `at` or `cron` is safe to repeat. A call with the key's current `at`
+   * does not move the run, but still replaces its payload and settings.
+   */
   schedule(data: Input, options: ScheduleOptions): Promise<EnqueuedJob<Result>>;
   /**
    * Enqueues or schedules any number of jobs, and returns the handle or the error of each, in the order of the items.
@@ -52,9 +55,16 @@ export interface WorkOptions extends Pick<ReceiveOptions, 'concurrency' | 'onErr
 }
 
 interface AppMethods {
-  /** Registers the schedules and starts a worker. It never cancels a schedule. */
+  /**
+   * Registers the schedules and starts a worker. It never cancels a schedule. If a schedule exceeds the quota, it calls
+   * `onError`, starts anyway, and registers the schedule once the quota has room. Like `sync`, it rejects if a
+   * definition or the token is wrong, or if no node responds within the timeout of the client.
+   */
   work(options?: WorkOptions): Promise<Receiving>;
-  /** Creates or updates the task of every job that has a `schedule`. */
+  /**
+   * Creates or updates the task of every job that has a `schedule`. Rejects if a schedule exceeds the quota or is
+   * refused because it has no runs left. Any previous schedule of that job then continues.
+   */
   sync(options?: SyncOptions): Promise<SyncResult>;
   /** Returns a fetch handler that verifies the signature of a request and runs its job. */
   handler(options: JobHandlerOptions): (request: Request) => Promise<Response>;

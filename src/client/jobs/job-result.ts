@@ -15,7 +15,8 @@ export interface EnqueuedJob<Result = unknown> {
   readonly duplicate: boolean;
   /**
    * Waits for the job and returns its stored result. Throws `JobFailedError` if the job ends without success. By
-   * default there is no timeout. After `timeoutMs`, it throws a `TimeoutError`, and the job continues.
+   * default there is no timeout. After `timeoutMs`, it throws a `TimeoutError`, and the job continues. The wait
+   * continues through a failover.
    */
   result(options?: CallOptions): Promise<Result>;
 }

@@ -36,13 +36,14 @@ export interface JobTypeClient<Result = unknown> {
   counts(options?: CallOptions): Promise<JobCounts>;
   /**
    * New jobs are accepted and wait, and running ones finish. Like `resume`, it needs the role `operator`. The type need
-   * not exist yet, so a misspelt name is not an error.
+   * not exist yet, so a misspelt name is not an error. Paused jobs wait even if no worker is connected.
    */
   pause(options?: CallOptions): Promise<void>;
   resume(options?: CallOptions): Promise<void>;
   /**
    * Cancels the jobs that are due, delayed or waiting for a retry, and returns their number. Running jobs and schedules
-   * continue. After an error, some jobs may remain: call it again.
+   * continue. After an error, some jobs may remain: call it again. The `result()` of a cancelled follow-up reports
+   * `cancelled` once the key's running job has ended.
    */
   cancelQueued(options?: CallOptions): Promise<number>;
 }

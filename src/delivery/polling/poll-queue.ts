@@ -174,7 +174,8 @@ export class PollQueue {
 
   /**
    * Returns how many claims may wait beyond the free slots: as many as quick workers have just taken. The queue is only
-   * refilled when half of it is empty, so that many claims share an entry.
+   * refilled when half of it is empty, so that many claims share an entry. Nothing is prefetched while the workers
+   * declare different job types, which slows quick jobs.
    */
   prefetchOf(receiver: string): number {
     const queue = this.#queues.get(receiver);

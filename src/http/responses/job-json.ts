@@ -65,6 +65,7 @@ export function serializeJob(job: JobView): JsonText<JsonOf<typeof jobViewSchema
   const { task, run, state, execution } = job;
   // Only a job has a view, so the identity is defined.
   const { app, name, key } = (toJobIdentity(task) ?? {}) as JobIdentity;
+  // A success sets the progress to 100 and clears the message. A cancelled run shows only progress that was stored.
   const word = state === 'succeeded' ? { progress: 100, message: null } : execution?.attempts.at(-1)?.word;
   const first = execution?.attempts.find(hasStarted);
   const interruptions = execution === undefined ? 0 : listInterruptions(execution).length;

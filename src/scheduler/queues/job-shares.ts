@@ -22,7 +22,10 @@ export interface TypeShare extends Share {
   readonly app: AppShare;
   readonly name: string | null;
   readonly groups: Map<GroupName, GroupShare>;
-  /** Its last large job keeps its weight until the app has this many starts, even if it has ended. */
+  /**
+   * Its last large job keeps its weight until the app has this many starts, even if it has ended. That is as many
+   * further starts as the job weighs.
+   */
   lastLarge: { readonly weight: number; readonly untilStarts: number };
 }
 

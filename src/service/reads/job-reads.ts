@@ -18,7 +18,10 @@ const JOB_TYPES_LISTED_MAX = 1_000;
 /** From this many running jobs or dead letters, the counts are `partial`. They are never a snapshot. */
 const RUNS_COUNTED_MAX = 50_000;
 const RUN_PAGE_SIZE = 1_000;
-/** A count of dead letters is reused for this long per run, which is about 20 times what it costs. */
+/**
+ * A count of dead letters is reused for this long per run, which is about 20 times what it costs. The largest count can
+ * therefore be ten seconds old.
+ */
 const COUNT_TTL_MS_PER_RUN = 0.2;
 /** A read waits this long for the node's first scan of all tasks, and then returns partial counts. */
 const FIRST_SCAN_WAIT_MS = 500;

@@ -11,7 +11,7 @@ import { hasLostReplacement } from './lost-replacement.ts';
  * flight completes, but is not retried (J4).
  *
  * Such a run is withdrawn only while its replacement exists (J7). If that was cancelled or skipped, a run that was
- * interrupted restarts with its own payload. If the task no longer has that payload, the run fails.
+ * interrupted or snoozed restarts with its own payload. If the task no longer has that payload, the run fails.
  */
 
 /** The task keeps the settings of the replacement, which must not weaken `at_most_once`. */
