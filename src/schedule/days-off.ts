@@ -44,7 +44,10 @@ const isWorkday = ({ otherwise, workdays = MONDAY_TO_FRIDAY, except }: ScheduleR
 export const isDayOff = (within: ScheduleRestrictions, day: number): boolean =>
   !isWorkday(within, day) || containsDay(within.except?.days, day);
 
-/** Whether the day is a workday only because a calendar says so. Runs can move there, but it adds none of its own. */
+/**
+ * Whether the day is a workday only because a calendar says so. Runs can move there, but it adds none of its own. To
+ * run on such days, a task needs a daily expression such as `0 9 * * *` with `otherwise`.
+ */
 export const isExtraWorkday = (within: ScheduleRestrictions, day: number): boolean =>
   within.otherwise !== undefined &&
   !(within.workdays ?? MONDAY_TO_FRIDAY).includes(getWeekday(day)) &&

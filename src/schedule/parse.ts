@@ -86,7 +86,7 @@ function parseAnyForm(format: string, context: ScheduleParseContext): SchedulePa
 /**
  * Parses a schedule with a trailing time zone, such as `0 9 * * 1-5 Europe/Berlin`, after normal parsing has rejected
  * it. Returns null if there is no trailing zone. The stored format puts the zone in front, because older members can
- * parse that.
+ * parse that. The schedule is rejected if the task's `timezone` is a different zone other than UTC.
  */
 function parseWithTrailingZone(
   text: string,
@@ -420,7 +420,7 @@ function describeUnknownMacro(name: string, text: string): string {
 
 /**
  * Returns the tokens inside the parentheses of an Amazon EventBridge schedule: `cron(0 9 ? * MON-FRI *)`, `rate(5
- * minutes)` or `at(2027-03-14T07:00:00)`.
+ * minutes)` or `at(2027-03-14T07:00:00)`. The time of `at` is local time in the task's zone.
  */
 function tokensInParentheses(
   words: readonly ScheduleToken[],

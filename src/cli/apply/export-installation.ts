@@ -14,7 +14,8 @@ import type { JsonObject } from './task-files.ts';
 
 /**
  * `xcron export --all`: prints the settings and the unfinished tasks of all namespaces. The output is sorted, so that
- * equal installations give equal files. A warning names each task whose runs the file cannot reproduce.
+ * equal installations give equal files. A warning names each task whose runs the file cannot reproduce. That includes a
+ * task with unfinished runs, skips or a backfill. Each task's `initial` keeps the phase of its interval.
  */
 export async function exportInstallation(options: ExportOptions, context: CommandContext): Promise<ExitCode> {
   const { terminal } = context;

@@ -25,7 +25,10 @@ export interface ApplyOutcome {
   readonly isDryRun: boolean;
   readonly changes: readonly AppliedChange[];
   readonly unchanged: number;
-  /** The unchanged tasks that finished long ago and are no longer retained. */
+  /**
+   * The unchanged tasks that finished long ago and are no longer retained. They ended over seven days ago, with the
+   * default retention. `apply` prints their dates and does not create them.
+   */
   readonly over: readonly TaskFileEntry[];
   /** The tasks that were not applied, because their instant or their end has passed. */
   readonly past: readonly TaskFileEntry[];

@@ -116,7 +116,7 @@ const RENAME_CANDIDATES_MAX = 100;
 /**
  * Detects new tasks that are existing tasks under a different key. If such a task were created, either both would run,
  * or the old one would be cancelled along with a run that is being retried. The node does the comparison, in a dry run
- * under the old key.
+ * under the old key. If other fields differ too, the task is not renamed, and `--prune` replaces it.
  */
 export async function detectRenamedTasks(
   client: ApiClient,

@@ -94,7 +94,10 @@ export const OPERATION_SECTIONS: Readonly<Record<OperationSectionName, Operation
   },
 };
 
-/** Validates an entry with the schema of its operation, and normalizes it. */
+/**
+ * Validates an entry with the schema of its operation, and normalizes it. A field that the entry omits gets its default
+ * when it is applied.
+ */
 export function parseSectionEntry(section: OperationSection, entry: JsonObject): Result<JsonObject, string> {
   const { idField, valueFields, operation } = section;
   const allowed = idField === null ? valueFields : [idField, ...valueFields];

@@ -5,6 +5,7 @@ import { formatTaskReference, qualifyName } from '../client/task-responses.ts';
 
 export const COUNT_COLUMNS = ['due', 'succeeded', 'failed', 'skipped', 'missed', 'pending'] as const;
 const COUNT_HEADERS = COUNT_COLUMNS.map((column) => column.toUpperCase());
+/** The table shows at most this many exceptions for all tasks together. */
 const EXCEPTIONS_SHOWN_MAX = 100;
 
 export type TaskReport = ResponseOf<'readReport'>['items'][number];

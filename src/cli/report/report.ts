@@ -27,7 +27,10 @@ export interface ReportOptions extends OutputOptions {
 
 const COVERAGE_NOTE = 'Only retained tasks and jobs are covered.';
 
-/** `xcron report`. Days are printed page by page, so that only the totals of each task stay in memory. */
+/**
+ * `xcron report`. Days are printed page by page, so that only the totals of each task stay in memory. The part of the
+ * period that is over 366 days old, or before a task's ledger, is shown as unknown and does not affect the exit code.
+ */
 export async function printReport(options: ReportOptions, context: CommandContext): Promise<ExitCode> {
   const { terminal } = context;
   const { since, until, timezone, key, tag } = options;

@@ -75,7 +75,11 @@ const splitLabels = (text: string, separator: RegExp): readonly string[] =>
     .map((label) => label.replace(/^[\s*]+|[\s.]+$/g, ''))
     .filter((label) => label !== '');
 
-/** Returns the marker of an event, or null if the event is a day off. `specialDay` is Apple's X-APPLE-SPECIAL-DAY. */
+/**
+ * Returns the marker of an event, or null if the event is a day off. `specialDay` is Apple's X-APPLE-SPECIAL-DAY.
+ * Observances and shortened workdays are omitted. A make-up workday becomes an extra workday. Feeds mark it with
+ * `ALTERNATE-WORKDAY`, `补班`, `（班）` or a label such as "Working day".
+ */
 export function findMarker(
   { name, description, categories }: EventTexts,
   days: readonly DaySpan[],

@@ -35,7 +35,10 @@ interface Expansion {
   readonly replaced: ReadonlyMap<string, ReadonlySet<number>>;
 }
 
-/** Parses the events of a file. An unreadable event is ignored if it ended before `today`. */
+/**
+ * Parses the events of a file. An unreadable event is ignored if it ended before `today`. Otherwise it causes the
+ * upload to be rejected, unless it is excluded or omitted. So does a day off with a time of day.
+ */
 export function parseICalendar(text: string, window: DaySpan, today: number): CalendarResult<readonly CalendarEntry[]> {
   const events = splitEvents(text);
   if (!events.ok) return events;

@@ -353,6 +353,7 @@ function firstDueTimeToSend(
 ): number {
   const { misfire, misfireMax = MISFIRE_RUNS_DEFAULT, overlap, limit, startWithinMs = 0 } = task.definition;
   // The last due time that is past its start deadline is claimed only to fail, on behalf of all of them.
+  // The misfire policy then applies to the due times that are still in time.
   if (nowMs >= startDeadlineAtMs(task)) return latestDueMs(task, knownMs, nowMs - startWithinMs, planner);
   const dueAtMs = firstUnexpiredDueMs(task, knownMs, nowMs, planner);
   // Due times that waited for an earlier run are coalesced into the latest one.

@@ -13,6 +13,7 @@ const GROUPS = [
   ['target', 'Targets'],
 ] as const;
 
+/** What the page shows of a trace. `Messages` lists the Raft messages between the nodes. */
 export type TraceSubject = 'Replay' | 'Messages' | TracedActor;
 
 export function formatActorName({ taskNames }: TraceActors, { kind, id }: TracedActor): string {

@@ -27,7 +27,7 @@ const FALLBACK_POLL_INTERVAL_MS = 15_000;
 
 const canBackfill = ({ task }: MissedRuns): boolean => task.state !== 'paused' && task.state !== 'cancelled';
 
-/** Lists the due times that never ran. */
+/** Lists the due times that never ran. A row stays listed after a backfill, but its due times do not run twice. */
 export function MissedList({ page: { client, events }, filter, cursors }: RunListProps) {
   const position = getPagePosition(runsUrl(filter, 'missed'), cursors);
   const { from, to, ...shared } = toSharedQuery(filter, Date.now());

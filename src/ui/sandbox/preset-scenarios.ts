@@ -27,24 +27,28 @@ const CREATE_LATER_TASK = { what: 'task', who: 'leader' } as const;
 
 export const PRESET_SCENARIOS: readonly PresetScenario[] = [
   {
+    // The new leader claims the run, and the callback arrives once.
     name: 'leader-dies',
     title: 'the leader dies as a task is due',
     setup: [CREATE_TASK],
     actions: [{ what: 'stop', who: 'leader', after: 'task is due' }, { what: 'start' }],
   },
   {
+    // The result is not committed yet, so the request is repeated with the same `webhook-id`.
     name: 'sender-dies',
     title: 'the sender dies after sending',
     setup: [CREATE_TASK],
     actions: [{ what: 'stop', who: 'leader', after: 'callback received' }],
   },
   {
+    // The old leader cannot commit its claim, so only the new leader sends the callback.
     name: 'network-cut',
     title: 'the network is cut in two',
     setup: [CREATE_TASK],
     actions: [{ what: 'cut', who: 'leader', after: 'task is due' }, { what: 'reconnect' }],
   },
   {
+    // One slow disk causes no delay, but two delay the cluster.
     name: 'slow-disk',
     title: 'a disk is slow',
     setup: [],
@@ -56,6 +60,7 @@ export const PRESET_SCENARIOS: readonly PresetScenario[] = [
     ],
   },
   {
+    // Two nodes deliver the callback, and the third catches up.
     name: 'one-was-away',
     title: 'a node was down',
     setup: [{ what: 'stop', who: 'follower' }, CREATE_TASK],

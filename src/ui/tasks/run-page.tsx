@@ -42,7 +42,10 @@ interface RunPageProps {
   readonly run: number;
 }
 
-/** The shareable page of one run: its input, its outcome, and the reasons for any delay. */
+/**
+ * The shareable page of one run: its input, its outcome, and the reasons for any delay. For a job, it shows the
+ * payload, the worker, and the result or error.
+ */
 export function RunPage({ page, taskId, run }: RunPageProps) {
   const { client, events } = page;
   const path = `v1/tasks/${taskId}`;

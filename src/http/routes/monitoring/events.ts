@@ -191,7 +191,10 @@ export class EventStream implements EventSubscriber {
     this.#write(`id: ${id}\nevent: gap\ndata: ${JSON.stringify(data)}\n\n`);
   }
 
-  /** After `stopping`, a client resumes on another node. After `token`, it reconnects to learn the cause. */
+  /**
+   * After `stopping`, a client resumes on another node. After `token`, it reconnects to learn the cause. The token was
+   * revoked, has expired, or cannot be verified with the leader.
+   */
   ended(reason: 'stopping' | 'storage_failed' | 'token'): void {
     this.#write(`event: end\ndata: ${JSON.stringify({ kind: 'end', reason })}\n\n`);
     this.#output?.end();

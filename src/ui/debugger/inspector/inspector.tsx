@@ -15,7 +15,10 @@ import { type TargetStates, toScopedTargetStates } from './target-view.ts';
 const SELECTED_INTERVAL_MS = 500;
 const LISTED_INTERVAL_MS = 2_000;
 
-/** Lists the live actors of the cluster, and shows the one that the URL fragment selects. The default is the leader. */
+/**
+ * Lists the live actors of the cluster, and shows the one that the URL fragment selects. The default is the leader.
+ * Tracing need not be on. The Inspect buttons of other pages link here.
+ */
 export function Inspector({ page }: { readonly page: PageContext }) {
   const link = parseActorLink(useHash());
   useDisplayZone();
