@@ -18,6 +18,8 @@ const SLOT_REASONS: ReadonlySet<WaitReason> = new Set(['target_concurrency', 'ta
 /**
  * Returns how late a first attempt is, or null if it was delayed on purpose. Subtracting such a wait would not do:
  * recorded waits are lower bounds, and omit all the time under a previous leader.
+ * `xcron_lateness_seconds` therefore omits backfills, and runs that waited for a quota, a named limit, a pause, an
+ * earlier run, a circuit breaker, or an absent or busy worker.
  */
 export function measureLatenessMs(
   task: Task,

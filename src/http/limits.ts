@@ -197,7 +197,10 @@ invariant(
  * rejected one up to 20 times a second.
  */
 export const WAITING_REQUESTS_MAX = 2_048;
-/** The jobs of all requests that wait for results. Each job has a listener in memory. */
+/**
+ * The jobs of all requests that wait for results. Each job has a listener in memory. Past this limit, or whenever a
+ * waiting read would get a 503, a request for results returns at once with a retry delay.
+ */
 export const AWAITED_JOBS_MAX = 200_000;
 /**
  * The shares of `openMax` that long polls and streams may hold together. Past them, in this order, new jobs join open

@@ -16,7 +16,10 @@ interface BacklogMonitorOptions {
   readonly onQueueBehind: (queue: QueueStats, ageMs: number) => void;
 }
 
-/** Leader service that reports a backlogged queue, at most once a minute. */
+/**
+ * Leader service that reports a backlogged queue, at most once a minute. The log line is `a queue is falling behind`.
+ * It omits queues that wait for `retry_budget`, `no_sender`, or `target_down` without a hold.
+ */
 export class BacklogMonitor implements LeaderService {
   readonly name = 'backlog-monitor';
   readonly intervalMs = BACKLOG_POLL_INTERVAL_MS;

@@ -20,6 +20,8 @@ const QUIET_MS = 60_000;
  * first start, `cluster_id` is empty, and the node's port stays closed until there is space.
  * The notification that resolves the problem has `writes_stopped: false`. Both are retried from memory.
  * A restart of the process forgets the alert, which is then never resolved.
+ * The alert needs no leader, so each member reports its own disk, and retries until the delivery succeeds. The leader's
+ * notifications about a nearly full disk are separate, and have no `writes_stopped`.
  */
 export function createDiskFullAlert(values: SettingValues, log: Logger, clock: Clock = systemClock) {
   const { nodeId: subject, signature, notificationFormat: format } = values;

@@ -22,6 +22,7 @@ const NO_RESERVATION: QuotaReservation = { release() {} };
  * entries of its predecessors, so reservations need not survive a failover.
  *
  * Only the writes of clients reserve. Notifications and calendar changes can therefore exceed the quota.
+ * Lowering a quota removes no task.
  */
 export class TaskQuotaGuard {
   readonly #projection: Pick<Projection, 'entities' | 'taskUsage'>;

@@ -352,6 +352,7 @@ export class TargetHealthTracker {
     this.#listener.wakeRetries(uses, nowMs);
   }
 
+  /** Brings the health check forward after a connection failure, a gateway error or a timeout. */
   #checkSoon(task: CallbackTask, nowMs: number): void {
     const check = this.#checkOf(task);
     if (check === null || check.state === 'down') return;

@@ -26,7 +26,10 @@ export function findFailureSpan({ state, attempts, failures, createdAtMs, endedA
   return { sinceMs, lastMs: Math.min(lastMs, endedAtMs ?? lastMs), reason };
 }
 
-/** Lists the runs of one task that have failed without a newer run succeeding afterwards, newest first. */
+/**
+ * Lists the runs of one task that have failed without a newer run succeeding afterwards, newest first. A snooze is not
+ * a failure, and a run that was discarded or that retention has deleted no longer counts.
+ */
 export function listFailingRuns(
   runs: readonly Execution[],
 ): readonly (FailureSpan & { readonly execution: Execution })[] {

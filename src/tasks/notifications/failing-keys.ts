@@ -37,7 +37,10 @@ export const mustFailIfReplaced = (task: Task, { attempts, revivedAtMs }: Execut
   revivedAtMs === undefined &&
   attempts.some(({ result }) => result === 'failed');
 
-/** Whether a failure notification about `before` also covers `after`, which is a later state of the same key. */
+/**
+ * Whether a failure notification about `before` also covers `after`, which is a later state of the same key. Enqueueing
+ * a job again therefore does not count as an update: a key alerts once, until a run succeeds or the job is cancelled.
+ */
 export const sharesFailureNotification = (before: Task, after: Task, version: number): boolean =>
   isKeyedJob(after, version) &&
   before.state !== 'cancelled' &&

@@ -102,6 +102,7 @@ const requireUnsent = ({ type, taskId, nextAtMs }: TaskCreated | TaskUpdated): P
 /**
  * Whether many tasks can cause this message at once. `on_success` reports every run. A schedule whose key is its name
  * is the only one of its type, like a line of `xcron cron`.
+ * The other schedules of a job, which have their own keys, are grouped.
  */
 function isGroupable({ definition }: TaskSummary, end: RunEndEvent, { isRecovery }: NotificationRequest): boolean {
   const isSoleSchedule = definition.schedule.kind !== 'once' && definition.key === definition.name;
@@ -193,6 +194,9 @@ export function getBacklogAlert(definition: TaskDefinition, hasStarted: boolean)
   return { receiver: toRecipient({ ...onFailure, url: onFailure.url }, definition), labels: labelsOf(definition) };
 }
 
+/**
+ * The task has a name such as `failure of APP:JOB`. If it calls a job, that job's counts and filters therefore omit it.
+ */
 function buildRunNotification(
   task: TaskSummary,
   execution: EndedRun,
@@ -378,7 +382,10 @@ function formatTarget(definition: DefinitionSummary): string | null {
   return kind === 'http' && job === null ? formatMaskedRoute(definition.callback.url) : null;
 }
 
-/** Omits the scheme, as alerts about targets do. */
+/**
+ * Omits the scheme, as alerts about targets do. A message names the task's target and the destination of a redirect in
+ * this form: without the query, and with `*` for the ids in the path, because both can hold tokens.
+ */
 const formatMaskedRoute = (url: string): string | null => maskUrl(url)?.replace(/^https?:\/\//, '') ?? null;
 
 function textOf(subject: TaskSummary, run: EndedRun, end: RunEndEvent, { isRecovery }: NotificationRequest): string {

@@ -230,7 +230,10 @@ interface DeadlineCheckContext {
   readonly newest: readonly Execution[];
 }
 
-/** The run that should have succeeded. It may never have started. */
+/**
+ * The run that should have succeeded. It may never have started. Its alert then has 0 attempts and the id that the run
+ * would have had.
+ */
 interface MissingRun extends Pick<Execution, 'executionId' | 'run' | 'scheduledAtMs'> {
   readonly attempts: number;
 }

@@ -71,6 +71,7 @@ export const waitStartedAtMs = (execution: Execution): number =>
 /**
  * Returns the time until which a run that started at `startMs` waits for a target that has been down since
  * `downSinceMs`.
+ * A run with a single attempt bypasses an open circuit breaker, but still waits for a worker (backlog-policy.ts).
  */
 export function outageWaitDeadlineMs(retry: RetryPolicy, startMs: number, downSinceMs: number): number {
   if (hasDefaultAttempts(retry)) return startMs + OUTAGE_WAIT_MAX_MS;

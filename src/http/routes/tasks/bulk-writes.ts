@@ -370,6 +370,7 @@ async function serializeTasks(
   return jsonById;
 }
 
+/** A dry run does not check the task quota. `xcron apply` checks it separately. */
 async function dryRunWrites(
   writes: readonly Result<WriteCommand, ApiError>[],
   context: ApiContext,
