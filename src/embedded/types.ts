@@ -59,6 +59,7 @@ export interface EmbeddedNode {
   /**
    * Shuts down gracefully: stops the workers of its apps, waits for in-flight callbacks, and then closes everything.
    * It is safe to call more than once. Afterwards, calls of `client` fail immediately with the code `node_stopped`.
+   * A pending DNS lookup cannot be cancelled, and can keep the process alive for about ten more seconds.
    */
   stop(): Promise<void>;
 }

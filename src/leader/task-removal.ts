@@ -13,6 +13,7 @@ import { splitByStoredBodies } from './payload-batches.ts';
 /**
  * Deletes finished tasks. `isExpired` checks each one again, because it may have changed or run again since the index
  * was read. Resolves to the number of decisions, or to null if this node can no longer commit.
+ * A task's runs are deleted with it.
  */
 export async function removeTasks(
   projection: Projection,

@@ -201,6 +201,8 @@ export class BackupScheduler {
   /**
    * Deletes the surplus of the backups that were listed before the new one was taken. A former leader therefore never
    * deletes the backup that its successor took meanwhile.
+   * Only this cluster's backups are rotated, never those of another lineage. In a directory that the nodes do not
+   * share, each node keeps its own series.
    */
   async #rotate(earlier: readonly StoredBackup[]): Promise<void> {
     const { destination, keep, events } = this.#options;

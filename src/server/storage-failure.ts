@@ -85,7 +85,10 @@ const RESTART_FREE_FRACTION = 0.1;
 export const DISK_POLL_INTERVAL_MS = 30_000;
 const NO_FREE_SPACE = { bavail: 0, blocks: 1, bsize: 1 };
 
-/** Whether a write failed only because the disk is full. Any other disk failure requires an operator. */
+/**
+ * Whether a write failed only because the disk is full. Any other disk failure requires an operator. An exhausted disk
+ * quota of the user is also reported as a full disk, although the disk has space.
+ */
 export function isDiskFullError(error: unknown): boolean {
   for (let cause = error; cause instanceof Error; cause = cause.cause)
     if ('code' in cause && /^(?:SQLITE_FULL|SQLITE_IOERR_SHMSIZE|ENOSPC|EDQUOT)$/.test(String(cause.code))) return true;

@@ -49,6 +49,7 @@ persistence:
   # To enlarge the volumes, raise spec.resources.requests.storage with "kubectl edit pvc data-xcron-N", if the storage
   # class allows it. To change this value too, run "kubectl delete statefulset xcron --cascade=orphan" before the
   # upgrade.
+  # The default suits about 200,000 daily tasks with 50 retained runs each.
   size: 10Gi
   # The default is the cluster's default class.
   storageClass: ""

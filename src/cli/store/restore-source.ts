@@ -20,7 +20,7 @@ const OTHER_CLUSTERS_SHOWN_MAX = 3;
 
 /**
  * Calls `restore` with a local file for the argument of `store restore`. The argument names a file or an object, or a
- * directory or a prefix, whose newest scheduled backup is used.
+ * directory or a prefix, whose newest scheduled backup is used. A download from a bucket needs space in `TMPDIR`.
  */
 export async function withRestoreSource(
   source: string,

@@ -10,6 +10,7 @@ import { groupWrappedLines } from './signatures.ts';
  * The secrets that tasks reference by name. Each is a file in one directory, or an environment variable. Files are
  * re-read on demand, so rotation needs no restart and no file watcher that could fail silently. A subdirectory
  * holds the secrets of the namespace with its name. All other secrets are shared.
+ * A change to a file applies within a second. A change to a variable needs a restart.
  */
 export interface SecretStore {
   /**

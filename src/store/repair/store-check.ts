@@ -67,6 +67,9 @@ export type StoreCorruption =
 /**
  * Implements `xcron store check`: verifies every entry without changing anything. Throws `StorageRefused` if the node
  * is running or the path is not a data directory.
+ *
+ * It can find a damaged entry on a working node, because startup reads only unapplied entries. Nothing is lost then,
+ * and `xcron cluster snapshot` drops the entry.
  */
 export function checkStore(directory: string, group = 0): StoreReport {
   if (!existsSync(directory)) return { kind: 'absent' };

@@ -10,6 +10,7 @@ import type { TaskId } from '../task.ts';
  *
  * Each such call stores its receipt under its own id, also if it is dropped. A copy of the call then gets the same
  * receipt. It is no duplicate of the job that the call created, and creates no job after the existing one has ended.
+ * Without a request id, a client's retry of the call that created the job is reported as a duplicate.
  */
 
 export type JobCall = CreateTask | EnqueueJob;

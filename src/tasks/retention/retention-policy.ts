@@ -14,7 +14,10 @@ export const RETAINED_RUNS_MAX = 1_000;
 const RETENTION_AGE_MIN_MS = 60_000;
 const RETENTION_AGE_MAX_MS = 366 * DAY_MS;
 
-/** Limits for the finished runs of a task, except dead letters. An absent limit is inherited. */
+/**
+ * Limits for the finished runs of a task, except dead letters. An absent limit is inherited. The age limit also deletes
+ * a task's only run. Raising a limit does not restore deleted runs.
+ */
 export interface RunRetention {
   readonly runs?: number;
   readonly ageMs?: number;
