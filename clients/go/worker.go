@@ -23,6 +23,8 @@ type Worker struct {
 	OnError func(err error, run *Run)
 	// How long a graceful shutdown waits for the handlers. After that, the worker cancels their contexts, and abandons those
 	// that have not returned two seconds later. Zero means no limit. Sending the results can take ten more seconds.
+	// A cancelled handler that returns an error in time runs again without using an attempt, unless its job is
+	// at_most_once or the error is non-retryable.
 	StopTimeout time.Duration
 	// Set it if the process exits when Work returns. Abandoned attempts then fail at once, not when their leases expire.
 	ExitsAfterStop bool

@@ -50,7 +50,8 @@ export function connectInProcessReceivers(
 /**
  * Starts a node whose apps run their workers in-process. A movable clock needs that, because it would advance past a
  * due run while a polling worker is between two polls.
- * Such a worker declares no job types, so it fails the attempts of unknown ones.
+ * Such a worker declares no job types, so it fails the attempts of unknown ones. Progress reports and a graceful
+ * shutdown work as with any worker.
  */
 export async function startWithInProcessApps(
   start: (options: NodeOptions) => Promise<EmbeddedNode>,

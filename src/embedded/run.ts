@@ -19,7 +19,8 @@ import type { EmbeddedNode, LogEntry, NodeOptions } from './types.ts';
 
 /**
  * Runs a node inside a host program. The node installs no signal handlers, never exits the process, writes nothing to
- * stdout, and leaves no handles open after it has stopped.
+ * stdout, and leaves no handles open after it has stopped. After a full disk, it notifies its alert URL, and restarts
+ * once there is space.
  */
 export async function runEmbeddedNode(options: NodeOptions, diskPollIntervalMs?: number): Promise<EmbeddedNode> {
   const settings = resolveEmbeddedSettings(options);

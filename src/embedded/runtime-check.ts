@@ -10,7 +10,8 @@ const EVENT_LOOP_ITERATIONS_MIN = 20;
 
 /**
  * Returns the reason why a node cannot run in this process, or null. This check runs before the node's code is loaded,
- * because loading it from a bundle already fails.
+ * because loading it from a bundle already fails. The client has none of these limits, except that it needs real
+ * timers too.
  */
 export async function findRuntimeProblem({ receivers = {} }: NodeOptions): Promise<string | null> {
   if (process.versions.bun !== undefined)

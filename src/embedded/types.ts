@@ -33,6 +33,7 @@ export interface NodeOptions {
   readonly clock?: MovableClock;
   /**
    * Additional node settings, under their names in xcron.toml: `{ nats_url: 'nats://127.0.0.1:4222', peers: 'a,b,c' }`.
+   * With these and a `node_id`, embedded nodes form a cluster, so that several processes can each have a node.
    */
   readonly settings?: Readonly<Record<string, string | number | boolean | readonly string[]>>;
   /** Receives the node's log entries. By default, warnings and errors are written to stderr. */

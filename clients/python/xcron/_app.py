@@ -82,6 +82,9 @@ class App:
         name of its zone. A dataclass ignores unknown fields, and a Pydantic model does not send private attributes.
         A generated default, such as a random ID, is stored, so every attempt gets the same value. For a new one in
         each run of a schedule, pass a dict.
+
+        A Pydantic model also omits the unset fields that have a constant default, unless they are a `Literal` or the
+        handler ignores its parameter. A naive `datetime` is accepted in a payload, but nowhere else.
         """
         if handler is None:
             return partial(self.job, **settings)

@@ -81,7 +81,8 @@ class Client:
     client is thread-safe. `proxy` is the URL of an outbound HTTP proxy, which the workers of its apps use too.
     HTTP_PROXY and HTTPS_PROXY are ignored. The proxy must allow CONNECT to the node's port, even for an http:// node.
     A client can still be used after `fork`. If no node responds, a call raises `XcronError` once `timeout` has passed,
-    which is 30 seconds by default.
+    which is 30 seconds by default. Several URLs are a list or a comma-separated string, and the default `try_timeout`
+    makes the client fail over after six seconds.
     """
 
     _is_fake = False  # True inside a FakeQueue.
@@ -182,7 +183,10 @@ class Client:
         return self._paginate(f"{self._root}/dead-letters", {})
 
     def retry(self, run: Execution) -> Task:
-        """Retries a run that has failed permanently or is waiting for its next attempt."""
+        """
+        Retries a run that has failed permanently or is waiting for its next attempt. For an item of `failures`, pass
+        its `execution`.
+        """
         return cast(Task, self.call("POST", f"{self._path(run['task_id'])}/executions/{run['run']}/retry"))
 
     def report(

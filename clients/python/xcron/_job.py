@@ -126,11 +126,15 @@ class Job(_JobType, Generic[_Data, _Return]):
         """
         Enqueues any number of payloads, each optionally in a `JobItem`. Returns, in the same order, what `enqueue` or
         `schedule` would return or raise. Once a request has failed, the remaining jobs get an error without being sent.
+        Its `was_sent` is false.
         """
         return self._enqueue_many(_check_items(items), isinstance(items, Sequence))
 
     def cancel(self, key: _Id) -> bool:
-        """Cancels the job with this key. Returns False if there is none, or if it has finished."""
+        """
+        Cancels the job with this key. Returns False if there is none, or if it has finished. To cancel a job without a
+        key, pass its `id` to `Client.cancel`.
+        """
         key = key if isinstance(key, str) else str(key)
         client, address = self._app.client, f"key:{self._app.name}:{self.name}:" + key
         with _timed_from(_call_start()), self._app._in_order([(self.name, key)]):

@@ -14,6 +14,7 @@ from weakref import WeakKeyDictionary
 from ._client import Client, _timed_from
 from ._errors import XcronError
 
+# The async calls of a client share this many threads for writes, and as many for reads.
 _THREADS_MAX = 32  # As many as the idle connections of a process.
 
 _Value = TypeVar("_Value")

@@ -104,7 +104,11 @@ class Receiver:
 
     The worker calls the handler `work` in up to `concurrency` threads (`at_once` is an alias). If the handler raises,
     the run is retried. If it returns an awaitable, the worker awaits it on `loop`, or else on its own event loop.
-    `on_error` receives handler errors with their run, and connection errors with None. By default they are logged.
+    `on_error` receives handler errors with their run, and connection errors with None. By default they are logged
+    to the logger `xcron`.
+
+    To use your own event loop, pass it as `loop`, call `start`, and stop without blocking that loop:
+    `await asyncio.to_thread(worker.stop, 25, exiting=True)`.
     `proxy` is the URL of an outbound HTTP proxy, as for `Client`.
     """
 
@@ -197,7 +201,8 @@ class Receiver:
         Stops accepting runs, waits for the handlers in flight and sends their results. After `timeout` seconds, the
         worker cancels the handlers, and abandons those that have not returned two seconds later. Set `exiting` if
         the process is about to exit: abandoned attempts then fail at once, and not when their leases expire.
-        The worker then tries to send the results for at most ten seconds.
+        The worker then tries to send the results for at most ten seconds. `NonRetryableError`, `RetryAfterError` and
+        `SnoozeError` keep their meaning in a cancelled handler.
         """
         seconds = math.inf if timeout is None else _to_seconds(timeout, "timeout")
         with self._changed:

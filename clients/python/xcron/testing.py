@@ -112,7 +112,7 @@ class FakeQueue:
     pauses, `get` and `list` work. `result` runs its job if that is due, and otherwise raises TimeoutError. Priorities,
     limits, deadlines and notifications have no effect, and neither has Django's ENQUEUE_ON_COMMIT. Other requests,
     such as `sync`, raise NotImplementedError. A worker that the test starts still uses the nodes.
-    The node's checks of a call's options do not run.
+    The node's checks of a call's options do not run, but the payload limit applies.
     """
 
     def __init__(self, *, inline: bool = False) -> None:

@@ -25,6 +25,10 @@ class Command(BaseCommand):
         parser.add_argument("--no-sync", action="store_true", help="do not register the schedules")
 
     def handle(self, **options: Any) -> None:
+        """
+        Prints a line for each attempt, unless `--verbosity` is 0. SIGTERM or Ctrl-C waits for the running tasks, and a
+        further Ctrl-C fails their attempts after two seconds.
+        """
         task_backends = import_module("django.tasks" if VERSION >= (6, 0) else "django_tasks").task_backends
         if not isinstance(backend := task_backends[options["backend"]], XcronBackend):
             raise CommandError(f"the BACKEND of TASKS[{options['backend']!r}] is not xcron.django.XcronBackend")
