@@ -3,28 +3,30 @@
  * `1.5h`, `2d` or `5 minutes`. A day has 24 hours. Units are lowercase, because `1M` could mean a month.
  */
 
-const UNITS: readonly (readonly [names: string, ms: number])[] = [
-  ['ms|milliseconds?', 1],
-  ['s|secs?|seconds?', 1_000],
-  ['m|mins?|minutes?', 60_000],
-  ['h|hrs?|hours?', 3_600_000],
-  ['d|days?', 86_400_000],
-  ['w|weeks?', 604_800_000],
-];
-const NUMBER = '[0-9]+(?:\\.[0-9]+)?';
+/** The names of each unit, and its milliseconds. */
+const UNITS = {
+  'ms|milliseconds?': 1,
+  's|secs?|seconds?': 1_000,
+  'm|mins?|minutes?': 60_000,
+  'h|hrs?|hours?': 3_600_000,
+  'd|days?': 86_400_000,
+  'w|weeks?': 604_800_000,
+};
+export const UNIT_NAMES = Object.keys(UNITS);
+const UNIT_MS = Object.values(UNITS);
+export const NUMBER = '[0-9]+(?:\\.[0-9]+)?';
 
-export const DURATION_PATTERN = `^(?:${NUMBER} ?(?:${UNITS.map(([names]) => names).join('|')}) ?)+$`;
 export const DURATION_CHARS_MAX = 40;
 
 /** Each unit has its own capture group, after that of the number. */
-const TERM = new RegExp(`(${NUMBER}) ?(?:${UNITS.map(([names]) => `(${names})`).join('|')})(?![a-zA-Z]) ?`, 'gy');
+const TERM = new RegExp(`(${NUMBER}) ?(?:(${UNIT_NAMES.join(')|(')}))(?![a-zA-Z]) ?`, 'gy');
 
 /** Adds up the terms at the start of a text. `length` is the number of characters that they occupy. */
 export function parseDurationPrefix(text: string): { readonly ms: number; readonly length: number } {
   let ms = 0;
   let length = 0;
   for (const [term, number, ...units] of text.matchAll(TERM)) {
-    ms += Number(number) * (UNITS[units.findIndex(Boolean)]?.[1] ?? 0);
+    ms += Number(number) * (UNIT_MS[units.findIndex(Boolean)] ?? 0);
     length += term.length;
   }
   return { ms: Math.round(ms), length };

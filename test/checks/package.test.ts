@@ -26,7 +26,8 @@ const PAGES = /^dist\/ui\/(?:[\w-]+\.(?:html|js|svg)|licenses\.txt|alone\/(?:deb
 const LAUNCHER =
   /^src\/cli\/(?:xcron\.mjs|launch\/(?:build|child|install|launch|runtime)\.mjs|launch\/follow-launcher\.cjs)$/;
 /** The type declarations of the public modules. */
-const TYPES = /^dist\/types\/(?:(?:(?:client(?:\/\w+)?|embedded|webhook)\/)?[\w-]+|text\/try-parse-json)\.d\.ts$/;
+const TYPES =
+  /^dist\/types\/(?:(?:(?:client(?:\/\w+)?|embedded|webhook)\/)?[\w-]+|text\/(?:try-parse-json|duration))\.d\.ts$/;
 const NOT_IN_PRODUCTION = /^dist\/src\/sim\//;
 
 const INSTALL = ['install', '--no-audit', '--no-fund', '--prefer-offline'];

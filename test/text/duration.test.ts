@@ -3,7 +3,8 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { parseDurationMs } from '../../src/client/duration.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
-import { DURATION_PATTERN, parseDuration, serializeDuration } from '../../src/text/duration.ts';
+import { parseDuration, serializeDuration } from '../../src/text/duration.ts';
+import { DURATION_PATTERN } from '../../src/text/duration-pattern.ts';
 import { randomizedTest } from '../support/randomized.ts';
 
 const DAY_MS = 86_400_000;

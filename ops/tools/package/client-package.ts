@@ -9,20 +9,19 @@ import { ROOT, readJson, runTsc, writeJson } from './project-files.ts';
 import { createClientManifest, type ProjectManifest } from './published-manifest.ts';
 
 const FORMATS = { esm: [], cjs: ['--module', 'commonjs', '--verbatimModuleSyntax', 'false'] } as const;
+/** Editors show the comments of the declarations, so the JavaScript needs no second copy. */
+const OUTPUTS = [['--removeComments', '--declaration', 'false'], ['--emitDeclarationOnly']] as const;
 
 /** Resolves to the exit code of the step that failed, or to 0. */
 export async function stageClientPackage(directory: string): Promise<number> {
   removeOwn(directory);
   mkdirSync(directory, { recursive: true });
-  for (const [format, args] of Object.entries(FORMATS)) {
-    const code = await runTsc([
-      '-p',
-      'ops/tools/package/tsconfig.client.json',
-      '--outDir',
-      join(directory, format),
-      ...args,
-    ]);
-    if (code !== 0) return code;
+  for (const [format, formatArgs] of Object.entries(FORMATS)) {
+    for (const outputArgs of OUTPUTS) {
+      const project = ['-p', 'ops/tools/package/tsconfig.client.json', '--outDir', join(directory, format)];
+      const code = await runTsc([...project, ...formatArgs, ...outputArgs]);
+      if (code !== 0) return code;
+    }
   }
   for (const name of globSync('**/*.d.ts', { cwd: directory })) {
     const path = join(directory, name);

@@ -1,5 +1,6 @@
 import { ok, refused } from '../../base/result.ts';
-import { DURATION_CHARS_MAX, DURATION_PATTERN, parseDuration } from '../../text/duration.ts';
+import { DURATION_CHARS_MAX, parseDuration } from '../../text/duration.ts';
+import { DURATION_PATTERN } from '../../text/duration-pattern.ts';
 import {
   describeAgeRange,
   isRetentionAgeInRange,

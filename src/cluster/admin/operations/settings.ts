@@ -23,7 +23,8 @@ import {
   validateRetentionAges,
 } from '../../../tasks/retention/retention-policy.ts';
 import { HEALTH_CHECKS_MAX } from '../../../tasks/retries/health-checks.ts';
-import { DURATION_CHARS_MAX, DURATION_PATTERN, parseDuration } from '../../../text/duration.ts';
+import { DURATION_CHARS_MAX, parseDuration } from '../../../text/duration.ts';
+import { DURATION_PATTERN } from '../../../text/duration-pattern.ts';
 import {
   approve,
   confirmWithSenders,
