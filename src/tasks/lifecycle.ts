@@ -65,7 +65,7 @@ export function transitionTarget(from: TargetState, event: TargetLifecycleEvent[
 
 /**
  * Returns the event that leads from one observed state of a target to the next, or null if it is not known. A `RESET`
- * cannot be told from a quick recovery, so it is never returned.
+ * looks like a quick recovery, so it is never returned.
  */
 export const findTargetEvent = (from: TargetState, to: TargetState): string | null =>
   Object.entries(targetTransitions[from] ?? {}).find(([event, state]) => state === to && event !== 'RESET')?.[0] ??

@@ -17,7 +17,7 @@ export type {
 
 /**
  * Starts a worker that passes the runs for `xcron://NAME/…` to `handler`. A `fetch` handler responds as it would to an
- * HTTP callback, and notices a cancellation through `request.signal`.
+ * HTTP callback, and detects a cancellation through `request.signal`.
  */
 export function receive(options: ReceiveOptions, handler: Handler): Receiving;
 /**

@@ -32,7 +32,7 @@ import {
  * times.
  *
  * A completed task that is still retained accepts manual runs and backfills, but has no run to skip. A manual run
- * ignores `misfire`, and `overlap` applies to the runs that fall due while it is open. A skipped run does not count as
+ * ignores `misfire`, and `overlap` applies to runs that become due while it is open. A skipped run does not count as
  * missed. The run that is skipped is the next one after `starts_at`, `ends_at`, `except` and `jitter` have applied. A
  * paused task rejects manual runs, skips and backfills.
  */

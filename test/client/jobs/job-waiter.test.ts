@@ -6,7 +6,7 @@ import { toEnqueuedJob } from '../../../src/client/jobs/job-result.ts';
 import { JOB_WAITER } from '../../../src/client/jobs/job-task-client.ts';
 import { createJobWaiter } from '../../../src/client/jobs/job-waiter.ts';
 
-/** A request for results that the test has not answered yet. */
+/** A request for results that has no response yet. */
 interface OpenPoll {
   readonly jobs: readonly { readonly id: string; readonly run: number }[];
   readonly waitMs: number;
