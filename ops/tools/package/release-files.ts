@@ -16,6 +16,9 @@ const VERSION_LOCATIONS: readonly (readonly [path: string, before: RegExp])[] = 
   // The second match is the project's own entry in the package list.
   ['package-lock.json', /^ {2}"version": "|^ {4}"": \{\n {6}"name": "[^"]*",\n {6}"version": "/gm],
   ['clients/python/pyproject.toml', /^version = "/gm],
+  // Users may copy these two SDKs into their projects, where no manifest has the version.
+  ['clients/python/xcron/__init__.py', /^__version__ = "/gm],
+  ['clients/go/version.go', /^const Version = "/gm],
   ['README.md', /^The current version is /gm],
   ['docs/install.md', /^VERSION=/gm],
   ['docs/upgrades.md', /^VERSION=/gm],
