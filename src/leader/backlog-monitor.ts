@@ -17,8 +17,8 @@ interface BacklogMonitorOptions {
 }
 
 /**
- * Leader service that reports a backlogged queue, at most once a minute. The log line is `a queue is falling behind`.
- * It omits queues that wait for `retry_budget`, `no_sender`, or `target_down` without a hold.
+ * Leader service that reports a backlogged queue, at most once a minute. The log line starts with
+ * `a queue is falling behind`.
  */
 export class BacklogMonitor implements LeaderService {
   readonly name = 'backlog-monitor';

@@ -11,9 +11,8 @@ import type { TaskSummary } from '../tasks/task-summary.ts';
 import { splitByStoredBodies } from './payload-batches.ts';
 
 /**
- * Deletes finished tasks. `isExpired` checks each one again, because it may have changed or run again since the index
- * was read. Resolves to the number of decisions, or to null if this node can no longer commit.
- * A task's runs are deleted with it.
+ * Deletes finished tasks with their runs. `isExpired` checks each one again, because it may have changed or run again
+ * since the index was read. Resolves to the number of decisions, or to null if this node can no longer commit.
  */
 export async function removeTasks(
   projection: Projection,

@@ -10,10 +10,7 @@ export interface BucketOptions extends S3Options {
   readonly prefix: string;
 }
 
-/**
- * A bucket with Object Lock requires a checksum, and Content-MD5 is the most widely supported one. Backups to such a
- * bucket therefore work.
- */
+/** A bucket with Object Lock requires a checksum, and Content-MD5 is the most widely supported one. */
 const withChecksum = (body: Buffer) => ({ Body: body, ContentMD5: hash('md5', body, 'base64') });
 
 /** Stores backups in an S3-compatible bucket. At most one part of a backup is in memory. */

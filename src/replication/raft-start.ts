@@ -31,8 +31,9 @@ export const readRaftInitialState = ({
 
 /**
  * A failover from a leader that hangs takes one to two election timeouts, and so does the first election. Meanwhile,
- * callbacks are late, and requests wait or fail. Three seconds suit stalls of two seconds, and nodes that repeat their
- * elections because they are short of CPU.
+ * callbacks are late, and requests wait or fail. The timeout should exceed the longest stall of a host or disk: for
+ * example, three seconds for stalls of two. It also helps nodes that repeat their elections because they are short of
+ * CPU.
  *
  * Different timeouts are safe, so a rolling restart can change the setting. The leader is stable only once every voter
  * has the longer one.

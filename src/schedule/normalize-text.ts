@@ -20,7 +20,7 @@ const INVISIBLE =
 /** Markdown writes a star as `\*`. */
 const ESCAPED_STAR = /(?<=^|\s)\\(?=\*)/g;
 
-/** Jenkins allows comment lines above an expression. A `TZ=` line may precede the expression too. */
+/** Jenkins allows comment lines above an expression. */
 const COMMENT_LINE = /^[ \t]*#.*$/gm;
 
 const ASCII_BY_LOOKALIKE = new Map<string, string>(

@@ -14,14 +14,16 @@ const POLL_INTERVAL_MS = 5_000;
 const QUIET_MS = 60_000;
 
 /**
- * Notifies that the node cannot write, and that it has resumed. Other notifications are tasks, which need the disk.
- * The alert outlives the restarts of the node, so a disk that soon fills again causes no further notification.
- * The format, secrets, signature, proxy and SSRF guard apply as for other notifications. If the disk is full at the
- * first start, `cluster_id` is empty, and the node's port stays closed until there is space.
- * The notification that resolves the problem has `writes_stopped: false`. Both are retried from memory.
- * A restart of the process forgets the alert, which is then never resolved.
- * The alert needs no leader, so each member reports its own disk, and retries until the delivery succeeds. The leader's
- * notifications about a nearly full disk are separate, and have no `writes_stopped`.
+ * Notifies that the node cannot write, and that it has resumed. Other notifications are tasks, which need the disk. The
+ * alert outlives the restarts of the node, so a disk that soon fills again causes no further notification.
+ *
+ * Each member reports its own disk, without a leader, and retries from memory until the delivery succeeds. A restart of
+ * the process forgets the alert, which is then never resolved. If the disk is full at the first start, `cluster_id` is
+ * empty, and the node's port stays closed until there is space.
+ *
+ * The format, secrets, signature, proxy and SSRF guard apply as for other notifications. The notification that resolves
+ * the problem has `writes_stopped: false`. The leader's notifications about a nearly full disk are separate, and have
+ * no `writes_stopped`.
  */
 export function createDiskFullAlert(values: SettingValues, log: Logger, clock: Clock = systemClock) {
   const { nodeId: subject, signature, notificationFormat: format } = values;

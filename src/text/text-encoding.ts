@@ -23,10 +23,7 @@ export function decodeText(bytes: Uint8Array, fallback?: string): string {
 /** The names that Windows and Python use for East Asian code pages. They are not labels of the Encoding Standard. */
 const CODE_PAGES = new Map(Object.entries({ cp932: 'shift_jis', cp936: 'gbk', cp949: 'euc-kr', cp950: 'big5' }));
 
-/**
- * Returns the standard name of an encoding, or undefined if it is unknown. It accepts the labels of `TextDecoder`, and
- * the names in `CODE_PAGES`.
- */
+/** Returns the standard name of an encoding, or undefined if it is unknown. */
 export function findEncoding(label: string): string | undefined {
   try {
     return new TextDecoder(CODE_PAGES.get(label.toLowerCase()) ?? label).encoding;

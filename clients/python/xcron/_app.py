@@ -84,7 +84,7 @@ class App:
         each run of a schedule, pass a dict.
 
         A Pydantic model also omits the unset fields that have a constant default, unless they are a `Literal` or the
-        handler ignores its parameter. A naive `datetime` is accepted in a payload, but nowhere else.
+        handler ignores its parameter. A payload may contain a naive `datetime`, but an option such as `at` may not.
         """
         if handler is None:
             return partial(self.job, **settings)

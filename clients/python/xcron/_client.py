@@ -80,9 +80,10 @@ class Client:
     request to a node: a healthy node responds within 5 seconds, even if only to report that there is no leader. The
     client is thread-safe. `proxy` is the URL of an outbound HTTP proxy, which the workers of its apps use too.
     HTTP_PROXY and HTTPS_PROXY are ignored. The proxy must allow CONNECT to the node's port, even for an http:// node.
-    A client can still be used after `fork`. If no node responds, a call raises `XcronError` once `timeout` has passed,
-    which is 30 seconds by default. Several URLs are a list or a comma-separated string, and the default `try_timeout`
-    makes the client fail over after six seconds.
+    A client can still be used after `fork`.
+
+    Pass several URLs as a list or a comma-separated string. If no node responds within `timeout`, a call raises
+    `XcronError`.
     """
 
     _is_fake = False  # True inside a FakeQueue.

@@ -125,8 +125,8 @@ class Job(_JobType, Generic[_Data, _Return]):
     def enqueue_many(self, items: Iterable[_Data | JobItem[_Data]]) -> list[EnqueuedJob | Exception]:
         """
         Enqueues any number of payloads, each optionally in a `JobItem`. Returns, in the same order, what `enqueue` or
-        `schedule` would return or raise. Once a request has failed, the remaining jobs get an error without being sent.
-        Its `was_sent` is false.
+        `schedule` would return or raise. Once a request has failed, the remaining jobs are not sent, and each gets an
+        error whose `was_sent` is false.
         """
         return self._enqueue_many(_check_items(items), isinstance(items, Sequence))
 

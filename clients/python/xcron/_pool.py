@@ -8,7 +8,7 @@ import time
 from http.client import HTTPConnection
 from ssl import SSLWantReadError
 
-# The process keeps up to `_idle_max` idle connections, and reuses each only within this time.
+# An idle connection is reused only within this time.
 _IDLE_SECONDS_MAX = 20  # By default, a node closes an idle connection after 75 s.
 _idle_max = 32
 

@@ -68,9 +68,9 @@ class XcronBackend(BaseTaskBackend):
     are sent for each attempt. On Django 6, the signals and exceptions are those of `django.tasks`, even with the
     backport.
 
-    A task that must not be retried can have the job option `"delivery": "at_most_once"`. A dotted path of over 64
-    characters is shortened and gets a hash, and so does a queue name with characters other than lowercase letters,
-    digits and hyphens.
+    A task that must not be retried can have the job option `"delivery": "at_most_once"`. A name that xcron does
+    not allow is replaced with its end and a hash. Examples are a dotted path of over 64 characters, an `APP--QUEUE` of
+    over 60, and a queue name with characters other than lowercase letters, digits and hyphens.
     """
 
     supports_async_task = supports_defer = supports_get_result = supports_priority = True
@@ -154,10 +154,7 @@ class XcronBackend(BaseTaskBackend):
         return bool(self.options.get("ENQUEUE_ON_COMMIT"))
 
     def _end_deferral(self, result: TaskResult, error: Exception | None) -> None:
-        """
-        Runs after the commit. Until then, the result is READY and `task_enqueued` has not been sent. If the enqueue has
-        failed, the result becomes FAILED.
-        """
+        """Runs after the commit. Until then, the result is READY and `task_enqueued` has not been sent."""
         if error is None:
             signals.task_enqueued.send_robust(type(self), task_result=result)
         else:
@@ -166,8 +163,8 @@ class XcronBackend(BaseTaskBackend):
     def get_result(self, result_id: str) -> TaskResult:
         """
         A task that waits for a retry is READY, and a cancelled one is FAILED. Raises TaskResultDoesNotExist once
-        retention has deleted the job. A result ID is not always the ID of the job: that of a task that has waited for a
-        commit consists of the job's key and the queue's name.
+        retention has deleted the job. A result ID is not always the job's ID: for a task that was enqueued on commit,
+        it consists of the job's key and the queue's name.
         """
         result_id, client = str(result_id), self._app("default").client
         if deferred := _deferred.get(result_id):

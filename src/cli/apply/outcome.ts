@@ -26,8 +26,8 @@ export interface ApplyOutcome {
   readonly changes: readonly AppliedChange[];
   readonly unchanged: number;
   /**
-   * The unchanged tasks that finished long ago and are no longer retained. They ended over seven days ago, with the
-   * default retention. `apply` prints their dates and does not create them.
+   * The unchanged tasks that finished too long ago to be retained: over seven days, by default. `apply` prints their
+   * end times and does not create them.
    */
   readonly over: readonly TaskFileEntry[];
   /** The tasks that were not applied, because their instant or their end has passed. */

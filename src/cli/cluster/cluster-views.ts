@@ -45,7 +45,6 @@ export function formatMembers({ items = [] }: ReceivedFrom<'membersCluster'>, wi
   return formatCells(MEMBER_COLUMNS, rows, width, ['INSTANCE', 'MATCH']);
 }
 
-/** The table of named limits in `xcron cluster status`. */
 function formatLimits({ limits = {} }: ClusterStatus, width?: number): readonly string[] {
   const rows = Object.entries(limits).map(([name, limit]) => [name, limit?.concurrency, limit?.rate].map(orDash));
   return rows.length === 0 ? [] : ['', ...formatCells(['LIMIT', 'CONCURRENCY', 'RATE'], rows, width)];

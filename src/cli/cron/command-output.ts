@@ -9,8 +9,8 @@ const ESCAPE_SEQUENCE = /\x1b(?:\[[0-?]{0,64}[ -/]{0,4}[@-~]|\][^\x07\x1b\n]{0,5
 const UNPRINTABLE = /(?:(?![\t\n])[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]){1,4096}/gu;
 
 /**
- * Converts the bytes that a command prints to lines of plain text for the log, and keeps the last of them. The log has
- * one format: all output follows the name of its crontab line, and the stream is not named.
+ * Converts the bytes that a command prints to lines of plain text for the log, and keeps the last of them. Each logged
+ * line starts with the name of its crontab line, and does not name the stream. `--passthrough-logs` bypasses this log.
  */
 export class CommandOutput {
   readonly #prefix: string;

@@ -110,7 +110,8 @@ export class CronRunner {
 
   /**
    * Takes no more runs, and waits for the running commands, including `@reboot`. With `--seamless-restart`, it does not
-   * wait for `@reboot`, and takes runs until the commands that are running now have ended. It then waits for the rest.
+   * wait for `@reboot`, and keeps taking runs while no other runner does, until the commands that are running now have
+   * ended. It then waits for the rest.
    */
   async stop(code: ExitCode): Promise<void> {
     if (this.#stopping.signal.aborted) return;
@@ -253,7 +254,7 @@ export class CronRunner {
 
   /**
    * The nodes decide which runs are missed or skipped, so a runner only reads that. It does so with each sync of its
-   * schedules, every five seconds, and so not after the stop signal. The end of a slow command adds no further warning.
+   * schedules, every five seconds, and so not after the stop signal.
    */
   async #logMissedRuns({ client, app, namespace, log }: ScheduleContext): Promise<void> {
     const lastAt = this.#missedAt;

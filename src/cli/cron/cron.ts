@@ -44,7 +44,7 @@ export async function runCron(
   const print = (message: string): void => terminal.err(escapeControlCharacters(`xcron: ${message}`));
   const files = new CrontabFiles(paths, options, print);
   const unusable = files.load();
-  // A bad line fails the start, and `--dry-run`, with exit code 2. But a bad file in a directory stops no other.
+  // A bad file fails the start only if it is an argument. One in a directory stops no other, but fails `--dry-run`.
   if (unusable.some((path) => files.isArgument(path))) return EXIT_CODES.usage;
   const system = findSystemTimeZone();
   const crontab = toCrontab(files.files, system.zone, options, options.dryRun ? print : () => {});

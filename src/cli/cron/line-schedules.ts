@@ -17,14 +17,15 @@ export interface ScheduleContext {
 /** Marks a task that is paused only until its running commands have finished, and is then cancelled. */
 export const REMOVED_TAG = 'cron-removed';
 /**
- * The runner enforces a deadline itself, and needs this long to end the command and to report its output. A task
- * therefore shows a `deadline` that is 30 seconds longer than its line's.
+ * The runner enforces a deadline itself, and needs this long to end the command and to report its output. A task's
+ * `deadline` is therefore this much longer than its line's, up to JOB_DEADLINE_MAX_MS.
  */
 const DEADLINE_MARGIN_MS = 3 * KILL_GRACE_MS;
 
 /**
- * Of several due times within this limit, the latest runs, and those of the last minute may too. A line that is later
- * is missed: that alerts, connected runners log it, and `xcron task missed` lists it.
+ * How late a line without `misfire` may start. Of several due times within this limit, the latest runs, and those of
+ * the last minute may too. An older due time is missed: it causes an alert, connected runners log it, and
+ * `xcron task missed` lists it.
  */
 const START_WITHIN = '5m';
 

@@ -14,7 +14,7 @@ export interface EnqueueOptions
   readonly wait?: true;
 }
 
-/** How long `--wait` outlasts a proxy's errors. Enough for a node to restart, and for its proxy to notice that. */
+/** How long `--wait` retries after gateway errors: enough for a node to restart, and for its proxy to notice. */
 const GATEWAY_OUTAGE_MS_MAX = 60_000;
 
 export async function enqueueJob(job: string, options: EnqueueOptions, context: CommandContext): Promise<ExitCode> {

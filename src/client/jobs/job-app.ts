@@ -56,9 +56,9 @@ export interface WorkOptions extends Pick<ReceiveOptions, 'concurrency' | 'onErr
 
 interface AppMethods {
   /**
-   * Registers the schedules and starts a worker. It never cancels a schedule. If a schedule exceeds the quota, it calls
-   * `onError`, starts anyway, and registers the schedule once the quota has room. Like `sync`, it rejects if a
-   * definition or the token is wrong, or if no node responds within the timeout of the client.
+   * Registers the schedules and starts a worker. It never cancels a schedule. If a schedule has no runs left or exceeds
+   * the quota, it calls `onError` and starts anyway. It registers the latter once the quota allows. Like `sync`, it
+   * rejects if a definition or the token is wrong, or if no node responds within the timeout of the client.
    */
   work(options?: WorkOptions): Promise<Receiving>;
   /**

@@ -45,7 +45,6 @@ export const toTimestamp = memoizeLast((ms: number | null) => (ms === null ? nul
  */
 export function serializeTask(
   task: Task,
-  /** Becomes `last_run`. It may not have started, such as a backfill's next queued run. */
   newestRun: Execution | undefined,
   /** Null omits the health, the queue status and the job's state. */
   health: TaskHealth | null,

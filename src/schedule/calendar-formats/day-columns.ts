@@ -5,8 +5,7 @@ import { isWeekendDay, whole } from './event-markers.ts';
 
 /**
  * The CSV columns that change the meaning of a row: the start and end of a range, yes/no flags, and the name. A range
- * is `start` and `end`, or `from` and `to`. It includes both days, and is one day if its end is empty. The name is
- * `name`, `title`, `holiday` or `description`.
+ * includes both days, and is one day if its end is empty.
  */
 
 const START = /\b(?:start|begin|from\b|first\b|von\b|anfang|début|inicio|desde)|начал|开始|開始/u;
@@ -130,8 +129,8 @@ export function toListLine(row: string, { separator, range, flags }: Columns): s
 }
 
 /**
- * A row is a day off if any of its flags says so. An empty flag means no. A day off has yes in `is_holiday` or
- * `is_day_off`, or no in `is_workday`.
+ * A row is a day off if any of its flags says so, such as yes in `is_holiday` or no in `is_workday`. An empty flag
+ * means no.
  */
 export function applyFlags(
   entry: CalendarEntry,

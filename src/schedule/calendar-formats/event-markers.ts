@@ -77,7 +77,7 @@ const splitLabels = (text: string, separator: RegExp): readonly string[] =>
 
 /**
  * Returns the marker of an event, or null if the event is a day off. `specialDay` is Apple's X-APPLE-SPECIAL-DAY.
- * Observances and shortened workdays are omitted. A make-up workday becomes an extra workday. Feeds mark it with
+ * Observances and most shortened workdays are omitted. A make-up workday becomes an extra workday. Feeds mark it with
  * `ALTERNATE-WORKDAY`, `补班`, `（班）` or a label such as "Working day".
  */
 export function findMarker(

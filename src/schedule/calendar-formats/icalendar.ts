@@ -36,8 +36,9 @@ interface Expansion {
 }
 
 /**
- * Parses the events of a file. An unreadable event is ignored if it ended before `today`. Otherwise it causes the
- * upload to be rejected, unless it is excluded or omitted. So does a day off with a time of day.
+ * Parses the events of a file. An unreadable event is ignored if it ended before `today`. Otherwise its entry has a
+ * `problem`, which rejects the upload unless the event is excluded or omitted. An event with a time of day counts as
+ * unreadable.
  */
 export function parseICalendar(text: string, window: DaySpan, today: number): CalendarResult<readonly CalendarEntry[]> {
   const events = splitEvents(text);

@@ -61,8 +61,8 @@ const BATCH_SIZE = 100;
 /** How many of a task's newest runs, and of its oldest open runs, are read. */
 const RUNS_PER_END = 3;
 /**
- * A result is cached in proportion to its cost. A small one is always current. The report therefore lags by 4 seconds
- * per thousand unhealthy tasks.
+ * A result is cached in proportion to its cost. A small one is always current. The report can therefore lag by 4
+ * seconds per thousand scanned tasks beyond UNCACHED_TASKS_MAX.
  */
 const CACHE_MS_PER_SCANNED_TASK = 4;
 const UNCACHED_TASKS_MAX = 200;

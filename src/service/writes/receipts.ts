@@ -15,8 +15,7 @@ const OUT_OF_SCOPE = 'the idempotency key was used for a job that your token can
 
 /**
  * Drops a call whose `idempotency_key` has the record `first`. Once the job is deleted, its key also drops the calls of
- * a token that is scoped to other tags. Without a request id, the retry of the call that created the job is reported as
- * a duplicate.
+ * a token that is scoped to other tags.
  */
 export async function planDuplicate(
   leader: Leader,

@@ -86,7 +86,7 @@ export const RUNS_PER_RESPONSE_MAX = 1_000;
 /**
  * The size of SQLite's page cache in the worker. The node's memory grows by this amount and no further as the cache
  * fills, which takes minutes under a constant callback load. mmap is disabled, because its pages would count as process
- * memory. Additional memory lets the operating system cache the state, which speeds up searches.
+ * memory. Spare memory on the host lets the operating system cache the state, which speeds up searches.
  */
 export const SQLITE_CACHE_KIB = 24 * 1_024;
 /**

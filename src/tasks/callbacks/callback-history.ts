@@ -12,8 +12,8 @@ const CALLBACK_CHARS_MAX = 4_096;
 
 /**
  * Returns the history entry for a callback that is being replaced, or undefined if the callback is unchanged or was
- * never sent. A secret that an edit removes during a run is still redacted from its result only if the former callback
- * is retained.
+ * never sent. If an edit removes a secret during a run, redacting it from the run's result requires the former callback
+ * to be retained.
  */
 export function archiveCallback({ definition, runCount, version }: Task, next: Callback): FormerCallback | undefined {
   const { callback } = definition;

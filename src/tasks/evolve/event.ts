@@ -349,10 +349,7 @@ export interface CancelledClaimReturned {
   readonly taskId: TaskId;
   readonly run: number;
 }
-/**
- * The request was not sent, for example because the task had changed since the claim. It is also withheld if no slot
- * became free.
- */
+/** The request was not sent, for example because the task had changed since the claim, or no slot became free. */
 export interface AttemptWithheld extends AttemptResult {
   readonly type: 'AttemptWithheld';
   /** Since entry version 10. */

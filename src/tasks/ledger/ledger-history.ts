@@ -97,8 +97,7 @@ export function buildOccurrenceHistory(
     for (const span of missed) spans.push({ ...span, outcome: 'changed' });
     for (const span of unsent) spans.push({ ...span, outcome: task.state === 'paused' ? 'paused' : 'waiting' });
   } else if (next !== null && next.nominalMs <= nowMs) spans.push(single('waiting', next.nominalMs));
-  // Without a ledger, the outcome is lost when retention deletes the run.
-  // A report then shows it as unknown.
+  // Without a ledger, the outcome is lost when retention deletes the run, and a report shows it as unknown.
   const isPruned = spans.length === 0 && executions.length < task.runCount;
   const sinceMs = hasLedger || isPruned ? (openLedger(task, next?.nominalMs).sinceMs ?? 0) : 0;
   return { sinceMs: Math.max(sinceMs, lostThroughMs, nowMs - LEDGER_RETENTION_MS), spans };

@@ -26,7 +26,7 @@ export const FIRST_RELEASED_ENTRY_VERSION = 7;
 /**
  * The feature level that every member must have before the leader uses each feature. Until then, the cluster behaves
  * like its oldest member. For example:
- * - Below 14, an older node gives a recurring task no longer timeout, and hangs up on a response after 64 KiB.
+ * - Below 14, an older node does not extend the timeout of a recurring task, and hangs up on a response after 64 KiB.
  * - Below 13, a crontab line that downtime delays by more than ten seconds is skipped without an alert. An
  *   older node counts a handler that a stopping worker has interrupted as failed.
  * - Below 12, request ids are ignored, so a late copy of a request can undo a later call. A leader change can turn a

@@ -195,7 +195,8 @@ export function getBacklogAlert(definition: TaskDefinition, hasStarted: boolean)
 }
 
 /**
- * The task has a name such as `failure of APP:JOB`. If it calls a job, that job's counts and filters therefore omit it.
+ * The notification's task has a name such as `failure of APP:JOB`. If it calls a job, the counts and filters of that
+ * job therefore omit it.
  */
 function buildRunNotification(
   task: TaskSummary,

@@ -212,7 +212,7 @@ function LeaveDialog({ debug, pendingNavigation: { confirmLabel, proceed }, onCl
 
 /**
  * Accepts files dropped anywhere in the window. Otherwise the browser would navigate to a file dropped outside the drop
- * area. Save writes such a trace file for offline use, and Open a file loads it too.
+ * area.
  */
 function useFileDrop(debug: Debugger, confirmLeave: ToolbarProps['confirmLeave']): void {
   useEffect(() => {

@@ -23,9 +23,6 @@ export function parseReplayLink(hash: string): ReplayLink | null {
   return fromMs <= toMs ? { about: 'time', fromMs, toMs } : { about: 'nothing' };
 }
 
-/**
- * Returns the debugger URL that replays the events around a point in time. The replay lasts from ten seconds before it
- * to five seconds after.
- */
+/** Returns the debugger URL that replays the events around a point in time. */
 export const replayUrl = (atMs: number): string =>
   `./debug#from=${formatTimestamp(atMs - REPLAY_BEFORE_EVENT_MS)}&to=${formatTimestamp(atMs + REPLAY_AFTER_EVENT_MS)}`;

@@ -65,7 +65,6 @@ const COLUMNS: readonly Column<Calendar>[] = [
   { title: 'Tasks', isNumeric: true, sortBy: ({ tasks = 0 }) => tasks, cell: ({ tasks = 0 }) => formatCount(tasks) },
 ];
 
-/** Lists the calendars with their days, their expiry and the number of tasks that use them. */
 export function CalendarList({ page }: { readonly page: PageContext }) {
   const state = useCalendars(page);
   const calendars = state.value?.items;

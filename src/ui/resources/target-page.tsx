@@ -23,7 +23,7 @@ import { TargetActions } from './target-actions.tsx';
 import { Condition, hasNoWorker, latencyColumn, Since, useTargetStats } from './target-stats.tsx';
 import { WorkerProcesses } from './worker-processes.tsx';
 
-/** The page of one origin or worker. It shows the state, the queue, the requests in flight and the latency by path. */
+/** The page of one origin or worker. */
 export function TargetPage({ page, target }: { readonly page: PageContext; readonly target: string }) {
   const { state, windowButtons } = useTargetStats(page, target);
   const namespace = useSelectedNamespace();

@@ -77,7 +77,7 @@ const COLUMNS: readonly Column<WorkerProcessResponse>[] = [
 
 const NO_PROCESSES = <p class="card-body quiet">No process has polled the current leader recently.</p>;
 
-/** Lists the worker processes of one app, or of all. Each has its slots, last heartbeat and running jobs. */
+/** Lists the worker processes of one app, or of all. */
 export function WorkerProcesses({ page, target }: { readonly page: PageContext; readonly target?: string }) {
   const app = parseWorkerTarget(target)?.name ?? '';
   const state = useFetch<WorkerListResponse>(

@@ -160,10 +160,7 @@ export class Sandbox {
     return false;
   }
 
-  /**
-   * Executes a user action now, and discards the remaining actions of the scenario. At any step, the user can stop a
-   * node, cut the network, slow a disk or create a task.
-   */
+  /** Executes a user action now, and discards the remaining actions of the scenario. */
   act(what: SandboxActionKind, node: number): void {
     this.#presetActions = [];
     this.#executeNow(what, node);

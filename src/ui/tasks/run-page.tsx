@@ -42,10 +42,7 @@ interface RunPageProps {
   readonly run: number;
 }
 
-/**
- * The shareable page of one run: its input, its outcome, and the reasons for any delay. For a job, it shows the
- * payload, the worker, and the result or error.
- */
+/** The shareable page of one run: its input, its outcome, and the reasons for any delay. */
 export function RunPage({ page, taskId, run }: RunPageProps) {
   const { client, events } = page;
   const path = `v1/tasks/${taskId}`;

@@ -192,7 +192,7 @@ export class EventStream implements EventSubscriber {
   }
 
   /**
-   * After `stopping`, a client resumes on another node. After `token`, it reconnects to learn the cause. The token was
+   * After `stopping`, a client resumes on another node. After `token`, it reconnects to learn whether its token was
    * revoked, has expired, or cannot be verified with the leader.
    */
   ended(reason: 'stopping' | 'storage_failed' | 'token'): void {

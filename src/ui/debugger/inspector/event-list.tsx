@@ -19,7 +19,7 @@ export interface EventListProps {
   readonly select: (index: number | null) => void;
 }
 
-/** The events of an actor, oldest first, with the controls that step through them. Latest returns to the present. */
+/** The events of an actor, oldest first, with the controls that step through them. */
 export function EventList({ view, index, select, isSimulated = false }: EventListProps) {
   const { events, eventsNote } = view;
   const id = useId();
