@@ -30,6 +30,8 @@ const PROCESSES = countProcesses(availableParallelism());
 const PROGRESS_INTERVAL_MS = 15_000;
 /** The timeout of all files of one process together. */
 const PROCESS_MS_MAX = 3_600_000;
+/** At a low priority beside the other checks of a release, the thorough suite takes almost an hour on two cores. */
+const THOROUGH_PROCESS_MS_MAX = 3 * PROCESS_MS_MAX;
 /** The simulators allocate much short-lived data. Collecting it less often saves about a sixth of their CPU time. */
 const YOUNG_GENERATION_FLAG = '--min-semi-space-size=64';
 /** A file declares randomized tests itself, or through a contract suite. */
@@ -197,7 +199,7 @@ function runTests(run: TestRun, concurrency: number, files: readonly string[]): 
     '--test',
     ...(run.runnerFlags.some((flag) => flag.startsWith('--test-reporter=')) ? [] : [QUIET_REPORTER_FLAG]),
     `--test-concurrency=${concurrency}`,
-    `--test-timeout=${PROCESS_MS_MAX}`,
+    `--test-timeout=${run.suite === 'thorough' ? THOROUGH_PROCESS_MS_MAX : PROCESS_MS_MAX}`,
     ...(run.suite === 'thorough' ? ['--test-only'] : []),
     ...run.runnerFlags,
     ...files,
