@@ -4,9 +4,12 @@ import { planRelease } from '../../ops/tools/package/release-files.ts';
 import { readProjectFile } from '../support/project-files.ts';
 
 const { version: currentVersion } = JSON.parse(readProjectFile('package.json'));
-/** Reads the project's files, with one more unreleased entry in the changelog. */
+const NEW_ROWS = '\n| 7.9.0-rc.1 |\n| 7.8.9 |';
+/** Reads the project's files, with one more unreleased entry in the changelog, and two more releases in the table. */
 const readWithEntry = (path: string): string =>
-  readProjectFile(path).replace('\n## Unreleased\n', '\n## Unreleased\n\n### Added\n\n- A feature.\n');
+  readProjectFile(path)
+    .replace('\n## Unreleased\n', '\n## Unreleased\n\n### Added\n\n- A feature.\n')
+    .replace('\n| 0.3.0 |', `${NEW_ROWS}$&`);
 const prepareRelease = (version: string, read = readWithEntry) => {
   const release = planRelease(version, '2027-01-02', read);
   assert.ok(release.ok, release.ok ? '' : release.error);
@@ -18,8 +21,9 @@ describe('release preparation', () => {
     const { files } = prepareRelease('7.8.9');
     for (const [path, text] of files) {
       if (path === 'CHANGELOG.md') continue;
-      assert.ok(text.includes('7.8.9'), path);
-      assert.equal(text.replaceAll('7.8.9', currentVersion), readProjectFile(path), 'nothing else changes');
+      const changed = text.replace(NEW_ROWS, '');
+      assert.ok(changed.includes('7.8.9'), path);
+      assert.equal(changed.replaceAll('7.8.9', currentVersion), readProjectFile(path), 'nothing else changes');
     }
     assert.match(files.get('clients/python/pyproject.toml') ?? '', /^version = "7\.8\.9"$/m);
     const lock = JSON.parse(files.get('package-lock.json') ?? '');
@@ -31,7 +35,7 @@ describe('release preparation', () => {
     const changelog = files.get('CHANGELOG.md') ?? '';
     assert.match(changelog, /\n## Unreleased\n\n## 7\.8\.9 - 2027-01-02\n\n### Added\n/);
     const next = changelog.replace('## Unreleased\n', '## Unreleased\n\n- new\n');
-    const later = prepareRelease('7.9.0-rc.1', (path) => (path === 'CHANGELOG.md' ? next : readProjectFile(path)));
+    const later = prepareRelease('7.9.0-rc.1', (path) => (path === 'CHANGELOG.md' ? next : readWithEntry(path)));
     assert.equal(later.notes, '- new\n');
     assert.match(later.files.get('CHANGELOG.md') ?? '', /- new\n\n## 7\.8\.9 - /);
   });
@@ -46,5 +50,9 @@ describe('release preparation', () => {
       const release = planRelease(version, '2027-01-02', after);
       assert.match(release.ok ? '' : release.error, reason);
     }
+  });
+  test('a release is rejected until the table of releases has its version', () => {
+    const release = planRelease('8.0.0', '2027-01-02', readWithEntry);
+    assert.match(release.ok ? '' : release.error, /add 8\.0\.0 to the table/);
   });
 });

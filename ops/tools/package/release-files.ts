@@ -9,6 +9,7 @@ export interface ReleasePlan {
 }
 
 const CHANGELOG = 'CHANGELOG.md';
+const UPGRADES = 'docs/upgrades.md';
 const UNRELEASED = '## Unreleased';
 /** The files that contain the current version, each with a pattern for the text before it. */
 const VERSION_LOCATIONS: readonly (readonly [path: string, before: RegExp])[] = [
@@ -21,7 +22,7 @@ const VERSION_LOCATIONS: readonly (readonly [path: string, before: RegExp])[] = 
   ['clients/go/version.go', /^const Version = "/gm],
   ['README.md', /^The current version is /gm],
   ['docs/install.md', /^VERSION=/gm],
-  ['docs/upgrades.md', /^VERSION=/gm],
+  [UPGRADES, /^VERSION=/gm],
   ['ops/kubernetes/xcron.yaml', /^ *image: xcron:/gm],
   ['ops/helm/xcron/Chart.yaml', /^(?:version|appVersion): /gm],
 ];
@@ -35,6 +36,8 @@ export function planRelease(version: string, day: string, read: (path: string) =
   const next = after.search(/^## /m);
   const notes = (next === -1 ? after : after.slice(0, next)).trim();
   if (notes === '') return refused(`${CHANGELOG} has nothing under "${UNRELEASED}"`);
+  // The release commit would fail test/compatibility/version.test.ts, but only after it was published.
+  if (!read(UPGRADES).includes(`\n| ${version} |`)) return refused(`add ${version} to the table in ${UPGRADES}`);
   const earlier = next === -1 ? '' : `\n${after.slice(next)}`;
   const files = new Map([[CHANGELOG, `${before}${UNRELEASED}\n\n## ${version} - ${day}\n\n${notes}\n${earlier}`]]);
   const { version: current } = JSON.parse(read('package.json'));
