@@ -18,12 +18,10 @@ export const INTERVAL_MAX_MS = 366 * 24 * 3_600_000;
 export const FIRE_TIME_MIN_MS = Date.UTC(1900, 0, 1);
 export const FIRE_TIME_MAX_MS = Date.UTC(9999, 11, 31, 23, 59, 59);
 
-/**
- * The size of the cache of compiled cron expressions, which tasks with the same expression share. Each expression also
- * caches its last few results.
- */
+/** The size of the cache of compiled cron expressions, which tasks with the same expression share. */
 export const CACHED_CRONS_MAX = 4_096;
-export const CACHED_FIRES_PER_CRON_MAX = 4;
+/** Each expression caches its last results. They must hold the 13 fires from which `createTask` computes a timeout. */
+export const CACHED_FIRES_PER_CRON_MAX = 16;
 
 /**
  * The size of the cache of expanded field items such as `1-5` or a star with a step. Few expressions have unique items.

@@ -11,6 +11,7 @@ import {
 } from '../../src/schedule/next-fire.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import type { CronSchedule } from '../../src/schedule/types.ts';
+import { CRON_TIMEOUT_RUNS } from '../../src/tasks/runs/attempt-timeout.ts';
 import { countOffsetLookups, RARE_EXPRESSIONS } from './expensive-schedules.ts';
 import { createScheduleContext, formatIsoSeconds, mustParseSchedule, NEW_YEAR_2027 } from './schedule-fixtures.ts';
 
@@ -115,6 +116,10 @@ describe('schedule caches', () => {
 
   test('the cache limits allow at most 65,536 cached fires', () => {
     assert.ok(CACHED_CRONS_MAX * CACHED_FIRES_PER_CRON_MAX <= 1 << 16);
+  });
+
+  test('the cache holds all fires from which createTask computes a timeout', () => {
+    assert.ok(CACHED_FIRES_PER_CRON_MAX > CRON_TIMEOUT_RUNS);
   });
 });
 
