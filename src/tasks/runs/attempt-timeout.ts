@@ -4,6 +4,15 @@ import type { Attempt, Execution } from '../execution.ts';
 import { CRON_TIMEOUT_MAX_MS, DEFAULT_ATTEMPT_TIMEOUT_MS } from '../limits.ts';
 import type { SchedulePlanner } from '../occurrences/due-times.ts';
 import type { Task } from '../task.ts';
+import type { DefinitionSummary } from '../task-summary.ts';
+
+const isRecurringHttp = (definition: DefinitionSummary): boolean =>
+  definition.schedule.kind !== 'once' && destinationOf(definition).kind === 'http';
+
+/** Whether xcron chose the timeout of a recurring HTTP task: it is the default, or createTask computed it. */
+export function hasAutomaticTimeout(definition: DefinitionSummary): boolean {
+  return (definition.timeoutMs === undefined || definition.isTimeoutAutomatic === true) && isRecurringHttp(definition);
+}
 
 /** How many runs decide the timeout that a task stores. That covers an hour of intervals longer than five minutes. */
 export const CRON_TIMEOUT_RUNS = 12;
@@ -36,8 +45,7 @@ export function computeCronTimeoutMs(
 export function getAttemptTimeoutMs({ definition }: Task, execution: Execution, planner: SchedulePlanner): number {
   const { timeoutMs, schedule } = definition;
   if (timeoutMs !== undefined) return timeoutMs;
-  const isExtended =
-    schedule.kind !== 'once' && execution.attempts.some(hasTimedOut) && destinationOf(definition).kind === 'http';
+  const isExtended = execution.attempts.some(hasTimedOut) && isRecurringHttp(definition);
   return isExtended ? computeCronTimeoutMs(schedule, execution.scheduledAtMs, 1, planner) : DEFAULT_ATTEMPT_TIMEOUT_MS;
 }
 
