@@ -15,11 +15,12 @@
  * - 12: request ids, and the time zone and `dst` policy of an interval
  * - 13: a task's description and start deadline, editor tokens that receive runs, and the retention of notifications
  * - 14: alerts about runs that are still being retried, and the precondition `replacement-exists`
+ * - 15: the distinction between automatic and explicit timeouts
  *
  * Task fields declare their own version (fields/task-fields.ts). The leader only writes entries that every member can
  * read, which is the feature level of the current configuration.
  */
-export const ENTRY_VERSION = 14;
+export const ENTRY_VERSION = 15;
 /** The entry version that every released xcron can read. Older versions are no longer written. */
 export const FIRST_RELEASED_ENTRY_VERSION = 7;
 
@@ -155,4 +156,6 @@ export const FEATURE_LEVELS = {
   checkedReplacements: 14,
   /** A node of another cluster is a cluster problem. An older leader would report it as resolved. */
   otherClusterProblems: 14,
+  /** `createTask` marks its timeout as automatic, and a recurring HTTP task stores an explicit default timeout. */
+  automaticTimeouts: 15,
 } as const;
