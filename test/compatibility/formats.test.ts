@@ -7,7 +7,7 @@ import { openTypeReader } from './type-reader.ts';
 
 test('each feature level keeps its store format, so that a member can be downgraded until all are upgraded', () => {
   const formatOf = (featureLevel: number): number => selectStoreFormatVersion({ members: [], featureLevel });
-  assert.deepEqual([7, 8, 9, 10, 11, 12, 13].map(formatOf), [1, 1, 2, 3, 4, 5, 6]);
+  assert.deepEqual([7, 8, 9, 10, 11, 12, 13, 14].map(formatOf), [1, 1, 2, 3, 4, 5, 6, 7]);
   assert.equal(formatOf(ENTRY_VERSION), STORE_FORMAT_VERSION);
 });
 

@@ -14,6 +14,7 @@ export const RELEASED_VERSIONS = [
   { commit: '33c9af71', entryVersion: 11 },
   { commit: 'b186a1a8', entryVersion: 12 },
   { commit: 'e4e40c04', entryVersion: 13 },
+  { commit: 'ad36193a', entryVersion: 14 },
 ] as const;
 
 /** Returns the reason why the released versions cannot be checked out from this clone, or undefined if they can. */
