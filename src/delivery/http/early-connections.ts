@@ -14,7 +14,10 @@ export interface EarlyConnections {
   /**
    * Connects like the guarded connector, but with an early connection if the origin has one. It prefers one that is
    * ready, and then the oldest: a server that handles one connection at a time waits on that one. If the early
-   * connection fails, or expires during its handshake, a new one is opened.
+   * connection fails, a new one is opened.
+   *
+   * From this call on, only the caller's connect timeout applies. A stalled handshake looks like a slow one, and a
+   * second connection would double the handshakes of a target that is already overloaded.
    */
   connect(origin: string, target: buildConnector.Options, callback: buildConnector.Callback): PendingConnection;
   /** Closes the origin's oldest early connection, if it has one. */
@@ -50,6 +53,7 @@ export function createEarlyConnections(
   let size = 0;
 
   function remove(early: EarlyConnection): void {
+    early.expiry.cancel();
     const unused = unusedByOrigin.get(early.origin);
     if (unused?.delete(early) !== true) return;
     size -= 1;
@@ -58,7 +62,6 @@ export function createEarlyConnections(
 
   function close(early: EarlyConnection): void {
     remove(early);
-    early.expiry.cancel();
     // `destroy` could discard the last message of a TLS 1.3 handshake, and the target would log a failed handshake.
     if (early.socket === null) early.connecting.abort(UNUSED);
     else early.socket.destroySoon();
@@ -88,7 +91,6 @@ export function createEarlyConnections(
       let replacement: PendingConnection | null = null;
       const handOver = (): void => {
         if (abortedWith === null && isUsable(early.socket)) {
-          early.expiry.cancel();
           callback(null, early.socket);
           return;
         }

@@ -102,8 +102,14 @@ for (const [name, spoil] of [
     assert.deepEqual(target.requests, [1]);
   });
 
-for (const ending of ['succeeds', 'fails', 'stalls'])
-  test(`an attempt takes an early connection during its handshake, and is sent if that ${ending}`, async (t) => {
+for (const [ending, handshakeMs] of [
+  ['succeeds', 300],
+  ['succeeds', 1_200],
+  ['succeeds', 4_999],
+  ['fails', 300],
+  ['fails', 1_200],
+] as const)
+  test(`an attempt is sent if the handshake of its early connection ${ending} after ${handshakeMs} ms`, async (t) => {
     const { target, clock, sender, origin, send } = await setUp(t);
     const { accept } = target;
     target.accept = () => {};
@@ -113,9 +119,9 @@ for (const ending of ['succeeds', 'fails', 'stalls'])
     await new Promise(setImmediate);
     target.accept = accept;
     const [socket = assert.fail()] = target.accepted;
+    clock.pass(handshakeMs);
     if (ending === 'succeeds') accept(socket);
-    else if (ending === 'fails') socket.destroy();
-    else clock.pass(999);
+    else socket.destroy();
     assert.equal(await status, 200);
     assert.equal(target.accepted.length, ending === 'succeeds' ? 1 : 2);
   });
@@ -133,13 +139,13 @@ test('an attempt prefers an early connection that is ready to an older one that 
 });
 
 test('an attempt that waits for an early handshake ends at the connect timeout, and closes the connection', async (t) => {
-  const { target, clock, sender, origin } = await setUp(t, { limits: { connectMsMax: 100 } });
+  const { target, clock, sender, origin } = await setUp(t, { limits: { connectMsMax: 3_000 } });
   target.accept = (socket) => socket.resume();
   sender.connectEarly?.(origin, 1, 350);
   await until('it is connected', () => target.accepted.length === 1);
   const sent = sendAndWait(sender, createCallbackRequest(`${origin}/`));
   await new Promise(setImmediate);
-  clock.pass(100);
+  clock.pass(3_000);
   const outcome = await sent;
   assert.equal(outcome.kind === 'error' && outcome.error, 'connect_timeout');
   await until('it is closed', () => target.accepted.every(({ closed }) => closed));
