@@ -14,7 +14,7 @@ import { buildRequestHeaders } from './callback-headers.ts';
 import { CompressedExcerptReader } from './compressed-excerpt.ts';
 import type { Connection } from './connection-pools.ts';
 import { parseFailureHeaders } from './handler-error.ts';
-import { extractVisibleText, HTML_SOURCE_BYTES_MAX, isHtml } from './html-text.ts';
+import { extractVisibleText, HTML_SOURCE_BYTES_MAX, isHtml, SUCCESS_HTML_SOURCE_BYTES_MAX } from './html-text.ts';
 import { interpolateAndSign, needsSecrets } from './interpolate-secrets.ts';
 import { type ExposedSecrets, redactMessage, redactResult } from './redact-secrets.ts';
 import {
@@ -284,7 +284,8 @@ export class Attempt implements Dispatcher.DispatchHandler {
 
   /** How much of the body the excerpt is built from. */
   get #keptBytesMax(): number {
-    return this.#isHtml ? HTML_SOURCE_BYTES_MAX : RESPONSE_EXCERPT_BYTES_MAX;
+    if (!this.#isHtml) return RESPONSE_EXCERPT_BYTES_MAX;
+    return this.#isSuccess ? SUCCESS_HTML_SOURCE_BYTES_MAX : HTML_SOURCE_BYTES_MAX;
   }
 
   get #isOverReadLimit(): boolean {

@@ -3,6 +3,8 @@ import { truncateToBytes } from './response.ts';
 
 /** How much of an HTML response is searched for text. The message of an error page often follows its style sheet. */
 export const HTML_SOURCE_BYTES_MAX = 65_536;
+/** The same for a successful response. It is small, because most runs succeed and the search blocks the event loop. */
+export const SUCCESS_HTML_SOURCE_BYTES_MAX = 4_096;
 
 export const isHtml = (contentType: string | readonly string[] | undefined): boolean =>
   contentType !== undefined && /^text\/html\s*(?:[;,]|$)/i.test(String(contentType));

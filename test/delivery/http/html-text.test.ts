@@ -2,13 +2,17 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { ok } from '../../../src/base/result.ts';
-import { extractVisibleText, HTML_SOURCE_BYTES_MAX } from '../../../src/delivery/http/html-text.ts';
+import {
+  extractVisibleText,
+  HTML_SOURCE_BYTES_MAX,
+  SUCCESS_HTML_SOURCE_BYTES_MAX,
+} from '../../../src/delivery/http/html-text.ts';
 import { formatSecretReference } from '../../../src/delivery/http/redact-secrets.ts';
 import { createCallbackRequest, createTestSender, sendAndWait } from './sender-fixture.ts';
 import { startHttpTarget } from './test-servers.ts';
 
 const REFERENCE = formatSecretReference('token');
-const STYLE = `<style>${'p > a { color: red }\n'.repeat(1_000)}</style>`;
+const STYLE = `<style>${'p > a { color: red }\n'.repeat(150)}</style>`;
 
 interface Page {
   readonly status?: number;
@@ -50,6 +54,15 @@ test('the visible text has the limits of any excerpt, and comes from the start o
   assert.equal(await readExcerpt(t, `early${' '.repeat(5_000_000)}late`, { status: 200 }), 'early');
 });
 
+test('only an error page is searched beyond its first 4 KiB', async (t) => {
+  for (const filler of [STYLE.repeat(2), STYLE.repeat(20), '<div></div>'.repeat(5_000), ' '.repeat(4_096)]) {
+    const source = `<title>Shop</title>${filler}<p>Bad: open<sesame>now.`;
+    const read = (status: number) => readExcerpt(t, source, { status, secret: 'open<sesame>now' });
+    for (const status of [200, 299]) assert.equal(await read(status), 'Shop');
+    for (const status of [300, 403, 500]) assert.equal(await read(status), `Shop\nBad: ${REFERENCE}.`);
+  }
+});
+
 test('markup is removed, and text that only resembles it stays', () => {
   const cases: readonly (readonly [string, string])[] = [
     ['a<!-- <p>b</p> -->c', 'ac'],
@@ -89,14 +102,14 @@ test('a secret is redacted from HTML before and after it is decoded', async (t) 
 
 test('a limit that cuts a secret leaves no part of it', async (t) => {
   const secret = 'open-sesame-now';
-  for (const start of ['open-ses', 'open<i>-ses<', 'open<i>-ses&#9']) {
-    const source = `Bad: ${start}`.padStart(HTML_SOURCE_BYTES_MAX);
-    assert.equal((await readExcerpt(t, `${source}ame-now`, { secret }))?.trim(), 'Bad:', start);
-  }
-  for (const [status, bytesMax] of [
-    [200, 200],
-    [500, 1_024],
+  for (const [status, sourceBytesMax, bytesMax] of [
+    [200, SUCCESS_HTML_SOURCE_BYTES_MAX, 200],
+    [500, HTML_SOURCE_BYTES_MAX, 1_024],
   ] as const) {
+    for (const start of ['open-ses', 'open<i>-ses<', 'open<i>-ses&#9']) {
+      const source = `Bad: ${start}`.padStart(sourceBytesMax);
+      assert.equal((await readExcerpt(t, `${source}ame-now`, { secret, status }))?.trim(), 'Bad:', start);
+    }
     const excerpt = await readExcerpt(t, `${'x'.repeat(bytesMax - 8)}open<i>-sesame-now`, { secret, status });
     assert.match(excerpt ?? '', /^x+(\$\{secret)?$/);
   }
