@@ -79,6 +79,7 @@ const OPTIONAL_FIELDS: ReadonlyMap<string, Validator> = new Map([
   ['namespace', isText],
   ['key', isText],
   ['jobType', isText],
+  ['isTimeoutAutomatic', (value) => value === true],
   ['hasJobRetention', (value) => value === true],
   ...TASK_FIELD_ENTRIES.flatMap(([, { member, position, isValidStored }]) =>
     typeof position === 'number' ? [[member, isValidStored] as const] : [],

@@ -1,6 +1,12 @@
 import type { Brand } from '../../base/brand.ts';
 import type { TraceContext } from '../callbacks/trace-context.ts';
-import type { DeliveryGuarantee, MisfirePolicy, OverlapPolicy, PastInstantPolicy } from '../fields/choices.ts';
+import type {
+  DeliveryGuarantee,
+  MisfirePolicy,
+  OverlapPolicy,
+  PastInstantPolicy,
+  TimeoutKind,
+} from '../fields/choices.ts';
 import type { DraftFields } from '../fields/field-types.ts';
 import type { BodyOverride, Callback, DueSpan, KeyMemory, RetryPolicy, TaskId } from '../task.ts';
 import type { InitialState } from './initial-state.ts';
@@ -28,6 +34,8 @@ export interface TaskDraft extends DraftFields {
   readonly ifPast?: PastInstantPolicy;
   /** Applies only if this request creates the task. */
   readonly initial?: InitialState;
+  /** The kind of `timeoutMs` (fields/timeout-kind.ts). Leaders ignore it below feature level 15. */
+  readonly timeoutKind?: TimeoutKind | undefined;
   readonly name: string | null;
   readonly tags: readonly string[];
   readonly schedule: string;

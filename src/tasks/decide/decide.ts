@@ -16,6 +16,7 @@ import {
   RESTRICTION_FIELDS,
   storeDraftFields,
 } from '../fields/stored-fields.ts';
+import { getTimeoutKind, mergeTaskChanges, resolveCreatedTimeout, storeTimeoutKind } from '../fields/timeout-kind.ts';
 import { decideCancelFollowUp } from '../jobs/follow-up.ts';
 import { classifyEndpointJob, isOneTimeJob } from '../jobs/job-type.ts';
 import { transitionTask } from '../lifecycle.ts';
@@ -102,10 +103,11 @@ export function decideCreate(
   const { nextAtMs, isSkipped } = planned.value;
   const { idempotency, memory } = command;
   const key = getNamespacedKey(command.draft);
+  const draft = resolveCreatedTimeout(command.draft, context.level);
   const created: TaskCreated = {
     type: 'TaskCreated',
     taskId,
-    definition: classifyEndpointJob(buildDefinition(command.draft, schedule), context.level),
+    definition: classifyEndpointJob(buildDefinition(draft, schedule), context.level),
     nextAtMs,
     ...(idempotency === null ? {} : { idempotency }),
     ...(memory !== undefined && context.level >= FEATURE_LEVELS.jobRetention && { isEnqueued: true }),
@@ -354,7 +356,7 @@ function runsReplacedBy(
 function addChangedFields(command: ChangeCommand, event: TaskEvent, { level }: DecisionContext): TaskEvent {
   if (command.type !== 'UpdateTask' || event.type !== 'TaskUpdated' || level < FEATURE_LEVELS.clusterHistory)
     return event;
-  const { trace: _trace, ifPast: _ifPast, ...changes } = command.changes;
+  const { trace: _trace, ifPast: _ifPast, timeoutKind: _kind, ...changes } = command.changes;
   const keepsSent =
     level >= FEATURE_LEVELS.preclaimState && changes.callback !== undefined ? ({ keepsSent: true } as const) : {};
   return { ...event, changed: Object.keys(changes).sort(), ...keepsSent };
@@ -518,7 +520,7 @@ export function decideUpdate(
   context: DecisionContext,
 ): Result<DecidedEvent<TaskUpdated>, Refusal> {
   const { taskId, definition } = task;
-  const draft: TaskDraft = { ...definitionToDraft(definition), ...command.changes };
+  const draft = mergeTaskChanges(definitionToDraft(definition), command.changes, context.level);
   const unknownLimit = command.changes.limit == null ? null : checkLimitExists(command.changes, context);
   if (unknownLimit !== null) return unknownLimit;
   const { scheduledRuns = 0 } = task;
@@ -668,7 +670,7 @@ export function buildDefinition(draft: TaskDraft, schedule: Schedule): TaskDefin
   const dropsDeadline = draft.deadlineMs != null && completion !== 'report' && destinationOf(draft).kind === 'http';
   const normalized = dropsDeadline ? { ...draft, deadlineMs: null } : draft;
   const identity = { ...(namespace === undefined ? {} : { namespace }), ...(key == null ? {} : { key }) };
-  return storeDraftFields(normalized, { ...identity, ...required });
+  return storeTimeoutKind(draft, storeDraftFields(normalized, { ...identity, ...required }));
 }
 
 /** Returns null for an instant, and for an interval from an older version that neither counts nor excludes days. */
@@ -691,9 +693,16 @@ export const formatSchedule = (schedule: Schedule): string =>
   schedule.kind === 'once' && schedule.format.includes('(') ? new Date(schedule.atMs).toISOString() : schedule.format;
 
 export function definitionToDraft(definition: TaskDefinition): TaskDraft {
-  const { schedule, jobType: _, hasJobRetention: _retention, ...rest } = definition;
+  const { schedule, jobType: _, hasJobRetention: _retention, isTimeoutAutomatic: _mark, ...rest } = definition;
+  const timeoutKind = getTimeoutKind(definition);
   const zone = { timezone: getScheduleTimeZone(schedule) ?? 'UTC', dst: getScheduleDstPolicy(schedule) ?? 'once' };
-  return { ...rest, schedule: formatSchedule(schedule), ...zone, ...extractScheduleRestrictions(schedule) };
+  return {
+    ...rest,
+    ...(timeoutKind && { timeoutKind }),
+    schedule: formatSchedule(schedule),
+    ...zone,
+    ...extractScheduleRestrictions(schedule),
+  };
 }
 
 /**

@@ -175,6 +175,7 @@ const GATED_FEATURES: readonly (readonly [
   ['schedule', FEATURE_LEVELS.runs, usesExtendedCronSyntax],
   ['except', FEATURE_LEVELS.calendars, ({ except }) => except?.some((one) => typeof one === 'string') === true],
   ['initial', FEATURE_LEVELS.initialState, ({ initial }) => initial !== undefined],
+  ['timeout_kind', FEATURE_LEVELS.automaticTimeouts, ({ timeoutKind }) => timeoutKind === 'explicit'],
   ['if_past', FEATURE_LEVELS.pastInstants, ({ ifPast }) => ifPast !== undefined],
   ['dst', FEATURE_LEVELS.runs, ({ dst = 'once' }) => dst !== 'once'],
   ['on_failure', FEATURE_LEVELS.notificationOptions, ({ onFailure }) => hasOptionsBesidesUrl(onFailure)],

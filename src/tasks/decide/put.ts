@@ -2,6 +2,7 @@ import { ok, type Result, refused } from '../../base/result.ts';
 import type { Schedule } from '../../schedule/types.ts';
 import { createOutOfScopeKeyRefusal, isInScope } from '../access/access-scope.ts';
 import { minifyJson } from '../callbacks/callback-text.ts';
+import { resolveUpsertedTimeout } from '../fields/timeout-kind.ts';
 import { INSTANT_PAST_MAX_MS } from '../limits.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import { hasReachedMaxRuns, nextDueMs } from '../occurrences/due-times.ts';
@@ -48,9 +49,10 @@ export function planPut(
   const parsed = parseUpdatedSchedule(draft, task, context);
   if (!parsed.ok) return parsed;
   const { definition } = task;
-  const requested = buildDefinition(draft, parsed.value);
+  const resolved = resolveUpsertedTimeout(draft, definition, context.level);
+  const requested = buildDefinition(resolved, parsed.value);
   const repeated = isRetriedRequest(parsed.value, task, context)
-    ? buildDefinition(draft, definition.schedule)
+    ? buildDefinition(resolved, definition.schedule)
     : requested;
   // A finished task runs again if any other field has changed.
   const isNewRequest = task.finishedAtMs !== null && changedFields(definition, repeated).length > 0;
@@ -119,6 +121,9 @@ export function changedFields(before: TaskDefinition, after: TaskDefinition): re
   const other = definitionToDraft(after);
   const fields = [...new Set([...Object.keys(one), ...Object.keys(other)])] as TaskDraftKey[];
   return fields.filter((field) => {
+    // Another kind counts as a change of the timeout.
+    if (field === 'timeoutKind') return false;
+    if (field === 'timeoutMs') return one.timeoutMs !== other.timeoutMs || one.timeoutKind !== other.timeoutKind;
     if (field === 'tags') return !isDeepEqual(one.tags.toSorted(), other.tags.toSorted());
     if (field === 'callback') return !isDeepEqual(normalizeCallback(one.callback), normalizeCallback(other.callback));
     return !isDeepEqual(one[field], other[field]);

@@ -6,7 +6,7 @@ import type { SchedulePlanner } from '../occurrences/due-times.ts';
 import type { Task } from '../task.ts';
 import type { DefinitionSummary } from '../task-summary.ts';
 
-const isRecurringHttp = (definition: DefinitionSummary): boolean =>
+export const isRecurringHttp = (definition: DefinitionSummary): boolean =>
   definition.schedule.kind !== 'once' && destinationOf(definition).kind === 'http';
 
 /** Whether xcron chose the timeout of a recurring HTTP task: it is the default, or createTask computed it. */
@@ -39,8 +39,8 @@ export function computeCronTimeoutMs(
 
 /**
  * Returns the timeout of a run's open attempt. If the default was too short for a recurring HTTP task, the run's further
- * attempts get the cron timeout. A manual run gets that of the task's next scheduled run. A `timeout` of exactly
- * 30 seconds is stored as the default. Any other value applies to every attempt.
+ * attempts get the cron timeout. A manual run gets that of the task's next scheduled run. A stored timeout applies
+ * to every attempt.
  */
 export function getAttemptTimeoutMs({ definition }: Task, execution: Execution, planner: SchedulePlanner): number {
   const { timeoutMs, schedule } = definition;

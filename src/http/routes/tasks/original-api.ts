@@ -124,7 +124,7 @@ function addCronTimeout(draft: TaskDraft, { node: { planner }, clock }: ApiConte
   const schedule = parseDraftSchedule(draft, '1', { nowMs, planner, level: ENTRY_VERSION });
   if (!schedule.ok || schedule.value.kind === 'once') return draft;
   const timeoutMs = computeCronTimeoutMs(schedule.value, nowMs, CRON_TIMEOUT_RUNS, planner);
-  return timeoutMs === DEFAULT_ATTEMPT_TIMEOUT_MS ? draft : { ...draft, timeoutMs };
+  return timeoutMs === DEFAULT_ATTEMPT_TIMEOUT_MS ? draft : { ...draft, timeoutMs, timeoutKind: 'automatic' };
 }
 
 /** Renames `/schedule` to `/format` in field errors, to match the original API. */

@@ -1,0 +1,46 @@
+import type { TaskChanges, TaskDraft } from '../decide/command.ts';
+import { CRON_TIMEOUT_MAX_MS, DEFAULT_ATTEMPT_TIMEOUT_MS } from '../limits.ts';
+import { FEATURE_LEVELS } from '../log/entry-version.ts';
+import { isRecurringHttp } from '../runs/attempt-timeout.ts';
+import type { TaskDefinition } from '../task.ts';
+import type { TimeoutKind } from './choices.ts';
+
+/**
+ * The timeout of a recurring HTTP task is absent, marked as automatic, or explicit. Drafts and responses name the kind
+ * only if the value does not imply it: for a marked timeout, and for an explicit one that equals the default.
+ */
+export function getTimeoutKind({ timeoutMs, isTimeoutAutomatic }: TaskDefinition): TimeoutKind | undefined {
+  if (isTimeoutAutomatic === true) return 'automatic';
+  return timeoutMs === DEFAULT_ATTEMPT_TIMEOUT_MS ? 'explicit' : undefined;
+}
+
+/** The inverse of `getTimeoutKind`. Only a value that createTask can compute is marked. */
+export function storeTimeoutKind({ timeoutMs, timeoutKind }: TaskDraft, definition: TaskDefinition): TaskDefinition {
+  if (timeoutKind === undefined || timeoutMs == null || !isRecurringHttp(definition)) return definition;
+  if (timeoutKind === 'explicit') return { ...definition, timeoutMs };
+  const isComputable = timeoutMs > DEFAULT_ATTEMPT_TIMEOUT_MS && timeoutMs <= CRON_TIMEOUT_MAX_MS;
+  return isComputable ? { ...definition, isTimeoutAutomatic: true } : definition;
+}
+
+/** An older member would drop the mark, and an older leader would drop an explicit default at the next update. */
+const withTimeoutKind = (draft: TaskDraft, kind: TimeoutKind, level: number): TaskDraft => ({
+  ...draft,
+  timeoutKind: level >= FEATURE_LEVELS.automaticTimeouts ? kind : undefined,
+});
+
+/** Only a creation can mark a timeout. */
+export const resolveCreatedTimeout = (draft: TaskDraft, level: number): TaskDraft =>
+  draft.timeoutMs == null ? draft : withTimeoutKind(draft, draft.timeoutKind ?? 'explicit', level);
+
+/** An upsert that repeats the current value keeps its kind, because clients send back the task that they have read. */
+export function resolveUpsertedTimeout(draft: TaskDraft, current: TaskDefinition, level: number): TaskDraft {
+  if (draft.timeoutMs == null || draft.timeoutKind === 'explicit') return draft;
+  const isRepeated = draft.timeoutMs === (current.timeoutMs ?? DEFAULT_ATTEMPT_TIMEOUT_MS);
+  return isRepeated ? { ...draft, timeoutKind: getTimeoutKind(current) } : withTimeoutKind(draft, 'explicit', level);
+}
+
+/** Applies an update to the draft of a task. A timeout that the update names is explicit, even if it is the same. */
+export function mergeTaskChanges(current: TaskDraft, changes: TaskChanges, level: number): TaskDraft {
+  const draft = { ...current, ...changes };
+  return changes.timeoutMs === undefined ? draft : withTimeoutKind(draft, 'explicit', level);
+}
