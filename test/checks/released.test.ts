@@ -5,6 +5,7 @@ import { commandLine } from '../../src/cli/launch/build.mjs';
 import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import { RELEASE } from '../bench/aging/fixture.ts';
 import { RELEASED_VERSIONS } from './released/checkout.ts';
+import { checkCronTimeouts, UNMARKED_TIMEOUTS_RELEASE } from './released/cron-timeouts.ts';
 import { assertDowngradeRejected, assertRestoreRejected } from './released/downgrade.ts';
 import { JOB_CLIENT_RELEASE, runReleasedJobTests } from './released/jobs.ts';
 import { checkKilledConversion } from './released/killed-conversion.ts';
@@ -12,7 +13,7 @@ import { checkLargeResults, WHOLE_RUNS_RELEASE } from './released/large-results.
 import { describeWithReleases, testRollingUpgrade } from './released/release-suite.ts';
 
 describeWithReleases('compatibility with released versions', (workspace) => {
-  const { createDirectory, checkoutOf } = workspace;
+  const { createDirectory, checkoutOf, upgradeFrom } = workspace;
   const programsOfOlderFormats = (): readonly string[] =>
     RELEASED_VERSIONS.filter(({ entryVersion }) => entryVersion < ENTRY_VERSION).map(({ commit }) =>
       commandLine(checkoutOf(commit)),
@@ -36,6 +37,9 @@ describeWithReleases('compatibility with released versions', (workspace) => {
 
   test(`aged tasks of ${RELEASE} keep every run when the node is killed during their conversion`, (t) =>
     checkKilledConversion(t, createDirectory(), checkoutOf(RELEASE)));
+
+  test(`recurring tasks from createTask of ${UNMARKED_TIMEOUTS_RELEASE} still run, and keep their timeouts`, (t) =>
+    checkCronTimeouts(t, upgradeFrom(UNMARKED_TIMEOUTS_RELEASE)));
 
   for (const previous of RELEASED_VERSIONS.slice(-1)) testRollingUpgrade(workspace, previous);
 });
