@@ -44,6 +44,8 @@ type NewTask struct {
 	Retention   string     `json:"retention,omitempty"`
 	// What to do if Schedule is an instant in the past: "run" or "skip".
 	IfPast string `json:"if_past,omitempty"`
+	// "explicit" makes an unchanged Timeout explicit. "automatic" preserves an automatic one in a copy of a task.
+	TimeoutKind string `json:"timeout_kind,omitempty"`
 }
 
 // At returns the schedule of a task that runs once, at the given instant.

@@ -134,6 +134,11 @@ export interface Task {
   readonly retention: string | null;
   /** A text that notifications show beside the name of the task. */
   readonly description: string | null;
+  /**
+   * Only for a recurring HTTP task: `automatic` if createTask computed its timeout, and `explicit` if it was set to
+   * 30s. Without this field, 30s is the default, and any other value is explicit.
+   */
+  readonly timeout_kind?: 'automatic' | 'explicit';
   readonly state: TaskState;
   /** Only for a job: its `state` in `GET /v1/jobs/{id}`. */
   readonly job_state?:

@@ -29,6 +29,7 @@ test('first attempts, other failures, explicit timeouts, one-time tasks and leas
   assert.equal(timeoutOf('@daily', [null]), 30_000);
   assert.equal(timeoutOf('@daily', ['connect_timeout', 'connection_closed']), 30_000);
   assert.equal(timeoutOf('@daily', ['headers_timeout'], { timeoutMs: 5_000 }), 5_000);
+  assert.equal(timeoutOf('@daily', ['headers_timeout'], { timeoutMs: 30_000 }), 30_000);
   assert.equal(timeoutOf('2027-03-01T08:00:00Z', ['headers_timeout']), 30_000);
   assert.equal(timeoutOf('@daily', ['headers_timeout'], { callback: { url: 'xcron://app/job' } }), 30_000);
 });

@@ -6,6 +6,7 @@ import { TASK_FIELD_ENTRIES } from '../../src/tasks/fields/task-fields.ts';
 import { DEFAULT_ATTEMPT_TIMEOUT_MS, DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
 import { serializeDuration } from '../../src/text/duration.ts';
 import type { TaskWithBody } from '../../src/ui/api/responses.ts';
+import { DEFAULT_TIMEOUT_TEXT } from '../../src/ui/tasks/policy-form.ts';
 import { dependsOnZone, rescheduleIfPast, validateScheduleLength } from '../../src/ui/tasks/schedule-text.ts';
 import {
   buildCreateRequest,
@@ -126,13 +127,16 @@ describe('the task form’s create request', () => {
     });
 
   test('the task form’s retry and timeout defaults match the node’s defaults', () => {
-    const { attempts, backoff, backoffMax, timeout } = DEFAULT_TASK_FORM;
+    const { attempts, backoff, backoffMax } = DEFAULT_TASK_FORM;
     const defaults = [
       DEFAULT_RETRY_POLICY.backoffMs,
       DEFAULT_RETRY_POLICY.backoffMaxMs,
       DEFAULT_ATTEMPT_TIMEOUT_MS,
     ].map(serializeDuration);
-    assert.deepEqual([Number(attempts), backoff, backoffMax, timeout], [DEFAULT_RETRY_POLICY.attempts, ...defaults]);
+    assert.deepEqual(
+      [Number(attempts), backoff, backoffMax, DEFAULT_TIMEOUT_TEXT],
+      [DEFAULT_RETRY_POLICY.attempts, ...defaults],
+    );
   });
 
   test('a callback body that is not JSON is sent as a string', () => {
@@ -257,4 +261,37 @@ describe('the task form’s curl command', () => {
 test('only cron schedules depend on a time zone, not intervals or one-off timestamps', () => {
   for (const schedule of ['0 9 * * *', '@daily', '@every_minute']) assert.ok(dependsOnZone(schedule), schedule);
   for (const schedule of ['@every 90s', '2027-01-01T00:00:00Z', '1800000000']) assert.ok(!dependsOnZone(schedule));
+});
+
+describe('the task form’s timeout', () => {
+  const absent = toTaskForm(TASK);
+  const automatic = toTaskForm({ ...TASK, timeout: '10m', timeout_kind: 'automatic' });
+  const explicit = toTaskForm({ ...TASK, timeout_kind: 'explicit' });
+  const patchOf = (before: TaskForm, typed: Partial<TaskForm>) =>
+    JSON.parse(buildUpdateRequest({ ...before, ...typed }, before).text);
+
+  test('an edit of another field does not send the timeout', () => {
+    for (const form of [absent, automatic, explicit]) assert.deepEqual(patchOf(form, { name: 'x' }), { name: 'x' });
+  });
+
+  test('a timeout can become explicit with the same value, or return to the default', () => {
+    assert.deepEqual(patchOf(absent, { timeout: '30s' }), { timeout: '30s' });
+    assert.deepEqual(patchOf(automatic, { automaticTimeout: '' }), { timeout_kind: 'explicit' });
+    for (const form of [automatic, explicit]) assert.deepEqual(patchOf(form, { timeout: '' }), { timeout: null });
+  });
+
+  test('a duplicate has the same kind of timeout, unless the value is changed', () => {
+    const requests = [absent, automatic, explicit, { ...automatic, timeout: '5m' }].map((form) =>
+      JSON.parse(buildCreateRequest(form).text),
+    );
+    assert.deepEqual(
+      requests.map(({ timeout, timeout_kind }) => [timeout, timeout_kind]),
+      [
+        [undefined, undefined],
+        ['10m', 'automatic'],
+        ['30s', undefined],
+        ['5m', undefined],
+      ],
+    );
+  });
 });

@@ -58,6 +58,7 @@ class _Settings(_Except, total=False):
     dst: Literal["once", "skip", "both"]
     callback: Callback
     retry: Retry
+    timeout_kind: Literal["automatic", "explicit"]
     completion: Literal["response", "report"]
     delivery: Literal["at_least_once", "at_most_once"]
     misfire: Literal["latest", "skip", "all"]
@@ -84,7 +85,7 @@ class NewTask(_Settings, total=False):
     timezone: str | tzinfo
     starts_at: Instant | None
     ends_at: Instant | None
-    timeout: Duration
+    timeout: Duration | None
     deadline: Duration | None
     give_up_after: Duration | None
     start_within: Duration | None

@@ -115,7 +115,9 @@ export function toExportedTask(task: ReceivedTask, body: string | null, set: str
   const writableFields = Object.entries(rest).filter(([name]) => !READ_ONLY_FIELDS.includes(name));
   const key = task.key ?? '';
   const fields = { key, ...omitDefaults({ ...Object.fromEntries(writableFields), tags: exportedTags }) };
-  return { key, fields: { ...fields, callback: omitDefaults(request) }, body };
+  // An explicit timeout is written even if it equals the default.
+  const timeout = task.timeout_kind && { timeout: task.timeout };
+  return { key, fields: { ...fields, ...timeout, callback: omitDefaults(request) }, body };
 }
 
 const omitDefaults = (fields: JsonObject): JsonObject =>

@@ -9,6 +9,7 @@ import {
   timestampSchema,
 } from '../../admin/schema-builders.ts';
 import { DST_POLICIES } from '../../schedule/types.ts';
+import { TIMEOUT_KINDS } from '../../tasks/fields/choices.ts';
 import type { ResponseFields } from '../../tasks/fields/field-types.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { CAUSE_KINDS, HEALTH_STATES } from '../../tasks/health/health-states.ts';
@@ -162,6 +163,12 @@ export const taskSchema = closedObject({
     backoff_max: Type.String(),
   }),
   ...tableFields,
+  timeout_kind: Type.Optional(
+    enumSchema(
+      TIMEOUT_KINDS,
+      'Only for a recurring HTTP task: `automatic` if createTask computed its timeout, and `explicit` if it was set to 30s. Without this field, 30s is the default, and any other value is explicit.',
+    ),
+  ),
   state: taskState,
   job_state: Type.Optional(enumSchema(JOB_STATES, 'Only for a job: its `state` in `GET /v1/jobs/{id}`.')),
   health: Type.Optional(

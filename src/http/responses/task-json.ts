@@ -8,6 +8,7 @@ import { type Attempt, countAttempts, type Execution, type JobProgress, nominalM
 import type { DraftFields } from '../../tasks/fields/field-types.ts';
 import { extractScheduleRestrictions } from '../../tasks/fields/stored-fields.ts';
 import { type FieldName, TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
+import { getTimeoutKind } from '../../tasks/fields/timeout-kind.ts';
 import type { TaskHealth } from '../../tasks/health/health.ts';
 import type { JobState } from '../../tasks/jobs/job-state.ts';
 import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
@@ -69,6 +70,7 @@ export function serializeTask(
     backoff_max: serializeDuration(retry.backoffMaxMs),
   };
   const status: Omit<TaskBody, keyof typeof head | 'callback' | 'retry' | FieldName> = {
+    timeout_kind: getTimeoutKind(definition),
     state: task.state,
     job_state: health === null ? undefined : jobState,
     health: health?.state,

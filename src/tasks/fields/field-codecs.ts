@@ -45,7 +45,7 @@ export interface FieldCodec<Requested, Stored, Returned> {
   show(stored: Stored | undefined): Returned;
   /** Whether a value from a corrupt file is a valid stored value of this type. */
   isValidStored(value: unknown): boolean;
-  /** The value for tasks that lack the field. It is never stored, so it must never change. */
+  /** The value for tasks that lack the field. Such tasks do not store it, so it must never change. */
   readonly defaultValue?: Stored;
   /** Converts user input from the form or the command line to JSON. The node validates the result. */
   parseInput(text: string): unknown;

@@ -21,7 +21,12 @@ export interface TaskForm extends PolicyForm {
   readonly attempts: string;
   readonly backoff: string;
   readonly backoffMax: string;
+  /** The timeout that createTask computed. Empty if there is none, or if the user has made it explicit. */
+  readonly automaticTimeout: string;
 }
+
+export const keepsAutomaticTimeout = ({ timeout, automaticTimeout }: TaskForm): boolean =>
+  automaticTimeout !== '' && timeout.trim() === automaticTimeout;
 
 export const DEFAULT_TASK_FORM: TaskForm = {
   namespace: '',
@@ -36,6 +41,7 @@ export const DEFAULT_TASK_FORM: TaskForm = {
   attempts: '16',
   backoff: '1s',
   backoffMax: '20m',
+  automaticTimeout: '',
   ...DEFAULT_POLICIES,
 };
 
@@ -68,6 +74,7 @@ export function buildCreateRequest(form: TaskForm): DraftRequest {
     ['callback', callbackMembers(form, headers.length === 0 ? null : headers)],
     retry.length === 0 ? null : ['retry', retry],
     ...diffPolicyFields(form, DEFAULT_TASK_FORM),
+    keepsAutomaticTimeout(form) ? ['timeout_kind', text('automatic')] : null,
   ]);
   return { text: formatMembers(request), problems };
 }
@@ -97,6 +104,7 @@ export function buildUpdateRequest(form: TaskForm, before: TaskForm): DraftReque
     callback.length === 0 ? null : ['callback', callback],
     retry.length === 0 ? null : ['retry', retry],
     ...diffPolicyFields(form, before),
+    changed('automaticTimeout') ? ['timeout_kind', text('explicit')] : null,
   ]);
   return { text: formatMembers(request), problems: validateForm(form) };
 }
@@ -145,6 +153,7 @@ export function toTaskForm(task: TaskWithBody): TaskForm {
     attempts: String(retry.attempts),
     backoff: retry.backoff,
     backoffMax: retry.backoff_max,
+    automaticTimeout: task.timeout_kind === 'automatic' ? task.timeout : '',
     ...toPolicyForm(task),
   };
 }

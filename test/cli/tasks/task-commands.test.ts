@@ -45,7 +45,7 @@ describe('task update', () => {
     assert.deepEqual(
       JSON.parse((await runCommand('1', ...others, '--on-success', JSON.stringify(chat))).request?.body ?? ''),
       {
-        ...{ limit: null, timeout: '30s', except: null, on_failure: { url: null }, on_success: chat },
+        ...{ limit: null, timeout: null, except: null, on_failure: { url: null }, on_success: chat },
       },
     );
     assert.equal((await runCommand('1', '--body', '{"a":1.0}')).request?.body, '{"callback":{"body":{"a":1.0}}}');

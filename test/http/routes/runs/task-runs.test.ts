@@ -38,8 +38,9 @@ test('a task’s timeout is stored, can be updated, and must be within its limit
   assert.equal(jsonBodyOf(await change('90s')).timeout, '90s');
   assert.equal(jsonBodyOf(await server.inject('PATCH', `/v1/tasks/${id}`, { json: { name: 'x' } })).timeout, '90s');
   assert.equal(jsonBodyOf(await change('1h')).timeout, '1h');
-  for (const bad of ['61m', '0s', '99ms', 30, '30', null, ''])
+  for (const bad of ['61m', '0s', '99ms', 30, '30', ''])
     assertProblem(await change(bad), 'validation_failed', '/timeout');
+  assert.equal(jsonBodyOf(await change(null)).timeout, '30s');
   assert.equal(jsonBodyOf(await change('30s')).timeout, '30s');
 });
 
