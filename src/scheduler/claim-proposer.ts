@@ -5,6 +5,7 @@ import { addOpenRun } from '../tasks/evolve/evolve-task.ts';
 import type { Execution } from '../tasks/execution.ts';
 import type { LogDecision } from '../tasks/log/entry.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
+import { mayUseOvertime } from '../tasks/runs/attempt-timeout.ts';
 import { type ClaimContext, decideAttempt, decideClaim } from '../tasks/runs/claim.ts';
 import type { StoredWait } from '../tasks/runs/waits.ts';
 import type { Task } from '../tasks/task.ts';
@@ -12,7 +13,7 @@ import type { RetryQueues } from './breaker/retry-queues.ts';
 import type { DueScanner } from './due-scanner.ts';
 import type { ConcurrencyLimiter } from './limits/concurrency-limiter.ts';
 import type { SharedLimits } from './limits/shared-limits.ts';
-import { CATCH_UP_CLAIMS_MAX } from './limits.ts';
+import { CATCH_UP_CLAIMS_MAX, OVERTIME_CLAIM_AGE_MS } from './limits.ts';
 import type { PendingDecisions } from './pending-decisions.ts';
 import type { QueuePosition, TargetQueueKey } from './queues/queue-key.ts';
 import type { RunningJobs } from './running-jobs.ts';
@@ -58,14 +59,14 @@ export class ClaimProposer {
   }
 
   claim(run: AdmittedRun, key: TargetQueueKey, claimsMax: number, context: ClaimContext): void {
-    const { position, task, execution } = run;
+    const { task, execution } = run;
     const assigned = this.#assignSender(key, context);
     const claims =
       execution === undefined
         ? this.#decideDueTimes(task, claimsMax, assigned)
         : this.#decideAttempt(task, execution, assigned);
     const bound = this.#bindToPolls(task, key, claims, assigned);
-    this.#proposeClaims(position, task, key, this.#addWaits(run, bound, context), assigned);
+    this.#proposeClaims(run, key, this.#addWaits(run, bound, context), assigned);
   }
 
   /** Returns whether the run was preclaimed. */
@@ -76,7 +77,7 @@ export class ClaimProposer {
     const free = assigned.sender.nodeId === self.nodeId ? limiter.freeForPreclaims(key) : 0;
     const claims = decideDueTimes(task, Math.min(free, CATCH_UP_CLAIMS_MAX), assigned);
     if (claims === 'not-due' || claims.length === 0) return false;
-    this.#proposeClaims(position, task, key, claims, assigned);
+    this.#proposeClaims({ position, task, execution: undefined }, key, claims, assigned);
     return true;
   }
 
@@ -134,8 +135,7 @@ export class ClaimProposer {
   }
 
   #proposeClaims(
-    position: QueuePosition,
-    task: Task,
+    { position, task, execution }: AdmittedRun,
     key: TargetQueueKey,
     claims: readonly Claim[],
     context: ClaimContext,
@@ -153,6 +153,7 @@ export class ClaimProposer {
         isProvisional: run === null,
         dueAtMs: Math.max(dueAtMs, position.dueAtMs),
         isPreclaim: run === null && dueAtMs > context.nowMs,
+        overtimeInMs: mayUseOvertime(task.definition, execution) ? OVERTIME_CLAIM_AGE_MS : undefined,
       });
       const job = running.add(task, claimedRun, key);
       replica.propose(decision, (outcome) => {

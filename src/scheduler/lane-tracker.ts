@@ -3,6 +3,7 @@ import { destinationOf } from '../tasks/callbacks/destination.ts';
 import type { TaskEvent } from '../tasks/evolve/event.ts';
 import { DEFAULT_ATTEMPT_TIMEOUT_MS } from '../tasks/limits.ts';
 import type { TaskDefinition } from '../tasks/task.ts';
+import type { OpenClaim } from './limits/concurrency-limiter.ts';
 import { LANE_REVIEW_INTERVAL_MS } from './limits.ts';
 import type { SchedulerContext, SchedulerParts } from './parts.ts';
 
@@ -36,7 +37,7 @@ export class LaneTracker {
       this.#slowTargets.add(target);
   }
 
-  /** Moves the open claims of paths that have become slow to the slow lane. */
+  /** Moves the open claims of paths that have become slow to the slow lane, and long ones to overtime. */
   review(): void {
     const { projection, clock } = this.#context;
     const { limiter, router, rows } = this.#parts;
@@ -55,17 +56,21 @@ export class LaneTracker {
    * a target is evidence, because the others may still be queued there.
    */
   #recordHangingRequests(): void {
+    const { limiter } = this.#parts;
     const { projection, clock } = this.#context;
-    const { limiter, speeds, rows } = this.#parts;
     const nowMs = clock.monotonicMs();
     this.#checkedAtMs = nowMs;
-    for (const [target, { taskId, slot }] of limiter.findOldestClaims('other paths')) {
-      const durationMs = nowMs - (slot?.sinceMs ?? nowMs);
-      const task = rows.isLoaded({ taskId, run: null }) ? projection.entities.task(taskId) : undefined;
-      if (task === undefined || durationMs < SLOW_REQUEST_THRESHOLD_MS) continue;
-      speeds.record(target, task.definition.callback.url, durationMs, nowMs);
-      this.#slowTargets.add(target);
-    }
+    for (const claim of limiter.startOvertime(projection.entities.meta().targets)) this.#recordSlow(claim, nowMs);
+    for (const claim of limiter.findOldestClaims('other paths').values())
+      if (nowMs - claim.sinceMs >= SLOW_REQUEST_THRESHOLD_MS) this.#recordSlow(claim, nowMs);
+  }
+
+  #recordSlow({ taskId, slot }: OpenClaim, nowMs: number): void {
+    const { speeds, rows } = this.#parts;
+    const task = rows.isLoaded({ taskId, run: null }) ? this.#context.projection.entities.task(taskId) : undefined;
+    if (task === undefined || slot === null) return;
+    speeds.record(slot.key.target, task.definition.callback.url, SLOW_REQUEST_THRESHOLD_MS, nowMs);
+    this.#slowTargets.add(slot.key.target);
   }
 }
 

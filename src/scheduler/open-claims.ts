@@ -1,11 +1,12 @@
 import type { RunRef } from '../store/state/positions.ts';
 import type { ClaimHolder } from '../tasks/evolve/event.ts';
 import type { Execution } from '../tasks/execution.ts';
+import { mayUseOvertime } from '../tasks/runs/attempt-timeout.ts';
 import { isPreclaimed } from '../tasks/runs/preclaim.ts';
 import type { TaskId } from '../tasks/task.ts';
 import type { TaskSummary } from '../tasks/task-summary.ts';
 import type { RateLimitOwnerTracker } from './limits/rate-limiter.ts';
-import { SEND_LEASE_EXPIRY_WAIT_MS } from './limits.ts';
+import { OVERTIME_CLAIM_AGE_MS, SEND_LEASE_EXPIRY_WAIT_MS } from './limits.ts';
 import type { SchedulerContext, SchedulerParts } from './parts.ts';
 import { FormerClaimHolderTracker } from './sender-pool.ts';
 
@@ -53,6 +54,11 @@ export class OpenClaims {
     return found;
   }
 
+  countElsewhere(target: string): number {
+    const usage = this.#parts.usage.targets.get(target);
+    return usage === undefined ? 0 : usage.claims + usage.overtime - (usage.byNode.get(this.#context.self.nodeId) ?? 0);
+  }
+
   /** Counts a claim that was already open when this node became the leader. */
   adopt(task: TaskSummary, execution: Execution): void {
     const { term, limiter, router, running } = this.#parts;
@@ -74,7 +80,9 @@ export class OpenClaims {
     else {
       const isPreclaim = isPreclaimed(execution);
       const dueAtMs = isPreclaim ? execution.scheduledAtMs : holder.claimedAtMs;
-      limiter.acquire(key, holder, { taskId, run, dueAtMs, isPreclaim });
+      const ageMs = Math.max(0, clock.nowMs() - dueAtMs);
+      const overtimeInMs = mayUseOvertime(definition, execution) ? OVERTIME_CLAIM_AGE_MS - ageMs : undefined;
+      limiter.acquire(key, holder, { taskId, run, dueAtMs, isPreclaim, overtimeInMs });
     }
   }
 

@@ -25,6 +25,8 @@ export interface SimFlags {
   readonly edits: boolean;
   /** Simulate HTTP clients whose requests are repeated and delayed. */
   readonly requests: boolean;
+  /** Simulate hanging tasks beside healthy ones, with the production sender. */
+  readonly hanging: boolean;
 }
 
 export const USAGE = `npm run sim -- [flags]
@@ -40,6 +42,7 @@ export const USAGE = `npm run sim -- [flags]
   --owners         many owners on a cluster, who pause, change and skip; judged by a model of all policies
   --edits          weeks of schedule edits, calendar uploads and outages; checks every occurrence and alert
   --requests       HTTP clients whose requests are repeated and delayed; each must take effect once
+  --hanging        hanging tasks beside healthy ones on one host; checks the waits and the open requests
   --mutants        put known bugs of consensus in, one by one: each must be caught.
                    --seeds N tries each with seeds 1 to N (600)`;
 
@@ -80,6 +83,7 @@ export function parseSimFlags(args: readonly string[]): SimFlags | string {
     owners: given.has('--owners'),
     edits: given.has('--edits'),
     requests: given.has('--requests'),
+    hanging: given.has('--hanging'),
   };
 }
 
@@ -92,6 +96,7 @@ const SWITCHES = [
   '--owners',
   '--edits',
   '--requests',
+  '--hanging',
 ];
 const FLAGS = ['--seeds', '--seed', '--steps', '--faults', '--trace', '--minutes', ...SWITCHES];
 

@@ -6,6 +6,7 @@ import { hashText, mix } from '../../src/sim/hash.ts';
 import { firstSeeds, SEED_OFFSET } from '../support/seeds.ts';
 import { type ExemptionCounts, formatExemptions } from './exemptions.ts';
 import { parseSimFlags, type SimFlags, USAGE } from './flags.ts';
+import { simulateHanging } from './hanging/simulate-hanging.ts';
 import { MUTANTS } from './mutants.ts';
 import { type MutantDetection, testMutants } from './mutation-gate.ts';
 import { simulateEdits } from './owners/simulate-edits.ts';
@@ -194,6 +195,17 @@ async function runRequests(flags: SimFlags): Promise<number> {
   return failed === 0 ? 0 : EXIT_FAILED;
 }
 
+async function runHanging(flags: SimFlags): Promise<number> {
+  let failed = 0;
+  for (const seed of selectSeeds(flags)) {
+    const { summary, violations } = await simulateHanging(seed);
+    console.log([`seed ${seed}: ${summary}`, ...violations].join('\n  FAILED: '));
+    failed += Number(violations.length > 0);
+  }
+  console.log(`${failed} seeds failed`);
+  return failed === 0 ? 0 : EXIT_FAILED;
+}
+
 const hasFailed = ({ failure }: SimulationReport): boolean => failure !== null;
 
 const randomSeed = (): number => RANDOM_SEED_MIN + Math.floor(Math.random() * RANDOM_SEED_COUNT);
@@ -250,6 +262,8 @@ if (typeof flags === 'string') {
   process.exitCode = await runEdits(flags);
 } else if (flags.requests) {
   process.exitCode = await runRequests(flags);
+} else if (flags.hanging) {
+  process.exitCode = await runHanging(flags);
 } else if (flags.owners) {
   process.exitCode = await runOwners(flags);
 } else if (flags.seed !== null) {

@@ -5,7 +5,7 @@ import { ATTEMPT_EVENTS, type AttemptEvent, type AttemptState, attemptMachine } 
 import type { Clock, Timer } from '../../base/clock.ts';
 import { InvariantBroken } from '../../base/invariant.ts';
 import type { CallbackRequest } from '../../rpc/callback-request.ts';
-import { RESULT_BYTES_MAX } from '../../tasks/limits.ts';
+import { DEFAULT_ATTEMPT_TIMEOUT_MS, RESULT_BYTES_MAX } from '../../tasks/limits.ts';
 import { formatRedirect } from '../../tasks/runs/attempt-errors.ts';
 import type { WorkerFailure } from '../../tasks/runs/outcome.ts';
 import type { CallbackErrorCode, CallbackOutcome, WithheldReason } from './callback.ts';
@@ -48,6 +48,8 @@ interface AttemptOptions {
   readonly responseBytesMax: number;
   readonly successBytesMax: number;
   readonly mayStillSend: () => boolean;
+  /** If set, it is called after the default timeout. The request gets the rest of its timeout only if it returns true. */
+  readonly tryContinue: (() => boolean) | undefined;
   readonly onTransition: ((transition: AttemptTransition) => void) | undefined;
   /** The clock for the `webhook-timestamp` header, if it differs from `clock`. */
   readonly timestampMs: (() => number) | undefined;
@@ -82,6 +84,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
   readonly #options: AttemptOptions;
   readonly #startedAtMs: number;
   readonly #startedMs: number;
+  #timeoutMs: number;
   #finalDeadlineMs: number;
   #state: AttemptState = 'waiting';
   #isFinished = false;
@@ -106,7 +109,8 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#options = options;
     this.#startedAtMs = clock.nowMs();
     this.#startedMs = clock.monotonicMs();
-    this.#finalDeadlineMs = this.#startedMs + request.timeoutMs;
+    this.#timeoutMs = options.tryContinue === undefined ? request.timeoutMs : DEFAULT_ATTEMPT_TIMEOUT_MS;
+    this.#finalDeadlineMs = this.#startedMs + this.#timeoutMs;
   }
 
   get state(): AttemptState {
@@ -370,26 +374,32 @@ export class Attempt implements Dispatcher.DispatchHandler {
       if (this.#isFinished) return;
       // After the event loop was blocked, timers run before sockets. So data that has already arrived is read first.
       if (clock.monotonicMs() < this.#nextDeadlineMs) this.#watchDeadline();
-      else setImmediate(() => this.#onTimeout());
+      else clock.nextTurn(() => this.#onTimeout());
     });
   }
 
   #onTimeout(): void {
     if (this.#isFinished) return;
-    const nowMs = this.#options.clock.monotonicMs();
+    const { clock, request, tryContinue } = this.#options;
+    const nowMs = clock.monotonicMs();
+    if (nowMs >= this.#finalDeadlineMs && this.#timeoutMs < request.timeoutMs && tryContinue?.() === true) {
+      this.#timeoutMs = request.timeoutMs;
+      this.#finalDeadlineMs = this.#startedMs + request.timeoutMs;
+    }
     if (nowMs < this.#nextDeadlineMs) {
       this.#watchDeadline();
       return;
     }
-    const { deadlineMs = Number.POSITIVE_INFINITY, ...request } = this.#options.request;
-    const timeoutMs = nowMs - this.#startedMs < deadlineMs ? request.timeoutMs : deadlineMs;
+    const { deadlineMs = Number.POSITIVE_INFINITY } = request;
+    const timeoutMs = nowMs - this.#startedMs < deadlineMs ? this.#timeoutMs : deadlineMs;
+    const cause = this.#timeoutMs < request.timeoutMs ? ', and too many long requests were open to wait longer' : '';
     if (this.#state === 'waiting') {
       const connectMs = Math.min(this.#options.connectMsMax, timeoutMs);
       this.#fail('timedOut', 'connect_timeout', `no connection within ${connectMs} ms`);
     } else if (this.#state === 'requesting') {
-      this.#fail('timedOut', 'headers_timeout', `no response within ${timeoutMs} ms`);
+      this.#fail('timedOut', 'headers_timeout', `no response within ${timeoutMs} ms${cause}`);
     } else {
-      this.#fail('timedOut', 'total_timeout', `not finished within ${timeoutMs} ms`);
+      this.#fail('timedOut', 'total_timeout', `not finished within ${timeoutMs} ms${cause}`);
     }
   }
 

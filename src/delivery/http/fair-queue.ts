@@ -1,4 +1,5 @@
 import { YoungGenerationMap } from '../../collections/young-map.ts';
+import { OvertimeBudget } from './overtime.ts';
 import { countFreeTargetSlots, laneShareOf } from './slots.ts';
 
 /**
@@ -18,9 +19,12 @@ interface FairQueue<T> {
   release(origin: string, limit?: string): void;
   /** Moves a slot to another lane, unless that lane has its whole share of the target. Returns whether it did. */
   move(origin: string, from: string, to: string): boolean;
+  /** Frees a slot of the target, but not that of the node, if the overtime budget has room. Returns whether it did. */
+  startOvertime(origin: string, limit: string | undefined, openElsewhere: number): boolean;
+  endOvertime(origin: string): void;
   /** Re-evaluates a target whose concurrency may have increased. */
   refresh(origin: string): void;
-  /** Returns the number of items of one target, in flight and queued together. */
+  /** Returns the number of items that hold a slot of the target or wait for one. */
   countOf(origin: string): number;
   /** The number of targets that have anything in flight or waiting. */
   readonly targets: number;
@@ -49,6 +53,8 @@ export function createFairQueue<T>(limits: {
   const targets = new Map<string, Target<T>>();
   /** Targets that have queued items and a free slot, in round-robin order. */
   const ready = new Set<string>();
+  const overtime = new OvertimeBudget(limits.inFlightMax);
+  /** The node's slots that are in use, including those in overtime. */
   let inFlight = 0;
 
   const slotsOf = (origin: string): number => limits.concurrencyOf?.(origin) ?? limits.perTargetMax;
@@ -59,8 +65,7 @@ export function createFairQueue<T>(limits: {
     return lane;
   }
 
-  function nextLane(origin: string, target: Target<T>): [string, LaneQueue<T>] | null {
-    const slots = slotsOf(origin);
+  function nextLane(target: Target<T>, slots: number): [string, LaneQueue<T>] | null {
     for (const [limit, lane] of target.lanes) {
       const inLane = limit === DEFAULT_LANE ? null : lane.inFlight;
       const free = countFreeTargetSlots({ slots, inFlight: target.inFlight, inLane });
@@ -70,7 +75,7 @@ export function createFairQueue<T>(limits: {
   }
 
   function updateReadiness(origin: string, target: Target<T>): void {
-    if (nextLane(origin, target) === null) ready.delete(origin);
+    if (nextLane(target, slotsOf(origin)) === null) ready.delete(origin);
     else ready.add(origin);
     if (target.lanes.size === 0) targets.delete(origin);
   }
@@ -103,7 +108,8 @@ export function createFairQueue<T>(limits: {
       if (inFlight >= limits.inFlightMax) return null;
       for (const origin of ready) {
         const target = targets.get(origin);
-        const next = target === undefined ? null : nextLane(origin, target);
+        const slots = overtime.usableSlotsOf(origin, slotsOf(origin), inFlight);
+        const next = target === undefined ? null : nextLane(target, slots);
         if (target === undefined || next === null) continue;
         const [limit, lane] = next;
         const [first] = lane.waiting;
@@ -141,6 +147,16 @@ export function createFairQueue<T>(limits: {
       removeIfEmpty(target, from, lane);
       updateReadiness(origin, target);
       return true;
+    },
+    startOvertime(origin, limit, openElsewhere) {
+      if (!overtime.tryAcquire(origin, openElsewhere)) return false;
+      this.release(origin, limit);
+      inFlight += 1;
+      return true;
+    },
+    endOvertime(origin) {
+      overtime.release(origin);
+      inFlight -= 1;
     },
     refresh(origin) {
       const target = targets.get(origin);

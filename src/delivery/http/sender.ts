@@ -6,6 +6,7 @@ import type { CallbackRequest } from '../../rpc/callback-request.ts';
 import type { Destination } from '../../tasks/callbacks/destination.ts';
 import { formatReceiverUrl } from '../../tasks/callbacks/receiver.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
+import { DEFAULT_ATTEMPT_TIMEOUT_MS } from '../../tasks/limits.ts';
 import type { StoredWait } from '../../tasks/runs/waits.ts';
 import { Attempt, type AttemptTransition } from './attempt.ts';
 import { TargetRequestCounter, type TargetRequestStats } from './busiest-targets.ts';
@@ -27,8 +28,12 @@ import { computeSlotsPerNode, LANE_CHECK_INTERVAL_MS, PathLatencyTracker, SLOW_R
 
 export type WaitListener = (wait: StoredWait) => void;
 
-/** The dispatcher adds the destination. It stays on this node, whereas a `CallbackRequest` can be sent to a peer. */
-export type OutgoingRequest = CallbackRequest & { readonly destination?: Destination };
+/** The dispatcher adds these fields. They stay on this node, whereas a `CallbackRequest` can be sent to a peer. */
+export interface OutgoingRequest extends CallbackRequest {
+  readonly destination?: Destination;
+  /** Set if the timeout is automatic and longer than the default. The target's requests on other nodes share its budget. */
+  readonly overtime?: { readonly openElsewhere: number };
+}
 
 export interface Sender {
   /**
@@ -100,6 +105,8 @@ export interface SenderOptions extends ConnectorOptions {
   readonly userAgent: string;
   /** The connections that workers have opened. Defaults to none. */
   readonly receivers?: ReceiverRegistry;
+  /** Replaces the connections to targets, for the simulator. */
+  readonly pools?: ReturnType<typeof createConnectionPools>;
   /** Defaults to no secrets. */
   readonly secrets?: SecretStore | undefined;
   /**
@@ -113,7 +120,7 @@ export interface SenderOptions extends ConnectorOptions {
 }
 
 interface AcceptedAttempt {
-  readonly request: CallbackRequest;
+  readonly request: OutgoingRequest;
   readonly url: CallbackUrl;
   readonly mayStillSend: () => boolean;
   readonly settled: (outcome: CallbackOutcome) => void;
@@ -122,6 +129,7 @@ interface AcceptedAttempt {
   queued: { readonly sinceMs: number; readonly isNodeFull: boolean } | null;
   /** The attempt's lane at its target. Undefined for the shared default lane. */
   lane: string | undefined;
+  isInOvertime: boolean;
   /** When the wait for a slot times out, by the monotonic clock. */
   waitsUntilMs: number;
   /** Null while the attempt waits. */
@@ -133,7 +141,7 @@ export function createSender(options: SenderOptions): Sender & { readonly counts
   const lookupsMax = computeDnsLookupConcurrency(process.env.UV_THREADPOOL_SIZE);
   const limits = validateSenderLimits({ ...SENDER_LIMITS, lookupsMax, ...options.limits });
   const connector = createGuardedConnector({ ...options, lookupsMax: limits.lookupsMax });
-  const pools = createConnectionPools(connector, limits, clock, options.proxy);
+  const pools = options.pools ?? createConnectionPools(connector, limits, clock, options.proxy);
   const probes = createConnectionProbes(connector, clock, limits.connectMsMax);
   const parseUrl = createCachingUrlParser();
   const queue = createFairQueue<AcceptedAttempt>({
@@ -221,6 +229,7 @@ export function createSender(options: SenderOptions): Sender & { readonly counts
 
   function start(item: AcceptedAttempt): void {
     const { request, url } = item;
+    const { overtime } = request;
     clearDeadline(item);
     reportWait(item);
     const pool = url.kind === 'worker' ? receivers : pools;
@@ -246,13 +255,15 @@ export function createSender(options: SenderOptions): Sender & { readonly counts
       // A probe has no task, and needs only the status. A long page must not make a health check time out.
       successBytesMax: request.taskId === '' ? limits.responseBytesMax : limits.successBytesMax,
       mayStillSend: item.mayStillSend,
+      tryContinue: overtime && (() => tryContinue(item, overtime.openElsewhere)),
       onTransition: options.onTransition,
       timestampMs: options.timestampMs,
       broken: options.broken ?? throwUncaught,
       onFinished(outcome, reusable) {
         if (reusable) pool.release(connection);
         else pool.drop(connection);
-        queue.release(url.origin, item.lane);
+        if (item.isInOvertime) queue.endOvertime(url.origin);
+        else queue.release(url.origin, item.lane);
         // Requeue the attempt, because another worker of this node may be able to take it.
         if (outcome.kind === 'withheld' && outcome.reason === 'given_back' && closed === null && isAvailable(url)) {
           item.attempt = null;
@@ -304,7 +315,7 @@ export function createSender(options: SenderOptions): Sender & { readonly counts
     let isAnyWaiting = false;
     for (const item of accepted.values()) {
       const { attempt, lane, url, request } = item;
-      if (lane !== 'other paths') continue;
+      if (lane !== 'other paths' || item.isInOvertime) continue;
       isAnyWaiting ||= attempt === null;
       if (attempt === null || attempt.runningMs < SLOW_REQUEST_THRESHOLD_MS) continue;
       speeds.record(url.origin, request.url, attempt.runningMs, nowMs);
@@ -312,6 +323,17 @@ export function createSender(options: SenderOptions): Sender & { readonly counts
     }
     laneTimer = isAnyWaiting ? clock.setTimer(LANE_CHECK_INTERVAL_MS, moveSlowAttempts) : null;
     startNext();
+  }
+
+  /** Starts the overtime of a request. Under a concurrency that an operator has set, it keeps its slot instead (D1). */
+  function tryContinue(item: AcceptedAttempt, openElsewhere: number): boolean {
+    const { url, request, lane } = item;
+    if (targets()?.[url.origin] !== undefined) return true;
+    if (!queue.startOvertime(url.origin, lane, openElsewhere)) return false;
+    item.isInOvertime = true;
+    speeds.record(url.origin, request.url, DEFAULT_ATTEMPT_TIMEOUT_MS, clock.monotonicMs());
+    startNext();
+    return true;
   }
 
   /** Sets the timer for queue timeouts, or cancels it if `atMs` is null. */
@@ -372,6 +394,7 @@ export function createSender(options: SenderOptions): Sender & { readonly counts
         waited,
         queued: null,
         lane,
+        isInOvertime: false,
         waitsUntilMs: Number.POSITIVE_INFINITY,
         attempt: null,
       };

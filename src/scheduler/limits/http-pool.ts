@@ -1,3 +1,4 @@
+import { TARGET_OVERTIME_MAX } from '../../delivery/http/overtime.ts';
 import { countFreeTargetSlots } from '../../delivery/http/slots.ts';
 import {
   DEFAULT_TARGET_CONCURRENCY,
@@ -88,7 +89,7 @@ export class HttpPool implements SlotPool {
   }
 
   release(slot: Slot, didRespond: boolean | null): void {
-    const { usage, queues } = this.#options;
+    const { usage } = this.#options;
     const { key, lane } = slot;
     if (didRespond !== null) {
       this.#rollWindow(lane);
@@ -101,8 +102,20 @@ export class HttpPool implements SlotPool {
       lane.completed += Number(didRespond);
     }
     usage.remove(slot, this.#slotsOf(key.target));
-    for (const id of this.#contenders.get(key.target)?.keys() ?? []) queues.wake(id);
-    queues.wake(lane.id);
+    this.#wakeWaiters(slot);
+  }
+
+  /** Frees a claim's slot of a target that has the default concurrency, if there is room (D6). Returns whether it did. */
+  tryStartOvertime(slot: Slot): boolean {
+    const { usage } = this.#options;
+    const { target, namespace } = slot.key;
+    const { claims = 0, overtime = 0 } = usage.targets.get(target) ?? {};
+    if (overtime >= TARGET_OVERTIME_MAX) return false;
+    // A claim from the local queue takes the freed slot, and with it one more slot of the node.
+    if (claims > DEFAULT_TARGET_CONCURRENCY && !usage.admits(namespace, 'backlog')) return false;
+    usage.startOvertime(slot, DEFAULT_TARGET_CONCURRENCY);
+    this.#wakeWaiters(slot);
+    return true;
   }
 
   atSender({ key: { target, limit, lane } }: Slot) {
@@ -131,6 +144,12 @@ export class HttpPool implements SlotPool {
   clear(): void {
     this.#contenders.clear();
     this.#slowLanes.clear();
+  }
+
+  #wakeWaiters({ key, lane }: Slot): void {
+    const { queues } = this.#options;
+    for (const id of this.#contenders.get(key.target)?.keys() ?? []) queues.wake(id);
+    queues.wake(lane.id);
   }
 
   #rememberSlow(laneId: string): void {
@@ -172,7 +191,7 @@ export class HttpPool implements SlotPool {
   /** Whether another node holds claims of the target, or waits for its slots. A local queue would starve that node. */
   #isShared(target: string, sender: string): boolean {
     const usage = this.#options.usage.targets.get(target);
-    if (usage !== undefined && usage.byNode.get(sender) !== usage.claims) return true;
+    if (usage !== undefined && usage.byNode.get(sender) !== usage.claims + usage.overtime) return true;
     for (const other of this.#contenders.get(target)?.values() ?? []) if (other !== sender) return true;
     return false;
   }

@@ -7,8 +7,8 @@ import { OpenClaimCounter } from './claim-holders.ts';
 
 /** What a claim holds until its request has ended, or its job was accepted. */
 export interface Slot {
-  /** A preclaim is `ahead` until it is due. */
-  state: 'ahead' | 'due' | 'released';
+  /** A preclaim is `ahead` until it is due. In `overtime`, a claim holds a slot of its node, but none of its target. */
+  state: 'ahead' | 'due' | 'overtime' | 'released';
   key: TargetQueueKey;
   lane: LaneUsage;
   readonly nodeId: string;
@@ -18,9 +18,15 @@ export interface Slot {
   readonly sequence: number;
   /** The same time by the monotonic clock. */
   readonly sinceMs: number;
+  /** When its overtime may start, by the monotonic clock. Infinity unless it has a long automatic timeout. */
+  readonly overtimeAtMs: number;
 }
 
-export type SlotRequest = Pick<Slot, 'key' | 'nodeId' | 'dueAtMs'> & { readonly isPreclaim: boolean };
+export interface SlotRequest extends Pick<Slot, 'key' | 'nodeId' | 'dueAtMs'> {
+  readonly isPreclaim: boolean;
+  /** Counted from `sinceMs`. Absent if the claim keeps its slot to the end. */
+  readonly overtimeInMs?: number | undefined;
+}
 
 /** The claims of one lane or named limit of a target. */
 export interface LaneUsage {
@@ -44,6 +50,8 @@ interface Usage {
 
 /** The lanes of a target share its concurrency, so slots are counted per target. */
 interface TargetUsage extends Usage {
+  /** The claims in overtime. Of the other counts, only `byNode` includes them. */
+  overtime: number;
   readonly byNamespace: Map<string | null, Usage>;
   readonly byNode: Map<string, number>;
 }
@@ -132,7 +140,8 @@ export class SlotUsage {
     return (BACKLOG_SHARE * this.capacity.slots) / (this.lanes.size + 1);
   }
 
-  add({ key, nodeId, dueAtMs, isPreclaim }: SlotRequest, targetConcurrency: number): Slot {
+  add({ key, nodeId, dueAtMs, isPreclaim, overtimeInMs }: SlotRequest, targetConcurrency: number): Slot {
+    const sinceMs = this.monotonicMs + (isPreclaim ? dueAtMs - this.#nowMs : 0);
     const slot: Slot = {
       state: isPreclaim ? 'ahead' : 'due',
       key,
@@ -141,7 +150,8 @@ export class SlotUsage {
       dueAtMs,
       queuedAtMs: isPreclaim ? dueAtMs : this.#nowMs,
       sequence: ++this.#sequence,
-      sinceMs: this.monotonicMs + (isPreclaim ? dueAtMs - this.#nowMs : 0),
+      sinceMs,
+      overtimeAtMs: sinceMs + (overtimeInMs ?? Number.POSITIVE_INFINITY),
     };
     if (isPreclaim) this.#ahead.push(slot);
     this.#count(slot, 1, targetConcurrency);
@@ -151,6 +161,12 @@ export class SlotUsage {
   remove(slot: Slot, targetConcurrency: number): void {
     this.#count(slot, -1, targetConcurrency);
     slot.state = 'released';
+  }
+
+  startOvertime(slot: Slot, targetConcurrency: number): void {
+    this.#count(slot, -1, targetConcurrency);
+    slot.state = 'overtime';
+    this.#count(slot, 1, targetConcurrency);
   }
 
   move(slot: Slot, key: TargetQueueKey, targetConcurrency: number): void {
@@ -166,13 +182,20 @@ export class SlotUsage {
   }
 
   #count({ state, key, lane, nodeId }: Slot, change: 1 | -1, concurrency: number): void {
-    const target = this.targets.get(key.target) ?? { claims: 0, slots: 0, byNamespace: new Map(), byNode: new Map() };
+    const target = this.targets.get(key.target) ?? this.#openTarget(key.target);
+    addToCount(target.byNode, nodeId, change);
+    if (target.byNode.size === 0) this.targets.delete(key.target);
+    if (state === 'overtime') {
+      target.overtime += change;
+      this.#slotsHeld += change;
+      addToCount(this.#slotsByNamespace, key.namespace, change);
+      return;
+    }
     const namespaceUsage = target.byNamespace.get(key.namespace) ?? { claims: 0, slots: 0 };
     this.#slotsHeld += updateUsage(target, change, concurrency);
     addToCount(this.#slotsByNamespace, key.namespace, updateUsage(namespaceUsage, change, concurrency));
-    storeOrDeleteUsage(target.byNamespace, key.namespace, namespaceUsage);
-    storeOrDeleteUsage(this.targets, key.target, target);
-    addToCount(target.byNode, nodeId, change);
+    if (namespaceUsage.claims === 0) target.byNamespace.delete(key.namespace);
+    else if (namespaceUsage.claims === 1) target.byNamespace.set(key.namespace, namespaceUsage);
     if (key.lane === 'failing') lane.failing += change;
     if (state === 'ahead') lane.ahead += change;
     else {
@@ -180,6 +203,12 @@ export class SlotUsage {
       addToCount(lane.dueByNode, nodeId, change);
     }
     if (lane.due + lane.ahead === 0) this.lanes.delete(lane.id);
+  }
+
+  #openTarget(name: string): TargetUsage {
+    const target: TargetUsage = { claims: 0, slots: 0, overtime: 0, byNamespace: new Map(), byNode: new Map() };
+    this.targets.set(name, target);
+    return target;
   }
 
   #openLane(key: TargetQueueKey): LaneUsage {
@@ -206,9 +235,4 @@ function updateUsage(usage: Usage, change: number, concurrency: number): number 
   usage.claims += change;
   usage.slots = Math.min(usage.claims, concurrency);
   return usage.slots - before;
-}
-
-function storeOrDeleteUsage<Key, Used extends Usage>(usages: Map<Key, Used>, key: Key, usage: Used): void {
-  if (usage.claims === 0) usages.delete(key);
-  else if (usage.claims === 1) usages.set(key, usage);
 }

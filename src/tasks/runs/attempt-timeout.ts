@@ -49,5 +49,13 @@ export function getAttemptTimeoutMs({ definition }: Task, execution: Execution, 
   return isExtended ? computeCronTimeoutMs(schedule, execution.scheduledAtMs, 1, planner) : DEFAULT_ATTEMPT_TIMEOUT_MS;
 }
 
+/** Whether a run's attempt can outlast the default timeout only because xcron has chosen a longer one. */
+export function mayUseOvertime(definition: DefinitionSummary, execution: Execution | undefined): boolean {
+  const { timeoutMs } = definition;
+  const isLong =
+    timeoutMs === undefined ? execution?.attempts.some(hasTimedOut) : timeoutMs > DEFAULT_ATTEMPT_TIMEOUT_MS;
+  return isLong === true && hasAutomaticTimeout(definition);
+}
+
 /** More time would not help a connection that cannot be made. */
 const hasTimedOut = ({ error }: Attempt): boolean => error === 'headers_timeout' || error === 'total_timeout';

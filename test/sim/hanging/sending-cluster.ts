@@ -1,0 +1,123 @@
+import assert from 'node:assert/strict';
+import type { Clock } from '../../../src/base/clock.ts';
+import { scaleSenderLimits } from '../../../src/delivery/http/limits.ts';
+import { createSender } from '../../../src/delivery/http/sender.ts';
+import { DEFAULT_LOOK_AHEAD_MS } from '../../../src/scheduler/limits.ts';
+import { createEventQueue } from '../../../src/sim/event-queue.ts';
+import { createRandom } from '../../../src/sim/random.ts';
+import type { ClusterOperation } from '../../../src/tasks/cluster/operation.ts';
+import { createLoopbackGuard } from '../../delivery/http/sender-fixture.ts';
+import { type ClusterNode, type MemoryCluster, startMemoryCluster } from '../../harness/memory-cluster.ts';
+import { createTestServer, type TestServer } from '../../http/test-server.ts';
+import { SIMULATION_START_MS } from '../nodes/node-clock.ts';
+import { flushPromises } from '../nodes/simulate-nodes.ts';
+import { type HostRequest, type Responder, SimulatedHosts } from './simulated-hosts.ts';
+
+export interface TaskPlan {
+  /** A query is added, which tells the tasks of a route apart. */
+  readonly route: string;
+  readonly schedule: string;
+  readonly respond: Responder;
+  /** If set, the task comes from `/v1` and has these fields. Otherwise it comes from createTask. */
+  readonly fields?: object | undefined;
+}
+
+interface ClusterOptions {
+  readonly seed?: number;
+  readonly voters?: 1 | 3;
+  readonly maxInFlight?: number;
+}
+
+const MESSAGE_DELAY_MS = 1;
+
+/** A schedule that is due at this second of the simulation. */
+export const dailyAt = (second: number): string => `${second % 60} ${Math.floor(second / 60)} 0 * * *`;
+
+/** Production nodes with their HTTP API and their production sender, in virtual time. */
+export class SendingCluster {
+  readonly #time = createEventQueue();
+  readonly hosts = new SimulatedHosts(this.#time);
+  readonly #cluster: MemoryCluster;
+  #server: TestServer | null = null;
+  #tasks = 0;
+  readonly #clock: Clock = {
+    nowMs: () => SIMULATION_START_MS + Math.floor(this.#time.nowMs),
+    monotonicMs: () => this.#time.nowMs,
+    nextTurn: (run) => this.#time.after(0, run),
+    setTimer: (delayMs, run) => {
+      const timer = { run, cancel: () => Object.assign(timer, { run() {} }) };
+      this.#time.after(Math.max(1, Math.ceil(delayMs)), () => timer.run());
+      return timer;
+    },
+  };
+
+  constructor({ seed = 1, voters = 1, maxInFlight = 4_096 }: ClusterOptions = {}) {
+    const nodeIds = ['n1', 'n2', 'n3'].slice(0, voters);
+    const options = { limits: scaleSenderLimits(maxInFlight), userAgent: 'xcron', guard: createLoopbackGuard() };
+    this.#cluster = startMemoryCluster(nodeIds, this.#clock, DEFAULT_LOOK_AHEAD_MS, undefined, undefined, {
+      random: createRandom(seed, 'node').next,
+      deliver: (run) => this.#time.after(MESSAGE_DELAY_MS, run),
+      maxInFlight,
+      createSender: (nodeId, deps) => createSender({ ...deps, ...options, pools: this.hosts.createPools(nodeId) }),
+    });
+  }
+
+  /** Returns the requests that the task's target receives. */
+  async create({ route, schedule, respond, fields }: TaskPlan): Promise<readonly HostRequest[]> {
+    const callback = { url: `${route}?task=${++this.#tasks}` };
+    const requests = this.hosts.serve(callback.url, respond);
+    this.#server ??= createTestServer({ node: (await this.#findLeader()).node, clock: this.#clock, token: null });
+    const response = await this.#settle(
+      fields === undefined
+        ? this.#server.inject('POST', '/xcron/createTask', { json: { type: 1, format: schedule, callback } })
+        : this.#server.inject('POST', '/v1/tasks', { json: { schedule, callback, ...fields } }),
+    );
+    assert.ok(response.status < 300, response.text);
+    return requests;
+  }
+
+  async operate(operation: ClusterOperation): Promise<void> {
+    const { node } = await this.#findLeader();
+    const result = await this.#settle(node.operate(operation, { by: 'operator' }, null));
+    assert.equal(result.outcome, 'done');
+  }
+
+  async crashLeader(): Promise<void> {
+    const leader = await this.#findLeader();
+    leader.kill();
+    this.hosts.disconnect(leader.nodeId);
+    this.#cluster.restart(leader.nodeId);
+  }
+
+  async runUntil(second: number): Promise<void> {
+    while (this.#time.nextMs <= second * 1_000) await this.#step();
+    assert.deepEqual(this.#cluster.failures, []);
+  }
+
+  async #findLeader(): Promise<ClusterNode> {
+    for (; ; await this.#step()) {
+      const leader = this.#cluster.leader();
+      if (leader !== undefined) return leader;
+    }
+  }
+
+  async #settle<T>(promise: Promise<T>): Promise<T> {
+    let isDone = false;
+    const pending = promise.finally(() => {
+      isDone = true;
+    });
+    while (!isDone) {
+      // Otherwise the clock would jump to the next timer while the HTTP server still reads the request.
+      this.#time.after(1, () => {});
+      await this.#step();
+    }
+    return pending;
+  }
+
+  #step(): Promise<void> {
+    const atMs = this.#time.nextMs;
+    do this.#time.step();
+    while (this.#time.nextMs === atMs);
+    return flushPromises();
+  }
+}
