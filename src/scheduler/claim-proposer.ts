@@ -143,6 +143,7 @@ export class ClaimProposer {
     const { replica, limiter, limits, pending, scanner, retries, waits, running } = this.#options;
     const { taskId, run } = position;
     if (claims.length === 0) return;
+    const hasOvertime = key.app === null && mayUseOvertime(task.definition, execution);
     retries.forget(position);
     pending.add(position);
     for (const [index, { decision, run: claimedRun, dueAtMs, isNextDue, poll }] of claims.entries()) {
@@ -153,7 +154,7 @@ export class ClaimProposer {
         isProvisional: run === null,
         dueAtMs: Math.max(dueAtMs, position.dueAtMs),
         isPreclaim: run === null && dueAtMs > context.nowMs,
-        overtimeInMs: mayUseOvertime(task.definition, execution) ? OVERTIME_CLAIM_AGE_MS : undefined,
+        overtimeInMs: hasOvertime ? OVERTIME_CLAIM_AGE_MS : undefined,
       });
       const job = running.add(task, claimedRun, key);
       replica.propose(decision, (outcome) => {
