@@ -103,7 +103,7 @@ export function decideCreate(
   const { nextAtMs, isSkipped } = planned.value;
   const { idempotency, memory } = command;
   const key = getNamespacedKey(command.draft);
-  const draft = resolveCreatedTimeout(command.draft, context.level);
+  const draft = command.draft.timeoutMs == null ? command.draft : resolveCreatedTimeout(command.draft, context.level);
   const created: TaskCreated = {
     type: 'TaskCreated',
     taskId,
@@ -670,7 +670,8 @@ export function buildDefinition(draft: TaskDraft, schedule: Schedule): TaskDefin
   const dropsDeadline = draft.deadlineMs != null && completion !== 'report' && destinationOf(draft).kind === 'http';
   const normalized = dropsDeadline ? { ...draft, deadlineMs: null } : draft;
   const identity = { ...(namespace === undefined ? {} : { namespace }), ...(key == null ? {} : { key }) };
-  return storeTimeoutKind(draft, storeDraftFields(normalized, { ...identity, ...required }));
+  const definition = storeDraftFields(normalized, { ...identity, ...required });
+  return draft.timeoutKind === undefined ? definition : storeTimeoutKind(draft, definition);
 }
 
 /** Returns null for an instant, and for an interval from an older version that neither counts nor excludes days. */

@@ -14,9 +14,9 @@ export function getTimeoutKind({ timeoutMs, isTimeoutAutomatic }: TaskDefinition
   return timeoutMs === DEFAULT_ATTEMPT_TIMEOUT_MS ? 'explicit' : undefined;
 }
 
-/** The inverse of `getTimeoutKind`. Only a value that createTask can compute is marked. */
+/** The inverse of `getTimeoutKind`, for a draft with a kind. Only a value that createTask can compute is marked. */
 export function storeTimeoutKind({ timeoutMs, timeoutKind }: TaskDraft, definition: TaskDefinition): TaskDefinition {
-  if (timeoutKind === undefined || timeoutMs == null || !isRecurringHttp(definition)) return definition;
+  if (timeoutMs == null || !isRecurringHttp(definition)) return definition;
   if (timeoutKind === 'explicit') return { ...definition, timeoutMs };
   const isComputable = timeoutMs > DEFAULT_ATTEMPT_TIMEOUT_MS && timeoutMs <= CRON_TIMEOUT_MAX_MS;
   return isComputable ? { ...definition, isTimeoutAutomatic: true } : definition;
@@ -30,7 +30,7 @@ const withTimeoutKind = (draft: TaskDraft, kind: TimeoutKind, level: number): Ta
 
 /** Only a creation can mark a timeout. */
 export const resolveCreatedTimeout = (draft: TaskDraft, level: number): TaskDraft =>
-  draft.timeoutMs == null ? draft : withTimeoutKind(draft, draft.timeoutKind ?? 'explicit', level);
+  withTimeoutKind(draft, draft.timeoutKind ?? 'explicit', level);
 
 /** An upsert that repeats the current value keeps its kind, because clients send back the task that they have read. */
 export function resolveUpsertedTimeout(draft: TaskDraft, current: TaskDefinition, level: number): TaskDraft {
