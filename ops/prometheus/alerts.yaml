@@ -83,7 +83,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $value }} due runs are waiting for their targets"
-          description: "Find slow targets with `xcron target list`. If one can handle more than the default of 64 concurrent requests, raise its concurrency with `xcron target set`."
+          description: "If `xcron status` reports long requests, follow its advice. Otherwise find slow targets with `xcron target list`. If one can handle more than the default of 64 concurrent requests, raise its concurrency with `xcron target set`."
 
       - alert: XcronQueueStarved
         # Neither the target nor a configured limit explains the delay. Runs that a circuit breaker releases are old by design.
@@ -104,7 +104,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "the oldest queued run for {{ $labels.target }} is {{ $value | humanizeDuration }} overdue"
-          description: "Run `xcron target list` to see what blocks the queue. If the target can handle more requests, raise its concurrency with `xcron target set`."
+          description: "If `xcron status` reports long requests, follow its advice. Otherwise run `xcron target list` to see what blocks the queue. If the target can handle more requests, raise its concurrency with `xcron target set`."
 
       - alert: XcronTargetDown
         expr: max by (job, target) (xcron_target_waiting_runs{job="xcron"}) >= 0

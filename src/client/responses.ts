@@ -176,6 +176,8 @@ export interface Task {
       | 'queued';
     /** The limit, the target or the worker. */
     readonly name: string | null;
+    /** If a run waits behind long requests of its namespace: why they hold the slots. */
+    readonly long_requests?: 'explicit_timeout' | 'explicit_concurrency' | 'slow_tasks';
     /** For `no_worker`: true if the worker of a running job has stopped polling. */
     readonly heartbeats_stopped?: boolean;
     /** For `failed_runs`: true if stopping workers have interrupted the job repeatedly. */
@@ -856,6 +858,8 @@ export interface Incident {
   readonly heartbeats_stopped?: boolean;
   /** For `failed_runs`: true if stopping workers have interrupted the job repeatedly. */
   readonly interrupted?: boolean;
+  /** If a run waits behind long requests of its namespace: why they hold the slots. */
+  readonly long_requests?: 'explicit_timeout' | 'explicit_concurrency' | 'slow_tasks';
   /** When the outage began, or the first task was affected. */
   readonly since: string;
   /** The number of affected tasks. */

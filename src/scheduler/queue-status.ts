@@ -2,26 +2,31 @@ import type { Clock } from '../base/clock.ts';
 import type { ConnectedWorkers } from '../rpc/messages.ts';
 import type { QueueStats } from '../rpc/target-status.ts';
 import type { RunRef } from '../store/state/positions.ts';
+import type { LongRequestCause } from '../tasks/health/long-requests.ts';
 import type { QueuedStatus } from '../tasks/runs/waits.ts';
 import type { TaskId } from '../tasks/task.ts';
-import type { SchedulerParts } from './parts.ts';
-import { toQueuedRef } from './queues/queue-key.ts';
+import type { OpenClaim } from './limits/concurrency-limiter.ts';
+import { type DueClaim, findLongRequestCause } from './long-request-cause.ts';
+import type { SchedulerContext, SchedulerParts } from './parts.ts';
+import { type QueueKey, toQueuedRef } from './queues/queue-key.ts';
 import { collectQueueStats, type QueueView, type RunLocation } from './queues/queue-stats.ts';
 import { earlier } from './turn-planner.ts';
 
 type StatusParts = Pick<
   SchedulerParts,
-  'term' | 'queues' | 'limiter' | 'usage' | 'senders' | 'workers' | 'waits' | 'policy'
+  'term' | 'queues' | 'limiter' | 'usage' | 'senders' | 'workers' | 'waits' | 'policy' | 'speeds' | 'rows'
 >;
 
 /** What the API, the metrics and the log show of the leader's queues. */
 export class QueueStatus {
   readonly #parts: StatusParts;
   readonly #clock: Clock;
+  readonly #projection: SchedulerContext['projection'];
 
-  constructor(parts: StatusParts, clock: Clock) {
+  constructor(parts: StatusParts, { clock, projection }: Pick<SchedulerContext, 'clock' | 'projection'>) {
     this.#parts = parts;
     this.#clock = clock;
+    this.#projection = projection;
   }
 
   /** Returns where a run waits, and why. Null if it is in flight, finished, or past the horizon. */
@@ -40,17 +45,42 @@ export class QueueStatus {
     if (term.phase !== 'active' || runs.length === 0) return runs.map(() => null);
     limiter.advance(this.#clock.nowMs(), this.#clock.monotonicMs());
     const findAtSender = limiter.findQueuedAtSenders();
+    const explain = this.#explainSlotWaits(findAtSender);
     return runs.map(toQueuedRef).map(({ taskId, run }) => {
       const location = this.locate(taskId, run);
       if (location?.state === 'queued') {
         const { queue, blockedBy } = location;
         if (waits.stall === 'paused' || blockedBy === null) return { reason: waits.stall, name: null };
-        return policy.causeOf(queue, blockedBy);
+        const needsSlot = blockedBy === 'target_concurrency' || blockedBy === 'task_concurrency';
+        return { ...policy.causeOf(queue, blockedBy), ...(needsSlot && explain(queue)) };
       }
       if (waits.isOverlapping({ taskId, run })) return { reason: 'overlap', name: null };
       const target = run === null ? null : findAtSender(taskId, run);
-      return target === null ? null : { reason: 'target_concurrency', name: target };
+      if (target === null) return null;
+      const slot = limiter.claimsOf(taskId).find((claim) => claim.run === run)?.slot;
+      return { reason: 'target_concurrency', name: target, ...(slot && explain(slot.key)) };
     });
+  }
+
+  /** Returns a lookup of the long requests that a queue waits behind. It lists the claims at most once. */
+  #explainSlotWaits(findAtSender: (taskId: TaskId, run: number) => string | null) {
+    const { limiter, rows } = this.#parts;
+    const toDueClaim = ({ taskId, run, slot }: OpenClaim): readonly DueClaim[] => {
+      if (slot === null || slot.state === 'ahead') return [];
+      const task = rows.isLoaded({ taskId, run: null }) ? this.#projection.entities.task(taskId) : undefined;
+      return [{ slot, isInFlight: findAtSender(taskId, run) === null, definition: task?.definition }];
+    };
+    let claims: ReadonlyMap<string | null, readonly OpenClaim[]> | undefined;
+    const causes = new Map<string, LongRequestCause | undefined>();
+    return ({ target, namespace, app }: QueueKey): Pick<QueuedStatus, 'longRequests'> | undefined => {
+      if (app !== null) return undefined;
+      claims ??= Map.groupBy(limiter.list(), ({ slot }) => slot?.key.target ?? null);
+      const id = JSON.stringify([target, namespace]);
+      if (!causes.has(id))
+        causes.set(id, findLongRequestCause(claims.get(target)?.flatMap(toDueClaim) ?? [], namespace, this.#parts));
+      const longRequests = causes.get(id);
+      return longRequests && { longRequests };
+    };
   }
 
   /** Counts the due runs in the leader's queues, of one namespace or, if it is null, of all. */

@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { HEALTH_STATES } from '../../tasks/health/health-states.ts';
 import { formatIncident } from '../../tasks/health/incident-title.ts';
+import { LONG_REQUEST_ADVICE } from '../../tasks/health/long-requests.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
@@ -55,7 +56,16 @@ function formatStatus({ tasks = {}, incidents = [], truncated }: HealthReport, w
   const counts = `Tasks: ${HEALTH_STATES.map((state) => `${tasks[state] ?? '-'} ${state}`).join(' · ')}`;
   if (incidents.length === 0) return truncated ? [counts] : ['No incidents.', counts];
   const rows = incidents.map((one) => [one.health, formatTitle(one), one.task_count, one.queued, one.since]);
-  return [...formatCells(['HEALTH', 'INCIDENT', 'TASKS', 'QUEUED', 'SINCE'], rows, width), '', counts];
+  const advice = incidents.flatMap(({ target, long_requests }) => {
+    const text = long_requests && LONG_REQUEST_ADVICE[long_requests];
+    return text ? [escapeControlCharacters(`${target}: ${text}`)] : [];
+  });
+  return [
+    ...formatCells(['HEALTH', 'INCIDENT', 'TASKS', 'QUEUED', 'SINCE'], rows, width),
+    '',
+    ...new Set(advice),
+    counts,
+  ];
 }
 
 function formatTitle(incident: Incident): string {

@@ -1,6 +1,7 @@
 import { EXECUTION_PAGE_ITEMS_MAX, PAGE_ITEMS_MAX } from '../../http/limits.ts';
 import { formatFieldValue } from '../../tasks/fields/field-codecs.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
+import { LONG_REQUEST_ADVICE } from '../../tasks/health/long-requests.ts';
 import { formatCommandResult } from '../../tasks/jobs/command-result.ts';
 import { isPathOfOrigin, maskUrl, parseTargetKeys, targetCoversUrl } from '../../tasks/retries/outage.ts';
 import { diagnoseRuns } from '../../tasks/runs/diagnosis.ts';
@@ -191,6 +192,7 @@ function formatTaskRows(task: ReceivedTask, outage: string | null, isPiped: bool
     ['name', task.name],
     ['state', task.state],
     ['health', formatHealth(task)],
+    ...ifSet('queued', task.health_cause?.long_requests && LONG_REQUEST_ADVICE[task.health_cause.long_requests]),
     ['schedule', task.schedule],
     ['timezone', task.timezone],
     ['next', task.next_at],

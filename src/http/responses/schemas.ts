@@ -13,6 +13,7 @@ import { TIMEOUT_KINDS } from '../../tasks/fields/choices.ts';
 import type { ResponseFields } from '../../tasks/fields/field-types.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { CAUSE_KINDS, HEALTH_STATES } from '../../tasks/health/health-states.ts';
+import { LONG_REQUEST_CAUSES } from '../../tasks/health/long-requests.ts';
 import { JOB_STATES } from '../../tasks/jobs/job-state.ts';
 import { RUN_WAIT_REASONS, WITHHELD_CAUSES } from '../../tasks/runs/waits.ts';
 import { CALLBACK_METHODS } from '../../tasks/task.ts';
@@ -59,6 +60,10 @@ const queuedSchema = (description: string) =>
     name: waitName,
     since: timestampSchema('Since when the run or its next attempt has been due.'),
   });
+
+export const longRequestsSchema = Type.Optional(
+  enumSchema(LONG_REQUEST_CAUSES, 'If a run waits behind long requests of its namespace: why they hold the slots.'),
+);
 
 const runSummaryFields = {
   id: Type.String({ description: 'The id of the run, which the target receives as webhook-id.' }),
@@ -182,6 +187,7 @@ export const taskSchema = closedObject({
     objectOrNull('Why the task is overdue, failing or blocked. Null in the other states.', {
       kind: enumSchema(CAUSE_KINDS, 'The kind of cause, such as `target_down`, `limit` or `namespace_quota`.'),
       name: nullable('string', 'The limit, the target or the worker.'),
+      long_requests: longRequestsSchema,
       heartbeats_stopped: Type.Optional(
         Type.Boolean({
           description: 'For `no_worker`: true if the worker of a running job has stopped polling.',

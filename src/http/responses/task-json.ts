@@ -95,10 +95,12 @@ export function serializeTask(
     `${tableFieldsJson(definition)},${JSON.stringify(status).slice(1)}`) as TaskText;
 }
 
-function toHealthCause({ problems: [problem] }: TaskHealth): TaskBody['health_cause'] {
+function toHealthCause({ problems }: TaskHealth): TaskBody['health_cause'] {
+  const [problem] = problems;
   if (problem === undefined) return null;
   const { kind, limit, target, isSilent, isInterrupted } = problem.cause;
-  return { kind, name: limit ?? target, heartbeats_stopped: isSilent, interrupted: isInterrupted };
+  const long_requests = problems.find(({ cause }) => cause.longRequests !== undefined)?.cause.longRequests;
+  return { kind, name: limit ?? target, heartbeats_stopped: isSilent, interrupted: isInterrupted, long_requests };
 }
 
 const FIELD_SERIALIZERS = TASK_FIELD_ENTRIES.map(([name, { member, show }]) => {

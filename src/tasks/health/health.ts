@@ -16,6 +16,7 @@ import type { QueuedStatus, WaitReason } from '../runs/waits.ts';
 import type { TaskSummary } from '../task-summary.ts';
 import { isFailedAttempt, listFailingRuns } from './failing-run.ts';
 import type { CauseKind, HealthState } from './health-states.ts';
+import type { LongRequestCause } from './long-requests.ts';
 
 /** Computes the health state of a task. The API, the CLI, the dashboard and the metrics all show this result. */
 
@@ -32,6 +33,8 @@ export interface HealthCause {
   readonly isSilent?: true;
   /** For `failed_runs`: no attempt has failed, but the job outlasts its workers. */
   readonly isInterrupted?: true;
+  /** For `target_concurrency` and `failed_runs`: a due attempt waits for a slot behind long requests. */
+  readonly longRequests?: LongRequestCause | undefined;
 }
 
 /** One reason why a task is not healthy. */
@@ -151,7 +154,8 @@ function findFailing(task: TaskSummary, blocked: HealthProblem | null, facts: He
   const detail = reason === null ? null : describeFailure(String(reason));
   const job = destinationOf(task.definition).job?.name;
   const target = originOf(task.definition);
-  const cause = createCause('failed_runs', { target, detail, job, errorType: attempt?.errorType });
+  const longRequests = blocked?.cause.longRequests;
+  const cause = createCause('failed_runs', { target, detail, job, errorType: attempt?.errorType, longRequests });
   return { state: 'failing', sinceMs, cause, isDeadLetter: newest.state === 'failed' };
 }
 
@@ -228,14 +232,14 @@ function unsentSinceMs(execution: Execution, nowMs: number): number {
   return execution.trigger === 'schedule' ? scheduledAtMs : Math.max(createdAtMs, attempts[0]?.claimedAtMs ?? 0);
 }
 
-type HeldRun = Pick<LateRun, 'sinceMs'> & Pick<QueuedStatus, 'reason' | 'name'>;
+type HeldRun = Pick<LateRun, 'sinceMs'> & Pick<QueuedStatus, 'reason' | 'name' | 'longRequests'>;
 
 /** Lists the late runs that are not in flight and do not wait for an earlier run, oldest first. */
 function listHeldRuns(task: TaskSummary, facts: HealthFacts): readonly HeldRun[] {
   const held = listLateRuns(task, facts).flatMap(({ subject, sinceMs }): readonly HeldRun[] => {
-    const { reason = null, name = null } = facts.queued.get(subject) ?? {};
+    const { reason = null, name = null, longRequests } = facts.queued.get(subject) ?? {};
     if (reason === 'overlap') return [];
-    if (reason !== null || !('run' in subject)) return [{ sinceMs, reason, name }];
+    if (reason !== null || !('run' in subject)) return [{ sinceMs, reason, name, longRequests }];
     // Only the leader knows that a claimed run waits for a slot on its node.
     if (subject.state !== 'waiting') return [];
     const cause = subject.attempts.at(-1)?.withheldCause;
@@ -268,7 +272,7 @@ function findBlocked(task: TaskSummary, held: readonly HeldRun[], facts: HealthF
   const blockedBy = (cause: HealthCause): HealthProblem => ({ state: 'blocked', sinceMs, cause });
   if (facts.isSchedulingPaused) return blockedBy(createCause('scheduling_paused'));
   if (!facts.hasLeader) return blockedBy(createCause('no_leader'));
-  const { reason = null, name = null } = held.find((run) => run.reason !== null) ?? {};
+  const { reason = null, name = null, longRequests } = held.find((run) => run.reason !== null) ?? {};
   const kind = reason === null ? 'queued' : CAUSE_BY_WAIT_REASON[reason];
   if (kind === 'limit') return blockedBy(createCause(kind, { limit: name ?? task.definition.limit ?? null }));
   if (kind === 'no_sender' || kind === 'node_concurrency' || kind === 'namespace_quota')
@@ -277,7 +281,7 @@ function findBlocked(task: TaskSummary, held: readonly HeldRun[], facts: HealthF
   if (outage !== undefined) return { state: 'blocked', sinceMs, ...describeOutage(outage) };
   // The name includes the job type, if the worker's other jobs can run.
   if (kind === 'no_worker' && name !== null) return blockedBy(createCause(kind, { target: name }));
-  return blockedBy(createCause(kind, kind === 'queued' ? {} : { target: originOf(task.definition) }));
+  return blockedBy(createCause(kind, kind === 'queued' ? {} : { target: originOf(task.definition), longRequests }));
 }
 
 /** Returns the widest outage that covers the task's URL. */

@@ -12,6 +12,7 @@ interface ReportedIncident {
   readonly error_type?: string;
   readonly heartbeats_stopped?: boolean;
   readonly interrupted?: boolean;
+  readonly long_requests?: string;
   readonly task_count: number;
   readonly tasks: readonly {
     readonly id: string;
@@ -41,7 +42,7 @@ export function formatIncident(incident: ReportedIncident): string {
     case 'limit':
       return limit === null ? 'Queued behind a rate limit' : `Queued behind limit ${limit}`;
     case 'target_concurrency':
-      return `Concurrency limit reached: ${name}`;
+      return incident.long_requests ? `Queued behind long requests: ${name}` : `Concurrency limit reached: ${name}`;
     case 'namespace_quota':
       return 'Queued behind the in-flight quota of a namespace';
     case 'node_concurrency':

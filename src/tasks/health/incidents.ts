@@ -95,8 +95,10 @@ function groupIncidents(tasks: readonly AssessedTask[]): readonly Incident[] {
   );
   const incidents = [...groups.values()].map((group): Incident => {
     const { cause, state } = group.reduce((worst, one) => (rankOf(one) < rankOf(worst) ? one : worst));
+    // The leader cannot explain a run in the moment between two claims.
+    const longRequests = group.find((one) => one.cause.longRequests !== undefined)?.cause.longRequests;
     return {
-      cause,
+      cause: { ...cause, longRequests },
       state,
       sinceMs: group.reduce((first, one) => Math.min(first, one.downSinceMs ?? one.sinceMs), Infinity),
       taskCount: group.length,

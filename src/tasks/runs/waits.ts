@@ -1,3 +1,5 @@
+import type { LongRequestCause } from '../health/long-requests.ts';
+
 /** Why a run was not sent earlier: the stored form, the API form and the wording that the CLI and the dashboard share. */
 
 export const RUN_WAIT_REASONS = [
@@ -33,6 +35,8 @@ export interface QueuedStatus {
   readonly reason: WaitReason | null;
   readonly name: string | null;
   readonly sinceMs: number;
+  /** Set if the run waits for a slot behind long requests. */
+  readonly longRequests?: LongRequestCause | undefined;
 }
 
 /**

@@ -1,6 +1,7 @@
 import { CircleCheck, Siren } from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import { formatIncident } from '../../tasks/health/incident-title.ts';
+import { LONG_REQUEST_ADVICE } from '../../tasks/health/long-requests.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { HealthReport, Incident, Task } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
@@ -88,6 +89,7 @@ function Cause({
       <a class="row-link" href={incidentUrl(incident)}>
         {title}
       </a>
+      {incident.long_requests && <span class="small quiet">{LONG_REQUEST_ADVICE[incident.long_requests]}</span>}
       {!incident.dead_letters ? null : filter === null ? (
         <a
           class="small quiet"

@@ -1,4 +1,5 @@
 import type { ComponentChildren } from 'preact';
+import { LONG_REQUEST_ADVICE } from '../../tasks/health/long-requests.ts';
 import { formatWaitDuration } from '../../tasks/runs/waits.ts';
 import type { Execution, TaskWithHealth } from '../api/responses.ts';
 import { HEALTH_STYLES } from '../components/health-badge.tsx';
@@ -41,6 +42,7 @@ export function TaskStatus({ task, runs }: { readonly task: TaskWithHealth; read
               <WaitCause reason={oldest.reason} name={oldest.name} />.
             </p>
           )}
+          {health_cause?.long_requests && <p>{LONG_REQUEST_ADVICE[health_cause.long_requests]}</p>}
         </div>
       </div>
     </section>

@@ -11,7 +11,7 @@ import { CONSISTENCY_PARAMETER, parseConsistency } from '../../requests/shared-p
 import { enumSchema } from '../../requests/task-schema.ts';
 import { apiError, unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
-import { taskReferenceSchema } from '../../responses/schemas.ts';
+import { longRequestsSchema, taskReferenceSchema } from '../../responses/schemas.ts';
 import { toTaskReference, toTimestamp } from '../../responses/task-json.ts';
 import { defineRoute } from '../../route.ts';
 
@@ -29,6 +29,7 @@ export const incidentSchema = closedObject({
   interrupted: Type.Optional(
     Type.Boolean({ description: 'For `failed_runs`: true if stopping workers have interrupted the job repeatedly.' }),
   ),
+  long_requests: longRequestsSchema,
   since: timestampSchema('When the outage began, or the first task was affected.'),
   task_count: countSchema('The number of affected tasks.'),
   blocked: countSchema('How many of them are held back, but have not failed.'),
@@ -118,6 +119,7 @@ const toIncidentJson = ({
   error_type: cause.errorType,
   heartbeats_stopped: cause.isSilent,
   interrupted: cause.isInterrupted,
+  long_requests: cause.longRequests,
   since: toTimestamp(sinceMs),
   task_count: taskCount,
   blocked: blockedCount,

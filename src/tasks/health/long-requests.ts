@@ -1,0 +1,12 @@
+/** Why long requests occupy the slots of a target. With `slow_tasks`, each slot is free again after 30 seconds. */
+export const LONG_REQUEST_CAUSES = ['explicit_timeout', 'explicit_concurrency', 'slow_tasks'] as const;
+export type LongRequestCause = (typeof LONG_REQUEST_CAUSES)[number];
+
+export const LONG_REQUEST_ADVICE: Readonly<Record<LongRequestCause, string>> = {
+  explicit_timeout:
+    'Long requests keep their slots because their timeout is explicit. Shorten it, or give their tasks a named limit.',
+  explicit_concurrency:
+    "Long requests keep their slots until they end, and the target's concurrency is set. Raise it, or reset it with xcron target set URL --concurrency default.",
+  slow_tasks:
+    'Long requests hold the slots for up to 30 seconds each. Fix or pause the tasks that hang, or give them a named limit.',
+};
