@@ -94,6 +94,14 @@ export class ClaimProposer {
     return claims.map((claim) => withWaits(claim, this.#options.waits.collect(task, execution, claim.dueAtMs, nowMs)));
   }
 
+  /** Only the leader knows how much of a target's overtime budget other senders use. */
+  #addOpenElsewhere(key: TargetQueueKey, claims: readonly Claim[], context: ClaimContext): readonly Claim[] {
+    const { sender, level = 0 } = context;
+    const openElsewhere = this.#options.limiter.countElsewhere(key.target, sender.nodeId);
+    if (openElsewhere === 0 || level < FEATURE_LEVELS.sharedOvertime) return claims;
+    return claims.map((claim) => withFields(claim, { openElsewhere }));
+  }
+
   /**
    * Binds claims to waiting polls, so that any leader can release them if the poll is lost. Prefetched and rate-limited
    * jobs stay unbound unless they need a free slot, so they wait for their `timeout` if this leader fails.
@@ -144,9 +152,10 @@ export class ClaimProposer {
     const { taskId, run } = position;
     if (claims.length === 0) return;
     const hasOvertime = key.app === null && mayUseOvertime(task.definition, execution);
+    const proposed = hasOvertime ? this.#addOpenElsewhere(key, claims, context) : claims;
     retries.forget(position);
     pending.add(position);
-    for (const [index, { decision, run: claimedRun, dueAtMs, isNextDue, poll }] of claims.entries()) {
+    for (const [index, { decision, run: claimedRun, dueAtMs, isNextDue, poll }] of proposed.entries()) {
       limits.takeToken(key);
       const claim = limiter.acquire(key, context.sender, {
         taskId,
@@ -186,7 +195,7 @@ interface Claim {
 const withWaits = (claim: Claim, waits: readonly StoredWait[]): Claim =>
   waits.length === 0 ? claim : withFields(claim, { waits });
 
-function withFields(claim: Claim, fields: Pick<ExecutionClaimed, 'waits' | 'poll'>): Claim {
+function withFields(claim: Claim, fields: Pick<ExecutionClaimed, 'waits' | 'poll' | 'openElsewhere'>): Claim {
   const events = claim.decision.events.map((event) =>
     event.type === 'ExecutionClaimed' || event.type === 'AttemptClaimed' ? { ...event, ...fields } : event,
   );

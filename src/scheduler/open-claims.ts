@@ -54,9 +54,10 @@ export class OpenClaims {
     return found;
   }
 
-  countElsewhere(target: string): number {
-    const usage = this.#parts.usage.targets.get(target);
-    return usage === undefined ? 0 : usage.claims + usage.overtime - (usage.byNode.get(this.#context.self.nodeId) ?? 0);
+  /** Returns a target's claims on other nodes. Null until the claims of earlier leaders are counted. */
+  countElsewhere(target: string): number | null {
+    const { term, limiter } = this.#parts;
+    return term.phase === 'active' ? limiter.countElsewhere(target, this.#context.self.nodeId) : null;
   }
 
   /** Counts a claim that was already open when this node became the leader. */

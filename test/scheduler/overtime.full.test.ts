@@ -57,7 +57,7 @@ for (const maxInFlight of [512, 4_096]) {
   });
 
   for (const hosts of [5, 20])
-    test(`${hosts} hanging hosts neither delay nor cut off another host, with ${maxInFlight} slots`, async () => {
+    test(`${hosts} hanging hosts delay no other host, and leave it some overtime, with ${maxInFlight} slots`, async () => {
       const cluster = new SendingCluster({ maxInFlight });
       const hanging = [];
       for (let host = 0; host < hosts; host += 1)
@@ -96,6 +96,30 @@ for (const transfersAtS of [[], [100], [250], [250, 260]])
     assert.ok(cluster.hosts.peaks.get(HOST) <= 320, `${cluster.hosts.peaks.get(HOST)} open requests`);
     assertLateAtMost(31);
   });
+
+test('the budget is shared with followers that send for a rate limit (D6)', async () => {
+  const cluster = new SendingCluster({ voters: 3 });
+  const tasks = [];
+  for (const name of ['a', 'b', 'c']) {
+    await cluster.operate({ type: 'set-limit', name, limit: { rate: { count: 100, perMs: 1_000 } } });
+    const fields = { limit: name, timeout: '10m', timeout_kind: 'automatic' };
+    tasks.push(...(await createMany(cluster, 110, { fields })));
+  }
+  const assertLateAtMost = await createHealthy(cluster, `${HOST}/ping`, DUE_S + 300);
+  await cluster.runUntil(DUE_S + 350);
+  assert.ok(new Set(tasks.flat().map(({ nodeId }) => nodeId)).size > 1, 'only one node has sent');
+  assertLateAtMost(31);
+});
+
+test('requests that have ended on the previous leader cut off no new ones', async () => {
+  const cluster = new SendingCluster({ voters: 3 });
+  await createMany(cluster, 256, { respond: respondAfter(200_000) });
+  const later = await createMany(cluster, 40, { schedule: dailyAt(DUE_S + 195), respond: respondAfter(60_000) });
+  await cluster.runUntil(DUE_S + 190);
+  await cluster.operate(TRANSFER);
+  await cluster.runUntil(DUE_S + 300);
+  assert.deepEqual(later.flat().map(secondsOpen), Array(40).fill(60));
+});
 
 const HARD_LIMITS = [
   { name: 'an explicit timeout', fields: { timeout: '10m' }, openMax: 64 },

@@ -10,9 +10,11 @@ import { addToCount } from '../../collections/count-map.ts';
 export const TARGET_OVERTIME_MAX = 256;
 /** The share of a node's slots that all requests in overtime may hold. */
 const NODE_OVERTIME_SHARE = 1 / 2;
-/** This part of that share is for targets with few such requests, so that hanging hosts cut off no other host's job. */
+/** This part of that share is for targets with few such requests, so that a few hanging hosts cannot use it all. */
 const RESERVED_SHARE = 1 / 8;
-const FEW_REQUESTS = 4;
+/** What counts as few: 32 requests with the default of 4,096 slots, and never less than 4. */
+const FEW_REQUESTS_SHARE = 1 / 128;
+const FEW_REQUESTS_MIN = 4;
 /** The leader keeps the node's slots above this share for runs that are on time (`slot-usage.ts`). */
 const BUSY_NODE_SHARE = 3 / 4;
 
@@ -29,7 +31,8 @@ export class OvertimeBudget {
   /** Counts a request if there is room for it. `openElsewhere` is the number of the target's requests on other nodes. */
   tryAcquire(origin: string, openElsewhere: number): boolean {
     const own = this.#byOrigin.get(origin) ?? 0;
-    const nodeMax = NODE_OVERTIME_SHARE * this.#nodeSlots * (own < FEW_REQUESTS ? 1 : 1 - RESERVED_SHARE);
+    const hasFew = own < Math.max(FEW_REQUESTS_MIN, FEW_REQUESTS_SHARE * this.#nodeSlots);
+    const nodeMax = NODE_OVERTIME_SHARE * this.#nodeSlots * (hasFew ? 1 : 1 - RESERVED_SHARE);
     if (own + openElsewhere >= TARGET_OVERTIME_MAX || this.#total + 1 > nodeMax) return false;
     addToCount(this.#byOrigin, origin, 1);
     this.#total += 1;
@@ -47,6 +50,6 @@ export class OvertimeBudget {
    */
   usableSlotsOf(origin: string, slots: number, nodeInFlight: number): number {
     if (nodeInFlight < BUSY_NODE_SHARE * this.#nodeSlots) return slots;
-    return Math.max(Math.min(slots, FEW_REQUESTS), slots - (this.#byOrigin.get(origin) ?? 0));
+    return Math.max(Math.min(slots, FEW_REQUESTS_MIN), slots - (this.#byOrigin.get(origin) ?? 0));
   }
 }

@@ -32,7 +32,7 @@ export type WaitListener = (wait: StoredWait) => void;
 export interface OutgoingRequest extends CallbackRequest {
   readonly destination?: Destination;
   /** Set if the timeout is automatic and longer than the default. The target's requests on other nodes share its budget. */
-  readonly overtime?: { readonly openElsewhere: number };
+  readonly overtime?: { countOpenElsewhere(): number };
 }
 
 export interface Sender {
@@ -255,7 +255,7 @@ export function createSender(options: SenderOptions): Sender & { readonly counts
       // A probe has no task, and needs only the status. A long page must not make a health check time out.
       successBytesMax: request.taskId === '' ? limits.responseBytesMax : limits.successBytesMax,
       mayStillSend: item.mayStillSend,
-      tryContinue: overtime && (() => tryContinue(item, overtime.openElsewhere)),
+      tryContinue: overtime && (() => tryContinue(item, overtime.countOpenElsewhere())),
       onTransition: options.onTransition,
       timestampMs: options.timestampMs,
       broken: options.broken ?? throwUncaught,

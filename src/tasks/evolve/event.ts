@@ -205,6 +205,8 @@ export interface ClaimHolder {
   readonly poll?: readonly string[];
 }
 interface Claim extends ClaimHolder {
+  /** The target's open claims on other nodes, which share its overtime budget. Since entry version 15. */
+  readonly openElsewhere?: number;
   readonly taskId: TaskId;
   readonly run: number;
   readonly attempt: number;

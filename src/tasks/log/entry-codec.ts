@@ -297,6 +297,7 @@ function compactClaim({ requires, events, by }: LogDecision): CompactClaim | nul
     isPolled: isPolled as true,
     poll: poll as readonly string[],
     waits: waits as readonly StoredWait[],
+    openElsewhere: claim.openElsewhere as number,
     shift: (shiftMs && shiftMs / 1_000) as number,
   };
   return { claimed };

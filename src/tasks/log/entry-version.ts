@@ -158,4 +158,6 @@ export const FEATURE_LEVELS = {
   otherClusterProblems: 14,
   /** `createTask` marks its timeout as automatic, and a recurring HTTP task stores an explicit default timeout. */
   automaticTimeouts: 15,
+  /** A claim tells its sender how many claims of the target other nodes hold. */
+  sharedOvertime: 15,
 } as const;

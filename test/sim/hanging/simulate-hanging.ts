@@ -38,8 +38,8 @@ export async function simulateHanging(seed: number): Promise<HangingReport> {
   const disruption = DISRUPTIONS[seed % DISRUPTIONS.length];
   const maxInFlight = random.pick([512, 4_096]);
   const cluster = new SendingCluster({ seed, voters: disruption === 'none' ? 1 : 3, maxInFlight });
-  // Small numbers have the tightest bound.
-  const count = 20 + random.below(random.pick([45, 281]));
+  // Small numbers have the tightest bound, and only large ones can exceed the open requests.
+  const count = seed % 4 === 0 ? 400 : 20 + random.below(random.pick([45, 281]));
   const routes = random.pick([1, 3, count]);
   await createHanging(cluster, random, count, routes);
   const healthy = await createHealthy(cluster, random);
