@@ -121,6 +121,16 @@ test('requests that have ended on the previous leader cut off no new ones', asyn
   assert.deepEqual(later.flat().map(secondsOpen), Array(40).fill(60));
 });
 
+test('the tasks that have not started are reported as blocked in every round', async () => {
+  const cluster = new SendingCluster();
+  const tasks = await createMany(cluster, 200);
+  for (const afterS of [15, 45, 75, 105]) {
+    await cluster.runUntil(DUE_S + afterS);
+    const unsent = tasks.filter((requests) => requests.length === 0).length;
+    assert.equal((await cluster.readHealth()).tasks.blocked, unsent, `after ${afterS} s`);
+  }
+});
+
 const HARD_LIMITS = [
   { name: 'an explicit timeout', fields: { timeout: '10m' }, openMax: 64 },
   { name: 'a set concurrency', operation: { type: 'set-target', target: HOST, concurrency: 64 }, openMax: 64 },

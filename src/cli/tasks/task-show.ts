@@ -261,11 +261,18 @@ function describeLatestFailure(runs: readonly ReceivedRun[]): string | null {
 }
 
 function describeDiagnosis(runs: readonly ReceivedRun[]): string | null {
-  const withDefaults = ({ task_version = 0, result, status = null, error = null }: ReceivedAttempt) => ({
+  const withDefaults = ({
+    task_version = 0,
+    result,
+    status = null,
+    error = null,
+    excerpt = null,
+  }: ReceivedAttempt) => ({
     task_version,
     result: result ?? '',
     status,
     error,
+    excerpt,
   });
   const diagnosis = diagnoseRuns(
     runs.map(({ run = 0, attempts = [] }) => ({ run, attempts: attempts.map(withDefaults) })),

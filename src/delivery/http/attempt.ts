@@ -6,7 +6,7 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import { InvariantBroken } from '../../base/invariant.ts';
 import type { CallbackRequest } from '../../rpc/callback-request.ts';
 import { DEFAULT_ATTEMPT_TIMEOUT_MS, RESULT_BYTES_MAX } from '../../tasks/limits.ts';
-import { formatRedirect } from '../../tasks/runs/attempt-errors.ts';
+import { formatRedirect, NO_OVERTIME_DETAIL } from '../../tasks/runs/attempt-errors.ts';
 import type { WorkerFailure } from '../../tasks/runs/outcome.ts';
 import type { CallbackErrorCode, CallbackOutcome, WithheldReason } from './callback.ts';
 import { classifyCallbackError, formatErrorDetail } from './callback-error.ts';
@@ -392,7 +392,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     }
     const { deadlineMs = Number.POSITIVE_INFINITY } = request;
     const timeoutMs = nowMs - this.#startedMs < deadlineMs ? this.#timeoutMs : deadlineMs;
-    const cause = this.#timeoutMs < request.timeoutMs ? ', and too many long requests were open to wait longer' : '';
+    const cause = this.#timeoutMs < request.timeoutMs ? `, and ${NO_OVERTIME_DETAIL}` : '';
     if (this.#state === 'waiting') {
       const connectMs = Math.min(this.#options.connectMsMax, timeoutMs);
       this.#fail('timedOut', 'connect_timeout', `no connection within ${connectMs} ms`);

@@ -19,7 +19,7 @@ export interface Slot {
   /** The same time by the monotonic clock. */
   readonly sinceMs: number;
   /** When its overtime may start, by the monotonic clock. Infinity unless it has a long automatic timeout. */
-  readonly overtimeAtMs: number;
+  overtimeAtMs: number;
 }
 
 export interface SlotRequest extends Pick<Slot, 'key' | 'nodeId' | 'dueAtMs'> {

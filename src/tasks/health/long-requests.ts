@@ -4,9 +4,9 @@ export type LongRequestCause = (typeof LONG_REQUEST_CAUSES)[number];
 
 export const LONG_REQUEST_ADVICE: Readonly<Record<LongRequestCause, string>> = {
   explicit_timeout:
-    'Long requests keep their slots because their timeout is explicit. Shorten it, or give their tasks a named limit.',
+    'Long requests keep their slots because their timeout is explicit, or was stored by 0.4.0. Shorten it, or give their tasks a named limit.',
   explicit_concurrency:
     "Long requests keep their slots until they end, and the target's concurrency is set. Raise it, or reset it with xcron target set URL --concurrency default.",
   slow_tasks:
-    'Long requests hold the slots for up to 30 seconds each. Fix or pause the tasks that hang, or give them a named limit.',
+    'Long requests hold the slots for up to 30 seconds each. Give their tasks a named limit, and fix or pause any that hang.',
 };

@@ -28,6 +28,9 @@ const ERROR_LABELS: Readonly<Record<string, string>> = {
 export const describeAttemptError = (error: string): string =>
   Object.hasOwn(ERROR_LABELS, error) ? (ERROR_LABELS[error] ?? error) : error;
 
+/** In the excerpt of a request that has timed out early, because it got no overtime. */
+export const NO_OVERTIME_DETAIL = 'too many long requests were open to wait longer';
+
 const REDIRECT_PREFIX = 'Redirects to ';
 
 /** The first line of the excerpt of a redirect. */

@@ -1,4 +1,5 @@
 import { isGatewayTimeout } from '../retries/outage.ts';
+import { NO_OVERTIME_DETAIL } from './attempt-errors.ts';
 
 /** The likely cause of an HTTP task's failures, and its remedy. The dashboard and `xcron task history` show it. */
 export interface Diagnosis {
@@ -17,6 +18,7 @@ interface DiagnosedAttempt {
   readonly result: string;
   readonly status: number | null;
   readonly error: string | null;
+  readonly excerpt?: string | null;
 }
 
 export interface DiagnosedRun {
@@ -30,6 +32,13 @@ const TIMEOUT: Advice = {
   cause: 'took longer than the task’s timeout',
   remedy:
     'The target may keep working, and each retry starts the work again. Raise the timeout above the time that the work takes, or let the target report when it is done (completion: report).',
+  options: '--timeout 10m',
+};
+
+const NO_OVERTIME: Advice = {
+  cause: 'was cut off after 30 seconds, because too many long requests were open',
+  remedy:
+    'Fix or pause any tasks that hang. If this task needs its time, give it an explicit timeout: its requests then keep their slots, and are not cut off early.',
   options: '--timeout 10m',
 };
 
@@ -65,8 +74,9 @@ const REDIRECT_STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]
 /** The errors of an entry in the attempt list that only records why xcron gave up on the run. */
 const GIVE_UP_ERRORS: ReadonlySet<string | null> = new Set(['target_down', 'given_up']);
 
-function adviseOn({ status, error }: DiagnosedAttempt): Advice | null {
-  if (error === 'headers_timeout' || error === 'total_timeout') return TIMEOUT;
+function adviseOn({ status, error, excerpt }: DiagnosedAttempt): Advice | null {
+  if (error === 'headers_timeout' || error === 'total_timeout')
+    return excerpt?.includes(NO_OVERTIME_DETAIL) ? NO_OVERTIME : TIMEOUT;
   if (status === null) return null;
   if (isGatewayTimeout(status)) return PROXY_TIMEOUT;
   if (status === 405) return WRONG_METHOD;
@@ -98,7 +108,7 @@ function findRepeatedWork(runs: readonly DiagnosedRun[], taskVersion: number): D
     const advice = attempts
       .filter((attempt) => attempt.task_version === taskVersion)
       .map(adviseOn)
-      .findLast((one) => one === TIMEOUT || one === PROXY_TIMEOUT);
+      .findLast((one) => one === TIMEOUT || one === NO_OVERTIME || one === PROXY_TIMEOUT);
     if (advice == null) continue;
     const cause = `succeeded only after an attempt ${advice.cause}, so its work was probably done twice`;
     return { ...advice, run, cause };

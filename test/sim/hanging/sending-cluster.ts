@@ -82,6 +82,10 @@ export class SendingCluster {
     assert.equal(result.outcome, 'done');
   }
 
+  async readHealth(): Promise<unknown> {
+    return (await this.#settle(this.#server?.inject('GET', '/v1/health') ?? Promise.resolve(null)))?.json;
+  }
+
   async crashLeader(): Promise<void> {
     const leader = await this.#findLeader();
     leader.kill();
