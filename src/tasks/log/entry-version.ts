@@ -160,4 +160,6 @@ export const FEATURE_LEVELS = {
   automaticTimeouts: 15,
   /** A claim tells its sender how many claims of the target other nodes hold. */
   sharedOvertime: 15,
+  /** The hour before the alert of a recurring task starts at its first failure, and continues across its runs. */
+  failingSchedules: 15,
 } as const;
