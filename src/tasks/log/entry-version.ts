@@ -162,4 +162,6 @@ export const FEATURE_LEVELS = {
   sharedOvertime: 15,
   /** The hour before the alert of a recurring task starts at its first failure, and continues across its runs. */
   failingSchedules: 15,
+  /** The ledger counts a superseded or replaced run as failed if it reached its target and failed. */
+  failedSupersededRuns: 15,
 } as const;
