@@ -141,6 +141,10 @@ export interface Execution {
   readonly isReplaced?: true;
   /** The run was cancelled after a claim that its holder did not return. Since entry version 11. */
   readonly mayBeSent?: true;
+  /** Who stopped the run, which means to cancel it without its task. Since entry version 15. */
+  readonly cancelledBy?: string;
+  /** Set if `overlap: replace` cancelled the run after a failed attempt. Since entry version 15. */
+  readonly countsAs?: 'failed' | 'missed';
   /** Present only while a backfill run is waiting to start. */
   readonly backfill?: BackfillPlan;
   /** The result of a succeeded run, as JSON text. Since entry version 10. */

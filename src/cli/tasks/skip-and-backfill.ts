@@ -32,6 +32,7 @@ export interface BackfillOptions extends ServerOptions {
   readonly from?: string;
   readonly to?: string;
   readonly again?: true;
+  readonly failed?: true;
   readonly dryRun?: true;
   readonly stop?: true;
 }
@@ -49,12 +50,13 @@ export async function backfillTask(id: string, options: BackfillOptions, context
   if (stop) return stopBackfill(path, client, context);
   let runs = 0;
   let ranAlready = 0;
+  let failed = 0;
   let unknown = 0;
   const formatSummary = (): string => `${runs} ${runs === 1 ? 'run' : 'runs'} ${dryRun ? 'would be ' : ''}requested`;
   for (let from = options.from ?? ''; from !== ''; ) {
-    const body = JSON.stringify({ from, to, again, dry_run: dryRun });
+    const body = JSON.stringify({ from, to, again, failed: options.failed, dry_run: dryRun });
     const request = { route: 'backfillTask', method: 'POST', path, body, expectedField: 'matched' } as const;
-    const { response } = await sendWithRetries(client, request, !again);
+    const { response } = await sendWithRetries(client, request, !again && !options.failed);
     if (!response.ok) {
       const exit = printFailure(terminal, response);
       if (runs > 0)
@@ -62,13 +64,16 @@ export async function backfillTask(id: string, options: BackfillOptions, context
       return exit;
     }
     runs += response.json.matched ?? 0;
-    ranAlready += response.json.ran_already ?? 0;
+    ranAlready += (response.json.ran_already ?? 0) - (response.json.failed ?? 0);
+    failed += response.json.failed ?? 0;
     unknown += response.json.unknown ?? 0;
     from = response.json.next_from ?? '';
   }
   terminal.out(
     `${formatSummary()}${ranAlready === 0 ? '' : `; ${ranAlready} had run already (--again runs them, too)`}`,
   );
+  if (failed > 0)
+    terminal.out(`${failed} left out that failed; the target may have done the work (--failed runs them, too)`);
   if (unknown > 0)
     terminal.err(
       `${unknown} skipped, because no record shows whether they have run. Check the target, then backfill the missing times with --again`,

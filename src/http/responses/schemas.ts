@@ -65,7 +65,15 @@ export const longRequestsSchema = Type.Optional(
   enumSchema(LONG_REQUEST_CAUSES, 'If a run waits behind long requests of its namespace: why they hold the slots.'),
 );
 
+const countsAs = Type.Optional(
+  enumSchema(
+    ['failed', 'missed'],
+    'Set if the next run ended the retries of this `skipped` or `cancelled` run: `failed` if it reached its target, or `missed` if it was replaced without reaching it.',
+  ),
+);
+
 const runSummaryFields = {
+  counts_as: countsAs,
   id: Type.String({ description: 'The id of the run, which the target receives as webhook-id.' }),
   state: enumSchema(EXECUTION_STATES),
   scheduled_at: timestampSchema('When the run was due.'),
@@ -331,6 +339,7 @@ export const executionSchema = closedObject({
   nominal_at: timestampSchema('The time that the schedule names, before a move to a workday and `jitter`.'),
   late: Type.Boolean({ description: 'Whether the run started more than a second after its due time.' }),
   state: enumSchema(EXECUTION_STATES),
+  counts_as: countsAs,
   failures: countSchema('How many attempts have failed.'),
   next_attempt_at: timestampOrNull('When the next attempt is due.'),
   deadline_at: timestampOrNull(
@@ -338,6 +347,9 @@ export const executionSchema = closedObject({
   ),
   created_at: timestampSchema('When the run was created.'),
   ended_at: timestampOrNull('When the run ended. Null while it is running or waiting for its next attempt.'),
+  cancelled_by: Type.Optional(
+    Type.String({ description: 'Who cancelled the run, if it was cancelled without its task.' }),
+  ),
   manual_retry: Type.Optional(
     closedObject(
       {

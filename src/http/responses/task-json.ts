@@ -14,6 +14,7 @@ import type { JobState } from '../../tasks/jobs/job-state.ts';
 import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
 import { maskUrl } from '../../tasks/retries/outage.ts';
 import { getJobDeadlineMs } from '../../tasks/runs/job.ts';
+import { classifyEndedRun } from '../../tasks/runs/superseded-runs.ts';
 import { type QueuedStatus, sumWaits, toWait } from '../../tasks/runs/waits.ts';
 import type { Callback, Task, TaskDefinition, TaskRecord } from '../../tasks/task.ts';
 import type { TaskSummary } from '../../tasks/task-summary.ts';
@@ -149,9 +150,11 @@ export function summarizeRun(run: Execution): NonNullable<JsonOf<typeof lastRunS
   const last = attempts.at(-1);
   // While an attempt is in flight, the summary shows the result of the previous attempt.
   const lastFinished = last?.result === 'open' ? attempts.at(-2) : last;
+  const countsAs = classifyEndedRun(run);
   return {
     id,
     state: publicState(state),
+    ...(countsAs === undefined ? {} : { counts_as: countsAs }),
     scheduled_at: toTimestamp(scheduledAtMs),
     ended_at: toTimestamp(endedAtMs),
     status: lastFinished?.status ?? null,
@@ -216,11 +219,13 @@ export function toExecutionJson(execution: Execution, queued: QueuedStatus | nul
     nominal_at: toTimestamp(nominalMsOf(execution)),
     late: execution.late,
     state: publicState(execution.state),
+    counts_as: classifyEndedRun(execution),
     failures: execution.failures,
     next_attempt_at: execution.state === 'running' ? null : toTimestamp(execution.nextAttemptAtMs),
     deadline_at: execution.state === 'running' ? toTimestamp(execution.nextAttemptAtMs) : null,
     created_at: toTimestamp(execution.createdAtMs),
     ended_at: toTimestamp(execution.endedAtMs),
+    cancelled_by: execution.cancelledBy,
     manual_retry:
       execution.revivedAtMs === undefined
         ? undefined

@@ -192,6 +192,8 @@ export interface DueTimesSkipped {
   readonly occurrences?: readonly OccurrenceSpan[];
   /** A change dropped pending runs: it `moved` them into the past, or `excluded` them. */
   readonly dropped?: 'moved' | 'excluded';
+  /** The superseded run reached its target and failed. Since entry version 15. */
+  readonly hasFailedRun?: true;
 }
 /** The node incarnation (one run of its process) that holds a claim. */
 export interface ClaimHolder {
@@ -377,6 +379,8 @@ export interface ExecutionsWithdrawn {
   readonly takenThroughMs: number | null;
   /** The misfire policy excluded the runs, so they end as skipped instead of cancelled. Since entry version 9. */
   readonly isSkipped?: true;
+  /** A client has cancelled just these runs, in whatever state. Since entry version 15. */
+  readonly isStopped?: true;
 }
 
 /** The cluster clock stepped: either it was wrong before, or it is wrong now. Since entry version 8. */

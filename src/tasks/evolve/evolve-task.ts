@@ -120,6 +120,7 @@ export function recordSkip(task: Task, skipped: DueTimesSkipped, by: string, atM
       ...(reason === undefined ? {} : { reason }),
       ...(dropped === undefined || first === undefined ? {} : { nominalMs: first.fromMs }),
       ...(dropped === 'excluded' ? { isExcluded: true } : {}),
+      ...(skipped.hasFailedRun || before?.hasFailedRun ? { hasFailedRun: true } : {}),
     });
     if (draft.records.length > TASK_HISTORY_RECORDS_MAX) draft.records.shift();
     if (nextAtMs === undefined) return;

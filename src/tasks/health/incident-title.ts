@@ -32,7 +32,7 @@ export function formatIncident(incident: ReportedIncident): string {
     case 'missed_deadline':
       return `Success deadline missed: ${describeTasks(incident)}`;
     case 'target_down':
-      return `Target down: ${name}${reason}`;
+      return incident.cause === 'timeout' ? `Target not responding in time: ${name}` : `Target down: ${name}${reason}`;
     case 'no_worker':
       return incident.heartbeats_stopped ? `No heartbeat from running jobs: ${name}` : `No worker connected: ${name}`;
     case 'failed_runs':

@@ -3,6 +3,7 @@ import { createSentCheck, type OccurrenceHistory } from '../ledger/ledger-histor
 import { BACKFILL_CONCURRENCY, BACKFILL_SPANS_MAX, BACKFILLED_SPANS_MAX } from '../limits.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import { wasWithdrawnUnsent } from '../runs/preclaim.ts';
+import { classifyEndedRun } from '../runs/superseded-runs.ts';
 import type { DueSpan, Task } from '../task.ts';
 import type { TaskSummary } from '../task-summary.ts';
 import type { SchedulePlanner } from './due-times.ts';
@@ -110,6 +111,8 @@ export interface BackfillRequest {
   /** The exclusive end of the range. */
   readonly toMs: number;
   readonly again: boolean;
+  /** Also selects the due times whose runs have all failed. */
+  readonly failed?: boolean;
 }
 
 export interface BackfillScan {
@@ -118,6 +121,8 @@ export interface BackfillScan {
   readonly count: number;
   /** The number of due times that were skipped because they have already run or will run anyway. */
   readonly ranAlready: number;
+  /** How many of `ranAlready` have failed. */
+  readonly failed: number;
   /** The number of due times that were skipped because no record shows whether they have run. */
   readonly unknown: number;
   /** Where the next scan continues. Null if the scan is complete. */
@@ -139,6 +144,7 @@ export const EMPTY_BACKFILL_SCAN: BackfillScan = {
   spans: [],
   count: 0,
   ranAlready: 0,
+  failed: 0,
   unknown: 0,
   nextFromMs: null,
   lastMs: null,
@@ -166,7 +172,7 @@ export function scanBackfillDueTimes(
 function scanRange(
   task: TaskSummary,
   newest: readonly Execution[],
-  { fromMs, toMs, again }: BackfillRequest,
+  { fromMs, toMs, again, failed: sendsFailed = false }: BackfillRequest,
   context: ScanContext,
   before: BackfillScan,
 ): BackfillScan {
@@ -175,18 +181,21 @@ function scanRange(
   const endMs = Math.min(toMs, nowMs + 1, task.state === 'scheduled' ? (task.nextAtMs ?? toMs) : toMs);
   // A change can move an occurrence into a range that was backfilled without it, so the ledger takes precedence.
   const taken = [...(task.backfills ?? []), ...(again || task.ledger !== undefined ? [] : (task.backfilled ?? []))];
-  const checkRun = again ? () => 'not_run' : createRunCheck(task, newest, context);
+  const checkRun = again ? () => 'not_run' : createRunCheck(task, newest, context, sendsFailed);
+  const checkIgnoringFailed = createRunCheck(task, newest, context, true);
   const spans = [...before.spans];
-  let { count, ranAlready, unknown, lastMs } = before;
+  let { count, ranAlready, failed, unknown, lastMs } = before;
   let atMs = planner.nextFireMs(task.definition.schedule, (before.nextFromMs ?? fromMs) - 1);
   for (; atMs !== null && atMs < endMs; atMs = planner.nextFireMs(task.definition.schedule, atMs)) {
     const dueAtMs = atMs;
     if (count + ranAlready + unknown >= limit)
-      return { spans, count, ranAlready, unknown, nextFromMs: dueAtMs, lastMs };
+      return { spans, count, ranAlready, failed, unknown, nextFromMs: dueAtMs, lastMs };
     const verdict = checkRun(dueAtMs);
-    if (verdict !== 'not_run' || taken.some(overlaps(dueAtMs))) {
+    const isTaken = taken.some(overlaps(dueAtMs));
+    if (verdict !== 'not_run' || isTaken) {
       if (verdict === 'unknown') unknown += 1;
       else ranAlready += 1;
+      if (verdict === 'ran' && !isTaken && checkIgnoringFailed(dueAtMs) === 'not_run') failed += 1;
       lastMs = null;
       continue;
     }
@@ -194,12 +203,12 @@ function scanRange(
     const extendsLastSpan = last !== undefined && last.throughMs === lastMs && !taken.some(overlaps(lastMs, dueAtMs));
     if (extendsLastSpan) spans[spans.length - 1] = { fromMs: last.fromMs, throughMs: dueAtMs };
     else if (spans.length === BACKFILL_SPANS_MAX)
-      return { spans, count, ranAlready, unknown, nextFromMs: dueAtMs, lastMs };
+      return { spans, count, ranAlready, failed, unknown, nextFromMs: dueAtMs, lastMs };
     else spans.push({ fromMs: dueAtMs, throughMs: dueAtMs });
     count += 1;
     lastMs = dueAtMs;
   }
-  return { spans, count, ranAlready, unknown, nextFromMs: null, lastMs };
+  return { spans, count, ranAlready, failed, unknown, nextFromMs: null, lastMs };
 }
 
 /** Returns a test for spans that share a time with this range. */
@@ -213,11 +222,15 @@ function createRunCheck(
   task: TaskSummary,
   newest: readonly Execution[],
   { planner, history }: ScanContext,
+  ignoresFailed: boolean,
 ): (dueAtMs: number) => 'ran' | 'not_run' | 'unknown' {
   const contiguous = takeContiguousRuns(newest);
   const claimed = contiguous.filter(({ trigger, attempts }) => trigger !== 'manual' && attempts.length > 0);
   // A run that was replaced by another had already started, so its target may have done the work.
-  const started = claimed.filter((execution) => !wasWithdrawnUnsent(execution) && !endedUndelivered(execution));
+  const started = claimed.filter(
+    (execution) =>
+      !wasWithdrawnUnsent(execution) && !endedUndelivered(execution) && !(ignoresFailed && countsAsFailed(execution)),
+  );
   // A run's id contains its due time, so a due time cannot be used twice either.
   const usedDueMs = new Set(started.map(({ scheduledAtMs }) => scheduledAtMs));
   const ran = new Set(started.map(nominalMsOf));
@@ -225,9 +238,10 @@ function createRunCheck(
   const isHistoryComplete = task.runCount === 0 || contiguous.at(-1)?.run === 1;
   const oldest = contiguous.findLast(({ trigger }) => trigger === 'schedule');
   const knownSinceMs = isHistoryComplete ? -Infinity : (oldest?.scheduledAtMs ?? Infinity);
-  const idle = findIdleSpans(task);
-  const wasSent = history === undefined ? () => null : createSentCheck(history);
-  const exactSpans = history?.spans.filter(({ isApproximate }) => isApproximate !== true) ?? [];
+  const idle = findIdleSpans(task, ignoresFailed);
+  const spans = history?.spans.filter(({ outcome }) => !ignoresFailed || outcome !== 'failed') ?? [];
+  const wasSent = history === undefined ? () => null : createSentCheck({ ...history, spans });
+  const exactSpans = spans.filter(({ isApproximate }) => isApproximate !== true);
   const isInExactSpan = createSentCheck({ sinceMs: 0, spans: exactSpans });
   // The schedule still sends these, possibly after the time that the current definition gives them.
   const pending = new Set(task.carried?.map(({ nominalMs }) => nominalMs));
@@ -252,8 +266,13 @@ function createRunCheck(
 }
 
 /** Whether the run ended undelivered, because its target was down until the next run was due or it expired. */
-const endedUndelivered = ({ state, attempts }: Execution): boolean =>
-  state === 'skipped' || (state === 'failed' && attempts.every(({ startedAtMs }) => startedAtMs === null));
+function endedUndelivered(execution: Execution): boolean {
+  const { state, attempts, countsAs } = execution;
+  if (state === 'failed') return attempts.every(({ startedAtMs }) => startedAtMs === null);
+  return countsAs === 'missed' || (state === 'skipped' && !countsAsFailed(execution));
+}
+
+const countsAsFailed = (execution: Execution): boolean => (classifyEndedRun(execution) ?? execution.state) === 'failed';
 
 /**
  * Returns the newest executions up to the first gap in the run numbers. Gaps occur because failed runs are retained
@@ -268,10 +287,11 @@ function takeContiguousRuns(newest: readonly Execution[]): readonly Execution[] 
  * Returns the periods in which the task did not run according to its history: before its creation, during pauses, and
  * skipped due times.
  */
-function findIdleSpans({ createdAtMs, records }: TaskSummary): readonly DueSpan[] {
+function findIdleSpans({ createdAtMs, records }: TaskSummary, ignoresFailed: boolean): readonly DueSpan[] {
   const idle: DueSpan[] = [{ fromMs: Number.NEGATIVE_INFINITY, throughMs: createdAtMs }];
   let pausedAtMs: number | null = null;
-  for (const { type, atMs, fromMs, throughMs } of records) {
+  for (const { type, atMs, fromMs, throughMs, hasFailedRun } of records) {
+    if (hasFailedRun && !ignoresFailed) continue;
     if (type === 'TaskPaused' || type === 'TaskPausedAsGone') pausedAtMs = atMs;
     if (type === 'TaskResumed' && pausedAtMs !== null) idle.push({ fromMs: pausedAtMs + 1, throughMs: atMs });
     if (fromMs !== undefined && throughMs !== undefined) idle.push({ fromMs, throughMs });

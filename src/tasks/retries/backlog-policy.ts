@@ -3,6 +3,7 @@ import { describeSkippedRun } from '../evolve/evolve-occurrences.ts';
 import type { Execution } from '../execution.ts';
 import { MISFIRE_AFTER_MS, OUTAGE_FAILS_RUN_AFTER_MS, OUTAGE_WAIT_MAX_MS } from '../limits.ts';
 import type { LogDecision } from '../log/entry.ts';
+import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import {
   describeSkipped,
   hasReachedMaxRuns,
@@ -14,6 +15,7 @@ import {
 import type { ClaimContext } from '../runs/claim.ts';
 import { decideExpiry } from '../runs/expiry.ts';
 import { startDeadlineAtMs } from '../runs/start-deadline.ts';
+import { hasFailedAtTarget } from '../runs/superseded-runs.ts';
 import { type ExpiryCause, failUnsentRun, type RunEndDecision } from '../runs/unsent-runs.ts';
 import type { Task } from '../task.ts';
 import { classifyTargetFailure, describeOutageWait } from './outage.ts';
@@ -204,7 +206,12 @@ function endSupersededRun(task: Task, execution: Execution, given: BacklogContex
   const { taskId, run, scheduledAtMs, attempts } = execution;
   const firstMs = firstMissedMs(task, scheduledAtMs, context.awaySinceMs);
   const nextMs = context.planner.nextFireMs(task.definition.schedule, scheduledAtMs) ?? scheduledAtMs;
-  const missed = createSkipEvent(task, scheduledAtMs, scheduledAtMs, context);
+  const hasFailedRun = (context.level ?? 0) >= FEATURE_LEVELS.failedSupersededRuns && hasFailedAtTarget(execution);
+  // A run that failed also gets the `target_down` record, because the hourly failure is counted from it.
+  const missed = {
+    ...createSkipEvent(task, scheduledAtMs, scheduledAtMs, context),
+    ...(hasFailedRun ? { hasFailedRun } : {}),
+  };
   if (hoursSince(firstMs, nextMs) > hoursSince(firstMs, scheduledAtMs))
     return failWaitingRun(task, execution, context, [missed]);
   const afterMs = task.lastScheduledAtMs ?? scheduledAtMs;

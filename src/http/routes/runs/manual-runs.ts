@@ -249,6 +249,12 @@ const backfillBody = closedObject({
         'Also run due times that have run already. A repeated request then runs them again. Required for a range before a change of the schedule.',
     }),
   ),
+  failed: Type.Optional(
+    Type.Boolean({
+      description:
+        'Also run due times whose runs have failed. Their target may have done the work. A repeated request runs those that have failed again.',
+    }),
+  ),
   limit: Type.Optional(
     Type.Integer({
       minimum: 1,
@@ -263,6 +269,9 @@ const backfillResponseSchema = closedObject({
   matched: countSchema('Number of due times that have not run yet.'),
   done: countSchema('Number of runs that were requested; 0 with `dry_run`.'),
   ran_already: countSchema('Number of due times that are skipped because they have already run.'),
+  failed: Type.Optional(
+    countSchema('How many of `ran_already` have failed. The option `failed` runs them. Absent if there are none.'),
+  ),
   unknown: Type.Optional(
     countSchema(
       'Number of due times that are skipped because no record shows whether they have run. `again` runs them. Absent if there are none.',
@@ -344,7 +353,7 @@ const createChangedScheduleError = (changedAtMs: number): ApiError =>
 type BackfillRange = BackfillRequest & { readonly limit: number };
 
 function parseBackfillRange(
-  { from, to, again = false, limit = BACKFILL_DUE_TIMES_MAX }: Static<typeof backfillBody>,
+  { from, to, again = false, failed = false, limit = BACKFILL_DUE_TIMES_MAX }: Static<typeof backfillBody>,
   task: TaskSummary,
   nowMs: number,
 ): Result<BackfillRange, ApiError> {
@@ -356,7 +365,7 @@ function parseBackfillRange(
   const fromMs = startOf(start, zone);
   const toMs = end === undefined ? nowMs : endOf(end, zone);
   if (toMs <= fromMs) return refused(fieldError('validation_failed', '/to', 'must be later than from'));
-  return ok({ fromMs, toMs, again, limit });
+  return ok({ fromMs, toMs, again, failed, limit });
 }
 
 /** Finds the due times to backfill. Scans in batches, so that a long range does not block other requests. */
@@ -377,12 +386,13 @@ async function scanDueTimes(
   return found;
 }
 
-const backfillResponse = ({ spans, count, ranAlready, unknown, nextFromMs }: BackfillScan, done: number) => ({
+const backfillResponse = ({ spans, count, ranAlready, failed, unknown, nextFromMs }: BackfillScan, done: number) => ({
   needsRecord: done > 0,
   ...jsonResponse(backfillResponseSchema, {
     matched: count,
     done,
     ran_already: ranAlready,
+    failed: failed === 0 ? undefined : failed,
     unknown: unknown === 0 ? undefined : unknown,
     first: toTimestamp(spans[0]?.fromMs ?? null),
     last: toTimestamp(spans.at(-1)?.throughMs ?? null),

@@ -5,7 +5,7 @@ import { FEATURE_LEVELS } from '../../log/entry-version.ts';
 import { recordClockJump } from '../../occurrences/clock-jumps.ts';
 import { pruneSentEarlySpans } from '../../occurrences/due-times.ts';
 import type { Task, TaskRecord } from '../../task.ts';
-import type { ClockCorrection, TaskReplanned } from '../event.ts';
+import type { ClockCorrection, DueTimesSkipped, TaskReplanned } from '../event.ts';
 import { correctExecutionTimes } from '../evolve-execution.ts';
 import {
   applyOccurrencePlan,
@@ -22,14 +22,16 @@ import { appendRecord, buildTaskHistory } from '../task-history.ts';
 
 /** Due times that are skipped, postponed, or planned again after a change of the clock or of a calendar. */
 export const dueTimeHandlers = {
-  DueTimesSkipped(state, event, { by, atMs, version }) {
+  DueTimesSkipped(state, given, { by, atMs, version }) {
+    const { hasFailedRun: _, ...unmarked } = given;
+    const event: DueTimesSkipped = version < FEATURE_LEVELS.failedSupersededRuns ? unmarked : given;
     const task = requireTask(state, event.taskId);
     const { occurrences = [], dropped, ...plain } = event;
     if (version < FEATURE_LEVELS.occurrences) {
       state.putTask(recordSkip(task, plain, by, atMs));
       return;
     }
-    const outcome = outcomeOfSkip(event, by);
+    const outcome = event.hasFailedRun ? 'failed' : outcomeOfSkip(event, by);
     const spans = occurrences.map((span) => ({ ...span, outcome }));
     // Runs that an edit skips are missed runs, unlike those that the client asked to skip.
     const author = event.reason === undefined ? by : 'schedule';

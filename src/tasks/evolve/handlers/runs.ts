@@ -5,9 +5,11 @@ import { openLedger, type StoredOutcome } from '../../ledger/ledger.ts';
 import { transitionTask } from '../../lifecycle.ts';
 import { FEATURE_LEVELS } from '../../log/entry-version.ts';
 import { clearKeyFailure, mustFailIfReplaced } from '../../notifications/failing-keys.ts';
+import { recordReplacedAttempt } from '../../notifications/failure-streak.ts';
 import { addBackfill } from '../../occurrences/backfill.ts';
 import { isFutureRun } from '../../runs/preclaim.ts';
 import { recordDequeue } from '../../runs/start-deadline.ts';
+import { classifyReplacedRun } from '../../runs/superseded-runs.ts';
 import type { Task } from '../../task.ts';
 import {
   beginExecution,
@@ -65,17 +67,19 @@ export const runHandlers = {
       else state.putExecution({ ...execution, isReplaced: true });
     }
   },
-  ExecutionsWithdrawn(state, { taskId, runs, takenThroughMs, isSkipped }, { by, atMs, version }) {
+  ExecutionsWithdrawn(state, { taskId, runs, takenThroughMs, isSkipped, isStopped }, { by, atMs, version }) {
     // A skip has its own event, and an update plans the run again.
     const isRecorded = !isSkipped && takenThroughMs === null;
     const outcome = !isRecorded ? null : by === 'schedule' ? 'replaced' : 'paused';
     const transition = isSkipped ? 'SKIP' : 'CANCEL';
     for (const run of runs) {
       const open = requireRun(state, taskId, run);
+      if (outcome === 'replaced') recordReplacedAttempt(state, open, atMs, version);
       // The leader has taken back the claim of a future run before it withdraws the run (`recallPreclaims`).
       const isDue = isRecorded && (open.isReplaced === true || !isFutureRun(open, atMs));
       const ended = isDue ? cancelExecution(open, atMs, version) : closeExecution(open, transition, null, atMs);
-      endRun(state, ended, atMs, version, ended.mayBeSent && outcome === 'paused' ? 'cancelled' : outcome);
+      if (outcome === 'replaced') endReplacedRun(state, ended, atMs, version);
+      else endRun(state, ended, atMs, version, ended.mayBeSent && outcome === 'paused' ? 'cancelled' : outcome);
     }
     if (isRecorded) return;
     const task = produce(requireTask(state, taskId), (draft) => {
@@ -105,6 +109,14 @@ const reopenRun = (task: Task, run: number): Task => ({
   records: buildTaskHistory(task),
   finishedAtMs: null,
 });
+
+/** A run that a new call has replaced (`isReplaced`) counts as skipped, whatever its attempts. */
+function endReplacedRun(state: EntityStore, execution: Execution, atMs: number, version: number): void {
+  const isClassified = version >= FEATURE_LEVELS.failedSupersededRuns && execution.isReplaced !== true;
+  const countsAs = isClassified ? classifyReplacedRun(execution) : undefined;
+  if (countsAs === undefined) endRun(state, execution, atMs, version, 'replaced');
+  else endRun(state, { ...execution, countsAs }, atMs, version, countsAs === 'failed' ? 'failed' : 'target_down');
+}
 
 /** Stores a run that has ended. `outcome` is null if the ledger gets the outcome from another event. */
 export function endRun(
