@@ -19,7 +19,7 @@ import type { LeaderService } from './service-runner.ts';
 interface StallMonitorOptions extends Pick<NodeContext, 'projection' | 'replica' | 'clock' | 'meta'> {
   readonly appendNotifications: NotificationAppender;
   readonly health: Pick<TargetHealthTracker, 'breakerOf'>;
-  /** When to check each task. The scheduler adds a task whenever one of its runs begins to wait for its target. */
+  /** When to check each task. The scheduler adds a task whenever one of its runs fails, is held or is replaced. */
   readonly checks: PositionTimers;
 }
 
@@ -64,11 +64,13 @@ export class StallMonitor implements LeaderService {
     const task = await projection.readTaskSummary(taskId);
     if (task === undefined || !mayAlertOnStall(task)) return null;
     const runs = await Promise.all(task.openRuns.map((run) => projection.readExecution(taskId, run)));
+    const lastFailedRun = task.failureStreak && (await projection.readExecution(taskId, task.failureStreak.lastRun));
     const stall = signal.aborted
       ? null
       : this.#findStall(
           task,
           runs.filter((run) => run !== undefined),
+          lastFailedRun,
         );
     if (stall === null) return null;
     if (stall.atMs > clock.nowMs()) return stall.atMs;
@@ -80,12 +82,13 @@ export class StallMonitor implements LeaderService {
     return kind === 'applied' ? null : clock.nowMs() + STALL_CHECK_DELAY_MS;
   }
 
-  #findStall(task: TaskSummary, openRuns: readonly Execution[]): Stall | null {
+  #findStall(task: TaskSummary, openRuns: readonly Execution[], lastFailedRun: Execution | undefined): Stall | null {
     const { health, meta } = this.#options;
     const breaker = health.breakerOf(task.definition);
     const { app, job } = destinationOf(task.definition);
     return findFirstStall(task, {
       openRuns,
+      lastFailedRun,
       outage: breaker?.state === 'down' ? breaker : null,
       resumedAtMs: jobsResumedAtMs(meta(), job?.app ?? app),
     });

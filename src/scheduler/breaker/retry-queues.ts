@@ -105,7 +105,7 @@ export class RetryQueues {
     const { taskId, run, nextAttemptAtMs, scheduledAtMs, attempts } = execution;
     const last = attempts.at(-1);
     if (!isAwaitingRetry(execution)) return false;
-    this.#scheduleStallCheck(task, nowMs);
+    this.scheduleStallCheck(task, nowMs);
     const use = health.track(task.definition, nowMs);
     if (use === undefined || last === undefined || nextAttemptAtMs === null) return false;
     const isExempt = isExemptFromRetryBudget(task, execution);
@@ -179,7 +179,7 @@ export class RetryQueues {
     this.#options.queues.put(key, { ...position, dueAtMs }, 'pinned');
     updateOldest(gate, execution?.scheduledAtMs ?? dueAtMs);
     this.#deadlines.set(position, untilMs);
-    this.#scheduleStallCheck(task, nowMs);
+    this.scheduleStallCheck(task, nowMs);
     if (breaker === null) this.#watched.delete(formatPositionKey(position));
     else this.#watch({ ...position, dueAtMs }, task, execution, breaker, Math.max(dueAtMs, sinceMs));
   }
@@ -329,7 +329,7 @@ export class RetryQueues {
     else this.#watched.delete(formatPositionKey(position));
   }
 
-  #scheduleStallCheck(task: Task, nowMs: number): void {
+  scheduleStallCheck(task: Task, nowMs: number): void {
     const ref = { taskId: task.taskId, run: null };
     if (mayAlertOnStall(task) && !this.stallChecks.has(ref)) this.stallChecks.set(ref, nowMs + STALL_CHECK_DELAY_MS);
   }

@@ -107,6 +107,8 @@ export type Precondition =
   | { readonly type: 'executions-open'; readonly taskId: TaskId; readonly runs: readonly number[] }
   /** The task is finished. If a version is given (since entry version 9), the task must still have it. */
   | { readonly type: 'task-finished'; readonly taskId: TaskId; readonly version?: number }
+  /** No success has ended the task's failure streak. Since entry version 15. */
+  | { readonly type: 'task-failing'; readonly taskId: TaskId }
   /** No failure notification was sent since the task's last success. Since entry version 8. */
   | { readonly type: 'failure-untold'; readonly taskId: TaskId }
   /** A failure notification was sent, and no run has succeeded since. Since entry version 9. */
@@ -192,6 +194,8 @@ function isSatisfied(precondition: Precondition, state: EntityStore): boolean {
       const execution = state.execution(precondition.taskId, precondition.run);
       return task !== undefined && execution !== undefined && !hasLostReplacement(task, execution);
     }
+    case 'task-failing':
+      return state.task(precondition.taskId)?.failureStreak !== undefined;
     case 'failure-untold':
       return state.task(precondition.taskId)?.failureTold !== true;
     case 'failure-told':

@@ -1,6 +1,6 @@
 import { destinationOf } from '../callbacks/destination.ts';
 import type { RunStalled } from '../evolve/event.ts';
-import { type Execution, formatScheduledExecutionId, hasOpenAttempt } from '../execution.ts';
+import { type Attempt, type Execution, formatScheduledExecutionId, hasOpenAttempt } from '../execution.ts';
 import { STALL_ALERT_AFTER_MS } from '../limits.ts';
 import type { LogDecision, Precondition } from '../log/entry.ts';
 import { nextPollAtMs } from '../occurrences/due-times.ts';
@@ -12,10 +12,13 @@ import type { TaskSummary } from '../task-summary.ts';
 /**
  * A run of a recurring task is stalled if it has been failing, or held by a circuit breaker, for an hour. It keeps
  * retrying, so an infrequent task would not alert until a day later. A success, an update and a resume restart the hour.
+ * The hour includes the failures of earlier runs (`failure-streak.ts`).
  */
 
 export interface StallFacts {
   readonly openRuns: readonly Execution[];
+  /** The last run of the task's failure streak. It may have ended. */
+  readonly lastFailedRun: Execution | undefined;
   /** The outage for which a circuit breaker holds the task's runs. */
   readonly outage: Pick<Outage, 'sinceMs' | 'reason'> | null;
   /** When the jobs of the task's app were last resumed. */
@@ -23,6 +26,7 @@ export interface StallFacts {
 }
 
 export interface Stall {
+  readonly sinceMs: number;
   /** When the run counts as stalled, if nothing changes until then. */
   readonly atMs: number;
   readonly run: EndedRun;
@@ -42,7 +46,26 @@ export function findFirstStall(task: TaskSummary, facts: StallFacts): Stall | nu
     ...facts.openRuns.map((execution) => findHeldRun(task, execution, fromMs, facts)),
     findHeldDueTime(task, fromMs, facts),
   ].filter((stall) => stall !== null);
-  return stalls.toSorted((a, b) => a.atMs - b.atMs)[0] ?? null;
+  const streakSinceMs = task.failureStreak?.sinceMs ?? Number.NEGATIVE_INFINITY;
+  const all =
+    streakSinceMs < task.updatedAtMs ? stalls : applyStreak(task, stalls, Math.max(fromMs, streakSinceMs), facts);
+  return all.toSorted((a, b) => a.atMs - b.atMs)[0] ?? null;
+}
+
+/** Once the streak is an hour old, a run stalls as soon as it fails or is held, even if it is then replaced. */
+function applyStreak(task: TaskSummary, stalls: Stall[], sinceMs: number, { lastFailedRun }: StallFacts): Stall[] {
+  const atMs = sinceMs + STALL_ALERT_AFTER_MS;
+  const last = lastFailedRun && findLastFailure(task, lastFailedRun);
+  if (lastFailedRun === undefined || last === undefined || (last.endedAtMs ?? 0) < atMs)
+    return stalls.map((stall) => ({ ...stall, atMs: Math.min(stall.atMs, Math.max(stall.sinceMs, atMs)) }));
+  const isFailing: Precondition = { type: 'task-failing', taskId: task.taskId };
+  const cause = last.result === 'failed' ? causeOfAttempt(last) : REPLACED_CAUSE;
+  return [createStall(task, lastFailedRun, sinceMs, isFailing, { attempt: last.number, ...cause })];
+}
+
+function findLastFailure({ definition }: TaskSummary, { state, attempts }: Execution): Attempt | undefined {
+  const isReplacedRequest = state === 'cancelled' && destinationOf(definition).kind === 'http';
+  return attempts.findLast(({ result }) => result === 'failed' || (isReplacedRequest && result === 'lost'));
 }
 
 function findFailingRun(task: TaskSummary, execution: Execution, fromMs: number): Stall | null {
@@ -58,8 +81,7 @@ function findFailingRun(task: TaskSummary, execution: Execution, fromMs: number)
   if (first === undefined || last === undefined) return null;
   const hasDroppedFailures = first === execution.attempts[0] && first.number > 1;
   const sinceMs = hasDroppedFailures ? startMs : (first.endedAtMs ?? startMs);
-  const { status, error, excerpt, errorType } = last;
-  return stallOfRun(task, execution, sinceMs, { status, error, excerpt, ...(errorType && { errorType }) });
+  return stallOfRun(task, execution, sinceMs, causeOfAttempt(last));
 }
 
 function findHeldRun(task: TaskSummary, execution: Execution, fromMs: number, { outage }: StallFacts): Stall | null {
@@ -79,6 +101,19 @@ function findHeldDueTime(task: TaskSummary, fromMs: number, { outage }: StallFac
 }
 
 type StallCause = Pick<RunStalled, 'status' | 'error' | 'excerpt' | 'errorType'>;
+
+const REPLACED_CAUSE: StallCause = {
+  status: null,
+  error: 'cancelled',
+  excerpt: 'the target had not responded when the next run was due',
+};
+
+const causeOfAttempt = ({ status, error, excerpt, errorType }: Attempt): StallCause => ({
+  status,
+  error,
+  excerpt,
+  ...(errorType && { errorType }),
+});
 
 const causeOfOutage = ({ sinceMs, reason }: NonNullable<StallFacts['outage']>): StallCause => ({
   status: null,
@@ -104,5 +139,5 @@ function createStall(
     events: [{ type: 'RunStalled', taskId, run: run.run, ...fields }],
     by: 'schedule',
   };
-  return { atMs: sinceMs + STALL_ALERT_AFTER_MS, run, decision };
+  return { sinceMs, atMs: sinceMs + STALL_ALERT_AFTER_MS, run, decision };
 }

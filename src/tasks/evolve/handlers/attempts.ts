@@ -4,6 +4,7 @@ import { returnCancelledClaim } from '../../jobs/cancelled-claims.ts';
 import { openLedger } from '../../ledger/ledger.ts';
 import { FEATURE_LEVELS } from '../../log/entry-version.ts';
 import { recordKeyFailure } from '../../notifications/failing-keys.ts';
+import { extendFailureStreak } from '../../notifications/failure-streak.ts';
 import { recordBackfilledSpan, removeBackfill } from '../../occurrences/backfill.ts';
 import type { AttemptLost, AttemptResult, AttemptWithheld, ExecutionSucceeded, WorkerField } from '../event.ts';
 import {
@@ -47,6 +48,7 @@ export const attemptHandlers = {
     const task = requireTask(state, event.taskId);
     const failing = recordKeyFailure(task, atMs, version);
     if (failing !== task) state.putTask(failing);
+    extendFailureStreak(state, event, atMs, version);
   },
   ExecutionFailed(state, event, { atMs, version }) {
     endRun(state, endAttempt(requireReportedRun(state, event, version), event, 'FAIL', atMs), atMs, version);

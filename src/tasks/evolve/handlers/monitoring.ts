@@ -24,9 +24,11 @@ export function markFailureNotified(state: EntityStore, taskId: TaskId): void {
   state.putTask({ ...requireTask(state, taskId), failureTold: true });
 }
 
+/** Also ends the failure streak, so that the next alert needs another hour of failures. */
 export function clearFailureNotified(state: EntityStore, taskId: TaskId, recoveryOwed: boolean): void {
   const task = requireTask(state, taskId);
-  if (task.failureTold === undefined && task.recoveryOwed === undefined) return;
-  const { failureTold: _, recoveryOwed: _owed, ...rest } = task;
-  state.putTask(recoveryOwed ? { ...rest, recoveryOwed } : rest);
+  const wasNotified = task.failureTold ?? task.recoveryOwed ?? false;
+  if (!wasNotified && task.failureStreak === undefined) return;
+  const { failureTold: _, recoveryOwed: _owed, failureStreak: _streak, ...rest } = task;
+  state.putTask(wasNotified && recoveryOwed ? { ...rest, recoveryOwed } : rest);
 }
