@@ -260,3 +260,30 @@ test('a backfill finds a pause beyond the retained runs, and needs --again acros
   assert.match((await backfill('2027-03-06T00:00:00Z', '--again')).out, /^5 runs would be requested/);
   assert.match((await backfill('2027-03-06T03:30:00Z')).out, /^0 runs would be requested; 1 had run already/);
 });
+
+test('replaced runs that failed are reported as failed, and only backfilled on request', async (t) => {
+  const { clock, target, client, put, cli, stopUntil } = await startReportingNode(t, '2027-03-01T00:00:30Z');
+  target.respond = ({ headers }) => (String(headers['xcron-scheduled-at']) < '2027-03-01T00:04' ? 500 : 204);
+  await put('sync', { schedule: '* * * * *', overlap: 'replace' });
+  await clock.advance('4m');
+  await stopUntil('2027-03-01T00:04:40Z');
+  const failing = await cli('report');
+  assert.equal(failing.code, 5);
+  assert.match(failing.out, /4 due · 1 succeeded · 3 failed · 0 skipped/);
+  const cancelled = await Array.fromAsync(client().allExecutions({ state: ['cancelled'] }));
+  assert.deepEqual(
+    cancelled.map(({ counts_as }) => counts_as),
+    ['failed', 'failed', 'failed'],
+  );
+
+  target.respond = () => 204;
+  const from = '2027-03-01T00:01:00Z';
+  const backfill = async (...args: readonly string[]) =>
+    (await cli('task', 'backfill', 'key:sync', '--from', from, ...args)).out;
+  assert.deepEqual(await client().backfill({ key: 'sync' }, { from }), { runs: 0, ran_already: 4, failed: 3 });
+  assert.match(await backfill(), /^0 runs requested; 1 had run already.*\n3 left out that failed/);
+  assert.match(await backfill('--failed'), /^3 runs requested/);
+  await clock.advance('10s');
+  assert.match((await cli('report')).out, /4 due · 4 succeeded/);
+  assert.match(await backfill('--failed'), /^0 runs requested; 4 had run already/);
+});

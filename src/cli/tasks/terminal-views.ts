@@ -21,8 +21,20 @@ export type FieldRow = readonly [label: string, value: Cells[number]];
 export const isWorkerTask = (task: ReceivedTask): boolean => parseWorkerTarget(task.callback?.url) !== null;
 
 /** Only a policy ends a run as `skipped`. A due time that a person skips has no run. */
-export const formatRunState = (state: ReceivedRun['state'], isPiped: boolean): string =>
-  state === 'skipped' && !isPiped ? 'missed' : (state ?? '');
+export function formatRunState(
+  { state, counts_as }: Pick<ReceivedRun, 'state' | 'counts_as'>,
+  isPiped: boolean,
+): string {
+  if (isPiped) return state ?? '';
+  return counts_as ?? (state === 'skipped' ? 'missed' : (state ?? ''));
+}
+
+/** Explains the failed runs that are not dead letters. */
+export function describeSupersededRuns(runs: readonly ReceivedRun[]): readonly string[] {
+  const numbers = runs.filter(({ counts_as }) => counts_as === 'failed').map(({ run }) => run);
+  if (numbers.length === 0) return [];
+  return [`Run${numbers.length > 1 ? 's' : ''} ${numbers.join(', ')} failed, not retried: the next run was due`];
+}
 
 /** Returns the HTTP status of the last run, or the error if there was no response. */
 export function formatLastResponse(task: ReceivedTask, isPiped: boolean): string {
@@ -58,7 +70,7 @@ export async function fetchMissedReasons(
   runs: readonly ReceivedRun[],
   client: ApiClient,
 ): Promise<readonly string[]> {
-  const missed = runs.filter(({ state }) => state === 'skipped');
+  const missed = runs.filter(({ state, counts_as }) => state === 'skipped' && counts_as !== 'failed');
   if (missed.length === 0) return [];
   const path = `/v1/missed${toQueryString({ task_id: id, limit: String(EXECUTION_PAGE_ITEMS_MAX) })}`;
   const response = await client.send({ route: 'listMissed', method: 'GET', path });

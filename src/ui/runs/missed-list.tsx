@@ -27,7 +27,7 @@ const FALLBACK_POLL_INTERVAL_MS = 15_000;
 
 const canBackfill = ({ task }: MissedRuns): boolean => task.state !== 'paused' && task.state !== 'cancelled';
 
-/** Lists the due times that never ran. A row stays listed after a backfill, but its due times do not run twice. */
+/** Lists the missed due times. A row stays listed after a backfill, but its due times do not run twice. */
 export function MissedList({ page: { client, events }, filter, cursors }: RunListProps) {
   const position = getPagePosition(runsUrl(filter, 'missed'), cursors);
   const { from, to, ...shared } = toSharedQuery(filter, Date.now());
@@ -67,6 +67,7 @@ export function MissedList({ page: { client, events }, filter, cursors }: RunLis
       <Panel
         title="Missed runs"
         icon={SkipForward}
+        note="The range of an outage can include runs that reached the target and failed"
         actions={renderBackfill(
           value?.items.filter(canBackfill) ?? [],
           isOnlyPage ? 'Backfill all' : 'Backfill this page',
@@ -78,7 +79,7 @@ export function MissedList({ page: { client, events }, filter, cursors }: RunLis
             empty={({ items }) =>
               items.length === 0 && (
                 <EmptyState title={isOnlyPage ? 'No missed runs' : 'No missed runs on this page'}>
-                  <p>Due times that never ran appear here, from the last 50 history records of each task.</p>
+                  <p>Missed due times appear here, from the last 50 history records of each task.</p>
                 </EmptyState>
               )
             }

@@ -44,12 +44,23 @@ export function validateBackfillRange({ from, to }: { readonly from: string; rea
 export const describeUnknownRuns = (count: number): string =>
   `${count} skipped, because no record shows whether they have run. Check the target, then run the missing times with "xcron task backfill --again".`;
 
-export function describeBackfill({ matched, ran_already, unknown = 0, next_from }: BackfillResponse): string {
+export const describeFailedRuns = (count: number): string =>
+  `${count} failed ${count === 1 ? 'run is' : 'runs are'} left out.`;
+
+export function describeBackfill({
+  matched,
+  ran_already,
+  failed = 0,
+  unknown = 0,
+  next_from,
+}: BackfillResponse): string {
   const runs =
     matched + unknown === 0
       ? 'No due times in this range are left to run'
       : `${matched} ${matched === 1 ? 'run' : 'runs'}`;
-  const others = ran_already === 0 ? '' : `; ${ran_already} ${ran_already === 1 ? 'has' : 'have'} run already`;
+  const ran = ran_already - failed;
+  const others = ran === 0 ? '' : `; ${ran} ${ran === 1 ? 'has' : 'have'} run already`;
+  const leftOut = failed === 0 ? '' : ` ${describeFailedRuns(failed)}`;
   const skipped = unknown === 0 ? '' : ` ${describeUnknownRuns(unknown)}`;
-  return `${runs}${others}.${skipped}${next_from === null ? '' : ' The range contains more due times: backfill the rest afterwards.'}`;
+  return `${runs}${others}.${leftOut}${skipped}${next_from === null ? '' : ' The range contains more due times: backfill the rest afterwards.'}`;
 }

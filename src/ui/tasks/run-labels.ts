@@ -53,7 +53,7 @@ export const withoutStatus = <Run extends LastRun>(run: Run): Run => ({
   error: run.error ?? ((run.status ?? 0) >= 300 ? 'job_failed' : null),
 });
 
-const nameState = ({ state }: LastRun): string => (state === 'skipped' ? 'missed' : state);
+const nameState = ({ state, counts_as }: LastRun): string => counts_as ?? (state === 'skipped' ? 'missed' : state);
 
 /** Returns the last response status, or the reason why there was no response. */
 const describeReason = ({ status, error }: Pick<LastRun, 'status' | 'error'>): string | null =>

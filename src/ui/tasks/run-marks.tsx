@@ -11,13 +11,13 @@ const listRecentRuns = (task: TaskWithRuns): readonly RecentRun[] =>
 export function RunMarks({ task }: { readonly task: TaskWithRuns }) {
   const runs = listRecentRuns(task);
   if (runs.length === 0) return null;
-  const failed = runs.filter(({ state }) => state === 'failed' || state === 'unknown').length;
+  const failed = runs.filter(countsAsFailed).length;
   return (
     <span class="run-marks" role="img" aria-label={`Last runs: ${failed} of ${runs.length} failed`}>
       {runs.toReversed().map((run) => (
         <span
           key={run.run}
-          class={`run-mark run-${run.state}`}
+          class={`run-mark run-${run.counts_as === 'failed' ? 'failed' : run.state}`}
           title={`Run ${run.run}, ${formatDateTimeWithZone(Date.parse(run.scheduled_at))}: ${formatRunState(run)}`}
         />
       ))}
@@ -42,5 +42,8 @@ export function NewestRun({ task, ...blockers }: RunBlockers & { readonly task: 
   );
 }
 
-const hasFailed = ({ state, status, error }: RecentRun): boolean =>
-  state === 'failed' || state === 'unknown' || (state === 'waiting' && (status !== null || error !== null));
+const countsAsFailed = ({ state, counts_as }: RecentRun): boolean =>
+  (counts_as ?? state) === 'failed' || state === 'unknown';
+
+const hasFailed = (run: RecentRun): boolean =>
+  countsAsFailed(run) || (run.state === 'waiting' && (run.status !== null || run.error !== null));
