@@ -230,6 +230,7 @@ export async function showHistory(
   else printLines(terminal, formatHistoryTable(runs, hasWorker, terminal.width));
   const printNote = (line: string): void => terminal.err(escapeControlCharacters(line));
   runs.flatMap(describeRunDelays).forEach(printNote);
+  for (const { run, cancelled_by } of runs) if (cancelled_by) printNote(`Run ${run} was cancelled by ${cancelled_by}`);
   if (!isPiped) runs.flatMap(describeFailedWorkers).forEach(printNote);
   if (task.ok && task.json.queued) printNote(`The next run is queued ${describeQueued(task.json.queued)}`);
   if (task.ok && !isPiped) for (const line of await fetchMissedReasons(task.json, runs, client)) printNote(line);

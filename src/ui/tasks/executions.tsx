@@ -30,6 +30,11 @@ export function NextAttempt({ execution, isPaused, isJob }: NextAttemptProps) {
           Next attempt <Timestamp at={next_attempt_at} format={createNextAttemptFormatter(last)} />
         </p>
       )}
+      {execution.cancelled_by == null ? null : (
+        <p class="small">
+          Cancelled by <bdi>{execution.cancelled_by}</bdi>
+        </p>
+      )}
       {deadline_at == null || isJob ? null : (
         <p class="small quiet">
           Next attempt unless the target reports first: <Timestamp at={deadline_at} />

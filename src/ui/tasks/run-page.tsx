@@ -11,6 +11,7 @@ import { SchedulingPausedAlert, useSchedulingPaused } from '../cluster/schedulin
 import { ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
 import { CopyButton } from '../components/copy-button.tsx';
+import { Dialog } from '../components/dialog.tsx';
 import { escapeBidiOverrides, formatTaskLabel, isolateBidi } from '../components/names.ts';
 import { PageHeader } from '../components/page-header.tsx';
 import { Panel } from '../components/panel.tsx';
@@ -154,11 +155,13 @@ interface RunActionsProps {
 function RunActions({ client, execution, onDone }: RunActionsProps) {
   const { task_id, run, state } = execution;
   const [isDiscarding, setDiscarding] = useState(false);
+  const [isStopping, setStopping] = useState(false);
   const [busy, setBusy] = useState(false);
   const [problem, setProblem] = useState<RequestProblem | null>(null);
   const isEditor = useHasRole('editor');
-  const act = async (action: 'retry' | 'discard'): Promise<void> => {
+  const act = async (action: 'retry' | 'discard' | 'cancel'): Promise<void> => {
     setDiscarding(false);
+    setStopping(false);
     setBusy(true);
     const result = await client.send('POST', `v1/tasks/${task_id}/executions/${run}/${action}`);
     setProblem(result.ok ? null : result.problem);
@@ -179,12 +182,28 @@ function RunActions({ client, execution, onDone }: RunActionsProps) {
             Discard
           </Button>
         ) : null}
+        {isEditor && execution.ended_at === null ? (
+          <Button disabled={busy} onClick={() => setStopping(true)}>
+            Stop run
+          </Button>
+        ) : null}
         <CopyButton text={new URL(runUrl(task_id, run), location.href).href} subject="the link" showsSubject />
         <a class="button" href={inspectorUrl('run', `${task_id}/${run}`)}>
           Inspect
         </a>
       </div>
       <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />
+      {isStopping ? (
+        <Dialog title={`Stop run ${run}?`} onClose={() => setStopping(false)}>
+          <p>The run is cancelled and not retried. Work that it has done is not undone. Later runs start as usual.</p>
+          <div class="buttons">
+            <Button onClick={() => setStopping(false)}>Keep it</Button>
+            <Button kind="danger" onClick={() => void act('cancel')}>
+              Stop run
+            </Button>
+          </div>
+        </Dialog>
+      ) : null}
       {isDiscarding ? (
         <DiscardDialog onConfirm={() => void act('discard')} onClose={() => setDiscarding(false)} />
       ) : null}
