@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '../base/clock.ts';
 import type { NodeContext } from '../replication/node-context.ts';
-import type { ProposeOutcome } from '../replication/proposal-queue.ts';
+import { type ProposeOutcome, proposeAsync } from '../replication/proposal-queue.ts';
 import type { LeaderClient } from '../rpc/leader-rpc.ts';
 import type { AttemptReport } from '../rpc/messages.ts';
 import { type Execution, hasOpenAttempt } from '../tasks/execution.ts';
@@ -8,6 +8,7 @@ import { findCancelledClaim, isCancelledKeyedJob } from '../tasks/jobs/cancelled
 import { buildRunEntityRefs } from '../tasks/log/entry.ts';
 import { progressThrottleMs } from '../tasks/runs/job.ts';
 import { findLeasedAttempt, isLeaseReport } from '../tasks/runs/lease.ts';
+import { isStoppedHandler } from '../tasks/runs/stopped-handlers.ts';
 import { RECORDED_WAIT_MIN_MS, totalWaitMs, type WithheldCause } from '../tasks/runs/waits.ts';
 import type { Task, TaskId } from '../tasks/task.ts';
 import type { TaskSummary } from '../tasks/task-summary.ts';
@@ -226,6 +227,8 @@ export class ResultHandler {
     const { projection, replica, decideResult } = this.#options;
     const refs = buildRunEntityRefs(report.taskId, report.run);
     if (projection.findMissing(refs).length > 0) return this.#loadAndDecide(report);
+    const hasReturned = report.outcome.kind === 'result' || isClaimReturn(report.outcome);
+    if (hasReturned && isStoppedHandler(projection.entities.meta(), report)) return this.#recordHandlerReturn(report);
     return new Promise((resolve) => {
       const found = this.#findAndRelease(report);
       if (found === null || this.#deferProgress(report, found.task, found.execution)) return resolve(true);
@@ -245,6 +248,12 @@ export class ResultHandler {
       };
       for (const decision of decisions) replica.propose(decision, settle);
     });
+  }
+
+  async #recordHandlerReturn({ taskId, run, attempt }: AttemptReport): Promise<boolean> {
+    const event = { type: 'StoppedHandlerReturned', taskId, run, attempt } as const;
+    const { kind } = await proposeAsync(this.#options.replica, { requires: [], events: [event], by: 'job' });
+    return kind === 'applied';
   }
 
   /** Deferred progress is not written yet, so it does not need the payload. */

@@ -149,9 +149,11 @@ function applyPolicies(due: DueRun, view: AdmissionView, context: EvaluationCont
   const { task, execution, app } = due;
   if (execution !== undefined && isReportOverdue(execution, context.nowMs)) return { kind: 'report-overdue' };
   const misfireContext = toMisfireContext(due, context);
+  const hasStoppedHandler =
+    task.definition.overlap === 'skip' && view.running.findBlockingHandler(task, null) !== undefined;
   const skipped =
     execution === undefined
-      ? decideSkipDueTimes(task, misfireContext)
+      ? decideSkipDueTimes(task, misfireContext, hasStoppedHandler)
       : decideSkipMissedRun(task, execution, misfireContext);
   if (skipped !== null) return { kind: 'decide', decision: skipped };
   // Members below this feature level cannot postpone a run until the end of a calendar's excluded days.

@@ -47,6 +47,7 @@ export const EVENT_REACH: ReachByType = {
   AttemptWithheld: 'task',
   JobAwaited: 'task',
   CancelledClaimReturned: 'task',
+  StoppedHandlerReturned: 'task',
 
   ClockJumped: 'all',
   TasksLookedThrough: 'all',

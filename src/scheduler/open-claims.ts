@@ -1,8 +1,10 @@
 import type { RunRef } from '../store/state/positions.ts';
+import type { StoppedHandler } from '../tasks/entities.ts';
 import type { ClaimHolder } from '../tasks/evolve/event.ts';
 import type { Execution } from '../tasks/execution.ts';
 import { mayUseOvertime } from '../tasks/runs/attempt-timeout.ts';
 import { isPreclaimed } from '../tasks/runs/preclaim.ts';
+import { getRemainingWaitMs } from '../tasks/runs/stopped-handlers.ts';
 import type { TaskId } from '../tasks/task.ts';
 import type { TaskSummary } from '../tasks/task-summary.ts';
 import type { RateLimitOwnerTracker } from './limits/rate-limiter.ts';
@@ -85,6 +87,14 @@ export class OpenClaims {
       const overtimeInMs = mayUseOvertime(definition, execution) ? OVERTIME_CLAIM_AGE_MS - ageMs : undefined;
       limiter.acquire(key, holder, { taskId, run, dueAtMs, isPreclaim, overtimeInMs });
     }
+  }
+
+  /** Counts a handler whose run was stopped before this node became the leader. */
+  adoptStopped(task: TaskSummary, handler: StoppedHandler): void {
+    const { term, router, running } = this.#parts;
+    const waitMs = getRemainingWaitMs(handler, this.#context.clock.nowMs());
+    if (term.phase !== 'stopped' && waitMs > 0)
+      running.adoptStopped(task, handler, router.slotKey(task.definition, 'first_attempt'), waitMs);
   }
 
   /** Frees the slot of an attempt whose request has ended or was never sent. */

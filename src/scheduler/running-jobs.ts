@@ -47,6 +47,8 @@ interface RunningJob {
 
 interface Stopping {
   readonly key: NamespacedKey | null;
+  /** Whether a client has stopped the run. */
+  readonly isStopped: boolean;
   waiting: QueuedRef | null;
 }
 
@@ -56,8 +58,9 @@ interface Stopping {
  *
  * A cancellation, a replacement or a deadline ends an attempt before its handler. The job then keeps the slot of its
  * named limit, and both its retry and the next run of its key wait (Q11, J5). That lasts for at most one lease. Only the
- * leader's memory has this, so an election ends the wait. Nothing waits for an expired lease, an endpoint, a worker
- * that does not poll, or a `node:http` listener that returns no promise, such as an Express app.
+ * leader's memory has this, so an election ends the wait, unless a client has stopped the run (stopped-handlers.ts).
+ * Nothing waits for an expired lease, an endpoint, a worker that does not poll, or a `node:http` listener that returns
+ * no promise, such as an Express app.
  */
 export class RunningJobs {
   readonly #options: RunningJobsOptions;
@@ -81,6 +84,13 @@ export class RunningJobs {
     shares.onStarted(share, queue.lane === 'failing', queue.kind === 'retry', weight);
     this.#byTask.set(taskId, [...this.#jobsOf(taskId), job]);
     return job;
+  }
+
+  /** Waits for the handler of a run that was stopped under an earlier leader. */
+  adoptStopped(task: TaskSummary, { run, attempt }: AttemptRef, queue: TargetQueueKey, waitMs: number): void {
+    if (this.#jobsOf(task.taskId).some((job) => job.run === run)) return;
+    const job = this.add(task, run, queue, attempt);
+    if (job !== undefined) this.#markStopping(job, getNamespacedKey(task.definition), true, waitMs);
   }
 
   remove(job: RunningJob | undefined): void {
@@ -109,6 +119,9 @@ export class RunningJobs {
         return;
       case 'ExecutionsWithdrawn':
         for (const run of event.runs) this.#end(event.taskId, run, true);
+        return;
+      case 'StoppedHandlerReturned':
+        this.onReturned(event);
         return;
       case 'AttemptFailed':
       case 'ExecutionFailed':
@@ -147,7 +160,10 @@ export class RunningJobs {
   findBlockingHandler({ taskId, definition }: Task, run: number | null): Stopping | undefined {
     if (this.#timeouts.first === undefined) return undefined;
     const isSerial = definition.overlap === 'queue';
-    const own = this.#jobsOf(taskId).find((job) => job.stopping !== null && (isSerial || job.run === run));
+    const isBlocking = (job: RunningJob): boolean =>
+      job.stopping !== null &&
+      (isSerial || job.run === run || (definition.overlap === 'skip' && job.stopping.isStopped));
+    const own = this.#jobsOf(taskId).find(isBlocking);
     return own?.stopping ?? (isSerial ? this.#stoppingByKey.get(getNamespacedKey(definition)) : undefined);
   }
 
@@ -178,19 +194,25 @@ export class RunningJobs {
   }
 
   #awaitHandler(job: RunningJob): void {
-    const { projection, clock, limits } = this.#options;
+    const { projection } = this.#options;
     const task = projection.entities.task(job.taskId);
-    const attempt = projection.entities.execution(job.taskId, job.run)?.attempts.at(-1);
+    const execution = projection.entities.execution(job.taskId, job.run);
+    const attempt = execution?.attempts.at(-1);
     // A later decision of the same entry may have deleted them.
     if (task === undefined || attempt === undefined) {
       this.remove(job);
       return;
     }
-    const key = getNamespacedKey(task.definition);
-    job.stopping = { key, waiting: null };
+    const isStopped = execution?.cancelledBy !== undefined;
+    this.#markStopping(job, getNamespacedKey(task.definition), isStopped, getLeaseMs(attempt));
+  }
+
+  #markStopping(job: RunningJob, key: NamespacedKey | null, isStopped: boolean, waitMs: number): void {
+    const { clock, limits } = this.#options;
+    job.stopping = { key, isStopped, waiting: null };
     limits.countJob(job.queue.limit, 1);
     if (key !== null) this.#stoppingByKey.set(key, job.stopping);
-    this.#timeouts.push([clock.monotonicMs() + getLeaseMs(attempt), job]);
+    this.#timeouts.push([clock.monotonicMs() + waitMs, job]);
   }
 
   #uncount(job: RunningJob): void {

@@ -67,6 +67,16 @@ export interface StateMeta extends ClusterSettings {
   readonly tzdata?: string;
   /** The runs of the tasks up to this id are stored in compact form (run-conversion.ts). Since entry version 10. */
   readonly runsConvertedThrough?: TaskId;
+  /** Oldest first (stopped-handlers.ts). Absent if there are none. Since entry version 15. */
+  readonly stoppedHandlers?: readonly StoppedHandler[];
+}
+
+export interface StoppedHandler {
+  readonly taskId: TaskId;
+  readonly run: number;
+  readonly attempt: number;
+  readonly stoppedAtMs: number;
+  readonly leaseMs: number;
 }
 
 export interface RecordedOutage extends Outage {

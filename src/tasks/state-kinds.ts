@@ -34,7 +34,12 @@ const SPECS = {
       'finished_jobs',
     ],
   },
-  runs: { label: 'runs', isExported: false, tables: ['executions', 'execution_parts', 'execution_times', 'failing'] },
+  runs: {
+    label: 'runs',
+    isExported: false,
+    tables: ['executions', 'execution_parts', 'execution_times', 'failing'],
+    fields: ['stoppedHandlers'],
+  },
   calendars: { label: 'calendars', isExported: true, fields: ['calendars', 'calendarsChanged'] },
   limits: { label: 'limits', isExported: true, fields: ['limits'] },
   targets: { label: 'target settings', isExported: true, fields: ['targets', 'healthChecks'] },

@@ -139,8 +139,9 @@ export const TASK_ERRORS: Readonly<Record<TaskErrorCode, ErrorCatalogueEntry>> =
     number: 1007,
     status: 409,
     title: 'The task has finished',
-    meaning: 'The task is completed or cancelled, so it can no longer be changed.',
-    remedy: 'Create a new task.',
+    meaning:
+      'The task is completed or cancelled, so it can no longer be changed, or the run to cancel has already ended.',
+    remedy: 'Create a new task if this one has finished. A run that has ended needs no action.',
   },
   task_busy: {
     number: 1007,

@@ -19,7 +19,7 @@ const REQUEST_COMPLETED = refusedOutcome(createRefusal('request_completed', REQU
 
 /** Whether runs that were claimed before this command must no longer be sent. */
 export const invalidatesClaims = ({ type }: Command): boolean =>
-  ['PauseTask', 'UpdateTask', 'PutTask', 'EnqueueJob', 'CancelTask', 'SkipRun'].includes(type);
+  ['PauseTask', 'UpdateTask', 'PutTask', 'EnqueueJob', 'CancelTask', 'CancelRun', 'SkipRun'].includes(type);
 
 /** Resolves to null if no result is stored under the command id. */
 export async function replayCommand(leader: Leader, submission: Submission): Promise<SubmitOutcome | null> {

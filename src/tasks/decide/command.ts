@@ -200,6 +200,12 @@ export interface DiscardRun extends TaskCommandBase {
   readonly run: number;
 }
 
+/** Cancels one unfinished run. The task keeps its schedule. Since entry version 15. */
+export interface CancelRun extends TaskCommandBase {
+  readonly type: 'CancelRun';
+  readonly run: number;
+}
+
 /** Immediately sends all runs of the task that are waiting for their next attempt or for their target. */
 export interface RetryWaitingRuns extends TaskCommandBase {
   readonly type: 'RetryWaiting';
@@ -210,6 +216,7 @@ export type ManualRunCommand =
   | RunTask
   | RetryRun
   | DiscardRun
+  | CancelRun
   | RetryWaitingRuns
   | SkipRun
   | BackfillTask
@@ -219,6 +226,7 @@ export type Command = CreateTask | PutTask | EnqueueJob | ChangeCommand;
 
 export type RefusalCode =
   | 'task_not_found'
+  | 'execution_not_found'
   | 'version_mismatch'
   | 'task_paused'
   | 'task_not_paused'

@@ -42,6 +42,7 @@ import { listOverdueOccurrences, splitOverdue } from '../occurrences/schedule-ch
 import { hasLostReplacement } from '../runs/lost-replacement.ts';
 import { becameDueWhilePaused, isFutureRun, mayBePreclaimed } from '../runs/preclaim.ts';
 import type { DueSpan, Task, TaskDefinition, TaskId, TaskState } from '../task.ts';
+import { decideCancelRun } from './cancel-run.ts';
 import {
   type ChangeCommand,
   type CreateTask,
@@ -181,6 +182,7 @@ export function decideChange(
   if (outOfScope !== null) return refused(outOfScope);
   const conditionFailure = checkConditions(command.version, task);
   if (conditionFailure !== null) return refused(conditionFailure);
+  if (command.type === 'CancelRun') return decideCancelRun(command, task, open[0], context);
   if (command.type === 'DiscardRun') {
     const decided = decideDiscard(command, open[0]);
     return decided.ok ? ok({ ...decided.value, by: context.by }) : decided;

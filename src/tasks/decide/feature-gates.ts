@@ -27,6 +27,7 @@ export function applyFeatureGates(level: number, command: Command): Result<Comma
   }
   if ((command.type === 'DiscardRun' || command.type === 'EnqueueJob') && level < FEATURE_LEVELS.jobs)
     return COMMAND_REFUSED;
+  if (command.type === 'CancelRun' && level < FEATURE_LEVELS.stoppedRuns) return COMMAND_REFUSED;
   if (level < FEATURE_LEVELS.duplicates && dropsDuplicates(command)) {
     const message =
       'a member of the cluster still runs a version that cannot drop duplicate jobs: finish the upgrade first';

@@ -19,6 +19,7 @@ import { isFutureRun } from '../runs/preclaim.ts';
 import type { Task } from '../task.ts';
 import {
   type BackfillTask,
+  type CancelRun,
   type ChangeCommand,
   createRefusal,
   type DiscardRun,
@@ -54,6 +55,7 @@ const MANUAL_COMMAND_TYPES: Readonly<Record<ManualRunCommand['type'], true>> = {
   RunTask: true,
   RetryRun: true,
   DiscardRun: true,
+  CancelRun: true,
   RetryWaiting: true,
   SkipRun: true,
   BackfillTask: true,
@@ -79,7 +81,7 @@ export function decideDiscard({ taskId, run }: DiscardRun, execution: Execution 
 }
 
 export function decideManualRun(
-  command: Exclude<ManualRunCommand, DiscardRun>,
+  command: Exclude<ManualRunCommand, DiscardRun | CancelRun>,
   task: Task,
   open: readonly Execution[],
   context: ManualRunContext,

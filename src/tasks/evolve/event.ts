@@ -347,6 +347,10 @@ export interface AttemptLost extends AttemptRef {
   readonly type: 'AttemptLost';
   readonly nextAttemptAtMs: number;
 }
+/** The worker of a stopped run no longer runs it (stopped-handlers.ts). Since entry version 15. */
+export interface StoppedHandlerReturned extends AttemptRef {
+  readonly type: 'StoppedHandlerReturned';
+}
 /** The attempt that a cancellation ended had not started (cancelled-claims.ts). Since entry version 11. */
 export interface CancelledClaimReturned {
   readonly type: 'CancelledClaimReturned';
@@ -559,6 +563,7 @@ export type TaskEvent =
   | AttemptLost
   | AttemptWithheld
   | CancelledClaimReturned
+  | StoppedHandlerReturned
   | ExecutionsWithdrawn
   | ClockJumped
   | TaskReplanned

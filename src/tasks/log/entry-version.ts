@@ -164,4 +164,6 @@ export const FEATURE_LEVELS = {
   failingSchedules: 15,
   /** The ledger counts a superseded or replaced run as failed if it reached its target and failed. */
   failedSupersededRuns: 15,
+  /** A client can cancel one run of a task. */
+  stoppedRuns: 15,
 } as const;

@@ -279,7 +279,8 @@ export function collectEntityRefs(content: EntryContent): readonly EntityRef[] {
       if (event.type === 'SuccessExpected' && event.keepsDueThroughMs !== undefined)
         refs.push({ kind: 'key', key: encodeDeadlineRowKey(event.taskId) });
       if (event.type === 'TaskCancelled') refs.push({ kind: 'open-executions', taskId: event.taskId });
-      if (event.type === 'CancelledClaimReturned') refs.push(...buildRunEntityRefs(event.taskId, event.run));
+      if (event.type === 'CancelledClaimReturned' || event.type === 'StoppedHandlerReturned')
+        refs.push(...buildRunEntityRefs(event.taskId, event.run));
     }
   }
   return refs;

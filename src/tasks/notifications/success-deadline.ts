@@ -270,7 +270,8 @@ export function checkSuccessDeadline(
   // The runs that one change dropped share a deadline.
   const sibling = drops.find((one) => one.dueAtMs === (dropped?.dueAtMs ?? dueAtMs) && one.nominalMs > nominalMs);
   const siblingWatch = isDropped && sibling !== undefined ? { ...current, expected: sibling } : null;
-  if (isDropped ? dropped === undefined : isExcused(task, dueAtMs))
+  const wasStopped = newest.some((run) => run.scheduledAtMs === dueAtMs && run.cancelledBy !== undefined);
+  if (isDropped ? dropped === undefined : wasStopped || isExcused(task, dueAtMs))
     return { missing: null, watch: siblingWatch ?? next(dueAtMs) };
   // A run that was restored and dropped again is expected from the last change. A time of day that follows that change
   // stays the deadline, even if the time zone has changed since.

@@ -68,12 +68,12 @@ export interface MisfireContext extends Pick<ClaimContext, 'nowMs' | 'planner' |
  * Skips the due times that the task's misfire or overlap policy excludes, and computes the next due time. Returns null
  * if the current due time must be claimed or has to wait.
  */
-export function decideSkipDueTimes(task: Task, context: MisfireContext): LogDecision | null {
+export function decideSkipDueTimes(task: Task, context: MisfireContext, hasStoppedHandler = false): LogDecision | null {
   const { nowMs, planner } = context;
   const { taskId, version, nextAtMs: dueAtMs } = task;
   if (task.state !== 'scheduled' || dueAtMs === null || dueAtMs > nowMs) return null;
   const { awaySinceMs } = context;
-  const isBusy = task.definition.overlap === 'skip' && listStartedOpenRuns(task).length > 0;
+  const isBusy = task.definition.overlap === 'skip' && (hasStoppedHandler || listStartedOpenRuns(task).length > 0);
   const throughMs = isBusy ? nowMs : misfireSkipThroughMs(task, dueAtMs, context);
   if (throughMs === null) return null;
   const cause = buildSkipCause(isBusy ? 'overlap' : awaySinceMs === undefined ? 'no_sender' : 'target_down', context);

@@ -63,9 +63,11 @@ export const isFutureRun = (execution: Execution, nowMs: number): boolean =>
   (isPreclaimed(execution) ||
     (execution.state === 'waiting' && isUnsent(execution) && !becameDueByWrongClock(execution)));
 
-/** Whether the run was cancelled or skipped before any request was sent for it. */
+/** Whether the run was cancelled or skipped before any request was sent for it. A stopped run counts as sent. */
 export const wasWithdrawnUnsent = (execution: Execution): boolean =>
-  (execution.state === 'cancelled' || execution.state === 'skipped') && isUnsent(execution);
+  (execution.state === 'cancelled' || execution.state === 'skipped') &&
+  execution.cancelledBy === undefined &&
+  isUnsent(execution);
 
 /** Whether the run was preclaimed and never sent. Its next claim then counts as the first. */
 export const isUnsentPreclaim = (execution: Execution): boolean =>
@@ -73,10 +75,11 @@ export const isUnsentPreclaim = (execution: Execution): boolean =>
 
 /**
  * Whether clients can see the run. A preclaimed run becomes visible at its due time. A run that was withdrawn before
- * its due time never becomes visible.
+ * its due time never becomes visible, unless a client stopped it.
  */
 export function isVisibleToClients(execution: Execution, nowMs: number): boolean {
   const { state, attempts, scheduledAtMs } = execution;
+  if (execution.cancelledBy !== undefined) return true;
   if (isPreclaimed(execution)) return scheduledAtMs <= nowMs;
   if ((state !== 'waiting' && state !== 'cancelled') || !isUnsent(execution)) return true;
   if (state === 'waiting' && !areClaimsReturned(execution)) return scheduledAtMs <= nowMs;

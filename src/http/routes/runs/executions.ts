@@ -12,11 +12,19 @@ import {
   encodeExecutionCursor,
   parsePageQuery,
 } from '../../requests/pagination.ts';
+import { IF_MATCH_HEADER, parsePreconditions } from '../../requests/preconditions.ts';
 import { consistencyQuerySchema, parseConsistency } from '../../requests/shared-parameters.ts';
 import { findTaskId, findTaskSummary, requestedTaskNotFoundError } from '../../requests/task-lookup.ts';
+import { emptyBodySchema } from '../../requests/task-schema.ts';
 import { waitQuerySchema, waitUntilFinished } from '../../requests/wait-parameter.ts';
-import { type ApiError, apiError, unavailableError } from '../../responses/api-error.ts';
-import { pageResponse } from '../../responses/checked-json.ts';
+import {
+  type ApiError,
+  apiError,
+  outcomeUnknownError,
+  submitOutcomeToApiError,
+  unavailableError,
+} from '../../responses/api-error.ts';
+import { jsonResponse, pageResponse } from '../../responses/checked-json.ts';
 import { executionSchema, pageSchema, taskRecordSchema } from '../../responses/schemas.ts';
 import { serializeExecutionDetail, toExecutionJson, toTaskRecordJson } from '../../responses/task-json.ts';
 import { type ApiContext, type ApiRequest, type ApiResponse, defineRoute } from '../../route.ts';
@@ -70,7 +78,7 @@ const readExecution = defineRoute({
   async handle(request, context) {
     const consistency = parseConsistency(request.query);
     const taskId = await findTaskId(request, context.node, consistency);
-    const run = /^[1-9][0-9]{0,14}$/.test(request.params.run ?? '') ? Number(request.params.run) : null;
+    const run = parseRunNumber(request);
     if (typeof taskId !== 'string') return taskId.code === 'task_not_found' ? UNKNOWN_RUN : taskId;
     if (run === null) return UNKNOWN_RUN;
     return buildExecutionResponse(await findRun(context, taskId, run, consistency), request, context);
@@ -90,6 +98,47 @@ const readExecutionById = defineRoute({
     return buildExecutionResponse(found, request, context);
   },
 });
+
+const cancelExecution = defineRoute({
+  id: 'cancelExecution',
+  method: 'POST',
+  path: '/v1/tasks/{task_id}/executions/{run}/cancel',
+  summary: 'Cancel one unfinished run; the schedule of its task continues',
+  body: emptyBodySchema,
+  bodyOptional: true,
+  headers: [IF_MATCH_HEADER],
+  success: { status: 200, description: 'The cancelled run. It is not retried.', schema: executionSchema },
+  errors: [
+    'task_not_found',
+    'execution_not_found',
+    'task_finished',
+    'task_paused',
+    'version_mismatch',
+    'if_match_refused',
+    'feature_level_too_low',
+    'outcome_unknown',
+  ],
+  async handle(request, context) {
+    const { node, requestContext } = context;
+    const conditions = parsePreconditions(request.headers);
+    if (!conditions.ok) return conditions.error;
+    const taskId = await findTaskId(request, node);
+    if (typeof taskId !== 'string') return taskId;
+    const run = parseRunNumber(request);
+    if (run === null) return UNKNOWN_RUN;
+    const outcome = await node.submit({ type: 'CancelRun', taskId, run, version: conditions.value }, requestContext);
+    if (outcome.outcome !== 'committed') return submitOutcomeToApiError(outcome);
+    const read = await node.read('execution', { taskId, run });
+    if (!read.ok) return outcomeUnknownError(taskId);
+    if (read.value === undefined)
+      return apiError('execution_not_found', 'the run is cancelled, and no longer retained');
+    // The record keeps a late copy of the request from cancelling a run of the next task with this key.
+    return { ...jsonResponse(executionSchema, toExecutionJson(read.value)), needsRecord: true };
+  },
+});
+
+const parseRunNumber = ({ params: { run = '' } }: ApiRequest): number | null =>
+  /^[1-9][0-9]{0,14}$/.test(run) ? Number(run) : null;
 
 const UNKNOWN_RUN = apiError('execution_not_found', 'this task has no run with the number in the path');
 const UNKNOWN_ID = apiError(
@@ -164,4 +213,4 @@ const listEvents = defineRoute({
   },
 });
 
-export const executionRoutes = [listExecutions, readExecution, readExecutionById, listEvents];
+export const executionRoutes = [listExecutions, readExecution, readExecutionById, cancelExecution, listEvents];

@@ -9,6 +9,7 @@ import { recordReplacedAttempt } from '../../notifications/failure-streak.ts';
 import { addBackfill } from '../../occurrences/backfill.ts';
 import { isFutureRun } from '../../runs/preclaim.ts';
 import { recordDequeue } from '../../runs/start-deadline.ts';
+import { addStoppedHandler, removeStoppedHandler } from '../../runs/stopped-handlers.ts';
 import { classifyReplacedRun } from '../../runs/superseded-runs.ts';
 import type { Task } from '../../task.ts';
 import {
@@ -78,7 +79,10 @@ export const runHandlers = {
       // The leader has taken back the claim of a future run before it withdraws the run (`recallPreclaims`).
       const isDue = isRecorded && (open.isReplaced === true || !isFutureRun(open, atMs));
       const ended = isDue ? cancelExecution(open, atMs, version) : closeExecution(open, transition, null, atMs);
-      if (outcome === 'replaced') endReplacedRun(state, ended, atMs, version);
+      if (isStopped) {
+        addStoppedHandler(state, open, atMs);
+        endRun(state, { ...ended, cancelledBy: by }, atMs, version, 'cancelled');
+      } else if (outcome === 'replaced') endReplacedRun(state, ended, atMs, version);
       else endRun(state, ended, atMs, version, ended.mayBeSent && outcome === 'paused' ? 'cancelled' : outcome);
     }
     if (isRecorded) return;
@@ -91,6 +95,7 @@ export const runHandlers = {
     });
     state.putTask(task);
   },
+  StoppedHandlerReturned: (state, event, { atMs }) => removeStoppedHandler(state, event, atMs),
 } satisfies Partial<Handlers>;
 
 function assertNextRun(task: Task, run: number): void {
