@@ -1,6 +1,6 @@
 import type { ExemptionCounter } from '../exemptions.ts';
 
-/** A model of `expect`: it decides which `not_in_time` alerts a task must send, may send and must not send. */
+/** Decides which alerts a task must send, may send and must not send: for `expect`, and for an hour of failures. */
 
 export interface Expectation {
   readonly nominalMs: number;
@@ -129,4 +129,27 @@ export class AlertModel {
       (run) => run.endsAtMs <= deadlineMs && (run.nominalMs === nominalMs || run.dueMs >= sinceMs),
     );
   }
+}
+
+const HOUR_MS = 3_600_000;
+
+interface FailurePeriod {
+  /** When the first attempt began that did not succeed. */
+  readonly sinceMs: number;
+  /** When the hour starts at the latest: the end of that attempt, or the rise of the feature level. */
+  readonly countedFromMs: number;
+  /** How long after the hour the alert may come. */
+  readonly delayMaxMs: number;
+}
+
+/** Checks that a recurring task that never succeeds alerts exactly once. Only a failed run may alert within the hour. */
+export function checkFailureAlerts(
+  alerts: readonly { readonly atMs: number; readonly isRetrying: boolean }[],
+  { sinceMs, countedFromMs, delayMaxMs }: FailurePeriod,
+): readonly string[] {
+  const [first, second] = alerts;
+  if (first === undefined) return [`missing alert for the failures since ${formatTime(sinceMs)}`];
+  if (second !== undefined) return [`duplicate alert at ${formatTime(second.atMs)}`];
+  if (first.isRetrying && first.atMs < sinceMs + HOUR_MS) return [`early alert at ${formatTime(first.atMs)}`];
+  return first.atMs > countedFromMs + HOUR_MS + delayMaxMs ? [`late alert at ${formatTime(first.atMs)}`] : [];
 }
