@@ -5,7 +5,7 @@ import { openLedger, type StoredOutcome } from '../../ledger/ledger.ts';
 import { transitionTask } from '../../lifecycle.ts';
 import { FEATURE_LEVELS } from '../../log/entry-version.ts';
 import { clearKeyFailure, mustFailIfReplaced } from '../../notifications/failing-keys.ts';
-import { recordReplacedAttempt } from '../../notifications/failure-streak.ts';
+import { forgetStoppedRun, recordReplacedAttempt } from '../../notifications/failure-streak.ts';
 import { addBackfill } from '../../occurrences/backfill.ts';
 import { isFutureRun } from '../../runs/preclaim.ts';
 import { recordDequeue } from '../../runs/start-deadline.ts';
@@ -80,6 +80,7 @@ export const runHandlers = {
       const isDue = isRecorded && (open.isReplaced === true || !isFutureRun(open, atMs));
       const ended = isDue ? cancelExecution(open, atMs, version) : closeExecution(open, transition, null, atMs);
       if (isStopped) {
+        forgetStoppedRun(state, open);
         addStoppedHandler(state, open, atMs);
         endRun(state, { ...ended, cancelledBy: by }, atMs, version, 'cancelled');
       } else if (outcome === 'replaced') endReplacedRun(state, ended, atMs, version);
