@@ -18,6 +18,7 @@ import { describeQueued, describeRunDelays } from './run-delays.ts';
 import {
   describeFailedWorkers,
   describeOutcome,
+  describeSupersededRuns,
   type FieldRow,
   fetchJobRows,
   fetchMissedReasons,
@@ -105,7 +106,7 @@ function formatTaskTable(
     task.schedule,
     formatTaskName(task, selectedNamespace),
     orDash(task.health),
-    orDash(`${formatRunState(task.last_run?.state, hasApiValues)} ${formatLastResponse(task, hasApiValues)}`.trim()),
+    orDash(`${formatRunState(task.last_run ?? {}, hasApiValues)} ${formatLastResponse(task, hasApiValues)}`.trim()),
   ]);
   const headers = ['ID', 'STATE', 'NEXT', 'SCHEDULE', 'NAME', 'HEALTH', 'LAST RUN'];
   return formatCells(headers, rows, width, ['SCHEDULE', 'LAST RUN', 'NEXT']);
@@ -163,9 +164,14 @@ function formatHealth({ health, health_since: since, health_cause }: ReceivedTas
 }
 
 function formatLastRun(task: ReceivedTask, isPiped: boolean): string {
-  const { state, ended_at, scheduled_at, attempts = 0 } = task.last_run ?? {};
+  const { ended_at, scheduled_at, attempts = 0 } = task.last_run ?? {};
   const attemptCount = attempts > 1 ? `${attempts} attempts` : '';
-  return [formatRunState(state, isPiped), ended_at ?? scheduled_at, formatLastResponse(task, isPiped), attemptCount]
+  return [
+    formatRunState(task.last_run ?? {}, isPiped),
+    ended_at ?? scheduled_at,
+    formatLastResponse(task, isPiped),
+    attemptCount,
+  ]
     .filter(Boolean)
     .join(' · ');
 }
@@ -231,6 +237,7 @@ export async function showHistory(
   const printNote = (line: string): void => terminal.err(escapeControlCharacters(line));
   runs.flatMap(describeRunDelays).forEach(printNote);
   for (const { run, cancelled_by } of runs) if (cancelled_by) printNote(`Run ${run} was cancelled by ${cancelled_by}`);
+  if (!isPiped) describeSupersededRuns(runs).forEach(printNote);
   if (!isPiped) runs.flatMap(describeFailedWorkers).forEach(printNote);
   if (task.ok && task.json.queued) printNote(`The next run is queued ${describeQueued(task.json.queued)}`);
   if (task.ok && !isPiped) for (const line of await fetchMissedReasons(task.json, runs, client)) printNote(line);
@@ -287,8 +294,8 @@ function describeDiagnosis(runs: readonly ReceivedRun[]): string | null {
 function formatHistoryTable(runs: readonly ReceivedRun[], hasWorker: boolean, width?: number): readonly string[] {
   const isPiped = width === undefined;
   const isJob = hasWorker && !isPiped;
-  const rows = runs.flatMap(({ run, scheduled_at, id, state, attempts = [] }) => {
-    const head = [run, scheduled_at, id, formatRunState(state, isPiped)].map(orDash);
+  const rows = runs.flatMap(({ run, scheduled_at, id, attempts = [], ...outcome }) => {
+    const head = [run, scheduled_at, id, formatRunState(outcome, isPiped)].map(orDash);
     if (attempts.length === 0) return [head];
     return attempts.map((attempt, position) => [
       ...(position === 0 ? head : ['', '', '', '']),

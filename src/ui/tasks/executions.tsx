@@ -19,7 +19,7 @@ interface NextAttemptProps {
   readonly isJob: boolean;
 }
 
-/** Shows when a run will be retried. */
+/** Shows when a run will be retried, or why it was not. */
 export function NextAttempt({ execution, isPaused, isJob }: NextAttemptProps) {
   const { state, attempts, next_attempt_at, deadline_at } = execution;
   const last = attempts.at(-1);
@@ -35,6 +35,7 @@ export function NextAttempt({ execution, isPaused, isJob }: NextAttemptProps) {
           Cancelled by <bdi>{execution.cancelled_by}</bdi>
         </p>
       )}
+      {execution.counts_as === 'failed' ? <p class="small quiet">Failed, not retried: the next run was due.</p> : null}
       {deadline_at == null || isJob ? null : (
         <p class="small quiet">
           Next attempt unless the target reports first: <Timestamp at={deadline_at} />
@@ -45,9 +46,10 @@ export function NextAttempt({ execution, isPaused, isJob }: NextAttemptProps) {
 }
 
 /** The state `attempting` includes runs that wait in the queue of their sender, so `queued` takes precedence. */
-export function RunBadge({ run: { state, queued, attempts } }: { readonly run: Execution }) {
+export function RunBadge({ run: { state, counts_as, queued, attempts } }: { readonly run: Execution }) {
   if (queued != null) return <Badge tone="warn">queued</Badge>;
   if (state === 'waiting' && attempts.at(-1)?.deferred === 'snoozed') return <Badge tone="idle">snoozed</Badge>;
+  if (counts_as !== undefined) return <StateBadge state={counts_as === 'failed' ? 'failed' : 'skipped'} />;
   return <StateBadge state={state} attempts={attempts.length} />;
 }
 
