@@ -39,6 +39,7 @@ type jobReceipt struct {
 	Run       int
 	NextAt    *time.Time `json:"next_at"`
 	Duplicate bool
+	Version   *int
 	Error     *Error
 }
 
@@ -200,7 +201,7 @@ func (j *JobType[T, R]) sendRequest(ctx context.Context, entries []*batchEntry[R
 }
 
 func (e *batchEntry[R]) succeed(client *Client, receipt jobReceipt) {
-	e.Job, e.Err, e.isFinished = &EnqueuedJob[R]{receipt.ID, receipt.NextAt, receipt.Duplicate, client, receipt.Run, nil}, nil, true
+	e.Job, e.Err, e.isFinished = &EnqueuedJob[R]{receipt.ID, receipt.NextAt, receipt.Duplicate, client, receipt.Run, receipt.Version, nil}, nil, true
 }
 
 func (e *batchEntry[R]) failTemporarily(err error) {

@@ -16,6 +16,7 @@ type EnqueuedJob[R any] struct {
 	Duplicate bool
 	client    *Client
 	run       int
+	version   *int // Identifies the call among those of its key.
 	recorded  *recordedJob
 }
 
@@ -52,6 +53,20 @@ func (e *EnqueuedJob[R]) Result(ctx context.Context) (result R, err error) {
 		}
 	}
 	return result, ctx.Err()
+}
+
+// Cancel cancels the job of this call, even a running one. It returns false and changes nothing if the job has finished, a later
+// call has replaced it, this call was a duplicate, or it set a schedule.
+func (e *EnqueuedJob[R]) Cancel(ctx context.Context) (bool, error) {
+	if e.Duplicate || e.recorded != nil {
+		return false, nil
+	}
+	body := struct {
+		Version *int `json:"version,omitempty"`
+	}{e.version}
+	var result struct{ Cancelled bool }
+	err := e.client.Call(ctx, "POST", "/jobs/"+e.ID+"/cancel", body, &result, true)
+	return result.Cancelled, explainUnsupportedCancel(err)
 }
 
 // readDirectly waits briefly, with requests that older nodes also have. The outcome is empty if the job has not ended.

@@ -34,6 +34,8 @@ type Execution struct {
 	Attempts      []Attempt  `json:"attempts"`
 	// The JSON value that a succeeded run stored, or nil.
 	Result json.RawMessage `json:"result,omitempty"`
+	// Who stopped the run, if anyone did.
+	CancelledBy string `json:"cancelled_by,omitempty"`
 }
 
 // Attempt is one request to the target.

@@ -51,6 +51,33 @@ func failureOf[R any](t *testing.T, job *EnqueuedJob[R]) (failed *JobFailedError
 	return failed
 }
 
+func TestHandleCancelsOnlyItsJob(t *testing.T) {
+	app := NewApp(&Client{URL: nodes.URL, Token: nodes.Token, Namespace: "shop"}, "handles")
+	count := DefineWithResult(app, "count", countOrder, nil)
+	replaced := must(count.Enqueue(ctx, order{1}, &EnqueueOptions{Key: "a"}))
+	last := must(count.Enqueue(ctx, order{2}, &EnqueueOptions{Key: "a", At: time.Now().Add(time.Hour)}))
+	keyless := must(count.Enqueue(ctx, order{3}, &EnqueueOptions{IdempotencyKey: "b"}))
+	dropped := must(count.Enqueue(ctx, order{3}, &EnqueueOptions{IdempotencyKey: "b"}))
+	for _, job := range []*EnqueuedJob[int64]{replaced, dropped, last, keyless} {
+		equal(t, must(job.Cancel(ctx)), job == last || job == keyless)
+	}
+}
+
+func TestCancelRunSignalsHandler(t *testing.T) {
+	app, started := NewApp(&Client{URL: nodes.URL, Token: nodes.Token}, "stops"), make(chan context.Context, 1)
+	hang := DefineWithResult(app, "hang", func(ctx context.Context, _ *Job[order]) (int, error) {
+		started <- ctx
+		<-ctx.Done()
+		return 0, ctx.Err()
+	}, nil)
+	startApp(t, app)
+	job := must(hang.Enqueue(ctx, order{1}, nil))
+	handler := <-started
+	equal(t, must(app.client.CancelRun(ctx, job.ID, 1)).CancelledBy != "", true)
+	<-handler.Done()
+	equal(t, failureOf(t, job).State, "cancelled")
+}
+
 func TestKeyReplacesAndCancelsJob(t *testing.T) {
 	app := NewApp(&Client{URL: nodes.URL, Token: nodes.Token, Namespace: "shop"}, "keys")
 	count := DefineWithResult(app, "count", countOrder, nil)

@@ -16,6 +16,7 @@ from typing import Any, Literal, Optional, TypedDict, cast
 from unittest.mock import patch
 
 import xcron
+import xcron.testing
 from test_xcron import TOKEN, URL, SilentHandler, nodes, serving, until
 
 
@@ -63,6 +64,34 @@ class AppTestCase(unittest.TestCase):
         assert failed.exception.execution is not None
         [attempt] = failed.exception.execution["attempts"]
         return attempt
+
+
+class Cancellation(AppTestCase):
+    def test_a_handle_cancels_only_its_job(self) -> None:
+        job = self.app.job(echo)
+        replaced, last = job.enqueue(1, key="a"), job.enqueue(2, key="a")
+        keyless, dropped = job.enqueue(3, idempotency_key="b"), job.enqueue(3, idempotency_key="b")
+        schedule = job.schedule(4, key="c", cron="@yearly")
+        self.assertEqual([one.cancel() for one in (replaced, dropped, schedule)], [False] * 3)
+        self.assertEqual([last.cancel(), asyncio.run(keyless.acancel()), last.cancel()], [True, True, False])
+
+    def test_a_fake_handle_cancels_only_its_job(self) -> None:
+        with xcron.testing.FakeQueue():
+            self.test_a_handle_cancels_only_its_job()
+
+    def test_one_run_is_cancelled(self) -> None:
+        started = threading.Event()
+
+        @self.app.job
+        async def hang() -> None:
+            started.set()
+            await asyncio.Event().wait()
+
+        self.start(self.app)
+        job = hang.enqueue()
+        self.assertTrue(started.wait(60))
+        self.assertTrue(nodes.cancel_run(job.id, 1)["cancelled_by"])
+        self.assertRaises(xcron.JobFailedError, job.result, 60)
 
 
 class Payloads(AppTestCase):

@@ -4,6 +4,7 @@ import { parseDurationMs, TIMER_MS_MAX } from '../client/duration.ts';
 import { WorkerStoppingError } from '../client/errors.ts';
 import { createApp, type WorkerStarter } from '../client/jobs/job-app.ts';
 import { createJobExecutor } from '../client/jobs/job-handler.ts';
+import { JOB_CANCELLER, type TaskClient } from '../client/jobs/job-task-client.ts';
 import { createCallbackServer, type Handler } from '../client/worker/receive.ts';
 import { ABORT_GRACE_MS } from '../client/worker/worker.ts';
 import { type Cancellation, deferRunningRuns } from '../client/worker/worker-job.ts';
@@ -92,16 +93,25 @@ export async function startWithInProcessApps(
       stop: async ({ timeout = TIMER_MS_MAX } = {}) => worker.stop(parseDurationMs(timeout, 'the stop timeout'), own),
     };
   };
-  const client: EmbeddedNode['client'] = {
-    ...node.client,
+  const abortHandlers = (id: string): void => {
+    for (const [cancellation, taskId] of running) if (taskId === id) cancellation.abort('the run was cancelled');
+  };
+  const inner = node.client as EmbeddedNode['client'] & Pick<TaskClient, typeof JOB_CANCELLER>;
+  const client: typeof inner = {
+    ...inner,
     app: (name, jobs, appOptions) =>
       createApp({ ...appOptions, client, name, namespace: options.namespace }, jobs, startWorker),
     // The node notifies only polling workers of a cancellation, so a bulk one or `overlap: replace` aborts no signal.
     async cancel(task, callOptions) {
       const cancelled = await node.client.cancel(task, callOptions);
-      for (const [cancellation, taskId] of running)
-        if (taskId === cancelled.id) cancellation.abort('the run was cancelled');
+      abortHandlers(cancelled.id);
       return cancelled;
+    },
+    async [JOB_CANCELLER](job, callOptions) {
+      const outcome = await inner[JOB_CANCELLER](job, callOptions);
+      // After the cancellation of a follow-up, the task and its running job continue.
+      if (outcome.cancelled && (await inner.get(job.id, callOptions))?.state === 'cancelled') abortHandlers(job.id);
+      return outcome;
     },
   };
   return { ...node, client };

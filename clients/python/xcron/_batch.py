@@ -118,8 +118,10 @@ def _send_request(client: Client, entries: Sequence[_Entry]) -> dict[_Entry, Xcr
     retried = {}
     for entry, receipt in zip(entries, receipts):
         if "error" not in receipt:
-            is_duplicate = receipt.get("duplicate", False)
-            entry.outcome = EnqueuedJob(receipt["id"], receipt["next_at"], receipt["run"], client, is_duplicate)
+            is_duplicate, version = receipt.get("duplicate", False), receipt.get("version")
+            entry.outcome = EnqueuedJob(
+                receipt["id"], receipt["next_at"], receipt["run"], client, is_duplicate, version
+            )
         elif (error := XcronError(receipt["error"]["detail"], receipt["error"])).status in (503, 504):
             entry.fail_temporarily(error)
             retried[entry] = error

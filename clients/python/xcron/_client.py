@@ -61,14 +61,14 @@ def _call_start() -> float:
 
 
 @contextmanager
-def _naming_required_version() -> Iterator[None]:
+def _naming_required_version(message: str = "reading jobs needs a node of version 0.4.0 or newer") -> Iterator[None]:
     try:
         yield
     except XcronError as error:
         if error.code not in ("route_not_found", "method_not_allowed"):
             raise
         problem = {"code": error.code, "status": error.status}
-        raise XcronError("reading jobs needs a node of version 0.4.0 or newer", problem) from error
+        raise XcronError(message, problem) from error
 
 
 class Client:
@@ -189,6 +189,11 @@ class Client:
         its `execution`.
         """
         return cast(Task, self.call("POST", f"{self._path(run['task_id'])}/executions/{run['run']}/retry"))
+
+    def cancel_run(self, task: str, run: int) -> Execution:
+        """Cancels an unfinished run, without a retry or a notification. Its schedule continues."""
+        with _naming_required_version("the node cannot cancel one run: its xcron version is too old"):
+            return cast(Execution, self.call("POST", f"{self._path(task)}/executions/{run:d}/cancel", repeatable=True))
 
     def report(
         self,

@@ -11,11 +11,11 @@ from datetime import datetime
 from functools import partial
 from typing import Any
 
-from ._client import Client
+from ._client import Client, _naming_required_version
 from ._duration import _format_duration, _to_seconds
 from ._errors import JobFailedError, XcronError
 from ._job_waiter import _RETRY_SECONDS, _await_job, _is_retryable, _wait_for_job
-from ._threads import _in_thread
+from ._threads import _in_thread, _write_in_thread
 from ._types import Duration
 
 _SHARED_WAIT_SECONDS_MIN = 1  # With a shorter timeout, the job is read directly, so that `result(0)` returns a result.
@@ -33,6 +33,7 @@ class EnqueuedJob:
     _run: int = field(repr=False)  # The first run that can have the result.
     _client: Client = field(repr=False)
     duplicate: bool = False  # `if_exists` or `idempotency_key` dropped the call, so this is the existing job.
+    _version: int | None = field(default=None, repr=False)  # Identifies the call among those of its key.
 
     def result(self, timeout: Duration | None = None) -> Any:
         """Returns the result as parsed JSON. Raises JobFailedError, or TimeoutError after `timeout` seconds."""
@@ -59,6 +60,22 @@ class EnqueuedJob:
                 return self._unwrap(ended, seconds)
             await asyncio.sleep(min(pause, deadline - time.monotonic()))
             pause = min(2 * pause, _READ_PAUSE_SECONDS_MAX)
+
+    def cancel(self) -> bool:
+        """
+        Cancels the job of this call, even a running one. Returns False and changes nothing if the job has finished, a
+        later call has replaced it, this call was a duplicate, or it set a schedule.
+        """
+        if self.duplicate:
+            return False
+        path = f"{self._client._root}/jobs/{self.id}/cancel"
+        body = {} if self._version is None else {"version": self._version}
+        with _naming_required_version("the node cannot cancel a job by its handle: its xcron version is too old"):
+            return bool(self._client.call("POST", path, body, repeatable=True)["cancelled"])
+
+    async def acancel(self) -> bool:
+        """Like `cancel`, for asyncio."""
+        return await _write_in_thread(self._client, self.cancel)
 
     def _unwrap(self, ended: Any, seconds: float) -> Any:
         if ended is None:

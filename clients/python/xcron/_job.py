@@ -133,7 +133,7 @@ class Job(_JobType, Generic[_Data, _Return]):
     def cancel(self, key: _Id) -> bool:
         """
         Cancels the job with this key. Returns False if there is none, or if it has finished. To cancel a job without a
-        key, pass its `id` to `Client.cancel`.
+        key, call `cancel` on its handle.
         """
         key = key if isinstance(key, str) else str(key)
         client, address = self._app.client, f"key:{self._app.name}:{self.name}:" + key

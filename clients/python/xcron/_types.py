@@ -158,6 +158,7 @@ class Attempt(_Thrown):
 
 class _Result(TypedDict, total=False):
     result: Any  # The JSON value that a succeeded run stored, if any.
+    cancelled_by: str  # Who stopped the run, if anyone did.
 
 
 class Execution(_Result):

@@ -43,6 +43,7 @@ class RecordedJob:
     progress: list[tuple[float, str | None]] = field(default_factory=list)  # Each percentage and message.
     _attempts: list[dict[str, Any]] = field(default_factory=list, repr=False)
     _created_at: datetime = field(default_factory=lambda: datetime.now(timezone.utc), repr=False)
+    _version: int = field(default=1, repr=False)
 
     @property
     def data(self) -> Any:
@@ -131,6 +132,7 @@ class FakeQueue:
         self._patches.enter_context(patch.object(Job, "pause", lambda job: self._paused.add(job._type)))
         self._patches.enter_context(patch.object(Job, "resume", lambda job: self._resume(job)))
         self._patches.enter_context(patch.object(Job, "cancel_queued", lambda job: self._cancel_queued(job)))
+        self._patches.enter_context(patch.object(EnqueuedJob, "cancel", lambda handle: self._cancel(handle)))
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -156,7 +158,7 @@ class FakeQueue:
         for entry in entries:
             with self._lock:
                 stored, is_duplicate = self._add(job, json.loads(entry.content))
-            entry.outcome = EnqueuedJob(stored.id, None, 1, job._app.client, is_duplicate)
+            entry.outcome = EnqueuedJob(stored.id, None, 1, job._app.client, is_duplicate, stored._version)
         self._run_if_inline()
 
     def _run_if_inline(self) -> None:
@@ -176,6 +178,15 @@ class FakeQueue:
         self._paused.discard(job._type)
         self._run_if_inline()
 
+    def _cancel(self, handle: EnqueuedJob) -> bool:
+        with self._lock:
+            job = self._find(handle.id)
+            if job is None or handle.duplicate or job._version != handle._version:
+                return False
+            if is_cancelled := job.state == "pending" and "cron" not in job.request:
+                job.state = "cancelled"
+            return is_cancelled
+
     def _cancel_queued(self, job: Job[Any, Any]) -> int:
         with self._lock:
             own = [one for one in self.jobs if one._job._type == job._type]
@@ -192,6 +203,8 @@ class FakeQueue:
         if previous and previous.state in ("pending", "running") and request.get("if_exists") == "keep":
             return previous, True
         if previous and previous.state == "pending":
+            if previous.request | {"request_id": None} != request | {"request_id": None}:
+                previous._version += 1
             previous.request = request
             return previous, False
         self.jobs.append(added)

@@ -143,6 +143,7 @@ async function sendBulkRequests({ record, advance }: ExampleSession): Promise<vo
     query: 'app=shop&job=reindex&state=scheduled',
     show: 'items.id items.state next_cursor',
   });
+  await record({ route: 'cancelJob', params: items.map(({ id }) => id), body: { version: 1 } });
   const deleted = { id: '132407466439737344', run: 1 };
   await record({ route: 'awaitJobs', query: 'wait=25s', body: { jobs: [deleted] } });
 }

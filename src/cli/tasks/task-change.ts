@@ -23,6 +23,9 @@ const PAST_TENSE: Readonly<Record<TaskAction, string>> = {
   cancel: 'cancelled',
 };
 
+/** Task ids are much longer. */
+const RUN_NUMBER = /^\d{1,9}$/;
+
 function buildActionRequest(
   action: TaskAction,
   id: string,
@@ -55,6 +58,12 @@ export async function applyTaskAction(
   if (ids.length === 0) return runBulkAction(action, options, context);
   if (hasTaskFilter(options) || options.dryRun === true)
     return printUsageError(terminal, 'give either task ids or a filter such as --tag, not both');
+  const runAt = ids.findIndex((id, at) => at > 0 && RUN_NUMBER.test(id));
+  if (action === 'cancel' && runAt > 0) {
+    const remedy = `To cancel one run and keep the schedule, use "xcron task stop ${ids[runAt - 1]} ${ids[runAt]}"`;
+    const message = `nothing was cancelled, because ${ids[runAt]} looks like a run number. ${remedy}`;
+    return printUsageError(terminal, escapeControlCharacters(message));
+  }
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
   const body = options.body === undefined ? null : await readBodyOption(options.body);

@@ -211,7 +211,7 @@ function createJobClient(context: AppContext, job: JobDefinition, inOrder: KeyQu
     const write = { ...options, timeoutMs: options?.timeoutMs ?? defaultTimeoutMs, kind, droppedBy } as const;
     // An invalid payload rejects its call even if another call is sent instead.
     const [receipt] = await Promise.all([inOrder(taskKey, send, write), payload]);
-    return toEnqueuedJob(client, taskName, droppedBy && !wasSent ? { ...receipt, duplicate: true } : receipt);
+    return toEnqueuedJob(client, taskName, droppedBy && !wasSent ? { ...receipt, duplicate: true } : receipt, wasSent);
   }
 
   const bulk = createBulkEnqueuer(async (item, batch) => {

@@ -2,7 +2,7 @@ import { TIMER_MS_MAX } from '../duration.ts';
 import { shareErrorClass, XcronError } from '../errors.ts';
 import { isRetryable, sleep } from '../requests/retry.ts';
 import type { CallOptions, Execution, Task } from '../types.ts';
-import { type EndedJob, JOB_WAITER, type JobReceipt, type TaskClient } from './job-task-client.ts';
+import { type EndedJob, JOB_CANCELLER, JOB_WAITER, type JobReceipt, type TaskClient } from './job-task-client.ts';
 import { RETRY_DELAY_MS } from './job-waiter.ts';
 
 /** A job that has been written to disk. */
@@ -19,6 +19,11 @@ export interface EnqueuedJob<Result = unknown> {
    * continues through a failover.
    */
   result(options?: CallOptions): Promise<Result>;
+  /**
+   * Cancels the job of this call, even a running one. Returns false and changes nothing if the job has finished, a
+   * later call has replaced it, this call was a duplicate, or it set a schedule.
+   */
+  cancel(options?: CallOptions): Promise<boolean>;
 }
 
 /** Thrown by `result()` if the job failed permanently, was cancelled or was skipped. */
@@ -50,13 +55,15 @@ export class JobFailedError extends Error {
 /** Shorter than the hedge delay of the node pool, which would otherwise treat the node as unresponsive. */
 const LONG_POLL_WAIT = '2s';
 
-export function toEnqueuedJob(client: TaskClient, name: string, receipt: JobReceipt): EnqueuedJob {
+/** `wasSent` is false if the call was merged with another, whose receipt it got. */
+export function toEnqueuedJob(client: TaskClient, name: string, receipt: JobReceipt, wasSent = true): EnqueuedJob {
   const { id, run, next_at, duplicate = false } = receipt;
   return {
     id,
     nextAt: next_at === null ? null : new Date(next_at),
     duplicate,
     result: (options) => limitWait(name, (signal) => waitForResult(client, id, run, signal), options),
+    cancel: async (options) => wasSent && !duplicate && (await client[JOB_CANCELLER](receipt, options)).cancelled,
   };
 }
 

@@ -28,6 +28,8 @@ export interface JobReceipt {
   readonly next_at: string | null;
   /** Present if the call was dropped. The other fields then describe the existing job. */
   readonly duplicate?: true;
+  /** Identifies the call among those of its key, for a cancellation. */
+  readonly version?: number;
 }
 
 /** An item in the response of `POST /v1/jobs/results`. */
@@ -47,9 +49,13 @@ export type JobWaiter = (id: string, firstRun: number, signal: AbortSignal) => P
 /** The key of a client's waiter, which is not part of its public type. */
 export const JOB_WAITER = Symbol.for('xcron.jobWaiter');
 
+/** The key of the request behind a handle's `cancel()`, which is not public either. */
+export const JOB_CANCELLER = Symbol.for('xcron.jobCanceller');
+
 /** The methods of the client that the job API is built on. */
 export interface TaskClient {
   readonly [JOB_WAITER]?: JobWaiter;
+  readonly [JOB_CANCELLER]: (job: JobReceipt, options?: CallOptions) => Promise<{ readonly cancelled: boolean }>;
   enqueue(job: NewJob, options?: CallOptions): Promise<JobReceipt>;
   put(
     key: string,

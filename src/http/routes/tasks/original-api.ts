@@ -8,7 +8,7 @@ import { parseDraftSchedule } from '../../../tasks/decide/decide.ts';
 import { DEFAULT_ATTEMPT_TIMEOUT_MS } from '../../../tasks/limits.ts';
 import { ENTRY_VERSION } from '../../../tasks/log/entry-version.ts';
 import { CRON_TIMEOUT_RUNS, computeCronTimeoutMs } from '../../../tasks/runs/attempt-timeout.ts';
-import { parseTaskId, type TaskId } from '../../../tasks/task.ts';
+import { parseTaskId, type Task, type TaskId } from '../../../tasks/task.ts';
 import { extractRawJson } from '../../../text/json-span.ts';
 import type { JsonBody } from '../../requests/json-body.ts';
 import { IDEMPOTENCY_HEADER, parseIdempotencyKey, parseTraceHeaders } from '../../requests/shared-parameters.ts';
@@ -140,13 +140,33 @@ function toOriginalFieldNames(error: ApiError): ApiError {
  */
 const migratedTaskName = (taskId: TaskId) => ({ key: taskId });
 
+const deletedSchema = Type.Object({
+  ...taskIdEnvelopeSchema.properties,
+  warnings: Type.Optional(Type.Array(Type.String(), { description: 'Present if a callback was in flight.' })),
+});
+
+/** How many of a deleted task's newest runs are examined for a callback in flight. */
+const EXAMINED_RUNS_MAX = 200;
+
+/** The cancellation has ended each open attempt as lost. A read before it would miss an attempt that starts in between. */
+async function warnIfInFlight(cancelled: Task, node: ApiContext['node']): Promise<string[] | undefined> {
+  const { taskId, runCount, finishedAtMs } = cancelled;
+  if (runCount === 0) return undefined;
+  const read = await node.read('executions', { taskId, after: null, limit: EXAMINED_RUNS_MAX });
+  if (!read.ok) return ['the task was deleted, but it is unknown whether a callback was in flight'];
+  const wasInFlight = read.value?.some(({ attempts }) =>
+    attempts.some(({ result, endedAtMs }) => result === 'lost' && endedAtMs === finishedAtMs),
+  );
+  return wasInFlight ? ['the task was deleted, but a callback was in flight and may still take effect'] : undefined;
+}
+
 const deleteTask = defineRoute({
   id: 'originalDeleteTask',
   method: 'POST',
   path: '/xcron/deleteTask',
   summary: 'Delete a task (createTask API)',
   body: originalApiDeleteBodySchema,
-  success: { status: 200, description: 'Deleted.', schema: taskIdEnvelopeSchema },
+  success: { status: 200, description: 'Deleted.', schema: deletedSchema },
   errors: ['task_not_found', 'task_finished', 'outcome_unknown'],
   async handle({ json }, { node, requestContext }) {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
@@ -160,7 +180,8 @@ const deleteTask = defineRoute({
       if (migrated.value !== undefined) outcome = await cancel(migrated.value.taskId);
     }
     if (outcome.outcome !== 'committed') return submitOutcomeToApiError(outcome);
-    return jsonResponse(taskIdEnvelopeSchema, { uuid: randomUUID(), code: 0, data: { task_id: taskId.value } });
+    const warnings = await warnIfInFlight(outcome.task, node);
+    return jsonResponse(deletedSchema, { uuid: randomUUID(), code: 0, data: { task_id: taskId.value }, warnings });
   },
 });
 

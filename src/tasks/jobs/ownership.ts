@@ -1,0 +1,29 @@
+import type { TaskDraft } from '../decide/command.ts';
+import type { Task } from '../task.ts';
+
+/** The calls with one key share a task. A call owns the job until the task is next updated. */
+
+/** The version in the receipt of a call that owns no job. Tasks start at version 1. */
+export const UNOWNED_VERSION = 0;
+
+/**
+ * Whether the task has the payload of a call, and the instant that it named. It may not if the call was a retry, or
+ * named an instant that had already run (J2).
+ */
+export function matchesCall({ definition }: Task, draft: TaskDraft, namesInstant: boolean): boolean {
+  const { schedule, callback } = definition;
+  if (schedule.kind !== 'once' || callback.body !== draft.callback.body) return false;
+  return !namesInstant || schedule.format === draft.schedule || schedule.atMs === Date.parse(draft.schedule);
+}
+
+/** Whether the task has at most been paused and resumed since this version. Each version adds one record. */
+export function isOwnedSince(task: Task, version: number): boolean {
+  const lastUpdate = task.records.findLastIndex(({ type }) => type === 'TaskUpdated');
+  const later = task.records.slice(lastUpdate + 1);
+  const pausesAndResumes = later.filter(({ type }) => type === 'TaskPaused' || type === 'TaskResumed').length;
+  return version <= task.version && version >= task.version - pausesAndResumes;
+}
+
+/** Whether the newest job of a key waits behind an earlier run. */
+export const hasFollowUp = ({ definition, openRuns, nextAtMs }: Task): boolean =>
+  definition.key !== undefined && openRuns.length > (nextAtMs === null ? 1 : 0);
