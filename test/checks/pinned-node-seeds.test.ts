@@ -26,6 +26,12 @@ test('node simulation, seed 33: the states stay equal although entries are older
   assert.ok((counts.postdatedTasks ?? 0) > 0);
 });
 
+test('node simulation, seed 8: a stopped run gets no further attempt or result', async () => {
+  const { failure, counts } = await simulateNodes({ seed: 8, steps: 12_000 });
+  assert.equal(failure, null, `npm run sim -- --nodes --seed 8 --steps 12000: ${failure?.message}`);
+  assert.ok((counts.stops ?? 0) > 0);
+});
+
 for (const seed of [4, 12])
   test(`node simulation, seed ${seed}: members with different election timeouts keep every guarantee`, async () => {
     const { failure } = await simulateNodes({ seed, steps: 30_000 }, { mixedTimeouts: true });

@@ -31,6 +31,19 @@ test('the dispatcher sends a run exactly once if it learns of the claim from a s
   );
 });
 
+test('the node that holds the request of a stopped run closes it', async () => {
+  const scenario = createClaimedScenario();
+  const { sending, sends, cancelled } = createDispatcherHarness(scenario);
+  sending.onSnapshotInstalled();
+  await until(
+    () => sends.length > 0,
+    () => 'the claim is never sent',
+  );
+  const event = { type: 'ExecutionsWithdrawn', taskId: scenario.taskId, runs: [1], isStopped: true };
+  sending.onApplied({ pairs: [{ events: [event] }] }, [{ applied: true }]);
+  assert.deepEqual(cancelled, [sends[0]?.request.key]);
+});
+
 test('an attempt that times out waiting for a slot records the wait and the cause', async () => {
   const { sending, sends, reports } = createDispatcherHarness(createClaimedScenario());
   sending.onSnapshotInstalled();

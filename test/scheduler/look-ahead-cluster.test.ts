@@ -68,6 +68,19 @@ test('a run is claimed by the leader before it is due, and is sent once at its d
     assert.equal(sentOf(cluster, taskId).length, 1);
   }));
 
+test('a preclaimed run that is stopped is never sent, and the next one is', () =>
+  withLookAhead(async (cluster, time) => {
+    const taskId = committedTaskIdOf(await submitCreateTask(followerOf(cluster), '@every 3s'));
+    const { scheduledAtMs } = await waitForPreclaim(cluster, time, taskId);
+    committedTaskIdOf(await followerOf(cluster).node.submit({ type: 'CancelRun', taskId, run: 1, version: null }, by));
+    await waitForState(cluster, time, taskId, 'succeeded', 2);
+    assert.equal((await executionOf(followerOf(cluster), taskId))?.cancelledBy, by.by);
+    assert.deepEqual(
+      sentOf(cluster, taskId).map(({ request }) => request.scheduledAtMs),
+      [scheduledAtMs + 3_000],
+    );
+  }));
+
 test('runs claimed in advance are still sent after the leader is killed, and no due time is missed', () =>
   withLookAhead(async (cluster, time) => {
     const taskId = committedTaskIdOf(await submitCreateTask(followerOf(cluster), '* * * * * *'));

@@ -24,6 +24,7 @@ export interface DispatcherHarness {
   readonly sends: readonly RecordedSend[];
   readonly reports: readonly AttemptReport[];
   readonly withheld: readonly string[];
+  readonly cancelled: readonly string[];
   /** The runs that have released their slot at the target. */
   readonly ended: readonly number[];
   /** The number of upcoming reports that fail because there is no leader. */
@@ -49,6 +50,7 @@ export function createDispatcherHarness(
   const sends: RecordedSend[] = [];
   const reports: AttemptReport[] = [];
   const withheld: string[] = [];
+  const cancelled: string[] = [];
   const ended: number[] = [];
   const counters = { failingReports: 0 };
   const { state } = scenario;
@@ -75,7 +77,7 @@ export function createDispatcherHarness(
         waited: WaitListener,
       ) => sends.push({ request, mayStillSend, settled, waited }),
       withhold: (key: string) => withheld.push(key),
-      cancel() {},
+      cancel: (key: string) => cancelled.push(key),
     } as unknown as Sender,
     clock,
     self,
@@ -95,5 +97,5 @@ export function createDispatcherHarness(
     onRequestEnded: (_taskId, run) => void ended.push(run),
     failed: (error) => assert.fail(error),
   });
-  return Object.assign(counters, { sending, sends, reports, withheld, ended });
+  return Object.assign(counters, { sending, sends, reports, withheld, cancelled, ended });
 }

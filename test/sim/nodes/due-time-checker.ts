@@ -85,6 +85,8 @@ export class DueTimeChecker {
   readonly #withdrawn = new Set<string>();
   /** Manually skipped due times. They stay skipped after any clock correction. */
   readonly #skipped = new Set<string>();
+  /** Runs that a client has stopped. */
+  readonly #stopped = new Set<string>();
   readonly #open = new Map<string, OpenExecution>();
   /** The attempt counts of permanently failed runs, which may be retried manually. */
   readonly #failed = new Map<string, number>();
@@ -100,6 +102,12 @@ export class DueTimeChecker {
    * at that time.
    */
   apply(event: TaskEvent, by: string, atMs: number, latestMs: number, logTimeMs = atMs): void {
+    if ('attempt' in event && event.type !== 'StoppedHandlerReturned')
+      assertRule(
+        !this.#stopped.has(keyOf(event)),
+        'Silence Once Acknowledged',
+        () => `${keyOf(event)} was stopped, and ${event.type} follows`,
+      );
     switch (event.type) {
       case 'TaskCreated':
         this.#tasks.set(event.taskId, {
@@ -234,6 +242,7 @@ export class DueTimeChecker {
         return;
       case 'ExecutionsWithdrawn':
         for (const run of event.runs) {
+          if (event.isStopped) this.#stopped.add(keyOf({ taskId: event.taskId, run }));
           const execution = this.#open.get(keyOf({ taskId: event.taskId, run }));
           if (execution === undefined) continue;
           const { executionId, isPreclaimed, attempt, waitsUntilMs, isRunning, hasFailed, wasLost } = execution;

@@ -14,14 +14,19 @@ import { type RandomActor, startRandomActor } from './random-actor.ts';
 
 const RANGE_MS_MAX = 15_000;
 const LIMIT = 8;
+const STOP_CHANCE = 0.6;
+
+const mayStopRunOf = (task: Task | undefined): boolean => task !== undefined && task.openRuns.length > 0;
 
 export class ManualRunWorkload {
-  readonly counts = { backfills: 0, skips: 0 };
+  readonly counts = { backfills: 0, skips: 0, stops: 0 };
   readonly #world: NodeWorld;
   readonly #actor: RandomActor;
   readonly #random: Random;
+  readonly #stopsRuns: boolean;
 
-  constructor(world: NodeWorld, seed: number) {
+  constructor(world: NodeWorld, seed: number, stopsRuns: boolean) {
+    this.#stopsRuns = stopsRuns;
     this.#world = world;
     this.#actor = startRandomActor(world, seed, 'runs by hand', () => this.#act());
     this.#random = this.#actor.random;
@@ -36,9 +41,12 @@ export class ManualRunWorkload {
     const running = hosts.filter(({ process }) => process !== null);
     const live = committed.liveTaskIds();
     if (running.length === 0 || live.length === 0) return;
-    const task = committed.task(this.#random.pick(live));
+    const stoppable = this.#stopsRuns ? live.filter((taskId) => mayStopRunOf(committed.task(taskId))) : [];
+    const isStop = stoppable.length > 0 && this.#random.chance(STOP_CHANCE);
+    const task = committed.task(this.#random.pick(isStop ? stoppable : live));
     const { process } = this.#random.pick(running);
-    const command = task === undefined ? null : this.#commandFor(task);
+    if (task === undefined) return;
+    const command = isStop ? this.#stopCommandFor(task) : this.#commandFor(task);
     if (command === null) return;
     const by = this.#world.executedOnce.nextRequestName();
     process?.node.submit(command, { by }).then(
@@ -48,12 +56,17 @@ export class ManualRunWorkload {
           if (outcome.outcome !== 'committed') return;
           if (command.type === 'BackfillTask') this.counts.backfills += 1;
           if (command.type === 'SkipRun') this.counts.skips += 1;
+          if (command.type === 'CancelRun') this.counts.stops += 1;
         }),
       (error: unknown) =>
         this.#world.check(() => {
           throw error;
         }),
     );
+  }
+
+  #stopCommandFor({ taskId, openRuns }: Task): ChangeCommand {
+    return { type: 'CancelRun', taskId, version: null, run: this.#random.pick(openRuns) };
   }
 
   #commandFor(task: Task): ChangeCommand | null {

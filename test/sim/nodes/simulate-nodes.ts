@@ -47,6 +47,9 @@ const DRIFT_SCALE = 0.1;
 /** The share of runs in which all clocks jump together. In the others, they jump one at a time. */
 const CLUSTER_CLOCK_JUMP_SHARE = 0.25;
 
+/** Only these seeds stop single runs, so that the older pinned seeds keep their histories. */
+const stopsRuns = (seed: number): boolean => [5, 6, 8, 9].includes(seed % 10);
+
 export async function simulateNodes(
   options: SimulationOptions,
   { mixedTimeouts = false } = {},
@@ -59,7 +62,7 @@ export async function simulateNodes(
   const faults = new FaultInjector(world, world.exemptions, planned, keepFaults ?? planned.map((_, number) => number));
   const clients = new ClientWorkload(world, seed);
   const applications = new KeyedTaskWorkload(world, seed);
-  const manualRuns = new ManualRunWorkload(world, seed);
+  const manualRuns = new ManualRunWorkload(world, seed, stopsRuns(seed));
   const tokenUsers = new TokenWorkload(world, seed);
   const bulkCreates = new BulkCreateWorkload(world, seed);
   const rateLimited = ['mail', 'orders'].map((name) => new RateLimitWorkload(world, seed, name));
