@@ -36,6 +36,8 @@ type Execution struct {
 	Result json.RawMessage `json:"result,omitempty"`
 	// Who stopped the run, if anyone did.
 	CancelledBy string `json:"cancelled_by,omitempty"`
+	// "failed" or "missed", if the next run ended the retries of this one.
+	CountsAs string `json:"counts_as,omitempty"`
 }
 
 // Attempt is one request to the target.

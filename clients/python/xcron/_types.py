@@ -159,6 +159,7 @@ class Attempt(_Thrown):
 class _Result(TypedDict, total=False):
     result: Any  # The JSON value that a succeeded run stored, if any.
     cancelled_by: str  # Who stopped the run, if anyone did.
+    counts_as: Literal["failed", "missed"]  # Set if the next run ended the retries of this one.
 
 
 class Execution(_Result):
