@@ -144,6 +144,32 @@ describe('a run of a recurring task that keeps failing', () => {
     );
   });
 
+  test('the hour continues across replaced runs and a restart', async (t) => {
+    const { clock, alerts, stopUntil } = await setUp(t, 500, {
+      schedule: '*/7 * * * *',
+      overlap: 'replace',
+      retry: { attempts: 50 },
+    });
+    await clock.advance('2027-03-01T08:30:00Z');
+    await stopUntil('2027-03-01T08:40:00Z');
+    await clock.advance('2027-03-01T09:20:00Z');
+    assert.deepEqual(
+      alerts.map(({ minutes, reason }) => [minutes, reason]),
+      [[60, 'the target responded with 500']],
+    );
+  });
+
+  test('the failures of a stopped run do not count towards the hour of the next run', async (t) => {
+    const { clock, client, alerts, task } = await setUp(t, 502, { schedule: '0 8,12 * * *' });
+    await clock.advance('30m');
+    await client().cancelRun({ task_id: task.id, run: 1 });
+    await clock.advance('2027-03-01T13:05:00Z');
+    assert.deepEqual(
+      alerts.map(({ minutes }) => minutes),
+      [300],
+    );
+  });
+
   test('a target that recovers during downtime causes no alert', async (t) => {
     const { clock, alerts, repair, stopUntil } = await setUp(t, 502);
     await clock.advance('2m');
