@@ -15,6 +15,11 @@ export type ExecutionState =
 export type HealthState = 'overdue' | 'failing' | 'blocked' | 'paused' | 'healthy';
 
 export interface LastRun {
+  /**
+   * Set if the next run ended the retries of this `skipped` or `cancelled` run: `failed` if it reached its target, or
+   * `missed` if it was replaced without reaching it.
+   */
+  readonly counts_as?: 'failed' | 'missed';
   /** The id of the run, which the target receives as webhook-id. */
   readonly id: string;
   readonly state: ExecutionState;
@@ -379,6 +384,11 @@ export interface Execution {
   /** Whether the run started more than a second after its due time. */
   readonly late: boolean;
   readonly state: ExecutionState;
+  /**
+   * Set if the next run ended the retries of this `skipped` or `cancelled` run: `failed` if it reached its target, or
+   * `missed` if it was replaced without reaching it.
+   */
+  readonly counts_as?: 'failed' | 'missed';
   /** How many attempts have failed. */
   readonly failures: number;
   /** When the next attempt is due. */
@@ -392,6 +402,8 @@ export interface Execution {
   readonly created_at: string;
   /** When the run ended. Null while it is running or waiting for its next attempt. */
   readonly ended_at: string | null;
+  /** Who cancelled the run, if it was cancelled without its task. */
+  readonly cancelled_by?: string;
   /** Absent unless the run has been retried manually. */
   readonly manual_retry?: {
     /** When the run was last retried manually. */

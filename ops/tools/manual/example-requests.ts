@@ -89,6 +89,9 @@ async function sendRunRequests({ record, advance, put, acceptedRun }: ExampleSes
   const headers = { authorization: `Bearer ${token}` };
   await record({ route: 'reportExecution', params: [id], headers, body: { status: 'succeeded' } });
   await record({ route: 'readExecutionById', params: [id], show: 'id run state' });
+  await put('import', { schedule: 'now', completion: 'report', callback: { url: 'xcron://exports/orders' } });
+  await advance('1s');
+  await record({ route: 'cancelExecution', params: ['key:import', '1'], show: 'id run state cancelled_by' });
 
   await put('invoice', { schedule: 'in 1 minute', callback: { url: 'xcron://billing/invoices' } });
   await advance('1m');
