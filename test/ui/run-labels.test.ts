@@ -43,7 +43,7 @@ describe('attempt result labels', () => {
     [{ result: 'failed', status: null, error: 'connect_refused' }, 'failed: the connection was refused'],
     [{ result: 'failed', status: null, error: 'of_a_newer_node' }, 'failed: of_a_newer_node'],
     [{ result: 'failed', status: null }, 'failed: no response'],
-    [{ result: 'lost' }, 'lost because its node failed; the outcome of the request is unknown'],
+    [{ result: 'lost' }, 'ended by a cancellation or a node failure; the outcome of the request is unknown'],
     [{ result: 'withheld' }, 'not sent: the reason was not recorded'],
     [{ result: 'withheld', withheld_reason: 'slot_timeout' }, 'not sent: the wait for a slot timed out'],
   ];

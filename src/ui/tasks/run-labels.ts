@@ -87,7 +87,7 @@ export function describeAttempt(attempt: Attempt, isJob = false): string {
         ? `failed: ${describeAttemptError(error ?? 'no response')}`
         : `returned ${status}${error === null ? '' : `: ${describeAttemptError(error)}`}`;
     case 'lost':
-      return `lost because its node failed; the outcome of the ${isJob ? 'job' : 'request'} is unknown`;
+      return `ended by a cancellation or a node failure; the outcome of the ${isJob ? 'job' : 'request'} is unknown`;
     case 'withheld':
       return `not sent: ${describeWithheld(withheld_reason ?? null)}`;
   }
