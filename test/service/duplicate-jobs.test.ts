@@ -26,13 +26,16 @@ async function start(t: TestContext, names?: string[]) {
   return { ...served, post, enqueue, finishJob, readData, countTasks };
 }
 
+/** A dropped call gets no version, because it must not cancel the job. */
+const asDuplicate = ({ version: _, ...receipt }: Record<string, unknown>) => ({ ...receipt, duplicate: true });
+
 test('keep drops a call while the job is pending or running, and a dead letter frees the key', async (t) => {
   const { enqueue, take, poll, toResult, readData, readRun } = await start(t, ['n1']);
   const first = await enqueue({ ...KEEP, data: 1, options: { retry: { attempts: 1 } } });
   assert.equal('duplicate' in first, false);
-  assert.deepEqual(await enqueue({ ...KEEP, data: 2, delay: '1h' }), { ...first, duplicate: true });
+  assert.deepEqual(await enqueue({ ...KEEP, data: 2, delay: '1h' }), asDuplicate(first));
   const job = await take();
-  assert.deepEqual(await enqueue({ ...KEEP, data: 3 }), { ...first, next_at: null, duplicate: true });
+  assert.deepEqual(await enqueue({ ...KEEP, data: 3 }), { ...asDuplicate(first), next_at: null });
   assert.equal(await readData(first.id), 1);
   await poll({ results: [toResult(job, 500)] });
   assert.equal((await readRun(first.id)).state, 'failed');
@@ -93,7 +96,7 @@ test('concurrent calls renew an expired idempotency key once', async (t) => {
 test('keep leaves an existing schedule as it is', async (t) => {
   const { enqueue } = await start(t, ['n1']);
   const first = await enqueue({ ...KEEP, cron: '@yearly' });
-  assert.deepEqual(await enqueue({ ...KEEP, cron: '@daily' }), { ...first, duplicate: true });
+  assert.deepEqual(await enqueue({ ...KEEP, cron: '@daily' }), asDuplicate(first));
   assert.equal((await enqueue(KEEP)).error.code, 'key_taken');
 });
 
@@ -134,7 +137,7 @@ test('an idempotency key names its own run of a task that has had later runs', a
   // This call changes nothing, but uses up its idempotency key.
   assert.equal((await enqueue({ ...call(4), data: 3 })).duplicate, undefined);
   await loseLeader();
-  assert.deepEqual(await enqueue(call(2)), { id, run: 2, next_at: null });
+  assert.deepEqual(await enqueue(call(2)), { id, run: 2, next_at: null, version: 0 });
   assert.deepEqual(await enqueue({ ...call(1), request_id: 'x' }), { id, run: 1, next_at: null, duplicate: true });
   assert.equal((await enqueue({ ...call(4), request_id: 'y' })).duplicate, true);
   assert.equal(await readData(id), 3);
@@ -144,7 +147,7 @@ test('the first item with an idempotency key wins, within its namespace, app and
   const { post, enqueue, readData } = await start(t);
   const job = { idempotency_key: 'Bestellung 7\n📦', delay: '1h' };
   const [first, ...others] = await post([{ ...job, key: 'a', data: 1 }, job, { ...job, key: 'b' }, job]);
-  for (const other of others) assert.deepEqual(other, { ...first, duplicate: true });
+  for (const other of others) assert.deepEqual(other, asDuplicate(first));
   assert.equal(await readData(first.id), 1);
   await enqueue({ request_id: 'r' });
   const separate = [

@@ -24,7 +24,7 @@ test('J1: a due run keeps its time until half of give_up_after has passed', asyn
   const options = { give_up_after: '2m' };
   const first = await enqueue({ data: 1, options });
   await clock.advance(50_000);
-  assert.deepEqual(await enqueue({ data: 2, options }), first);
+  assert.deepEqual(await enqueue({ data: 2, options }), { ...first, version: 2 });
   await clock.advance(20_000);
   assert.ok((await enqueue({ data: 3, options })).next_at > first.next_at);
 });

@@ -105,8 +105,11 @@ test('a repeated call gets its receipt after the job was deleted, also from a ne
   for (let count = 0; count < 3; count += 1) await finishJob();
   await wait(75);
   await loseLeader();
-  for (const [at, [job, headers]] of calls.entries())
-    assert.deepEqual(await enqueue({ ...BRIEF, ...job }, headers), { ...receipts[at], next_at: null }, `call ${at}`);
+  for (const [at, [job, headers]] of calls.entries()) {
+    // A deleted job has no version.
+    const { version: _, ...receipt } = receipts[at];
+    assert.deepEqual(await enqueue({ ...BRIEF, ...job }, headers), { ...receipt, next_at: null }, `call ${at}`);
+  }
   assert.deepEqual(await enqueue({ ...BRIEF, request_id: 'a' }, {}, '/v1/namespaces/shop'), {
     ...scoped,
     next_at: null,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { test } from 'node:test';
 import { connect, defineJob, type JobRun } from '../../../src/client/client.ts';
-import { startNode } from '../../../src/embedded/embedded.ts';
+import { movableClock, startNode } from '../../../src/embedded/embedded.ts';
 
 test('a handle cancels only the job of its call', async (t) => {
   const { url, stop } = await startNode({ log() {} });
@@ -89,4 +89,26 @@ test('a handle cancels only the job of its call', async (t) => {
     assert.equal(await running.result(), 1);
     await assert.rejects(followUp.result(), { state: 'cancelled' });
   });
+});
+
+test('a handler on a movable clock gets its signal', async (t) => {
+  const { client, stop } = await startNode({ log() {}, clock: movableClock() });
+  t.after(stop);
+  let started = Promise.withResolvers<AbortSignal>();
+  const hang = defineJob('hang', {
+    async run({ signal }) {
+      started.resolve(signal);
+      await once(signal, 'abort');
+    },
+  });
+  const shop = client.app('shop', { hang });
+  await shop.work({ onError() {} });
+  for (const isByHandle of [true, false]) {
+    started = Promise.withResolvers();
+    const job = await shop.hang.enqueue();
+    const aborted = once(await started.promise, 'abort');
+    await (isByHandle ? job.cancel() : client.cancelRun({ task_id: job.id, run: 1 }));
+    await aborted;
+    await assert.rejects(job.result(), { state: 'cancelled' });
+  }
 });
