@@ -168,7 +168,11 @@ test('a cancelled handler that hangs keeps no later job in memory', async (t) =>
   // The recorded calls of mocks refer to their callers.
   for (const mocked of [fetch, performance.now]) (mocked as Mock<() => never>).mock.resetCalls();
   setFlagsFromString('--expose-gc');
-  runInNewContext('gc')();
+  // One collection may only finish a marking that began while the job was alive. A real reference survives all of them.
+  for (let round = 0; round < 20 && headers.deref() !== undefined; round += 1) {
+    await nextTurn();
+    runInNewContext('gc')();
+  }
   assert.equal(headers.deref(), undefined);
 });
 
