@@ -621,6 +621,8 @@ export interface MissedRuns {
    * `changed`, `calendar_changed`: the task or a calendar was changed. Absent if it was not recorded.
    */
   readonly reason?: string;
+  /** True if a run in the range reached its target and failed. Otherwise absent. */
+  readonly has_failed_run?: boolean;
 }
 
 export interface OccurrenceCounts {
@@ -725,6 +727,8 @@ export interface TaskRecord {
    * `changed`, `calendar_changed`: the task or a calendar was changed. Absent if it was not recorded.
    */
   readonly reason?: string;
+  /** True if a run in the range reached its target and failed. Otherwise absent. */
+  readonly has_failed_run?: boolean;
   /** The fields that a change has set. */
   readonly changed?: readonly string[];
   /** The schedule and time zone that a change has replaced. */

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { applyFeatureGates } from '../../src/tasks/decide/feature-gates.ts';
+import { serveCluster } from '../harness/served-cluster.ts';
 import { startPolledCluster } from './polled-cluster.ts';
 
 const HTTP = { callback: { url: 'https://example.com/hook' } };
@@ -145,4 +146,42 @@ test('a stopped run misses no success deadline, but the next run does', async (t
 test('a stop is refused while a member does not know the command', () => {
   const gated = applyFeatureGates(14, { type: 'CancelRun', taskId: '1', run: 1, version: null });
   assert.equal(gated.error.code, 'feature_level_too_low');
+});
+
+for (const hasReturned of [false, true])
+  test(`I17: the wait for a stopped handler that ${hasReturned ? 'returns late' : 'never returns'} misses no run`, async (t) => {
+    const { create, take, poll, toResult, stopRun, countJobs, request } = await start(t);
+    const id = await create({ schedule: '@every 2s', overlap: 'queue', timeout: '12s', start_within: '2s' });
+    const job = await take();
+    await stopRun(id);
+    assert.equal(await countJobs(7_000), 0);
+    if (hasReturned) await poll({ results: [toResult(job)] });
+    await take();
+    const { items } = (await request('GET', `/v1/tasks/${id}/executions`)).json;
+    assert.deepEqual(
+      items.filter(({ state }) => state === 'failed'),
+      [],
+    );
+  });
+
+test('only an editor whose tags include the task can stop its run', async (t) => {
+  const root = 'the-root-token-of-this-test';
+  const { request, cluster, clock, stop } = await serveCluster(['n1'], Date.UTC(2027, 0, 1), root);
+  t.after(stop);
+  const post = (token: string, path: string, json = {}) =>
+    request('POST', `/v1${path}`, { json, headers: { authorization: `Bearer ${token}` } });
+  await clock.advance(1_000);
+  cluster.setTargetStatus(null);
+  const { id } = (await post(root, '/tasks', { ...HTTP, schedule: 'now', tags: ['mail'] })).json;
+  await clock.advance(500);
+  for (const [role, tag, status] of [
+    ['viewer', 'mail', 403],
+    ['editor', 'billing', 404],
+    ['editor', 'mail', 200],
+  ] as const) {
+    const created = await post(root, '/tokens', { name: `${role}-${tag}`, role, tags: [tag] });
+    const response = await post(created.json.token, `/tasks/${id}/executions/1/cancel`);
+    assert.equal(response.status, status, response.text);
+    if (status === 200) assert.equal(response.json.cancelled_by, 'token:editor-mail');
+  }
 });

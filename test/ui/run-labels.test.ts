@@ -95,6 +95,8 @@ test('task history records have labels, and missed due times are flagged', () =>
   assert.equal(describeHistoryRecord(record('DueTimesSkipped')), 'Missed: the reason was not recorded');
   const doubtful = { ...record('DueTimesSkipped'), reason: 'node_lost' };
   assert.equal(describeHistoryRecord(doubtful), 'Missed: its node was down; it may have been sent');
+  const failed = { ...record('DueTimesSkipped'), reason: 'target_down', has_failed_run: true };
+  assert.equal(describeHistoryRecord(failed), 'Failed or missed: at least one run reached its target and failed');
   const busy = { ...record('DueTimesSkipped'), reason: 'overlap' };
   assert.equal(describeHistoryRecord(busy), 'Missed: the previous run was still in progress');
   const changed = { ...record('DueTimesSkipped', 'token'), reason: 'changed' };

@@ -441,6 +441,10 @@ const skippedReason = Type.String({
     'nodes were lost, so it may have been sent. `changed`, `calendar_changed`: the task or a calendar was changed. Absent if it was not recorded.',
 });
 
+const hasFailedRun = Type.Optional(
+  Type.Boolean({ description: 'True if a run in the range reached its target and failed. Otherwise absent.' }),
+);
+
 export const missedRunsSchema = closedObject({
   task: taskReferenceSchema,
   at: timestampSchema('When these due times were skipped.'),
@@ -448,6 +452,7 @@ export const missedRunsSchema = closedObject({
   through: timestampSchema('The end of the skipped range, just before the due time that was sent.'),
   nominal_at: Type.Optional(timestampSchema('The nominal time of a run that a change has dropped.')),
   reason: Type.Optional(skippedReason),
+  has_failed_run: hasFailedRun,
 });
 
 export const taskRecordSchema = closedObject({
@@ -457,6 +462,7 @@ export const taskRecordSchema = closedObject({
   from: Type.Optional(timestampSchema('The first due time that was skipped.')),
   through: Type.Optional(timestampSchema('The end of the skipped range.')),
   reason: Type.Optional(skippedReason),
+  has_failed_run: hasFailedRun,
   changed: Type.Optional(Type.Array(Type.String(), { description: 'The fields that a change has set.' })),
   before: Type.Optional(
     closedObject(

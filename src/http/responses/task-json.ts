@@ -271,6 +271,7 @@ export const toTaskRecordJson = ({
   fromMs,
   throughMs,
   reason,
+  hasFailedRun,
   changed,
   before,
 }: TaskRecord): BodyOf<typeof taskRecordSchema> => ({
@@ -280,6 +281,7 @@ export const toTaskRecordJson = ({
   from: fromMs === undefined ? undefined : toTimestamp(fromMs),
   through: throughMs === undefined ? undefined : toTimestamp(throughMs),
   reason,
+  has_failed_run: hasFailedRun,
   changed: changed?.map(toApiFieldName),
   before,
 });

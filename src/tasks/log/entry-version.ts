@@ -15,7 +15,8 @@
  * - 12: request ids, and the time zone and `dst` policy of an interval
  * - 13: a task's description and start deadline, editor tokens that receive runs, and the retention of notifications
  * - 14: alerts about runs that are still being retried, and the precondition `replacement-exists`
- * - 15: the distinction between automatic and explicit timeouts, and the precondition `task-failing`
+ * - 15: the distinction between automatic and explicit timeouts, claims that count those of other nodes, failure
+ *   streaks and the precondition `task-failing`, superseded runs that count as failed, and stopped runs and handlers
  *
  * Task fields declare their own version (fields/task-fields.ts). The leader only writes entries that every member can
  * read, which is the feature level of the current configuration.

@@ -1,6 +1,7 @@
 import type { EntityStore, StateMeta, StoppedHandler } from '../entities.ts';
 import type { AttemptRef } from '../evolve/event.ts';
 import type { Execution } from '../execution.ts';
+import type { TaskId } from '../task.ts';
 import { getLeaseMs } from './job.ts';
 
 /**
@@ -23,11 +24,24 @@ export function addStoppedHandler(state: EntityStore, { taskId, run, attempts }:
   if (last?.isPolled !== true || last.result !== 'open' || last.status !== null) return;
   const added = { taskId, run, attempt: last.number, stoppedAtMs: atMs, leaseMs: getLeaseMs(last) };
   storeUnexpired(state, [...(state.meta().stoppedHandlers ?? []), added], atMs);
+  updateDequeueTime(state, taskId, atMs);
 }
 
 export function removeStoppedHandler(state: EntityStore, attempt: AttemptRef, atMs: number): void {
-  const others = state.meta().stoppedHandlers?.filter((handler) => !isSameAttempt(handler, attempt));
-  storeUnexpired(state, others ?? [], atMs);
+  const handlers = state.meta().stoppedHandlers ?? [];
+  const returned = handlers.find((handler) => isSameAttempt(handler, attempt));
+  const others = handlers.filter((handler) => handler !== returned);
+  storeUnexpired(state, others, atMs);
+  if (returned !== undefined && getRemainingWaitMs(returned, atMs) > 0) updateDequeueTime(state, attempt.taskId, atMs);
+}
+
+/** The wait of `overlap: queue` does not count towards `start_within` (I17). No event marks the end of a lease here. */
+function updateDequeueTime(state: EntityStore, taskId: TaskId, atMs: number): void {
+  const task = state.task(taskId);
+  if (task?.definition.overlap !== 'queue' || task.definition.startWithinMs === undefined) return;
+  const own = state.meta().stoppedHandlers?.filter((handler) => handler.taskId === taskId) ?? [];
+  const waitMs = Math.max(0, ...own.map((handler) => getRemainingWaitMs(handler, atMs)));
+  state.putTask({ ...task, dequeuedAtMs: atMs + waitMs });
 }
 
 /** It is at most one lease, even after a backward clock step. */

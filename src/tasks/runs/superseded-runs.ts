@@ -3,10 +3,14 @@ import { classifyTargetFailure } from '../retries/outage.ts';
 
 /** Classifies runs that the next run has ended. Their state, `skipped` or `cancelled`, does not show a failure. */
 
-/** Whether the attempt certainly did not reach the application. */
+/** A maintenance page sends 503 with `Retry-After`. So does a handler that throws `RetryAfterError`, but it has run. */
+const isDeclined = ({ status, isPolled, errorType }: Attempt): boolean =>
+  status === 503 && isPolled !== true && errorType === undefined;
+
+/** Whether the attempt did not reach the application, or the application declined it. */
 function isUndelivered(attempt: Attempt): boolean {
   const kind = classifyTargetFailure(attempt);
-  return attempt.result === 'withheld' || kind === 'unreachable' || kind === 'unavailable';
+  return attempt.result === 'withheld' || kind === 'unreachable' || kind === 'unavailable' || isDeclined(attempt);
 }
 
 /** Whether an attempt failed for another reason than an unreachable target, which may therefore have done the work. */

@@ -15,7 +15,7 @@ import { type Column, Table } from '../components/table.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
 import { useReloadOnEvent } from '../live/live-events.ts';
 import { runsUrl } from '../route.ts';
-import { describeSkipReason, formatDueTimeRange } from '../tasks/history-labels.ts';
+import { describeSkipReason, FAILED_RANGE_LABEL, formatDueTimeRange } from '../tasks/history-labels.ts';
 import { BackfillDialog } from './backfill-dialog.tsx';
 import type { RunListProps } from './run-list.tsx';
 import { toSharedQuery } from './run-query.ts';
@@ -48,7 +48,7 @@ export function MissedList({ page: { client, events }, filter, cursors }: RunLis
   const columns: readonly Column<MissedRuns>[] = [
     TASK_COLUMN,
     { title: 'Due', cell: (row) => formatDueTimeRange(Date.parse(row.from), Date.parse(row.through)) },
-    { title: 'Reason', cell: ({ reason }) => describeSkipReason(reason) },
+    { title: 'Reason', cell: (row) => (row.has_failed_run ? FAILED_RANGE_LABEL : describeSkipReason(row.reason)) },
     { title: 'Recorded', cell: ({ at }) => <Timestamp at={at} /> },
     {
       title: 'Actions',

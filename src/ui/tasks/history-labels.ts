@@ -16,6 +16,8 @@ const RECORD_LABELS: Readonly<Record<string, string>> = {
   ExecutionRequested: 'Manual run started',
 };
 
+export const FAILED_RANGE_LABEL = 'at least one run reached its target and failed';
+
 const SKIPPED_RECORD_TYPE = 'DueTimesSkipped';
 
 export function describeHistoryRecord(record: TaskRecord): string {
@@ -25,6 +27,7 @@ export function describeHistoryRecord(record: TaskRecord): string {
     `${field.replaceAll('_', ' ')}${before[field] === undefined ? '' : ` (was ${before[field]})`}`;
   if (changed.length > 0) return `Updated: ${changed.map(describeField).join(', ')}`;
   if (type !== SKIPPED_RECORD_TYPE) return RECORD_LABELS[type] ?? type;
+  if (record.has_failed_run) return `Failed or missed: ${FAILED_RANGE_LABEL}`;
   if (isMissedRunsRecord(record) || record.reason !== undefined) return `Missed: ${describeSkipReason(record.reason)}`;
   return 'Skipped manually';
 }

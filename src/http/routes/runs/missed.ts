@@ -109,7 +109,7 @@ const findRecord = ({ task, row: missed }: WithTask<MissedDueTimes>): TaskRecord
 
 function missedJson(row: WithTask<MissedDueTimes>): BodyOf<typeof missedRunsSchema> {
   const { task, row: missed } = row;
-  const { reason, nominalMs } = findRecord(row) ?? {};
+  const { reason, nominalMs, hasFailedRun } = findRecord(row) ?? {};
   return {
     task: toTaskReference(task),
     at: toTimestamp(missed.atMs),
@@ -117,5 +117,6 @@ function missedJson(row: WithTask<MissedDueTimes>): BodyOf<typeof missedRunsSche
     through: toTimestamp(missed.throughMs),
     nominal_at: nominalMs === undefined ? undefined : toTimestamp(nominalMs),
     reason,
+    has_failed_run: hasFailedRun,
   };
 }

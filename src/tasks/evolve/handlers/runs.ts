@@ -81,8 +81,8 @@ export const runHandlers = {
       const ended = isDue ? cancelExecution(open, atMs, version) : closeExecution(open, transition, null, atMs);
       if (isStopped) {
         forgetStoppedRun(state, open);
-        addStoppedHandler(state, open, atMs);
         endRun(state, { ...ended, cancelledBy: by }, atMs, version, 'cancelled');
+        addStoppedHandler(state, open, atMs);
       } else if (outcome === 'replaced') endReplacedRun(state, ended, atMs, version);
       else endRun(state, ended, atMs, version, ended.mayBeSent && outcome === 'paused' ? 'cancelled' : outcome);
     }
