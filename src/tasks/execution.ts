@@ -1,5 +1,6 @@
 import type { Brand } from '../base/brand.ts';
 import type { TraceContext } from './callbacks/trace-context.ts';
+import { DEFAULT_ATTEMPT_TIMEOUT_MS } from './limits.ts';
 import type { StoredWait, WithheldCause } from './runs/waits.ts';
 import type { BodyOverride, DueSpan, TaskId } from './task.ts';
 
@@ -178,3 +179,6 @@ export const hasOpenAttempt = (
   execution: Execution | undefined,
 ): execution is Execution & { readonly state: 'attempting' | 'held' } =>
   execution?.state === 'attempting' || execution?.state === 'held';
+
+/** How long a worker that polls may go without a heartbeat. */
+export const getLeaseMs = ({ leaseMs = DEFAULT_ATTEMPT_TIMEOUT_MS }: Attempt): number => leaseMs;

@@ -1,12 +1,7 @@
 import { unreachable } from '../../base/invariant.ts';
 import type { JobAwaited } from '../evolve/event.ts';
-import { type Attempt, type Execution, hasOpenAttempt, type JobProgress } from '../execution.ts';
-import {
-  DEFAULT_ATTEMPT_TIMEOUT_MS,
-  DEFAULT_JOB_DEADLINE_MS,
-  JOB_REPORT_GRACE_MS,
-  PROGRESS_INTERVAL_MAX_MS,
-} from '../limits.ts';
+import { type Attempt, type Execution, getLeaseMs, hasOpenAttempt, type JobProgress } from '../execution.ts';
+import { DEFAULT_JOB_DEADLINE_MS, JOB_REPORT_GRACE_MS, PROGRESS_INTERVAL_MAX_MS } from '../limits.ts';
 import type { LogDecision, Precondition } from '../log/entry.ts';
 import { decideRetry, type OutcomeContext } from '../retries/retry-policy.ts';
 import type { Task, TaskDefinition } from '../task.ts';
@@ -34,9 +29,6 @@ export type JobOutcome =
 export const JOB_ERRORS = { failed: 'job_failed', silent: 'job_silent' } as const;
 
 export const getJobDeadlineMs = ({ deadlineMs = DEFAULT_JOB_DEADLINE_MS }: DefinitionSummary): number => deadlineMs;
-
-/** How long a worker that polls may go without a heartbeat. */
-export const getLeaseMs = ({ leaseMs = DEFAULT_ATTEMPT_TIMEOUT_MS }: Attempt): number => leaseMs;
 
 /** When the attempt of a worker ends, however often its lease is renewed. An unrecorded start counts as `startedByMs`. */
 export const attemptDeadlineAtMs = (

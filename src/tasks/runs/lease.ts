@@ -1,12 +1,12 @@
 import type { AttemptRef, JobAwaited } from '../evolve/event.ts';
-import { type Attempt, type AttemptWorker, type Execution, hasOpenAttempt } from '../execution.ts';
+import { type Attempt, type AttemptWorker, type Execution, getLeaseMs, hasOpenAttempt } from '../execution.ts';
 import { JOB_REPORT_GRACE_MS } from '../limits.ts';
 import type { LogDecision } from '../log/entry.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import type { OutcomeContext } from '../retries/retry-policy.ts';
 import type { Task } from '../task.ts';
 import type { TaskSummary } from '../task-summary.ts';
-import { attemptDeadlineAtMs, createJobAwaited, getLeaseMs, requireOpenJob } from './job.ts';
+import { attemptDeadlineAtMs, createJobAwaited, requireOpenJob } from './job.ts';
 import { decideOutcome, type WorkerFailure } from './outcome.ts';
 
 /**

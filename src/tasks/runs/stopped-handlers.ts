@@ -1,8 +1,7 @@
 import type { EntityStore, StateMeta, StoppedHandler } from '../entities.ts';
 import type { AttemptRef } from '../evolve/event.ts';
-import type { Execution } from '../execution.ts';
+import { type Execution, getLeaseMs } from '../execution.ts';
 import type { TaskId } from '../task.ts';
-import { getLeaseMs } from './job.ts';
 
 /**
  * The handlers that may still run although a client has stopped their runs. The state lists them until their worker
