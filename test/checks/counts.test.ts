@@ -14,7 +14,7 @@ const SINGLE_NODE_LIMITS: CostLimits = {
   sharedCreations: costLimit(0, 0, 0.02, 0.02, 0.02, 255, 0.16, 189),
   createTaskRequests: costLimit(0, 0, 1.02, 1.02, 1, 255, 0.22, 861),
   jobs: costLimit(0, 0, 0.02, 0.02, 0.02, 442, 2.16, 329),
-  keyedJobs: costLimit(0, 0, 0.04, 0.04, 0.02, 490, 3.16, 424),
+  keyedJobs: costLimit(0, 0, 0.04, 0.04, 0.02, 490, 3.16, 428),
   // One fsync: the entry that creates a job also claims it.
   startedJobs: costLimit(0, 0, 1.02, 1.02, 1, 720, 5.16, 1_866),
   finishedJobs: costLimit(0, 0, 2.04, 2.04, 2, 892, 6.16, 5_011),
