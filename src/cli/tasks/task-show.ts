@@ -237,7 +237,7 @@ export async function showHistory(
   const printNote = (line: string): void => terminal.err(escapeControlCharacters(line));
   runs.flatMap(describeRunDelays).forEach(printNote);
   for (const { run, cancelled_by } of runs) if (cancelled_by) printNote(`Run ${run} was cancelled by ${cancelled_by}`);
-  if (!isPiped) describeSupersededRuns(runs).forEach(printNote);
+  describeSupersededRuns(runs).forEach(printNote);
   if (!isPiped) runs.flatMap(describeFailedWorkers).forEach(printNote);
   if (task.ok && task.json.queued) printNote(`The next run is queued ${describeQueued(task.json.queued)}`);
   if (task.ok && !isPiped) for (const line of await fetchMissedReasons(task.json, runs, client)) printNote(line);
@@ -297,9 +297,10 @@ function formatHistoryTable(runs: readonly ReceivedRun[], hasWorker: boolean, wi
   const rows = runs.flatMap(({ run, scheduled_at, id, attempts = [], ...outcome }) => {
     const head = [run, scheduled_at, id, formatRunState(outcome, isPiped)].map(orDash);
     if (attempts.length === 0) return [head];
+    const stopped = outcome.cancelled_by && !isPiped ? attempts.at(-1) : undefined;
     return attempts.map((attempt, position) => [
       ...(position === 0 ? head : ['', '', '', '']),
-      ...toAttemptCells(attempt, isPiped, isJob).map(orDash),
+      ...toAttemptCells(attempt, isPiped, isJob, attempt === stopped).map(orDash),
     ]);
   });
   const attemptHeaders = ['ATTEMPT', 'RESULT', isJob ? 'DETAILS' : 'RESPONSE', 'STARTED', 'TOOK', 'NODE'];
@@ -307,9 +308,11 @@ function formatHistoryTable(runs: readonly ReceivedRun[], hasWorker: boolean, wi
   return formatCells(headers, rows, width, ['EXECUTION', 'NODE', 'STARTED', 'TOOK']);
 }
 
-function toAttemptCells(attempt: ReceivedAttempt, isPiped: boolean, isJob: boolean): Cells {
+function toAttemptCells(attempt: ReceivedAttempt, isPiped: boolean, isJob: boolean, isStopped: boolean): Cells {
   const { number, started_at, ended_at, node_id } = attempt;
   const { result, details } = describeOutcome(attempt, isPiped, isJob);
   const took = started_at && ended_at ? `${Date.parse(ended_at) - Date.parse(started_at)} ms` : null;
-  return [number, result, truncateText(details, RESPONSE_SHOWN_CHARS_MAX), started_at, took, node_id];
+  // The API has no result for an attempt that a stop has ended, and `lost` suggests the failure of a node.
+  const shown = isStopped && result === 'lost' ? 'stopped' : result;
+  return [number, shown, truncateText(details, RESPONSE_SHOWN_CHARS_MAX), started_at, took, node_id];
 }
