@@ -1,0 +1,148 @@
+import type { CauseKind } from '../../tasks/health/health-states.ts';
+import type { Task, TaskWithRuns } from '../api/responses.ts';
+import { StateBadge } from '../components/badge.tsx';
+import { HealthBadge } from '../components/health-badge.tsx';
+import { formatTaskLabel, isolateBidi } from '../components/names.ts';
+import { type Column, Table } from '../components/table.tsx';
+import { TaskName } from '../components/task-name.tsx';
+import { limitUrl, type TaskListFilter, targetUrl, taskListUrl } from '../route.ts';
+import type { TaskSelection } from './bulk.ts';
+import { NextRun } from './next-run.tsx';
+import { NewestRun, RunMarks } from './run-marks.tsx';
+import { ScheduleText } from './schedule-views.tsx';
+
+interface TaskTableProps {
+  readonly label: string;
+  readonly tasks: readonly TaskWithRuns[];
+  readonly filter: TaskListFilter;
+  /** The row selection, or null if the user may not edit tasks. */
+  readonly selection: TaskSelection | null;
+  readonly menuOf: (task: TaskWithRuns) => preact.JSX.Element;
+}
+
+export function TaskTable(props: TaskTableProps) {
+  return (
+    <div class="task-table">
+      <Table label={props.label} columns={columnsOf(props)} rows={props.tasks} keyOf={(task) => task.id} />
+    </div>
+  );
+}
+
+const columnsOf = ({ filter, selection, menuOf }: TaskTableProps): readonly Column<TaskWithRuns>[] => [
+  {
+    title: 'Task',
+    head:
+      selection === null ? undefined : (
+        <label class="check">
+          <input
+            type="checkbox"
+            aria-label="Select this page"
+            checked={selection.ids.size > 0}
+            onClick={selection.togglePage}
+          />
+          Task
+        </label>
+      ),
+    cell: (task) => (
+      <div class="task-cell">
+        {selection === null ? null : (
+          <input
+            type="checkbox"
+            aria-label={`Select ${isolateBidi(formatTaskLabel(task))}`}
+            checked={selection.isAll || selection.ids.has(task.id)}
+            onClick={(event) => selection.toggle(task.id, event.shiftKey)}
+          />
+        )}
+        <div>
+          <div class="task-name">
+            <a href={`#/tasks/${task.id}`} title={task.callback.url}>
+              <TaskName task={task} />
+            </a>
+            {task.tags.map((tag) => (
+              <a key={tag} class="tag" href={taskListUrl({ tag })}>
+                {tag}
+              </a>
+            ))}
+          </div>
+          <span class="mono small quiet shortened" title={task.callback.url}>
+            <bdi dir="ltr">{task.callback.url}</bdi>
+          </span>
+        </div>
+      </div>
+    ),
+  },
+  {
+    title: 'Health',
+    cell: (task) => (
+      <span class="health-cell">
+        {task.health === 'healthy' && task.finished_at !== null ? (
+          <StateBadge state={task.job_state ?? task.state} />
+        ) : (
+          <HealthBadge health={task.health} />
+        )}
+        {task.health_cause === null ? null : (
+          <span class="small quiet">
+            <HealthCause cause={task.health_cause} />
+            {task.state === 'paused' ? ' while paused' : ''}
+          </span>
+        )}
+      </span>
+    ),
+  },
+  { title: 'Schedule', cell: (task) => <ScheduleText task={task} words={task.schedule_text} /> },
+  {
+    title: 'Last runs',
+    cell: (task) => (
+      <span class="runs-cell">
+        <RunMarks task={task} />
+        <NewestRun
+          task={task}
+          isPaused={task.state === 'paused'}
+          isTargetDown={task.health_cause?.kind === 'target_down'}
+          isQueued={task.health === 'blocked' && task.queued == null}
+        />
+      </span>
+    ),
+  },
+  {
+    title: 'Next',
+    serverSort: {
+      direction: filter.order === 'next' ? 'ascending' : null,
+      onSort: () => {
+        location.hash = taskListUrl({ ...filter, order: filter.order === 'next' ? '' : 'next' });
+      },
+    },
+    cell: (task) => (
+      <span class="state-cell">
+        <NextRun task={task} />
+        {selection === null ? null : menuOf(task)}
+      </span>
+    ),
+  },
+];
+
+const CAUSE_LABELS: Readonly<Record<CauseKind, string>> = {
+  missed_deadline: 'missed its deadline',
+  target_down: 'target down',
+  no_worker: 'no worker',
+  failed_runs: 'last run failed',
+  notification_failed: 'notification failed',
+  scheduling_paused: 'scheduling paused',
+  no_leader: 'no leader',
+  no_sender: 'no node can send',
+  limit: 'limit',
+  target_concurrency: 'no slot at target',
+  node_concurrency: 'no slot on a node',
+  namespace_quota: 'in-flight quota reached',
+  queued: 'queued, reason not known',
+};
+
+/** Names the cause of a task's health state, and links to the limit or target behind it. */
+function HealthCause({ cause }: { readonly cause: Task['health_cause'] | undefined }) {
+  if (cause == null) return null;
+  const { kind, name } = cause;
+  const label = kind === 'target_concurrency' && cause.long_requests ? 'behind long requests' : CAUSE_LABELS[kind];
+  if (name === null) return <>{label}</>;
+  if (kind === 'scheduling_paused') return <a href="#/jobs">job type paused</a>;
+  return kind === 'limit' ? <a href={limitUrl(name)}>{`${label} ${name}`}</a> : <a href={targetUrl(name)}>{label}</a>;
+}
