@@ -32,7 +32,7 @@ async function assertLegibleAndUncropped(page: Page, machine: string): Promise<v
   assert.ok(visibleFraction > 0.999, `only ${visibleFraction} of ${machine} is visible`);
 }
 
-test('statecharts at 1440 × 900', async (t) => {
+test('statecharts at 1280 × 720', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-statecharts-'));
   const [browser, sink, node] = await Promise.all([openBrowser(), openSink(), startNodeProcess(folder)]);
   t.after(async () => {
@@ -49,7 +49,7 @@ test('statecharts at 1440 × 900', async (t) => {
     () => 'the run did not succeed',
   );
   const { page, pageErrors } = await openPage(t, browser, `${node.url}/debug`, {
-    viewport: { width: 1440, height: 900 },
+    viewport: { width: 1280, height: 720 },
   });
   const ids = { node: 'n1', task: taskId, run: `${taskId}/1`, target: sink.url };
   const show = async (machine: string): Promise<void> => {
@@ -65,13 +65,15 @@ test('statecharts at 1440 × 900', async (t) => {
     });
   }
 
-  await t.test('the keyboard shows actions and guards, at a legible size', async () => {
+  await t.test('the keyboard shows actions and guards whole, and zooms to a legible size', async () => {
     await show('raft-role');
     await page.locator('.statechart [data-state="leader"]').waitFor();
     const guards = page.locator('.statechart text', { hasText: '[isHigherTerm]' });
     assert.equal(await guards.count(), 0);
     await page.getByLabel('Actions and guards').press('Space');
     await guards.first().waitFor();
+    assert.ok((await measureDiagram(page, 'raft-role')).visibleFraction > 0.999);
+    for (let step = 0; step < 4; step += 1) await page.locator('.statechart').press('+');
     assert.ok((await measureDiagram(page, 'raft-role')).fontSizeMin >= 11);
     await page.getByLabel('Actions and guards').press('Space');
   });

@@ -1,6 +1,6 @@
 import type { Transition } from './transition.ts';
 
-/** The size limit of a compact diagram, in pixels. It fits the debugger's chart area in a 1440 × 900 window. */
+/** The size limit of a compact diagram, in pixels. It fits the debugger's chart area in a 1280 × 720 window. */
 export const COMPACT_SIZE_MAX = { width: 860, height: 390 };
 
 export interface MachineLayouts {

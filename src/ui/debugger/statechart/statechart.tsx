@@ -1,13 +1,14 @@
 import { charts as generatedCharts } from 'virtual:statecharts';
+import { ZoomIn, ZoomOut } from 'lucide-preact';
+import type { ComponentChildren } from 'preact';
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { Button } from '../../components/button.tsx';
 import { type ChartLayout, findArrows, getStateBounds, type LabelLayout, type MachineLayouts } from './chart-layout.ts';
 import './statechart.css';
 import type { Transition } from './transition.ts';
+import { useZoom } from './use-zoom.ts';
 
 const charts = generatedCharts as readonly MachineLayouts[];
-
-/** A diagram grows with its container up to this scale. It never shrinks, so that labels keep at least 11 px. */
-const SCALE_MAX = 1.2;
 
 /** The states that are a success, a failure or in doubt, in every machine that has them. */
 const STATE_TONES: Readonly<Record<string, 'good' | 'bad' | 'warn'>> = {
@@ -45,31 +46,62 @@ export function Statechart(props: StatechartProps) {
   const layouts = charts.find(({ name }) => name === props.machine);
   if (layouts === undefined) return null;
   return (
-    <div class="statechart-frame">
-      <Diagram {...props} chart={isDetailed ? layouts.detailed : layouts.compact} />
+    <ZoomableDiagram {...props} chart={isDetailed ? layouts.detailed : layouts.compact}>
       <label class="statechart-toggle">
         <input type="checkbox" checked={isDetailed} onChange={() => setDetailed(!isDetailed)} />
         Actions and guards
       </label>
+    </ZoomableDiagram>
+  );
+}
+
+interface DiagramProps extends StatechartProps {
+  readonly chart: ChartLayout;
+}
+
+/** The children join the zoom buttons. A diagram that is zoomed in follows the current state. */
+function ZoomableDiagram({ children, ...props }: DiagramProps & { readonly children: ComponentChildren }) {
+  const { machine, chart, current } = props;
+  const viewport = useRef<HTMLElement>(null);
+  const panHandlers = useDragToPan();
+  const zoom = useZoom(viewport, chart);
+  useLayoutEffect(() => {
+    if (viewport.current !== null) scrollToState(viewport.current, chart, current);
+  }, [chart, current]);
+  return (
+    <div class="statechart-frame">
+      <section
+        ref={viewport}
+        class="statechart"
+        style={{ aspectRatio: `${chart.width} / ${chart.height}` }}
+        data-fitted={zoom.isFitted}
+        // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be keyboard accessible
+        tabIndex={0}
+        aria-label={`Diagram of ${machine}`}
+        {...panHandlers}
+        {...zoom.handlers}
+      >
+        <Diagram {...props} width={zoom.width} />
+      </section>
+      <div class="statechart-controls">
+        {children}
+        <Button kind="plain" label="Zoom out" onClick={zoom.zoomOut}>
+          <ZoomOut size={16} aria-hidden="true" />
+        </Button>
+        <Button kind="plain" label="Zoom in" onClick={zoom.zoomIn}>
+          <ZoomIn size={16} aria-hidden="true" />
+        </Button>
+        <Button kind="plain" onClick={zoom.fit}>
+          Fit
+        </Button>
+      </div>
     </div>
   );
 }
 
-/** A diagram that does not fit its container is scrolled to the current state. */
-function Diagram(props: StatechartProps & { readonly chart: ChartLayout }) {
-  const { machine, chart, current, path = [], animationKey } = props;
-  const viewport = useRef<HTMLElement>(null);
-  const panHandlers = useDragToPan();
+function Diagram(props: DiagramProps & { readonly width: string }) {
+  const { machine, chart, current, path = [], animationKey, width } = props;
   const markerId = useId();
-  useLayoutEffect(() => {
-    const element = viewport.current;
-    if (element === null) return;
-    const center = (): void => scrollToState(element, chart, current);
-    center();
-    const observer = new ResizeObserver(center);
-    observer.observe(element);
-    return () => observer.disconnect();
-  }, [chart, current]);
   const last = path.at(-1);
   const arrows = chart.arrows.map((arrow) => ({
     arrow,
@@ -77,82 +109,68 @@ function Diagram(props: StatechartProps & { readonly chart: ChartLayout }) {
   }));
   const visited = new Set(path.flatMap(({ from, to }) => [from, to]));
   return (
-    <section
-      ref={viewport}
-      class="statechart"
-      // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be keyboard accessible
-      tabIndex={0}
-      aria-label={`Diagram of ${machine}`}
-      {...panHandlers}
+    <svg
+      viewBox={`0 0 ${chart.width} ${chart.height}`}
+      style={{ width }}
+      role="img"
+      aria-label={`Statechart of ${machine}: ${chart.states.map(({ title }) => title).join(', ')}. ${current === null ? 'No state is highlighted.' : `Current state: ${current}.`}`}
     >
-      <svg
-        viewBox={`0 0 ${chart.width} ${chart.height}`}
-        style={{
-          minWidth: `${chart.width}px`,
-          minHeight: `${chart.height}px`,
-          maxWidth: `${chart.width * SCALE_MAX}px`,
-          maxHeight: `${chart.height * SCALE_MAX}px`,
-        }}
-        role="img"
-        aria-label={`Statechart of ${machine}: ${chart.states.map(({ title }) => title).join(', ')}. ${current === null ? 'No state is highlighted.' : `Current state: ${current}.`}`}
-      >
-        <defs>
-          <ArrowHead id={markerId} size={8} class="statechart-head" />
-          <ArrowHead id={`${markerId}-taken`} size={5} class="statechart-head-taken" />
-        </defs>
-        {chart.groups.map(({ states, ...box }) => (
-          <rect key={states.join()} class="statechart-group" rx={12} {...box}>
-            <title>{`An arrow from this box applies to ${states.join(', ')}.`}</title>
-          </rect>
-        ))}
-        <circle cx={chart.start.x} cy={chart.start.y} r={5} class="statechart-head" />
-        {arrows.map(({ arrow, along }) => {
-          const isLast = last !== undefined && along.includes(last);
-          return (
-            <g key={`${arrow.from}→${arrow.to}`} class="statechart-arrow" data-taken={along.length > 0}>
-              <path d={arrow.path} marker-end={`url(#${markerId})`} />
-              {along.length === 0 ? null : (
-                <path
-                  key={isLast ? (animationKey ?? path.length) : 'earlier'}
-                  d={arrow.path}
-                  class={isLast ? 'statechart-taken statechart-last' : 'statechart-taken'}
-                  pathLength={1}
-                  marker-end={`url(#${markerId}-taken)`}
-                />
-              )}
-            </g>
-          );
-        })}
-        {/* Labels come after all arrows, so that no arrow is drawn over one. */}
-        {arrows.map(({ arrow, along }) => (
-          <g key={`${arrow.from}→${arrow.to}`} class="statechart-label">
-            {arrow.labelBox === undefined ? null : <rect {...arrow.labelBox} />}
-            <Labels lines={arrow.lines} taken={along} />
+      <defs>
+        <ArrowHead id={markerId} size={8} class="statechart-head" />
+        <ArrowHead id={`${markerId}-taken`} size={5} class="statechart-head-taken" />
+      </defs>
+      {chart.groups.map(({ states, ...box }) => (
+        <rect key={states.join()} class="statechart-group" rx={12} {...box}>
+          <title>{`An arrow from this box applies to ${states.join(', ')}.`}</title>
+        </rect>
+      ))}
+      <circle cx={chart.start.x} cy={chart.start.y} r={5} class="statechart-head" />
+      {arrows.map(({ arrow, along }) => {
+        const isLast = last !== undefined && along.includes(last);
+        return (
+          <g key={`${arrow.from}→${arrow.to}`} class="statechart-arrow" data-taken={along.length > 0}>
+            <path d={arrow.path} marker-end={`url(#${markerId})`} />
+            {along.length === 0 ? null : (
+              <path
+                key={isLast ? (animationKey ?? path.length) : 'earlier'}
+                d={arrow.path}
+                class={isLast ? 'statechart-taken statechart-last' : 'statechart-taken'}
+                pathLength={1}
+                marker-end={`url(#${markerId}-taken)`}
+              />
+            )}
           </g>
-        ))}
-        {chart.states.map((state) => {
-          const isSelfTransition = ({ from, to }: Transition): boolean => from === state.id && to === state.id;
-          const kind = state.id === '' ? ' statechart-any' : state.isFinal ? ' statechart-final' : '';
-          return (
-            <g
-              key={state.id}
-              class={`statechart-state${kind}`}
-              data-state={state.id}
-              data-outcome={STATE_TONES[state.id]}
-              data-highlighted={state.id === current}
-              data-visited={visited.has(state.id)}
-            >
-              <title>{state.description}</title>
-              <rect x={state.x} y={state.y} width={state.width} height={state.height} rx={state.isFinal ? 14 : 7} />
-              <text x={state.x + 10} y={state.y + (state.id === '' ? 17 : 19)} class="statechart-title">
-                {state.title}
-              </text>
-              <Labels lines={state.lines} taken={path.filter(isSelfTransition)} />
-            </g>
-          );
-        })}
-      </svg>
-    </section>
+        );
+      })}
+      {/* Labels come after all arrows, so that no arrow is drawn over one. */}
+      {arrows.map(({ arrow, along }) => (
+        <g key={`${arrow.from}→${arrow.to}`} class="statechart-label">
+          {arrow.labelBox === undefined ? null : <rect {...arrow.labelBox} />}
+          <Labels lines={arrow.lines} taken={along} />
+        </g>
+      ))}
+      {chart.states.map((state) => {
+        const isSelfTransition = ({ from, to }: Transition): boolean => from === state.id && to === state.id;
+        const kind = state.id === '' ? ' statechart-any' : state.isFinal ? ' statechart-final' : '';
+        return (
+          <g
+            key={state.id}
+            class={`statechart-state${kind}`}
+            data-state={state.id}
+            data-outcome={STATE_TONES[state.id]}
+            data-highlighted={state.id === current}
+            data-visited={visited.has(state.id)}
+          >
+            <title>{state.description}</title>
+            <rect x={state.x} y={state.y} width={state.width} height={state.height} rx={state.isFinal ? 14 : 7} />
+            <text x={state.x + 10} y={state.y + (state.id === '' ? 17 : 19)} class="statechart-title">
+              {state.title}
+            </text>
+            <Labels lines={state.lines} taken={path.filter(isSelfTransition)} />
+          </g>
+        );
+      })}
+    </svg>
   );
 }
 
