@@ -36,9 +36,10 @@ export function describeSupersededRuns(runs: readonly ReceivedRun[]): readonly s
   return [`Run${numbers.length > 1 ? 's' : ''} ${numbers.join(', ')} failed, not retried: the next run was due`];
 }
 
-/** Returns the HTTP status of the last run, or the error if there was no response. */
+/** Returns the HTTP status of the last run, the message of its handler, or the error if there was no response. */
 export function formatLastResponse(task: ReceivedTask, isPiped: boolean): string {
-  const { status, error } = task.last_run ?? {};
+  const { status, error, error_message } = task.last_run ?? {};
+  if (!isPiped && error_message !== undefined) return error_message;
   const isJob = !isPiped && isWorkerTask(task);
   return status == null || isJob ? (error ?? '') : String(status);
 }
@@ -49,7 +50,11 @@ export function describeOutcome(attempt: ReceivedAttempt, isPiped: boolean, isJo
   if (isPiped) return { result, details: formatAttemptResponse(attempt) };
   if (interrupted) return { result: 'interrupted', details: '' };
   if (deferred) return { result: deferred === 'snoozed' ? deferred : 'deferred', details: '' };
-  return { result, details: isJob && result !== 'open' ? formatJobError(attempt) : formatAttemptResponse(attempt) };
+  const hasHandler = isJob || attempt.error_type !== undefined;
+  return {
+    result,
+    details: hasHandler && result !== 'open' ? formatJobError(attempt) : formatAttemptResponse(attempt),
+  };
 }
 
 /** Returns a line for each worker that has failed attempts of a run. A narrow table has no room for host names. */

@@ -80,6 +80,9 @@ const runSummaryFields = {
   ended_at: timestampOrNull('When the run ended. Null while it is running or waiting for its next attempt.'),
   status: nullable('integer', 'The HTTP status of the last response.'),
   error: nullable('string', 'The error, if no response was received.'),
+  error_message: Type.Optional(
+    Type.String({ description: 'What the handler of a job threw or reported, shortened to one line.' }),
+  ),
   attempts: countSchema('The number of attempts.'),
 };
 

@@ -13,6 +13,7 @@ import type { TaskHealth } from '../../tasks/health/health.ts';
 import type { JobState } from '../../tasks/jobs/job-state.ts';
 import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
 import { maskUrl } from '../../tasks/retries/outage.ts';
+import { describeHandlerError } from '../../tasks/runs/attempt-errors.ts';
 import { getJobDeadlineMs } from '../../tasks/runs/job.ts';
 import { classifyEndedRun } from '../../tasks/runs/superseded-runs.ts';
 import { type QueuedStatus, sumWaits, toWait } from '../../tasks/runs/waits.ts';
@@ -84,7 +85,7 @@ export function serializeTask(
     run_count: task.runCount,
     open_executions: task.openRuns.length,
     backfills: backfills.map(toBackfillJson),
-    last_run: newestRun === undefined ? null : summarizeRun(newestRun),
+    last_run: newestRun === undefined ? null : summarizeRun(newestRun, definition),
     created_at: new Date(task.createdAtMs).toISOString(),
     updated_at: new Date(task.updatedAtMs).toISOString(),
     finished_at: formatTimestamp(task.finishedAtMs),
@@ -145,11 +146,16 @@ export const publicState = (state: Execution['state']): Exclude<Execution['state
   state === 'held' ? 'attempting' : state;
 
 /** Summarizes an execution: its state and the result of its last finished attempt. */
-export function summarizeRun(run: Execution): NonNullable<JsonOf<typeof lastRunSchema>> {
+export function summarizeRun(run: Execution, definition: TaskDefinition): NonNullable<JsonOf<typeof lastRunSchema>> {
   const { executionId: id, state, scheduledAtMs, endedAtMs, attempts } = run;
   const last = attempts.at(-1);
   // While an attempt is in flight, the summary shows the result of the previous attempt.
   const lastFinished = last?.result === 'open' ? attempts.at(-2) : last;
+  const hasWorker = destinationOf(definition).kind === 'worker';
+  const message =
+    lastFinished?.result === 'failed'
+      ? describeHandlerError({ ...lastFinished, error_type: lastFinished.errorType }, hasWorker)
+      : null;
   const countsAs = classifyEndedRun(run);
   return {
     id,
@@ -159,6 +165,7 @@ export function summarizeRun(run: Execution): NonNullable<JsonOf<typeof lastRunS
     ended_at: toTimestamp(endedAtMs),
     status: lastFinished?.status ?? null,
     error: lastFinished?.error ?? null,
+    ...(message === null ? {} : { error_message: message }),
     attempts: countAttempts(run),
   };
 }

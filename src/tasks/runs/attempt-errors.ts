@@ -1,3 +1,4 @@
+import { truncateText } from '../../text/untrusted-text.ts';
 import type { Attempt, AttemptWorker } from '../execution.ts';
 
 /** The description of each attempt error code. A newer node may send codes that are not listed here. */
@@ -48,3 +49,25 @@ export const describeWorker = ({ host, pid }: AttemptWorker): string =>
 /** Joins the type and the message of an error. The message of a failed command already begins with its type. */
 export const formatErrorMessage = (type: string, message: string): string =>
   message.startsWith(type) ? message : [type, message].filter((part) => part !== '').join(': ');
+
+/** The fields of an attempt in the API that describe its failure. */
+interface ReportedFailure {
+  readonly result: string;
+  readonly error: string | null;
+  readonly error_type?: string | undefined;
+  readonly excerpt: string | null;
+}
+
+const HANDLER_MESSAGE_CHARS_MAX = 200;
+
+/**
+ * Returns what the handler of a job threw or reported, on one line. Null if the attempt did not fail in a handler: a
+ * response of an endpoint without an error type can come from a proxy.
+ */
+export function describeHandlerError(attempt: ReportedFailure, hasWorker: boolean): string | null {
+  const { result, error, error_type, excerpt } = attempt;
+  const isFromHandler = error_type !== undefined || error === 'job_failed' || (hasWorker && error === null);
+  if (result !== 'failed' || !isFromHandler) return null;
+  const message = formatErrorMessage(error_type ?? '', (excerpt ?? '').replace(/\s+/g, ' ').trim());
+  return truncateText(message, HANDLER_MESSAGE_CHARS_MAX) || 'the handler gave no message';
+}

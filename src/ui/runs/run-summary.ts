@@ -1,6 +1,7 @@
 import { describeAttemptError } from '../../tasks/runs/attempt-errors.ts';
 import type { WaitReason } from '../../tasks/runs/waits.ts';
 import type { Execution } from '../api/responses.ts';
+import { formatHandlerMessage } from '../tasks/run-labels.ts';
 import { buildRunTimeline } from '../tasks/run-timeline.ts';
 
 /** The values that a table of runs shows for one run. */
@@ -60,7 +61,8 @@ export function describeResult({ attempts }: Execution, isJob = false): string |
   const last = attempts.findLast(({ result }) => result !== 'open' && result !== 'withheld');
   if (last === undefined) return null;
   if (last.result === 'lost') return 'the sending node failed';
-  if (last.error_type != null) return last.error_type;
+  const message = formatHandlerMessage(last, isJob);
+  if (message !== null) return message;
   const parts = [!isJob && last.status && `HTTP ${last.status}`, last.error && describeAttemptError(last.error)];
   return parts.filter(Boolean).join(': ') || null;
 }

@@ -5,7 +5,7 @@ import { type ClusterOperation, pauseScheduling, resumeScheduling } from '../clu
 import { formatTaskLabel } from '../components/names.ts';
 import { formatDateTimeWithZone } from '../components/relative-time.ts';
 import { runUrl, taskListUrl } from '../route.ts';
-import { formatRunState, withoutStatus } from '../tasks/run-labels.ts';
+import { formatHandlerMessage, formatRunState, withoutStatus } from '../tasks/run-labels.ts';
 
 /** One search result: a task or run that the node found, or a page or action from this file's static list. */
 export interface SearchResult {
@@ -96,13 +96,25 @@ export function parseRunId(text: string): ParsedRunId | null {
 
 export const toRunResult = (task: Task, execution: Execution): SearchResult => {
   const { id, run, scheduled_at, ended_at, state, attempts } = execution;
-  const { status = null, error = null } = attempts.at(-1) ?? {};
-  const summary = { id, state, scheduled_at, ended_at, status, error, attempts: attempts.length };
+  const last = attempts.at(-1);
+  const { status = null, error = null } = last ?? {};
+  const hasWorker = destinationOf(task).kind === 'worker';
+  const message = last && formatHandlerMessage(last, hasWorker);
+  const summary = {
+    id,
+    state,
+    scheduled_at,
+    ended_at,
+    status,
+    error,
+    attempts: attempts.length,
+    ...(message ? { error_message: message } : {}),
+  };
   return {
     id: `run-${id}`,
     kind: 'Run',
     title: `Run ${run} of ${formatTaskLabel(task)}`,
-    detail: `${formatDateTimeWithZone(Date.parse(scheduled_at))}, ${formatRunState(destinationOf(task).kind === 'worker' ? withoutStatus(summary) : summary)}`,
+    detail: `${formatDateTimeWithZone(Date.parse(scheduled_at))}, ${formatRunState(hasWorker ? withoutStatus(summary) : summary)}`,
     destination: runUrl(task.id, run),
   };
 };

@@ -1,7 +1,8 @@
 import { isTargetFailure } from '../../tasks/retries/outage.ts';
-import { describeAttemptError } from '../../tasks/runs/attempt-errors.ts';
+import { describeAttemptError, describeHandlerError } from '../../tasks/runs/attempt-errors.ts';
 import { describeDeferral, describeWithheld, formatWaitDuration } from '../../tasks/runs/waits.ts';
 import type { Attempt, LastRun } from '../api/responses.ts';
+import { escapeBidiOverrides } from '../components/names.ts';
 import { formatRelativeTime } from '../components/relative-time.ts';
 
 const REMEDIES: Readonly<Record<string, string>> = {
@@ -55,9 +56,18 @@ export const withoutStatus = <Run extends LastRun>(run: Run): Run => ({
 
 const nameState = ({ state, counts_as }: LastRun): string => counts_as ?? (state === 'skipped' ? 'missed' : state);
 
-/** Returns the last response status, or the reason why there was no response. */
-const describeReason = ({ status, error }: Pick<LastRun, 'status' | 'error'>): string | null =>
-  status === null ? (error === null ? null : describeAttemptError(error)) : String(status);
+/** Returns the handler's message, the last response status, or the reason why there was no response. */
+function describeReason({ status, error, error_message }: LastRun): string | null {
+  if (error_message !== undefined) return escapeBidiOverrides(error_message);
+  if (status !== null) return String(status);
+  return error === null ? null : describeAttemptError(error);
+}
+
+/** Returns the message of the handler that failed an attempt, ready for display, or null. */
+export function formatHandlerMessage(attempt: Attempt, hasWorker: boolean): string | null {
+  const message = describeHandlerError(attempt, hasWorker);
+  return message === null ? null : escapeBidiOverrides(message);
+}
 
 /** Describes the reason of a failure group, which is an HTTP status or an error code. */
 export const describeFailureReason = (reason: string): string =>

@@ -34,7 +34,7 @@ export function NewestRun({ task, ...blockers }: RunBlockers & { readonly task: 
   return (
     <time
       dateTime={newest.ended_at ?? newest.scheduled_at}
-      title={formatDateTimeWithZone(atMs)}
+      title={`${formatDateTimeWithZone(atMs)}: ${formatRunState(newest)}`}
       class={hasFailed(newest) ? 'run-words run-words-bad' : 'run-words'}
     >
       {describeLatestRun(newest, formatRelativeTime(atMs, nowMs), blockers)}

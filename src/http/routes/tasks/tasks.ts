@@ -600,7 +600,7 @@ function listedTaskJson(
     schedule_text: showsRuns ? describeSchedule(task.definition.schedule) : undefined,
     job: showsRuns ? toJobSummary(task, 'next') : undefined,
     recent_runs: showsRuns
-      ? newest.map((execution) => ({ run: execution.run, ...summarizeRun(execution) }))
+      ? newest.map((execution) => ({ run: execution.run, ...summarizeRun(execution, task.definition) }))
       : undefined,
     failing_since: failingSinceMs === undefined ? undefined : toTimestamp(failingSinceMs),
   });

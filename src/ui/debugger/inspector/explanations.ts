@@ -6,6 +6,7 @@ import { formatDateTimeWithZone } from '../../components/relative-time.ts';
 import { limitUrl } from '../../route.ts';
 import { describeHealthCause, type Subject } from '../../tasks/health-cause.ts';
 import { describeRecordActor } from '../../tasks/history-labels.ts';
+import { formatHandlerMessage } from '../../tasks/run-labels.ts';
 import type { RunTransition } from '../statechart/run-path.ts';
 import { formatActorLink } from './actor-link.ts';
 import type { Explanation } from './actor-view.ts';
@@ -200,8 +201,10 @@ export function explainAttempt(attempt: Attempt, target: string | null): Explana
 }
 
 /** The error or the status of an attempt. The status of a job is a detail of the worker protocol, so it is omitted. */
-export function describeAttemptResult({ error_type, error, status }: Attempt, target: string | null): string | null {
-  if (error_type != null) return error_type;
+export function describeAttemptResult(attempt: Attempt, target: string | null): string | null {
+  const { error, status } = attempt;
+  const message = formatHandlerMessage(attempt, parseWorkerTarget(target) !== null);
+  if (message !== null) return message;
   if (error !== null) return describeAttemptError(error);
   return status === null || parseWorkerTarget(target) ? null : `HTTP ${status}`;
 }
