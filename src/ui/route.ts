@@ -37,6 +37,8 @@ export interface TaskListFilter {
   readonly order: string;
   /** `true` or `false` shows or hides one-time jobs. Otherwise the other filters decide. */
   readonly jobs: string;
+  /** `true` selects schedules, and `false` one-time work. Otherwise the other filters decide. */
+  readonly recurring: string;
 }
 
 export const EMPTY_TASK_FILTER: TaskListFilter = {
@@ -47,6 +49,7 @@ export const EMPTY_TASK_FILTER: TaskListFilter = {
   target: '',
   order: '',
   jobs: '',
+  recurring: '',
 };
 
 export type RunView = 'runs' | 'failed' | 'missed';

@@ -48,12 +48,12 @@ test('the Jobs and Workers pages on a follower', async (t) => {
   const button = (name: string) => page.getByRole('button', { name }).first();
 
   await t.test('Tasks hides one-time jobs until they are asked for', async () => {
-    await page.getByRole('heading', { name: 'No schedules or HTTP tasks' }).waitFor();
+    await page.getByText('No schedules.').waitFor();
     await post('tasks', { name: 'Yearly', schedule: '0 0 2 1 *', callback: { url: 'xcron://archive/yearly' } });
     await rows('Tasks', 'Yearly').waitFor();
     assert.equal(await rows('Tasks').count(), 1);
     await assertAccessible(page, 'tasks');
-    await page.getByLabel('One-time jobs').selectOption('shown');
+    await page.getByLabel('Kind').selectOption('all');
     await rows('Tasks', 'report').first().waitFor();
   });
 
@@ -79,6 +79,7 @@ test('the Jobs and Workers pages on a follower', async (t) => {
     await assertAccessible(page, 'app');
     assert.doesNotMatch(await page.getByRole('main').innerText(), /circuit breaker|\bdown\b|HTTP|request/i);
     await page.goto(`${url}/#/tasks?health=blocked`);
+    await page.getByRole('link', { name: 'List all blocked' }).click();
     await rows('Tasks', 'job type paused').first().waitFor();
   });
 

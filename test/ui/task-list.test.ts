@@ -38,7 +38,22 @@ test('a shift-click selects or deselects the whole range of tasks', () => {
 });
 
 test('a bulk action on all matching tasks sends the list’s filter', () => {
-  assert.deepEqual(toBulkFilter({ matching: EMPTY_TASK_FILTER, listPath: 'v1/tasks' }), { one_time_jobs: false });
+  assert.deepEqual(toBulkFilter({ matching: EMPTY_TASK_FILTER, listPath: 'v1/tasks' }), { recurring: true });
+  for (const [filter, expected] of [
+    [{ name: 'a' }, { name: 'a', one_time_jobs: false }],
+    [{ jobs: 'false' }, { one_time_jobs: false }],
+    [{ recurring: 'false' }, { recurring: false }],
+    [
+      { recurring: 'false', jobs: 'false' },
+      { recurring: false, one_time_jobs: false },
+    ],
+    [
+      { recurring: 'true', tag: 'a' },
+      { recurring: true, tag: 'a' },
+    ],
+  ]) {
+    assert.deepEqual(toBulkFilter({ matching: { ...EMPTY_TASK_FILTER, ...filter }, listPath: 'v1/tasks' }), expected);
+  }
   assert.deepEqual(toBulkFilter({ matching: { ...EMPTY_TASK_FILTER, jobs: 'true' } }), { all: true });
   assert.deepEqual(toBulkFilter({ matching: { ...EMPTY_TASK_FILTER, tag: 'mail', order: 'next' } }), { tag: 'mail' });
   assert.deepEqual(toBulkFilter({ ids: ['1'] }), { ids: ['1'] });

@@ -4,9 +4,9 @@ import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, sendWithRetries } from '../client/api-client.ts';
 import { type OutputOptions, openClient, printFailure, printJson, printUsageError } from '../client/server-options.ts';
-import { formatAttemptResponse } from '../client/task-responses.ts';
 import { toJobFilter } from '../tasks/filter-options.ts';
 import { readBodyOption } from '../tasks/task-request.ts';
+import { describeOutcome } from '../tasks/terminal-views.ts';
 
 export interface EnqueueOptions
   extends OutputOptions,
@@ -76,7 +76,8 @@ async function printResult(
     else if (result !== null) terminal.out(result);
     if (outcome === 'succeeded') return EXIT_CODES.done;
     const attempt = execution?.attempts?.at(-1);
-    const failure = attempt === undefined ? 'no attempt' : formatAttemptResponse(attempt);
+    const isPiped = terminal.width === undefined;
+    const failure = attempt === undefined ? 'no attempt' : describeOutcome(attempt, isPiped, true).details;
     const cause =
       execution?.state === 'failed' || state === 'failed' ? `failed: ${failure}` : 'was cancelled or skipped';
     terminal.err(`xcron: the job ${outcome === 'not_found' ? 'is no longer stored' : escapeControlCharacters(cause)}`);

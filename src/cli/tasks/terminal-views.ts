@@ -4,6 +4,7 @@ import { formatCommandResult } from '../../tasks/jobs/command-result.ts';
 import { getJobType } from '../../tasks/jobs/job-type.ts';
 import { describeWorker, formatErrorMessage } from '../../tasks/runs/attempt-errors.ts';
 import { extractRawJson, extractRawJsonItems } from '../../text/json-span.ts';
+import { truncateText } from '../../text/untrusted-text.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import type { Cells } from '../client/show-response.ts';
 import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
@@ -36,10 +37,13 @@ export function describeSupersededRuns(runs: readonly ReceivedRun[]): readonly s
   return [`Run${numbers.length > 1 ? 's' : ''} ${numbers.join(', ')} failed, not retried: the next run was due`];
 }
 
+/** A table drops the column of the last run if it is too wide. */
+const MESSAGE_CHARS_MAX = 40;
+
 /** Returns the HTTP status of the last run, the message of its handler, or the error if there was no response. */
 export function formatLastResponse(task: ReceivedTask, isPiped: boolean): string {
   const { status, error, error_message } = task.last_run ?? {};
-  if (!isPiped && error_message !== undefined) return error_message;
+  if (!isPiped && error_message !== undefined) return truncateText(error_message, MESSAGE_CHARS_MAX);
   const isJob = !isPiped && isWorkerTask(task);
   return status == null || isJob ? (error ?? '') : String(status);
 }

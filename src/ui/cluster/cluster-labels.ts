@@ -1,6 +1,5 @@
 import type { MemberChange } from '../../tasks/cluster/cluster-history.ts';
 import type { ClusterHistoryResponse, ClusterResponse, MemberResponse, Target } from '../api/responses.ts';
-import { isolateBidi } from '../components/names.ts';
 import { formatDuration } from '../components/relative-time.ts';
 import type { LiveEvent } from '../live/live-events.ts';
 import { describeFailureReason } from '../tasks/run-labels.ts';
@@ -14,15 +13,18 @@ interface EventLabel {
 
 const text = (value: unknown): string => (typeof value === 'string' || typeof value === 'number' ? String(value) : '');
 
-export function describeEvent(event: LiveEvent): EventLabel {
+/** `response` replaces the status of the event, which for a job is a detail of the worker protocol. */
+export function describeEvent(event: LiveEvent, response = text(event.status)): EventLabel {
   const field = (name: string): string => text(event[name]);
   const run = `run ${field('run')}`;
-  const reason = describeFailureReason(field('error') || field('status'));
+  const showsError = field('error') !== '' && (event.error !== 'job_failed' || response === '');
+  const reason = showsError ? describeFailureReason(field('error')) : response;
+  const suffix = reason === '' ? '' : `: ${reason}`;
   switch (event.kind) {
     case 'TaskCreated':
-      return { label: appendName('created', event), tone: 'accent' };
+      return { label: 'created', tone: 'accent' };
     case 'TaskUpdated':
-      return { label: appendName('updated', event), tone: 'accent' };
+      return { label: 'updated', tone: 'accent' };
     case 'TaskPaused':
       return { label: event.reason === 'gone' ? 'paused: its target returned 410' : 'paused', tone: 'warn' };
     case 'TaskResumed':
@@ -46,11 +48,11 @@ export function describeEvent(event: LiveEvent): EventLabel {
     case 'AttemptClaimed':
       return { label: `attempt ${field('attempt')} of ${run} was claimed by ${field('node_id')}`, tone: 'idle' };
     case 'ExecutionSucceeded':
-      return { label: `${run} succeeded: ${field('status')}`, tone: 'good' };
+      return { label: `${run} succeeded${suffix}`, tone: 'good' };
     case 'AttemptFailed':
-      return { label: `attempt ${field('attempt')} of ${run} failed: ${reason}`, tone: 'warn' };
+      return { label: `attempt ${field('attempt')} of ${run} failed${suffix}`, tone: 'warn' };
     case 'ExecutionFailed':
-      return { label: `${run} failed permanently: ${reason}`, tone: 'bad' };
+      return { label: `${run} failed permanently${suffix}`, tone: 'bad' };
     case 'ExecutionDoubted':
       return { label: `${run}: it is unknown whether the callback arrived`, tone: 'bad' };
     case 'JobAwaited':
@@ -128,9 +130,6 @@ function describeOperationEnd(operation: string, outcome: string, reason: string
     ? { label: `${what} was rejected: ${reason}`, tone: 'warn' }
     : { label: `${what}: the outcome is unknown`, tone: 'warn' };
 }
-
-const appendName = (what: string, { name }: LiveEvent): string =>
-  typeof name === 'string' ? `${what}: ${isolateBidi(name)}` : what;
 
 const MEMBER_CHANGE_LABELS: Readonly<Record<MemberChange['change'], string>> = {
   known: 'is a member',

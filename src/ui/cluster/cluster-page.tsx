@@ -13,6 +13,7 @@ import { Panel } from '../components/panel.tsx';
 import { useHasRole } from '../components/permission.tsx';
 import { formatDateTime, formatStartTime } from '../components/relative-time.ts';
 import { type Column, Table } from '../components/table.tsx';
+import { TaskName } from '../components/task-name.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
 import { replayUrl } from '../debugger/replay-link.ts';
 import { type LiveEvent, useReloadOnEvent } from '../live/live-events.ts';
@@ -30,6 +31,7 @@ import {
   RECENT_EVENTS_MAX,
 } from './cluster-labels.ts';
 import { ClusterProblems } from './cluster-problems.tsx';
+import { type EventSubject, useEventSubjects } from './event-subjects.ts';
 import {
   type ClusterOperation,
   drainNode,
@@ -388,6 +390,7 @@ function HistoryItem({ item }: { readonly item: ClusterHistoryResponse['items'][
 /** Shows the latest live events. Rendering is throttled to a few times per second. */
 function RecentEvents({ page }: { readonly page: PageContext }) {
   const [shown, setShown] = useState<readonly LiveEvent[]>([]);
+  const subjects = useEventSubjects(page.client, shown);
   const [isPaused, setPaused] = useState(false);
   useEffect(() => {
     if (isPaused) return;
@@ -425,7 +428,7 @@ function RecentEvents({ page }: { readonly page: PageContext }) {
       ) : (
         <ol class="recent-events" aria-label="Live events">
           {shown.map((event) => (
-            <RecentEvent key={event.id} event={event} />
+            <RecentEvent key={event.id} event={event} subjects={subjects} />
           ))}
         </ol>
       )}
@@ -433,8 +436,15 @@ function RecentEvents({ page }: { readonly page: PageContext }) {
   );
 }
 
-function RecentEvent({ event }: { readonly event: LiveEvent }) {
-  const { label, tone } = describeEvent(event);
+function RecentEvent({
+  event,
+  subjects,
+}: {
+  readonly event: LiveEvent;
+  readonly subjects: ReadonlyMap<string, EventSubject>;
+}) {
+  const task = [...subjects.values()].findLast((subject) => subject.task?.id === event.task_id)?.task;
+  const { label, tone } = describeEvent(event, subjects.get(event.id)?.response ?? '');
   const at = typeof event.at === 'string' ? event.at : null;
   return (
     <li>
@@ -449,7 +459,7 @@ function RecentEvent({ event }: { readonly event: LiveEvent }) {
       <span>
         {event.task_id === undefined ? null : (
           <a href={typeof event.run === 'number' ? runUrl(event.task_id, event.run) : `#/tasks/${event.task_id}`}>
-            task …{event.task_id.slice(-6)}
+            {task ? <TaskName task={task} /> : `task …${event.task_id.slice(-6)}`}
           </a>
         )}{' '}
         {label}

@@ -8,17 +8,19 @@ import { NewTaskLink } from '../components/permission.tsx';
 import { NoTasksPlaceholder } from '../components/placeholders.tsx';
 import { type LiveEvent, useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
+import { OneTimeWork } from '../tasks/one-time-work.tsx';
 import { ActivityPanel } from './activity.tsx';
 import { ClusterState, ClusterWarnings } from './cluster-state.tsx';
 import { HealthTiles } from './health-tiles.tsx';
 import { IncidentsPanel } from './incidents.tsx';
+import { NextRunsPanel } from './next-runs.tsx';
 
 /** Events trigger reloads. Polling is needed as well, because a run becomes blocked without an event. */
 const HEALTH_REFRESH = { intervalMs: 5_000, throttleMs: 4_000 };
 
 const affectsHealth = ({ kind }: LiveEvent): boolean => !kind.endsWith('Claimed');
 
-/** The first page: task health, incidents by cause, the state of the cluster, and recent activity. */
+/** The first page: the health of schedules, incidents, next runs, one-time work, the cluster, and recent activity. */
 export function OverviewPage({ page }: { readonly page: PageContext }) {
   const { client, events } = page;
   const namespace = useSelectedNamespace();
@@ -47,6 +49,8 @@ export function OverviewPage({ page }: { readonly page: PageContext }) {
         <>
           <HealthTiles report={isStale ? null : value} />
           <IncidentsPanel client={client} report={value} isStale={isStale} onChange={reload} />
+          {isStale ? null : <NextRunsPanel page={page} />}
+          {!isStale && value?.kinds ? <OneTimeWork page={page} kinds={value.kinds} /> : null}
         </>
       )}
       <ClusterState page={page} />

@@ -19,7 +19,7 @@ import type { PageContext } from '../page.ts';
 import { failuresUrl, runsUrl, targetUrl } from '../route.ts';
 import { CancelQueuedDialog } from './cancel-queued.tsx';
 import { DURATION_COLUMN, describeDrain, describeFailureShare, RATE_COLUMN, withNote } from './job-activity.tsx';
-import { getAppTarget } from './resource-labels.ts';
+import { getAppTarget, toJobTypeFilter } from './resource-labels.ts';
 import { ageColumn, countColumn, REFRESH_INTERVAL_MS } from './resource-parts.tsx';
 
 /** Workers of the Upgrade protocol are not counted, so the badge does not claim that there is no worker at all. */
@@ -29,17 +29,12 @@ function JobTypeBadge({ type: { paused, workers, counts, has_endpoint } }: { rea
   return workers === 0 && counts.queued + counts.running > 0 ? <Badge tone="bad">no worker polls</Badge> : null;
 }
 
-const toFilter = (type: JobTypeResponse) =>
-  type.has_endpoint
-    ? { name: `${type.app}:${type.job}`, job: type.job }
-    : { target: getAppTarget(type), job: type.job };
-
 const FAILED_COLUMN = countColumn<JobTypeResponse>('Failed', ({ counts }) => counts.failed, 'bad');
 const renderFailed = (type: JobTypeResponse) =>
   type.counts.failed === 0 ? (
     FAILED_COLUMN.cell(type)
   ) : (
-    <a href={failuresUrl(toFilter(type))}>{FAILED_COLUMN.cell(type)}</a>
+    <a href={failuresUrl(toJobTypeFilter(type))}>{FAILED_COLUMN.cell(type)}</a>
   );
 const COLUMNS: readonly Column<JobTypeResponse>[] = [
   {
@@ -47,7 +42,7 @@ const COLUMNS: readonly Column<JobTypeResponse>[] = [
     sortBy: ({ job }) => job,
     cell: (type) => (
       <span class="resource-name">
-        <a href={runsUrl(toFilter(type))}>{type.job}</a> <JobTypeBadge type={type} />
+        <a href={runsUrl(toJobTypeFilter(type))}>{type.job}</a> <JobTypeBadge type={type} />
         {type.has_endpoint ? (
           <span class="resource-details small quiet">{formatTarget(getAppTarget(type))}</span>
         ) : (

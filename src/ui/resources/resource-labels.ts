@@ -4,7 +4,7 @@ import {
   parseWorkerTarget,
   qualifyReceiverName,
 } from '../../tasks/callbacks/receiver.ts';
-import type { PathLatencyResponse, QueueResponse, TargetUsageResponse } from '../api/responses.ts';
+import type { JobTypeResponse, PathLatencyResponse, QueueResponse, TargetUsageResponse } from '../api/responses.ts';
 import { pluralize } from '../components/numbers.ts';
 
 /** A path whose p99 latency reaches this value is marked as slow, as in the API's `slow_paths`. */
@@ -96,3 +96,9 @@ export function describeBlocker(
   }
   return BLOCKER_LABELS[blocker];
 }
+
+/** Returns the filter of the Runs page that selects a job type. */
+export const toJobTypeFilter = (type: JobTypeResponse) =>
+  type.has_endpoint
+    ? { name: `${type.app}:${type.job}`, job: type.job }
+    : { target: getAppTarget(type), job: type.job };

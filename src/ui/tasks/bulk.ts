@@ -4,7 +4,7 @@ import type { RequestProblem } from '../api/problem.ts';
 import type { BulkResponse, ResponseOf } from '../api/responses.ts';
 import { pluralize } from '../components/numbers.ts';
 import type { TaskListFilter } from '../route.ts';
-import { showsOneTimeJobs, toListQuery } from './list-filters.ts';
+import { getListKind, KIND_FILTERS, toListQuery } from './list-filters.ts';
 
 export type BulkAction = 'pause' | 'resume' | 'run' | 'cancel';
 
@@ -85,11 +85,13 @@ async function resolveBulkFilters(client: ApiClient, chosen: BulkActionScope): P
 export function toBulkFilter(chosen: BulkActionScope): Readonly<Record<string, unknown>> {
   if ('ids' in chosen) return { ids: chosen.ids };
   const { name, state, tag } = chosen.matching;
+  const { recurring, jobs } = KIND_FILTERS[getListKind(chosen.matching)];
   const wanted = {
     ...(name === '' ? {} : { name }),
     ...(tag === '' ? {} : { tag }),
     ...(state === '' ? {} : { state }),
-    ...(showsOneTimeJobs(chosen.matching) ? {} : { one_time_jobs: false }),
+    ...(recurring === '' ? {} : { recurring: recurring === 'true' }),
+    ...(jobs === 'false' ? { one_time_jobs: false } : {}),
   };
   return Object.keys(wanted).length === 0 ? { all: true } : wanted;
 }

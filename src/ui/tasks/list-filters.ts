@@ -4,20 +4,42 @@ import type { QueryParams } from '../api/client.ts';
 import type { LiveEvent } from '../live/live-events.ts';
 import { type TaskListFilter, taskListUrl } from '../route.ts';
 
-/** One-time jobs would bury the schedules. Filters that other pages link to include them, so that the counts agree. */
-export const showsOneTimeJobs = ({ jobs, state, health, tag, target }: TaskListFilter): boolean =>
-  jobs === '' ? state === 'failing' || health !== '' || tag !== '' || target !== '' : jobs === 'true';
+/** The kinds of task that the list can show, by label. */
+export const KIND_FILTERS = {
+  schedules: { recurring: 'true', jobs: '' },
+  'schedules and HTTP': { recurring: '', jobs: 'false' },
+  'one-time HTTP': { recurring: 'false', jobs: 'false' },
+  'one-time work': { recurring: 'false', jobs: '' },
+  all: { recurring: '', jobs: 'true' },
+} as const;
+
+export type ListKind = keyof typeof KIND_FILTERS;
+
+/** Whether the page lists schedules and sums one-time work below them. The sums know no filter except health. */
+export const sumsOneTimeWork = ({ name, state, tag, target, jobs, recurring }: TaskListFilter): boolean =>
+  recurring !== 'false' && [name, state, tag, target, jobs].every((value) => value === '');
+
+/** One-time work would bury the schedules. Filters that other pages link to include it, so that the counts agree. */
+export function getListKind(filter: TaskListFilter): ListKind {
+  const { recurring, jobs, state, health, tag, target } = filter;
+  if (recurring === 'true' || sumsOneTimeWork(filter)) return 'schedules';
+  if (recurring === 'false') return jobs === 'false' ? 'one-time HTTP' : 'one-time work';
+  const isLinked = state === 'failing' || health !== '' || tag !== '' || target !== '';
+  return jobs === 'true' || (jobs === '' && isLinked) ? 'all' : 'schedules and HTTP';
+}
 
 /** Returns the API query of a list filter. Notification tasks are listed only if the filter names their tag. */
 export function toListQuery(filter: TaskListFilter): QueryParams {
   const { name, state, health, tag, target, order } = filter;
+  const { recurring, jobs } = KIND_FILTERS[getListKind(filter)];
   const shared = {
     name,
     tag,
     target,
     health,
     notifications: tag === NOTIFICATION_TAG ? null : 'false',
-    one_time_jobs: showsOneTimeJobs(filter) ? null : 'false',
+    recurring,
+    one_time_jobs: jobs === 'false' ? jobs : null,
   };
   if (state === 'failing') return { ...shared, failing: 'true' };
   return { ...shared, state, order: order === 'next' || order === 'oldest' ? order : 'newest' };
@@ -45,9 +67,10 @@ export function parseSavedViews(text: string | null): readonly SavedView[] {
 
 /** Appends a saved view whose name is derived from its filter. */
 export function addSavedView(views: readonly SavedView[], filter: TaskListFilter): readonly SavedView[] {
-  const { name, state, health, tag, target, order, jobs } = filter;
+  const { name, state, health, tag, target, order, jobs, recurring } = filter;
   const parts = [name === '' ? '' : `“${name}”`, tag, target, state, health, ORDER_LABELS[order] ?? ''];
-  if (jobs !== '') parts.push(jobs === 'true' ? 'with jobs' : 'without jobs');
+  if (recurring !== '') parts.push(getListKind(filter));
+  else if (jobs !== '') parts.push(jobs === 'true' ? 'with jobs' : 'without jobs');
   return [...views, { name: parts.filter((part) => part !== '').join(', '), address: taskListUrl(filter) }];
 }
 
