@@ -18,7 +18,7 @@ import {
   waitSchema,
 } from './responses/schemas.ts';
 import type { ApiRoute } from './route.ts';
-import { healthReportSchema, incidentSchema } from './routes/tasks/task-health.ts';
+import { healthReportSchema, incidentSchema, kindCountsSchema } from './routes/tasks/task-health.ts';
 
 /**
  * Component names for the schemas in /openapi.json, so that generated clients get one type `Task` instead of the same
@@ -49,6 +49,7 @@ const DOMAIN_SCHEMAS: Readonly<Record<string, TSchema>> = {
   ClusterProblem: clusterProblemSchema,
   ClusterStatus: clusterStatusSchema,
   Health: healthSchema,
+  KindCounts: kindCountsSchema,
   HealthReport: healthReportSchema,
   Incident: incidentSchema,
   Problem: problemSchema,

@@ -29,6 +29,7 @@ const SPECS = {
       'names',
       'tags',
       'listed_tasks',
+      'recurring_tasks',
       'missed',
       'missed_deadlines',
       'finished_jobs',

@@ -72,6 +72,7 @@ function aimAt(namespace, taskId) {
     occurrences: { taskId },
     failingTasks: list,
     soonestTasks: list,
+    upcomingRuns: { namespace, limit: 10 },
     tasksByHealth: { ...list, state: 'failing' },
     healthSummary: { namespace },
     inventory: list,

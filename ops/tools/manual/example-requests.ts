@@ -106,6 +106,7 @@ async function sendRunRequests({ record, advance, put, acceptedRun }: ExampleSes
     route: 'readHealth',
     show: 'tasks incidents.kind incidents.target incidents.cause incidents.task_count truncated',
   });
+  await record({ route: 'listUpcomingRuns', query: 'limit=1' });
   await record({ route: 'listFailureGroups', show: 'items.task.key items.target items.reason items.count' });
   await record({ route: 'retryExecution', params: ['key:invoice', '1'], show: 'id key' });
   await advance('1s');

@@ -66,3 +66,12 @@ export function authorize(
   const subject = isOtherNamespace ? `the namespace ${pathNamespace}` : 'all tasks';
   return apiError('forbidden', `this request covers ${subject}, but your token is scoped to tasks ${scopeText}`);
 }
+
+/** For a route that takes its namespace as a query parameter. */
+export function authorizeNamespace(wanted: string | undefined, { namespace }: Caller): ApiError | null {
+  if (wanted === undefined || namespace === null || wanted === namespace) return null;
+  return apiError(
+    'forbidden',
+    `this request covers the namespace ${wanted}, but your token is scoped to tasks in the namespace ${namespace}`,
+  );
+}

@@ -14,7 +14,7 @@ import {
 } from '../limits.ts';
 import { type ApiError, fieldError } from '../responses/api-error.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from './task-draft.ts';
-import { instantSchema } from './task-schema.ts';
+import { enumSchema, instantSchema } from './task-schema.ts';
 
 /** The filter that the task list and the bulk actions share. */
 
@@ -42,12 +42,22 @@ export const TASK_FILTER_PARAMETERS = {
   calendar: optionalText(RESOURCE_NAME_CHARS_MAX, 'Tasks that have a calendar of this name in `except`.'),
 };
 
+export const RECURRING_DESCRIPTION =
+  '`true` selects schedules, and `false` one-time tasks. For one-time HTTP tasks, also set `one_time_jobs` to `false`.';
+
+export const TASK_KIND_PARAMETERS = {
+  one_time_jobs: Type.Optional(
+    enumSchema(['true', 'false'], '`false` omits one-time jobs, which leaves schedules and HTTP tasks.'),
+  ),
+  recurring: Type.Optional(enumSchema(['true', 'false'], RECURRING_DESCRIPTION)),
+};
+
 export const QUEUED_DESCRIPTION =
   'One-time jobs that are due, delayed, paused or waiting for a retry. Running and finished jobs do not match.';
 
 /** A query has the flags as text, and a JSON body as booleans. */
 type FilterFields = { readonly [Field in keyof typeof TASK_FILTER_PARAMETERS | 'state']?: string | undefined } & {
-  readonly [Flag in 'one_time_jobs' | 'queued']?: string | boolean;
+  readonly [Flag in 'one_time_jobs' | 'recurring' | 'queued']?: string | boolean;
 };
 
 /**
@@ -78,6 +88,7 @@ export function parseTaskFilter(fields: FilterFields, path = ''): Result<TaskFil
     group,
     createdFromMs,
     createdToMs,
+    isRecurring: fields.recurring === undefined ? undefined : String(fields.recurring) === 'true',
     excludesOneTimeJobs: String(fields.one_time_jobs) === 'false',
   });
 }

@@ -17,13 +17,14 @@ import {
   type AssessedTask,
   type HealthCounts,
   type HealthSummary,
+  type ScopeTotals,
   summarizeHealth,
-  type TaskTotals,
 } from '../../tasks/health/incidents.ts';
 import { BLOCKED_AFTER_MS, NO_FREE_SLOT_RETRY_MS } from '../../tasks/limits.ts';
 import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
 import type { Outage } from '../../tasks/retries/outage.ts';
 import type { TaskId } from '../../tasks/task.ts';
+import { getTaskKind, mapTaskKinds, type TaskKind } from '../../tasks/task-kind.ts';
 import { countBodyChars, type TaskSummary } from '../../tasks/task-summary.ts';
 import { HEALTH_CANDIDATES_MAX, HEALTH_SAMPLE_SIZE, HEALTH_SCAN_MAX, INCIDENTS_MAX } from '../limits.ts';
 import type { QueueQueries } from '../queue-queries.ts';
@@ -33,6 +34,7 @@ import { ResultCache } from './result-cache.ts';
 export interface HealthReport extends HealthSummary {
   /** True if there are more unhealthy tasks than were read, or more incidents than are listed. */
   readonly isTruncated: boolean;
+  readonly truncatedKinds: Readonly<Record<TaskKind, boolean>>;
 }
 
 export interface HealthListParams {
@@ -49,7 +51,7 @@ interface TaskHealthOptions extends Pick<NodeContext, 'projection' | 'planner' |
   readonly readOutages: () => Promise<readonly Outage[] | null>;
 }
 
-/** All overdue, failing and blocked tasks, in id order. */
+/** All overdue, failing and blocked tasks. */
 interface UnhealthyTasks {
   readonly tasks: readonly AssessedTask[];
   readonly isTruncated: boolean;
@@ -81,15 +83,18 @@ const METRIC_WAIT_MS = 2_000;
 export class TaskHealthReader {
   readonly #options: TaskHealthOptions;
   readonly #unhealthy: ResultCache<UnhealthyTasks>;
+  readonly #unhealthySchedules: ResultCache<UnhealthyTasks>;
   readonly #counts: ResultCache<HealthCounts>;
-  readonly #totals = new Map<string, ResultCache<TaskTotals>>();
+  readonly #totals = new Map<string, ResultCache<ScopeTotals>>();
 
   constructor(options: TaskHealthOptions) {
     this.#options = options;
-    this.#unhealthy = new ResultCache(
+    const ttlMsOf = ({ scanned }: UnhealthyTasks): number => (scanned - UNCACHED_TASKS_MAX) * CACHE_MS_PER_SCANNED_TASK;
+    this.#unhealthy = new ResultCache(options.clock, (signal) => this.#findUnhealthy(signal), ttlMsOf);
+    this.#unhealthySchedules = new ResultCache(
       options.clock,
-      (signal) => this.#findUnhealthy(signal),
-      ({ scanned }) => (scanned - UNCACHED_TASKS_MAX) * CACHE_MS_PER_SCANNED_TASK,
+      (signal) => this.#findUnhealthySchedules(signal),
+      ttlMsOf,
     );
     this.#counts = new ResultCache(
       options.clock,
@@ -99,13 +104,21 @@ export class TaskHealthReader {
   }
 
   async summarize(scope: AccessScope, signal?: AbortSignal): Promise<HealthReport> {
-    const [{ tasks, isTruncated }, totals] = await Promise.all([
-      this.#unhealthy.read(signal),
-      this.#readTotals(scope, signal),
-    ]);
-    const { counts, incidents } = summarizeHealth(tasks, scope, totals);
+    const [all, totals] = await Promise.all([this.#unhealthy.read(signal), this.#readTotals(scope, signal)]);
+    const { isTruncated } = all;
+    // Many unhealthy jobs must neither displace the schedules nor keep their health in the cache.
+    const hasManyJobs = all.tasks.filter(({ task }) => getTaskKind(task) !== 'schedule').length > UNCACHED_TASKS_MAX;
+    const schedules = isTruncated || hasManyJobs ? await this.#unhealthySchedules.read(signal) : all;
+    const others = all.tasks.filter(({ task }) => schedules.isTruncated || getTaskKind(task) !== 'schedule');
+    const byId = new Map([...others, ...schedules.tasks].map((one) => [one.task.taskId, one]));
+    const tasks = [...byId.values()].sort((a, b) => compareTaskIds(a.task.taskId, b.task.taskId));
+    const { counts, kinds, incidents } = summarizeHealth(tasks, scope, totals);
     return {
       counts,
+      kinds,
+      truncatedKinds: mapTaskKinds(
+        (kind) => !totals.areKindsComplete || (isTruncated && (kind !== 'schedule' || schedules.isTruncated)),
+      ),
       incidents: incidents.slice(0, INCIDENTS_MAX),
       isTruncated: isTruncated || incidents.length > INCIDENTS_MAX,
     };
@@ -147,7 +160,8 @@ export class TaskHealthReader {
   /** Returns a function that reads the next tasks that match the filter and may have this state. */
   async #selectSource(state: HealthState, filter: TaskFilter, signal?: AbortSignal) {
     const { projection } = this.#options;
-    const unhealthy = state === 'healthy' || state === 'paused' ? null : await this.#unhealthy.read(signal);
+    const cache = filter.isRecurring === true ? this.#unhealthySchedules : this.#unhealthy;
+    const unhealthy = state === 'healthy' || state === 'paused' ? null : await cache.read(signal);
     const toPage = (tasks: readonly TaskSummary[]) => ({ tasks, through: tasks[BATCH_SIZE - 1]?.taskId ?? null });
     if (unhealthy === null || unhealthy.isTruncated) {
       const narrowed: TaskFilter = state === 'paused' ? { state, ...filter } : filter;
@@ -166,7 +180,7 @@ export class TaskHealthReader {
     };
   }
 
-  #readTotals(scope: AccessScope, signal?: AbortSignal): Promise<TaskTotals> {
+  #readTotals(scope: AccessScope, signal?: AbortSignal): Promise<ScopeTotals> {
     const { clock, projection } = this.#options;
     const key = JSON.stringify([scope.namespace, scope.within]);
     if (this.#totals.size >= CACHED_SCOPES_MAX) this.#totals.clear();
@@ -175,7 +189,8 @@ export class TaskHealthReader {
       new ResultCache(
         clock,
         () => projection.countTasks(scope),
-        () => (countAll(projection) - UNCACHED_TOTAL_MAX) * CACHE_MS_PER_COUNTED_TASK,
+        ({ areKindsComplete }) =>
+          areKindsComplete ? (countAll(projection) - UNCACHED_TOTAL_MAX) * CACHE_MS_PER_COUNTED_TASK : 0,
       );
     this.#totals.set(key, cache);
     return cache.read(signal);
@@ -184,7 +199,7 @@ export class TaskHealthReader {
   async #findUnhealthy(signal: AbortSignal): Promise<UnhealthyTasks> {
     const { projection, clock, queues, readOutages } = this.#options;
     const isAnyDue = (await projection.scanDue(null, clock.nowMs(), 1)).length > 0;
-    let outages = isAnyDue ? readOutages() : undefined;
+    const outages = isAnyDue ? readOutages() : undefined;
     const known = (await outages) ?? projection.entities.meta().outages ?? [];
     const graceMs = known.length === 0 ? BLOCKED_AFTER_MS : 0;
     const sources = await Promise.all([
@@ -206,14 +221,7 @@ export class TaskHealthReader {
       isFull(late) ? queues.sample() : [],
     ]);
     const ids = [...new Set([...sources, ...claims, ...samples].flat())].sort(compareTaskIds);
-    const tasks: AssessedTask[] = [];
-    for (let at = 0; at < ids.length; at += BATCH_SIZE) {
-      signal.throwIfAborted();
-      const batch = await readSummaries(projection, ids.slice(at, at + BATCH_SIZE));
-      const healths = await this.assess(batch, () => (outages ??= readOutages()), known);
-      for (const [index, health] of healths.entries())
-        if (health.problems.length > 0) tasks.push({ task: stripTask(batch[index] as TaskSummary), health });
-    }
+    const tasks = await this.#selectUnhealthy(ids, outages, signal);
     const hasBlockedClaims = tasks.some(({ health }) =>
       health.problems.some(({ cause }) => cause.kind === 'target_concurrency' || cause.isSilent || cause.isInterrupted),
     );
@@ -222,6 +230,33 @@ export class TaskHealthReader {
       isTruncated: sources.some(isFull) || (hasBlockedClaims && claims.some(isFull)),
       scanned: ids.length,
     };
+  }
+
+  async #findUnhealthySchedules(signal: AbortSignal): Promise<UnhealthyTasks> {
+    const { projection, clock, readOutages } = this.#options;
+    const ids = await projection.schedulesToAssess(clock.nowMs() + NO_FREE_SLOT_RETRY_MS, HEALTH_CANDIDATES_MAX);
+    if (ids === null) return { tasks: [], isTruncated: true, scanned: 0 };
+    const tasks = ids.length === 0 ? [] : await this.#selectUnhealthy(ids, readOutages(), signal);
+    return { tasks, isTruncated: ids.length === HEALTH_CANDIDATES_MAX, scanned: ids.length };
+  }
+
+  async #selectUnhealthy(
+    ids: readonly TaskId[],
+    requestedOutages: Promise<readonly Outage[] | null> | undefined,
+    signal: AbortSignal,
+  ): Promise<readonly AssessedTask[]> {
+    const { projection, readOutages } = this.#options;
+    let outages = requestedOutages;
+    const known = (await outages) ?? projection.entities.meta().outages ?? [];
+    const tasks: AssessedTask[] = [];
+    for (let at = 0; at < ids.length; at += BATCH_SIZE) {
+      signal.throwIfAborted();
+      const batch = await readSummaries(projection, ids.slice(at, at + BATCH_SIZE));
+      const healths = await this.assess(batch, () => (outages ??= readOutages()), known);
+      for (const [index, health] of healths.entries())
+        if (health.problems.length > 0) tasks.push({ task: stripTask(batch[index] as TaskSummary), health });
+    }
+    return tasks;
   }
 
   /** Assesses tasks from the local state. The leader is only needed for heartbeats and the cause of a problem. */

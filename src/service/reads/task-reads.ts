@@ -8,6 +8,7 @@ import { type AccessScope, type CommandId, formatCommandResultKey } from '../../
 import { toCommandResult } from '../../tasks/decide/request-record.ts';
 import { toNamespacedKey } from '../../tasks/namespaced-key.ts';
 import { excludeNotifications } from '../../tasks/notifications/notification.ts';
+import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { encodeTaskKeyRowKey } from '../../tasks/task-key.ts';
 import type { TaskName } from '../../tasks/task-name.ts';
@@ -110,6 +111,30 @@ export const TASK_READS = {
       return { rows, through: due.length < rest ? null : (due.at(-1) ?? START_POSITION) };
     },
     scope: narrowFilter,
+    isList: true,
+  }),
+
+  /** The next run of each of the `limit` schedules that run next. */
+  upcomingRuns: defineRead({
+    async query({ limit, ...scope }: AccessScope & { readonly limit: number }, context: ReadContext) {
+      const { projection, signal } = context;
+      const due = await projection.nextSchedules(scope, limit, signal);
+      const { preclaimed } = await scanOpenRuns(context);
+      preclaimed.sort((one, other) => one.scheduledAtMs - other.scheduledAtMs);
+      const read = await readSummaries(projection, new Set([...preclaimed.map(({ taskId }) => taskId), ...due]));
+      const tasks = read
+        .filter(createTaskPredicate({ ...scope, isRecurring: true, state: 'scheduled' }))
+        .filter(({ taskId }, at) => at < limit || due.includes(taskId));
+      const views = await readTaskViews({ tasks, runs: 1 }, context);
+      return views
+        .flatMap(({ task }) => {
+          const atMs = nextPollAtMs(task);
+          return atMs === null ? [] : [{ task, atMs }];
+        })
+        .sort((one, other) => one.atMs - other.atMs)
+        .slice(0, limit);
+    },
+    scope: (wanted, scope, query) => query({ ...wanted, ...pickAccessScope(scope) }),
     isList: true,
   }),
 

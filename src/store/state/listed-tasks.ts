@@ -1,42 +1,63 @@
 import type Database from 'better-sqlite3';
 import { INDEX_BACKFILL_STEP_CHARS, INDEX_BACKFILL_STEP_ROWS } from './projection-limits.ts';
-import { IS_ONE_TIME_JOB_SQL } from './task-target.ts';
+import { IS_ONE_TIME_JOB_SQL, IS_RECURRING_SQL } from './task-target.ts';
 
 /**
- * The table `listed_tasks` has the ids of all tasks except one-time jobs, so that a list finds a few schedules among
- * millions of jobs, and an enqueue writes nothing. It is not a partial index, whose creation would block the start.
- *
- * This row of `meta` holds the applied index for which the table is complete. It is absent during a backfill, and
- * outdated after an older xcron has written to the file. Until it is complete, the dashboard's list of tasks is slow
- * if many jobs are stored.
+ * A table of task ids, with which a list finds a few schedules among millions of one-time tasks. The creation of a task
+ * that does not belong in it writes nothing. It is not a partial index, whose creation would block the start.
  */
-export const LISTED_TASKS_MARKER = 'listed_tasks_index';
+export interface TaskIdTable {
+  readonly name: string;
+  /**
+   * This row of `meta` holds the applied index for which the table is complete. It is absent during a backfill, and
+   * outdated after an older xcron has written to the file. Until it is complete, lists read the definitions.
+   */
+  readonly marker: string;
+  /** Whether a row of `definitions` belongs in the table. */
+  readonly condition: string;
+}
 
-export const isListedTaskIndexComplete = (database: Database.Database): boolean =>
+export const LISTED_TASKS: TaskIdTable = {
+  name: 'listed_tasks',
+  marker: 'listed_tasks_index',
+  condition: `NOT ${IS_ONE_TIME_JOB_SQL}`,
+};
+
+/** A subset of `LISTED_TASKS`. */
+export const RECURRING_TASKS: TaskIdTable = {
+  name: 'recurring_tasks',
+  marker: 'recurring_tasks_index',
+  condition: IS_RECURRING_SQL,
+};
+
+export const isTableComplete = (database: Database.Database, { marker }: TaskIdTable): boolean =>
   database
     .prepare(`SELECT 1 FROM meta WHERE name = ? AND value = (SELECT value FROM meta WHERE name = 'applied_index')`)
-    .get(LISTED_TASKS_MARKER) !== undefined;
+    .get(marker) !== undefined;
 
-/** Maintains and backfills `listed_tasks`. */
+/** Maintains and backfills a table of task ids. */
 export class ListedTaskIndex {
   readonly #database: Database.Database;
+  readonly #table: TaskIdTable;
   #added: bigint[] = [];
   readonly #insert: Database.Statement<[string]>;
   readonly #delete: Database.Statement<[bigint]>;
   /** The backfill goes down from the highest id, so that it never has to catch up with new tasks. */
   #backfillFrom: bigint | null = null;
 
-  constructor(database: Database.Database) {
+  constructor(database: Database.Database, table: TaskIdTable) {
+    const { name, marker } = table;
+    this.#table = table;
     this.#database = database;
-    if (!isListedTaskIndexComplete(database)) {
+    if (!isTableComplete(database, table)) {
       database.transaction(() => {
-        database.prepare('DELETE FROM meta WHERE name = ?').run(LISTED_TASKS_MARKER);
-        database.exec('DROP TABLE IF EXISTS listed_tasks; CREATE TABLE listed_tasks (id INTEGER PRIMARY KEY) STRICT');
+        database.prepare('DELETE FROM meta WHERE name = ?').run(marker);
+        database.exec(`DROP TABLE IF EXISTS ${name}; CREATE TABLE ${name} (id INTEGER PRIMARY KEY) STRICT`);
       })();
       this.#backfillFrom = 2n ** 63n - 1n;
     }
-    this.#insert = database.prepare('INSERT OR IGNORE INTO listed_tasks (id) SELECT value FROM json_each(?)');
-    this.#delete = database.prepare('DELETE FROM listed_tasks WHERE id = ?');
+    this.#insert = database.prepare(`INSERT OR IGNORE INTO ${name} (id) SELECT value FROM json_each(?)`);
+    this.#delete = database.prepare(`DELETE FROM ${name} WHERE id = ?`);
     this.continueBackfill();
   }
 
@@ -54,8 +75,9 @@ export class ListedTaskIndex {
     this.#added = [];
   }
 
-  remove(id: bigint): void {
-    this.#delete.run(id);
+  /** Returns false if the task is known not to have belonged in the table. */
+  remove(id: bigint): boolean {
+    return this.#delete.run(id).changes > 0 || this.#backfillFrom !== null;
   }
 
   /** Performs one bounded step. Does nothing during a flush. */
@@ -69,7 +91,7 @@ export class ListedTaskIndex {
       if (next !== null) return;
       database
         .prepare(`INSERT INTO meta (name, value) SELECT ?, value FROM meta WHERE name = 'applied_index'`)
-        .run(LISTED_TASKS_MARKER);
+        .run(this.#table.marker);
     })();
     this.#backfillFrom = next;
   }
@@ -77,8 +99,8 @@ export class ListedTaskIndex {
   /** A corrupt definition is listed, and is reported when it is read. */
   #scanFrom(from: bigint): { readonly ids: readonly bigint[]; readonly next: bigint | null } {
     const definitions = this.#database
-      .prepare<[bigint], readonly [id: bigint, length: bigint, isOneTimeJob: bigint]>(
-        `SELECT id, octet_length(definition), iif(json_valid(definition), ${IS_ONE_TIME_JOB_SQL}, 0)
+      .prepare<[bigint], readonly [id: bigint, length: bigint, belongs: bigint]>(
+        `SELECT id, octet_length(definition), iif(json_valid(definition), ${this.#table.condition}, 1)
          FROM definitions WHERE id <= ? ORDER BY id DESC`,
       )
       .raw()
@@ -86,9 +108,9 @@ export class ListedTaskIndex {
     const ids: bigint[] = [];
     let rows = 0;
     let chars = 0;
-    for (const [id, length, isOneTimeJob] of definitions.iterate(from)) {
+    for (const [id, length, belongs] of definitions.iterate(from)) {
       if (rows >= INDEX_BACKFILL_STEP_ROWS || chars >= INDEX_BACKFILL_STEP_CHARS) return { ids, next: id };
-      if (isOneTimeJob === 0n) ids.push(id);
+      if (belongs === 1n) ids.push(id);
       rows += 1;
       chars += Number(length);
     }

@@ -5,7 +5,7 @@ import { StorageFailed, StorageRefused } from '../log/log-store.ts';
 import { formatHash } from './entity-hash.ts';
 import { ExecutionIndex } from './execution-index.ts';
 import { ExecutionParts } from './execution-parts.ts';
-import { ListedTaskIndex } from './listed-tasks.ts';
+import { LISTED_TASKS, ListedTaskIndex, RECURRING_TASKS } from './listed-tasks.ts';
 import { createStateCopier, enableWalInHeader, replaceStateFile } from './projection-copy.ts';
 import {
   corruptProjectionError,
@@ -62,12 +62,21 @@ function openState(path: string): StateFile {
   const database = openStateFile(path);
   const opened = readStateFileMetadata(database, path);
   const executionIndex = new ExecutionIndex(database);
-  const listedTasks = new ListedTaskIndex(database);
+  const listedTasks = new ListedTaskIndex(database, LISTED_TASKS);
+  const recurringTasks = new ListedTaskIndex(database, RECURRING_TASKS);
   const executionParts = new ExecutionParts(database);
   const summaries = new TaskSummaryTable(database);
   const findBackfill = () =>
-    [executionIndex, summaries, listedTasks, executionParts].find(({ isComplete }) => !isComplete);
-  const writes = createProjectionWrites(database, opened, executionIndex, listedTasks, executionParts, summaries);
+    [executionIndex, summaries, listedTasks, recurringTasks, executionParts].find(({ isComplete }) => !isComplete);
+  const writes = createProjectionWrites(
+    database,
+    opened,
+    executionIndex,
+    listedTasks,
+    recurringTasks,
+    executionParts,
+    summaries,
+  );
   const copier = createStateCopier(database, path);
   let lastCopy: Promise<unknown> = Promise.resolve();
   /** Resolves at the next commit. A copy that is requested during a flush waits for it. */

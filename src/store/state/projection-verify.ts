@@ -14,10 +14,11 @@ import { formatHash, hashRow, type RowKind, sumHashes } from './entity-hash.ts';
 import { isExecutionIndexIntact } from './execution-index.ts';
 import { DOCUMENT_SQL } from './execution-parts.ts';
 import { hasKey, prepareKeyLookupCheck } from './key-tags.ts';
-import { isListedTaskIndexComplete } from './listed-tasks.ts';
+import { isTableComplete, LISTED_TASKS, RECURRING_TASKS } from './listed-tasks.ts';
 import { PROJECTION_WORKER_URL } from './projection-client.ts';
 import { corruptProjectionError, openStateFileReadOnly, readStateFileMetadata } from './projection-file.ts';
 import { WORKER_YOUNG_GENERATION_MIB } from './projection-limits.ts';
+import { extractScheduleJson } from './queries/due.ts';
 import {
   buildIndexTags,
   caseFoldName,
@@ -219,7 +220,9 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
     const isTagged = one<[string, bigint], number>('SELECT 1 FROM tags WHERE tag = ? AND task_id = ?');
     const isFoundByKey = prepareKeyLookupCheck(database);
     const missedOf = createMissedRowsCheck(database, appliedIndex);
-    const listedSql = isListedTaskIndexComplete(database) ? 'definitions.id IN listed_tasks' : 'NULL';
+    const memberships = [LISTED_TASKS, RECURRING_TASKS].map((table) =>
+      isTableComplete(database, table) ? `definitions.id IN ${table.name}` : 'NULL',
+    );
     type Row = readonly [
       id: bigint,
       text: string,
@@ -227,14 +230,17 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
       labelled: bigint,
       taskId: bigint | null,
       listed: bigint | null,
+      recurring: bigint | null,
     ];
     const scan = rows<[], Row>(
-      `SELECT definitions.id, definition, definitions.hash, labelled, tasks.id, ${listedSql}
+      `SELECT definitions.id, definition, definitions.hash, labelled, tasks.id, ${memberships.join()}
        FROM definitions LEFT JOIN tasks ON tasks.id = definitions.id`,
     );
-    for (const [id, text, hash, labelled, taskId, listed] of scan.iterate())
+    for (const [id, text, hash, labelled, taskId, listed, recurring] of scan.iterate())
       yield checkRow('definition', String(id), text, hash, () => {
         if (taskId === null) return false;
+        if (recurring !== null && (recurring === 0n) !== extractScheduleJson(text).includes('"kind":"once"'))
+          return false;
         if (isPlainDefinition(text)) return labelled === 0n && listed !== 0n;
         const task = decodeTask(String(id) as TaskId, '{}', text);
         const labels = toTaskLabels(task.definition);

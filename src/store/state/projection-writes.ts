@@ -60,6 +60,7 @@ export function createProjectionWrites(
   opened: StateFileMetadata,
   executionIndex: ExecutionIndex,
   listedTasks: ListedTaskIndex,
+  recurringTasks: ListedTaskIndex,
   executionParts: ExecutionParts,
   summaries: TaskSummaryTable,
 ): ProjectionWrites {
@@ -196,6 +197,7 @@ export function createProjectionWrites(
     summaries.put(id, definitionRow, definitionHash);
     putLabels(taskId, id, labels);
     if (!isOneTimeJob(task)) listedTasks.add(id);
+    if (definition.schedule.kind !== 'once') recurringTasks.add(id);
     replaceHash(undefined, newHash + definitionHash);
     tasks[state] += 1;
   }
@@ -213,7 +215,9 @@ export function createProjectionWrites(
     replaceHash(old?.[0], newHash);
     if (!labelsUnchanged) putLabels(taskId, id, labels);
     if (!definitionRow.isOneTimeJob) listedTasks.add(id);
-    else if (old !== undefined) listedTasks.remove(id);
+    else if (old !== undefined && listedTasks.remove(id)) recurringTasks.remove(id);
+    if (definitionRow.isRecurring) recurringTasks.add(id);
+    else if (old !== undefined && !definitionRow.isOneTimeJob) recurringTasks.remove(id);
     if (old !== undefined || missed.length > 0) missedRows.put(id, missed);
     putMissedDeadline(id, definitionRow.deadlineMissedAtMs);
   }
@@ -247,7 +251,7 @@ export function createProjectionWrites(
     statements.removeTask.run(id);
     statements.removeDefinition.run(id);
     summaries.remove(id);
-    listedTasks.remove(id);
+    if (listedTasks.remove(id)) recurringTasks.remove(id);
     finishedJobs.remove(id);
     missedRows.remove(id);
     putMissedDeadline(id, null);
@@ -296,6 +300,7 @@ export function createProjectionWrites(
       newDefinitions.write();
       for (const row of slice.tasks) putTask(row);
       listedTasks.writeAdded();
+      recurringTasks.writeAdded();
       for (const taskId of slice.removedTasks) removeTask(taskId);
       for (const row of slice.keys) putKey(row);
       for (const key of slice.removedKeys) removeKey(key);

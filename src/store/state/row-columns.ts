@@ -28,6 +28,7 @@ export function toTaskRow(task: Task, withDefinition: boolean): TaskRow {
           definition: encodeTaskDefinition(task),
           labels: toTaskLabels(definition),
           isOneTimeJob: isOneTimeJob(task),
+          isRecurring: task.definition.schedule.kind !== 'once',
           missed: listMissedDueTimes(task),
           deadlineMissedAtMs: lastMissedDeadlineMs(task),
         }

@@ -18,6 +18,7 @@ export interface TaskFilter extends NameFilter {
   readonly within?: readonly string[];
   /** Excludes tasks with this tag. */
   readonly without?: string;
+  readonly isRecurring?: boolean | undefined;
   readonly excludesOneTimeJobs?: boolean;
   readonly requiresOneTimeJob?: boolean;
   readonly excludesFinished?: boolean;
@@ -81,6 +82,7 @@ export function createTaskPredicate(filter: TaskFilter): (task: TaskSummary) => 
       return false;
     if (within !== undefined && !task.definition.tags.some((one) => within.includes(one))) return false;
     if (without !== undefined && task.definition.tags.includes(without)) return false;
+    if (filter.isRecurring === (task.definition.schedule.kind === 'once')) return false;
     if (filter.excludesOneTimeJobs === true && isOneTimeJob(task)) return false;
     if (filter.requiresOneTimeJob === true && !isOneTimeJob(task)) return false;
     if (filter.limit !== undefined && task.definition.limit !== filter.limit) return false;

@@ -43,3 +43,4 @@ export const JOB_TYPE_SQL = `iif(${COLON_SQL} > 1
   AND definition ->> '$.definition.callback.url' = 'xcron://' || ${APP_SQL} || '/' || ${JOB_SQL}
   AND ${IS_VALID_JOB_SQL}, ${JOB_SQL}, definition ->> '$.definition.jobType')`;
 export const IS_ONE_TIME_JOB_SQL = `(definition ->> '$.definition.schedule.kind' IS 'once' AND ${JOB_TYPE_SQL} IS NOT NULL)`;
+export const IS_RECURRING_SQL = `(definition ->> '$.definition.schedule.kind' IS NOT 'once')`;

@@ -3,6 +3,7 @@ import { originOf } from '../callbacks/destination.ts';
 import type { AccessScope } from '../decide/command.ts';
 import { INCIDENT_TASKS_MAX } from '../limits.ts';
 import { NOTIFICATION_TAG } from '../notifications/notification.ts';
+import { getTaskKind, mapTaskKinds, type TaskKind } from '../task-kind.ts';
 import type { TaskSummary } from '../task-summary.ts';
 import type { HealthCause, HealthProblem, TaskHealth } from './health.ts';
 import { CAUSE_KINDS, HEALTH_STATES, type HealthState } from './health-states.ts';
@@ -29,16 +30,23 @@ export interface Incident {
 }
 
 /** The number of tasks in a scope, without notification tasks. */
-export interface TaskTotals {
+interface TaskTotals {
   readonly total: number;
   /** The tasks whose lifecycle state is `paused`, whatever their health. */
   readonly paused: number;
+}
+
+export interface ScopeTotals extends TaskTotals {
+  readonly kinds: Readonly<Record<TaskKind, TaskTotals>>;
+  /** False while the node indexes the tasks that an older version has written. */
+  readonly areKindsComplete: boolean;
 }
 
 export type HealthCounts = Readonly<Record<HealthState, number>>;
 
 export interface HealthSummary {
   readonly counts: HealthCounts;
+  readonly kinds: Readonly<Record<TaskKind, HealthCounts>>;
   /** Worst first. */
   readonly incidents: readonly Incident[];
 }
@@ -49,21 +57,29 @@ const isNotification = ({ definition }: TaskSummary): boolean => definition.tags
 export function summarizeHealth(
   unhealthy: readonly AssessedTask[],
   scope: AccessScope,
-  { total, paused }: TaskTotals,
+  totals: ScopeTotals,
 ): HealthSummary {
   const visible = unhealthy.filter(({ task }) => isInScope(task, scope));
   const counted = visible.filter(({ task }) => !isNotification(task));
+  const byKind = Map.groupBy(counted, ({ task }) => getTaskKind(task));
+  return {
+    counts: countByHealth(counted, totals),
+    kinds: mapTaskKinds((kind) => countByHealth(byKind.get(kind) ?? [], totals.kinds[kind])),
+    incidents: groupIncidents(visible),
+  };
+}
+
+function countByHealth(counted: readonly AssessedTask[], { total, paused }: TaskTotals): HealthCounts {
   const count = (state: HealthState): number => counted.filter(({ health }) => health.state === state).length;
   // The totals may have been read at another moment than the tasks.
   const onlyPaused = Math.max(0, paused - counted.filter(({ task }) => task.state === 'paused').length);
-  const counts = {
+  return {
     overdue: count('overdue'),
     failing: count('failing'),
     blocked: count('blocked'),
     paused: onlyPaused,
     healthy: Math.max(0, total - counted.length - onlyPaused),
   };
-  return { counts, incidents: groupIncidents(visible) };
 }
 
 interface TaskProblem extends HealthProblem {

@@ -25,6 +25,7 @@ import { nextPollAtMs } from '../../../src/tasks/occurrences/due-times.ts';
 import { getJobRetentionMs } from '../../../src/tasks/retention/job-retention.ts';
 import { matchesExecution, matchesExecutionTask } from '../../../src/tasks/runs/execution-filter.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
+import { getTaskKind, mapTaskKinds } from '../../../src/tasks/task-kind.ts';
 import { summarize } from '../../../src/tasks/task-summary.ts';
 
 type Synchronous<F> = F extends (...args: infer Q) => Promise<infer A> ? (...args: Q) => A : never;
@@ -216,8 +217,25 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
       const counted = [...tasks.values()].filter(
         (task) => isInScope(task, scope) && !task.definition.tags.includes(NOTIFICATION_TAG),
       );
-      return { total: counted.length, paused: counted.filter(({ state }) => state === 'paused').length };
+      const count = (some: typeof counted) => ({
+        total: some.length,
+        paused: some.filter(({ state }) => state === 'paused').length,
+      });
+      const kinds = mapTaskKinds((kind) => count(counted.filter((task) => getTaskKind(task) === kind)));
+      return { ...count(counted), kinds, areKindsComplete: true };
     },
+    nextSchedules: (scope, limit) =>
+      dueTasks(Number.MAX_SAFE_INTEGER)
+        .filter(createTaskPredicate({ ...scope, isRecurring: true }))
+        .sort((a, b) => a.nextAtMs - b.nextAtMs)
+        .slice(0, limit)
+        .map(({ taskId }) => taskId),
+    /** Returns a superset. */
+    schedulesToAssess: (_, limit) =>
+      [...tasks.values()]
+        .filter(createTaskPredicate({ isRecurring: true }))
+        .slice(0, limit)
+        .map(({ taskId }) => taskId),
     dueSchedules: (after, untilMs) => ({
       rows: dueTasks(untilMs)
         .filter(

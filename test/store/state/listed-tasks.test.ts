@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { LISTED_TASKS_MARKER, ListedTaskIndex } from '../../../src/store/state/listed-tasks.ts';
+import { LISTED_TASKS, ListedTaskIndex, RECURRING_TASKS } from '../../../src/store/state/listed-tasks.ts';
 import { openStateFile } from '../../../src/store/state/projection-file.ts';
 import { INDEX_BACKFILL_STEP_ROWS } from '../../../src/store/state/projection-limits.ts';
 import { verifyStateFile } from '../../../src/store/state/projection-verify.ts';
+import { SCHEDULE_QUERIES } from '../../../src/store/state/queries/schedules.ts';
 import { createTaskSearch } from '../../../src/store/state/queries/tasks.ts';
 import { createTaskPredicate, type TaskFilter } from '../../../src/store/state/task-filter.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
@@ -22,6 +23,7 @@ const OTHERS = [
   task(null, 'xcron://app/send'),
 ];
 const LISTED = { excludesOneTimeJobs: true };
+const RECURRING = { isRecurring: true };
 
 async function createStore(t: TestContext, jobs: number, others = OTHERS) {
   const directory = temporaryDirectory();
@@ -84,30 +86,44 @@ test('the list follows tasks that become or cease to be one-time jobs, with ever
   for (const filter of [{}, { tag: 'ops' }, { name: 'SEND' }, { state: 'scheduled' }, ...byJob])
     for (const rowsMax of [2, 100]) {
       check(filter, rowsMax);
-      check({ ...filter, ...LISTED }, rowsMax);
+      for (const kind of [LISTED, RECURRING, { isRecurring: false }, { ...LISTED, isRecurring: false }])
+        check({ ...filter, ...kind }, rowsMax);
     }
 });
 
-for (const [state, sql] of Object.entries({
-  missing: `DROP TABLE listed_tasks; DELETE FROM meta WHERE name = '${LISTED_TASKS_MARKER}'`,
-  outdated: `UPDATE listed_tasks SET id = -id; UPDATE meta SET value = '1' WHERE name = '${LISTED_TASKS_MARKER}'`,
-}))
-  test(`a table that an older xcron left ${state} is filled after the start, and lists stay correct`, async (t) => {
-    const { path, ids, write, withFile, check, update } = await createStore(t, INDEX_BACKFILL_STEP_ROWS);
-    withFile((file) => file.exec(sql));
-    assert.ok(verifyStateFile(path).isIntact);
-    assert.equal(
-      withFile((file) => new ListedTaskIndex(file).isComplete),
-      false,
-    );
-    assert.ok(check(LISTED) > 1);
-    // The interrupted backfill starts again. Its last step follows the commit at the latest.
-    for (const at of [0, -4]) update(ids.at(at), { schedule: ONCE });
-    for (const at of [4, -5]) update(ids.at(at), { schedule: '@daily' });
-    await write();
-    assert.equal(check(LISTED), 1);
-    assert.ok(verifyStateFile(path).isIntact);
-  });
+for (const [table, filter] of [
+  [LISTED_TASKS, LISTED],
+  [RECURRING_TASKS, RECURRING],
+] as const)
+  for (const [state, sql] of Object.entries({
+    missing: `DROP TABLE ${table.name}; DELETE FROM meta WHERE name = '${table.marker}'`,
+    outdated: `UPDATE ${table.name} SET id = -id; UPDATE meta SET value = '1' WHERE name = '${table.marker}'`,
+  }))
+    test(`${table.name} that an older xcron left ${state} is filled after the start, and lists stay correct`, async (t) => {
+      const { path, ids, write, withFile, check, update } = await createStore(t, INDEX_BACKFILL_STEP_ROWS);
+      withFile((file) => file.exec(sql));
+      assert.ok(verifyStateFile(path).isIntact);
+      assert.equal(
+        withFile((file) => new ListedTaskIndex(file, table).isComplete),
+        false,
+      );
+      assert.ok(check(filter) > 1);
+      withFile((file) => {
+        const scan = SCHEDULE_QUERIES.nextSchedules.prepare(file);
+        const pages = [scan(null, 5, {})];
+        while (pages.at(-1).through !== null) pages.push(scan(pages.at(-1).through, 5, {}));
+        assert.deepEqual(
+          pages.flatMap(({ rows }) => rows.map(({ taskId }) => taskId)),
+          [ids[0], ids.at(-4)],
+        );
+      });
+      // The interrupted backfill starts again. Its last step follows the commit at the latest.
+      for (const at of [0, -4]) update(ids.at(at), { schedule: ONCE });
+      for (const at of [4, -5]) update(ids.at(at), { schedule: '@daily' });
+      await write();
+      assert.equal(check(filter), 1);
+      assert.ok(verifyStateFile(path).isIntact);
+    });
 
 test('verification detects a missing and an extra row', async (t) => {
   const { path, withFile } = await createStore(t, 1);
@@ -121,7 +137,7 @@ test('the backfill and the search agree with getJobType on which names are job t
   const names = ['mail/send', 'a:b', '_send', '-', '', 'é', 'x'.repeat(65), 'x'.repeat(64), '0A.b_c-d'];
   const tasks = names.map((name) => task(`app:${name}`, `xcron://app/${name}`));
   const { path, write, withFile, check } = await createStore(t, 1, tasks);
-  withFile((file) => file.exec(`DELETE FROM meta WHERE name = '${LISTED_TASKS_MARKER}'`));
+  withFile((file) => file.exec(`DELETE FROM meta WHERE name = '${LISTED_TASKS.marker}'`));
   await write();
   assert.equal(verifyStateFile(path).corruptRows, 0);
   for (const filter of [LISTED, { app: 'app' }, { job: '-' }, { job: 'mail/send' }]) check(filter);
@@ -138,4 +154,18 @@ test('the file and the verification classify a job with an endpoint by its store
   await write();
   for (const filter of [LISTED, { app: 'app', job: 'send' }, { job: '-' }]) check(filter);
   assert.ok(verifyStateFile(path).isIntact);
+});
+
+test('recurring_tasks follows the edits of an HTTP task, and is verified', async (t) => {
+  const { path, ids, write, withFile, check, update } = await createStore(t, 1);
+  for (const schedule of ['@daily', ONCE]) {
+    update(ids[1], { schedule });
+    await write();
+    check(RECURRING);
+    assert.ok(verifyStateFile(path).isIntact);
+  }
+  withFile((file) => file.exec('DELETE FROM recurring_tasks'));
+  assert.equal(verifyStateFile(path).corruptRows, 2);
+  withFile((file) => file.exec('INSERT INTO recurring_tasks SELECT id FROM tasks'));
+  assert.equal(verifyStateFile(path).corruptRows, ids.length - 2);
 });

@@ -14,6 +14,7 @@ import { getScheduleTimeZone } from '../../../tasks/decide/decide.ts';
 import { buildTaskReport, type OccurrenceCounts, REPORT_EXCEPTIONS_MAX } from '../../../tasks/ledger/report.ts';
 import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification.ts';
 import { parseTaskId, type TaskId } from '../../../tasks/task.ts';
+import { getTaskKind, TASK_KINDS } from '../../../tasks/task-kind.ts';
 import { TASK_KEY_CHARS_MAX } from '../../../tasks/task-name.ts';
 import { PAGE_CHARS_MAX, PAGE_READ_BATCH_SIZE, REPORT_PAGE_SPANS_MAX, TAG_CHARS_MAX } from '../../limits.ts';
 import {
@@ -25,6 +26,7 @@ import {
 } from '../../requests/pagination.ts';
 import { parseReportPeriod, REPORT_PERIOD_PARAMETERS, type ZonedPeriod } from '../../requests/report-period.ts';
 import { parseConsistency } from '../../requests/shared-parameters.ts';
+import { parseTaskFilter, TASK_KIND_PARAMETERS } from '../../requests/task-filter-parameters.ts';
 import { enumSchema } from '../../requests/task-schema.ts';
 import { backpressureError, fieldError, unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, pageResponse, stringifyAs } from '../../responses/checked-json.ts';
@@ -66,6 +68,7 @@ const exceptionSchema = closedObject({
 
 const taskReportSchema = closedObject({
   task: taskReferenceSchema,
+  kind: enumSchema(TASK_KINDS, 'The kind of the task. A recurring job is a schedule.'),
   timezone: Type.String({ description: 'The time zone of the days.' }),
   from: timestampSchema('The start of the period.'),
   to: timestampSchema('The end of the period (exclusive).'),
@@ -98,7 +101,7 @@ export const occurrenceReportRoute = defineRoute({
   summary: 'Count the outcomes of all occurrences for each task and day; only retained tasks and jobs are covered',
   query: buildPageQuerySchema(TASK_PAGE_LIMITS, {
     ...REPORT_PERIOD_PARAMETERS,
-    task_id: optionalText(19, 'The id of a task to report alone, without `key`, `tag` and `cursor`.'),
+    task_id: optionalText(19, 'The id of a task to report alone, without another filter or `cursor`.'),
     key: optionalText(TASK_KEY_CHARS_MAX, 'Tasks that have this key, or had it when they finished.'),
     tag: Type.Optional(
       Type.String({
@@ -107,6 +110,7 @@ export const occurrenceReportRoute = defineRoute({
         description: `Tasks with this tag. Notifications are only included with the tag \`${NOTIFICATION_TAG}\`.`,
       }),
     ),
+    ...TASK_KIND_PARAMETERS,
     days: Type.Optional(enumSchema(['true', 'false'], '`false` omits the days.')),
   }),
   success: {
@@ -126,6 +130,8 @@ export const occurrenceReportRoute = defineRoute({
     if (onlyId === null) return fieldError('validation_failed', '/task_id', 'must be the id of a task');
     if (onlyId !== undefined && (query.key ?? query.tag ?? query.cursor) !== undefined)
       return fieldError('validation_failed', '/task_id', 'cannot be combined with key, tag or cursor');
+    if (onlyId !== undefined && (query.recurring ?? query.one_time_jobs) !== undefined)
+      return fieldError('validation_failed', '/task_id', 'cannot be combined with recurring or one_time_jobs');
     const serialize = (occurrences: TaskOccurrences) => {
       const zoned = period.value(getScheduleTimeZone(occurrences.task.definition.schedule) ?? defaults.timezone);
       return { text: taskReportJson(occurrences, zoned, query.days !== 'false'), days: zoned.dates.length };
@@ -136,9 +142,10 @@ export const occurrenceReportRoute = defineRoute({
       const items = read.value === undefined ? [] : [new RawJson(serialize(read.value).text)];
       return pageResponse(reportPageSchema, { items }, null);
     }
+    const parsed = parseTaskFilter(query);
+    if (!parsed.ok) return parsed.error;
     const filter: TaskFilter = {
-      ...(query.key === undefined ? {} : { key: { key: query.key } }),
-      ...(query.tag === undefined ? {} : { tag: query.tag }),
+      ...parsed.value,
       ...(query.tag === NOTIFICATION_TAG ? {} : { without: NOTIFICATION_TAG }),
     };
     const items: RawJson<JsonOf<typeof taskReportSchema>>[] = [];
@@ -183,6 +190,7 @@ function taskReportJson({ task, history, nowMs }: TaskOccurrences, period: Zoned
   const { total, days, exceptions, moreExceptions, unknown } = buildTaskReport(task, history, period, nowMs);
   return stringifyAs(taskReportSchema, {
     task: toTaskReference(task),
+    kind: getTaskKind(task),
     timezone: period.timezone,
     from: toTimestamp(period.fromMs),
     to: toTimestamp(period.toMs),

@@ -27,7 +27,12 @@ import {
   NON_EMPTY_FILTER,
   parseIdempotencyKey,
 } from '../../requests/shared-parameters.ts';
-import { parseTaskFilter, QUEUED_DESCRIPTION, TASK_FILTER_PARAMETERS } from '../../requests/task-filter-parameters.ts';
+import {
+  parseTaskFilter,
+  QUEUED_DESCRIPTION,
+  RECURRING_DESCRIPTION,
+  TASK_FILTER_PARAMETERS,
+} from '../../requests/task-filter-parameters.ts';
 import { enumSchema } from '../../requests/task-schema.ts';
 import { type ApiError, apiError, fieldError, unavailableError } from '../../responses/api-error.ts';
 import { pageResponse } from '../../responses/checked-json.ts';
@@ -54,11 +59,12 @@ const CRITERIA = {
   state: Type.Optional(enumSchema<TaskState>(['scheduled', 'paused', 'completed'], 'Tasks in this state.')),
   health: Type.Optional(enumSchema<HealthState>(HEALTH_STATES, 'Tasks in this health state.')),
   one_time_jobs: Type.Optional(Type.Literal(false, { description: 'Tasks other than one-time jobs.' })),
+  recurring: Type.Optional(Type.Boolean({ description: RECURRING_DESCRIPTION })),
   queued: Type.Optional(Type.Literal(true, { description: QUEUED_DESCRIPTION })),
   schedules: Type.Optional(
     Type.Boolean({
       description:
-        'Whether the schedules of the selected jobs match too. Requires `app`, `job` or `group`. The default is false for a cancellation and with `queued`.',
+        'Whether the schedules of the selected jobs match too. Requires `app`, `job` or `group`. The default is false for a cancellation without `recurring`, and with `queued`.',
     }),
   ),
 };
@@ -186,7 +192,8 @@ const createBulkActionRoute = <Name extends string>(name: Name, bulkAction: Bulk
         return fieldError('validation_failed', '/filter/schedules', 'requires app, job or group');
       const parsed = parseTaskFilter(criteria, '/filter');
       if (!parsed.ok) return parsed.error;
-      const taskFilter = narrowToAction(parsed.value, bulkAction, filter.schedules);
+      const schedules = filter.schedules ?? (filter.recurring === true && filter.queued !== true ? true : undefined);
+      const taskFilter = narrowToAction(parsed.value, bulkAction, schedules);
       let after = cursor === null ? null : decodeTaskCursor(cursor);
       if (cursor !== null && after === null)
         return apiError('cursor_refused', 'the cursor does not belong to this action');

@@ -4,12 +4,14 @@ import { closedObject, countSchema, nullable, timestampSchema } from '../../../a
 import { HEALTH_CANDIDATES_MAX, INCIDENTS_MAX } from '../../../service/limits.ts';
 import { toProblemJson } from '../../../tasks/cluster/problems.ts';
 import { CAUSE_KINDS } from '../../../tasks/health/health-states.ts';
-import type { Incident } from '../../../tasks/health/incidents.ts';
+import type { HealthCounts, Incident } from '../../../tasks/health/incidents.ts';
 import { INCIDENT_TASKS_MAX } from '../../../tasks/limits.ts';
+import type { TaskKind } from '../../../tasks/task-kind.ts';
+import { authorizeNamespace } from '../../auth/authorize.ts';
 import { NAMESPACE_PATTERN } from '../../namespaces.ts';
 import { CONSISTENCY_PARAMETER, parseConsistency } from '../../requests/shared-parameters.ts';
 import { enumSchema } from '../../requests/task-schema.ts';
-import { apiError, unavailableError } from '../../responses/api-error.ts';
+import { unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
 import { longRequestsSchema, taskReferenceSchema } from '../../responses/schemas.ts';
 import { toTaskReference, toTimestamp } from '../../responses/task-json.ts';
@@ -38,14 +40,29 @@ export const incidentSchema = closedObject({
   tasks: Type.Array(taskReferenceSchema, { description: `The first ${INCIDENT_TASKS_MAX} affected tasks.` }),
 });
 
+const HEALTH_COUNTS = {
+  total: countSchema('All tasks, including finished ones, but without notification tasks.'),
+  overdue: countSchema('Tasks that have not succeeded since they missed a success deadline.'),
+  failing: countSchema('Tasks that have not succeeded since an attempt failed, or are interrupted repeatedly.'),
+  blocked: countSchema('Tasks with a due run that is held back, or a job whose heartbeats have stopped.'),
+  paused: countSchema('Paused tasks that are neither overdue nor failing.'),
+  healthy: countSchema('All other tasks.'),
+};
+
+export const kindCountsSchema = closedObject({
+  ...HEALTH_COUNTS,
+  truncated: Type.Boolean({
+    description:
+      'True if some unhealthy tasks of this kind may be counted as healthy, or if the node is still indexing its tasks after an upgrade.',
+  }),
+});
+
 export const healthReportSchema = closedObject({
-  tasks: closedObject({
-    total: countSchema('All tasks, including finished ones, but without notification tasks.'),
-    overdue: countSchema('Tasks that have not succeeded since they missed a success deadline.'),
-    failing: countSchema('Tasks that have not succeeded since an attempt failed, or are interrupted repeatedly.'),
-    blocked: countSchema('Tasks with a due run that is held back, or a job whose heartbeats have stopped.'),
-    paused: countSchema('Paused tasks that are neither overdue nor failing.'),
-    healthy: countSchema('All other tasks.'),
+  tasks: closedObject(HEALTH_COUNTS),
+  kinds: closedObject({
+    schedules: kindCountsSchema,
+    one_time_jobs: kindCountsSchema,
+    one_time_http: kindCountsSchema,
   }),
   incidents: Type.Array(incidentSchema, {
     description:
@@ -79,25 +96,32 @@ export const taskHealthRoute = defineRoute({
   errors: [],
   async handle({ query, signal }, { node, caller }) {
     const { namespace } = query;
-    if (namespace !== undefined && caller.namespace !== null && namespace !== caller.namespace)
-      return apiError(
-        'forbidden',
-        `this request covers the namespace ${namespace}, but your token is scoped to tasks in the namespace ${caller.namespace}`,
-      );
+    const refusal = authorizeNamespace(namespace, caller);
+    if (refusal !== null) return refusal;
     const read = await node.read('healthSummary', namespace === undefined ? {} : { namespace }, {
       consistency: parseConsistency(query),
       signal,
     });
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
-    const { counts, incidents, isTruncated } = read.value;
-    const total = Object.values(counts).reduce((sum, tasks) => sum + tasks);
+    const { counts, kinds, incidents, isTruncated, truncatedKinds } = read.value;
+    const toKindJson = (kind: TaskKind) => ({ ...addTotal(kinds[kind]), truncated: truncatedKinds[kind] });
     return jsonResponse(healthReportSchema, {
-      tasks: { total, ...counts },
+      tasks: addTotal(counts),
+      kinds: {
+        schedules: toKindJson('schedule'),
+        one_time_jobs: toKindJson('one_time_job'),
+        one_time_http: toKindJson('one_time_http'),
+      },
       incidents: incidents.map(toIncidentJson),
       truncated: isTruncated,
       problems: namespace === undefined ? node.status().problems?.map(toProblemJson) : undefined,
     });
   },
+});
+
+const addTotal = (counts: HealthCounts) => ({
+  total: Object.values(counts).reduce((sum, tasks) => sum + tasks),
+  ...counts,
 });
 
 const toIncidentJson = ({

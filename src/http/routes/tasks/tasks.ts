@@ -55,7 +55,12 @@ import {
   TRACESTATE_HEADER,
 } from '../../requests/shared-parameters.ts';
 import { draftTask, draftTaskChanges } from '../../requests/task-draft.ts';
-import { parseTaskFilter, QUEUED_DESCRIPTION, TASK_FILTER_PARAMETERS } from '../../requests/task-filter-parameters.ts';
+import {
+  parseTaskFilter,
+  QUEUED_DESCRIPTION,
+  TASK_FILTER_PARAMETERS,
+  TASK_KIND_PARAMETERS,
+} from '../../requests/task-filter-parameters.ts';
 import { findTask, findTaskByName, findTaskId, parseTaskPathParameter } from '../../requests/task-lookup.ts';
 import { emptyBodySchema, enumSchema, taskCreateBodySchema, taskUpdateBodySchema } from '../../requests/task-schema.ts';
 import { waitQuerySchema, waitUntilFinished } from '../../requests/wait-parameter.ts';
@@ -348,9 +353,7 @@ const listTasks = defineRoute({
         '`false` omits notification tasks. A filter by namespace, by health or by another tag than `xcron:notice` always omits them.',
       ),
     ),
-    one_time_jobs: Type.Optional(
-      enumSchema(['true', 'false'], '`false` omits one-time jobs, which leaves schedules and HTTP tasks.'),
-    ),
+    ...TASK_KIND_PARAMETERS,
     runs: buildCountParameterSchema(
       RECENT_RUNS_MAX,
       'the maximum number of `recent_runs` per task; by default, none are included',

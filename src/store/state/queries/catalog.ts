@@ -8,6 +8,7 @@ import { JOB_COUNT_QUERIES } from './job-counts.ts';
 import { scanNamedRuns } from './named-runs.ts';
 import type { Query, QueryContext, QueryHost } from './query.ts';
 import { listFirstRuns, RETENTION_QUERIES } from './retention.ts';
+import { SCHEDULE_QUERIES } from './schedules.ts';
 import { COUNT_QUERIES, countUnfinishedTasks } from './task-counts.ts';
 import { readTaskProgress } from './task-progress.ts';
 import { TASK_QUERIES } from './tasks.ts';
@@ -19,6 +20,7 @@ export const QUERIES = {
   ...JOB_COUNT_QUERIES,
   ...EXECUTION_QUERIES,
   ...DUE_QUERIES,
+  ...SCHEDULE_QUERIES,
   ...FAILURE_QUERIES,
   ...RETENTION_QUERIES,
   listFirstRuns,

@@ -253,7 +253,7 @@ function decodeRouting(text: string | null): TaskRouting | null {
  * Extracts the schedule from a serialized definition (rows.ts). Parsing the whole JSON, including the callback body,
  * would take much longer. Quotation marks inside strings are escaped, so the markers cannot match anything else.
  */
-function extractScheduleJson(definition: string): string {
+export function extractScheduleJson(definition: string): string {
   const from = definition.indexOf('"schedule":{') + '"schedule":'.length;
   return definition.slice(from, definition.indexOf(',"callback":{', from));
 }

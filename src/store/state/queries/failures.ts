@@ -38,6 +38,10 @@ export const DEAD_LETTERS = {
     state === 'failed' && endedAtMs !== null ? [{ taskId, run, endedAtMs }] : [],
 };
 
+/** For a row of `missed_deadlines` that is joined with its task. */
+export const IS_OVERDUE_SQL = `state <> 'cancelled'
+  AND at > coalesce(iif(json_valid(status), status ->> 'lastSuccessMs', 0), 0)`;
+
 /** The queries for failed and missed runs. None of them decodes a task. */
 export const FAILURE_QUERIES = {
   /** Lists the failed executions below a position, most recently ended first. */
@@ -110,7 +114,7 @@ export const FAILURE_QUERIES = {
     const missedDeadlines = database
       .prepare<[number], TaskId>(
         `SELECT CAST(id AS TEXT) FROM missed_deadlines CROSS JOIN tasks USING (id)
-       WHERE state <> 'cancelled' AND at > coalesce(iif(json_valid(status), status ->> 'lastSuccessMs', 0), 0)
+       WHERE ${IS_OVERDUE_SQL}
        ORDER BY at DESC LIMIT ?`,
       )
       .pluck();

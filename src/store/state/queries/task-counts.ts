@@ -1,23 +1,45 @@
 import type Database from 'better-sqlite3';
-import type { TaskTotals } from '../../../tasks/health/incidents.ts';
+import type { ScopeTotals } from '../../../tasks/health/incidents.ts';
 import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification.ts';
 import type { Task, TaskId } from '../../../tasks/task.ts';
+import { mapTaskKinds, type TaskKind } from '../../../tasks/task-kind.ts';
+import { isTableComplete, LISTED_TASKS, RECURRING_TASKS } from '../listed-tasks.ts';
 import { encodeNamespaceAsTag } from '../row-columns.ts';
-import type { TaskFilter } from '../task-filter.ts';
 import { isCovered, type NamespaceCount } from '../task-usage.ts';
 import { defineFileQuery, defineQuery } from './query.ts';
+import {
+  hasTag,
+  IN_NAMESPACE_SQL,
+  IN_SCOPE_SQL,
+  selectTagged,
+  TASKS_WITHIN_SQL,
+  type TaskScope,
+  toScopeParameters,
+} from './task-scope.ts';
 
-type TaskScope = Pick<TaskFilter, 'namespace' | 'within'>;
+/** A number of tasks, and how many of them are in each table of ids. */
+interface TableCounts {
+  readonly tasks: number;
+  readonly listed: number;
+  readonly recurring: number;
+}
+
+const countKind = ({ tasks, listed, recurring }: TableCounts, kind: TaskKind): number =>
+  ({ schedule: recurring, one_time_job: tasks - listed, one_time_http: listed - recurring })[kind];
 
 export const COUNT_QUERIES = {
   /** Counts the tasks in a scope from the indexes, without notification tasks. */
   countTasks: defineQuery({
     prepare: prepareTaskTotals,
-    async read({ flush, request, flushedCounts }, scope: TaskScope): Promise<TaskTotals> {
+    async read({ flush, request, flushedCounts }, scope: TaskScope): Promise<ScopeTotals> {
       await flush();
-      return request([scope], ({ all, notifications, paused }) => {
-        const total = all ?? Object.values(flushedCounts().tasks).reduce((sum, count) => sum + count);
-        return { total: total - notifications, paused };
+      return request([scope], ({ all, notifications, paused, areKindsComplete }) => {
+        const tasks = all.tasks ?? Object.values(flushedCounts().tasks).reduce((sum, count) => sum + count);
+        const kinds = mapTaskKinds((kind) => ({
+          total: countKind({ ...all, tasks }, kind) - countKind(notifications, kind),
+          paused: countKind(paused, kind),
+        }));
+        return { total: tasks - notifications.tasks, paused: paused.tasks, kinds, areKindsComplete };
       });
     },
   }),
@@ -41,38 +63,34 @@ export const COUNT_QUERIES = {
   }),
 };
 
-/** In the response, `all` is null if the scope is not restricted, and `paused` excludes notifications. */
+/** In the response, `all.tasks` is null if the scope is not restricted, and `paused` excludes notifications. */
 function prepareTaskTotals(database: Database.Database) {
-  const hasTag = (tag: string): string => `EXISTS (SELECT 1 FROM tags WHERE tag = ${tag} AND task_id = walk.id)`;
-  const inNamespace = `(@namespace IS NULL OR ${hasTag('@namespace')})`;
-  const inScope = `${inNamespace} AND (@within IS NULL OR EXISTS (
-    SELECT 1 FROM json_each(@within) AS one JOIN tags ON tag = one.value AND task_id = walk.id))`;
-  type Scope = { readonly namespace: string | null; readonly within: string | null; readonly notification: string };
   const count = (source: string, condition = 'true') =>
-    database.prepare<[Scope], number>(`SELECT count(*) FROM (${source}) AS walk WHERE ${condition}`).pluck();
-  const tagged = (tag: string): string => `SELECT task_id AS id FROM tags WHERE tag = ${tag}`;
-  const countNamespace = count(tagged('@namespace'));
-  const countWithin = count(
-    'SELECT DISTINCT task_id AS id FROM json_each(@within) AS one JOIN tags ON tag = one.value',
-    inNamespace,
+    database.prepare<[object]>(
+      `SELECT count(*) AS tasks, total(id IN listed_tasks) AS listed, total(id IN recurring_tasks) AS recurring
+       FROM (${source}) AS walk WHERE ${condition}`,
+    );
+  const countTables = database.prepare<[object]>(
+    `SELECT NULL AS tasks, (SELECT count(*) FROM listed_tasks) AS listed,
+     (SELECT count(*) FROM recurring_tasks) AS recurring`,
   );
-  const countNotifications = count(tagged('@notification'), inScope);
+  const countNamespace = count(selectTagged('@namespace'));
+  const countWithin = count(TASKS_WITHIN_SQL, IN_NAMESPACE_SQL);
+  const countNotifications = count(selectTagged('@notification'), IN_SCOPE_SQL);
   const countPaused = count(
     `SELECT id FROM tasks INDEXED BY tasks_by_state WHERE state = 'paused'`,
-    `${inScope} AND NOT ${hasTag('@notification')}`,
+    `${IN_SCOPE_SQL} AND NOT ${hasTag('@notification')}`,
   );
 
-  return ({ namespace, within }: TaskScope) => {
-    const scope = {
-      namespace: namespace === undefined ? null : encodeNamespaceAsTag(namespace),
-      within: within === undefined ? null : JSON.stringify(within),
-      notification: NOTIFICATION_TAG,
-    };
-    const countAll = within !== undefined ? countWithin : namespace !== undefined ? countNamespace : null;
+  return (scope: TaskScope) => {
+    const { namespace, within } = scope;
+    const parameters = { ...toScopeParameters(scope), notification: NOTIFICATION_TAG };
+    const countAll = within !== undefined ? countWithin : namespace !== undefined ? countNamespace : countTables;
     return {
-      all: countAll?.get(scope) ?? null,
-      notifications: countNotifications.get(scope) ?? 0,
-      paused: countPaused.get(scope) ?? 0,
+      all: countAll.get(parameters) as Omit<TableCounts, 'tasks'> & { readonly tasks: number | null },
+      notifications: countNotifications.get(parameters) as TableCounts,
+      paused: countPaused.get(parameters) as TableCounts,
+      areKindsComplete: isTableComplete(database, LISTED_TASKS) && isTableComplete(database, RECURRING_TASKS),
     };
   };
 }

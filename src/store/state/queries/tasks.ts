@@ -5,7 +5,7 @@ import { getRequiredName, getRequiredNamePart, NO_JOB_TYPE } from '../../../task
 import type { Task, TaskId } from '../../../tasks/task.ts';
 import { summarize, type TaskSummary } from '../../../tasks/task-summary.ts';
 import { TASKS_WITH_KEY_SQL, toKeyParameters } from '../key-tags.ts';
-import { isListedTaskIndexComplete } from '../listed-tasks.ts';
+import { isTableComplete, LISTED_TASKS, RECURRING_TASKS, type TaskIdTable } from '../listed-tasks.ts';
 import { estimateTaskBytes, type Overlay } from '../overlay.ts';
 import type { ProjectionPage } from '../positions.ts';
 import {
@@ -143,21 +143,22 @@ export function createTaskSearch(
     return statement.all(parameters);
   }
 
-  function planJobExclusion({ excludesOneTimeJobs }: TaskFilter): JobExclusion {
-    if (excludesOneTimeJobs !== true) return 'none';
-    if (!isListedTaskIndexComplete(database)) return 'definitions';
-    const beyondOneStep = select('SELECT id FROM listed_tasks LIMIT 1 OFFSET @rowsMax', { rowsMax });
+  function planLookup(table: TaskIdTable): TableLookup {
+    if (!isTableComplete(database, table)) return 'definitions';
+    const beyondOneStep = select(`SELECT id FROM ${table.name} LIMIT 1 OFFSET @rowsMax`, { rowsMax });
     return beyondOneStep.length === 0 ? 'small-index' : 'large-index';
   }
 
   return (after, limit, filter) => {
-    const exclusion = planJobExclusion(filter);
-    const scan = buildScan(filter, exclusion);
+    const exclusion = filter.excludesOneTimeJobs === true ? planLookup(LISTED_TASKS) : 'none';
+    const recurrence = filter.isRecurring === undefined ? 'none' : planLookup(RECURRING_TASKS);
+    const scan = buildScan(filter, exclusion, recurrence);
     const readsDefinitions =
       (filter.search ?? filter.target ?? filter.limit ?? filter.group) !== undefined ||
       (filter.createdFromMs ?? filter.createdToMs) !== undefined ||
       filter.requiresOneTimeJob === true ||
       exclusion === 'definitions' ||
+      recurrence === 'definitions' ||
       ((filter.app ?? filter.job) !== undefined && getRequiredName(filter) === undefined);
     const start = filter.newestFirst === true ? TASK_ID_UPPER_BOUND : 0n;
     const parameters = {
@@ -208,8 +209,8 @@ interface IndexScan {
   readonly end: string;
 }
 
-/** How a search omits one-time jobs. It reads the definitions while `listed_tasks` is being backfilled. */
-type JobExclusion = 'none' | 'definitions' | 'small-index' | 'large-index';
+/** How a search uses a table of task ids. It reads the definitions while the table is being backfilled. */
+type TableLookup = 'none' | 'definitions' | 'small-index' | 'large-index';
 
 /** The labels are ordered by selectivity, so the first one yields the fewest tasks. */
 const LABELS = ['calendar', 'tag', 'namespace'] as const;
@@ -223,21 +224,24 @@ const INDEXES = {
   name: ['names', 'task_id', 'true'],
   state: ['tasks', 'id', 'state = @state'],
   listed: ['listed_tasks', 'id', 'true'],
+  recurring: ['recurring_tasks', 'id', 'true'],
   all: ['tasks', 'id', 'true'],
 } as const;
 
-function chooseIndex(filter: TaskFilter, exclusion: JobExclusion): keyof typeof INDEXES {
+function chooseIndex(filter: TaskFilter, exclusion: TableLookup, recurrence: TableLookup): keyof typeof INDEXES {
   if (filter.key !== undefined) return 'key';
+  if (recurrence === 'small-index') return 'recurring';
   if (filter.usesStateIndex === true) return 'state';
   if (exclusion === 'small-index') return 'listed';
   const label = LABELS.find((one) => filter[one] !== undefined);
   if (label !== undefined) return label;
   if (getRequiredNamePart(filter) !== undefined) return 'name';
+  if (recurrence === 'large-index') return 'recurring';
   if (filter.state !== undefined) return 'state';
   return exclusion === 'large-index' ? 'listed' : 'all';
 }
 
-function buildScan(filter: TaskFilter, exclusion: JobExclusion): IndexScan {
+function buildScan(filter: TaskFilter, exclusion: TableLookup, recurrence: TableLookup): IndexScan {
   const { within, without, state, name, search, newestFirst = false } = filter;
   const [comparison, order] = newestFirst ? ['<', 'DESC'] : ['>', 'ASC'];
   const isNamed = getRequiredNamePart(filter) !== undefined;
@@ -245,7 +249,7 @@ function buildScan(filter: TaskFilter, exclusion: JobExclusion): IndexScan {
     getRequiredName(filter) === undefined ? 'instr(folded, @namePart) > 0' : 'folded = @namePart',
     ...(name === undefined || filter.job === undefined ? [] : ['instr(folded, @name) > 0']),
   ].join(' AND ');
-  const index = chooseIndex(filter, exclusion);
+  const index = chooseIndex(filter, exclusion, filter.isRecurring === true ? recurrence : 'none');
   const [table, column, bound] = INDEXES[index];
   const source = `FROM ${table} WHERE ${bound} AND ${column} ${comparison} @after ORDER BY ${column} ${order}`;
   const conditions: string[] = [];
@@ -294,7 +298,14 @@ function buildScan(filter: TaskFilter, exclusion: JobExclusion): IndexScan {
     // Only the few definitions that contain the text somewhere are parsed.
     conditions.push(summaryMatches(`iif(definition LIKE @searchInJson ESCAPE '\\', ${searched.join(' OR ')}, 0)`));
   }
-  if (exclusion === 'definitions') conditions.push(definitionMatches(`NOT ${IS_ONE_TIME_JOB_SQL}`));
+  if (exclusion === 'definitions') conditions.push(definitionMatches(LISTED_TASKS.condition));
+  if (recurrence !== 'none') {
+    const isRecurring =
+      recurrence === 'definitions'
+        ? definitionMatches(RECURRING_TASKS.condition)
+        : 'EXISTS (SELECT 1 FROM recurring_tasks WHERE recurring_tasks.id = walk.id)';
+    conditions.unshift(filter.isRecurring === true ? isRecurring : `NOT ${isRecurring}`);
+  }
   if (filter.requiresOneTimeJob === true) conditions.push(definitionMatches(IS_ONE_TIME_JOB_SQL));
   if (filter.excludesOtherNamespaces === true && filter.namespace === undefined)
     conditions.push(definitionMatches(`definition ->> '$.definition.namespace' IS NULL`));

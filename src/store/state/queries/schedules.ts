@@ -1,0 +1,94 @@
+import type Database from 'better-sqlite3';
+import type { TaskId } from '../../../tasks/task.ts';
+import { isTableComplete, RECURRING_TASKS } from '../listed-tasks.ts';
+import type { DuePosition, ProjectionPage } from '../positions.ts';
+import { SEARCH_DEFINITIONS_MAX, SEARCH_ROWS_MAX } from '../projection-limits.ts';
+import { IS_RECURRING_SQL, selectSummary } from '../task-target.ts';
+import { IS_OVERDUE_SQL } from './failures.ts';
+import { prepareKeyset } from './keyset.ts';
+import { defineFileQuery, defineQuery } from './query.ts';
+import { IN_SCOPE_SQL, selectTagged, TASKS_WITHIN_SQL, type TaskScope, toScopeParameters } from './task-scope.ts';
+
+type TaskPosition = Omit<DuePosition, 'run'>;
+
+const SCHEDULES_SQL = 'SELECT id FROM recurring_tasks';
+
+/** The queries for recurring tasks, which no number of one-time tasks can displace. */
+export const SCHEDULE_QUERIES = {
+  /** Lists the schedules that are due next, soonest first. */
+  nextSchedules: defineQuery({
+    prepare: prepareNextSchedules,
+    async read({ flush, request }, scope: TaskScope, limit: number, signal?: AbortSignal): Promise<readonly TaskId[]> {
+      await flush();
+      const found: TaskId[] = [];
+      let after: TaskPosition | null = null;
+      do {
+        signal?.throwIfAborted();
+        const page: ProjectionPage<TaskPosition, TaskPosition> = await request([after, limit, scope], (step) => step);
+        found.push(...page.rows.map(({ taskId }) => taskId));
+        after = page.through;
+      } while (after !== null && found.length < limit);
+      return found.slice(0, limit);
+    },
+  }),
+
+  /**
+   * Lists the schedules that may be unhealthy: those that are overdue, failing or claimed, or have work that is due by
+   * `untilMs`. Returns null while `recurring_tasks` is being backfilled.
+   */
+  schedulesToAssess: defineFileQuery(
+    'new-flush',
+    (database) =>
+      (untilMs: number, limit: number): readonly TaskId[] | null => {
+        if (!isTableComplete(database, RECURRING_TASKS)) return null;
+        // A unary plus makes SQLite scan the other index instead of all schedules (sqlite.org/optoverview.html#uplus).
+        const isSchedule = `${isSmall(database, SCHEDULES_SQL) ? 'id' : '+id'} IN recurring_tasks`;
+        return database
+          .prepare<[object], TaskId>(
+            `SELECT DISTINCT CAST(id AS TEXT) FROM (
+           SELECT id FROM missed_deadlines CROSS JOIN tasks USING (id) WHERE ${isSchedule} AND ${IS_OVERDUE_SQL}
+           UNION ALL SELECT id FROM failing WHERE ${isSchedule}
+           UNION ALL SELECT id FROM tasks WHERE due_at <= @untilMs AND ${isSchedule}
+           UNION ALL SELECT task_id FROM executions WHERE due_at <= @untilMs AND +task_id IN recurring_tasks
+           UNION ALL SELECT task_id FROM executions INDEXED BY executions_open
+             WHERE state = 'attempting' AND +task_id IN recurring_tasks
+         ) LIMIT @limit`,
+          )
+          .pluck()
+          .all({ untilMs, limit });
+      },
+  ),
+};
+
+const isSmall = (database: Database.Database, source: string, parameters: object = {}): boolean =>
+  database.prepare(`${source} LIMIT 1 OFFSET ${SEARCH_ROWS_MAX}`).get(parameters) === undefined;
+
+/** Sorts the schedules or the tasks of the scope if they are few. Otherwise it scans a part of the due index. */
+function prepareNextSchedules(database: Database.Database) {
+  const keys = { dueAtMs: 'due_at', taskId: 'id' };
+  return (after: TaskPosition | null, limit: number, scope: TaskScope): ProjectionPage<TaskPosition, TaskPosition> => {
+    const parameters = toScopeParameters(scope);
+    const hasTable = isTableComplete(database, RECURRING_TASKS);
+    const isSchedule = hasTable
+      ? '+walk.id IN recurring_tasks'
+      : `(SELECT ${IS_RECURRING_SQL} FROM (SELECT ${selectSummary('walk.id')} AS definition) WHERE json_valid(definition))`;
+    const matches = `${isSchedule} AND ${IN_SCOPE_SQL}`;
+    const source = [
+      SCHEDULES_SQL,
+      ...(scope.namespace === undefined ? [] : [selectTagged('@namespace')]),
+      ...(scope.within === undefined ? [] : [TASKS_WITHIN_SQL]),
+    ].find((one) => hasTable && isSmall(database, one, parameters));
+    if (source !== undefined) {
+      const from = `(${source}) AS walk CROSS JOIN tasks USING (id)`;
+      const sort = prepareKeyset<TaskPosition, TaskPosition, object>(database, { from, where: matches, keys });
+      return sort(after, limit, parameters);
+    }
+    const scan = prepareKeyset<TaskPosition & { readonly matches: number | null }, TaskPosition, object>(database, {
+      from: 'tasks AS walk',
+      keys,
+      columns: { matches },
+    });
+    const { rows, through } = scan(after, SEARCH_DEFINITIONS_MAX, parameters);
+    return { rows: rows.filter((row) => row.matches === 1).slice(0, limit), through };
+  };
+}

@@ -1,0 +1,20 @@
+import { encodeNamespaceAsTag } from '../row-columns.ts';
+import type { TaskFilter } from '../task-filter.ts';
+
+/** The SQL for the tasks that a token can see. The conditions apply to the task `walk.id`. */
+
+export type TaskScope = Pick<TaskFilter, 'namespace' | 'within'>;
+
+export const toScopeParameters = ({ namespace, within }: TaskScope) => ({
+  namespace: namespace === undefined ? null : encodeNamespaceAsTag(namespace),
+  within: within === undefined ? null : JSON.stringify(within),
+});
+
+export const selectTagged = (tag: string): string => `SELECT task_id AS id FROM tags WHERE tag = ${tag}`;
+export const TASKS_WITHIN_SQL =
+  'SELECT DISTINCT task_id AS id FROM json_each(@within) AS one JOIN tags ON tag = one.value';
+
+export const hasTag = (tag: string): string => `EXISTS (SELECT 1 FROM tags WHERE tag = ${tag} AND task_id = walk.id)`;
+export const IN_NAMESPACE_SQL = `(@namespace IS NULL OR ${hasTag('@namespace')})`;
+export const IN_SCOPE_SQL = `${IN_NAMESPACE_SQL} AND (@within IS NULL OR EXISTS (
+  SELECT 1 FROM json_each(@within) AS one JOIN tags ON tag = one.value AND task_id = walk.id))`;
