@@ -39,7 +39,7 @@ export function Table<Row>({ label, columns, rows, keyOf }: TableProps<Row>) {
     const sortLocally = (): void => setSort({ title, direction: isNextDescending ? 'descending' : 'ascending' });
     const Icon = SORT_ICONS[direction ?? 'none'];
     return (
-      <th key={title} scope="col" class={classOf(column)} aria-sort={direction ?? undefined}>
+      <th key={title} scope="col" data-column={title} class={classOf(column)} aria-sort={direction ?? undefined}>
         {(serverSort ?? column.sortBy) === undefined ? (
           (head ?? title)
         ) : (

@@ -24,7 +24,7 @@ interface RunTableProps {
 /** Lists runs of several tasks. */
 export function RunTable({ runs, isOneJobType }: RunTableProps) {
   const shared = buildRunColumns(useNow(), false);
-  const columns = isOneJobType ? [...JOB_COLUMNS, ...shared] : [TASK_COLUMN, ...shared, TARGET_COLUMN];
+  const columns = isOneJobType ? [...JOB_COLUMNS, ...shared] : [TASK_AND_TARGET_COLUMN, ...shared];
   return (
     <div class="run-table">
       <Table<ListedRun> label="Runs" columns={columns} rows={runs} keyOf={keyOf} />
@@ -87,12 +87,15 @@ export const RunLink = ({ run: { task_id, run, trigger } }: { readonly run: Exec
   </span>
 );
 
-const TARGET_COLUMN: Column<ListedRun> = {
-  title: 'Target',
-  cell: ({ target }) => (
-    <a class="run-table-target" href={targetUrl(target)} title={target}>
-      {target.replace(/^https?:\/\//, '')}
-    </a>
+const TASK_AND_TARGET_COLUMN: Column<ListedRun> = {
+  title: 'Task',
+  cell: (row) => (
+    <>
+      {TASK_COLUMN.cell(row)}
+      <a class="run-table-target" href={targetUrl(row.target)} title={row.target}>
+        {row.target.replace(/^https?:\/\//, '')}
+      </a>
+    </>
   ),
 };
 

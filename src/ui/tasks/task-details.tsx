@@ -73,7 +73,7 @@ export function TaskDetails({ client, task }: TaskDetailsProps) {
         ))}
         {task.tags.length === 0 ? null : (
           <Fact label="Tags">
-            <span class="task-name">
+            <span class="tag-list">
               {task.tags.map((tag) => (
                 <a key={tag} class="tag" href={taskListUrl({ tag })}>
                   {tag}

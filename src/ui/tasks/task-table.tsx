@@ -17,7 +17,7 @@ interface TaskTableProps {
   readonly filter: TaskListFilter;
   /** The row selection, or null if the user may not edit tasks. */
   readonly selection: TaskSelection | null;
-  readonly menuOf: (task: TaskWithRuns) => preact.JSX.Element;
+  readonly menuOf?: (task: TaskWithRuns) => preact.JSX.Element;
 }
 
 export function TaskTable(props: TaskTableProps) {
@@ -55,7 +55,7 @@ const columnsOf = ({ filter, selection, menuOf }: TaskTableProps): readonly Colu
         )}
         <div>
           <div class="task-name">
-            <a href={`#/tasks/${task.id}`} title={task.callback.url}>
+            <a href={`#/tasks/${task.id}`}>
               <TaskName task={task} />
             </a>
             {task.tags.map((tag) => (
@@ -64,7 +64,7 @@ const columnsOf = ({ filter, selection, menuOf }: TaskTableProps): readonly Colu
               </a>
             ))}
           </div>
-          <span class="mono small quiet shortened" title={task.callback.url}>
+          <span class="small quiet task-url" title={task.callback.url}>
             <bdi dir="ltr">{task.callback.url}</bdi>
           </span>
         </div>
@@ -115,7 +115,7 @@ const columnsOf = ({ filter, selection, menuOf }: TaskTableProps): readonly Colu
     cell: (task) => (
       <span class="state-cell">
         <NextRun task={task} />
-        {selection === null ? null : menuOf(task)}
+        {selection === null ? null : menuOf?.(task)}
       </span>
     ),
   },
