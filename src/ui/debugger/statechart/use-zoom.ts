@@ -17,7 +17,7 @@ interface ClientPoint {
  * Sizes the diagram that is the only child of `viewport`. The browser scrolls it, so the wheel and one finger move the
  * page unless the diagram has more to show. Each chart starts fitted, and cannot get smaller than that.
  */
-export function useZoom(viewport: RefObject<HTMLElement>, chart: ChartLayout) {
+export function useZoom(viewport: RefObject<HTMLElement | null>, chart: ChartLayout) {
   const [scale, setScale] = useState<number | 'fit'>('fit');
   const restoreAnchor = useRef<(() => void) | null>(null);
   const pinchDistance = useRef(0);
