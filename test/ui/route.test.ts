@@ -79,6 +79,7 @@ describe('dashboard routes', () => {
       target: 'https://a',
       order: 'next',
       jobs: 'true',
+      recurring: 'false',
     };
     assert.deepEqual(parseRoute(taskListUrl(filter)), { page: 'tasks', filter, cursors: [] });
     assert.equal(taskListUrl(NO_FILTER), '#/tasks');

@@ -97,6 +97,7 @@ test('the dashboard shows schedules first, and sums one-time work', async (t) =>
   });
 
   await t.test('lists, live events and a terminal show the message of a handler', async () => {
+    await page.getByRole('region', { name: 'Incidents' }).getByText(MESSAGE).waitFor();
     for (const list of ['tasks?health=failing&recurring=false', 'runs']) {
       await page.goto(`${url}/#/${list}`);
       await page

@@ -17,6 +17,7 @@ import { TaskName } from '../components/task-name.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
 import { failuresUrl } from '../route.ts';
 import { FailureActions } from '../runs/failure-actions.tsx';
+import { Excerpt } from '../runs/run-table.tsx';
 import { incidentUrl, toDeadLetterFilter } from './incident-links.ts';
 
 const COLLAPSED_ROWS = 8;
@@ -89,6 +90,9 @@ function Cause({
       <a class="row-link" href={incidentUrl(incident)}>
         {title}
       </a>
+      {incident.kind === 'failed_runs' && incident.job !== undefined && (
+        <HandlerMessage client={client} incident={incident} />
+      )}
       {incident.long_requests && <span class="small quiet">{LONG_REQUEST_ADVICE[incident.long_requests]}</span>}
       {!incident.dead_letters ? null : filter === null ? (
         <a
@@ -105,7 +109,15 @@ function Cause({
   );
 }
 
-/** Splits the count if the tasks have different states, so that it agrees with the health tiles. */
+/** An incident groups jobs by the type of their error, so this is the message of only one of them. */
+function HandlerMessage({ client, incident }: { readonly client: ApiClient; readonly incident: Incident }) {
+  const [first] = incident.tasks;
+  const { value } = useFetch<Task>(client, first === undefined ? null : `v1/tasks/${first.id}`, {}, 0);
+  const message = value?.last_run?.error_message;
+  return <Excerpt text={message && incident.task_count > 1 ? `For example, ${message}` : message} />;
+}
+
+/** Splits the count if the tasks have different states. */
 const formatTaskCount = ({ health, task_count, blocked }: Incident): string =>
   health === 'failing' && blocked > 0
     ? `${formatCount(task_count - blocked)} failing, ${formatCount(blocked)} blocked`

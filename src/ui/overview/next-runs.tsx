@@ -29,7 +29,7 @@ export function NextRunsPanel({ page: { client, events } }: { readonly page: Pag
       <ol class="upcoming-runs">
         {items.map(({ task, next_run_at }) => (
           <li key={task.id}>
-            <a href={`#/tasks/${task.id}`}>
+            <a class="row-link" href={`#/tasks/${task.id}`}>
               <TaskName task={task} />
             </a>
             <Timestamp at={next_run_at} full />

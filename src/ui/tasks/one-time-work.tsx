@@ -55,7 +55,15 @@ export function OneTimeWork({
       <KindRow name="Jobs" counts={jobs} filter={allFilter} />
     );
   return (
-    <Panel title="One-time work" icon={Layers} actions={<a href={taskListUrl(allFilter)}>List all {health}</a>}>
+    <Panel
+      title="One-time work"
+      icon={Layers}
+      actions={
+        <a class="row-link" href={taskListUrl(allFilter)}>
+          List all {health}
+        </a>
+      }
+    >
       <ul class="work-rows">
         {mayHaveTasks(jobs) && jobRows}
         {mayHaveTasks(http) && <KindRow name="One-time HTTP tasks" counts={http} filter={httpFilter} />}
@@ -72,7 +80,7 @@ function JobTypeRow({ type }: { readonly type: JobTypeResponse }) {
   const states = (['queued', 'running', 'scheduled', 'paused'] as const).filter((state) => counts[state] > 0);
   return (
     <li>
-      <a href={runsUrl(toJobTypeFilter(type))}>{`${formatTarget(getAppTarget(type))}:${type.job}`}</a>
+      <a class="row-link" href={runsUrl(toJobTypeFilter(type))}>{`${formatTarget(getAppTarget(type))}:${type.job}`}</a>
       <span class="work-counts">
         {counts.failed > 0 && (
           <a class="tone-bad" href={failuresUrl(toJobTypeFilter(type))}>
@@ -99,7 +107,9 @@ function KindRow({
 }) {
   return (
     <li>
-      <a href={taskListUrl(filter)}>{name}</a>
+      <a class="row-link" href={taskListUrl(filter)}>
+        {name}
+      </a>
       <span class="work-counts">
         {HEALTH_STATES.filter((health) => health !== 'healthy' && counts[health] > 0).map((health) => (
           <a
