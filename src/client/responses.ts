@@ -31,6 +31,8 @@ export interface LastRun {
   readonly status: number | null;
   /** The error, if no response was received. */
   readonly error: string | null;
+  /** What the handler of a job threw or reported, shortened to one line. */
+  readonly error_message?: string;
   /** The number of attempts. */
   readonly attempts: number;
 }
@@ -649,6 +651,8 @@ export interface OccurrenceCounts {
 
 export interface TaskReport {
   readonly task: NamedTask;
+  /** The kind of the task. A recurring job is a schedule. */
+  readonly kind: 'schedule' | 'one_time_job' | 'one_time_http';
   /** The time zone of the days. */
   readonly timezone: string;
   /** The start of the period. */
@@ -901,6 +905,26 @@ export interface ClusterProblem {
   readonly since: string;
 }
 
+export interface KindCounts {
+  /** All tasks, including finished ones, but without notification tasks. */
+  readonly total: number;
+  /** Tasks that have not succeeded since they missed a success deadline. */
+  readonly overdue: number;
+  /** Tasks that have not succeeded since an attempt failed, or are interrupted repeatedly. */
+  readonly failing: number;
+  /** Tasks with a due run that is held back, or a job whose heartbeats have stopped. */
+  readonly blocked: number;
+  /** Paused tasks that are neither overdue nor failing. */
+  readonly paused: number;
+  /** All other tasks. */
+  readonly healthy: number;
+  /**
+   * True if some unhealthy tasks of this kind may be counted as healthy, or if the node is still indexing its tasks
+   * after an upgrade.
+   */
+  readonly truncated: boolean;
+}
+
 export interface HealthReport {
   readonly tasks: {
     /** All tasks, including finished ones, but without notification tasks. */
@@ -915,6 +939,11 @@ export interface HealthReport {
     readonly paused: number;
     /** All other tasks. */
     readonly healthy: number;
+  };
+  readonly kinds: {
+    readonly schedules: KindCounts;
+    readonly one_time_jobs: KindCounts;
+    readonly one_time_http: KindCounts;
   };
   /** Worst first. A task that is overdue or interrupted, or whose heartbeats have stopped, can be part of several. */
   readonly incidents: readonly Incident[];

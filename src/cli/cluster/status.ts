@@ -1,14 +1,13 @@
 import type { Command } from 'commander';
-import { HEALTH_STATES } from '../../tasks/health/health-states.ts';
 import { formatIncident } from '../../tasks/health/incident-title.ts';
 import { LONG_REQUEST_ADVICE } from '../../tasks/health/long-requests.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
+import { fetchHealth, formatHealthCounts, KIND_LABELS } from '../client/one-time-work.ts';
 import type { ReceivedFrom } from '../client/received.ts';
 import { addTaskServerOptions, type OutputOptions, openClient, printFailure } from '../client/server-options.ts';
 import { formatCells, printResponse } from '../client/show-response.ts';
-import { toQueryString } from '../client/task-requests.ts';
 import type { Terminal } from '../terminal.ts';
 import { formatProblem } from './cluster-views.ts';
 
@@ -26,8 +25,7 @@ async function showStatus(options: OutputOptions, context: CommandContext): Prom
   const { terminal } = context;
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
-  const path = `/v1/health${toQueryString({ namespace: client.namespace ?? undefined })}`;
-  const response = await client.send({ route: 'readHealth', method: 'GET', path, expectedField: 'incidents' });
+  const response = await fetchHealth(client);
   if (!response.ok) {
     const code = printFailure(terminal, response);
     if (code === EXIT_CODES.unavailable && response.retryAfterMs !== null) await printUnreadyReason(client, terminal);
@@ -52,9 +50,17 @@ async function printUnreadyReason(client: ApiClient, terminal: Terminal): Promis
   if (reason) terminal.err(escapeControlCharacters(`${node_id} is not ready: ${reason}`));
 }
 
-function formatStatus({ tasks = {}, incidents = [], truncated }: HealthReport, width?: number): readonly string[] {
-  const counts = `Tasks: ${HEALTH_STATES.map((state) => `${tasks[state] ?? '-'} ${state}`).join(' · ')}`;
-  if (incidents.length === 0) return truncated ? [counts] : ['No incidents.', counts];
+function formatCounts({ tasks, kinds }: HealthReport, isPiped: boolean): readonly string[] {
+  if (isPiped || kinds === undefined) return [formatHealthCounts('Tasks', tasks)];
+  return (['schedules', 'one_time_jobs', 'one_time_http'] as const)
+    .filter((kind) => kind === 'schedules' || kinds[kind]?.total !== 0)
+    .map((kind) => formatHealthCounts(KIND_LABELS[kind], kinds[kind]));
+}
+
+function formatStatus(report: HealthReport, width?: number): readonly string[] {
+  const { incidents = [], truncated } = report;
+  const counts = formatCounts(report, width === undefined);
+  if (incidents.length === 0) return truncated ? counts : ['No incidents.', ...counts];
   const rows = incidents.map((one) => [one.health, formatTitle(one), one.task_count, one.queued, one.since]);
   const advice = incidents.flatMap(({ target, long_requests }) => {
     const text = long_requests && LONG_REQUEST_ADVICE[long_requests];
@@ -64,7 +70,7 @@ function formatStatus({ tasks = {}, incidents = [], truncated }: HealthReport, w
     ...formatCells(['HEALTH', 'INCIDENT', 'TASKS', 'QUEUED', 'SINCE'], rows, width),
     '',
     ...new Set(advice),
-    counts,
+    ...counts,
   ];
 }
 

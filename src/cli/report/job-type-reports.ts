@@ -1,25 +1,58 @@
 import type { ApiClient } from '../client/api-client.ts';
+import { ONE_TIME_TASKS_SHOWN_MAX } from '../client/one-time-work.ts';
 import { COUNT_COLUMNS, type OccurrenceCounts, type ReportRow, type TaskReport } from './report-table.ts';
 
-/** Sums the reports of the jobs of one type. */
+/** Sums the reports of the jobs of each type, and those of one-time HTTP tasks. */
 
-export const toJobTypeKey = (namespace: string | null | undefined, name: string | null): string =>
+const toJobTypeKey = (namespace: string | null | undefined, name: string | null): string =>
   JSON.stringify([namespace ?? '', name]);
 
-/** Returns no keys if the node is too old or the token is scoped to tags. Each job then keeps its own row. */
+/** Identifies jobs in reports without `kind`. Returns no keys if the node is too old or the token is scoped to tags. */
 export async function fetchJobTypeKeys(client: ApiClient): Promise<ReadonlySet<string>> {
   const response = await client.send({ route: 'listJobTypes', method: 'GET', path: '/v1/job-types' });
   const { items = [] } = response.ok ? response.json : {};
   return new Set(items.map(({ namespace, app = '', job = '' }) => toJobTypeKey(namespace, `${app}:${job}`)));
 }
 
-export function addJobReport(sum: ReportRow | undefined, report: TaskReport): ReportRow {
-  if (sum === undefined) return { ...report, isJobType: true };
+/** Collects the rows that follow the schedules on a terminal. */
+export class OneTimeReports {
+  readonly #jobTypes: ReadonlySet<string>;
+  readonly #jobs = new Map<string, ReportRow>();
+  readonly #firstHttpTasks: TaskReport[] = [];
+  #httpSum: ReportRow | undefined;
+
+  constructor(jobTypes: ReadonlySet<string>) {
+    this.#jobTypes = jobTypes;
+  }
+
+  /** Returns false for a report that is not one-time work. Older nodes send no `kind`. */
+  add(report: TaskReport): boolean {
+    const { kind, task } = report;
+    if (kind === 'schedule') return false;
+    const type = toJobTypeKey(task.namespace, task.name);
+    if (kind === 'one_time_http') {
+      this.#httpSum = addReport(this.#httpSum, report, 'one-time-http');
+      if (this.#firstHttpTasks.length <= ONE_TIME_TASKS_SHOWN_MAX) this.#firstHttpTasks.push(report);
+    } else if (kind === 'one_time_job' || this.#jobTypes.has(type))
+      this.#jobs.set(type, addReport(this.#jobs.get(type), report, 'job-type'));
+    else return false;
+    return true;
+  }
+
+  listRows(): readonly ReportRow[] {
+    const sum = this.#firstHttpTasks.length > ONE_TIME_TASKS_SHOWN_MAX ? this.#httpSum : undefined;
+    return [...this.#jobs.values(), ...(sum === undefined ? this.#firstHttpTasks : [sum])];
+  }
+}
+
+function addReport(sum: ReportRow | undefined, report: TaskReport, of: NonNullable<ReportRow['sum']>['of']): ReportRow {
+  if (sum?.sum === undefined) return { ...report, sum: { of, tasks: 1 } };
   const one = sum.unknown_period;
   const other = report.unknown_period;
   const days = mergeBy([...(sum.days ?? []), ...(report.days ?? [])], 'date', addCounts);
   return {
     ...sum,
+    sum: { of, tasks: sum.sum.tasks + 1 },
     timezone: sum.timezone === report.timezone ? sum.timezone : 'several time zones',
     total: addCounts(sum.total, report.total),
     days: days.sort((a, b) => a.date.localeCompare(b.date)),

@@ -1,6 +1,7 @@
 import type { ResponseOf } from '../../http/response-types.ts';
 import { formatTable } from '../../text/table.ts';
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import { KIND_LABELS } from '../client/one-time-work.ts';
 import { formatTaskReference, qualifyName } from '../client/task-responses.ts';
 
 export const COUNT_COLUMNS = ['due', 'succeeded', 'failed', 'skipped', 'missed', 'pending'] as const;
@@ -11,11 +12,14 @@ const EXCEPTIONS_SHOWN_MAX = 100;
 export type TaskReport = ResponseOf<'readReport'>['items'][number];
 export type OccurrenceCounts = TaskReport['total'];
 
-/** The report of a task, or the sum over the jobs of one type. */
-export type ReportRow = TaskReport & { readonly isJobType?: true };
+/** The report of a task, or the sum over the jobs of one type or over all one-time HTTP tasks. */
+export type ReportRow = TaskReport & {
+  readonly sum?: { readonly of: 'job-type' | 'one-time-http'; readonly tasks: number };
+};
 
-function formatLabel({ task, isJobType }: ReportRow, namespace: string | null): string {
-  if (!isJobType) return formatTaskReference(task, namespace);
+function formatLabel({ task, sum }: ReportRow, namespace: string | null): string {
+  if (sum === undefined) return formatTaskReference(task, namespace);
+  if (sum.of === 'one-time-http') return KIND_LABELS.one_time_http;
   return escapeControlCharacters(qualifyName(task.name ?? '', task.namespace, namespace));
 }
 
@@ -57,7 +61,8 @@ export function formatSummary(
     joinNotes(formatNotes(report.total), formatUnknownPeriod(report)),
   ]);
   const sums = COUNT_COLUMNS.map((column) => `${reports.reduce((sum, { total }) => sum + total[column], 0)} ${column}`);
-  const idle = shown.length === reports.length ? '' : ` (${reports.length - shown.length} with nothing due)`;
+  const idle =
+    shown.length === reports.length ? '' : ` (${countSubjects(reports) - countSubjects(shown)} with nothing due)`;
   const unknown = reports.filter(({ unknown_period }) => unknown_period !== null);
   return [
     ...(rows.length === 0 ? [] : [...formatTable(['TASK', ...COUNT_HEADERS, 'NOTES'], rows, width, ['DUE']), '']),
@@ -67,10 +72,15 @@ export function formatSummary(
   ];
 }
 
+/** Counts tasks and job types together. */
+const countSubjects = (reports: readonly ReportRow[]): number =>
+  reports.reduce((all, { sum }) => all + (sum?.of === 'one-time-http' ? sum.tasks : 1), 0);
+
 function countRows(reports: readonly ReportRow[]): string {
   const count = (number: number, noun: string): string => `${number} ${noun}${number === 1 ? '' : 's'}`;
-  const types = reports.filter(({ isJobType }) => isJobType).length;
-  return `${count(reports.length - types, 'task')}${types === 0 ? '' : ` and ${count(types, 'job type')}`}`;
+  const types = reports.filter(({ sum }) => sum?.of === 'job-type').length;
+  const tasks = countSubjects(reports) - types;
+  return `${count(tasks, 'task')}${types === 0 ? '' : ` and ${count(types, 'job type')}`}`;
 }
 
 function formatExceptions(reports: readonly ReportRow[], namespace: string | null, width?: number): readonly string[] {

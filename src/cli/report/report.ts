@@ -4,7 +4,7 @@ import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { sendWithRetries } from '../client/api-client.ts';
 import { type OutputOptions, openClient, printFailure, printUsageError } from '../client/server-options.ts';
 import { toQueryString } from '../client/task-requests.ts';
-import { addJobReport, fetchJobTypeKeys, toJobTypeKey } from './job-type-reports.ts';
+import { fetchJobTypeKeys, OneTimeReports } from './job-type-reports.ts';
 import {
   COUNT_COLUMNS,
   formatDayTable,
@@ -21,6 +21,7 @@ export interface ReportOptions extends OutputOptions {
   readonly timezone?: string;
   readonly key?: string;
   readonly tag?: string;
+  readonly recurring?: true;
   readonly days?: true;
   readonly csv?: true;
 }
@@ -49,10 +50,11 @@ export async function printReport(options: ReportOptions, context: CommandContex
     reports.push({ ...row, days: [] });
   };
   const jobTypes = isTable && terminal.width !== undefined && key === undefined ? await fetchJobTypeKeys(client) : null;
-  const jobSums = new Map<string, ReportRow>();
+  const oneTime = jobTypes === null ? null : new OneTimeReports(jobTypes);
+  const recurring = options.recurring?.toString();
   let cursor: string | undefined;
   do {
-    const path = `/v1/report${toQueryString({ since, until, timezone, key, tag, days, cursor })}`;
+    const path = `/v1/report${toQueryString({ since, until, timezone, key, tag, recurring, days, cursor })}`;
     const request = { route: 'readReport', method: 'GET', path, expectedField: 'items' } as const;
     const { response } = await sendWithRetries(client, request);
     if (!response.ok) {
@@ -63,13 +65,11 @@ export async function printReport(options: ReportOptions, context: CommandContex
     if (options.csv === true && cursor === undefined) terminal.out(CSV_HEADER);
     // Every release that has this route sends all the fields that its schema requires.
     for (const report of response.json.items as readonly TaskReport[]) {
-      const type = toJobTypeKey(report.task.namespace, report.task.name);
-      if (jobTypes?.has(type)) jobSums.set(type, addJobReport(jobSums.get(type), report));
-      else addRow(report);
+      if (oneTime?.add(report) !== true) addRow(report);
     }
     cursor = response.json.next_cursor ?? undefined;
   } while (cursor !== undefined);
-  for (const sum of jobSums.values()) addRow(sum);
+  for (const row of oneTime?.listRows() ?? []) addRow(row);
   // A mistyped filter must not make a check pass.
   if (reports.length === 0 && (key ?? tag) !== undefined) {
     terminal.err(`xcron: no task matches the filter. ${COVERAGE_NOTE}`);

@@ -8,10 +8,13 @@ import { diagnoseRuns } from '../../tasks/runs/diagnosis.ts';
 import { escapeControlCharacters, truncateText } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
+import { fetchJobTypes, formatJobTypes } from '../client/job-type-table.ts';
+import { fetchHealth, formatHealthCounts, KIND_LABELS, ONE_TIME_TASKS_SHOWN_MAX } from '../client/one-time-work.ts';
 import { type OutputOptions, openClient, printFailure, printJson, printUsageError } from '../client/server-options.ts';
 import { type Cells, formatCells, orDash, printLines } from '../client/show-response.ts';
 import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
 import { qualifyName, type ReceivedAttempt, type ReceivedRun, type ReceivedTask } from '../client/task-responses.ts';
+import type { Terminal } from '../terminal.ts';
 import { type JobFilterOptions, toJobFilter } from './filter-options.ts';
 import { findTasksByName } from './find-by-name.ts';
 import { describeQueued, describeRunDelays } from './run-delays.ts';
@@ -50,19 +53,23 @@ export async function listTasks(options: ListOptions, context: CommandContext): 
       `--limit is ${options.limit}; allowed: 1 to ${PAGE_ITEMS_MAX} (--all lists everything)`,
     );
   }
+  const { state, health, tag, key, name, queued } = options;
+  const filter = { tag, key, name, ...toJobFilter(options), queued: queued?.toString() };
+  const isPlain = [state, health, ...Object.values(filter), options.all, options.json].every(
+    (one) => one === undefined,
+  );
+  const exit =
+    isPlain && terminal.width !== undefined ? await listSchedulesFirst(client, terminal, options.limit) : null;
+  if (exit !== null) return exit;
   let cursor: string | undefined;
   let shown = 0;
   do {
     const query = toQueryString({
-      state: options.state,
-      health: options.health,
+      state,
+      health,
       // The node includes the health of each task only together with its runs.
       runs: options.json === true ? undefined : '1',
-      tag: options.tag,
-      key: options.key,
-      name: options.name,
-      ...toJobFilter(options),
-      queued: options.queued?.toString(),
+      ...filter,
       limit: String(options.all === true ? PAGE_ITEMS_MAX : options.limit - shown),
       cursor,
     });
@@ -85,6 +92,51 @@ export async function listTasks(options: ListOptions, context: CommandContext): 
   if (shown === 0) terminal.err('no tasks');
   else if (cursor !== undefined) terminal.err(`showing the first ${shown}; for more, give --limit N or --all`);
   return EXIT_CODES.done;
+}
+
+/** Returns null if the plain list must be shown instead, as it must for a node that has no filter for schedules. */
+async function listSchedulesFirst(client: ApiClient, terminal: Terminal, limit: number): Promise<ExitCode | null> {
+  const list = (filter: Readonly<Record<string, string>>, count: number) => {
+    const query = toQueryString({ ...filter, notifications: 'false', runs: '1', limit: String(count) });
+    return client.send({ route: 'listTasks', method: 'GET', path: `/v1/tasks${query}` });
+  };
+  let sections = 0;
+  const printSection = (lines: readonly string[]): void => {
+    printLines(terminal, sections === 0 ? lines : ['', ...lines]);
+    sections += 1;
+  };
+  const printTasks = (tasks: readonly ReceivedTask[] = []): void => {
+    if (tasks.length > 0) printSection(formatTaskTable(tasks, client.namespace, false, terminal.width));
+  };
+
+  const schedules = await list({ recurring: 'true' }, limit);
+  if (!schedules.ok) return schedules.code === 'validation_failed' ? null : printFailure(terminal, schedules);
+  printTasks(schedules.json.items);
+  if (schedules.json.next_cursor)
+    terminal.err(`showing the first ${schedules.json.items?.length} schedules; for more, give --limit N or --all`);
+
+  const [types, oneTime] = await Promise.all([
+    fetchJobTypes(client, undefined),
+    list({ recurring: 'false', one_time_jobs: 'false' }, Math.min(limit, ONE_TIME_TASKS_SHOWN_MAX)),
+  ]);
+  if (!oneTime.ok) return printFailure(terminal, oneTime);
+  const hasTypes = types.ok && Boolean(types.json.items?.length);
+  if (hasTypes) printSection(formatJobTypes(types.json, client.namespace, terminal.width));
+  if (types.ok && (types.json.partial || types.json.truncated)) terminal.err('the counts of jobs are incomplete');
+  const summed: (keyof typeof KIND_LABELS)[] = [];
+  // A token that is scoped to tags cannot read job types.
+  if (!types.ok) summed.push('one_time_jobs');
+  if (oneTime.json.next_cursor) summed.push('one_time_http');
+  else printTasks(oneTime.json.items);
+
+  const health = summed.length === 0 ? null : await fetchHealth(client);
+  const kinds = health?.ok ? health.json.kinds : undefined;
+  const sums = summed
+    .filter((kind) => kinds?.[kind]?.total !== 0)
+    .map((kind) => formatHealthCounts(KIND_LABELS[kind], kinds?.[kind]));
+  if (sums.length > 0) printSection(sums);
+  if (hasTypes || sums.length > 0) terminal.err('to list one-time work singly, give a filter or --all');
+  return sections === 0 ? null : EXIT_CODES.done;
 }
 
 /** Formats the name, key or route of a task, prefixed with its namespace if the list spans several namespaces. */

@@ -1,0 +1,49 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { HEALTH_CANDIDATES_MAX } from '../../../src/service/limits.ts';
+import { TaskHealthReader } from '../../../src/service/reads/task-health.ts';
+import { applyToProjection } from '../../contract/projection.ts';
+import { createReadOracle } from '../../contract/projection-queries.ts';
+import { draft, Scenario, START_MS } from '../../tasks/scenario.ts';
+import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
+
+test('the queries for schedules respect scopes, and other tasks do not displace unhealthy schedules', async (t) => {
+  const directory = temporaryDirectory();
+  const projection = await openManualFlushProjection(directory);
+  t.after(async () => {
+    await projection.close();
+    removeDirectory(directory);
+  });
+  const given = new Scenario();
+  const schedule = new Date(START_MS + 1_000).toISOString();
+  const job = { name: 'app:send', callback: { ...draft().callback, url: 'xcron://app/send' } };
+  for (let at = 0; at < 30; at += 1) {
+    const kind = [{ schedule }, { schedule, ...job }, { schedule: `${59 - at} * * * *` }][at % 3];
+    given.create({ ...kind, tags: [`t${at % 5}`], ...(at % 2 === 0 ? { namespace: 'a' } : {}) });
+    if (at < 3) given.when({ type: 'PauseTask', version: null });
+  }
+  for (const [at, entry] of given.entries.entries()) await applyToProjection(projection, at + 1, entry);
+  const oracle = createReadOracle(given.state);
+  for (const scope of [{}, { namespace: 'a' }, { within: ['t0', 't2'] }, { namespace: 'a', within: ['t1'] }]) {
+    assert.deepEqual(await projection.countTasks(scope), await oracle.countTasks(scope));
+    assert.deepEqual(await projection.nextSchedules(scope, 3), await oracle.nextSchedules(scope, 3));
+  }
+
+  const nowMs = START_MS + 7_200_000;
+  const [oneTime] = await projection.scanDue(null, nowMs, 1);
+  t.mock.method(projection, 'scanDue', async () => Array(HEALTH_CANDIDATES_MAX).fill(oneTime));
+  const reader = new TaskHealthReader({
+    projection,
+    clock: { nowMs: () => nowMs, monotonicMs: () => 0 },
+    queues: { sample: async () => [], findSilent: async () => new Map() },
+    readOutages: async () => [],
+  });
+  const problem = { state: 'blocked', sinceMs: START_MS, cause: { kind: 'queued' } };
+  t.mock.method(reader, 'assess', async (tasks) =>
+    tasks.map(() => ({ state: 'blocked', problems: [problem], queued: 1 })),
+  );
+  const { kinds, truncatedKinds } = await reader.summarize({});
+  assert.deepEqual([kinds.schedule.blocked, truncatedKinds.schedule, truncatedKinds.one_time_job], [9, false, true]);
+  const { rows } = await reader.list({ state: 'blocked', filter: { isRecurring: true }, after: null, limit: 50 });
+  assert.equal(rows.length, 9);
+});
