@@ -151,11 +151,11 @@ describe('the dashboard in a browser', () => {
     await page.getByRole('link', { name: 'created live' }).waitFor();
     await assertAccessible(page, 'tasks');
     assert.equal(await page.title(), 'Tasks · xcron');
-    const shown = await page.locator('.table-scroll').evaluate((element) => {
-      const { scrollWidth, clientWidth } = element as unknown as { scrollWidth: number; clientWidth: number };
-      return [scrollWidth, clientWidth];
+    const overflows = await page.locator('.table-scroll').evaluateAll((elements) => {
+      const tables = elements as unknown as { scrollWidth: number; clientWidth: number }[];
+      return tables.map(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth);
     });
-    assert.equal(shown[0], shown[1], 'no column is pushed out of sight');
+    assert.equal(Math.max(...overflows), 0, 'no column is pushed out of sight');
     await page.getByRole('link', { name: 'created live' }).click();
     await page.getByRole('heading', { name: 'created live', level: 1 }).waitFor();
     assert.equal(await page.title(), 'created live · xcron');

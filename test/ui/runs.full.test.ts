@@ -73,7 +73,7 @@ describe('the Runs page and the task page in a browser', () => {
     const worker = await app.work({ onError() {} });
     t.after(() => worker.stop());
     await page
-      .getByRole('row', { name: /{"to":.* failed .*NonRetryableError$/ })
+      .getByRole('row', { name: /{"to":.* failed .*NonRetryableError: no address$/ })
       .nth(2)
       .waitFor();
 
