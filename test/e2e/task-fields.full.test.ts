@@ -53,8 +53,8 @@ test('every task field survives an update, a restart, replication, and export fo
   const cluster = await openInProcessCluster(['n1']);
   t.after(() => cluster.close());
   const { url } = cluster.node('n1');
-  // `if_past` applies to one request, and is not stored.
-  const paths = (await fieldsOfApi(url)).filter((path) => path !== 'if_past');
+  // `if_past` applies to one request, and is not stored. Only an HTTP task has a `timeout_kind`: see the next test.
+  const paths = (await fieldsOfApi(url)).filter((path) => path !== 'if_past' && path !== 'timeout_kind');
   for (const path of paths)
     assert.notEqual(
       valueAt(TASK_WITH_ALL_FIELDS, path),
@@ -121,4 +121,23 @@ test('every task field survives an update, a restart, replication, and export fo
   const applied = await runCliInProcess(['apply', file, '--server', url]);
   assert.match(applied.out, /^3 created/m, exported.err + applied.err);
   await compareOnSecondNode('exported and applied', keys);
+});
+
+test('the kind of a timeout survives an update, a snapshot and a restart', async (t) => {
+  const cluster = await openInProcessCluster(['n1']);
+  t.after(() => cluster.close());
+  const { url } = cluster.node('n1');
+  const timeouts = Object.entries({ automatic: '10m', explicit: '30s' });
+  for (const [kind, timeout] of timeouts) {
+    await sendJson('POST', `${url}/v1/tasks`, { ...YEARLY_TASK, key: kind, timeout, timeout_kind: kind });
+    await sendJson('PATCH', `${url}/v1/tasks/key:${kind}`, { name: 'renamed' });
+  }
+  await sendJson('POST', `${url}/v1/cluster/snapshot`, {});
+  await cluster.start('n2', { join: true });
+  await cluster.kill('n2', 'SIGTERM');
+  await cluster.start('n2');
+  for (const [kind, timeout] of timeouts) {
+    const task = await sendJson('GET', `${cluster.node('n2').url}/v1/tasks/key:${kind}`);
+    assert.partialDeepStrictEqual(task, { timeout, timeout_kind: kind });
+  }
 });

@@ -34,6 +34,7 @@ _CHOICES = {
     "completion": ("response", "report"),
     "dst": ("once", "skip", "both"),
     "if_past": ("run", "skip"),
+    "timeout_kind": ("automatic", "explicit"),
     "misfire": ("latest", "skip", "all"),
     "overlap": ("allow", "skip", "queue", "replace"),
     "otherwise": ("skip", "next_workday", "previous_workday"),
