@@ -1,6 +1,7 @@
 import { ArrowDown, ArrowUp, ChevronsUpDown } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
+import { useStackedRows } from './stacked-rows.ts';
 
 export interface Column<Row> {
   readonly title: string;
@@ -26,9 +27,10 @@ export interface TableProps<Row> {
 
 const SORT_ICONS = { ascending: ArrowUp, descending: ArrowDown, none: ChevronsUpDown };
 
-/** On a phone, each row is shown as a card, and each cell shows the title of its column. */
+/** If the columns do not fit, each row is shown as a card, and each cell shows the title of its column. */
 export function Table<Row>({ label, columns, rows, keyOf }: TableProps<Row>) {
   const [sort, setSort] = useState<{ readonly title: string; readonly direction: SortDirection } | null>(null);
+  const { frame, isStacked } = useStackedRows();
   const sortBy = columns.find(({ title }) => title === sort?.title)?.sortBy;
   const sorted = sort === null || sortBy === undefined ? rows : sortRows(rows, sortBy, sort.direction);
   const classOf = ({ isNumeric }: Column<Row>) => (isNumeric === true ? 'numeric' : undefined);
@@ -57,8 +59,8 @@ export function Table<Row>({ label, columns, rows, keyOf }: TableProps<Row>) {
     </td>
   );
   return (
-    <div class="table-scroll">
-      <table class="table" aria-label={label}>
+    <div ref={frame} class="table-scroll">
+      <table class={isStacked ? 'table table-stacked' : 'table'} aria-label={label}>
         <thead>
           <tr>{columns.map(renderHeader)}</tr>
         </thead>
