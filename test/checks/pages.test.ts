@@ -13,6 +13,7 @@ import { openSink, type Sink } from '../harness/sink.ts';
 import { until } from '../harness/wait.ts';
 import { assertAccessible } from '../ui/accessibility.ts';
 import { openBrowser, openPage } from '../ui/browser.ts';
+import { resize } from '../ui/layout/views.ts';
 
 /**
  * Tests every dashboard page in each viewport size and both themes, by keyboard, on a cluster, and when its node dies.
@@ -396,7 +397,7 @@ const SIZES = [
  */
 async function assertLayoutAndAccessibility(page: Page, where: string): Promise<void> {
   for (const size of SIZES) {
-    await page.setViewportSize(size);
+    await resize(page, size.width, size.height);
     const tooWide = await page.evaluate<readonly string[]>(
       `[document.documentElement, ...document.querySelectorAll('main, .table-scroll, dialog[open]')]
         .filter((one) => one.scrollWidth > one.clientWidth)
@@ -406,7 +407,7 @@ async function assertLayoutAndAccessibility(page: Page, where: string): Promise<
   }
   await page.emulateMedia({ colorScheme: 'dark' });
   await assertAccessible(page, `${where}, dark`, ['color-contrast']);
-  await page.setViewportSize(SIZES[0]);
+  await resize(page, SIZES[0].width, SIZES[0].height);
   await page.emulateMedia({ colorScheme: 'light' });
   await assertAccessible(page, where);
 }

@@ -181,6 +181,7 @@ describe('the Runs page and the task page in a browser', () => {
     const { page } = await openPage(t, browser, `${node.url}/#/runs?task=${task.id}`);
     await page.getByRole('cell', { name: 'waiting to retry' }).waitFor();
     assert.equal(await page.locator('.table-scroll').evaluate((frame) => frame.scrollWidth - frame.clientWidth), 0);
+    assert.equal(await page.locator('.table-stacked').count(), 0);
   });
 
   test('the heat map is operated by keyboard, and a day links to its runs', async (t) => {

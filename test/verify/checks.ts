@@ -93,7 +93,11 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     { name: 'older-releases', lane: 'waits', command: checkTests('older-releases') },
     { name: 'released', lane: 'waits', command: checkTests('released') },
     { name: 'workers', lane: 'waits', command: checkTests('workers'), needs: [GO, NGINX, OPENSSL] },
-    { name: 'pages', lane: 'waits', command: checkTests('pages', 'cluster-page', 'overview-page', 'job-run-pages') },
+    {
+      name: 'pages',
+      lane: 'waits',
+      command: checkTests('pages', 'page-layout', 'cluster-page', 'overview-page', 'job-run-pages'),
+    },
     {
       name: 'debugger',
       lane: 'waits',

@@ -11,8 +11,6 @@ interface Screenshot {
   readonly name: string;
   /** Relative to the node's URL. */
   readonly path: string;
-  /** For a page whose diagram does not fit in `WIDTH_PX`. */
-  readonly widthPx?: number;
   readonly heightPx: number;
   /** Resolves when the page shows what the picture is about. */
   prepare(page: Page): Promise<void>;
@@ -39,15 +37,14 @@ async function stepUntilDelivered(page: Page): Promise<void> {
 }
 
 const listScreenshots = (retriedTaskId: string): readonly Screenshot[] => [
-  { name: 'overview', path: '#/now', heightPx: 700, prepare: waitForText('503') },
-  { name: 'tasks', path: '#/tasks', heightPx: 600, prepare: waitForText('Back up the database') },
+  { name: 'overview', path: '#/now', heightPx: 900, prepare: waitForText('401') },
+  { name: 'tasks', path: '#/tasks', heightPx: 720, prepare: waitForText('Back up the database') },
   { name: 'jobs', path: '#/jobs', heightPx: 560, prepare: waitForText('send-receipt') },
   { name: 'run', path: runUrl(retriedTaskId, 1), heightPx: 620, prepare: waitForText('Timeline') },
   { name: 'cluster', path: '#/cluster', heightPx: 720, prepare: waitForText('succeeded: 200') },
   {
     name: 'debugger',
     path: inspectorUrl('run', `${retriedTaskId}/1`),
-    widthPx: 1440,
     heightPx: 900,
     prepare: selectFailedAttempt,
   },
@@ -55,9 +52,9 @@ const listScreenshots = (retriedTaskId: string): readonly Screenshot[] => [
 ];
 
 async function capture(browser: Browser, url: string, screenshot: Screenshot): Promise<void> {
-  const { name, path, widthPx = WIDTH_PX, heightPx, prepare } = screenshot;
+  const { name, path, heightPx, prepare } = screenshot;
   const page = await browser.newPage({
-    viewport: { width: widthPx, height: heightPx },
+    viewport: { width: WIDTH_PX, height: heightPx },
     locale: 'en-US',
     timezoneId: 'UTC',
   });
@@ -76,6 +73,7 @@ try {
   const { url } = cluster.node(await cluster.leader());
   const installation = await createInstallation(url);
   try {
+    await installation.simulateTraffic();
     for (const screenshot of listScreenshots(installation.retriedTaskId)) await capture(browser, url, screenshot);
   } finally {
     await installation.close();
