@@ -138,7 +138,7 @@ function Content({ page, route }: { readonly page: PageContext; readonly route: 
         <>
           <h1>Page not found</h1>
           <p>
-            There is no page at this address. <a href="#/tasks">Show all tasks</a>
+            There is no page at this address. <a href="#/tasks?jobs=true">Show all tasks</a>
           </p>
         </>
       );

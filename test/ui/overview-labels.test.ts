@@ -46,7 +46,7 @@ test('an incident names its cause and links to the page that explains it', () =>
     ],
     [
       'Success deadline missed: report -> #/tasks/7',
-      'Success deadline missed: 3 tasks -> #/tasks?health=overdue',
+      'Success deadline missed: 3 tasks -> #/tasks?health=overdue&jobs=true',
       'Target down: api.example/users/* (HTTP 503) -> #/targets/https://api.example',
       'Target not responding in time: api.example -> #/targets/https://api.example',
       'Runs failing: api.example (timeout) -> #/tasks?health=failing&target=https://api.example',

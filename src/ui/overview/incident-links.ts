@@ -7,7 +7,9 @@ import { failuresUrl, limitUrl, runsUrl, targetUrl, taskListUrl } from '../route
 export function incidentUrl(incident: Incident): string {
   const { kind, health, target, limit, job, task_count, dead_letters, tasks } = incident;
   const [only] = task_count === 1 ? tasks : [];
-  const tasksHref = only === undefined ? taskListUrl({ health, target: target ?? '' }) : `#/tasks/${only.id}`;
+  // An incident includes one-time work, which a list by health alone omits.
+  const filter = target === null ? { health, jobs: 'true' } : { health, target };
+  const tasksHref = only === undefined ? taskListUrl(filter) : `#/tasks/${only.id}`;
   // An outage may cover only a route, which the page of its origin lists.
   const targetHref = target === null ? tasksHref : targetUrl(getTargetOrigin(target));
   switch (kind) {

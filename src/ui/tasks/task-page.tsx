@@ -158,7 +158,7 @@ const TaskNotFound = () => (
     <h1>Task not found</h1>
     <p>
       It may have been deleted: finished tasks are kept for seven days by default.{' '}
-      <a href={taskListUrl({})}>Show all tasks</a>
+      <a href={taskListUrl({ jobs: 'true' })}>Show all tasks</a>
     </p>
   </>
 );
