@@ -100,7 +100,11 @@ export const TASK_READS = {
       preclaimed.sort((one, other) => one.scheduledAtMs - other.scheduledAtMs);
       const first = [...new Set(preclaimed.map(({ taskId }) => taskId))].slice(0, limit);
       const rest = limit - first.length;
-      const due = rest === 0 ? [] : await projection.dueAfter(after, Number.MAX_SAFE_INTEGER, rest);
+      const readDue = () =>
+        filter.isRecurring === true
+          ? projection.nextSchedules(pickAccessScope(filter), after, rest, context.signal)
+          : projection.dueAfter(after, Number.MAX_SAFE_INTEGER, rest);
+      const due = rest === 0 ? [] : await readDue();
       // The due index also holds the attempts of started runs. Those are listed with their runs instead.
       const later = new Map(due.filter(({ run }) => run === 0).map((position) => [position.taskId, position]));
       const read = await readSummaries(projection, new Set([...first, ...later.keys()]));
@@ -118,7 +122,7 @@ export const TASK_READS = {
   upcomingRuns: defineRead({
     async query({ limit, ...scope }: AccessScope & { readonly limit: number }, context: ReadContext) {
       const { projection, signal } = context;
-      const due = await projection.nextSchedules(scope, limit, signal);
+      const due = (await projection.nextSchedules(scope, null, limit, signal)).map(({ taskId }) => taskId);
       const { preclaimed } = await scanOpenRuns(context);
       preclaimed.sort((one, other) => one.scheduledAtMs - other.scheduledAtMs);
       const read = await readSummaries(projection, new Set([...preclaimed.map(({ taskId }) => taskId), ...due]));

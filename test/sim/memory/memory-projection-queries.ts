@@ -224,12 +224,13 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
       const kinds = mapTaskKinds((kind) => count(counted.filter((task) => getTaskKind(task) === kind)));
       return { ...count(counted), kinds, areKindsComplete: true };
     },
-    nextSchedules: (scope, limit) =>
+    nextSchedules: (scope, after, limit) =>
       dueTasks(Number.MAX_SAFE_INTEGER)
         .filter(createTaskPredicate({ ...scope, isRecurring: true }))
-        .sort((a, b) => a.nextAtMs - b.nextAtMs)
-        .slice(0, limit)
-        .map(({ taskId }) => taskId),
+        .map(({ taskId, nextAtMs }) => ({ dueAtMs: nextAtMs, taskId, run: 0 }))
+        .filter((position) => after === null || compareDuePositions(position, after) > 0)
+        .sort(compareDuePositions)
+        .slice(0, limit),
     /** Returns a superset. */
     schedulesToAssess: (_, limit) =>
       [...tasks.values()]

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HEALTH_CANDIDATES_MAX } from '../../../src/service/limits.ts';
 import { TaskHealthReader } from '../../../src/service/reads/task-health.ts';
+import { TASK_READS } from '../../../src/service/reads/task-reads.ts';
 import { applyToProjection } from '../../contract/projection.ts';
 import { createReadOracle } from '../../contract/projection-queries.ts';
 import { draft, Scenario, START_MS } from '../../tasks/scenario.ts';
@@ -26,11 +27,22 @@ test('the queries for schedules respect scopes, and other tasks do not displace 
   const oracle = createReadOracle(given.state);
   for (const scope of [{}, { namespace: 'a' }, { within: ['t0', 't2'] }, { namespace: 'a', within: ['t1'] }]) {
     assert.deepEqual(await projection.countTasks(scope), await oracle.countTasks(scope));
-    assert.deepEqual(await projection.nextSchedules(scope, 3), await oracle.nextSchedules(scope, 3));
+    assert.deepEqual(await projection.nextSchedules(scope, null, 3), await oracle.nextSchedules(scope, null, 3));
   }
 
   const nowMs = START_MS + 7_200_000;
   const [oneTime] = await projection.scanDue(null, nowMs, 1);
+  // The one-time tasks are due sooner, but do not use up the scan of a page.
+  const readPage = (after) =>
+    TASK_READS.soonestTasks.query({ filter: { isRecurring: true }, after, limit: 5 }, { projection });
+  const first = await readPage(oneTime);
+  const second = await readPage(first.through);
+  assert.deepEqual(
+    [...first.rows, ...second.rows].map(({ position }) => position),
+    await oracle.nextSchedules({}, null, 10),
+  );
+  assert.deepEqual([second.rows.length, second.through], [4, null]);
+
   t.mock.method(projection, 'scanDue', async () => Array(HEALTH_CANDIDATES_MAX).fill(oneTime));
   const reader = new TaskHealthReader({
     projection,

@@ -15,17 +15,23 @@ const SCHEDULES_SQL = 'SELECT id FROM recurring_tasks';
 
 /** The queries for recurring tasks, which no number of one-time tasks can displace. */
 export const SCHEDULE_QUERIES = {
-  /** Lists the schedules that are due next, soonest first. */
+  /** Lists the schedules that are due after a position, soonest first. */
   nextSchedules: defineQuery({
     prepare: prepareNextSchedules,
-    async read({ flush, request }, scope: TaskScope, limit: number, signal?: AbortSignal): Promise<readonly TaskId[]> {
+    async read(
+      { flush, request },
+      scope: TaskScope,
+      from: DuePosition | null,
+      limit: number,
+      signal?: AbortSignal,
+    ): Promise<readonly DuePosition[]> {
       await flush();
-      const found: TaskId[] = [];
-      let after: TaskPosition | null = null;
+      const found: DuePosition[] = [];
+      let after: TaskPosition | null = from;
       do {
         signal?.throwIfAborted();
         const page: ProjectionPage<TaskPosition, TaskPosition> = await request([after, limit, scope], (step) => step);
-        found.push(...page.rows.map(({ taskId }) => taskId));
+        found.push(...page.rows.map(({ dueAtMs, taskId }) => ({ dueAtMs, taskId, run: 0 })));
         after = page.through;
       } while (after !== null && found.length < limit);
       return found.slice(0, limit);
