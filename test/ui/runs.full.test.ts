@@ -146,10 +146,10 @@ describe('the Runs page and the task page in a browser', () => {
     const once = { ...options, schedule: '@every 1s', max_runs: 1 };
     const { page, pageErrors } = await openPage(t, browser, `${node.url}/#/runs?tag=export`);
     await client.put('export-1', once);
-    await page.getByRole('row', { name: /export-1 Run 1 running/ }).waitFor();
+    await page.getByRole('row', { name: /export-1 \S+ Run 1 running/ }).waitFor();
     await client.put('export-2', once);
     await client.put('untagged', { ...once, tags: [] });
-    const queuedRow = page.getByRole('row', { name: /export-2 not started queued .*behind limit exports/ });
+    const queuedRow = page.getByRole('row', { name: /export-2 \S+ not started queued .*behind limit exports/ });
     await queuedRow.waitFor();
 
     await page.getByLabel('State').selectOption('Queued');
@@ -161,9 +161,9 @@ describe('the Runs page and the task page in a browser', () => {
     await page.getByLabel('State').selectOption('All states');
     await client.put('later', { schedule: '@yearly', tags: ['export'], callback: callback('good') });
     await client.run({ key: 'later' });
-    await page.getByRole('row', { name: /later Run 1.* succeeded/ }).waitFor();
+    await page.getByRole('row', { name: /later \S+ Run 1.* succeeded/ }).waitFor();
     response.resolve(200);
-    await page.getByRole('row', { name: /export-2 Run 1 succeeded/ }).waitFor();
+    await page.getByRole('row', { name: /export-2 \S+ Run 1 succeeded/ }).waitFor();
     await queuedRow.waitFor({ state: 'detached' });
     assert.deepEqual(await page.locator('.run-table-task').allInnerTexts(), ['later', 'export-2', 'export-1']);
     assert.deepEqual(pageErrors, []);
