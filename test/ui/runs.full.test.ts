@@ -199,7 +199,7 @@ describe('the Runs page and the task page in a browser', () => {
     await page.keyboard.press('ArrowRight');
     await page.getByRole('tooltip').getByText('1 failed').waitFor();
     await page.keyboard.press('Enter');
-    await page.getByRole('row', { name: /tick Run 1 failed/ }).waitFor();
+    await page.getByRole('row', { name: /tick \S+ Run 1 failed/ }).waitFor();
     assert.match(await page.getByLabel(/^From/).inputValue(), /T00:00$/);
     assert.deepEqual(pageErrors, []);
   });
