@@ -21,7 +21,9 @@ function findFailureCause(task: Task, execution: Execution, nowMs: number): Expi
   if (hasLostReplacement(task, execution)) return LOST_REPLACEMENT_CAUSE;
   const last = execution.attempts.findLast(({ result }) => result === 'failed');
   if (last === undefined || !mustFailIfReplaced(task, execution, nowMs)) return null;
-  const reason = [last.error ?? `status ${last.status}`, last.excerpt].filter(Boolean).join(': ');
+  // The status of a worker only stands for the error of its handler.
+  const status = last.isPolled ? (last.errorType ?? 'an error') : `status ${last.status}`;
+  const reason = [last.error ?? status, last.excerpt].filter(Boolean).join(': ');
   const detail = `the runs of this key have been failing for an hour or more, most recently with ${reason}`;
   return { error: 'given_up', detail };
 }
