@@ -118,7 +118,7 @@ for (const [when, fields] of [
     await loseLeader();
     await runRounds(1, 500);
     assert.deepEqual(listAlerts(), ['failed']);
-    assert.match(JSON.stringify(await listDeadLetters()), /given_up.*status 500: no database/);
+    assert.match(JSON.stringify(await listDeadLetters()), /given_up.*with an error: no database/);
     await runRounds(3, 500);
     assert.deepEqual([listAlerts(), (await listDeadLetters()).length], [['failed'], 2]);
     await runRounds(1, 204);
