@@ -36,10 +36,33 @@ async function showStatus(options: OutputOptions, context: CommandContext): Prom
     ...problems.map(formatProblem),
     ...formatStatus(report, terminal.width),
   ]);
+  if (terminal.width !== undefined && options.json !== true) await printHandlerMessages(incidents, client, terminal);
   if (truncated)
     terminal.err('The cluster has too many unhealthy tasks to read them all, so their counts are lower bounds.');
   if (incidents.length + problems.length > 0) return EXIT_CODES.checkFailed;
   return truncated ? EXIT_CODES.unknown : EXIT_CODES.done;
+}
+
+/** Each message costs a request. */
+const HANDLER_MESSAGES_MAX = 10;
+
+/** An incident groups jobs by the type of their error, so this prints the message of one job of each. */
+async function printHandlerMessages(
+  incidents: readonly Incident[],
+  client: ApiClient,
+  terminal: Terminal,
+): Promise<void> {
+  const ofJobs = incidents.filter(({ kind, job }) => kind === 'failed_runs' && job !== undefined);
+  for (const { tasks: [first] = [] } of ofJobs.slice(0, HANDLER_MESSAGES_MAX)) {
+    if (first?.id === undefined) continue;
+    const task = await client.send({
+      route: 'readTask',
+      method: 'GET',
+      path: `/v1/tasks/${encodeURIComponent(first.id)}`,
+    });
+    const message = task.ok ? task.json.last_run?.error_message : undefined;
+    if (message) terminal.err(escapeControlCharacters(`Job ${first.id} (${first.name}) failed: ${message}`));
+  }
 }
 
 /** Only the node's own status distinguishes a cluster without a leader from a node that is not a member. */

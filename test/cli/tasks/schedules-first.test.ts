@@ -9,7 +9,7 @@ async function start(t: TestContext) {
   await request('POST', '/v1/jobs', {
     json: { jobs: [{ app: 'mail', job: 'send', options: { retry: { attempts: 1 } } }] },
   });
-  await poll({ results: [toResult(await take(), 500)] });
+  await poll({ results: [{ ...toResult(await take(), 500), excerpt: 'mailbox is full' }] });
   const once = await create({ name: 'first', schedule: '2028-01-01T00:00:00Z' });
   const daily = await create({ name: 'nightly', schedule: '@daily', retry: { attempts: 1 }, tags: ['ops'] });
   let queue: Promise<unknown> = Promise.resolve();
@@ -39,6 +39,7 @@ test('a terminal shows schedules first and sums one-time work, and a pipe lists 
   for (const plain of [await run('task list'), await run('task list --all', 160)])
     assert.match(plain.out, /mail:send.*first.*nightly.*later/s);
   assert.match((await run('status', 160)).out, /Schedules: .* 1 healthy\nOne-time jobs: .* 1 failing.*\nOne-time HTTP/);
+  assert.match((await run('status', 160)).err, /mail:send.* failed: mailbox is full/);
   assert.match((await run('status')).out, /^Tasks: 0 overdue · 1 failing/m);
   const report = await run('report', 160);
   assert.match(report.out, /One-time HTTP tasks +20 .*22 tasks and 1 job type/s);
