@@ -37,7 +37,7 @@ export const memberSchema = closedObject({
 
 export const clusterProblemSchema = closedObject({
   kind: Type.String({ description: 'Such as `backup_failing`. Later versions can add kinds.' }),
-  subject: nullable('string', 'The node or the calendar. Null for backups.'),
+  subject: nullable('string', 'The node or the calendar. Null if the problem names neither.'),
   text: Type.String({ description: 'A description for an operator.' }),
   since: timestampSchema('When the problem was first detected.'),
 });

@@ -7,6 +7,7 @@ import { type Configuration, extractNodeId, type LogIndex, type MemberId, type T
 import type { NodeContext } from '../replication/node-context.ts';
 import { PEER_STATUS_INTERVAL_MS, PEER_STATUS_TTL_MS } from '../rpc/limits.ts';
 import {
+  type CheckpointHash,
   type HostStatus,
   type InFlightLimit,
   type PeerStatus,
@@ -123,6 +124,7 @@ interface PeerStatusesOptions extends Pick<NodeContext, 'core' | 'leadership' | 
   /** The limit that this node advertises to the leader, if any. */
   readonly inFlight?: InFlightLimit | undefined;
   readonly readHost?: (() => HostStatus | null) | undefined;
+  readonly readCheckpoint?: () => CheckpointHash | undefined;
   /** Unless `isUrgent` is set, the message waits for the next batch. */
   readonly send: (to: MemberId, message: SizedRpcMessage, isUrgent: boolean) => void;
 }
@@ -159,7 +161,7 @@ export class PeerStatusTracker {
    * limit for a new leader is sent immediately.
    */
   afterTurn(): void {
-    const { core, leadership, httpUrl, inFlight, readHost, send } = this.#options;
+    const { core, leadership, httpUrl, inFlight, readHost, readCheckpoint, send } = this.#options;
     const { remoteLeader, term } = leadership;
     const isUrgent = inFlight !== undefined && remoteLeader !== null && term !== this.#advertisedTerm;
     if (core.monotonicMs < this.#nextSendAtMs && !isUrgent) return;
@@ -169,8 +171,14 @@ export class PeerStatusTracker {
     if (host !== null) this.recordHost(core.self, host);
     if (remoteLeader !== null) {
       this.#advertisedTerm = term;
-      if (url === null && inFlight === undefined && host === null) return;
-      const status = { httpUrl: url ?? PLACEHOLDER_URL, ...(inFlight && { inFlight }), ...(host && { host }) };
+      const checkpoint = readCheckpoint?.();
+      if (url === null && inFlight === undefined && host === null && checkpoint === undefined) return;
+      const status = {
+        httpUrl: url ?? PLACEHOLDER_URL,
+        ...(inFlight && { inFlight }),
+        ...(host && { host }),
+        ...(checkpoint && { checkpoint }),
+      };
       send(remoteLeader, toSizedRpcMessage({ kind: RPC_KINDS.nodeStatus, ...status }), isUrgent);
     } else if (core.leading !== null) {
       const members = allMemberIds(core.configuration).map((member) => this.get(member));

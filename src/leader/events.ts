@@ -1,3 +1,4 @@
+import type { LogIndex } from '../raft/types.ts';
 import type { QueueStats } from '../rpc/target-status.ts';
 import type { ReinterpretedSchedule } from '../schedule/legacy-parse.ts';
 import type { ClockJump } from '../tasks/entities.ts';
@@ -12,6 +13,13 @@ export interface ReplanReport {
   readonly misparsed: number;
   /** The first REINTERPRETED_SCHEDULES_REPORTED_MAX of those tasks. */
   readonly misparsedSample: readonly (ReinterpretedSchedule & { readonly taskId: TaskId })[];
+}
+
+interface ComparisonReport {
+  readonly index: LogIndex;
+  /** The state hashes by node id, of the members that have reported one. */
+  readonly hashes: Readonly<Record<string, string>>;
+  readonly areEqual: boolean;
 }
 
 /** The events that the leader and its background services report to the operator. */
@@ -35,4 +43,6 @@ export interface LeaderEvents {
   clockImplausible(clockMs: number | null): void;
   /** The leader has scanned all tasks and corrected wrong due times. */
   replanned(report: ReplanReport): void;
+  /** The leader has compared the members' states at a checkpoint. */
+  statesCompared(report: ComparisonReport): void;
 }

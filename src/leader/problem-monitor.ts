@@ -18,6 +18,7 @@ interface ProblemMonitorOptions extends Pick<NodeContext, 'identity' | 'core' | 
   readonly recipient: NotificationRecipient | null;
   readonly peerStatuses: { get(member: MemberId): PeerStatus; hostOf(member: MemberId): HostStatus | null };
   readonly membershipMonitor: { readonly foreignNodeIds: readonly string[] };
+  readonly checkpointer: { check(): readonly ProblemCheck[] };
   readonly isAlive: (peer: MemberId) => boolean;
   readonly calendarUsage: { listUsed(): Promise<unknown>; stateOf(name: string): 'used' | 'unused' | 'scanning' };
   readonly checkBackups: (() => readonly ProblemCheck[] | null) | undefined;
@@ -46,12 +47,18 @@ export class ProblemMonitor implements LeaderService {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const { identity, core, meta, replica, clock, recipient, checkBackups, taskIdAt } = this.#options;
+    const { identity, core, meta, replica, clock, recipient, checkpointer, checkBackups, taskIdAt } = this.#options;
     const calendars = await this.#checkCalendars();
     const backups = checkBackups?.();
     if (signal.aborted || backups === null || featureLevelOf(core.configuration) < FEATURE_LEVELS.problems) return;
     const members = core.configuration.members.flatMap((member) => this.#checkMember(member));
-    const checks = [...members, ...this.#checkOtherClusters(), ...(backups ?? []), ...calendars];
+    const checks = [
+      ...members,
+      ...this.#checkOtherClusters(),
+      ...checkpointer.check(),
+      ...(backups ?? []),
+      ...calendars,
+    ];
     const { revision = 0, items: stored = [] } = meta().problems ?? {};
     const nowMs = clock.nowMs();
     const { items, ...changes } = reconcileProblems(stored, checks, { nowMs, canNotify: recipient !== null });

@@ -42,6 +42,8 @@ export interface NodeSettings {
   readonly electionTimeoutMs?: number | undefined;
   /** How long a shutdown waits for callbacks in flight. */
   readonly stopTimeoutMs?: number;
+  /** The time from a write to the next checkpoint. Only tests change it. */
+  readonly checkpointIntervalMs?: number;
   /** Whether the node shares its process with an application, which a callback can crash. */
   readonly isEmbedded?: boolean | undefined;
   /** Whether an application's test advances the clock. */

@@ -127,6 +127,12 @@ export interface HostStatus {
   readonly certificateExpiresAtMs: number | null;
 }
 
+/** A member's state hash at the index of a checkpoint. Since entry version 15. */
+export interface CheckpointHash {
+  readonly index: LogIndex;
+  readonly hash: string;
+}
+
 /** The wire names of the messages. Released versions use them, so they cannot change. */
 export const RPC_KINDS = {
   nodeStatus: 'here',
@@ -157,6 +163,7 @@ export type RpcMessage =
       readonly httpUrl: string;
       readonly inFlight?: InFlightLimit;
       readonly host?: HostStatus;
+      readonly checkpoint?: CheckpointHash;
     }
   | { readonly kind: typeof RPC_KINDS.peerStatuses; readonly members: readonly PeerStatus[] }
   /** `askId`, `ask` and `answer` are the released wire names of an RPC's id, request and response. */
@@ -261,7 +268,10 @@ function hasValidEnvelope(message: Fields): boolean {
   switch (message.kind) {
     case RPC_KINDS.nodeStatus:
       return (
-        isUrl(message.httpUrl) && hasValidLimit(message) && (message.host === undefined || isHostStatus(message.host))
+        isUrl(message.httpUrl) &&
+        hasValidLimit(message) &&
+        hasValidCheckpoint(message) &&
+        (message.host === undefined || isHostStatus(message.host))
       );
     case RPC_KINDS.peerStatuses:
       return Array.isArray(message.members) && message.members.every(isPeerStatus);
@@ -307,6 +317,15 @@ const hasIntegerFields = (value: unknown, names: readonly string[]): value is Fi
 
 function hasValidLimit({ inFlight }: { readonly inFlight?: unknown }): boolean {
   return inFlight === undefined || (hasIntegerFields(inFlight, ['max', 'incarnation']) && Number(inFlight.max) > 0);
+}
+
+const STATE_HASH = /^[0-9a-f]{1,64}$/;
+
+function hasValidCheckpoint({ checkpoint }: Fields): boolean {
+  if (checkpoint === undefined) return true;
+  return (
+    hasIntegerFields(checkpoint, ['index']) && typeof checkpoint.hash === 'string' && STATE_HASH.test(checkpoint.hash)
+  );
 }
 
 function isHostStatus(host: unknown): boolean {

@@ -64,6 +64,7 @@ export const EVENT_REACH: ReachByType = {
   TargetsChanged: 'all',
   OutagesObserved: 'all',
   ProblemsChanged: 'all',
+  CheckpointRequested: 'all',
   WaitingTold: 'all',
   LimitSet: 'all',
   LimitRemoved: 'all',

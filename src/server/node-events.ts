@@ -69,6 +69,10 @@ export function createNodeEventLogger(
     membershipProblemFound: (text) => log.warn(text),
     claimsReclaimed: (count) =>
       log.warn({ executions: count }, 'reclaimed runs that lost or restarted nodes had left unfinished'),
+    statesCompared({ index, hashes, areEqual }) {
+      if (areEqual) log.info({ index, hashes }, 'the state hashes match');
+      else log.error({ index, hashes }, 'the state hashes differ');
+    },
     queueBehind: ({ target, namespace, limit, kind, depth, blockedBy, jobType: job, hold }, ageMs) =>
       log.warn(
         {

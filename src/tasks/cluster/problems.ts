@@ -3,6 +3,7 @@
 export type ProblemKind =
   | 'member_unreachable'
   | 'other_cluster'
+  | 'state_mismatch'
   | 'disk_nearly_full'
   | 'backup_failing'
   | 'backup_rotation_failing'
@@ -11,7 +12,7 @@ export type ProblemKind =
 
 export interface ProblemKey {
   readonly kind: ProblemKind;
-  /** The node id or the calendar name. Null for backups. */
+  /** The node id or the calendar name. Null for backups, and for a state mismatch without a majority. */
   readonly subject: string | null;
 }
 

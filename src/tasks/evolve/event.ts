@@ -516,6 +516,10 @@ export interface TargetsChanged extends TargetChanges {
   /** Abandoned targets: no task calls them any more, so it is unknown whether they have recovered. */
   readonly forsaken?: readonly string[];
 }
+/** Asks each member for its state hash at the index of this entry. Changes nothing. Since entry version 15. */
+interface CheckpointRequested {
+  readonly type: 'CheckpointRequested';
+}
 /** Replaces the list of cluster problems. Since entry version 11. */
 interface ProblemsChanged {
   readonly type: 'ProblemsChanged';
@@ -581,6 +585,7 @@ export type TaskEvent =
   | TargetsChanged
   | OutagesObserved
   | ProblemsChanged
+  | CheckpointRequested
   | WaitingTold
   | RunsConverted
   | SettingEvent;

@@ -15,8 +15,9 @@
  * - 12: request ids, and the time zone and `dst` policy of an interval
  * - 13: a task's description and start deadline, editor tokens that receive runs, and the retention of notifications
  * - 14: alerts about runs that are still being retried, and the precondition `replacement-exists`
- * - 15: the distinction between automatic and explicit timeouts, claims that count those of other nodes, failure
- *   streaks and the precondition `task-failing`, superseded runs that count as failed, and stopped runs and handlers
+ * - 15: checkpoints, the distinction between automatic and explicit timeouts, claims that count those of other nodes,
+ *   failure streaks and the precondition `task-failing`, superseded runs that count as failed, and stopped runs and
+ *   handlers
  *
  * Task fields declare their own version (fields/task-fields.ts). The leader only writes entries that every member can
  * read, which is the feature level of the current configuration.
@@ -167,4 +168,6 @@ export const FEATURE_LEVELS = {
   failedSupersededRuns: 15,
   /** A client can cancel one run of a task. */
   stoppedRuns: 15,
+  /** Members compare their state hashes at checkpoints, and a difference is a cluster problem. */
+  checkpoints: 15,
 } as const;

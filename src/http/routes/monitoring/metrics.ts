@@ -223,6 +223,9 @@ export function createMetricsRegistry(
   registerMetric(registry, 'xcron_leader', 'gauge', '1 if this node is the leader.', () =>
     singleSample(node.status().role === 'leader' ? 1 : 0),
   );
+  registerMetric(registry, 'xcron_state_mismatch', 'gauge', '1 if members of the cluster have different states.', () =>
+    singleSample(node.status().problems?.some(({ kind }) => kind === 'state_mismatch') ? 1 : 0),
+  );
   if (dataDirectory !== null) {
     registerMetric(
       registry,

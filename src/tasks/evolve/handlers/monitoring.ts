@@ -18,6 +18,7 @@ export const monitoringHandlers = {
   OutagesObserved: onMeta(applyObservedOutages),
   WaitingTold: onMeta(recordBacklogNotified),
   ProblemsChanged: onMeta((meta, { problems }) => ({ ...meta, problems })),
+  CheckpointRequested: () => undefined,
 } satisfies Partial<Handlers>;
 
 export function markFailureNotified(state: EntityStore, taskId: TaskId): void {
