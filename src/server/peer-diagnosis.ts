@@ -3,8 +3,9 @@ import type { Logger } from 'pino';
 import { sleep, systemClock } from '../base/clock.ts';
 import { type NatsConnectionConfig, type ProbeResult, probeServer } from '../cluster/nats-connection.ts';
 import type { SchedulerNode } from '../node/api.ts';
+import { listMemberServers } from './member-servers.ts';
 
-/** While peers are missing, the node tests the NATS ports of the hosts in its `nats_url` this often. */
+/** While peers are missing, the node tests the NATS ports of the members' hosts this often. */
 const INTERVAL_MS = 5_000;
 /** Each cause is logged once, and again after this time. */
 const REPEAT_LOG_MS = 600_000;
@@ -56,7 +57,7 @@ interface Machine {
   readonly closedPorts: readonly string[];
 }
 
-async function probeMachines({ access, config }: PeerDiagnosisOptions): Promise<readonly Machine[]> {
+async function probeMachines({ access, config, node }: PeerDiagnosisOptions): Promise<readonly Machine[]> {
   const { tls } = access.reload?.() ?? access;
   const text = await readFile(config, 'utf8').catch(() => '');
   const routes = (text.match(ROUTE_URL) ?? []).flatMap((route) => URL.parse(route) ?? []);
@@ -80,7 +81,8 @@ async function probeMachines({ access, config }: PeerDiagnosisOptions): Promise<
       problem: `${routeUrl.host} cannot be reached, although ${url.host} can: open port ${routeUrl.port} between the machines, for the routes of NATS`,
     };
   };
-  return Promise.all(access.servers.map(probeMachine));
+  const members = node.status().members.map(({ nodeId }) => nodeId);
+  return Promise.all(listMemberServers(access.servers, text, members).map(probeMachine));
 }
 
 function describeCauses(machines: readonly Machine[], missing: readonly string[]): readonly string[] {

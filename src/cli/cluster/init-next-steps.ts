@@ -1,7 +1,7 @@
 import { join, resolve } from 'node:path';
 import { shellQuote } from '../../text/shell-quote.ts';
 import { type Machine, OPERATOR, PORTS } from './init-machines.ts';
-import type { ClusterChange, ClusterUpdate } from './init-operator-folder.ts';
+import { type ClusterChange, type ClusterUpdate, listPreviousHosts } from './init-operator-folder.ts';
 import { type ClusterPlan, SUBJECT_PREFIX } from './init-templates.ts';
 
 const formatStep = (text: string, ...lines: readonly string[]): string => [text, ...lines].join('\n     ');
@@ -22,8 +22,13 @@ export function formatNextSteps(plan: ClusterPlan, change: ClusterChange, dir: s
   ].join('\n');
 }
 
-function listWarnings({ scheme, apiNames }: ClusterPlan, { from, removed }: ClusterUpdate): readonly string[] {
-  const warnings: string[] = [];
+function listWarnings({ scheme, apiNames }: ClusterPlan, { from, moved, removed }: ClusterUpdate): readonly string[] {
+  const warnings = moved.map(
+    ({ name, host }) =>
+      `Warning: the host of ${name} changes from ${listPreviousHosts(from, name).join(' or ')} to ${host}.`,
+  );
+  if (moved.length > 0)
+    warnings.push('If that is a mistake, discard these folders, and repeat the command with the right hosts.');
   if (removed.length > 0)
     warnings.push(
       `Left out, and now without a NATS login: ${removed.join(', ')}. ` +
@@ -63,7 +68,8 @@ const listCreationSteps = (plan: ClusterPlan, dir: string): readonly string[] =>
   ),
 ];
 
-function listUpdateSteps(plan: ClusterPlan, { from, added, removed }: ClusterUpdate, dir: string): readonly string[] {
+function listUpdateSteps(plan: ClusterPlan, change: ClusterUpdate, dir: string): readonly string[] {
+  const { from, added, moved, removed } = change;
   const steps: string[] = [];
   if (removed.length > 0) {
     steps.push(
@@ -73,14 +79,24 @@ function listUpdateSteps(plan: ClusterPlan, { from, added, removed }: ClusterUpd
       ),
     );
   }
-  if (added.length > 0) steps.push(formatPortsStep(plan));
-  const running = plan.machines.filter((machine) => !added.includes(machine));
-  steps.push(
-    formatStep(
-      'Copy these files over those of each running node, which loads them without a restart:',
-      ...running.map(({ name, host }) => `${name}/*.pem ${name}/nats-server.conf    # to ${host}`),
-    ),
-  );
+  if (added.length + moved.length > 0) steps.push(formatPortsStep(plan));
+  const running = plan.machines.filter((machine) => !added.includes(machine) && !moved.includes(machine));
+  if (running.length > 0) {
+    steps.push(
+      formatStep(
+        'Copy these files over those of each running node, which loads them without a restart:',
+        ...running.map(({ name, host }) => `${name}/*.pem ${name}/nats-server.conf    # to ${host}`),
+      ),
+    );
+  }
+  if (moved.length > 0) {
+    steps.push(
+      formatStep(
+        'Stop each node whose host changes, copy all its files, keeping its data and your own settings, and start it:',
+        ...moved.map((machine) => formatStartCommand(machine)),
+      ),
+    );
+  }
   if (added.length > 0) {
     steps.push(
       formatStep(
@@ -89,7 +105,20 @@ function listUpdateSteps(plan: ClusterPlan, { from, added, removed }: ClusterUpd
       ),
     );
   } else if (removed.length === 0) {
-    steps.push('If a machine replaces a lost one, copy the whole folder to it, and start the node without --join.');
+    steps.push(
+      formatStep(
+        'If a machine replaces a lost one in a running cluster, copy the whole folder, and start it without --join.',
+        'If you restore a backup on one node instead, start the others with --join: see docs/backups.md.',
+      ),
+    );
+  }
+  if (running.length > 0 && added.length + moved.length + removed.length > 0) {
+    steps.push(
+      formatStep(
+        "Update the fallback NATS servers: copy the nats_url line to each node's xcron.toml, and restart one at a time:",
+        ...running.map(({ name, host }) => `nats_url of ${name}/xcron.toml    # to ${host}`),
+      ),
+    );
   }
   steps.push(
     formatStep(

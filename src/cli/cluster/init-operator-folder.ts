@@ -1,5 +1,6 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { extractUrlHost } from '../../server/config/configuration-rules.ts';
 import { readSmallTextFile } from '../../server/config/read-text-file.ts';
 import { SETTINGS } from '../../server/config/settings.ts';
 import type { KeyPair } from './init-certificates.ts';
@@ -7,6 +8,7 @@ import { type Machine, quoteArgument } from './init-machines.ts';
 
 export const NODE_SEED_PREFIX = 'nats-seed-';
 export const API_NAMES_FILE = 'api-names';
+export const HOSTS_FILE = 'hosts';
 
 /** What `--from` keeps of an earlier `xcron cluster init`. */
 export interface OperatorFolder {
@@ -19,12 +21,16 @@ export interface OperatorFolder {
   readonly nodeSeeds: ReadonlyMap<string, string>;
   /** Null if the folder is from a version that gave the API no certificate of its own. */
   readonly apiNames: readonly string[] | null;
+  /** The folders of older versions have the hosts without the names of their nodes. */
+  readonly hosts: readonly { readonly name: string | null; readonly host: string }[];
 }
 
 export interface ClusterUpdate {
   readonly kind: 'update';
   readonly from: OperatorFolder;
   readonly added: readonly Machine[];
+  /** The existing nodes whose host has changed. */
+  readonly moved: readonly Machine[];
   readonly removed: readonly string[];
 }
 
@@ -51,8 +57,20 @@ export function readOperatorFolder(path: string): OperatorFolder {
     operatorSeed: read('nats-seed', SETTINGS.natsSeed.read),
     nodeSeeds: new Map(names.map((name) => [name, read(`${NODE_SEED_PREFIX}${name}`, SETTINGS.natsSeed.read)])),
     apiNames: files.includes(API_NAMES_FILE) ? read(API_NAMES_FILE, () => true).split('\n') : null,
+    hosts: readHosts(path),
   };
 }
+
+function readHosts(path: string): OperatorFolder['hosts'] {
+  const lines = [...(readSmallTextFile(join(path, HOSTS_FILE)) ?? '').matchAll(/^(\S+)=(\S+)$/gm)];
+  if (lines.length > 0) return lines.map(([, name = '', host = '']) => ({ name, host }));
+  const urls = readSmallTextFile(join(path, 'env'))?.match(/tls:\/\/[^\s,'"]+/g) ?? [];
+  return urls.filter((url) => URL.canParse(url)).map((url) => ({ name: null, host: extractUrlHost(url) }));
+}
+
+/** The hosts that a node may have had. */
+export const listPreviousHosts = ({ hosts }: OperatorFolder, node: string): readonly string[] =>
+  hosts.filter(({ name }) => name === null || name === node).map(({ host }) => host);
 
 /** Throws unless `confirmed` lists exactly the new names, so that a mistyped name adds no node. */
 export function compareNames(
@@ -79,5 +97,9 @@ export function compareNames(
         `this is the folder of the last init. To add nodes, give ${unconfirmed.map((name) => `--add ${name}`).join(' ')}`,
     );
   }
-  return { kind: 'update', from, added, removed: known.filter((name) => !isListed(name)) };
+  const moved = machines.filter(({ name, host }) => {
+    const previous = listPreviousHosts(from, name);
+    return known.includes(name) && previous.length > 0 && !previous.includes(host);
+  });
+  return { kind: 'update', from, added, moved, removed: known.filter((name) => !isListed(name)) };
 }

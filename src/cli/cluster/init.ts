@@ -15,6 +15,7 @@ import { formatNextSteps } from './init-next-steps.ts';
 import {
   API_NAMES_FILE,
   compareNames,
+  HOSTS_FILE,
   NODE_SEED_PREFIX,
   type OperatorFolder,
   readOperatorFolder,
@@ -118,6 +119,7 @@ async function generateFolders(
     'ca-key.pem': authority.key,
     'nats-seed': operator.seed,
     [API_NAMES_FILE]: plan.apiNames.join('\n'),
+    [HOSTS_FILE]: nodes.map(({ name, host }) => `${name}=${host}`).join('\n'),
     env: formatOperatorVariables(plan, [resolve(dir, OPERATOR), ...(kept === null ? [] : [resolve(kept.path)])]),
   });
 }

@@ -89,8 +89,34 @@ test('a name is added only with --add, and a name that is left out is reported',
   const shrunk = join(dir, 'shrunk');
   const shrinking = await init(shrunk, '--from', join(grown, 'operator'));
   assert.match(shrinking.out, /without a NATS login: n4, n5, w1\..*xcron cluster remove n4/s);
+  assert.match(shrinking.out, /nats_url of n3\/xcron.toml/);
+  assert.doesNotMatch(out + shrinking.out, /Warning/);
   assert.equal(read(shrunk, 'n1/nats-server.conf'), read(dir, 'n1/nats-server.conf'));
   assert.deepEqual(readdirSync(join(shrunk, 'operator')), readdirSync(join(dir, 'operator')));
+});
+
+test('--from warns of each changed host, also with the folder of an older version', async (t) => {
+  const dir = createTemporaryDirectory(t);
+  await init(dir);
+  const update = async (...hosts: string[]): Promise<string> => {
+    const flags = ['--from', join(dir, 'operator'), '--dir', createTemporaryDirectory(t)];
+    const { code, out } = await runCliInProcess(['cluster', 'init', ...hosts, ...flags]);
+    assert.equal(code, 0);
+    return out;
+  };
+  const renewed = await update('n3=FD00:0::3', 'n2=B.example', 'n1=127.0.0.1');
+  assert.doesNotMatch(renewed, /Warning|nats_url/);
+  assert.match(renewed, /restore a backup .* with --join/);
+  const swapped = await update('n1=127.0.0.1', 'n2=fd00::3', 'n3=b.example');
+  assert.deepEqual(swapped.match(/Warning.*/g), [
+    'Warning: the host of n2 changes from b.example to fd00::3.',
+    'Warning: the host of n3 changes from fd00::3 to b.example.',
+  ]);
+  assert.deepEqual(swapped.match(/n\d\/\*\.pem|nats_url of n\d/g), ['n1/*.pem', 'nats_url of n1']);
+  rmSync(join(dir, 'operator/hosts'));
+  assert.deepEqual((await update('n3=fd00::3', 'n2=c.example', 'n1=127.0.0.1')).match(/Warning.*/g), [
+    'Warning: the host of n2 changes from 127.0.0.1 or b.example or fd00::3 to c.example.',
+  ]);
 });
 
 test("the API's certificate lasts at most 825 days, is no client certificate, and keeps its names", async (t) => {
