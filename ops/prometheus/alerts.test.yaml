@@ -235,3 +235,18 @@ tests:
         eval_time: 50m
         exp_samples:
           - { labels: '{alertname="XcronWorkersMissing"}', value: 1 }
+
+  - name: a state mismatch raises one alert for the cluster, until it is repaired
+    interval: 1m
+    input_series:
+      - { series: 'up{job="xcron",instance="n1"}', values: "1+0x30" }
+      - { series: 'xcron_state_mismatch{job="xcron",instance="n1"}', values: "0+0x5 1+0x10 0+0x15" }
+      - { series: 'xcron_state_mismatch{job="xcron",instance="n2"}', values: "0+0x5 1+0x10 0+0x15" }
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="XcronStateMismatch"}', value: 1 }
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 20m
+        exp_samples: []

@@ -46,6 +46,14 @@ groups:
           summary: "{{ $labels.job }} has no leader"
           description: "Scheduling and writes have stopped. Restart nodes that are down, and check NATS and the network until a majority of voters is connected."
 
+      - alert: XcronStateMismatch
+        expr: max by (job) (xcron_state_mismatch{job="xcron"}) == 1
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "Members of {{ $labels.job }} have different states"
+          description: "A member with a wrong state can omit runs or send wrong callbacks. Run xcron status to see which member differs, and replace its data as the runbook describes."
+
       - alert: XcronLeadershipMoves
         expr: sum by (job) (increase(xcron_elections_total{job="xcron"}[30m])) > 5
         for: 5m

@@ -79,6 +79,7 @@ export async function runSoakTest(options: SoakOptions): Promise<SoakReport> {
       brokers,
       flags,
       shiftableClocks: true,
+      frequentCheckpoints: true,
       partitionableLinks: true,
       onLogLine: failovers.onLogLine,
     });
@@ -158,7 +159,7 @@ export async function runSoakTest(options: SoakOptions): Promise<SoakReport> {
     const states = await checkStates(open, onViolation);
     return {
       seed,
-      states,
+      states: `${states}; ${open.countStateMatches()} comparisons at checkpoints`,
       lastedMs: performance.now() - beganMs,
       brokers,
       faults: Object.fromEntries(faults),
@@ -168,8 +169,7 @@ export async function runSoakTest(options: SoakOptions): Promise<SoakReport> {
       broken,
     };
   } finally {
-    await cluster?.close();
-    await sink.close();
+    await Promise.all([cluster?.close(), sink.close()]);
   }
 }
 

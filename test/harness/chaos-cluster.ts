@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Broker, openBrokers } from './broker.ts';
@@ -23,6 +24,9 @@ export interface ChaosCluster {
   isReady(machine: Machine): Promise<boolean>;
   /** Resolves when all running nodes report that they are ready. */
   waitUntilReady(withinMs?: number): Promise<void>;
+  /** The number of comparisons at checkpoints that found equal states. */
+  countStateMatches(): number;
+  /** Stops all processes. Rejects if a leader has ever found different states. */
   close(): Promise<void>;
 }
 
@@ -53,6 +57,8 @@ export interface ClusterOptions {
    * this, because all messages between nodes would pass through this process.
    */
   readonly partitionableLinks?: boolean;
+  /** Makes the members compare their states every few seconds. */
+  readonly frequentCheckpoints?: boolean;
   readonly flags?: readonly string[];
   /** The CLI path of another xcron version to start the nodes with. */
   readonly program?: string;
@@ -62,6 +68,7 @@ export interface ClusterOptions {
 /** Far longer than normally needed, because the machine may be heavily loaded. */
 const READY_TIMEOUT_MS = 180_000;
 const REQUEST_TIMEOUT_MS = 1_000;
+const FREQUENT_CHECKPOINTS = { NODE_OPTIONS: `--import=${new URL('./frequent-checkpoints.ts', import.meta.url)}` };
 
 export interface NodeStatusResponse {
   readonly node_id: string;
@@ -105,6 +112,13 @@ export async function openCluster(options: ClusterOptions): Promise<ChaosCluster
   const clientPorts = ports.slice(nodeIds.length, nodeIds.length + brokerCount);
   const brokers = await openBrokers(clientPorts, ports.slice(nodeIds.length + brokerCount));
   const machines: Machine[] = [];
+  const stateMismatches: string[] = [];
+  let stateMatches = 0;
+  const onLogLine = (nodeId: string, line: string): void => {
+    if (line.includes('the state hashes differ')) stateMismatches.push(line);
+    if (line.includes('the state hashes match')) stateMatches += 1;
+    options.onLogLine?.(nodeId, line);
+  };
 
   for (const [at, nodeId] of nodeIds.entries()) {
     const broker = brokers[at % brokers.length] as Broker;
@@ -123,8 +137,11 @@ export async function openCluster(options: ClusterOptions): Promise<ChaosCluster
       dataDirectory: join(directory, nodeId),
       logFile: join(directory, `${nodeId}.log`),
       flags: ['--cluster', 'faults', '--nats-url', natsUrl, ...role, ...(options.flags ?? [])],
-      environment: shiftableClocks ? faketimeEnvironment(clockFile) : {},
-      onLogLine: options.onLogLine,
+      environment: {
+        ...(shiftableClocks && faketimeEnvironment(clockFile)),
+        ...(options.frequentCheckpoints && FREQUENT_CHECKPOINTS),
+      },
+      onLogLine,
     });
     if (options.program !== undefined) node.program = options.program;
     machines.push({
@@ -169,10 +186,12 @@ export async function openCluster(options: ClusterOptions): Promise<ChaosCluster
         },
         withinMs,
       ),
+    countStateMatches: () => stateMatches,
     async close() {
       await Promise.all(machines.map(({ node }) => node.stop('SIGKILL')));
       await Promise.all(machines.map(({ proxy }) => proxy?.close()));
       await Promise.all(brokers.map((broker) => broker.kill()));
+      assert.ok(stateMismatches.length === 0, `I4: members had different states: ${stateMismatches[0]}`);
     },
   };
   try {

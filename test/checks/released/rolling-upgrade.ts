@@ -23,6 +23,7 @@ export interface UpgradeOptions {
   readonly entryVersion: number;
 }
 
+const SHAPE = { joiners: 1, frequentCheckpoints: true };
 const MAIL = { name: 'mail', concurrency: 2, rate: '50/s' };
 const LIMITED_TASKS = 3;
 /** To save time, only the releases from this entry version on try to join the upgraded cluster. */
@@ -41,7 +42,7 @@ export const upgradeUnderLoad = ({
   current,
   entryVersion,
 }: UpgradeOptions): Promise<readonly string[]> =>
-  withScenarioFixture({ directory }, { program: released, joiners: 1 }, async ({ cluster, sink, ledger, check }) => {
+  withScenarioFixture({ directory }, { ...SHAPE, program: released }, async ({ cluster, sink, ledger, check }) => {
     await using cleanup = new AsyncDisposableStack();
     const knowsLimits = entryVersion >= FEATURE_LEVELS.runs;
     const knowsHealthChecks = entryVersion >= FEATURE_LEVELS.healthChecks;
@@ -84,6 +85,11 @@ export const upgradeUnderLoad = ({
       assert.deepEqual(listed.kind === 'answered' && listed.value.health_checks, expected, JSON.stringify(listed));
     }
     await limitTasks();
+    await until(
+      () => cluster.countStateMatches() > 0,
+      () => 'no checkpoint has found equal states',
+      READY_TIMEOUT_MS,
+    );
     await clients.stop();
     const violations = [...((await stopClientLoad?.()) ?? []), ...((await jobs?.finish()) ?? [])];
     for (const entry of ledger.tasks) await client.read(entry);

@@ -57,7 +57,7 @@ const DELIVERY_GRACE_MS = 3_000;
 
 export async function withScenarioFixture<T>(
   { directory }: Pick<ScenarioContext, 'directory'>,
-  shape: Partial<Pick<ClusterOptions, 'voters' | 'workers' | 'joiners' | 'flags' | 'program'>>,
+  shape: Partial<Pick<ClusterOptions, 'voters' | 'workers' | 'joiners' | 'flags' | 'program' | 'frequentCheckpoints'>>,
   run: (fixture: ScenarioFixture) => Promise<T>,
 ): Promise<T> {
   const failovers = createFailoverTimer();
@@ -106,8 +106,7 @@ export async function withScenarioFixture<T>(
     return await run(fixture);
   } finally {
     await skips.stop();
-    await cluster.close();
-    await sink.close();
+    await cluster.close().finally(() => sink.close());
   }
 }
 
