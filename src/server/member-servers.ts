@@ -1,4 +1,4 @@
-import { extractServerHost } from '../transport/nats-access.ts';
+import { extractUrlHost } from './config/configuration-rules.ts';
 
 /** `xcron cluster init` writes the logins and the routes in the same order. */
 const SERVER_NAME = /^server_name: "(\S+)"$/m;
@@ -21,6 +21,6 @@ export function listMemberServers(
   if (urls.length === 0 || urls.length !== names.length) return servers;
   const others = urls
     .filter((_, index) => members.length === 0 || members.includes(names[index] ?? ''))
-    .map((url) => servers.find((server) => extractServerHost(server) === extractServerHost(url)) ?? url);
+    .map((url) => servers.find((server) => extractUrlHost(server) === extractUrlHost(url)) ?? url);
   return [...servers.slice(0, 1), ...others];
 }

@@ -92,7 +92,7 @@ function listUpdateSteps(plan: ClusterPlan, change: ClusterUpdate, dir: string):
   if (moved.length > 0) {
     steps.push(
       formatStep(
-        'Stop each node whose host changes, copy all its files, keeping its data and your own settings, and start it:',
+        'Stop all nodes whose host changes. Then copy all their files, keep data/ and your own settings, and start them:',
         ...moved.map((machine) => formatStartCommand(machine)),
       ),
     );
