@@ -65,6 +65,15 @@ export const clusterStatusSchema = closedObject({
   leader_id: nullable('string', 'The id of the leader. Null while there is no leader.'),
   commit_index: countSchema('The newest entry that is committed.'),
   applied_index: countSchema('The newest entry that this node has applied.'),
+  feature_level: Type.Optional(
+    countSchema('The entry version that the cluster writes. Absent until the node has joined.'),
+  ),
+  feature_level_held_back_by: Type.Optional(
+    Type.Array(Type.String(), {
+      description:
+        'The members that keep the level from rising: they support a lower one, or have not reported theirs.',
+    }),
+  ),
   scheduling: Type.Unsafe<'running' | 'paused'>({ type: 'string', enum: ['running', 'paused'] }),
   paused_jobs: Type.Optional(
     Type.Array(
@@ -135,6 +144,8 @@ export function toClusterStatusJson(
     leader_id: status.leaderId,
     commit_index: status.commitIndex,
     applied_index: status.appliedIndex,
+    feature_level: status.featureLevel?.current,
+    feature_level_held_back_by: status.featureLevel?.heldBackBy,
     scheduling: status.schedulingPaused ? 'paused' : 'running',
     paused_jobs: pausedJobs.length === 0 ? undefined : pausedJobs,
     limits: Object.fromEntries(Object.entries(status.limits ?? {}).map(([name, limit]) => [name, toLimitJson(limit)])),

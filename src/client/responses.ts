@@ -897,7 +897,7 @@ export interface Incident {
 export interface ClusterProblem {
   /** Such as `backup_failing`. Later versions can add kinds. */
   readonly kind: string;
-  /** The node or the calendar. Null for backups. */
+  /** The node or the calendar. Null if the problem names neither. */
   readonly subject: string | null;
   /** A description for an operator. */
   readonly text: string;

@@ -20,7 +20,7 @@ import type { NodeIdentity } from '../store/data-directory.ts';
 import type { ClusterSettings, NamedLimit, TargetSettings } from '../tasks/cluster/operation.ts';
 import type { ClusterProblem } from '../tasks/cluster/problems.ts';
 import type { Quotas } from '../tasks/cluster/quotas.ts';
-import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
+import { FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../tasks/log/entry-version.ts';
 import type { RetentionSettings } from '../tasks/retention/retention-policy.ts';
 import type { ClusterEvents } from './events.ts';
 
@@ -32,6 +32,8 @@ export interface ClusterStatus {
   readonly leaderId: string | null;
   readonly commitIndex: LogIndex;
   readonly appliedIndex: LogIndex;
+  /** Absent until the node is a member of a cluster. */
+  readonly featureLevel?: { readonly current: number; readonly heldBackBy: readonly string[] };
   /** Whether an operator has paused all scheduling. */
   readonly schedulingPaused: boolean;
   /** The named limits. Absent if none are defined. */
@@ -80,6 +82,7 @@ export function buildClusterStatus(
     leaderId: leader === null ? null : extractNodeId(leader),
     commitIndex: core.commitIndex,
     appliedIndex: replica.appliedIndex,
+    ...(core.configuration.members.length === 0 ? {} : { featureLevel: describeFeatureLevel(core, peerStatuses) }),
     schedulingPaused: schedulingPaused === true,
     ...(limits === undefined ? {} : { limits }),
     ...(targets === undefined ? {} : { targets }),
@@ -91,12 +94,15 @@ export function buildClusterStatus(
       const { nodeId, instance, kind } = member;
       const id = memberIdOf(member);
       const { httpUrl, matchIndex, lagMs, alive } = peerStatuses.get(id);
+      // A member that responds to the leader follows it.
+      const followerRole = kind === 'voter' ? 'follower' : 'learner';
+      const peerRole = id === leader ? 'leader' : alive ? followerRole : null;
       return {
         nodeId,
         instance,
         drained: drained.includes(nodeId),
         kind,
-        role: id === core.self ? role : id === leader ? 'leader' : null,
+        role: id === core.self ? role : peerRole,
         httpUrl,
         matchIndex,
         lagMs,
@@ -104,6 +110,21 @@ export function buildClusterStatus(
       };
     }),
   };
+}
+
+/** A member holds the level back if it supports less than another. As in Raft, one that has not reported counts as 0. */
+function describeFeatureLevel(
+  core: RaftCore,
+  peerStatuses: PeerStatusTracker,
+): Required<ClusterStatus>['featureLevel'] {
+  const current = Math.max(FIRST_RELEASED_ENTRY_VERSION, featureLevelOf(core.configuration));
+  const known = allMemberIds(core.configuration).flatMap((member) => {
+    const { featureLevel } = peerStatuses.get(member);
+    return featureLevel === undefined ? [] : [{ nodeId: extractNodeId(member), level: featureLevel ?? 0 }];
+  });
+  const highest = Math.max(...known.map(({ level }) => level));
+  const behind = highest > current ? known.filter(({ level }) => level < highest) : [];
+  return { current, heldBackBy: [...new Set(behind.map(({ nodeId }) => nodeId))] };
 }
 
 /** The status of a node that has not started yet. */
@@ -218,14 +239,22 @@ export class PeerStatusTracker {
   get(member: MemberId): PeerStatus {
     const { core, httpUrl } = this.#options;
     if (member === core.self) {
-      return { member, httpUrl: httpUrl?.() ?? null, matchIndex: core.durableIndex, lagMs: 0, alive: true };
+      const { durableIndex, featureLevel } = core;
+      return { member, httpUrl: httpUrl?.() ?? null, matchIndex: durableIndex, lagMs: 0, alive: true, featureLevel };
     }
     const url = this.#urls.get(member) ?? null;
     const progress = core.leading?.peers.get(member);
     if (progress !== undefined) {
       const lagMs = Math.round(core.monotonicMs - progress.lastContactAtMs);
       const alive = isRecentlyActive(progress, core.monotonicMs, NODE_LOST_TIMEOUT_MS);
-      return { member, httpUrl: url, matchIndex: progress.matchIndex, lagMs, alive };
+      return {
+        member,
+        httpUrl: url,
+        matchIndex: progress.matchIndex,
+        lagMs,
+        alive,
+        featureLevel: progress.featureLevel,
+      };
     }
     if (member === this.#options.leadership.remoteLeader) return this.#getLeaderStatus(member, url);
     const reported = this.#freshReport?.all.find((one) => one.member === member);
@@ -236,8 +265,10 @@ export class PeerStatusTracker {
     const { core, clock } = this.#options;
     // A follower's Raft core gets the time only occasionally, so read the clock directly.
     const lagMs = core.leaderContact === null ? null : Math.round(clock.monotonicMs() - core.leaderContact.atMs);
-    const matchIndex = this.#freshReport?.all.find((one) => one.member === member)?.matchIndex ?? null;
-    return { member, httpUrl, matchIndex, lagMs, alive: lagMs !== null && lagMs < NODE_LOST_TIMEOUT_MS };
+    const alive = lagMs !== null && lagMs < NODE_LOST_TIMEOUT_MS;
+    const reported = this.#freshReport?.all.find((one) => one.member === member);
+    if (reported === undefined) return { member, httpUrl, matchIndex: null, lagMs, alive };
+    return { ...reported, httpUrl, lagMs, alive, featureLevel: reported.featureLevel ?? null };
   }
 
   /** The current leader's latest report, or null if it has expired. */

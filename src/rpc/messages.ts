@@ -97,6 +97,8 @@ export interface PeerStatus {
   readonly matchIndex: LogIndex | null;
   readonly lagMs: number | null;
   readonly alive: boolean;
+  /** The highest level that the member supports, or null if it has reported none. Older leaders omit it. */
+  readonly featureLevel?: number | null;
 }
 
 /** The limit of requests in flight of one incarnation of a node. */
@@ -390,8 +392,8 @@ function isStateChunkResponse(rpcMessage: object): boolean {
 
 function isPeerStatus(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return false;
-  const { member, httpUrl, matchIndex, lagMs, alive } = value as Fields;
-  const areNumbers = [matchIndex, lagMs].every((number) => number === null || typeof number === 'number');
+  const { member, httpUrl, matchIndex, lagMs, alive, featureLevel = null } = value as Fields;
+  const areNumbers = [matchIndex, lagMs, featureLevel].every((number) => number === null || typeof number === 'number');
   return typeof member === 'string' && (httpUrl === null || isUrl(httpUrl)) && areNumbers && typeof alive === 'boolean';
 }
 

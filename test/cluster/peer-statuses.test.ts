@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PeerStatusTracker } from '../../src/cluster/status.ts';
+import { buildClusterStatus, PeerStatusTracker } from '../../src/cluster/status.ts';
 import type { RaftCore } from '../../src/raft/core.ts';
 import type { MemberId } from '../../src/raft/types.ts';
 import type { LeadershipTracker } from '../../src/replication/leadership.ts';
@@ -29,6 +29,7 @@ test('the RPC parser accepts valid member status messages and rejects malformed 
     { kind: 'seen', members: [{ ...status, httpUrl: 'file:///etc/passwd' }] },
     { kind: 'seen', members: [{ ...status, alive: 'yes' }] },
     { kind: 'seen', members: [{ ...status, lagMs: '1' }] },
+    { kind: 'seen', members: [{ ...status, featureLevel: '15' }] },
   ])
     assert.equal(parseRpcMessage(message), null, JSON.stringify(message));
 });
@@ -71,4 +72,46 @@ test('a leader that advertises no HTTP URL still broadcasts member statuses, and
   assert.equal(peerStatuses.get(other).httpUrl, null, 'a wildcard URL from an older version is ignored');
   peerStatuses.recordUrl(other, 'http://n2:8000');
   assert.equal(peerStatuses.get(other).httpUrl, 'http://n2:8000');
+});
+
+/** The status on n2, which supports level 15, after the leader n1 has reported on itself and on n3. */
+function buildFollowerStatus(featureLevel: number, ofLeader: object, ofThird: object) {
+  const leader = 'n1/a' as MemberId;
+  const members = ['n1', 'n2', 'n3'].map((nodeId) => ({ nodeId, instance: 'a', kind: 'voter' }));
+  const core = {
+    self: 'n2/a',
+    featureLevel: 15,
+    role: { value: 'follower', context: { term: 1, leader } },
+    leading: null,
+    leaderContact: { leader, atMs: 0 },
+    configuration: { members, featureLevel },
+  } as unknown as RaftCore;
+  const leadership = { remoteLeader: leader } as LeadershipTracker;
+  const tracker = new PeerStatusTracker({ core, clock: createSteppedClock(0), leadership, httpUrl: null, send() {} });
+  tracker.handleLeaderReport(leader, [
+    { ...status, member: leader, ...ofLeader },
+    { ...status, member: 'n3/a' as MemberId, ...ofThird },
+  ]);
+  const source = { core, identity: {}, replica: {}, meta: () => ({}) };
+  return buildClusterStatus(source as Parameters<typeof buildClusterStatus>[0], tracker);
+}
+
+test('the status names the members that hold the feature level back', () => {
+  for (const [current, ofLeader, ofThird, heldBackBy] of [
+    [14, 15, 14, ['n3']],
+    [14, 15, null, ['n3']],
+    [13, 14, 13, ['n1', 'n3']],
+    [14, undefined, undefined, ['n1']],
+    [14, 15, 15, []],
+    [15, 15, null, []],
+  ] as const) {
+    const { featureLevel } = buildFollowerStatus(current, { featureLevel: ofLeader }, { featureLevel: ofThird });
+    assert.deepEqual(featureLevel, { current, heldBackBy });
+  }
+});
+
+test('the status has the role of each member that responds to the leader', () => {
+  const listRoles = (alive: boolean) => buildFollowerStatus(15, {}, { alive }).members.map(({ role }) => role);
+  assert.deepEqual(listRoles(true), ['leader', 'follower', 'follower']);
+  assert.deepEqual(listRoles(false), ['leader', 'follower', null]);
 });

@@ -59,7 +59,7 @@ describe('three nodes over NATS', () => {
               (match_index ?? 0) > 0 &&
               lag_ms !== null &&
               alive &&
-              (role === 'leader') === (node_id === leader_id),
+              role === (node_id === leader_id ? 'leader' : 'follower'),
           );
         },
         async () => JSON.stringify(await fetchClusterStatus(node)),

@@ -16,12 +16,21 @@ export function formatClusterStatus(status: ClusterStatus, width?: number): read
     status.ready ? 'ready' : `not ready: ${status.reason || orDash(status.state)}`,
     ...warnings.map((text) => `warning: ${text}`),
     ...problems.map(formatProblem),
+    ...formatFeatureLevel(status),
     ...formatRetention(status),
     '',
     ...formatMembers({ items: status.members ?? [] }, width),
     ...formatLimits(status, width),
     ...formatPausedJobs(status, width),
   ];
+}
+
+function formatFeatureLevel({
+  feature_level,
+  feature_level_held_back_by: behind = [],
+}: ClusterStatus): readonly string[] {
+  if (feature_level === undefined) return [];
+  return [`feature level ${feature_level}${behind.length === 0 ? '' : `, held back by ${behind.join(', ')}`}`];
 }
 
 /** Older nodes do not report their retention settings. */

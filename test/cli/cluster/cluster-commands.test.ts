@@ -157,6 +157,8 @@ test('xcron cluster status and members print human-readable tables', async (t) =
     leader_id: 'n1',
     ready: true,
     scheduling: 'paused',
+    feature_level: 14,
+    feature_level_held_back_by: ['n2', 'n3'],
     members,
     limits: { mail: { concurrency: null, rate: '10/s' } },
   };
@@ -164,6 +166,7 @@ test('xcron cluster status and members print human-readable tables', async (t) =
   const { out } = await runCliInProcess(['cluster', 'status', '--server', node.url]);
   assert.match(out, /^cluster c1, seen by n1: leader in term 3, leader n1/);
   assert.match(out, /scheduling paused/);
+  assert.match(out, /^feature level 14, held back by n2, n3$/m);
   assert.match(out, /n1 +voter +leader +yes +no +7/);
   assert.match(out, /LIMIT +CONCURRENCY +RATE\nmail +- +10\/s/);
   assert.match((await runCliInProcess(['cluster', 'members', '--server', node.url])).out, /n1 +voter/);
