@@ -1,7 +1,7 @@
 import type { Message } from '../raft/messages.ts';
 
 /**
- * Converts a message to the format of the last released xcron version, by removing the fields that this version does
+ * Converts a message to the format of the first released xcron version, by removing the fields that this version does
  * not send.
  */
 export function toReleasedMessage(message: Message): Message {

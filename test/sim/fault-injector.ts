@@ -174,8 +174,10 @@ export class FaultInjector {
         });
         return true;
       case 'other-version':
-        if (host.isReleased === fault.released || !this.#crash(host, fault.forMs, 0)) return false;
+        if (host.isReleased === fault.released && !host.isPreviousRelease) return false;
+        if (!this.#crash(host, fault.forMs, 0)) return false;
         host.isReleased = fault.released;
+        host.isPreviousRelease = false;
         return true;
       case 'outage':
         return this.#outage(host, fault);

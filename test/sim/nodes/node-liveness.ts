@@ -5,6 +5,7 @@ import type { ClientWorkload } from './client-workload.ts';
 import type { NodeHost } from './node-process.ts';
 import type { NodeWorld } from './node-world.ts';
 import type { SimulatedOperator } from './operator.ts';
+import { upgradeHost } from './versions.ts';
 
 /**
  * Liveness check for full nodes: once all faults have ended, every node must serve, every request must get a response,
@@ -48,9 +49,10 @@ export function* checkNodesRecover(
   }
   // A removed node may have rejoined before it was upgraded. The other nodes may by now write entries that the old
   // version cannot read.
-  for (const host of world.hosts.filter(({ isReleased, process }) => isReleased && process?.role === 'learner')) {
+  const older = world.hosts.filter(({ isReleased, isPreviousRelease }) => isReleased || isPreviousRelease);
+  for (const host of older.filter(({ process }) => process?.role === 'learner')) {
     world.stop(host);
-    host.isReleased = false;
+    upgradeHost(host);
     world.start(host);
   }
   yield* waitUntil(world, RECOVERY_MS_MAX, () => whyNotServing(world), 'does not serve');

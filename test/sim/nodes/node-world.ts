@@ -34,7 +34,14 @@ import { type NodeHost, NodeProcess } from './node-process.ts';
 import { type ClusterShape, clusterShapeOf } from './node-shape.ts';
 import { SimulatedTarget } from './simulated-target.ts';
 import { SimulatedWorkers } from './simulated-workers.ts';
-import { assignVersions, createBootstrapEntry, hostFeatureLevel, toHostVersion } from './versions.ts';
+import {
+  assignPreviousRelease,
+  assignVersions,
+  createBootstrapEntry,
+  hostFeatureLevel,
+  toHostVersion,
+  upgradeHost,
+} from './versions.ts';
 import { WaitChecker } from './wait-checker.ts';
 
 /** Options for a simulation of production nodes, which includes the network, a callback target and the checkers. */
@@ -42,6 +49,8 @@ import { WaitChecker } from './wait-checker.ts';
 export interface NodeWorldOptions {
   /** Whether each process starts with its own election timeout. */
   readonly mixedTimeouts?: boolean;
+  /** Whether some voters start on the previous release. */
+  readonly mixedReleases?: boolean;
   readonly seed: number;
   readonly file: TraceFile | null;
 }
@@ -100,7 +109,7 @@ export class NodeWorld implements FaultyWorld {
   readonly #configurations = new Map<MemberId, Configuration[]>();
   readonly #latestIncarnations = new Map<string, number>();
 
-  constructor({ seed, file, mixedTimeouts = false }: NodeWorldOptions) {
+  constructor({ seed, file, mixedTimeouts = false, mixedReleases = false }: NodeWorldOptions) {
     const timeoutsMs = mixedTimeouts ? MIXED_ELECTION_TIMEOUTS_MS : [ELECTION_TIMEOUT_MIN_MS];
     const timeoutRandom = createRandom(seed, 'election timeouts');
     this.#drawElectionTimeoutMs = () => timeoutRandom.pick(timeoutsMs);
@@ -131,6 +140,7 @@ export class NodeWorld implements FaultyWorld {
         new Host(number, this.queue, createSimulatedClock(this.queue), new NodeDisk('i1' as InstanceId)),
     );
     assignVersions(this.hosts.slice(0, voters), seed);
+    if (mixedReleases) assignPreviousRelease(this.hosts.slice(0, voters), seed);
     const entry = createBootstrapEntry(this.hosts, voters);
     for (const host of this.hosts.slice(0, voters)) {
       this.#recordConfigurations(host, [entry]);
@@ -338,7 +348,8 @@ export class NodeWorld implements FaultyWorld {
     this.stop(host);
     host.instance = `i${Number(host.instance.slice(1)) + 1}` as NodeHost['instance'];
     host.disk = new NodeDisk(host.instance);
-    [host.isOutdated, host.isReleased] = [false, false];
+    host.isOutdated = false;
+    upgradeHost(host);
     this.note(host, 'wiped', 0, 0);
   }
 

@@ -6,6 +6,7 @@ import type { CommandId } from '../../../src/tasks/decide/command.ts';
 import type { NodeHost } from './node-process.ts';
 import type { NodeWorld } from './node-world.ts';
 import type { OperationKind, PlannedOperation } from './operations.ts';
+import { upgradeHost } from './versions.ts';
 
 /**
  * Simulates an operator who restarts nodes, transfers leadership, removes and adds members, and pauses all scheduling
@@ -182,7 +183,7 @@ export class SimulatedOperator {
         world.stop(host);
         // A re-added node is upgraded first, because the other nodes may by now write entries that the old version
         // cannot read.
-        host.isReleased = false;
+        upgradeHost(host);
         // The node may already have rejoined on its own, and may even be one of only two voters.
         if (emptied && isOut) world.wipe(host);
         world.start(host);

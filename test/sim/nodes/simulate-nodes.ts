@@ -49,6 +49,8 @@ const CLUSTER_CLOCK_JUMP_SHARE = 0.25;
 
 /** Only these seeds stop single runs, so that the older pinned seeds keep their histories. */
 const stopsRuns = (seed: number): boolean => [5, 6, 8, 9].includes(seed % 10);
+/** Likewise, only these seeds mix the previous release with the current version. */
+const mixesReleases = (seed: number): boolean => [5, 6, 9].includes(seed % 10);
 
 export async function simulateNodes(
   options: SimulationOptions,
@@ -56,7 +58,7 @@ export async function simulateNodes(
 ): Promise<SimulationReport> {
   const { seed, steps: stepsWanted, keepFaults } = options;
   const file = options.traceLine === undefined ? null : createTraceFile(options.traceLine);
-  const world = new NodeWorld({ seed, file, mixedTimeouts });
+  const world = new NodeWorld({ seed, file, mixedTimeouts, mixedReleases: mixesReleases(seed) });
   const untilMs = FAULTS_UNTIL_MS / TIME_SCALE;
   const planned = planNodeFaults(seed, world.shape.nodes);
   const faults = new FaultInjector(world, world.exemptions, planned, keepFaults ?? planned.map((_, number) => number));

@@ -10,10 +10,14 @@ import type { NodeHost } from './node-process.ts';
  * Mixed-version clusters: in some runs, some initial voters start on the released version. Such a node reads and writes
  * only what that version supports, until it is wiped or re-added, which installs the new version. Its cluster may
  * depend on that upgrade.
+ *
+ * "Released" is the first release, which lacks the features of several workloads. Other runs mix in the previous
+ * release, and keep those workloads.
  */
 
 const CHANCE = 0.5;
 const RELEASED_ENTRY_VERSION = 7;
+const PREVIOUS_ENTRY_VERSION = ENTRY_VERSION - 1;
 
 export function assignVersions(voters: readonly NodeHost[], seed: number): void {
   const random = createRandom(seed, 'versions');
@@ -21,8 +25,24 @@ export function assignVersions(voters: readonly NodeHost[], seed: number): void 
   for (const host of voters) host.isReleased = random.chance(CHANCE);
 }
 
-export const hostFeatureLevel = ({ isReleased }: NodeHost): number =>
-  isReleased ? RELEASED_ENTRY_VERSION : ENTRY_VERSION;
+/** Puts at least one voter on the previous release, unless the run already mixes versions. */
+export function assignPreviousRelease(voters: readonly NodeHost[], seed: number): void {
+  if (voters.some(({ isReleased }) => isReleased)) return;
+  const random = createRandom(seed, 'previous release');
+  const chosen = random.pick(voters);
+  for (const host of voters) host.isPreviousRelease = host === chosen || random.chance(CHANCE);
+}
+
+/** Takes effect at the node's next start. */
+export function upgradeHost(host: NodeHost): void {
+  host.isReleased = false;
+  host.isPreviousRelease = false;
+}
+
+export function hostFeatureLevel({ isReleased, isPreviousRelease }: NodeHost): number {
+  if (isReleased) return RELEASED_ENTRY_VERSION;
+  return isPreviousRelease ? PREVIOUS_ENTRY_VERSION : ENTRY_VERSION;
+}
 
 /** The cluster's first entry, with a feature level that all nodes support. */
 export function createBootstrapEntry(hosts: readonly NodeHost[], voters: number): Entry {
