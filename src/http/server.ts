@@ -47,6 +47,8 @@ export interface HttpServerOptions {
   readonly certificate?: Certificate | null;
   /** The host of `http_url`, if that is set. */
   readonly advertisedHost?: string | null;
+  /** Returns why a new certificate must not be loaded, or null. */
+  readonly checkRenewal?: ((leaf: Certificate['leaf']) => string | null) | undefined;
   /** When the certificate that this node's own NATS server uses expires. */
   readonly natsCertificateExpiresAtMs?: (() => number | null) | undefined;
   /** The prefix of every path, such as `/scheduler`, for use behind a proxy that does not strip it. */
@@ -94,6 +96,7 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
       : watchCertificate({
           initial: options.certificate,
           advertisedHost: options.advertisedHost ?? null,
+          checkRenewal: options.checkRenewal,
           clock,
           onRenewed({ context, expiresAtMs }) {
             (app.server as unknown as TlsServer).setSecureContext(context);

@@ -43,6 +43,12 @@ export function checkCertificate(nodeId: string, host: HostStatus | null, nowMs:
   return { state: 'failed', text: `The TLS certificate of node ${nodeId} ${when}` };
 }
 
+export function checkFiles(nodeId: string, host: HostStatus | null): CheckOutcome {
+  if (host === null) return { state: 'unknown' };
+  if (host.refusedFiles === undefined) return { state: 'ok' };
+  return { state: 'failed', text: `Node ${nodeId} refuses its new files: ${host.refusedFiles}` };
+}
+
 export function checkCalendar(qualifiedName: string, stored: string, nowMs: number): CheckOutcome {
   const date = findLastCalendarDate(stored);
   const daysLeft = Date.parse(date) / DAY_MS - Math.floor(nowMs / DAY_MS);

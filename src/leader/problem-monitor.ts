@@ -11,7 +11,14 @@ import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import type { NotificationRecipient } from '../tasks/notifications/notification.ts';
 import { buildProblemNotification } from '../tasks/notifications/problem-notification.ts';
 import type { TaskId } from '../tasks/task.ts';
-import { checkCalendar, checkCertificate, checkContact, checkDisk, reportOtherCluster } from './problem-checks.ts';
+import {
+  checkCalendar,
+  checkCertificate,
+  checkContact,
+  checkDisk,
+  checkFiles,
+  reportOtherCluster,
+} from './problem-checks.ts';
 import type { LeaderService } from './service-runner.ts';
 
 interface ProblemMonitorOptions extends Pick<NodeContext, 'identity' | 'core' | 'meta' | 'replica' | 'clock'> {
@@ -80,11 +87,13 @@ export class ProblemMonitor implements LeaderService {
     const id = memberIdOf(member);
     const host = peerStatuses.hostOf(id);
     const silentMs = peerStatuses.get(id).lagMs ?? 0;
+    const canReportFiles = featureLevelOf(core.configuration) >= FEATURE_LEVELS.refusedFileProblems;
     const wasFull = meta().problems?.items.some((one) => one.kind === 'disk_nearly_full' && one.subject === subject);
     return [
       { kind: 'member_unreachable', subject, ...checkContact(subject, id === core.self || isAlive(id), silentMs) },
       { kind: 'disk_nearly_full', subject, ...checkDisk(subject, host, wasFull === true) },
       { kind: 'certificate_expiring', subject, ...checkCertificate(subject, host, clock.nowMs()) },
+      { kind: 'files_refused', subject, ...checkFiles(subject, canReportFiles ? host : null) },
     ];
   }
 

@@ -115,7 +115,9 @@ async function openResources(
     const hasSpace = await waitForDiskSpace(values.dataDir, log, mayRestart, diskPollIntervalMs);
     if (hasSpace) restart('its full disk had space again');
   };
-  const peering = options.peering && (await enableCredentialReload(options.peering, systemClock, log));
+  const initFiles = options.natsServer?.initFiles;
+  const peering =
+    options.peering && (await enableCredentialReload(options.peering, systemClock, log, initFiles?.findTextInUse));
   let node: SchedulerNode;
   let peerWarnings: readonly string[] = [];
   let bound: BoundAddress | null = null;
@@ -173,7 +175,12 @@ async function openResources(
     onTargetUrl: values.onTargetUrl,
     onProblemUrl: values.onProblemUrl,
     // The server and the backup scheduler are created after the node, but before the port is bound.
-    readHost: () => bound && { disk: sampleDisk(), certificateExpiresAtMs: server.certificateExpiresAtMs() },
+    readHost: () =>
+      bound && {
+        disk: sampleDisk(),
+        certificateExpiresAtMs: server.certificateExpiresAtMs(),
+        refusedFiles: options.natsServer?.warnings()[0],
+      },
     checkBackups: () => (bound === null ? null : (backups?.check() ?? [])),
     peerWarnings: () => [...peerWarnings, ...(options.natsServer?.warnings() ?? [])],
     heartbeatUrl: values.heartbeatUrl,
@@ -211,6 +218,7 @@ async function openResources(
     metricsToken: values.metricsToken,
     certificate,
     advertisedHost: values.httpUrl === null ? null : extractUrlHost(values.httpUrl),
+    checkRenewal: initFiles?.checkApiCertificate,
     natsCertificateExpiresAtMs: options.natsServer?.certificateExpiresAtMs,
     connectionLimits: { keepAliveMs: values.httpKeepAliveTimeout },
     basePath: values.httpBasePath,

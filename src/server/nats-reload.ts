@@ -13,13 +13,17 @@ export async function enableCredentialReload(
   peering: PeeringSettings,
   clock: Clock,
   log: Logger,
+  findTextInUse?: (path: string) => string | null,
 ): Promise<PeeringSettings> {
   // Imported lazily, because a single node does not need the NATS client.
   const { CredentialReloader } = await import('../cluster/nats-connection.ts');
   const reloader = new CredentialReloader({
     initial: peering.access,
     files: peering.files,
-    readFile: readRegularFile,
+    readFile(path) {
+      const text = findTextInUse?.(path) ?? null;
+      return text === null ? readRegularFile(path) : ok(text);
+    },
     onUnusable: (why) => log.warn({ why }, 'a NATS credential or certificate file is unusable: keeping the old value'),
   });
   const secret = createSecretReloader(peering, clock, log);

@@ -18,8 +18,8 @@ const TLS_BLOCK = /\btls["\s:=]+\{[^{}]*\}|\btls\{[^{}]*\}/gi;
 
 /** Reads the files as they are now. One that cannot be read is left for the server to report. */
 export function readNatsServerFiles(config: string, nowMs: number): NatsServerFiles {
-  const text = readText(config).replace(STRING_OR_COMMENT, '$1');
-  const host = URL.parse(`nats://${findValue(text, 'advertise') ?? ''}`)?.hostname.replace(/[[\]]/g, '');
+  const text = stripComments(readText(config));
+  const host = findAdvertisedHost(text);
   const paths = [config];
   const defects = isComplete(text) ? [] : [`${config} is incomplete`];
   // A copy that was cut short before the accounts is a valid configuration.
@@ -59,8 +59,13 @@ export const fingerprintFiles = (paths: readonly string[]): string =>
     })
     .join(' ');
 
+export const stripComments = (text: string): string => text.replace(STRING_OR_COMMENT, '$1');
+
+export const findAdvertisedHost = (text: string): string | undefined =>
+  URL.parse(`nats://${findValue(text, 'advertise') ?? ''}`)?.hostname.replace(/[[\]]/g, '');
+
 /** Older servers ignore a block that is still open at the end of the file. */
-function isComplete(text: string): boolean {
+export function isComplete(text: string): boolean {
   const syntax = text.replace(STRING_OR_COMMENT, '');
   return syntax.split('{').length === syntax.split('}').length;
 }
@@ -70,14 +75,18 @@ function findValue(text: string, key: string): string | undefined {
   return found?.[1] ?? found?.[2] ?? found?.[3];
 }
 
-function readText(path: string): string {
+export function readText(path: string): string {
   const text = readRegularFile(path);
   return text.ok ? text.value : '';
 }
 
-function readCertificates(path: string | undefined): readonly X509Certificate[] {
+const readCertificates = (path: string | undefined): readonly X509Certificate[] =>
+  path === undefined ? [] : parseChain(readText(path));
+
+/** Returns no certificate if one is damaged. */
+export function parseChain(pem: string): readonly X509Certificate[] {
   try {
-    const certificates = path === undefined ? [] : parseCertificates(Buffer.from(readText(path)));
+    const certificates = parseCertificates(Buffer.from(pem));
     // A damaged key throws only when it is read.
     return certificates.filter(({ publicKey }) => publicKey.type === 'public');
   } catch {

@@ -1,4 +1,5 @@
 import type { Logger } from 'pino';
+import type { InitFiles } from './init-files.ts';
 import { fingerprintFiles, type NatsServerFiles, readNatsServerFiles } from './nats-server-files.ts';
 
 /**
@@ -9,20 +10,22 @@ import { fingerprintFiles, type NatsServerFiles, readNatsServerFiles } from './n
 export class NatsServerReloader {
   readonly #config: string;
   readonly #log: Logger;
+  readonly #initFiles: InitFiles | null;
   #inUse: NatsServerFiles;
   #paths: readonly string[];
   /** The fingerprint of the files that the server was last told to read. */
-  #offered: string;
+  #offered: string | null;
   #polled: string | null = null;
   #problem: string | null = null;
 
   /** Create it just before the server starts, so that a change in between causes a reload. */
-  constructor(config: string, log: Logger) {
+  constructor(config: string, log: Logger, initFiles: InitFiles | null, startedFrom: string) {
+    this.#initFiles = initFiles;
     this.#config = config;
     this.#log = log;
     this.#paths = readNatsServerFiles(config, Date.now()).paths;
-    this.#offered = fingerprintFiles(this.#paths);
-    this.#inUse = readNatsServerFiles(config, Date.now());
+    this.#offered = startedFrom === config ? fingerprintFiles(this.#paths) : null;
+    this.#inUse = readNatsServerFiles(startedFrom, Date.now());
   }
 
   get certificateExpiresAtMs(): number | null {
@@ -30,6 +33,7 @@ export class NatsServerReloader {
   }
 
   get warnings(): readonly string[] {
+    if (this.#initFiles?.warning != null) return [this.#initFiles.warning];
     if (this.#problem === null) return [];
     return [`nats-server keeps its previous files: ${this.#problem}. Correct them before the next restart`];
   }
@@ -39,13 +43,15 @@ export class NatsServerReloader {
    * a failure, or to null.
    */
   async poll(reload: () => Promise<string | null>): Promise<void> {
+    this.#pollInitFiles();
     const fingerprint = fingerprintFiles(this.#paths);
     const isStable = fingerprint === this.#polled;
     this.#polled = fingerprint;
     if (!isStable || fingerprint === this.#offered) return;
     const files = readNatsServerFiles(this.#config, Date.now());
     this.#paths = files.paths;
-    if (fingerprintFiles(files.paths) !== fingerprint) return;
+    const texts = this.#initFiles?.readAcceptable();
+    if (texts === null || fingerprintFiles(files.paths) !== fingerprint) return;
     // What the server already runs with may be intended, such as a separate CA for clients.
     const defect = files.defects.find((one) => !this.#inUse.defects.includes(one));
     if (defect !== undefined) return this.#report(defect);
@@ -53,9 +59,18 @@ export class NatsServerReloader {
     const failure = await reload();
     if (failure !== null) return this.#report(failure);
     this.#inUse = files;
+    if (this.#initFiles !== null && texts !== undefined) this.#initFiles.inUse = texts;
     this.#problem = null;
     const expires = files.expiresAtMs === null ? undefined : new Date(files.expiresAtMs).toISOString();
     this.#log.info({ expires }, 'nats-server has reloaded its files');
+  }
+
+  #pollInitFiles(): void {
+    if (this.#initFiles === null) return;
+    const previous = this.#initFiles.warning;
+    this.#initFiles.poll(performance.now());
+    const { warning } = this.#initFiles;
+    if (warning !== null && warning !== previous) this.#log.warn(warning);
   }
 
   #report(why: string): void {

@@ -8,6 +8,8 @@ import { ok, type Result, refused } from '../base/result.ts';
 import { CERTIFICATE_POLL_INTERVAL_MS } from '../http/limits.ts';
 import { shellQuote } from '../text/shell-quote.ts';
 import { escapeControlCharacters } from '../text/untrusted-text.ts';
+import type { InitFiles } from './init-files.ts';
+import { copyNatsServerFiles, type NatsServerCopy } from './nats-server-copy.ts';
 import { findNatsServer, type NatsServerProgram } from './nats-server-program.ts';
 import { NatsServerReloader } from './nats-server-reloader.ts';
 
@@ -29,6 +31,8 @@ const WATCHDOG_SCRIPT = `exec 3<&0
 exec "$@" 3<&-`;
 
 export interface SupervisedNatsServer {
+  /** Null unless the node's files are from `xcron cluster init`. */
+  readonly initFiles: InitFiles | null;
   /** The earliest expiry of the certificates that the server has loaded. Null without TLS. */
   certificateExpiresAtMs(): number | null;
   /** Why the server does not use the files that are on disk. */
@@ -40,14 +44,32 @@ export interface SupervisedNatsServer {
  * Starts this machine's nats-server, restarts it whenever it exits, and makes it reload files that have changed. The
  * server starts before the node, and stops after it. Its warnings and errors go to the node's log.
  */
-export async function superviseNatsServer(config: string, log: Logger): Promise<Result<SupervisedNatsServer, string>> {
+export async function superviseNatsServer(
+  config: string,
+  log: Logger,
+  initFiles: InitFiles | null = null,
+): Promise<Result<SupervisedNatsServer, string>> {
   if (!existsSync(config)) return refused(`nats_server_config = "${escapeControlCharacters(config)}" does not exist`);
   const program = findNatsServer(process.env);
   if (!program.ok) return program;
   const logProblem = createProblemLogger(log);
+  const logCopyError = (error: unknown): void =>
+    log.error({ error: String(error) }, "the temporary copy of nats-server's previous files has failed");
+  const copyFilesInUse = (): NatsServerCopy | null => {
+    try {
+      return initFiles?.hasChanged() ? copyNatsServerFiles(resolve(config), initFiles.inUse) : null;
+    } catch (error) {
+      logCopyError(error);
+      return null;
+    }
+  };
   const start = () => {
-    const reloader = new NatsServerReloader(resolve(config), log);
-    const spawned = spawnServer(program.value, resolve(config), logProblem);
+    const copy = copyFilesInUse();
+    const startedFrom = copy?.config ?? resolve(config);
+    const reloader = new NatsServerReloader(resolve(config), log, initFiles, startedFrom);
+    const spawned = spawnServer(program.value, startedFrom, logProblem);
+    void spawned.started.then((isRunning) => isRunning && copy?.linkToOriginals()).catch(logCopyError);
+    void spawned.exited.then(() => copy?.remove()).catch(logCopyError);
     void reloadUntilExit(spawned, reloader);
     return { ...spawned, reloader };
   };
@@ -78,6 +100,7 @@ export async function superviseNatsServer(config: string, log: Logger): Promise<
   };
   void restartOnExit(RETRY_MIN_MS);
   return ok({
+    initFiles,
     certificateExpiresAtMs: () => server.reloader.certificateExpiresAtMs,
     warnings: () => server.reloader.warnings,
     async stop() {

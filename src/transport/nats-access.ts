@@ -1,5 +1,5 @@
 import { checkServerIdentity, type PeerCertificate } from 'node:tls';
-import { type ConnectionOptions, credsAuthenticator, nkeyAuthenticator, type TlsOptions } from 'nats';
+import { type ConnectionOptions, credsAuthenticator, nkeyAuthenticator, nkeys, type TlsOptions } from 'nats';
 import { OUTSTANDING_PINGS_MAX, PING_INTERVAL_MS } from './limits.ts';
 
 /**
@@ -72,6 +72,15 @@ export function buildConnectionOptions(
 /** The host name of a server URL, whose scheme is optional. */
 export const extractServerHost = (server: string): string =>
   new URL(/^[a-z]+:\/\//.test(server) ? server : `nats://${server}`).hostname.replace(/^\[(.*)\]$/, '$1');
+
+/** Returns null if the seed is invalid. */
+export function derivePublicKey(seed: string): string | null {
+  try {
+    return nkeys.fromSeed(Buffer.from(seed)).getPublicKey();
+  } catch {
+    return null;
+  }
+}
 
 export function credentialOptions(credential: NatsCredential): ConnectionOptions {
   const encoder = new TextEncoder();

@@ -49,6 +49,19 @@ async function startCluster(t: TestContext, featureLevel?: number) {
   return { cluster, hosts, follower, pass, restart, notifications };
 }
 
+for (const [level, expected] of [
+  [15, ['+files_refused', '-files_refused']],
+  [14, []],
+] as const)
+  test(`refused files cause ${expected.length} notifications at feature level ${level}`, async (t) => {
+    const { hosts, follower, pass, notifications } = await startCluster(t, level);
+    hosts.set(follower.nodeId, { ...hostWith(50), refusedFiles: 'cert.pem is not from the CA in use' });
+    await pass(80);
+    hosts.clear();
+    await pass(80);
+    assert.deepEqual(notifications(), expected);
+  });
+
 test("a follower's problems are notified once and resolved once, across failovers and restarts", async (t) => {
   const {
     cluster,

@@ -20,7 +20,8 @@ import {
 import { findOwnNodeUrl } from '../../server/config/own-node-url.ts';
 import type { SettingValues } from '../../server/config/settings.ts';
 import { createDiskFullAlert } from '../../server/disk-full-alert.ts';
-import { type SupervisedNatsServer, superviseNatsServer } from '../../server/nats-server.ts';
+import { InitFiles } from '../../server/init-files.ts';
+import type { SupervisedNatsServer } from '../../server/nats-server.ts';
 import { prettyPrintLogLine } from '../../server/node-log.ts';
 import { DISK_POLL_INTERVAL_MS, diagnoseStorageError, isDiskFullError } from '../../server/storage-failure.ts';
 import { type PackageManifest, readPackageManifest } from '../../server/version.ts';
@@ -119,7 +120,8 @@ async function runWithRestarts(
   const listenError = await probeListenAddress(values.httpHost, values.httpPort);
   if (listenError !== null) return printListenError(listenError);
   if (values.natsServerConfig !== null) {
-    const started = await superviseNatsServer(values.natsServerConfig, log);
+    const { superviseNatsServer } = await import('../../server/nats-server.ts');
+    const started = await superviseNatsServer(values.natsServerConfig, log, await InitFiles.open(values));
     if (!started.ok) {
       terminal.err(`xcron: ${started.error}`);
       return EXIT_CODES.usage;

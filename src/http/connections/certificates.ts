@@ -92,6 +92,8 @@ interface CertificateWatcherOptions {
   readonly initial: Certificate;
   /** The host of `http_url`. A certificate that no longer names it was probably made for another machine. */
   readonly advertisedHost: string | null;
+  /** Returns why a new certificate must not be loaded, or null. */
+  readonly checkRenewal?: ((leaf: X509Certificate) => string | null) | undefined;
   readonly clock: Pick<Clock, 'nowMs' | 'setTimer'>;
   readonly onRenewed: (certificate: Certificate) => void;
   /** Called once for each unusable change to the files. The previous certificate stays in use. */
@@ -108,12 +110,18 @@ interface CertificateWatcher {
 export function watchCertificate({
   initial,
   advertisedHost,
+  checkRenewal,
   clock,
   onRenewed,
   onRejected,
 }: CertificateWatcherOptions): CertificateWatcher {
   const { files } = initial;
-  let current = reloadIfChanged(initial);
+  const readRenewal = (): Result<Certificate, string> => {
+    const read = readCertificate(files);
+    const why = read.ok ? checkRenewal?.(read.value.leaf) : null;
+    return why == null ? read : refused(why);
+  };
+  let current = reloadIfChanged(initial, readRenewal);
   let { fingerprint } = current;
   let hasChanged = false;
   let timer: Timer | null = null;
@@ -131,7 +139,7 @@ export function watchCertificate({
     if (state !== fingerprint) hasChanged = true;
     else if (hasChanged) {
       hasChanged = false;
-      applyReload(readCertificate(files));
+      applyReload(readRenewal());
     }
     fingerprint = state;
     schedulePoll();
@@ -161,9 +169,9 @@ export function watchCertificate({
 }
 
 /** Reloads the certificate if its files have changed. Returns `loaded` if they are unchanged or unusable. */
-function reloadIfChanged(loaded: Certificate): Certificate {
+function reloadIfChanged(loaded: Certificate, readRenewal: () => Result<Certificate, string>): Certificate {
   const state = computeFingerprint(loaded.files);
-  const read = state === loaded.fingerprint || state === NOT_RELOADABLE ? null : readCertificate(loaded.files);
+  const read = state === loaded.fingerprint || state === NOT_RELOADABLE ? null : readRenewal();
   return read?.ok === true ? read.value : loaded;
 }
 

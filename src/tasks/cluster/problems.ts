@@ -8,6 +8,7 @@ export type ProblemKind =
   | 'backup_failing'
   | 'backup_rotation_failing'
   | 'certificate_expiring'
+  | 'files_refused'
   | 'calendar_expiring';
 
 export interface ProblemKey {

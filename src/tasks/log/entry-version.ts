@@ -168,6 +168,8 @@ export const FEATURE_LEVELS = {
   failedSupersededRuns: 15,
   /** A client can cancel one run of a task. */
   stoppedRuns: 15,
+  /** Files that a member refuses to load are a cluster problem. An older leader would report it as resolved. */
+  refusedFileProblems: 15,
   /** Members compare their state hashes at checkpoints, and a difference is a cluster problem. */
   checkpoints: 15,
 } as const;
