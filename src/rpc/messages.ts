@@ -127,6 +127,8 @@ export interface HostStatus {
   readonly disk: { readonly freeBytes: number; readonly totalBytes: number; readonly stateBytes: number } | null;
   /** Null without TLS. */
   readonly certificateExpiresAtMs: number | null;
+  /** Why the node does not load the certificates or NATS settings on its disk. */
+  readonly refusedFiles?: string | undefined;
 }
 
 /** A member's state hash at the index of a checkpoint. Since entry version 15. */
@@ -331,7 +333,8 @@ function hasValidCheckpoint({ checkpoint }: Fields): boolean {
 }
 
 function isHostStatus(host: unknown): boolean {
-  const { disk, certificateExpiresAtMs: atMs } = (host ?? {}) as Partial<HostStatus>;
+  const { disk, certificateExpiresAtMs: atMs, refusedFiles = '' } = (host ?? {}) as Partial<HostStatus>;
+  if (typeof refusedFiles !== 'string') return false;
   // Elastic file systems report sizes above the safe integers.
   const hasDisk = disk === null || [disk?.freeBytes, disk?.totalBytes, disk?.stateBytes].every(Number.isFinite);
   return hasDisk && (atMs === null || (typeof atMs === 'number' && !Number.isNaN(new Date(atMs).getTime())));
