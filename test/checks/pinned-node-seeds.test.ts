@@ -32,6 +32,12 @@ test('node simulation, seed 8: a stopped run gets no further attempt or result',
   assert.ok((counts.stops ?? 0) > 0);
 });
 
+test('node simulation, seed 17: members compare their states at checkpoints without a false alarm', async () => {
+  const { failure, counts } = await simulateNodes({ seed: 17, steps: 12_000 });
+  assert.equal(failure, null, `npm run sim -- --nodes --seed 17 --steps 12000: ${failure?.message}`);
+  assert.ok((counts.checkpoints ?? 0) > 0);
+});
+
 for (const seed of [4, 12])
   test(`node simulation, seed ${seed}: members with different election timeouts keep every guarantee`, async () => {
     const { failure } = await simulateNodes({ seed, steps: 30_000 }, { mixedTimeouts: true });

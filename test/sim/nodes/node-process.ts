@@ -43,6 +43,7 @@ export interface NodeProcessDeps {
   readonly wants: 'learner' | 'worker';
   readonly lookAheadMs: number;
   readonly electionTimeoutMs?: number;
+  readonly checkpointIntervalMs: number;
   readonly queueLimits?: QueueLimits;
   readonly maxInFlight?: number;
   readonly featureLevel: number;
@@ -98,6 +99,7 @@ export class NodeProcess implements HostedProcess {
       wants: world.wants,
       lookAheadMs: world.lookAheadMs,
       electionTimeoutMs: world.electionTimeoutMs,
+      checkpointIntervalMs: world.checkpointIntervalMs,
       queueLimits: world.queueLimits ?? QUEUE_LIMITS,
       maxInFlight: world.maxInFlight ?? FALLBACK_MAX_IN_FLIGHT,
       featureLevel: world.featureLevel,

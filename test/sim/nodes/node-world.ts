@@ -49,6 +49,7 @@ import { WaitChecker } from './wait-checker.ts';
 export interface NodeWorldOptions {
   /** Whether each process starts with its own election timeout. */
   readonly mixedTimeouts?: boolean;
+  readonly writesCheckpoints?: boolean;
   /** Whether some voters start on the previous release. */
   readonly mixedReleases?: boolean;
   readonly seed: number;
@@ -61,6 +62,7 @@ type NetworkMessage =
 
 /** Delay before a process that exited on a failure is restarted. */
 const RESTART_MS = 1_500;
+const CHECKPOINT_INTERVAL_MS = 3_000;
 /** Each node's state hash is compared after this many entries. */
 const COMPARE_INTERVAL_ENTRIES = 12;
 const COMPARE_MS_MAX = 200;
@@ -93,7 +95,16 @@ export class NodeWorld implements FaultyWorld {
    * failure.
    */
   violation: unknown = null;
-  readonly counts = { removed: 0, stopped: 0, elections: 0, batches: 0, compared: 0, failStops: 0, postdatedTasks: 0 };
+  readonly counts = {
+    removed: 0,
+    stopped: 0,
+    elections: 0,
+    batches: 0,
+    compared: 0,
+    checkpoints: 0,
+    failStops: 0,
+    postdatedTasks: 0,
+  };
   /** When each host last received a leader's response to one of its reads. */
   readonly readAnsweredAtMs = new Map<NodeHost, number>();
   /** The error of each node's wall clock. */
@@ -107,13 +118,21 @@ export class NodeWorld implements FaultyWorld {
   readonly #drawElectionTimeoutMs: () => number;
   readonly #file: TraceFile | null;
   readonly #configurations = new Map<MemberId, Configuration[]>();
+  readonly #checkpointIntervalMs: number;
   readonly #latestIncarnations = new Map<string, number>();
 
-  constructor({ seed, file, mixedTimeouts = false, mixedReleases = false }: NodeWorldOptions) {
+  constructor({
+    seed,
+    file,
+    mixedTimeouts = false,
+    writesCheckpoints = false,
+    mixedReleases = false,
+  }: NodeWorldOptions) {
     const timeoutsMs = mixedTimeouts ? MIXED_ELECTION_TIMEOUTS_MS : [ELECTION_TIMEOUT_MIN_MS];
     const timeoutRandom = createRandom(seed, 'election timeouts');
     this.#drawElectionTimeoutMs = () => timeoutRandom.pick(timeoutsMs);
     this.electionTimeoutMaxMs = computeRaftTimings(Math.max(...timeoutsMs)).electionTimeoutMaxMs;
+    this.#checkpointIntervalMs = writesCheckpoints ? CHECKPOINT_INTERVAL_MS : Number.POSITIVE_INFINITY;
     this.#file = file;
     this.trace = createSimulationTrace(file);
     this.shape = clusterShapeOf(seed);
@@ -225,6 +244,7 @@ export class NodeWorld implements FaultyWorld {
     return new NodeProcess(host, {
       ...shape,
       electionTimeoutMs: this.#drawElectionTimeoutMs(),
+      checkpointIntervalMs: this.#checkpointIntervalMs,
       receivers,
       wants: this.wants(host),
       featureLevel: hostFeatureLevel(host),
@@ -272,6 +292,11 @@ export class NodeWorld implements FaultyWorld {
       duplicateProcessDetected: () => {
         host.isOutdated = false;
         this.#scheduleRestart(host, 0);
+      },
+      statesCompared: ({ index, hashes }) => {
+        this.counts.checkpoints += 1;
+        for (const [nodeId, hash] of Object.entries(hashes))
+          this.check(() => this.committed.checkHash(nodeId, index, hash));
       },
       messageDropped: (from, cause) => this.note(host, 'dropped', hashText(cause), 0, () => ({ from, cause })),
       failed: (kind, error) => this.#failed(host, kind, error),
@@ -388,6 +413,10 @@ export class NodeWorld implements FaultyWorld {
 
   #onCommittedEvent(event: TaskEvent, atMs: number, by: string): void {
     if (event.type === 'TaskCreated' && atMs < this.committed.logTimeMs) this.counts.postdatedTasks += 1;
+    if (event.type === 'ProblemsChanged') {
+      const mismatch = event.problems.items.find(({ kind }) => kind === 'state_mismatch');
+      assertRule(mismatch === undefined, 'State Machine Safety', () => `the leader reports: ${mismatch?.text}`);
+    }
     this.dueTimes.apply(event, by, atMs, this.latestMs + this.shape.lookAheadMs, this.committed.logTimeMs);
     if (event.type === 'ClockJumped' && event.toMs < event.fromMs)
       this.deliveries.excuseSentPreclaims(event.fromMs, ({ nodeId, incarnation }) => {

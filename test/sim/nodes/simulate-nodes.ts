@@ -51,6 +51,8 @@ const CLUSTER_CLOCK_JUMP_SHARE = 0.25;
 const stopsRuns = (seed: number): boolean => [5, 6, 8, 9].includes(seed % 10);
 /** Likewise, only these seeds mix the previous release with the current version. */
 const mixesReleases = (seed: number): boolean => [5, 6, 9].includes(seed % 10);
+/** Only these seeds write checkpoints, for the same reason. */
+const writesCheckpoints = (seed: number): boolean => [5, 6, 9, 10, 15, 16, 17, 18, 19].includes(seed % 20);
 
 export async function simulateNodes(
   options: SimulationOptions,
@@ -58,7 +60,13 @@ export async function simulateNodes(
 ): Promise<SimulationReport> {
   const { seed, steps: stepsWanted, keepFaults } = options;
   const file = options.traceLine === undefined ? null : createTraceFile(options.traceLine);
-  const world = new NodeWorld({ seed, file, mixedTimeouts, mixedReleases: mixesReleases(seed) });
+  const world = new NodeWorld({
+    seed,
+    file,
+    mixedTimeouts,
+    writesCheckpoints: writesCheckpoints(seed),
+    mixedReleases: mixesReleases(seed),
+  });
   const untilMs = FAULTS_UNTIL_MS / TIME_SCALE;
   const planned = planNodeFaults(seed, world.shape.nodes);
   const faults = new FaultInjector(world, world.exemptions, planned, keepFaults ?? planned.map((_, number) => number));
