@@ -6,7 +6,6 @@ import type { NodeContext } from '../replication/node-context.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
 import type { CheckpointHash } from '../rpc/messages.ts';
 import type { ProblemCheck } from '../tasks/cluster/problems.ts';
-import type { LogDecision } from '../tasks/log/entry.ts';
 import { FEATURE_LEVELS } from '../tasks/log/entry-version.ts';
 import type { LeaderEvents } from './events.ts';
 import type { LeaderService } from './service-runner.ts';
@@ -23,10 +22,6 @@ interface StateCheckpointerOptions
 const CHECKPOINT_INTERVAL_MS = 120_000;
 /** The part of the interval for which a comparison waits for missing hashes. */
 const REPORT_WAIT_FRACTION = 0.25;
-
-const isCheckpoint = ({ events }: LogDecision): boolean => events[0]?.type === 'CheckpointRequested';
-/** The result of a comparison must not cause the next one. */
-const isActivity = ({ events }: LogDecision): boolean => events[0]?.type !== 'ProblemsChanged';
 
 /**
  * Checks invariant I4 in a running cluster. The leader writes a checkpoint to the log, and each member reports its
@@ -54,11 +49,15 @@ export class StateCheckpointer implements LeaderService {
 
   /** Must be called before the next entry is applied. The flush continues in the background. */
   onApplied({ index, content }: AppliedEntry): void {
-    const { core, clock, projection } = this.#options;
-    if (!content.pairs.some(isCheckpoint)) {
-      if (this.#activeSinceMs === null && content.pairs.some(isActivity)) this.#activeSinceMs = clock.monotonicMs();
-      return;
+    let isCheckpoint = false;
+    for (const { events } of content.pairs) {
+      const type = events[0]?.type;
+      if (type === 'CheckpointRequested') isCheckpoint = true;
+      // The result of a comparison is no activity, so that it does not cause the next one.
+      else if (type !== 'ProblemsChanged') this.#activeSinceMs ??= this.#options.clock.monotonicMs();
     }
+    if (!isCheckpoint) return;
+    const { core, clock, projection } = this.#options;
     this.#latest = { index, atMs: clock.monotonicMs() };
     this.#activeSinceMs = null;
     projection.stateHash().then(
