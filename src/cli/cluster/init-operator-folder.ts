@@ -9,6 +9,7 @@ import { type Machine, quoteArgument } from './init-machines.ts';
 export const NODE_SEED_PREFIX = 'nats-seed-';
 export const API_NAMES_FILE = 'api-names';
 export const HOSTS_FILE = 'hosts';
+const HOST_LINE = /^[ \t]*([^\s=]+)[ \t]*=[ \t]*(\S+)[ \t]*$/gm;
 
 /** What `--from` keeps of an earlier `xcron cluster init`. */
 export interface OperatorFolder {
@@ -62,7 +63,7 @@ export function readOperatorFolder(path: string): OperatorFolder {
 }
 
 function readHosts(path: string): OperatorFolder['hosts'] {
-  const lines = [...(readSmallTextFile(join(path, HOSTS_FILE)) ?? '').matchAll(/^(\S+)=(\S+)$/gm)];
+  const lines = [...(readSmallTextFile(join(path, HOSTS_FILE)) ?? '').matchAll(HOST_LINE)];
   if (lines.length > 0) return lines.map(([, name = '', host = '']) => ({ name, host }));
   const urls = readSmallTextFile(join(path, 'env'))?.match(/tls:\/\/[^\s,'"]+/g) ?? [];
   return urls.filter((url) => URL.canParse(url)).map((url) => ({ name: null, host: extractUrlHost(url) }));

@@ -113,6 +113,9 @@ test('--from warns of each changed host, also with the folder of an older versio
     'Warning: the host of n3 changes from fd00::3 to b.example.',
   ]);
   assert.deepEqual(swapped.match(/n\d\/\*\.pem|nats_url of n\d/g), ['n1/*.pem', 'nats_url of n1']);
+  writeFileSync(join(dir, 'operator/hosts'), 'n1=127.0.0.1\r\nn2=b.example \r\n\tn3 = fd00::3\r\n');
+  const edited = await update('n1=127.0.0.1', 'n2=fd00::3', 'n3=b.example');
+  assert.deepEqual(edited.match(/Warning.*/g), swapped.match(/Warning.*/g));
   rmSync(join(dir, 'operator/hosts'));
   assert.deepEqual((await update('n3=fd00::3', 'n2=c.example', 'n1=127.0.0.1')).match(/Warning.*/g), [
     'Warning: the host of n2 changes from 127.0.0.1 or b.example or fd00::3 to c.example.',
