@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
-import { cpSync, existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -89,4 +89,12 @@ test("the copy for a restart has the files in use, and then follows the node's f
   assert.equal(readFileSync(config, 'utf8'), read('foreign', 'nats-server.conf'));
   remove();
   assert.deepEqual([existsSync(config), existsSync(path('nats-server.conf'))], [false, true]);
+});
+
+test('removing the copy keeps the data directory that it links to', async () => {
+  const { files, path } = await openNode();
+  mkdirSync(path('data'));
+  writeFileSync(path('data/log'), 'entries');
+  copyNatsServerFiles(path('nats-server.conf'), files.inUse).remove();
+  assert.equal(readFileSync(path('data/log'), 'utf8'), 'entries');
 });
