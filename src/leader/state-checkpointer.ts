@@ -135,7 +135,7 @@ export class StateCheckpointer implements LeaderService {
   #logOnce(hashes: readonly (readonly [nodeId: string, hash: string])[]): void {
     if (this.#latest === null || hashes.length < 2) return;
     const { index } = this.#latest;
-    if (this.#lastLogged?.index === index && this.#lastLogged.hashCount === hashes.length) return;
+    if (this.#lastLogged?.index === index && this.#lastLogged.hashCount >= hashes.length) return;
     this.#lastLogged = { index, hashCount: hashes.length };
     const areEqual = new Set(hashes.map(([, hash]) => hash)).size === 1;
     this.#options.events.statesCompared({ index, hashes: Object.fromEntries(hashes), areEqual });
