@@ -8,7 +8,7 @@ import { createRandom } from '../../src/sim/random.ts';
 import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import { by, committedTaskIdOf, leaderOf } from '../harness/cluster-actions.ts';
-import { LOOK_AHEAD_MS, type MemoryCluster, startMemoryCluster } from '../harness/memory-cluster.ts';
+import { type ClusterNode, LOOK_AHEAD_MS, type MemoryCluster, startMemoryCluster } from '../harness/memory-cluster.ts';
 import { draft } from '../tasks/scenario.ts';
 import { countCalls } from './count-calls.ts';
 import { countStatements } from './count-statements.ts';
@@ -167,7 +167,9 @@ async function measureWorkload(
   const clock = createSteppedClock(START_MS);
   const random = createRandom(1, 'counts');
   const names = Array.from({ length: nodes }, (_, at) => `n${at + 1}`);
-  const reproducible = { random: () => random.next(), writesAfterSends: true };
+  // A checkpoint would be the in-memory state's first flush, and charge all earlier changes to one measurement.
+  const settingsOf = () => ({ checkpointIntervalMs: Number.POSITIVE_INFINITY });
+  const reproducible = { random: () => random.next(), writesAfterSends: true, settingsOf };
   const cluster = startMemoryCluster(names, clock, lookAheadMs, ENTRY_VERSION, ENTRY_VERSION, reproducible);
 
   async function passUntil(isDone: () => boolean, turnMs = LOOP_TURN_MS): Promise<void> {
@@ -201,8 +203,11 @@ async function measureWorkload(
     await advanceWhile(Promise.all(Array.from({ length: clients }, client)));
   }
 
+  /** Found once, because the search reads the nodes' statuses, which no request does. */
+  let leader: ClusterNode | undefined;
   async function post(route: ApiRoute, body: object): Promise<void> {
-    const { node } = leaderOf(cluster);
+    leader ??= leaderOf(cluster);
+    const { node } = leader;
     const context = { node, requestContext: by, defaults: { timezone: 'UTC' }, rules: { validateUrl: () => null } };
     const text = JSON.stringify(body);
     const request = { params: {}, query: {}, headers: {}, json: { value: JSON.parse(text), text } };
