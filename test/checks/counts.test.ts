@@ -12,7 +12,7 @@ type CostLimits = Readonly<Record<keyof ClusterCosts, OperationCost>>;
 const SINGLE_NODE_LIMITS: CostLimits = {
   creations: costLimit(0, 0, 1.02, 1.02, 1, 292, 0.22, 730),
   sharedCreations: costLimit(0, 0, 0.02, 0.02, 0.02, 255, 0.16, 189),
-  createTaskRequests: costLimit(0, 0, 1.02, 1.02, 1, 255, 0.22, 861),
+  createTaskRequests: costLimit(0, 0, 1.02, 1.02, 1, 255, 0.22, 824),
   jobs: costLimit(0, 0, 0.02, 0.02, 0.02, 442, 2.16, 329),
   keyedJobs: costLimit(0, 0, 0.04, 0.04, 0.02, 490, 3.16, 428),
   // One fsync: the entry that creates a job also claims it.
@@ -25,7 +25,7 @@ const SINGLE_NODE_LIMITS: CostLimits = {
 const NO_LOOK_AHEAD_LIMITS: CostLimits = {
   creations: costLimit(4.1, 1_500, 2.1, 4.1, 3, 292, 0.22, 2_155),
   sharedCreations: costLimit(0.07, 620, 0.04, 0.07, 0.05, 255, 0.16, 303),
-  createTaskRequests: costLimit(4.1, 1_400, 2.1, 4.1, 3, 255, 0.22, 2_326),
+  createTaskRequests: costLimit(4.1, 1_400, 2.1, 4.1, 3, 255, 0.22, 2_261),
   jobs: costLimit(0.07, 1_050, 0.04, 0.07, 0.05, 442, 2.16, 450),
   keyedJobs: costLimit(0.13, 2_360, 0.07, 0.13, 0.05, 1_005, 4.16, 577),
   startedJobs: costLimit(6.1, 2_900, 2.1, 4.1, 3, 720, 5.16, 3_993),
