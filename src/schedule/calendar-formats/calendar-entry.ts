@@ -1,4 +1,5 @@
 import type { DaySpan } from '../../schedule/types.ts';
+import type { DateOrder } from './written-dates.ts';
 
 /** The texts that describe an event. */
 export interface EventTexts {
@@ -16,6 +17,12 @@ export interface CalendarEntry extends EventTexts {
   readonly days: readonly DaySpan[];
   /** Why the event cannot be read. The upload is rejected unless the event is omitted. */
   readonly problem?: string;
+}
+
+export interface ParsedEntries {
+  readonly entries: readonly CalendarEntry[];
+  /** Null unless the file's dates decided the order of day and month. */
+  readonly order: DateOrder | null;
 }
 
 /** Normalizes text for comparison: case, full-width forms, apostrophes and whitespace. */

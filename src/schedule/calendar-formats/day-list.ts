@@ -1,7 +1,7 @@
 import { ok } from '../../base/result.ts';
 import { formatEpochDay } from '../../schedule/calendar-content.ts';
 import type { DaySpan } from '../../schedule/types.ts';
-import { type CalendarEntry, normalizeLabel } from './calendar-entry.ts';
+import { type CalendarEntry, normalizeLabel, type ParsedEntries } from './calendar-entry.ts';
 import {
   CALENDAR_ENTRIES_MAX,
   type CalendarResult,
@@ -12,16 +12,44 @@ import {
 } from './calendar-error.ts';
 import { applyFlags, describeUnknownFlag, findColumns, findNameCell, toListLine } from './day-columns.ts';
 import { findMarker, isWorkdayLabel, whole } from './event-markers.ts';
+import { findDateOrder, normalizeMarks, rewriteDates } from './written-dates.ts';
 
 /** Parser for plain lists and CSV files with one day or range per line. */
 
 const LABELS_CHARS_MAX = 1_000;
 
-export function parseDayList(text: string): CalendarResult<readonly CalendarEntry[]> {
-  const entries: CalendarEntry[] = [];
-  const problems: string[] = [];
+export function parseDayList(text: string): CalendarResult<ParsedEntries> {
   const lines = text.split('\n');
   if (lines.length > CALENDAR_ENTRIES_MAX) return refuseTooManyEntries('lines');
+  // If every row has a year-first date, dates in other forms are only labels.
+  const plain = parseRows(lines);
+  if (plain.ok) return ok({ entries: plain.value, order: null });
+  const rows = joinQuotedLines(text);
+  const order = findDateOrder(rows);
+  const rewritten = rows.map((row, index) => rewriteDates(row, order, `line ${index + 1}`));
+  const entries = parseRows(
+    rewritten.map((row, index) => (row.ok ? row.value : (rows[index] ?? ''))),
+    rewritten.map((row) => (row.ok ? undefined : row.error.message)),
+  );
+  return entries.ok ? ok({ entries: entries.value, order }) : entries;
+}
+
+/** A comment, or a row whose quoted cells may contain line breaks. */
+const ROW = /(?<=^|\n)(?: *(?:#|\/\/)[^\n]*|(?:(?<=^|[\n,;|\t]) ?"(?:[^"]|"")*"(?= ?(?:[\n,;|\t]|$))|[^\n])*)/g;
+
+/** Puts each row on one line. Empty lines take the place of the joined ones, which preserves line numbers. */
+const joinQuotedLines = (text: string): readonly string[] =>
+  (text.match(ROW) ?? []).flatMap((row) =>
+    row.split('\n').map((_, index, parts) => (index === 0 ? parts.join(' ') : '')),
+  );
+
+/** `dateProblems` has the same indexes as `lines`. */
+function parseRows(
+  lines: readonly string[],
+  dateProblems: readonly (string | undefined)[] = [],
+): CalendarResult<readonly CalendarEntry[]> {
+  const entries: CalendarEntry[] = [];
+  const problems: string[] = [];
   const firstRow = lines.findIndex((line) => hasContent(line) && !isHeading(line));
   if (firstRow < 0) return ok([]);
   const rows = lines.slice(firstRow).filter(hasContent);
@@ -31,7 +59,9 @@ export function parseDayList(text: string): CalendarResult<readonly CalendarEntr
     const location = `line ${index + 1}`;
     const parsed = parseLine(toListLine(line, columns), location, findNameCell(line, columns));
     const entry = parsed.ok && parsed.value !== null ? applyFlags(parsed.value, line, columns, location) : parsed;
-    if (!entry.ok) problems.push(entry.error.message);
+    const dateProblem = dateProblems[index];
+    if (dateProblem !== undefined) problems.push(dateProblem);
+    else if (!entry.ok) problems.push(entry.error.message);
     else if (entry.value !== null) entries.push(entry.value);
     else problems.push(`${location} has no date: write it as 2027-12-24, and begin a comment with #`);
   }
@@ -65,11 +95,7 @@ const PARTIAL_RANGE_END =
 
 /** Parses the day or range in a line, and its labels. The value is null if the line has no date. */
 export function parseLine(rawLine: string, location: string, nameCell?: string): CalendarResult<CalendarEntry | null> {
-  const [line = ''] = rawLine
-    // Word processors turn hyphens into dashes and put invisible marks around dates.
-    .replace(/[\u2010-\u2015\u2212]/g, '-')
-    .replace(/[\u200b-\u200f\u202a-\u202e\u2060-\u2069]/g, '')
-    .split(/\s#/, 1);
+  const [line = ''] = normalizeMarks(rawLine).split(/\s#/, 1);
   const multipleDaysMessage = `${location} has more than one day: write a range as 2027-12-24/2027-12-31 or in columns named start and end, and other days on separate lines`;
   const days: number[] = [];
   let start = 0;

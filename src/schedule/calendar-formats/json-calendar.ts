@@ -4,7 +4,7 @@ import type { DaySpan } from '../../schedule/types.ts';
 import { extractRawJsonItems, findJsonSpan } from '../../text/json-span.ts';
 import { describeJsonError } from '../../text/json-syntax-error.ts';
 import { tryParseJson } from '../../text/try-parse-json.ts';
-import type { CalendarEntry, Marker } from './calendar-entry.ts';
+import type { CalendarEntry, Marker, ParsedEntries } from './calendar-entry.ts';
 import {
   CALENDAR_ENTRIES_MAX,
   type CalendarResult,
@@ -14,9 +14,10 @@ import {
   truncateForMessage,
 } from './calendar-error.ts';
 import { parseLine } from './day-list.ts';
+import { type DateOrder, findDateOrder, rewriteDates } from './written-dates.ts';
 
 /** Parses a list of days, or an object as the API returns it. Only `days` and `workdays` affect scheduling. */
-export function parseJsonCalendar(sent: string): CalendarResult<readonly CalendarEntry[]> {
+export function parseJsonCalendar(sent: string): CalendarResult<ParsedEntries> {
   const value = tryParseJson(sent);
   if (value === undefined) return refuseCalendar(describeJsonError(sent));
   const text = Array.isArray(value) ? `{"days":${sent}}` : sent;
@@ -25,19 +26,30 @@ export function parseJsonCalendar(sent: string): CalendarResult<readonly Calenda
     return refuseCalendar('the JSON has no list of days: send {"days": ["2027-12-24"]}');
   if (typeof workdays === 'string' && /\d{4}/.test(workdays))
     return refuseCalendar('"workdays" is not a list of days: send {"workdays": ["2027-05-08"]}');
-  const off = Array.isArray(days) ? parseDays(text, 'days') : ok([]);
+  const items = [days, workdays].flatMap((list): unknown[] =>
+    Array.isArray(list) ? list.slice(0, CALENDAR_ENTRIES_MAX) : [],
+  );
+  const order = findDateOrder(items.filter((item) => typeof item === 'string'));
+  const off = Array.isArray(days) ? parseDays(text, 'days', order) : ok([]);
   if (!off.ok) return off;
-  const extra = Array.isArray(workdays) ? parseDays(text, 'workdays') : ok([]);
+  const extra = Array.isArray(workdays) ? parseDays(text, 'workdays', order) : ok([]);
   if (!extra.ok) return extra;
   const entries = [...off.value, ...extra.value.map((entry) => ({ ...entry, marker: WORKDAY }))];
-  if (!Array.isArray(events)) return ok(entries);
+  if (!Array.isArray(events)) return ok({ entries, order });
   if (events.length > CALENDAR_ENTRIES_MAX) return refuseTooManyEntries('events');
-  return ok(nameDays(entries, events.flatMap(parseEvent)));
+  return ok({ entries: nameDays(entries, events.flatMap(parseEvent)), order });
 }
 
 const WORKDAY: Marker = { kind: 'workday' };
 
-function parseDays(text: string, field: string): CalendarResult<readonly CalendarEntry[]> {
+function parseDay(day: string, order: DateOrder | null, location: string): CalendarResult<CalendarEntry | null> {
+  const plain = parseLine(day, location);
+  if (plain.ok && plain.value !== null) return plain;
+  const rewritten = rewriteDates(day, order, location);
+  return rewritten.ok ? parseLine(rewritten.value, location) : rewritten;
+}
+
+function parseDays(text: string, field: string, order: DateOrder | null): CalendarResult<readonly CalendarEntry[]> {
   const items = extractRawJsonItems(text, [field]);
   if (items.length > CALENDAR_ENTRIES_MAX) return refuseTooManyEntries(field);
   const entries: CalendarEntry[] = [];
@@ -49,7 +61,7 @@ function parseDays(text: string, field: string): CalendarResult<readonly Calenda
     line += text.slice(at, start).split('\n').length - 1;
     at = start + item.length;
     const day = tryParseJson(item);
-    const entry = typeof day === 'string' ? parseLine(day, `line ${line}`) : ok(null);
+    const entry = typeof day === 'string' ? parseDay(day, order, `line ${line}`) : ok(null);
     if (!entry.ok) problems.push(entry.error.message);
     else if (entry.value !== null) entries.push(entry.value);
     else problems.push(`${truncateForMessage(item)} in line ${line} is not a date: write it as "2027-12-24"`);

@@ -3,7 +3,7 @@ import { DAY_MS } from '../../base/time-units.ts';
 import { CALENDAR_SPANS_MAX, formatEpochDay } from '../../schedule/calendar-content.ts';
 import type { DaySpan } from '../../schedule/types.ts';
 import { decodeText, detectEncoding, normalizeLineEndings } from '../../text/text-encoding.ts';
-import type { CalendarEntry } from './calendar-entry.ts';
+import type { CalendarEntry, ParsedEntries } from './calendar-entry.ts';
 import { type CalendarResult, refuseCalendar } from './calendar-error.ts';
 import { parseDayList } from './day-list.ts';
 import { parseICalendar } from './icalendar.ts';
@@ -59,19 +59,21 @@ function parseText(
   };
   // UTC-12 is the last time zone in which a day ends.
   const today = Math.floor(nowMs / DAY_MS - 0.5);
-  const entries = parseEntries(text, window, today);
-  if (!entries.ok) return entries;
+  const parsed = parseEntries(text, window, today);
+  if (!parsed.ok) return parsed;
+  const { entries, order } = parsed.value;
   const selected = selectEvents(
-    entries.value.map((entry) => (keepsPast ? entry : dropDaysBefore(entry, window.fromDay))),
+    entries.map((entry) => (keepsPast ? entry : dropDaysBefore(entry, window.fromDay))),
     filters,
   );
   if (!selected.ok) return selected;
   const { daysOff, workdays, warnings } = selected.value;
   const lastDay = findLastDay([...daysOff, ...workdays]);
   if (keepsPast ? lastDay === -Infinity : lastDay < today)
-    return refuseCalendar(describeMissingDays(findLastDay(entries.value.flatMap(({ days }) => days)), today, warnings));
+    return refuseCalendar(describeMissingDays(findLastDay(entries.flatMap(({ days }) => days)), today, warnings));
   const count = Math.max(daysOff.length, workdays.length);
-  if (count <= CALENDAR_SPANS_MAX) return selected;
+  const notes = order === null ? [] : [`dates were read with the ${order.first} first, as in ${order.example}`];
+  if (count <= CALENDAR_SPANS_MAX) return ok({ ...selected.value, warnings: [...notes, ...warnings] });
   return refuseCalendar(
     `the calendar has ${count} separate days or ranges, and at most ${CALENDAR_SPANS_MAX} are allowed: remove the days that repeat every week, and choose the weekdays in the schedule`,
   );
@@ -103,7 +105,7 @@ function describeMissingDays(lastDay: number, today: number, warnings: readonly 
   return `all future events are omitted (${cause}): change the include and exclude patterns`;
 }
 
-function parseEntries(text: string, window: DaySpan, today: number): CalendarResult<readonly CalendarEntry[]> {
+function parseEntries(text: string, window: DaySpan, today: number): CalendarResult<ParsedEntries> {
   if (text.trim() === '') return refuseCalendar('the calendar is empty: send at least one day, such as 2027-12-24');
   if (text.includes('\0'))
     return refuseCalendar(
@@ -111,8 +113,10 @@ function parseEntries(text: string, window: DaySpan, today: number): CalendarRes
     );
   if (/^\s*</.test(text))
     return refuseCalendar('this is a web page, not a calendar: download the file that it links to');
-  if (/^BEGIN:V/im.test(text.replace(/\n[ \t]/g, '')))
-    return parseICalendar(text.replace(/^[ \t]+/, ''), window, today);
+  if (/^BEGIN:V/im.test(text.replace(/\n[ \t]/g, ''))) {
+    const events = parseICalendar(text.replace(/^[ \t]+/, ''), window, today);
+    return events.ok ? ok({ entries: events.value, order: null }) : events;
+  }
   // Detect JSON even after a comment or a Markdown code fence. The JSON error message then advises removing them.
   const first = text.split('\n').find((line) => !/^\s*(?:#|\/\/|```|$)/.test(line)) ?? '';
   return /^\s*[[{]/.test(first) ? parseJsonCalendar(text) : parseDayList(text);
