@@ -4,6 +4,7 @@ import { escapeControlCharacters } from '../text/untrusted-text.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from './action.ts';
 import { type ApiClient, type ApiResponse, sendWithRetries } from './client/api-client.ts';
 import type { ReceivedFrom } from './client/received.ts';
+import { resolveTask } from './client/resolve-task.ts';
 import { addTaskServerOptions, type OutputOptions, openClient, printFailure } from './client/server-options.ts';
 import { buildTaskPath } from './client/task-requests.ts';
 import type { ReceivedAttempt, ReceivedRun } from './client/task-responses.ts';
@@ -22,7 +23,7 @@ export function addNotificationCommands(program: Command, run: ActionRunner): vo
       "send a test notification and print the response; the default recipient is the node's --on-failure-url",
     )
     .addOption(new Option('--url <URL>', 'notify this URL, which can reference secrets').conflicts(['task', 'on']))
-    .option('--task <TASK>', 'use the notification settings of this task, given as its id or key:NAME')
+    .option('--task <TASK>', 'use the notification settings of this task, given as its id, key or exact name')
     .addOption(
       new Option('--on <EVENT>', 'which configured URL to use (default: failure)').choices([
         'failure',
@@ -49,7 +50,9 @@ async function sendTestNotification(options: TestOptions, context: CommandContex
   const reader = client && openClient(withoutNamespace, context);
   if (client === null || reader === null) return EXIT_CODES.usage;
   const { url, task, on, format } = options;
-  const body = JSON.stringify({ url, task, on, format });
+  const resolved = task === undefined ? undefined : await resolveTask(client, task, 'change');
+  if (resolved?.ok === false) return printFailure(terminal, resolved.error);
+  const body = JSON.stringify({ url, task: resolved?.value, on, format });
   const created = await client.send({
     route: 'testNotification',
     method: 'POST',

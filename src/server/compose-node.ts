@@ -384,7 +384,10 @@ async function startNatsAdminService(
       available: () => log.info('admin operations are available over NATS'),
       unavailable: (why) => log.warn({ why }, 'admin operations are currently unavailable over NATS'),
       operationFinished: (verb, outcome) =>
-        log.info({ verb, by: 'nats', outcome: outcome.ok ? 'done' : outcome.error.code }, 'an operation was requested'),
+        log.debug(
+          { verb, by: 'nats', outcome: outcome.ok ? 'done' : outcome.error.code },
+          'handled a request over NATS',
+        ),
     },
   });
 }

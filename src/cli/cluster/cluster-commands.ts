@@ -8,6 +8,7 @@ import type { EndRecord } from '../../trace/format.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, createPeerClient } from '../client/api-client.ts';
 import type { ReceivedFrom } from '../client/received.ts';
+import { resolveTask } from '../client/resolve-task.ts';
 import { addServerOptions, openClient, printFailure, type ServerOptions } from '../client/server-options.ts';
 import { printResponse, showResponse } from '../client/show-response.ts';
 import { formatAudit, formatClusterStatus, formatHistory, formatMembers } from './cluster-views.ts';
@@ -83,8 +84,8 @@ export function addClusterCommands(program: Command, run: ActionRunner): void {
     );
   }
   addSubcommand('run-task', 'run a task once now, in addition to its schedule')
-    .argument('<ID>', 'task id, or key:NAME')
-    .action(actionWithInput('run-task', (task_id) => ({ task_id })));
+    .argument('<ID>', 'task id, key or exact name')
+    .action((task: string, options: ClusterOptions) => run((context) => runTask(task, options, context)));
 
   const addNodeSubcommand = (name: string, description: string): Command =>
     addSubcommand(name, description).option('--node <NODE>', 'the node to use (default: the one that you connect to)');
@@ -244,4 +245,12 @@ async function showTrace(options: ClusterOptions, context: CommandContext): Prom
   }
   terminal.out(JSON.stringify({ what: 'end', lines } satisfies EndRecord));
   return EXIT_CODES.done;
+}
+
+async function runTask(task: string, options: ClusterOptions, context: CommandContext): Promise<ExitCode> {
+  // The operation opens its own client, and reports any problem with the options.
+  const client = openClient(options, { ...context, terminal: { ...context.terminal, err() {} } });
+  const resolved = client && (await resolveTask(client, task, 'change'));
+  if (resolved?.ok === false) return printFailure(context.terminal, resolved.error);
+  return runAdminOperation('run-task', { task_id: resolved?.value ?? task }, options, context);
 }

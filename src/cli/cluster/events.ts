@@ -5,6 +5,7 @@ import { createServerSentEventReader, type ServerSentEvent } from '../../text/se
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, type ApiFailure, createPeerClient } from '../client/api-client.ts';
+import { resolveTask } from '../client/resolve-task.ts';
 import {
   addTaskServerOptions,
   openClient,
@@ -50,11 +51,13 @@ async function printEvents(options: EventsOptions, context: CommandContext): Pro
     return printUsageError(terminal, '--after and --oldest both set the start position; pass only one of them');
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
+  const resolved = options.task === undefined ? undefined : await resolveTask(client, options.task, 'read');
+  if (resolved?.ok === false) return printFailure(terminal, resolved.error);
   const stopping = new AbortController();
   void waitForStopOrClosedPipe(terminal).then(() => stopping.abort());
   const failure = await tailEvents({
     servers: new FailoverServerList(client),
-    query: { kind: options.kind, task_id: options.task },
+    query: { kind: options.kind, task_id: resolved?.value },
     after: options.oldest === true ? 'oldest' : (options.after ?? null),
     signal: stopping.signal,
     onEvent({ event, data }) {

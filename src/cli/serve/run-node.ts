@@ -199,7 +199,6 @@ async function runWithRestarts(
     node.tracer.setReason('STOP', isSignal ? `it received ${cause}` : cause.restartReason);
     await stop();
     if (!isSignal) continue;
-    log.info('stopped');
     return code;
   }
 }

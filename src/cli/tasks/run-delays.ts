@@ -24,24 +24,34 @@ export function describeQueued(queued: ReceivedRun['queued']): string {
 }
 
 /** Returns one line for each attempt that was delayed or withheld, and one if the run is queued now. */
-export function describeRunDelays(execution: ReceivedRun): readonly string[] {
+export function describeRunDelays(execution: ReceivedRun, hasWorker: boolean): readonly string[] {
   const { run = '', attempts = [] } = execution;
   const dueAtMs = toMs(execution.trigger === 'schedule' ? execution.scheduled_at : execution.created_at);
+  // A dead letter is not due until it is retried. Only the last manual retry is recorded, so any earlier gap between
+  // attempts may have ended with one too.
+  const retriedAtMs = execution.manual_retry === undefined ? dueAtMs : toMs(execution.manual_retry.at);
   const lines = attempts.flatMap((attempt, index) => {
     const previous = attempts[index - 1] ?? {};
     // NaN if the previous attempt is no longer retained.
-    const fromMs = attempt.number === 1 ? dueAtMs : Math.max(dueAtMs, toMs(previous.ended_at));
-    const facts = describeAttempt(attempt, fromMs, previous);
+    const fromMs = attempt.number === 1 ? dueAtMs : Math.max(dueAtMs, retriedAtMs, toMs(previous.ended_at));
+    const facts = describeAttempt(attempt, fromMs, previous, hasWorker);
     return facts.length === 0 ? [] : [`Run ${run}, attempt ${attempt.number ?? ''}: ${facts.join('; ')}`];
   });
   const queued = describeQueued(execution.queued);
   return queued === '' ? lines : [...lines, `Run ${run} is queued ${queued}`];
 }
 
-function describeAttempt(attempt: ReceivedAttempt, fromMs: number, previous: ReceivedAttempt): readonly string[] {
+function describeAttempt(
+  attempt: ReceivedAttempt,
+  fromMs: number,
+  previous: ReceivedAttempt,
+  hasWorker: boolean,
+): readonly string[] {
   const deferral = describeDeferral(attempt);
   const isWithheld = deferral === null && attempt.result === 'withheld';
-  const sentAt = isWithheld ? attempt.ended_at : attempt.started_at;
+  // After a change of leader, the start of a polled job may be the time of the election, so only its claim is reliable.
+  const startedAt = hasWorker ? attempt.claimed_at : attempt.started_at;
+  const sentAt = isWithheld ? attempt.ended_at : startedAt;
   let unrecordedMs = toMs(sentAt ?? attempt.claimed_at) - fromMs;
   const facts: string[] = [];
   for (const { reason, name = null, duration_ms = Number.NaN } of attempt.waits ?? []) {

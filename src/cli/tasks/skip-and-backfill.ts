@@ -1,6 +1,7 @@
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, sendWithRetries } from '../client/api-client.ts';
+import { resolveTask } from '../client/resolve-task.ts';
 import {
   type OutputOptions,
   openClient,
@@ -19,9 +20,11 @@ export async function skipRun(id: string, options: SkipOptions, context: Command
   const { terminal } = context;
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
+  const resolved = await resolveTask(client, id, 'change');
+  if (!resolved.ok) return printFailure(terminal, resolved.error);
   const { at } = options;
   const body = JSON.stringify({ at });
-  const request = { route: 'skipRun', method: 'POST', path: `${buildTaskPath(id)}/skip`, body } as const;
+  const request = { route: 'skipRun', method: 'POST', path: `${buildTaskPath(resolved.value)}/skip`, body } as const;
   const { response } = await sendWithRetries(client, request, at !== undefined);
   return printResponse(terminal, response, options, ({ skipped_at = '', next_at }) => [
     `the run due at ${skipped_at} is skipped; ${next_at ? `next at ${next_at}` : 'that was its last run'}`,
@@ -46,7 +49,9 @@ export async function backfillTask(id: string, options: BackfillOptions, context
   if (stop === (options.from !== undefined)) return printUsageError(terminal, 'give either --from or --stop');
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
-  const path = `${buildTaskPath(id)}/backfill`;
+  const resolved = await resolveTask(client, id, 'change');
+  if (!resolved.ok) return printFailure(terminal, resolved.error);
+  const path = `${buildTaskPath(resolved.value)}/backfill`;
   if (stop) return stopBackfill(path, client, context);
   let runs = 0;
   let ranAlready = 0;

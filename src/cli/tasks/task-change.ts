@@ -1,6 +1,7 @@
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient, ApiRequest } from '../client/api-client.ts';
+import { resolveTask } from '../client/resolve-task.ts';
 import {
   formatNamespaceFlag,
   type OutputOptions,
@@ -70,7 +71,10 @@ export async function applyTaskAction(
   if (body?.ok === false) return printUsageError(terminal, body.error);
   let exit: ExitCode = EXIT_CODES.done;
   for (const id of ids) {
-    const response = await client.send(buildActionRequest(action, id, body?.value ?? null));
+    const resolved = await resolveTask(client, id, action === 'cancel' ? 'cancel' : 'change');
+    const response = resolved.ok
+      ? await client.send(buildActionRequest(action, resolved.value, body?.value ?? null))
+      : resolved.error;
     if (!response.ok) {
       exit = worseExitCode(exit, printFailure(terminal, response, ids.length > 1 ? escapeControlCharacters(id) : ''));
       if (exit === EXIT_CODES.unavailable) return exit;
@@ -101,7 +105,9 @@ export async function retryOrDiscardRuns(
     return printUsageError(terminal, '--dry-run counts runs: omit the run number');
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
-  const path = buildTaskPath(id);
+  const resolved = await resolveTask(client, id, 'change');
+  if (!resolved.ok) return printFailure(terminal, resolved.error);
+  const path = buildTaskPath(resolved.value);
   if (run === undefined) {
     // Fetch the task first: the filter accepts only ids, and a nonexistent task should be an error rather than "0
     // runs".

@@ -10,13 +10,13 @@ import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { fetchJobTypes, formatJobTypes } from '../client/job-type-table.ts';
 import { fetchHealth, formatHealthCounts, KIND_LABELS, ONE_TIME_TASKS_SHOWN_MAX } from '../client/one-time-work.ts';
+import { isIdOrPrefixedKey, resolveTask } from '../client/resolve-task.ts';
 import { type OutputOptions, openClient, printFailure, printJson, printUsageError } from '../client/server-options.ts';
 import { type Cells, formatCells, orDash, printLines } from '../client/show-response.ts';
 import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
 import { qualifyName, type ReceivedAttempt, type ReceivedRun, type ReceivedTask } from '../client/task-responses.ts';
 import type { Terminal } from '../terminal.ts';
 import { type JobFilterOptions, toJobFilter } from './filter-options.ts';
-import { findTasksByName } from './find-by-name.ts';
 import { describeQueued, describeRunDelays } from './run-delays.ts';
 import {
   describeFailedWorkers,
@@ -145,6 +145,12 @@ function formatTaskName({ namespace, name, key, callback }: ReceivedTask, select
   return qualifyName(truncateText(label, NAME_SHOWN_CHARS_MAX), namespace, selectedNamespace);
 }
 
+/** On a terminal, a schedule in Unix seconds or milliseconds is shown as a date. */
+function formatSchedule({ schedule }: ReceivedTask, isPiped: boolean): string | undefined {
+  if (isPiped || schedule === undefined || !/^(?:\d{10}|\d{13})$/.test(schedule)) return schedule;
+  return new Date(Number(schedule) * (schedule.length === 10 ? 1_000 : 1)).toISOString();
+}
+
 function formatTaskTable(
   tasks: readonly ReceivedTask[],
   selectedNamespace: string | null,
@@ -155,7 +161,7 @@ function formatTaskTable(
     task.id,
     task.state,
     orDash(task.next_at),
-    task.schedule,
+    formatSchedule(task, hasApiValues),
     formatTaskName(task, selectedNamespace),
     orDash(task.health),
     orDash(`${formatRunState(task.last_run ?? {}, hasApiValues)} ${formatLastResponse(task, hasApiValues)}`.trim()),
@@ -170,18 +176,10 @@ export async function showTask(id: string, options: OutputOptions, context: Comm
   if (client === null) return EXIT_CODES.usage;
   const response = await client.send({ route: 'readTask', method: 'GET', path: buildTaskPath(id) });
   if (!response.ok) {
-    const mayBeName = response.code !== null && !response.affectsAllRequests && !/^(?:\d*$|key:)/.test(id);
+    const mayBeName = response.code !== null && !response.affectsAllRequests && !isIdOrPrefixedKey(id);
     if (!mayBeName) return printFailure(terminal, response);
-    const found = await findTasksByName(client, id);
-    if (!found.ok) return printFailure(terminal, found.error);
-    const { tasks, isComplete } = found.value;
-    const [first, second] = tasks;
-    if (isComplete && first?.id !== undefined && second === undefined) return showTask(first.id, options, context);
-    const problem = isComplete ? `${tasks.length || 'no'} tasks have the name` : 'too many tasks match the name';
-    terminal.err(`xcron: ${problem} "${escapeControlCharacters(id)}": give an id, or key:KEY`);
-    if (first !== undefined)
-      for (const line of formatTaskTable(tasks, client.namespace, true, terminal.width)) terminal.err(line);
-    return response.exit;
+    const resolved = await resolveTask(client, id, 'show');
+    return resolved.ok ? showTask(resolved.value, options, context) : printFailure(terminal, resolved.error);
   }
   if (options.json === true) return printJson(terminal, response);
   const task = response.json;
@@ -251,7 +249,7 @@ function formatTaskRows(task: ReceivedTask, outage: string | null, isPiped: bool
     ['state', task.state],
     ['health', formatHealth(task)],
     ...ifSet('queued', task.health_cause?.long_requests && LONG_REQUEST_ADVICE[task.health_cause.long_requests]),
-    ['schedule', task.schedule],
+    ['schedule', formatSchedule(task, isPiped)],
     ['timezone', task.timezone],
     ['next', task.next_at],
     ...ifSet('target', outage),
@@ -276,18 +274,20 @@ export async function showHistory(
   if (options.limit < 1 || options.limit > EXECUTION_PAGE_ITEMS_MAX) {
     return printUsageError(terminal, `--limit is ${options.limit}; allowed: 1 to ${EXECUTION_PAGE_ITEMS_MAX}`);
   }
-  const path = `${buildTaskPath(id)}/executions${toQueryString({ limit: String(options.limit) })}`;
+  const resolved = await resolveTask(client, id, 'read');
+  if (!resolved.ok) return printFailure(terminal, resolved.error);
+  const path = `${buildTaskPath(resolved.value)}/executions${toQueryString({ limit: String(options.limit) })}`;
   const response = await client.send({ route: 'listExecutions', method: 'GET', path });
   if (!response.ok) return printFailure(terminal, response);
   if (options.json === true) return printJson(terminal, response);
   const { items: runs = [], next_cursor } = response.json;
-  const task = await client.send({ route: 'readTask', method: 'GET', path: buildTaskPath(id) });
+  const task = await client.send({ route: 'readTask', method: 'GET', path: buildTaskPath(resolved.value) });
   const isPiped = terminal.width === undefined;
   const hasWorker = task.ok && isWorkerTask(task.json);
   if (runs.length === 0) terminal.err('no runs yet');
   else printLines(terminal, formatHistoryTable(runs, hasWorker, terminal.width));
   const printNote = (line: string): void => terminal.err(escapeControlCharacters(line));
-  runs.flatMap(describeRunDelays).forEach(printNote);
+  runs.flatMap((run) => describeRunDelays(run, hasWorker)).forEach(printNote);
   for (const { run, cancelled_by } of runs) if (cancelled_by) printNote(`Run ${run} was cancelled by ${cancelled_by}`);
   describeSupersededRuns(runs).forEach(printNote);
   if (!isPiped) runs.flatMap(describeFailedWorkers).forEach(printNote);

@@ -1,5 +1,6 @@
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { resolveTask } from '../client/resolve-task.ts';
 import { type OutputOptions, openClient, printFailure, printUsageError } from '../client/server-options.ts';
 import { printResponse } from '../client/show-response.ts';
 import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
@@ -19,8 +20,10 @@ export async function stopRun(
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
   const name = escapeControlCharacters(id);
+  const resolved = await resolveTask(client, id, 'change');
+  if (!resolved.ok) return printFailure(terminal, resolved.error);
   // A key can move to another task between the requests, so the others use the id.
-  const task = await client.send({ route: 'readTask', method: 'GET', path: buildTaskPath(id) });
+  const task = await client.send({ route: 'readTask', method: 'GET', path: buildTaskPath(resolved.value) });
   if (!task.ok) return printFailure(terminal, task);
   const taskId = task.json.id ?? '';
 

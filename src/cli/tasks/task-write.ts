@@ -1,5 +1,6 @@
 import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { resolveTask } from '../client/resolve-task.ts';
 import {
   formatNamespaceFlag,
   type OutputOptions,
@@ -56,10 +57,12 @@ export async function updateTask(id: string, options: UpdateOptions, context: Co
   const request = await buildTaskRequestBody(options, true);
   if (!request.ok) return printUsageError(terminal, request.error);
   if (request.value === '{}') return printUsageError(terminal, 'give at least one change, such as --schedule @daily');
+  const resolved = await resolveTask(client, id, 'change');
+  if (!resolved.ok) return printFailure(terminal, resolved.error);
   const response = await client.send({
     route: 'updateTask',
     method: 'PATCH',
-    path: buildTaskPath(id),
+    path: buildTaskPath(resolved.value),
     body: request.value,
     expectedField: 'id',
   });

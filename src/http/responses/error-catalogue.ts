@@ -123,7 +123,7 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     number: 1020,
     status: 400,
     title: 'The type is not valid',
-    meaning: 'In the createTask API, `type` is the number 1 (periodic) or 2 (once).',
+    meaning: 'In the createTask API, `type` is 1 (periodic) or 2 (once).',
     remedy: 'Send 1 or 2, as a number.',
   },
   schedule_refused: {
@@ -137,9 +137,10 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     number: 1002,
     status: 422,
     title: 'The scheduled time is in the past',
-    meaning: 'The schedule is a single timestamp that is more than 60 seconds in the past.',
+    meaning:
+      'The schedule is a single timestamp that is more than 60 seconds in the past. For a job with a new key, `at` is over seven days old, so that job may have run and been deleted.',
     remedy:
-      'Choose a later time, or set `if_past` to `run` or `skip`. A task that is up to 60 seconds in the past fires immediately.',
+      'Choose a later time, or set `if_past` to `run` or `skip`. A task that is up to 60 seconds in the past fires immediately. To run such a job now, omit `at`.',
   },
   timezone_refused: {
     number: 1001,

@@ -161,8 +161,10 @@ export const TASK_ERRORS: Readonly<Record<TaskErrorCode, ErrorCatalogueEntry>> =
     number: 1007,
     status: 409,
     title: 'Another task has this key',
-    meaning: 'Another scheduled or paused task, which `task_id` names, already has this key. Nothing was changed.',
-    remedy: 'Change that task with `PUT /v1/tasks/key:NAME`, which also creates it if necessary, or use another key.',
+    meaning:
+      'Another scheduled or paused task, which `task_id` names, already has this key. For a job, the key belongs to a schedule and the call is for a one-time job, or the reverse. A finished job cannot be retried once a later task has taken its key. Nothing was changed.',
+    remedy:
+      'Change that task with `PUT /v1/tasks/key:NAME`, which also creates it if necessary, or use another key. For a job, cancel the task of the other kind, or enqueue a new job instead of the retry.',
   },
   schedule_exhausted: {
     number: 1007,

@@ -80,6 +80,7 @@ export function bootstrapOrJoin(options: BootstrapOrJoinOptions): SchedulerNode 
     tracer: new Tracer(directory.identity.nodeId, clock),
     clock,
     failed: (error) => events.failed('storage', error),
+    stopped: (health) => events.healthChanged(health),
     async close() {
       await transport.close();
       await projection.close({ flush: false });

@@ -111,6 +111,7 @@ export async function fetchStateBeforeStart(
     tracer,
     clock,
     failed: (error) => events.failed('storage', error),
+    stopped: (health) => events.healthChanged(health),
     close,
   });
   events.healthChanged(node.health());

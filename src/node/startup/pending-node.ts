@@ -28,6 +28,8 @@ interface PendingNodeOptions {
   readonly tracer: Tracer;
   readonly clock: Clock;
   failed(error: Error): void;
+  /** Called if the node stops before the real node has started. */
+  stopped(health: NodeHealth): void;
   /** Closes the resources if the real node never took them over. */
   close(): Promise<void>;
 }
@@ -126,6 +128,7 @@ export class PendingNode implements SchedulerNode {
     this.#ended ??= { state: 'draining', reason: 'stopping' };
     await this.#options.close();
     if (this.#ended.state === 'draining') this.#ended = { state: 'stopped', reason: 'stopped' };
+    this.#options.stopped(this.health());
   }
 }
 

@@ -58,8 +58,8 @@ const WRONG_METHOD: Advice = {
 const REFUSED_CREDENTIALS: Advice = {
   cause: 'was denied access by the target',
   remedy:
-    'The credentials are probably missing or wrong. Check the token in the task’s URL or authorization header, and whether a firewall blocks the request.',
-  options: "--header 'authorization: Bearer TOKEN'",
+    'The credentials are probably missing or wrong. Check the token in the task’s URL or authorization header, or the secret that holds it, and whether a firewall blocks the request.',
+  options: `--header 'authorization: Bearer \${secret:NAME}'`,
 };
 
 const REDIRECT: Advice = {

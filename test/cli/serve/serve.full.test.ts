@@ -285,7 +285,7 @@ describe('node shutdown', () => {
     node.kill('SIGTERM');
     assert.equal((await node.exited).code, 0);
     await cutOff;
-    assert.match(node.err(), /"msg":"stopped"/);
+    assert.equal(node.err().match(/"msg":"stopped"/g)?.length, 1);
   });
 
   test('the process exits after shutdown even if a thread pool request is blocked', async (t) => {

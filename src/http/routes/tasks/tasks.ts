@@ -666,7 +666,7 @@ const deleteTask = defineRoute({
   id: 'deleteTask',
   method: 'DELETE',
   path: '/v1/tasks/{task_id}',
-  summary: 'Cancel a task: no more callbacks are sent; the task can still be read for at least seven days',
+  summary: 'Cancel a task: no more callbacks are sent; the task can still be read for seven days by default',
   body: emptyBodySchema,
   bodyOptional: true,
   headers: [IF_MATCH_HEADER],

@@ -1,0 +1,90 @@
+import { ok, type Result, refused } from '../../base/result.ts';
+import { PAGE_ITEMS_MAX } from '../../http/limits.ts';
+import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import { EXIT_CODES } from '../action.ts';
+import type { ApiClient, ApiFailure } from './api-client.ts';
+import { buildTaskPath, toQueryString } from './task-requests.ts';
+import { qualifyName, type ReceivedTask } from './task-responses.ts';
+
+/** The node matches any part of a name, so a short name can match millions of jobs. */
+const PAGES_MAX = 10;
+const MATCHES_MAX = 20;
+
+interface NameMatches {
+  readonly tasks: readonly ReceivedTask[];
+  /** False if the search stopped at a limit, so that other tasks may have the name too. */
+  readonly isComplete: boolean;
+}
+
+/**
+ * What a command does with a task.
+ * - `read` accepts any task that the token can list.
+ * - `show` does too, but prefers a unique name to the key of another task, as released versions of `task get` do.
+ * - `change` stays in the selected namespace, and ignores the names of one-time jobs, which all jobs of a type share.
+ * - `cancel` is a change that cannot be undone, so the id is only suggested.
+ */
+type TaskUse = 'read' | 'show' | 'change' | 'cancel';
+
+export const isIdOrPrefixedKey = (text: string): boolean => /^(?:\d*$|key:)/.test(text);
+
+/** Resolves an exact name or a bare key to a task id. An id or `key:KEY` is returned as is, without a request. */
+export async function resolveTask(client: ApiClient, text: string, use: TaskUse): Promise<Result<string, ApiFailure>> {
+  if (isIdOrPrefixedKey(text)) return ok(text);
+  const isChange = use === 'change' || use === 'cancel';
+  const named = await findTasksByName(client, text, isChange);
+  if (!named.ok) return named;
+  const { isComplete } = named.value;
+  const tasks = [...named.value.tasks];
+  if (use !== 'show' || tasks.length !== 1) {
+    const keyed = await client.send({ route: 'readTask', method: 'GET', path: buildTaskPath(`key:${text}`) });
+    if (!keyed.ok && keyed.code !== 'task_not_found') return refused(keyed);
+    if (keyed.ok && !tasks.some(({ id }) => id === keyed.json.id)) tasks.unshift(keyed.json);
+  }
+
+  const refuse = (problem: string) => refused(createFailure(problem, tasks, client.namespace));
+  if (!isComplete) return refuse(`too many tasks match the name "${text}": give an id, or key:KEY`);
+  if (tasks.length > 1) return refuse(`${tasks.length} tasks have the name or key "${text}": give an id, or key:KEY`);
+  const id = tasks[0]?.id;
+  if (id === undefined) {
+    const hint = isChange ? '. A task in another namespace needs --namespace, and a one-time job its id or key' : '';
+    return refuse(`no tasks have the name "${text}" or that key${hint}`);
+  }
+  return use === 'cancel' ? refuse(`cancelling is permanent: give the id ${id} instead of "${text}"`) : ok(id);
+}
+
+function createFailure(
+  problem: string,
+  candidates: readonly ReceivedTask[],
+  selectedNamespace: string | null,
+): ApiFailure {
+  const lines = candidates.map(({ id, state, schedule, namespace, name, key }) => {
+    const label = [name, key && `key:${key}`].filter(Boolean).join('  ');
+    return [id, state, schedule, qualifyName(label, namespace, selectedNamespace)].join('  ');
+  });
+  const message = [problem, ...lines].map(escapeControlCharacters).join('\n');
+  return { ok: false, exit: EXIT_CODES.refused, message, code: null, retryAfterMs: null, affectsAllRequests: false };
+}
+
+/** Finds the tasks that have exactly this name. */
+async function findTasksByName(
+  client: ApiClient,
+  name: string,
+  isChange: boolean,
+): Promise<Result<NameMatches, ApiFailure>> {
+  const tasks: ReceivedTask[] = [];
+  const filter = { name, one_time_jobs: isChange ? 'false' : undefined };
+  // Without a selected namespace, the node lists the tasks of all namespaces.
+  const isInScope = (task: ReceivedTask): boolean => !isChange || client.namespace !== null || !task.namespace;
+  let cursor: string | undefined;
+  for (let pages = 0; pages < PAGES_MAX; pages += 1) {
+    const path = `/v1/tasks${toQueryString({ ...filter, limit: String(PAGE_ITEMS_MAX), cursor })}`;
+    const response = await client.send({ route: 'listTasks', method: 'GET', path, expectedField: 'items' });
+    if (!response.ok) return refused(response);
+    const { items = [], next_cursor = null } = response.json;
+    tasks.push(...items.filter((task) => task.name === name && isInScope(task)));
+    if (tasks.length > MATCHES_MAX) break;
+    if (next_cursor === null) return ok({ tasks, isComplete: true });
+    cursor = next_cursor;
+  }
+  return ok({ tasks: tasks.slice(0, MATCHES_MAX), isComplete: false });
+}
