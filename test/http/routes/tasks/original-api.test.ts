@@ -16,6 +16,21 @@ test('createTask returns the ID of the created task', async () => {
   assert.notEqual(jsonBodyOf(again).uuid, jsonBodyOf(response).uuid);
 });
 
+test('createTask treats a whole number in format and a string in type like their usual forms', async () => {
+  const create = async (type: unknown, format: unknown) => {
+    const { inject, node } = createTestServer();
+    const request = { json: { ...TASK, type, format }, headers: { 'idempotency-key': 'order-1' } };
+    const { code, message } = jsonBodyOf(await inject('POST', '/xcron/createTask', request));
+    await inject('POST', '/xcron/createTask', request);
+    return { code, message, count: node.tasks.size, drafts: node.submitted.map(({ draft }) => draft) };
+  };
+  const { code, count } = await create('2', 1898761600);
+  assert.deepEqual([code, count], [0, 1]);
+  for (const format of [1898761600, 1898761600000, 12, 0, -1])
+    assert.deepEqual(await create('2', format), await create(2, String(format)));
+  assert.deepEqual(await create('1', TASK.format), await create(1, TASK.format));
+});
+
 test('createTask lists the /v1 fields that it ignores, and neither uses nor refuses them', async () => {
   const { inject, node } = createTestServer();
   const create = async (json: object): Promise<unknown> => {
@@ -176,10 +191,15 @@ test('an Idempotency-Key makes createTask safe to retry', async () => {
 const refusals: readonly (readonly [name: string, text: string, number: number, message: RegExp])[] = [
   ['malformed JSON', '{"type":1,', 1000, /ends too early/],
   ['an array body', '[]', 1000, /must be an object/],
-  ['type as text', JSON.stringify({ ...TASK, type: '1' }), 1020, /\/type must be one of 1, 2|must be a number/],
+  [
+    'an unknown type as text',
+    JSON.stringify({ ...TASK, type: '3' }),
+    1020,
+    /\/type must be one of 1, 2|must be a number/,
+  ],
   ['type 3', JSON.stringify({ ...TASK, type: 3 }), 1020, /must be one of 1, 2/],
   ['no type', JSON.stringify({ ...TASK, type: undefined }), 1020, /\/type is required/],
-  ['format as a number', JSON.stringify({ ...TASK, format: 12 }), 1001, /\/format must be a string/],
+  ['format as a fraction', JSON.stringify({ ...TASK, format: 1798761600.5 }), 1001, /\/format must be a string/],
   ['an empty format', JSON.stringify({ ...TASK, format: '' }), 1001, /empty/],
   ['an invalid cron field', JSON.stringify({ ...TASK, format: '* 25 * * *' }), 1001, /"25" is not an hour/],
   ['a cron expression that never fires', JSON.stringify({ ...TASK, format: '0 0 30 2 *' }), 1001, /never|no/],
