@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import random
 import subprocess
 import sys
 import tempfile
@@ -9,7 +10,7 @@ import threading
 import time
 import unittest
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from pathlib import Path
 from queue import SimpleQueue
@@ -36,6 +37,58 @@ class Middleware(AppTestCase):
             enqueue("context")
             until(lambda: len(seen) == 2)
         self.assertEqual(seen, ["default", "default"])
+
+    def test_no_job_of_a_random_mix_sees_the_context_of_another(self) -> None:
+        seeded = random.Random(1)
+        plans = [seeded.sample(["progress", "enqueue", "await", "throw", "snooze"], 2) for _ in range(20)]
+        children = xcron.App("context-children", nodes)
+        child = children.job(name="child")(lambda _: tenant.get())
+        foreign: list[str] = []
+
+        def expect(*allowed: str) -> None:
+            if tenant.get() not in allowed:
+                foreign.append(tenant.get())
+
+        @self.app.middleware
+        def enter(run: xcron.Run) -> Iterator[None]:
+            expect("default")
+            tenant.set(run.id)
+            yield
+
+        async def awaited(number: int) -> None:
+            run, plan = xcron.current_run(), plans[number]
+            while plan:
+                step = plan.pop()
+                if step == "throw":
+                    raise xcron.NonRetryableError("planned")
+                if step == "snooze":
+                    raise xcron.SnoozeError("1s")
+                if step == "progress":
+                    run.progress(100)
+                else:
+                    handle = await child.aenqueue(number)
+                    if step == "await" and (seen := await handle.aresult(60)) != "default":
+                        foreign.append(seen)
+                expect(run.id)
+
+        def plain(number: int) -> None:
+            asyncio.run(awaited(number))
+
+        def on_error(error: BaseException, run: Any) -> None:
+            expect("default", run and run.id)
+            self.errors.append(error)
+
+        jobs: list[xcron.Job[int, Any]] = [self.app.job(plain), self.app.job(awaited)]
+        failures = sum("throw" in plan for plan in plans)
+        self.addCleanup(tenant.reset, tenant.set("starter"))
+        self.start(children)
+        worker = self.app.worker(concurrency=4, on_error=on_error)
+        worker.start()
+        self.addCleanup(worker.stop, 0)
+        for enqueued in [seeded.choice(jobs).enqueue(number) for number in range(len(plans))]:
+            with suppress(xcron.JobFailedError):
+                enqueued.result(60)
+        self.assertEqual((foreign, [str(error) for error in self.errors]), ([], ["planned"] * failures))
 
     def test_middleware_surrounds_the_handler_in_its_thread_or_task(self) -> None:
         events: list[object] = []

@@ -70,7 +70,7 @@ export class RetryAfterError extends Error {
   readonly delayMs: number;
 
   /** `delay` is a number of milliseconds, or a duration such as `10m`. Nodes cap it at a year, or a day over HTTP. */
-  constructor(delay: number | string, message?: string, options?: ErrorOptions) {
+  constructor(delay: number | string, message?: string, options?: { cause?: unknown }) {
     const delayMs = parseDurationMs(delay, 'the retry delay');
     super(message ?? `retry after ${delayMs} ms`, options);
     this.delayMs = delayMs;
@@ -90,7 +90,7 @@ export class SnoozeError extends RetryAfterError {
   override readonly name: string = 'SnoozeError';
 
   /** The default message names the limit, because a longer snooze fails the attempt with this message. */
-  constructor(delay: number | string, message?: string, options?: ErrorOptions) {
+  constructor(delay: number | string, message?: string, options?: { cause?: unknown }) {
     const delayMs = parseDurationMs(delay, 'the snooze');
     super(delayMs, message ?? `snooze for ${delayMs} ms (limit: give_up_after, or else seven days)`, options);
   }

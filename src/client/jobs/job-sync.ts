@@ -1,3 +1,4 @@
+import { runDetached } from '../async-context.ts';
 import { XcronError } from '../errors.ts';
 import { isRetryable, sleep } from '../requests/retry.ts';
 import type { CallOptions, NewTask } from '../types.ts';
@@ -91,7 +92,7 @@ export async function syncAndWork(
     });
   const worker = await startWorker();
   const stopping = new AbortController();
-  void registerLater(context, overQuota, onError, stopping.signal);
+  void runDetached(() => registerLater(context, overQuota, onError, stopping.signal));
   return {
     ready: worker.ready,
     stop(options) {

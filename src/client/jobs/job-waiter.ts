@@ -1,3 +1,4 @@
+import { runUntraced } from '../async-context.ts';
 import { XcronError } from '../errors.ts';
 import { type createRequestSender, isRetryable, sleep } from '../requests/retry.ts';
 import type { EndedJob, JobWaiter } from './job-task-client.ts';
@@ -63,7 +64,7 @@ export function createJobWaiter(
     try {
       const text = JSON.stringify({ jobs: jobs.map(({ id, run }) => ({ id, run })) });
       const request = { method: 'POST', path: `${path}?wait=${waitMs}ms`, text, isIdempotent: true, waitMs } as const;
-      const response = (await call(request, { signal: unused.signal })).json as PollResponse;
+      const response = (await runUntraced(() => call(request, { signal: unused.signal }))).json as PollResponse;
       for (const item of response.items) jobs[item.index]?.resolve(item);
       delayMs = response.retry_after_ms;
     } catch (error) {

@@ -1,3 +1,4 @@
+import { findContextManager } from '../async-context.ts';
 import { byteLength } from '../byte-length.ts';
 import { type Problem, XcronError } from '../errors.ts';
 import type { JobReceipt } from '../jobs/job-task-client.ts';
@@ -163,7 +164,8 @@ function createBatcher<Created>(
   }
 
   return async (creation, sendAlone, shared) => {
-    const context = shared ?? readOpenTelemetryContext();
+    // Only calls in one OpenTelemetry context share a batch.
+    const context = shared ?? findContextManager()?.active();
     // The context of any other tracer is not readable, so each create needs its own request.
     if (
       (!shared && creation.text.length > BATCHABLE_TASK_CHARS_MAX) ||
@@ -187,13 +189,3 @@ async function retryAlone<Created>(first: XcronError, sendAlone: () => Promise<C
     throw last instanceof XcronError && concernsOnlyThisCopy(last) && !concernsOnlyThisCopy(first) ? first : last;
   }
 }
-
-const OPEN_TELEMETRY_API = Symbol.for('opentelemetry.js.api.1');
-
-interface OpenTelemetryGlobal {
-  readonly [OPEN_TELEMETRY_API]?: { readonly context?: { active(): unknown } };
-}
-
-/** Returns the active context, if the program has registered OpenTelemetry. Only calls in one context share a batch. */
-const readOpenTelemetryContext = (): unknown =>
-  (globalThis as OpenTelemetryGlobal)[OPEN_TELEMETRY_API]?.context?.active();

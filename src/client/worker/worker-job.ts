@@ -1,4 +1,5 @@
 import { tryParseJson } from '../../text/try-parse-json.ts';
+import { runDetached } from '../async-context.ts';
 import {
   NonRetryableError,
   PayloadRejectedError,
@@ -65,8 +66,12 @@ export class Cancellation {
   abort(reason: string | WorkerStoppingError): void {
     if (this.#reason !== null) return;
     this.#reason = typeof reason === 'string' ? new DOMException(reason, 'AbortError') : reason;
-    this.onAbort?.(this.#reason.message);
-    this.#controller?.abort(this.#reason);
+    const { message } = this.#reason;
+    // The caller may be another job, whose context the listeners must not see.
+    runDetached(() => {
+      this.onAbort?.(message);
+      this.#controller?.abort(this.#reason);
+    });
   }
 }
 
@@ -141,12 +146,14 @@ const BUSY_DELAY_MS_MAX = 30_000;
 /**
  * Wraps an executor so that it snoozes a run whose earlier attempt it is still executing. The job of a hung handler
  * therefore fails only when it can no longer snooze: at `give_up_after`, or else after seven days.
+ * Every attempt starts in its own async context.
  */
 export function deferRunningRuns(execute: Executor): Executor {
   const startedAtMsByRun = new Map<string, number>();
   return async (job, cancellation) => {
     const id = job.headers['webhook-id'];
-    if (id === undefined) return execute(job, cancellation);
+    const start = () => runDetached(() => execute(job, cancellation));
+    if (id === undefined) return start();
     const startedAtMs = startedAtMsByRun.get(id);
     if (startedAtMs !== undefined) {
       const halfAgeMs = Math.round((performance.now() - startedAtMs) / 2);
@@ -154,7 +161,7 @@ export function deferRunningRuns(execute: Executor): Executor {
       return { status: 503, deferred: true, retryAfterMs, text: 'the handler of an earlier attempt has not returned' };
     }
     startedAtMsByRun.set(id, performance.now());
-    const result = await execute(job, cancellation);
+    const result = await start();
     startedAtMsByRun.delete(id);
     return result;
   };

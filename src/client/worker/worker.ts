@@ -1,3 +1,4 @@
+import { runDetached } from '../async-context.ts';
 import { parseDurationMs, TIMER_MS_MAX } from '../duration.ts';
 import { WorkerStoppingError } from '../errors.ts';
 import { DEFAULT_URL, parseNodeUrls } from '../requests/node-pool.ts';
@@ -67,8 +68,9 @@ class Worker {
     const path = `/v1/${namespacePath}receivers/${encodeURIComponent(name)}`;
     this.#name = name;
     this.#endpoint = { nodes: urls.length === 0 ? [DEFAULT_URL] : urls, path, token };
-    this.#onError = guardHook(options.onError ?? options.onProblem);
-    this.#executor = deferRunningRuns(createExecutor(this.#onError));
+    const onError = guardHook(options.onError ?? options.onProblem);
+    this.#onError = (...report) => runDetached(() => onError(...report));
+    this.#executor = deferRunningRuns(createExecutor(onError));
     this.ready = new Promise((resolve) => {
       this.#markReady = resolve;
     });

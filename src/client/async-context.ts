@@ -1,0 +1,38 @@
+/** Controls which `AsyncLocalStorage` stores a function sees. Without `node:async_hooks`, functions are called as is. */
+import { findBuiltin } from './node-builtins.ts';
+
+/** On Cloudflare, a context belongs to one request. */
+const hooks = globalThis.navigator?.userAgent === 'Cloudflare-Workers' ? null : findBuiltin('node:async_hooks');
+
+/** Returns a function that runs its argument in the context that is current now. */
+function captureContext(): <Result>(run: () => Result) => Result {
+  const resource = hooks && new hooks.AsyncResource('xcron');
+  return (run) => (resource === null ? run() : resource.runInAsyncScope(run));
+}
+
+/** Node has no API for an empty context, so the one in which the client was loaded stands in for it. */
+const runInRoot = captureContext();
+
+/** Runs a function outside its caller's context. It gets a copy, because before Node 24 `enterWith` would change the root. */
+export const runDetached = <Result>(run: () => Result): Result => runInRoot(captureContext)(run);
+
+const OPEN_TELEMETRY_API = Symbol.for('opentelemetry.js.api.1');
+/** The key of `suppressTracing` in @opentelemetry/core (src/trace/suppress-tracing.ts). */
+const SUPPRESS_TRACING = Symbol.for('OpenTelemetry SDK Context Key SUPPRESS_TRACING');
+
+interface ContextManager {
+  active(): { setValue(key: symbol, value: unknown): unknown };
+  with<Result>(context: unknown, run: () => Result): Result;
+}
+
+/** Returns the context manager, if the program has registered OpenTelemetry. */
+export const findContextManager = (): ContextManager | undefined =>
+  (globalThis as { readonly [OPEN_TELEMETRY_API]?: { readonly context?: ContextManager } })[OPEN_TELEMETRY_API]
+    ?.context;
+
+/** Sends a poll, which belongs to no job or request, so that OpenTelemetry creates no span for it. */
+export function runUntraced<Result>(send: () => Result): Result {
+  // Jobs that cannot be detached from their poll would lose their spans too.
+  const manager = hooks && findContextManager();
+  return runDetached(() => (manager ? manager.with(manager.active().setValue(SUPPRESS_TRACING, true), send) : send()));
+}
