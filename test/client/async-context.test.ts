@@ -17,8 +17,15 @@ async function startClient(t: TestContext, options: Parameters<typeof startNode>
 }
 
 test('later jobs do not see the customer of a job that ended with progress(100)', async (t) => {
-  const report = defineJob('report', { run: ({ progress }) => customer.run('ada', () => progress(100)) });
-  const app = (await startClient(t)).app('shop', { report, read });
+  const client = await startClient(t);
+  const report = defineJob('report', {
+    async run({ progress }) {
+      // After a request, no poll is scheduled, so the progress report causes the next one.
+      await client.get({ key: 'any' });
+      customer.run('ada', () => progress(100));
+    },
+  });
+  const app = client.app('shop', { report, read });
   const worker = await app.work();
   await (await app.report.enqueue()).result();
   const seen = await Promise.all(Array.from({ length: 20 }, async () => (await app.read.enqueue()).result()));
