@@ -61,7 +61,8 @@ const QUIET_FAULTS = ['lost-wal', 'damaged-task', 'wrong-clock', 'clock-steps'];
 /** Further seeds, upgrades from older releases, and slow checks of deployments. Every other check is in CI. */
 const RELEASE_CHECKS = [
   ...['properties', 'simulated-nodes', 'simulator', 'kills', 'older-releases'],
-  ...['workers', 'package', 'client-runtimes', 'nats-servers', 'three-machines', 'systemd', 'kubernetes', 'monitoring'],
+  ...['workers', 'package', 'client-runtimes', 'client-integrations', 'nats-servers'],
+  ...['three-machines', 'systemd', 'kubernetes', 'monitoring'],
   ...['runbook', 'recipes', 'containers', 'helm', 'image', 'backups', 'vendure', 'wagtail', 'endpoints'],
 ];
 
@@ -152,6 +153,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     },
     { name: 'deploy', lane: 'waits', command: faults('--scenario', 'deploy', '--rounds', '1'), needs: [FAKETIME] },
     { name: 'client-runtimes', lane: 'waits', command: checkTests('client-runtimes') },
+    { name: 'client-integrations', lane: 'waits', command: checkTests('client-integrations') },
     { name: 'nats-servers', lane: 'waits', command: checkTests('nats-servers') },
     { name: 'receivers', lane: 'waits', command: checkTests('receivers'), needs: [GO] },
     { name: 'python-sdk', lane: 'waits', command: checkTests('python-sdk') },
