@@ -4,6 +4,7 @@ import { summarizeRun } from '../../../src/http/responses/task-json.ts';
 
 test('the API reports a run claimed in advance with the state "attempting", not with the internal state "held"', () => {
   const held = { executionId: '1', state: 'held', scheduledAtMs: 1_000, endedAtMs: null, attempts: [] };
-  assert.equal(summarizeRun(held).state, 'attempting');
-  assert.equal(summarizeRun({ ...held, state: 'waiting' }).state, 'waiting');
+  const definition = { callback: { url: 'http://app.test/' } };
+  assert.equal(summarizeRun(held, definition).state, 'attempting');
+  assert.equal(summarizeRun({ ...held, state: 'waiting' }, definition).state, 'waiting');
 });
