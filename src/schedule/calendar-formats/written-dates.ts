@@ -22,15 +22,17 @@ const FORMS = [
   String.raw`${YEAR}(?<month>0[1-9]|1[0-2])(?<day>[0-3]\d)`,
   // A line that ends with 2027-12-2 may have been truncated.
   String.raw`${YEAR}(?:-(?=\d-|\d\d-\d\D)|\. )(?<month>\d\d?)${MARK}${DAY}`,
-].map((form) => String.raw`(?<![a-z\d])(?:${WEEKDAY}\.?,? )?${form}(?!\d|-\d\d-\d\d(?![-\d]))(?:${TIME})?`);
+].map((form) => String.raw`(?<![a-z\d])(?:${WEEKDAY}\.?,?\p{Zs}{1,3})?${form}(?!\d|-\d\d-\d\d(?![-\d]))(?:${TIME})?`);
 /** Node 22 allows each group name only once in a pattern. */
 const withoutGroupNames = (source: string): string => source.replace(/\(\?<\w+>/g, '(?:');
 const WRITTEN_DATE = new RegExp(withoutGroupNames(FORMS.join('|')), 'giu');
 const FORM_PATTERNS = FORMS.map((form) => new RegExp(form, 'iuy'));
+const NAMED_DAY = String.raw`(?:${WEEKDAY}\.?,? )?(?:${MONTH_NAME}${GAP}${DAY}|${DAY}${GAP}${MONTH_NAME})`;
+const RANGE_MARK = String.raw`\s{0,3}(?:--?|[/&~]|\.\.|to|till?|until|through|thru|and)\s{0,3}`;
 /** The end of a range that has no year, as in `Dec 24, 2027 - Dec 31`. */
 const PARTIAL_RANGE_END = new RegExp(
   withoutGroupNames(
-    String.raw`^ ?(?:--?|/|\.\.|to|until|through) ?(?:${MONTH_NAME}${GAP}${DAY}|${DAY}${GAP}${MONTH_NAME}|\d\d?/\d\d?)\b(?!${GAP}\d{4})`,
+    String.raw`^${RANGE_MARK}(?:${NAMED_DAY}|\d\d?${MARK}\d\d?|${DAY}(?= ?(?:[",;|\t]|$)))\b(?!${GAP}\d{4})`,
   ),
   'iu',
 );

@@ -54,6 +54,10 @@ test('a written date is a label in a file of year-first dates', () => {
   assertDays('2027-12-24,Observed,"Dec 25, 2027"', '2027-12-24');
 });
 
+test('a name that begins with a number is not the end of a range', () => {
+  assertDays('Jul 4, 2027 - 4th of July\n26.12.2027 - 2. Weihnachtstag', '2027-07-04,2027-12-26');
+});
+
 test('a quoted cell can span lines', () => {
   assert.equal(assertDays('date,name\n2027-12-26,"Boxing\nDay"', '2027-12-26').events[0]?.name, 'Boxing Day');
 });
@@ -65,6 +69,14 @@ const REFUSED: readonly (readonly [string, RegExp])[] = [
   ['Last updated Tuesday, January 5, 2027', /has no date/],
   ['24-26 Dec 2027', /has no date/],
   ['Dec 24, 2027 - Dec 31', /ends without a year/],
+  ['24.12.2027 - 31.12. Closed', /ends without a year/],
+  ['24.12.2027 - 31.12.27', /ends without a year/],
+  ['Dec 24, 2027 - Fri, Dec 31', /ends without a year/],
+  ['Dec 24, 2027  -  Dec 31', /ends without a year/],
+  ['Dec 24, 2027 thru Dec 31', /ends without a year/],
+  ['Dec 24, 2027 & Dec 31', /ends without a year/],
+  ['Dec 24, 2027 - 31st', /ends without a year/],
+  ['Last updated Tuesday,  January 5, 2027', /has no date/],
   ['Dec 24, 2027 and Dec 31, 2027', /more than one day/],
   ['Dec 24, 2027 12:00 PM', /time of day/],
   ['2027-01-01,"New\nYear"\n\nFeb 30, 2027', /^Feb 30, 2027 in line 4 does not exist/],
