@@ -383,11 +383,11 @@ async function startNatsAdminService(
     events: {
       available: () => log.info('admin operations are available over NATS'),
       unavailable: (why) => log.warn({ why }, 'admin operations are currently unavailable over NATS'),
-      operationFinished: (verb, outcome) =>
-        log.debug(
-          { verb, by: 'nats', outcome: outcome.ok ? 'done' : outcome.error.code },
-          'handled a request over NATS',
-        ),
+      operationFinished(verb, outcome) {
+        // A request that fails before it reaches the audit log has no other line.
+        if (outcome.ok) log.debug({ verb, by: 'nats', outcome: 'done' }, 'handled a request over NATS');
+        else log.info({ verb, by: 'nats', outcome: outcome.error.code }, 'a request over NATS failed');
+      },
     },
   });
 }
