@@ -384,9 +384,10 @@ async function startNatsAdminService(
       available: () => log.info('admin operations are available over NATS'),
       unavailable: (why) => log.warn({ why }, 'admin operations are currently unavailable over NATS'),
       operationFinished(verb, outcome) {
-        // A request that fails before it reaches the audit log has no other line.
-        if (outcome.ok) log.debug({ verb, by: 'nats', outcome: 'done' }, 'handled a request over NATS');
-        else log.info({ verb, by: 'nats', outcome: outcome.error.code }, 'a request over NATS failed');
+        // Audited operations have their own lines. `run-task` is not audited, and a failure may precede the audit.
+        const level = outcome.ok && verb !== 'run-task' ? 'debug' : 'info';
+        const fields = { verb, by: 'nats', outcome: outcome.ok ? 'done' : outcome.error.code };
+        log[level](fields, 'handled a request over NATS');
       },
     },
   });
