@@ -53,6 +53,7 @@ export function createNodeEventLogger(
 ): NodeEvents {
   const logOnce = createLogOnce();
   let mayRestart = true;
+  let lastLogged: { readonly role: string; readonly term: number } | undefined;
   return {
     healthChanged({ state, ready, reason }) {
       if (ready) log.info('ready');
@@ -60,6 +61,9 @@ export function createNodeEventLogger(
     },
     /** The log gives no reason for a leadership transfer. `xcron cluster history` does. */
     roleChanged(role, term) {
+      // The event also occurs when a follower learns who the leader is.
+      if (lastLogged?.role === role && lastLogged.term === term) return;
+      lastLogged = { role, term };
       log.info({ role, term }, 'role changed');
       if (role !== 'recovering') return;
       log.warn(

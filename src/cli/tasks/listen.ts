@@ -262,7 +262,9 @@ function createCallbackStats() {
     },
     print(terminal: Terminal): void {
       const latest = maxLatenessMs === null ? '' : ` · max lateness ${maxLatenessMs} ms`;
-      terminal.err(`${callbacks} callbacks · ${repeated} duplicates${latest}`);
+      const received = callbacks === 1 ? '1 callback' : `${callbacks} callbacks`;
+      const duplicates = repeated === 1 ? '1 duplicate' : `${repeated} duplicates`;
+      terminal.err(`${received} · ${duplicates}${latest}`);
     },
   };
 }

@@ -83,7 +83,7 @@ describe('xcron serve', () => {
     listener.kill('SIGINT');
     const ended = await listener.exited;
     assert.equal(ended.code, 0);
-    assert.match(ended.err, /1 callbacks · 0 duplicates · max lateness \d+ ms$/);
+    assert.match(ended.err, /1 callback · 0 duplicates · max lateness \d+ ms$/);
   });
 
   test('xcron serve exits with 2 if the port is in use, without opening the data directory', async (t) => {

@@ -32,6 +32,6 @@ describe('xcron listen', () => {
     const [foreignLine] = await listener.waitForOutput('out', /.*not from xcron.*/);
     assert.ok(foreignLine.length < 600);
     listener.kill('SIGTERM');
-    assert.match((await listener.exited).err, /3 callbacks · 1 duplicate/);
+    assert.match((await listener.exited).err, /3 callbacks · 1 duplicate\b/);
   });
 });
