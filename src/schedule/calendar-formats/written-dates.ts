@@ -11,7 +11,7 @@ const DAY = String.raw`(?<day>\d\d?)(?!\d)(?:st|nd|rd|th)?`;
 const YEAR = String.raw`(?<year>(?:19|2\d)\d\d)`;
 const GAP = String.raw`[-/.,\p{Zs}]{0,3}`;
 const MARK = String.raw`[-/.]\p{Zs}?`;
-const TIME = String.raw`[T\s](?:(?:0?0:00(?::00(?:\.0{1,9})?)?|12:00(?::00)?\s?AM)|(?<time>\d\d?:\d\d(?::\d\d)?(?:\s?[AP]M)?))`;
+const TIME = String.raw`[T\s](?:(?:0?0:00(?::00(?:\.0{1,9})?)?|12:00(?::00)?\s?AM)|(?<time>(?:at )?\d\d?(?::\d\d(?::\d\d)?(?:\s?[AP]M)?|\s?[AP]M\b)))`;
 /** Every repetition is bounded, so a search takes linear time. */
 const FORMS = [
   String.raw`(?<first>\d\d?)${MARK}(?<second>\d\d?)${MARK}${YEAR}`,
@@ -36,6 +36,13 @@ const PARTIAL_RANGE_END = new RegExp(
   ),
   'iu',
 );
+/** A line whose first day borrows the month or year of a later one, as in `24, 25, 26 Dec 2027`. */
+const PARTIAL_START = new RegExp(
+  withoutGroupNames(String.raw`^(?:(?:${DAY}, ){1,30}${DAY} ${MONTH_NAME}[^,]*$|${NAMED_DAY}[,;\t] ?"?${NAMED_DAY})`),
+  'iu',
+);
+/** A range that ends as in `24 Dec 2027 - 31st of December`. With the same day, it is a name such as `4th of July`. */
+const SPELLED_RANGE_END = new RegExp(String.raw`^${RANGE_MARK}${DAY} of ${MONTH_NAME}\b(?!${GAP}\d{4})`, 'iu');
 
 /** The order of day and month in a file, and the date that shows it. */
 export interface DateOrder {
@@ -106,8 +113,11 @@ export function rewriteDates(rawLine: string, order: DateOrder | null, location:
     if (!date.ok) return date;
     rewritten += line.slice(end, match.index) + date.value;
     end = match.index + match[0].length;
-    if (PARTIAL_RANGE_END.test(line.slice(end)))
+    const spelledDay = SPELLED_RANGE_END.exec(line.slice(end))?.groups?.day?.padStart(2, '0');
+    if (PARTIAL_RANGE_END.test(line.slice(end)) || (spelledDay !== undefined && !date.value.endsWith(spelledDay)))
       return refuseCalendar(`the range in ${location} ends without a year: write both dates in full`);
   }
+  if (end > 0 && PARTIAL_START.test(line))
+    return refuseCalendar(`the first day in ${location} has no year: write each date in full`);
   return ok(end === 0 ? rawLine : rewritten + line.slice(end));
 }
