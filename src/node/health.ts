@@ -27,7 +27,7 @@ const PUBLIC_REASONS: Readonly<Record<LifecycleState, string | null>> = {
   booting: `starting, or waiting to enter its cluster: ${DETAILS_HINT}`,
   recovering: `waiting for a leader, or catching up: ${DETAILS_HINT}`,
   serving: null,
-  draining: 'stopping: waiting for callbacks in flight',
+  draining: 'stopping: waiting for any callbacks in flight',
   storageFailed: `writing to disk failed, so writes are refused: ${DETAILS_HINT}`,
   halted: `halted: ${DETAILS_HINT}`,
   stopped: 'stopped',
