@@ -42,7 +42,7 @@ class Middleware(AppTestCase):
         seeded = random.Random(1)
         plans = [seeded.sample(["progress", "enqueue", "await", "throw", "snooze"], 2) for _ in range(20)]
         children = xcron.App("context-children", nodes)
-        child = children.job(name="child")(lambda _: tenant.get())
+        child: Any = children.job(name="child")(lambda _: tenant.get())
         foreign: list[str] = []
 
         def expect(*allowed: str) -> None:
