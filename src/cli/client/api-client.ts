@@ -177,7 +177,7 @@ export function createApiClient({ server: given, token, namespace }: ClientOptio
     async send<Id extends RouteId>(request: ApiRequest<Id>, copies = createRequestCopies()) {
       const isIdempotent = isIdempotentRequest(request);
       let failure: ApiFailure | null = null;
-      const response = await nodes.request<ApiResponse>(async (server, signal) => {
+      const response = await nodes.request<ApiResponse>(async (server, { signal }) => {
         const sendCopy = (headers: HttpRequest['headers']) =>
           sendTo(server, { ...request, headers: { ...request.headers, ...headers } }, signal);
         const result = await (request.method === 'GET' ? sendCopy({}) : copies.send(sendCopy));

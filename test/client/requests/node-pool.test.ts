@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
@@ -22,7 +23,7 @@ async function startFrozenNode(t: TestContext) {
   const waitForRequests = async (times: number): Promise<void> => {
     while (requests.length < times) await new Promise<void>((resolve) => waiters.add(resolve));
   };
-  return { url: `http://127.0.0.1:${port}`, requests, waitForRequests };
+  return { url: `http://127.0.0.1:${port}`, server, requests, waitForRequests };
 }
 
 const taskResponse = () => ({ status: 200, body: '{"id":"1"}' });
@@ -55,6 +56,16 @@ test('an unresponsive node delays only the client’s first call, and later call
   assert.equal((await xcron.put('a', { schedule: '@daily', callback: { url: frozen.url } })).task.id, '1');
   await Promise.all(Array.from({ length: 10 }, () => xcron.pause('1')));
   assert.deepEqual(frozen.requests, ['GET /v1/tasks/1']);
+});
+
+test('an enqueue is hedged after the hedge delay, and its losing copy is aborted', async (t) => {
+  const frozen = await startFrozenNode(t);
+  const healthy = await startFakeNode(t, () => ({ status: 200, body: '{"items":[{"id":"7"}]}' }));
+  const closed = once(frozen.server, 'request').then(([, response]) => once(response, 'close'));
+  hedgeOnce(t, frozen.waitForRequests(1));
+  const receipt = await connect({ url: [frozen.url, healthy.url] }).enqueue({ app: 'shop', job: 'mail', data: 1 });
+  assert.deepEqual([receipt.id, healthy.requests[0]?.headers['xcron-request-retry']], ['7', 'true']);
+  await closed;
 });
 
 test('a non-idempotent call probes /livez first and goes to a responsive node', async (t) => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
-import { once } from 'node:events';
+import { getEventListeners, once } from 'node:events';
 import { createServer } from 'node:http';
 import { type AddressInfo, connect as connectTcp, createServer as createTcpServer, type Server } from 'node:net';
 import { type TestContext, test } from 'node:test';
@@ -105,6 +105,16 @@ test('jobs use fetch while it is replaced or traced', async (t) => {
   subscribe('undici:request:create', trace);
   await xcron.enqueue(job).finally(() => unsubscribe('undici:request:create', trace));
   assert.deepEqual(node.requests.map(usedFetch), [true, true, false, true]);
+});
+
+test('a healthy enqueue creates no abort signal, and leaves no listener on the caller’s', async (t) => {
+  const node = await startFakeNode(t, () => accepted);
+  const spare = await startFakeNode(t, () => accepted);
+  const { signal } = new AbortController();
+  const xcron = connect({ url: [node.url, spare.url] });
+  const signals = t.mock.getter(AbortController.prototype, 'signal');
+  assert.deepEqual(await xcron.enqueue(job, { signal }), receipt);
+  assert.deepEqual([signals.mock.callCount(), getEventListeners(signal, 'abort'), spare.requests], [0, [], []]);
 });
 
 test('a redirect is not followed', async (t) => {
