@@ -45,6 +45,9 @@ export const SEARCH_CHARS_MAX = 300;
 export const IDEMPOTENCY_KEY_CHARS_MAX = 255;
 /** Only a digest of a job's `idempotency_key` is stored, so it can be as long as a URL or a path. */
 export const JOB_IDEMPOTENCY_KEY_CHARS_MAX = 1_024;
+/** The size of the cache of validated job settings, and the length of the longest settings in it, as JSON. */
+export const CACHED_JOB_SETTINGS_MAX = 1_000;
+export const CACHED_JOB_SETTINGS_CHARS_MAX = 1_024;
 export const CURSOR_CHARS_MAX = 160;
 
 export const PAGE_ITEMS_DEFAULT = 100;

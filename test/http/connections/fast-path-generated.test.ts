@@ -10,6 +10,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
 import { removeOwn } from '../../../ops/tools/remove-own.mjs';
 import { type Certificate, readCertificate } from '../../../src/http/connections/certificates.ts';
+import { parseFastPathHead, parseSimilarHead } from '../../../src/http/connections/fast-path.ts';
 import type { Random } from '../../../src/sim/random.ts';
 import { createSelfSigned } from '../../delivery/http/self-signed.ts';
 import { randomizedTest } from '../../support/randomized.ts';
@@ -198,6 +199,58 @@ for (const [name, token, hasTls] of [
     assert.deepEqual(fast.node.submitted, full.node.submitted);
     assert.ok(JSON.stringify(fast.node.submitted).includes(TRACE_ID));
   });
+
+/** Returns a formatter for the requests of one client, which has its own order of headers. */
+function generateClient(random: Random, token: string): (count: number) => string {
+  const ranks = Array.from({ length: 6 }, () => random.next());
+  const idPrefix = random.pick(['xcron-request-id: ', 'Xcron-Request-Id:']);
+  return (count) => {
+    const body = JSON.stringify({ jobs: [{ app: 'mail', job: 'send', data: 'x'.repeat((count * 37) % 100) }] });
+    const lines: string[] = [];
+    [
+      'Host: localhost',
+      'Content-Type: application/json',
+      `Authorization: Bearer ${token}`,
+      `Content-Length: ${body.length}`,
+      `${idPrefix}id-${count}`,
+      `traceparent: 00-${TRACE_ID}-${String(count + 1).padStart(16, '0')}-01`,
+    ].forEach((line, at) => void lines.splice(Math.floor(ranks[at] * (at + 1)), 0, line));
+    return ['POST /v1/jobs HTTP/1.1', ...lines, '', body].join('\r\n');
+  };
+}
+
+randomizedTest('a similar head is read like a new one, and no other change passes as similar', () => {
+  const random = createTestRandom('similar heads');
+  const insertions = ['', '0', '99999999', ' ', '\r', '\n', '\r\n', 'é', '\r\nExpect: nothing', 'a'.repeat(20_000)];
+  for (let count = 1; count < 20 * REQUEST_COUNT; count++) {
+    const format = generateClient(random, 'secret');
+    const previous = parseFastPathHead(Buffer.from(format(0)));
+    assert.ok(previous !== null);
+    const text = format(count);
+    assert.deepEqual(parseSimilarHead(Buffer.from(text), previous), parseFastPathHead(Buffer.from(text)), text);
+    const at = random.below(text.length);
+    const changed = Buffer.from(text.slice(0, at) + random.pick(insertions) + text.slice(at + random.below(2)));
+    const similar = parseSimilarHead(changed, previous);
+    if (similar !== null) assert.deepEqual(similar, parseFastPathHead(changed), String(changed));
+  }
+});
+
+randomizedTest('a client with request ids is authenticated once, until its token is revoked', async (t) => {
+  const { node, inject, open } = await startServer(t, null);
+  const { json } = await inject('POST', '/v1/tokens', { json: { name: 'app', role: 'editor' } });
+  const format = generateClient(createTestRandom('revoked'), json.token);
+  const check = t.mock.method(node.tokens, 'check');
+  const socket = open();
+  for (let count = 0; count < 12; count++) {
+    const text = format(count);
+    const parts = count % 2 === 0 ? [text] : [text.slice(0, -5), text.slice(-5)];
+    assert.match(await exchange(socket, parts), /^HTTP\/1.1 200/);
+    assert.ok(node.submitted[count].request.id.startsWith(`request/id-${count}/`));
+  }
+  assert.equal(check.mock.callCount(), 1);
+  assert.equal((await inject('DELETE', '/v1/tokens/app')).status, 200);
+  assert.match(await exchange(socket, [format(12)]), /^HTTP\/1.1 401/);
+});
 
 test("a request from Node's fetch stays on the fast path", async (t) => {
   const { port } = await startServer(t, null);

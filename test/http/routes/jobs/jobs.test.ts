@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { ok } from '../../../../src/base/result.ts';
 import { PAYLOAD_BYTES_MAX } from '../../../../src/http/limits.ts';
+import { createJobParser } from '../../../../src/http/requests/job-request.ts';
 import { startPolledCluster } from '../../../service/polled-cluster.ts';
+import { createTestServer } from '../../test-server.ts';
 
 async function start(t: TestContext) {
   const served = await startPolledCluster(t, ['n1']);
@@ -14,6 +17,42 @@ async function start(t: TestContext) {
   const read = async (id: string) => (await served.request('GET', `/v1/tasks/${id}`)).json;
   return { ...served, post, read };
 }
+
+test('a later request skips the validation of the same settings, unless their validity can differ', (t) => {
+  for (const [settings, validations] of [
+    [{}, 1],
+    [{ key: 'a', delay: '1m', options: { retry: { attempts: 2 } } }, 1],
+    [{ url: 'https://example.com/' }, 2],
+    [{ options: { signature: 'key' } }, 2],
+    [{ options: { on_failure: { url: 'https://example.com/' } } }, 2],
+    [{ options: { on_success: { url: 'https://example.com/' } } }, 2],
+    [{ options: { timeout: null } }, 2],
+    [{ options: { tags: ['x'.repeat(2_000)] } }, 2],
+  ] as const) {
+    const parseTask = t.mock.fn(() => ok({ draft: {} }));
+    const cache = new Map();
+    for (const data of [1, 2]) {
+      const value = { app: 'mail', job: 'send', data, ...settings };
+      createJobParser(parseTask, { cache })({ value, text: JSON.stringify(value) });
+    }
+    assert.equal(parseTask.mock.callCount(), validations, JSON.stringify(settings));
+  }
+});
+
+test('a job takes no namespace, trace, key, group or payload from an earlier request', async () => {
+  const shared = createTestServer();
+  const traced = { traceparent: `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01` };
+  for (const [path, headers, name] of [
+    ['/v1/namespaces/acme/jobs', traced, 'a'],
+    ['/v1/jobs', {}, 'b'],
+    ['/v1/namespaces/other/jobs', traced, 'c'],
+  ] as const) {
+    const fresh = createTestServer();
+    const json = { jobs: [{ app: 'mail', job: 'send', data: name, key: name, group: name }] };
+    for (const server of [shared, fresh]) await server.inject('POST', path, { json, headers });
+    assert.deepEqual(shared.node.submitted.at(-1).draft, fresh.node.submitted[0].draft);
+  }
+});
 
 test('jobs that share their settings keep their own payloads and keys, and are each validated', async (t) => {
   const { post, read } = await start(t);
