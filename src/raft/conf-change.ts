@@ -120,6 +120,8 @@ export function onConfigurationCommitted(ctx: StepEffects): void {
     finishChange(ctx, leading.change.changeId, { kind: 'done' });
     leading.change = null;
   }
+  // A voter has not been removed, so its commits skip the search of the member lists.
+  if (isVoter(core.voters, core.self)) return;
   // A member that replays the log from the start also sees configurations from before it joined, which do not remove
   // it.
   const isMember = (configuration: Configuration): boolean => allMemberIds(configuration).includes(core.self);

@@ -191,3 +191,18 @@ randomizedTest('I8: for any event sequence, the term never decreases and the vot
     }),
   );
 });
+
+test('a proposal or read reuses only the transition of the same event from the identical snapshot', () => {
+  const leaders = [snapshotIn('leader', 3), snapshotIn('leader', 4)];
+  for (const [type, action] of [
+    ['PROPOSED', 'acceptProposals'],
+    ['READ_ASKED', 'acceptReads'],
+  ] as const)
+    for (const leader of leaders) {
+      const first = transitionRole(leader, { type });
+      assert.deepEqual(first.actions, [{ type: action, params: { term: leader.context.term } }]);
+      assert.equal(transitionRole(first.snapshot, { type }), first);
+      const deposed = applyEvents(first.snapshot, { type: 'QUORUM_LOST' });
+      assert.deepEqual(transitionRole(deposed, { type }).actions, []);
+    }
+});

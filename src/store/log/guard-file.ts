@@ -79,15 +79,15 @@ export function openGuardFile(path: string, record: GuardRecord): GuardFile {
   // Writes never go to the most recently fsynced slot, so one slot is always intact, even after a power failure.
   let syncedSlot: 0 | 1 = before.kind === 'read' ? before.slot : 1;
   let dirty = false;
+  const slot = Buffer.alloc(SLOT_BYTES, '\n');
 
   const write = (next: GuardRecord): void => {
     sequence += 1;
     const text = toChecksummedJson({ sequence, ...next });
-    const slot = Buffer.alloc(SLOT_BYTES, ' ');
     if (Buffer.byteLength(text) >= SLOT_BYTES)
       throw new RangeError(`the guard record exceeds ${SLOT_BYTES} bytes: ${text}`);
-    slot.write(text);
-    slot.write('\n', SLOT_BYTES - 1);
+    const textBytes = slot.write(text);
+    slot.fill(' ', textBytes, SLOT_BYTES - 1);
     const start = (1 - syncedSlot) * SLOT_STRIDE_BYTES;
     if (writeSync(handle, slot, 0, SLOT_BYTES, start) !== SLOT_BYTES) throw new Error('short write to the guard file');
     dirty = true;

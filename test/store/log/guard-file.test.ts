@@ -45,6 +45,14 @@ describe('the guard file', () => {
     again.close();
   });
 
+  test('a shorter record leaves nothing of the previous one in its slot', () => {
+    const guard = openGuardFile(path, record(1_000));
+    const shorter = { ...record(1), votedFor: null };
+    guard.write(shorter);
+    guard.close();
+    assert.deepEqual(read(), shorter);
+  });
+
   randomizedTest('the last fsynced guard record survives any corruption of unsynced writes', () => {
     fc.assert(
       fc.property(
