@@ -64,13 +64,13 @@ function startPoller(t: TestContext, concurrency: number, leaseMs = 30_000) {
     const jobs = leases.map((lease) => ({ lease, lease_ms: node.leaseMs, path: lease, headers: {} }));
     if (jobs.length > 0) respond(poll, { jobs, watched_by: node.nameWatcher() });
   }
-  async function advance(ms: number): Promise<void> {
+  async function advance(ms: number, stepMs = STEP_MS): Promise<void> {
     for (const untilMs = nowMs + ms; nowMs < untilMs; ) {
       for (const poll of open.keys()) handOut(poll);
       await nextTurn();
       await nextTurn();
-      nowMs += STEP_MS;
-      t.mock.timers.tick(STEP_MS);
+      nowMs += stepMs;
+      t.mock.timers.tick(stepMs);
     }
   }
   const countListed = (): number => [...open.keys()].flatMap(({ running = [] }) => running).length;
@@ -82,7 +82,8 @@ function startPoller(t: TestContext, concurrency: number, leaseMs = 30_000) {
     handlers.get(`job-${job}`)?.();
     handlers.delete(`job-${job}`);
   }
-  return { node, started, advance, respond, countListed, report, finish };
+  const listOffers = (): number[] => [...open.keys()].map(({ take }) => take).filter((take) => take > 0);
+  return { node, started, listOffers, advance, respond, countListed, report, finish };
 }
 
 test('a worker with 1,000 slots lists every job and sends every result with at most four open polls', async (t) => {
@@ -186,6 +187,38 @@ test('a worker sends about one offer and one heartbeat a second to a node that d
   await advance(10_000);
   assert.ok(node.polls.length >= 16 && node.polls.length <= 22, `${node.polls.length} polls in ten seconds`);
 });
+
+for (const [arrival, slots, afterMs, jobs, offers] of [
+  ['one early job', 10, 4, 1, [5, 4]],
+  ['one late job', 10, 50, 1, [9]],
+  ['two early jobs', 10, 4, 2, [8]],
+  ['one early job', 4, 4, 1, [3]],
+] as const)
+  test(`after ${arrival}, a worker with ${slots} slots offers ${offers.join(' and ')}`, async (t) => {
+    const { node, advance, listOffers } = startPoller(t, slots);
+    await advance(afterMs, 1);
+    node.queued = jobs;
+    await advance(2, 1);
+    assert.deepEqual(listOffers(), offers);
+  });
+
+for (const isBurst of [false, true])
+  test(`two offers of an idle worker ${isBurst ? 'fill every slot in a burst while they merge' : 'merge into one'}`, async (t) => {
+    const { node, started, advance, listOffers, finish } = startPoller(t, 10);
+    node.queued = 1;
+    await advance(6, 1);
+    finish(0);
+    await advance(1_000);
+    node.queued = 1;
+    await advance(100);
+    finish(1);
+    assert.equal(listOffers().length, 2);
+    await advance(9_500);
+    assert.equal(listOffers().length, 1);
+    node.queued = isBurst ? 10 : 0;
+    await advance(isBurst ? 100 : 1_000);
+    assert.deepEqual([started.size, listOffers()], isBurst ? [12, []] : [2, [10]]);
+  });
 
 test('large results fill a poll up to its limit in bytes', () => {
   const countTaken = (character: string): number => {
