@@ -315,7 +315,7 @@ describe('node shutdown', () => {
     await node.waitForOutput('err', /"state":"draining"/);
     const ready = await fetch(`${url}/readyz`);
     assert.equal(ready.status, 503);
-    assert.match(await ready.text(), /waiting for callbacks/);
+    assert.match(await ready.text(), /waiting for any callbacks/);
     assert.equal((await runCliInProcess(['task', 'create', ...flags])).code, 3);
     // Signals within one second count as one. A third could kill the exiting process, which no longer handles signals.
     await sleep(1_100);
