@@ -12,12 +12,12 @@ type CostLimits = Readonly<Record<keyof ClusterCosts, OperationCost>>;
 const SINGLE_NODE_LIMITS: CostLimits = {
   creations: costLimit(0, 0, 1.02, 1.02, 1, 292, 0.22, 730),
   sharedCreations: costLimit(0, 0, 0.02, 0.02, 0.02, 255, 0.16, 189),
-  createTaskRequests: costLimit(0, 0, 1.02, 1.02, 1, 255, 0.22, 824),
+  createTaskRequests: costLimit(0, 0, 1.02, 1.02, 1, 255, 0.22, 817),
   jobs: costLimit(0, 0, 0.02, 0.02, 0.02, 442, 2.16, 329),
   keyedJobs: costLimit(0, 0, 0.04, 0.04, 0.02, 490, 3.16, 428),
   // One fsync: the entry that creates a job also claims it.
-  startedJobs: costLimit(0, 0, 1.02, 1.02, 1, 720, 5.16, 1_866),
-  finishedJobs: costLimit(0, 0, 2.04, 2.04, 2, 892, 6.16, 5_011),
+  startedJobs: costLimit(0, 0, 1.02, 1.02, 1, 720, 5.16, 1_744),
+  finishedJobs: costLimit(0, 0, 2.04, 2.04, 2, 892, 6.16, 4_926),
   runs: costLimit(0, 0, 0.2, 0.2, 0.15, 300, 3.2, 1_023),
   recurringRuns: costLimit(0, 0, 0.04, 0.04, 0.02, 302, 3.2, 1_039),
   jitteredRuns: costLimit(0, 0, 0.5, 0.5, 0.07, 315, 3.6, 1_480),
@@ -25,10 +25,10 @@ const SINGLE_NODE_LIMITS: CostLimits = {
 const NO_LOOK_AHEAD_LIMITS: CostLimits = {
   creations: costLimit(4.1, 1_500, 2.1, 4.1, 3, 292, 0.22, 2_155),
   sharedCreations: costLimit(0.07, 620, 0.04, 0.07, 0.05, 255, 0.16, 303),
-  createTaskRequests: costLimit(4.1, 1_400, 2.1, 4.1, 3, 255, 0.22, 2_261),
+  createTaskRequests: costLimit(4.1, 1_400, 2.1, 4.1, 3, 255, 0.22, 2_231),
   jobs: costLimit(0.07, 1_050, 0.04, 0.07, 0.05, 442, 2.16, 450),
   keyedJobs: costLimit(0.13, 2_360, 0.07, 0.13, 0.05, 1_005, 4.16, 577),
-  startedJobs: costLimit(6.1, 2_900, 2.1, 4.1, 3, 720, 5.16, 3_993),
+  startedJobs: costLimit(6.1, 2_900, 2.1, 4.1, 3, 720, 5.16, 3_817),
   finishedJobs: costLimit(10.2, 4_100, 4.1, 8.2, 6, 892, 6.16, 8_844),
   // Runs are 2 ms apart and disks are instant, so each claim has its own commit.
   runs: costLimit(6.3, 2_050, 2.1, 6.3, 3.1, 335, 3.2, 3_929),
