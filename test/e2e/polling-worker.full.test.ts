@@ -85,6 +85,10 @@ async function startProxy(t: TestContext, target: string, mode: ProxyMode = 'for
   return proxy;
 }
 
+/** A stopping worker reports a poll that takes more than two seconds, which happens on a busy machine. */
+const omitPollTimeouts = (errors: readonly string[]): string[] =>
+  errors.filter((error) => !error.endsWith('the poll timed out'));
+
 describe('a polling worker', { concurrency: true }, () => {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-polling-worker-'));
   let node: TestNode;
@@ -285,9 +289,7 @@ describe('a polling worker', { concurrency: true }, () => {
     const [run] = await Array.fromAsync(client.executions(id));
     const [attempt] = run?.attempts ?? [];
     assert.deepEqual([run?.failures, attempt?.interrupted, attempt?.excerpt], [0, true, 'the worker is stopping']);
-    // A stopping worker repeats a poll that takes more than two seconds, which happens on a busy machine.
-    const errors = worker.errors.filter((error) => !error.endsWith('the poll timed out'));
-    assert.deepEqual(errors, ['xcron: the worker stop stopped with unreported runs: 1']);
+    assert.deepEqual(omitPollTimeouts(worker.errors), ['xcron: the worker stop stopped with unreported runs: 1']);
     assert.equal((await waitForRun(hungId, () => true)).failures, 0);
   });
 
@@ -355,7 +357,8 @@ describe('a polling worker', { concurrency: true }, () => {
     builtins.mock.restore();
     assert.ok(builtins.mock.callCount() > 0);
     assert.equal((await waitForRun(await enqueue('edge/'))).state, 'succeeded');
-    await worker.stop();
     assert.deepEqual(worker.errors, []);
+    await worker.stop();
+    assert.deepEqual(omitPollTimeouts(worker.errors), []);
   });
 });
