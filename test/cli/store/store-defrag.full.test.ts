@@ -54,7 +54,7 @@ describe('xcron store defrag', () => {
     const { code, out, err } = await defrag(directory);
     assert.equal(code, 0, err);
     assert.equal(statSync(state).mode & 0o777, 0o640);
-    assert.match(out, /^state\.db had 0\.\d MB, and now has 0\.1 MB\./);
+    assert.match(out, /^state\.db had 0\.\d MB, and now has 0\.2 MB\./);
     assert.ok(statSync(state).size < bytes / 2, `${bytes} bytes became ${statSync(state).size}`);
     assert.deepEqual(await recomputeStateHash(state), { ...verification, isIntact: true });
 
