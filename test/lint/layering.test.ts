@@ -43,7 +43,8 @@ describe('layering rules', () => {
   });
   test('every file of test/ is in the folder of a layer, or in one of TEST_FOLDERS', () => {
     const folders = [...Object.keys(LAYER_RULES), ...TEST_FOLDERS];
-    assertNoProblems(listProjectFiles('test/').filter((path) => !folders.includes(path.split('/')[1])));
+    const isPlaced = (path: string) => folders.some((folder) => path.startsWith(`test/${folder}/`));
+    assertNoProblems(listProjectFiles('test/').filter((path) => !isPlaced(path)));
   });
   test('the import graph has no cycles', () => assertNoProblems(findImportCycles(sources)));
   test('the layers have no import cycles, even of types', () => assertNoProblems(findImportCycles(sources, layerOf)));
