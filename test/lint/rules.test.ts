@@ -54,6 +54,11 @@ describe('lint rules', () => {
     assertNoProblems([...text].flatMap(([path, source]) => findPackedDeclarations(path, source)));
   });
   test('file names are descriptive and in kebab-case', () => assertNoProblems(files.flatMap(checkFileName)));
+  test('the name "lib" is allowed only for the folder of the shared layers', () => {
+    assertNoProblems(checkFileName('src/lib/text/table.ts'));
+    for (const path of ['src/lib/table.ts', 'src/lib/utils/table.ts', 'src/cli/lib/text/table.ts'])
+      assert.equal(checkFileName(path).length, 1, path);
+  });
   test('the generated docs pages and response types are up to date', async () =>
     assertNoProblems(
       [...(await generatePages())].flatMap(([page, generated]) =>

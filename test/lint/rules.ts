@@ -162,10 +162,12 @@ const CONVENTIONAL_NAME =
   /^(?:[A-Z]+(?:\.md)?|Dockerfile|ISSUE_TEMPLATE|Chart\.yaml|_[a-z-]+\.tpl|\.[a-z-]+|[a-z_]+\.py|[a-z][a-z_]*\.go)$/;
 const KEBAB = /^[a-z0-9]+(?:[-.][a-z0-9]+)*$/;
 const GENERIC_NAME = /^_?(?:utils?|helpers?|misc|common|lib)(?:\.|$)/;
+/** This folder only groups the shared layers, which have descriptive names. It may hold no file itself. */
+const SHARED_LAYERS_FOLDER = /^(?:src|test)\/lib\/(?=[^/]+\/)/;
 
 export function checkFileName(path: string): string[] {
   const problems: string[] = [];
-  for (const name of path.split('/')) {
+  for (const name of path.replace(SHARED_LAYERS_FOLDER, '').split('/')) {
     if (!KEBAB.test(name) && !CONVENTIONAL_NAME.test(name)) problems.push(`${path}: "${name}" is not kebab-case`);
     if (GENERIC_NAME.test(name)) problems.push(`${path}: "${name}" names nothing: say what is in it`);
   }
