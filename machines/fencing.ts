@@ -2,7 +2,7 @@ import { fromCallback, setup } from 'xstate';
 import { providedAction, providedStep } from './host.ts';
 
 /**
- * Fencing of a process whose member was also run by a duplicate process. `src/cluster/duplicate-process.ts` starts the
+ * Fencing of a process whose member was also run by a duplicate process. `src/node/cluster/duplicate-process.ts` starts the
  * actor when it detects the duplicate.
  */
 export const fencingMachine = setup({

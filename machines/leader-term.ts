@@ -7,7 +7,7 @@ const onError = {
 } as const;
 
 /**
- * One term of a leader, from its first applied entry until it steps down. `src/leader/leader.ts` runs one actor per term.
+ * One term of a leader, from its first applied entry until it steps down. `src/node/leader/leader.ts` runs one actor per term.
  * The background services run for the whole term, and every step is cancelled when the term ends.
  */
 export const leaderTermMachine = setup({

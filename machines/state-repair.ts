@@ -1,7 +1,7 @@
 import { assign, setup } from 'xstate';
 import { providedGuard, providedStep } from './host.ts';
 
-/** One attempt to rebuild a corrupt state while the node runs. `src/recovery/online-repair.ts` supplies the steps. */
+/** One attempt to rebuild a corrupt state while the node runs. `src/node/recovery/online-repair.ts` supplies the steps. */
 export const stateRepairMachine = setup({
   types: {} as { events: { type: 'STOP' }; context: { readonly source: 'snapshot' | 'salvage' | 'peer' } },
   actors: {

@@ -8,7 +8,7 @@ const succeeded = {
 
 /**
  * The receiving side of a state transfer. It tries the other members in turn until one provides an intact state.
- * `src/recovery/state-transfer.ts` supplies the steps.
+ * `src/node/recovery/state-transfer.ts` supplies the steps.
  */
 export const stateTransferMachine = setup({
   types: {} as { events: { type: 'STOP' } },

@@ -1,5 +1,5 @@
-import { ok, type Result, refused } from '../base/result.ts';
-import { UNDECODABLE_MARKER } from '../text/text-encoding.ts';
+import { ok, type Result, refused } from '../lib/base/result.ts';
+import { UNDECODABLE_MARKER } from '../lib/text/text-encoding.ts';
 import { stripCodeFences } from './apply/pasted-yaml.ts';
 import { getJsonField, getStringField } from './file-fields.ts';
 import { documentToValue, jsonToYaml, parseYamlText, type TextSyntaxError } from './yaml-parser.ts';

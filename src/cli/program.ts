@@ -1,6 +1,6 @@
 import { Command, CommanderError, type ErrorOptions, type ParseOptionsResult } from 'commander';
+import { truncateText } from '../lib/text/untrusted-text.ts';
 import { readPackageManifest } from '../server/version.ts';
-import { truncateText } from '../text/untrusted-text.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, EXIT_CODES_HELP, type ExitCode } from './action.ts';
 import { addApplyCommands } from './apply/apply-commands.ts';
 import { addCalendarCommands } from './calendars.ts';

@@ -1,10 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { request } from 'undici';
 import { isGatewayStatus } from '../client/errors.ts';
+import { parseDuration } from '../lib/text/duration.ts';
+import { tryParseJson } from '../lib/text/try-parse-json.ts';
+import { escapeControlCharacters } from '../lib/text/untrusted-text.ts';
 import type { NodeFlags } from '../server/config/configuration.ts';
-import { parseDuration } from '../text/duration.ts';
-import { tryParseJson } from '../text/try-parse-json.ts';
-import { escapeControlCharacters } from '../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from './action.ts';
 import { CERTIFICATE_ERROR_CODE, causeOf, readBodyWithLimit } from './client/api-client.ts';
 import type { ReceivedFrom } from './client/received.ts';

@@ -1,6 +1,6 @@
 import { type Document, isMap, isNode, isSeq, LineCounter, parseAllDocuments, type YAMLParseError } from 'yaml';
-import { ok, type Result, refused } from '../base/result.ts';
-import { findJsonSyntaxError } from '../text/json-syntax-error.ts';
+import { ok, type Result, refused } from '../lib/base/result.ts';
+import { findJsonSyntaxError } from '../lib/text/json-syntax-error.ts';
 import { describeUnicodeSpace, findMisreadWhitespace, repairYamlLines } from './apply/pasted-yaml.ts';
 
 /**

@@ -1,4 +1,4 @@
-import { parseDuration } from '../text/duration.ts';
+import { parseDuration } from '../lib/text/duration.ts';
 
 /** The maximum delay of setTimeout. A longer delay would fire immediately. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;

@@ -1,7 +1,7 @@
-import { type Clock, systemClock } from '../base/clock.ts';
-import { parseRfc3339 } from '../http/requests/task-draft.ts';
-import { PLAUSIBLE_CLOCK_MAX_MS, PLAUSIBLE_CLOCK_MIN_MS } from '../replication/limits.ts';
-import { parseDuration } from '../text/duration.ts';
+import { parseRfc3339 } from '../api/http/requests/task-draft.ts';
+import { type Clock, systemClock } from '../lib/base/clock.ts';
+import { parseDuration } from '../lib/text/duration.ts';
+import { PLAUSIBLE_CLOCK_MAX_MS, PLAUSIBLE_CLOCK_MIN_MS } from '../node/replication/limits.ts';
 import type { MovableClock } from './types.ts';
 
 /** The part of a node that a movable clock drives. */

@@ -1,8 +1,10 @@
 import { existsSync } from 'node:fs';
-import { toSecretEnvVarName } from '../delivery/validate-callback.ts';
-import { type Certificate, readCertificate } from '../http/connections/certificates.ts';
-import { RECEIVER_NAME_REGEX } from '../http/connections/receiver-upgrade.ts';
-import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../http/namespaces.ts';
+import { type Certificate, readCertificate } from '../api/http/connections/certificates.ts';
+import { RECEIVER_NAME_REGEX } from '../api/http/connections/receiver-upgrade.ts';
+import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../api/http/namespaces.ts';
+import { formatNameSuggestion } from '../lib/text/did-you-mean.ts';
+import { parseDuration } from '../lib/text/duration.ts';
+import { toSecretEnvVarName } from '../node/delivery/validate-callback.ts';
 import { loadConfiguration, loadPeeringSettings, type PeeringSettings } from '../server/config/configuration.ts';
 import { getCertificateFiles } from '../server/config/configuration-rules.ts';
 import { findPathMistake } from '../server/config/new-node-checks.ts';
@@ -13,8 +15,6 @@ import {
   type SettingValues,
   toEnvVarName,
 } from '../server/config/settings.ts';
-import { formatNameSuggestion } from '../text/did-you-mean.ts';
-import { parseDuration } from '../text/duration.ts';
 import { getClockInternals } from './movable-clock.ts';
 import type { NodeOptions } from './types.ts';
 

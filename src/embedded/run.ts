@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { type Logger, pino } from 'pino';
 import { connect, XcronError } from '../client/client.ts';
 import type { SchedulerNode } from '../node/api.ts';
-import { createTempDir } from '../recovery/offline-commands.ts';
+import { createTempDir } from '../node/recovery/offline-commands.ts';
 import { type ComposedNode, composeNode } from '../server/compose-node.ts';
 import { getCertificateFiles } from '../server/config/configuration-rules.ts';
 import { describeListenError, formatLocalClientUrl } from '../server/config/listen-address.ts';

@@ -1,22 +1,7 @@
-import type { Clock } from '../base/clock.ts';
-import type { ClusterEvents } from '../cluster/events.ts';
-import type { LocalWorkers } from '../delivery/http/receivers.ts';
-import type { SecretStore } from '../delivery/http/secrets.ts';
-import type { Sender } from '../delivery/http/sender.ts';
-import type { TraceContextMode } from '../delivery/trace-context.ts';
-import type { LeaderEvents } from '../leader/events.ts';
-import type { JournalStore } from '../observability/journal.ts';
+import type { Clock } from '../lib/base/clock.ts';
 import type { JoinIntent } from '../raft/bootstrap.ts';
 import type { RaftRole } from '../raft/role.ts';
 import type { IndexedConfiguration } from '../raft/types.ts';
-import type { RecoveryEvents } from '../recovery/events.ts';
-import type { OnlineBackup } from '../recovery/online-backup.ts';
-import type { StateRepairer } from '../recovery/repair-workspace.ts';
-import type { BackupStager } from '../recovery/staged-backup.ts';
-import type { LogCompactor } from '../replication/log-compaction.ts';
-import type { LogWriter } from '../replication/write-queue.ts';
-import type { HostStatus } from '../rpc/messages.ts';
-import type { QueueLimits } from '../scheduler/limits.ts';
 import type { NodeIdentity } from '../store/data-directory.ts';
 import type { LogStore } from '../store/log/log-store.ts';
 import type { SnapshotStore } from '../store/snapshots/snapshot-store.ts';
@@ -25,7 +10,22 @@ import type { ProblemCheck } from '../tasks/cluster/problems.ts';
 import type { NotificationFormat } from '../tasks/fields/choices.ts';
 import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
 import type { Transport } from '../transport/transport.ts';
+import type { ClusterEvents } from './cluster/events.ts';
+import type { LocalWorkers } from './delivery/http/receivers.ts';
+import type { SecretStore } from './delivery/http/secrets.ts';
+import type { Sender } from './delivery/http/sender.ts';
+import type { TraceContextMode } from './delivery/trace-context.ts';
 import type { NodeHealth } from './health.ts';
+import type { LeaderEvents } from './leader/events.ts';
+import type { JournalStore } from './observability/journal.ts';
+import type { RecoveryEvents } from './recovery/events.ts';
+import type { OnlineBackup } from './recovery/online-backup.ts';
+import type { StateRepairer } from './recovery/repair-workspace.ts';
+import type { BackupStager } from './recovery/staged-backup.ts';
+import type { LogCompactor } from './replication/log-compaction.ts';
+import type { LogWriter } from './replication/write-queue.ts';
+import type { HostStatus } from './rpc/messages.ts';
+import type { QueueLimits } from './scheduler/limits.ts';
 
 /** The settings of a node. Each has a default. */
 export interface NodeSettings {

@@ -1,7 +1,7 @@
-import type { Dispatcher } from '../delivery/dispatcher.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { quorumNeedsAllVoters } from '../raft/quorum.ts';
 import type { LogStore } from '../store/log/log-store.ts';
+import type { Dispatcher } from './delivery/dispatcher.ts';
 import type { Lifecycle } from './lifecycle.ts';
 
 interface FenceOptions {

@@ -1,11 +1,11 @@
-import { REMOVED_MESSAGE } from '../cluster/membership-monitor.ts';
-import type { FailureDetector } from '../cluster/peers.ts';
 import type { RaftCore } from '../raft/core.ts';
 import { roleOf } from '../raft/role.ts';
 import { extractNodeId } from '../raft/types.ts';
-import type { LeadershipTracker } from '../replication/leadership.ts';
-import type { UnavailableReason } from '../rpc/outcomes.ts';
-import type { Consistency } from '../service/reads/dispatcher.ts';
+import { REMOVED_MESSAGE } from './cluster/membership-monitor.ts';
+import type { FailureDetector } from './cluster/peers.ts';
+import type { LeadershipTracker } from './replication/leadership.ts';
+import type { UnavailableReason } from './rpc/outcomes.ts';
+import type { Consistency } from './service/reads/dispatcher.ts';
 
 export interface NodeHealth {
   /** A state of machines/node.ts. */

@@ -1,11 +1,11 @@
 import type { Actor } from 'xstate';
 import { createHostedActor, type MachineHost } from '../../machines/host.ts';
 import { nodeMachine } from '../../machines/node.ts';
-import { isBug } from '../base/invariant.ts';
-import type { Tracer } from '../observability/tracer.ts';
+import { isBug } from '../lib/base/invariant.ts';
 import { StorageRefused } from '../store/log/log-store.ts';
 import type { NodeEvents } from './dependencies.ts';
 import type { NodeHealth } from './health.ts';
+import type { Tracer } from './observability/tracer.ts';
 
 interface LifecycleOptions {
   readonly machineHost: MachineHost;

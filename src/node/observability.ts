@@ -1,18 +1,18 @@
-import { CalendarUsageTracker } from '../observability/calendar-usage.ts';
-import { AppliedEventFeed } from '../observability/events/event-feed.ts';
-import { JobStatistics } from '../observability/jobs/job-statistics.ts';
-import { PathLatencyCollector } from '../observability/path-latency.ts';
-import { PeerTraces } from '../observability/peer-traces.ts';
-import { StatisticsCollector } from '../observability/statistics.ts';
-import { TaskWatchers } from '../observability/task-watchers.ts';
-import type { Tracer } from '../observability/tracer.ts';
 import type { LogIndex, MemberId } from '../raft/types.ts';
-import type { NodeContext } from '../replication/node-context.ts';
-import type { SizedRpcMessage } from '../rpc/messages.ts';
-import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
 import { resolveCallbackUrl } from '../tasks/callbacks/receiver.ts';
 import type { ApplyResult, EntryContent } from '../tasks/log/entry.ts';
 import type { TaskUrlLookup } from '../trace/trace-query.ts';
+import { CalendarUsageTracker } from './observability/calendar-usage.ts';
+import { AppliedEventFeed } from './observability/events/event-feed.ts';
+import { JobStatistics } from './observability/jobs/job-statistics.ts';
+import { PathLatencyCollector } from './observability/path-latency.ts';
+import { PeerTraces } from './observability/peer-traces.ts';
+import { StatisticsCollector } from './observability/statistics.ts';
+import { TaskWatchers } from './observability/task-watchers.ts';
+import type { Tracer } from './observability/tracer.ts';
+import type { NodeContext } from './replication/node-context.ts';
+import type { SizedRpcMessage } from './rpc/messages.ts';
+import type { TargetHealthTracker } from './scheduler/breaker/target-health.ts';
 
 interface ObservabilityOptions
   extends Pick<NodeContext, 'identity' | 'core' | 'log' | 'projection' | 'replica' | 'clock'> {

@@ -1,14 +1,14 @@
-import { ok, refused } from '../base/result.ts';
-import { createScopedFeed } from '../observability/events/scoped-feed.ts';
-import type { SubmitOutcome } from '../rpc/outcomes.ts';
-import { scopeReader } from '../service/reads/dispatcher.ts';
-import { namespaceField } from '../service/reads/scope-rules.ts';
-import { refusedOutcome, toBulkItemOutcome } from '../service/writes/outcomes.ts';
+import { ok, refused } from '../lib/base/result.ts';
 import { createOutOfScopeKeyRefusal, isInScope, pickAccessScope } from '../tasks/access/access-scope.ts';
 import { splitReceiverName } from '../tasks/callbacks/receiver.ts';
 import { type AccessScope, type Command, createRefusal, type Refusal } from '../tasks/decide/command.ts';
 import type { TaskId } from '../tasks/task.ts';
 import type { SchedulerNode } from './api.ts';
+import { createScopedFeed } from './observability/events/scoped-feed.ts';
+import type { SubmitOutcome } from './rpc/outcomes.ts';
+import { scopeReader } from './service/reads/dispatcher.ts';
+import { namespaceField } from './service/reads/scope-rules.ts';
+import { refusedOutcome, toBulkItemOutcome } from './service/writes/outcomes.ts';
 
 /**
  * Authorization by tag and namespace: wraps a node so that tasks outside the caller's scope appear not to exist. Every

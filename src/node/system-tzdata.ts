@@ -1,6 +1,6 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Clock, Timer } from '../base/clock.ts';
+import type { Clock, Timer } from '../lib/base/clock.ts';
 import { getZoneData, setZoneData } from '../schedule/time-zone.ts';
 import { parseTzif } from '../schedule/zone-file.ts';
 

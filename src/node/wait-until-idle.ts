@@ -1,13 +1,13 @@
-import type { Dispatcher } from '../delivery/dispatcher.ts';
-import type { ResultHandler } from '../delivery/result-reporter.ts';
-import type { OutageNotifier } from '../leader/outage-notifier.ts';
-import type { Retention } from '../leader/retention.ts';
-import type { ServiceRunner } from '../leader/service-runner.ts';
-import type { StallMonitor } from '../leader/stall-monitor.ts';
-import type { SuccessMonitor } from '../leader/success-monitor.ts';
-import type { NodeContext } from '../replication/node-context.ts';
-import type { Scheduler } from '../scheduler/scheduler.ts';
 import { lastDuePositionAt } from '../store/state/positions.ts';
+import type { Dispatcher } from './delivery/dispatcher.ts';
+import type { ResultHandler } from './delivery/result-reporter.ts';
+import type { OutageNotifier } from './leader/outage-notifier.ts';
+import type { Retention } from './leader/retention.ts';
+import type { ServiceRunner } from './leader/service-runner.ts';
+import type { StallMonitor } from './leader/stall-monitor.ts';
+import type { SuccessMonitor } from './leader/success-monitor.ts';
+import type { NodeContext } from './replication/node-context.ts';
+import type { Scheduler } from './scheduler/scheduler.ts';
 
 interface IdleWaiterOptions extends Pick<NodeContext, 'projection' | 'replica' | 'leadership' | 'clock'> {
   readonly scheduler: Scheduler;

@@ -1,5 +1,5 @@
 import type { RaftRoleEvent } from '../../machines/raft-role.ts';
-import { invariant } from '../base/invariant.ts';
+import { invariant } from '../lib/base/invariant.ts';
 import { isJoint, mayCampaign } from './membership.ts';
 import type { Message, SnapshotMetadata } from './messages.ts';
 import type { RaftInitialState, RaftTimings } from './ports.ts';

@@ -54,7 +54,7 @@ function areRedundantHeartbeatResponses(
       progress?.recoveryIndex === null &&
       progress.featureLevel === message.featureLevel &&
       // A response to a client may be waiting for this peer's applied index to advance (see
-      // `src/service/change-barrier.ts`).
+      // `src/node/service/change-barrier.ts`).
       progress.appliedIndex === message.appliedIndex &&
       message.appliedIndex === log.lastIndex &&
       message.durableIndex === log.lastIndex

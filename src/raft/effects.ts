@@ -1,5 +1,5 @@
 import type { RaftRoleAction, RaftRoleEvent } from '../../machines/raft-role.ts';
-import { invariant } from '../base/invariant.ts';
+import { invariant } from '../lib/base/invariant.ts';
 import type { RaftCore, ReadIndexBatch } from './core.ts';
 import { HELD_MESSAGES_MAX } from './limits.ts';
 import { allMemberIds, configurationAt, mayCampaign } from './membership.ts';

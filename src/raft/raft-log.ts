@@ -1,4 +1,4 @@
-import { invariant } from '../base/invariant.ts';
+import { invariant } from '../lib/base/invariant.ts';
 import { RECENT_BYTES_MAX, RECENT_ENTRIES_MAX } from './limits.ts';
 import type { LogReader } from './ports.ts';
 import type { Entry, LogIndex, Term } from './types.ts';

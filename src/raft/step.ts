@@ -1,5 +1,5 @@
 import type { RaftRoleAction } from '../../machines/raft-role.ts';
-import { invariant, unreachable } from '../base/invariant.ts';
+import { invariant, unreachable } from '../lib/base/invariant.ts';
 import { advanceCommit } from './commit.ts';
 import { abandonChange, changeMembers, tickMembers } from './conf-change.ts';
 import type { RaftCore } from './core.ts';

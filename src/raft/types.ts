@@ -1,4 +1,4 @@
-import type { Brand } from '../base/brand.ts';
+import type { Brand } from '../lib/base/brand.ts';
 
 /**
  * The concepts of the Raft paper (Ongaro & Ousterhout 2014, Figure 2) as types. The Raft core knows nothing about

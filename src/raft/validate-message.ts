@@ -1,4 +1,4 @@
-import { unreachable } from '../base/invariant.ts';
+import { unreachable } from '../lib/base/invariant.ts';
 import type { RaftCore } from './core.ts';
 import { READS_WAITING_MAX, TERM_JUMP_MAX } from './limits.ts';
 import { isConfiguration, parseConfiguration } from './membership.ts';

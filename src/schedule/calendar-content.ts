@@ -1,4 +1,4 @@
-import { DAY_MS } from '../base/time-units.ts';
+import { DAY_MS } from '../lib/base/time-units.ts';
 import { mergeDaySpans } from './days-off.ts';
 import type { DaySpan } from './types.ts';
 

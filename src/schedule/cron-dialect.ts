@@ -1,4 +1,4 @@
-import { ok } from '../base/result.ts';
+import { ok } from '../lib/base/result.ts';
 import { type NormalizedCron, normalizeCron, type ScheduleToken } from './cron-expression.ts';
 import { DAY_OF_WEEK_RULE, expandCronField, WEEKDAY_ABBREVIATIONS } from './cron-fields.ts';
 import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.ts';

@@ -1,4 +1,4 @@
-import { ok, refused } from '../base/result.ts';
+import { ok, refused } from '../lib/base/result.ts';
 import {
   CRON_FIELD_RULES,
   type CronFieldRule,

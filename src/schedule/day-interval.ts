@@ -1,4 +1,4 @@
-import { DAY_MS } from '../base/time-units.ts';
+import { DAY_MS } from '../lib/base/time-units.ts';
 import type { CompiledCron } from './compiled-cron.ts';
 import type { ScheduleToken } from './cron-expression.ts';
 import { DAY_SEC, type Zone } from './time-zone.ts';

@@ -1,4 +1,4 @@
-import { type Result, refused } from '../base/result.ts';
+import { type Result, refused } from '../lib/base/result.ts';
 import { ERROR_EXCERPT_CHARS_MAX } from './limits.ts';
 import type { ScheduleRefusal, ScheduleRefusalCode, TextReplacement } from './types.ts';
 

@@ -1,4 +1,4 @@
-import { MINUTE_MS } from '../base/time-units.ts';
+import { MINUTE_MS } from '../lib/base/time-units.ts';
 import { getZonedCron, nextFireMs } from './next-fire.ts';
 import type { Schedule } from './types.ts';
 

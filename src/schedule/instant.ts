@@ -1,4 +1,4 @@
-import { ok } from '../base/result.ts';
+import { ok } from '../lib/base/result.ts';
 import type { ScheduleToken } from './cron-expression.ts';
 import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.ts';
 import { addZoneOffset, normalizeInstant, toRfc3339 } from './instant-formats.ts';

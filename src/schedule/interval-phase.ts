@@ -1,4 +1,4 @@
-import { DAY_MS } from '../base/time-units.ts';
+import { DAY_MS } from '../lib/base/time-units.ts';
 import { findZone, UTC_ZONE } from './time-zone.ts';
 import type { IntervalSchedule, Schedule, ScheduleParseContext } from './types.ts';
 

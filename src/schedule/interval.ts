@@ -1,5 +1,5 @@
-import { ok } from '../base/result.ts';
-import { parseDurationPrefix } from '../text/duration.ts';
+import { ok } from '../lib/base/result.ts';
+import { parseDurationPrefix } from '../lib/text/duration.ts';
 import type { ScheduleToken } from './cron-expression.ts';
 import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.ts';
 import { INTERVAL_MAX_MS, INTERVAL_MIN_MS } from './limits.ts';

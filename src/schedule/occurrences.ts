@@ -1,4 +1,4 @@
-import { DAY_MS } from '../base/time-units.ts';
+import { DAY_MS } from '../lib/base/time-units.ts';
 import type { CompiledCron } from './compiled-cron.ts';
 import { localToInstantSec } from './cron-fires.ts';
 import { isDayInterval } from './day-interval.ts';

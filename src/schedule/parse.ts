@@ -1,4 +1,4 @@
-import { ok, refused } from '../base/result.ts';
+import { ok, refused } from '../lib/base/result.ts';
 import { matchesAnyDay } from './compiled-cron.ts';
 import { parseCronDialect } from './cron-dialect.ts';
 import {

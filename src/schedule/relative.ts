@@ -1,4 +1,4 @@
-import { ok } from '../base/result.ts';
+import { ok } from '../lib/base/result.ts';
 import type { ScheduleToken } from './cron-expression.ts';
 import { localToInstantSec } from './cron-fires.ts';
 import { isWrittenInDays } from './day-interval.ts';

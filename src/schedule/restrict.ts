@@ -1,4 +1,4 @@
-import { ok, refused } from '../base/result.ts';
+import { ok, refused } from '../lib/base/result.ts';
 import { findCalendar, inlineCalendars, stripCalendarNamespace } from './calendars.ts';
 import { isDayInterval } from './day-interval.ts';
 import { mergeDaySpans } from './days-off.ts';

@@ -1,22 +1,22 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Logger } from 'pino';
-import type { NatsEventPublisher } from '../admin/nats-events.ts';
-import type { NatsService } from '../admin/nats-service.ts';
-import type { HostProcessControls } from '../admin/operation.ts';
-import { type Clock, systemClock } from '../base/clock.ts';
-import { ok, type Result, refused } from '../base/result.ts';
-import { createCallbackProxy } from '../delivery/http/callback-proxy.ts';
+import type { NatsEventPublisher } from '../api/admin/nats-events.ts';
+import type { NatsService } from '../api/admin/nats-service.ts';
+import type { HostProcessControls } from '../api/admin/operation.ts';
+import type { Certificate } from '../api/http/connections/certificates.ts';
+import { ERROR_CATALOGUE } from '../api/http/responses/error-catalogue.ts';
+import { createHttpServer } from '../api/http/server.ts';
+import { type Clock, systemClock } from '../lib/base/clock.ts';
+import { ok, type Result, refused } from '../lib/base/result.ts';
+import type { SchedulerNode } from '../node/api.ts';
+import { createCallbackProxy } from '../node/delivery/http/callback-proxy.ts';
 import {
   type CallbackRules,
   createCallbackGuard,
   createClusterAddressProvider,
   createSecretStore,
-} from '../delivery/validate-callback.ts';
-import type { Certificate } from '../http/connections/certificates.ts';
-import { ERROR_CATALOGUE } from '../http/responses/error-catalogue.ts';
-import { createHttpServer } from '../http/server.ts';
-import type { SchedulerNode } from '../node/api.ts';
+} from '../node/delivery/validate-callback.ts';
 import { DEFAULT_MAX_IN_FLIGHT } from '../node/limits.ts';
 import { createDiskSampler } from '../node/startup/disk-sampler.ts';
 import type { PrewarmedResources } from '../node/startup/prewarm.ts';
@@ -362,7 +362,7 @@ async function startNatsAdminService(
   version: string,
   log: Logger,
 ): Promise<NatsService> {
-  const { startAdminService } = await import('../admin/nats-service.ts');
+  const { startAdminService } = await import('../api/admin/nats-service.ts');
   const allowsWrites = isAdminSafe(values);
   if (!allowsWrites) {
     log.info(
@@ -401,7 +401,7 @@ async function startNatsEventPublisher(
   log: Logger,
 ): Promise<NatsEventPublisher | null> {
   if (!values.natsEvents) return null;
-  const { startEventPublisher } = await import('../admin/nats-events.ts');
+  const { startEventPublisher } = await import('../api/admin/nats-events.ts');
   return startEventPublisher({
     access,
     cluster: values.cluster,

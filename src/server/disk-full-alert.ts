@@ -1,10 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import type { Logger } from 'pino';
-import { type Clock, sleep, systemClock } from '../base/clock.ts';
-import type { CallbackOutcome } from '../delivery/http/callback.ts';
-import { createSender, type Sender, type SenderOptions } from '../delivery/http/sender.ts';
+import { type Clock, sleep, systemClock } from '../lib/base/clock.ts';
 import type { SchedulerNode } from '../node/api.ts';
-import { createProbeRequest } from '../scheduler/breaker/prober.ts';
+import type { CallbackOutcome } from '../node/delivery/http/callback.ts';
+import { createSender, type Sender, type SenderOptions } from '../node/delivery/http/sender.ts';
+import { createProbeRequest } from '../node/scheduler/breaker/prober.ts';
 import { buildProblemNotification } from '../tasks/notifications/problem-notification.ts';
 import type { SettingValues } from './config/settings.ts';
 

@@ -1,6 +1,6 @@
 import { createPrivateKey, type X509Certificate } from 'node:crypto';
 import { basename, dirname, join, resolve } from 'node:path';
-import { isValidForHost } from '../http/connections/certificates.ts';
+import { isValidForHost } from '../api/http/connections/certificates.ts';
 import { extractUrlHost } from './config/configuration-rules.ts';
 import type { SettingValues } from './config/settings.ts';
 import { findAdvertisedHost, isComplete, parseChain, readText, stripComments } from './nats-server-files.ts';
@@ -56,7 +56,7 @@ export class InitFiles {
     const host = findAdvertisedHost(stripComments(texts['nats-server.conf']));
     if (!host || !authorities.some(isFromInit) || !natsUrl.map(extractUrlHost).includes(host)) return null;
     // Imported lazily, because a single node does not need the NATS client.
-    const { derivePublicKey } = await import('../cluster/nats-connection.ts');
+    const { derivePublicKey } = await import('../node/cluster/nats-connection.ts');
     const seed = texts['nats-seed'].trim();
     const publicKey = derivePublicKey(seed);
     if (publicKey === null) return null;

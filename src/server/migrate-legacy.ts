@@ -1,12 +1,12 @@
 import { resolve } from 'node:path';
 import type { Logger } from 'pino';
-import type { Clock } from '../base/clock.ts';
-import type { CallbackRules } from '../delivery/validate-callback.ts';
-import { draftLegacyTask } from '../http/requests/task-draft.ts';
-import type { LegacyMigration, MigrationEvents } from '../legacy/migrate.ts';
+import { draftLegacyTask } from '../api/http/requests/task-draft.ts';
+import type { Clock } from '../lib/base/clock.ts';
 import type { SchedulerNode } from '../node/api.ts';
+import type { CallbackRules } from '../node/delivery/validate-callback.ts';
 import { hasLegacyData, markLegacyMigrationPending } from '../node/startup/detect-data-dir.ts';
 import type { SettingValues } from './config/settings.ts';
+import type { LegacyMigration, MigrationEvents } from './legacy/migrate.ts';
 
 interface LegacyMigrationOptions {
   readonly node: SchedulerNode;
@@ -29,7 +29,7 @@ export async function startLegacyMigration(options: LegacyMigrationOptions): Pro
   const { node, clock, log, values, rules } = options;
   const directory = resolve(values.dataDir);
   if (!hasLegacyData(directory)) return null;
-  const { startLegacyMigration: startMigration } = await import('../legacy/migrate.ts');
+  const { startLegacyMigration: startMigration } = await import('./legacy/migrate.ts');
   const defaults = { timezone: values.defaultTimezone };
   const draft = (text: string, format: string) => draftLegacyTask(text, format, defaults, rules);
   return startMigration({ node, directory, clock, draft, events: createMigrationEventLogger(log) });

@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs';
 import type { Logger } from 'pino';
-import type { Clock } from '../base/clock.ts';
-import { ok, type Result, refused } from '../base/result.ts';
+import type { Clock } from '../lib/base/clock.ts';
+import { ok, type Result, refused } from '../lib/base/result.ts';
 import type { PeeringSettings } from './config/configuration.ts';
 import { readSmallTextFile } from './config/read-text-file.ts';
 import { SETTINGS } from './config/settings.ts';
@@ -16,7 +16,7 @@ export async function enableCredentialReload(
   findTextInUse?: (path: string) => string | null,
 ): Promise<PeeringSettings> {
   // Imported lazily, because a single node does not need the NATS client.
-  const { CredentialReloader } = await import('../cluster/nats-connection.ts');
+  const { CredentialReloader } = await import('../node/cluster/nats-connection.ts');
   const reloader = new CredentialReloader({
     initial: peering.access,
     files: peering.files,

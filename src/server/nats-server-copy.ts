@@ -1,7 +1,7 @@
 import { readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { createTempDir } from '../recovery/offline-commands.ts';
+import { createTempDir } from '../node/recovery/offline-commands.ts';
 import type { NatsFileTexts } from './init-files.ts';
 
 export interface NatsServerCopy {

@@ -1,7 +1,7 @@
 import type { X509Certificate } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { isValidForHost, parseCertificates } from '../http/connections/certificates.ts';
+import { isValidForHost, parseCertificates } from '../api/http/connections/certificates.ts';
 import { readRegularFile } from './nats-reload.ts';
 
 /** A nats-server's configuration and the TLS files that it names. Includes and variables are not followed. */

@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { resolve } from 'node:path';
-import { ok, type Result, refused } from '../base/result.ts';
+import { ok, type Result, refused } from '../lib/base/result.ts';
 
 /** Failover needs no-responders replies, and the admin service headers (nats.docs, release_notes/whats_new_22.md). */
 const VERSION_MIN = { major: 2, minor: 2 };

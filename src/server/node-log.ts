@@ -1,4 +1,4 @@
-import { escapeControlCharacters } from '../text/untrusted-text.ts';
+import { escapeControlCharacters } from '../lib/text/untrusted-text.ts';
 
 const STANDARD_FIELDS: ReadonlySet<string> = new Set(['level', 'time', 'msg', 'node_id']);
 

@@ -1,8 +1,8 @@
 import { readFile } from 'node:fs/promises';
 import type { Logger } from 'pino';
-import { sleep, systemClock } from '../base/clock.ts';
-import { type NatsConnectionConfig, type ProbeResult, probeServer } from '../cluster/nats-connection.ts';
+import { sleep, systemClock } from '../lib/base/clock.ts';
 import type { SchedulerNode } from '../node/api.ts';
+import { type NatsConnectionConfig, type ProbeResult, probeServer } from '../node/cluster/nats-connection.ts';
 import { listMemberServers } from './member-servers.ts';
 
 /** While peers are missing, the node tests the NATS ports of the members' hosts this often. */

@@ -1,12 +1,12 @@
 import { resolve } from 'node:path';
 import type { Logger } from 'pino';
-import { systemClock } from '../base/clock.ts';
+import { systemClock } from '../lib/base/clock.ts';
 import type { SchedulerNode } from '../node/api.ts';
-import { createBackupBucket } from '../recovery/backup-bucket.ts';
-import type { BackupDestination } from '../recovery/backup-destination.ts';
-import { createBackupDirectory } from '../recovery/backup-directory.ts';
-import { parseBackupLocation } from '../recovery/backup-location.ts';
-import { BackupScheduler } from '../recovery/backup-scheduler.ts';
+import { createBackupBucket } from '../node/recovery/backup-bucket.ts';
+import type { BackupDestination } from '../node/recovery/backup-destination.ts';
+import { createBackupDirectory } from '../node/recovery/backup-directory.ts';
+import { parseBackupLocation } from '../node/recovery/backup-location.ts';
+import { BackupScheduler } from '../node/recovery/backup-scheduler.ts';
 import { NOTIFICATION_TAG } from '../tasks/notifications/notification.ts';
 import type { SettingValues } from './config/settings.ts';
 

@@ -2,8 +2,8 @@ import { statfs } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Logger } from 'pino';
-import type { StorageRefused } from '../recovery/offline-commands.ts';
-import { shellQuote } from '../text/shell-quote.ts';
+import { shellQuote } from '../lib/text/shell-quote.ts';
+import type { StorageRefused } from '../node/recovery/offline-commands.ts';
 
 export interface StorageDiagnosis {
   readonly message: string;

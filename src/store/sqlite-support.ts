@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import Database from 'better-sqlite3';
-import { ok, type Result, refused } from '../base/result.ts';
+import { ok, type Result, refused } from '../lib/base/result.ts';
 import { StorageRefused } from './log/log-store.ts';
 
 /** Returns the SQLite version, or an error that explains why SQLite does not run on this machine. */

@@ -1,4 +1,4 @@
-import { invariant } from '../base/invariant.ts';
+import { invariant } from '../lib/base/invariant.ts';
 import type { ClusterRecord, RecordedMember } from './cluster/cluster-history.ts';
 import type { ClusterSettings, OperationRecord } from './cluster/operation.ts';
 import type { ProblemList } from './cluster/problems.ts';

@@ -1,4 +1,4 @@
-import type { Brand } from '../base/brand.ts';
+import type { Brand } from '../lib/base/brand.ts';
 import type { TraceContext } from './callbacks/trace-context.ts';
 import { DEFAULT_ATTEMPT_TIMEOUT_MS } from './limits.ts';
 import type { StoredWait, WithheldCause } from './runs/waits.ts';

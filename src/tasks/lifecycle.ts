@@ -4,7 +4,7 @@ import type { TargetLifecycleEvent } from '../../machines/target.ts';
 import { targetMachine } from '../../machines/target.ts';
 import type { TaskLifecycleEvent } from '../../machines/task.ts';
 import { taskMachine } from '../../machines/task.ts';
-import { invariant } from '../base/invariant.ts';
+import { invariant } from '../lib/base/invariant.ts';
 import type { ExecutionState } from './execution.ts';
 import type { TaskState } from './task.ts';
 

@@ -1,4 +1,4 @@
-import type { Brand } from '../base/brand.ts';
+import type { Brand } from '../lib/base/brand.ts';
 
 export const NAMESPACE_PATTERN = '^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$';
 

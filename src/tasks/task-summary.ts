@@ -1,4 +1,4 @@
-import { extractRawJson } from '../text/json-span.ts';
+import { extractRawJson } from '../lib/text/json-span.ts';
 import type { Callback, Task, TaskDefinition } from './task.ts';
 
 /** A shorter body shares a page of 4 KiB with its definition, so leaving it out would save nothing. */

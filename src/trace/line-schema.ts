@@ -1,4 +1,4 @@
-import { isRecord } from '../base/is-record.ts';
+import { isRecord } from '../lib/base/is-record.ts';
 import type { TraceHeader } from './format.ts';
 
 /** Validates that a parsed trace line has all fields that the debugger reads. Extra fields are ignored. */

@@ -1,4 +1,4 @@
-import { tryParseJson } from '../text/try-parse-json.ts';
+import { tryParseJson } from '../lib/text/try-parse-json.ts';
 import { type EndRecord, TRACE_FORMAT, TRACE_VERSION, type TraceHeader, type TraceRecord } from './format.ts';
 import { classifyTraceRecord, isTraceHeader } from './line-schema.ts';
 

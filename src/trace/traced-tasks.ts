@@ -1,4 +1,4 @@
-import { InvariantBroken } from '../base/invariant.ts';
+import { InvariantBroken } from '../lib/base/invariant.ts';
 import { EMPTY_META, type EntityStore, type IdempotencyRecord, type StateMeta } from '../tasks/entities.ts';
 import type { TaskEvent } from '../tasks/evolve/event.ts';
 import { evolve } from '../tasks/evolve/evolve.ts';

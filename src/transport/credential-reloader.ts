@@ -1,5 +1,5 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { ok, type Result, refused } from '../base/result.ts';
+import { ok, type Result, refused } from '../lib/base/result.ts';
 import { credentialOptions, type NatsConnectionConfig, type NatsCredential, type NatsSecrets } from './nats-access.ts';
 
 /** The paths of the files that the NATS credential and the certificates came from. */

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import type { Clock } from '../base/clock.ts';
+import type { Clock } from '../lib/base/clock.ts';
 import { isRecord } from './batch-codec.ts';
 import { DUPLICATE_PROBE_TIMEOUT_MS } from './limits.ts';
 

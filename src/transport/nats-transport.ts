@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import type { Clock } from '../base/clock.ts';
+import type { Clock } from '../lib/base/clock.ts';
 import type { DiscoveryMessage } from '../raft/bootstrap.ts';
 import type { ClusterId, Incarnation, InstanceId, MemberId } from '../raft/types.ts';
 import {

@@ -1,6 +1,6 @@
 import dns from 'node:dns';
 import { connect, type Msg, type NatsConnection, type Subscription } from 'nats';
-import { type Clock, sleep, type Timer } from '../base/clock.ts';
+import { type Clock, sleep, type Timer } from '../lib/base/clock.ts';
 import {
   CLOSE_FLUSH_TIMEOUT_MS,
   CONNECT_BUSY_MS_MIN,

@@ -1,4 +1,4 @@
-import { tryParseJson } from '../text/try-parse-json.ts';
+import { tryParseJson } from '../lib/text/try-parse-json.ts';
 
 /**
  * Signature verification for callback targets: `import { verifyCallback } from 'xcron/webhook'` verifies that a request

@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
-import { normalizeResponseHead } from '../../src/delivery/http/response.ts';
+import { normalizeResponseHead } from '../../src/node/delivery/http/response.ts';
 import { latestFireMs, nextFireMs } from '../../src/schedule/next-fire.ts';
 import { scanWal } from '../../src/store/log/wal-scan.ts';
-import { OVERSIZED_BODIES } from '../http/oversized-bodies.ts';
-import { createTestServer } from '../http/test-server.ts';
+import { OVERSIZED_BODIES } from '../api/http/oversized-bodies.ts';
+import { createTestServer } from '../api/http/test-server.ts';
 import {
   EXPENSIVE_SCHEDULES,
   EXPENSIVE_ZONE,

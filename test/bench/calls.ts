@@ -1,8 +1,8 @@
 import { fork } from 'node:child_process';
 import { createServer, type Socket } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
-import type { KeyAndCertificate } from '../delivery/http/self-signed.ts';
 import { pathOf, readRequests } from '../faults/http-parser.ts';
+import type { KeyAndCertificate } from '../node/delivery/http/self-signed.ts';
 
 /**
  * The target of all callbacks, in a separate process. A callback's path is its due time, so that lateness is measured

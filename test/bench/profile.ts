@@ -26,9 +26,9 @@ const SAMPLE_US = 200;
 const SUBSYSTEMS: readonly (readonly [part: string, files: RegExp])[] = [
   ['', /bench\/profile|stepped-clock|memory-cluster|memory-network|src\/sim\/|src\/clock/],
   ['consensus', /src\/raft|machines\/|xstate/],
-  ['messages', /src\/(transport|cluster|rpc)/],
+  ['messages', /src\/(node\/)?(transport|cluster|rpc)/],
   ['decisions and events', /src\/tasks|immer/],
-  ['claims and results', /src\/(scheduler|delivery|leader)/],
+  ['claims and results', /src\/(node\/)?(scheduler|delivery|leader)/],
   ['turns, requests, log and state', /src\/(node|replication|service|observability|store)/],
 ];
 

@@ -1,4 +1,4 @@
-import { measureCell, RECOVERY_ROWS, RUN_COUNTS } from '../scheduler/recovery-measurement.ts';
+import { measureCell, RECOVERY_ROWS, RUN_COUNTS } from '../node/scheduler/recovery-measurement.ts';
 
 const SEEDS = Number(process.env.SEEDS ?? 100);
 

@@ -1,4 +1,4 @@
-import { TRACE_WATCH_MS_MAX } from '../../src/observability/limits.ts';
+import { TRACE_WATCH_MS_MAX } from '../../src/node/observability/limits.ts';
 import type { NodeProcess } from '../harness/node-process.ts';
 import { median, runHttpLoad } from './measuring.ts';
 import { createTempDir, startNodeIn } from './own-servers.ts';

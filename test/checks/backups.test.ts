@@ -6,15 +6,15 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { S3 } from '@aws-sdk/client-s3';
-import { createBackupBucket } from '../../src/recovery/backup-bucket.ts';
-import { computeSha256 } from '../../src/recovery/backup-destination.ts';
-import { S3_PART_BYTES } from '../../src/recovery/limits.ts';
+import { createBackupBucket } from '../../src/node/recovery/backup-bucket.ts';
+import { computeSha256 } from '../../src/node/recovery/backup-destination.ts';
+import { S3_PART_BYTES } from '../../src/node/recovery/limits.ts';
 import { createTemporaryDirectory, runCliInProcess, spawnCli } from '../cli/cli-harness.ts';
 import { createTask, readJson, YEARLY_TASK } from '../harness/client.ts';
 import { captureChildOutput } from '../harness/node-process.ts';
 import { reservePort } from '../harness/ports.ts';
 import { until } from '../harness/wait.ts';
-import { createMemoryBackup } from '../recovery/memory-backup.ts';
+import { createMemoryBackup } from '../node/recovery/memory-backup.ts';
 import { findCondaTool } from './conda-tools.ts';
 
 /** Runs scheduled backups and restores against SeaweedFS, a real S3 server that checks signatures. */

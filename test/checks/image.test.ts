@@ -5,11 +5,11 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { connect } from '../../src/client/client.ts';
-import { createSelfSigned } from '../delivery/http/self-signed.ts';
 import { captureChildOutput } from '../harness/node-process.ts';
 import { reservePort } from '../harness/ports.ts';
 import { openSink } from '../harness/sink.ts';
 import { until } from '../harness/wait.ts';
+import { createSelfSigned } from '../node/delivery/http/self-signed.ts';
 import { assertNothingMounted, createBuildah, imageBuildSkipReason } from './containers/buildah.ts';
 
 /** Builds and runs the image of ops/Dockerfile without a Docker engine. */

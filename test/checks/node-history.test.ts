@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readJournal } from '../../src/observability/journal-file.ts';
+import { readJournal } from '../../src/node/observability/journal-file.ts';
 import { journalPath } from '../../src/store/store-layout.ts';
 import { createTask } from '../harness/client.ts';
 import { openNatsCluster } from '../harness/nats-cluster.ts';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
-import { systemClock } from '../../src/base/clock.ts';
-import { createSecretStore } from '../../src/delivery/http/secrets.ts';
-import { createCallbackRequest, createTestSender, sendAndWait } from '../delivery/http/sender-fixture.ts';
+import { systemClock } from '../../src/lib/base/clock.ts';
+import { createSecretStore } from '../../src/node/delivery/http/secrets.ts';
 import { until } from '../harness/wait.ts';
+import { createCallbackRequest, createTestSender, sendAndWait } from '../node/delivery/http/sender-fixture.ts';
 
 /** The signing secret of all receivers in these checks. */
 export const SECRET = Buffer.alloc(32, 5).toString('base64');

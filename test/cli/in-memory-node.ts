@@ -1,5 +1,5 @@
 import type { TestContext } from 'node:test';
-import { createTestServer } from '../http/test-server.ts';
+import { createTestServer } from '../api/http/test-server.ts';
 import { startFakeNode } from './cli-harness.ts';
 
 /** Serves the real HTTP API on a local port, backed by an in-memory node. */

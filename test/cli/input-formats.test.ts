@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { parseTimeBound } from '../../src/api/http/requests/time-bound.ts';
 import { parseTaskFile } from '../../src/cli/apply/task-files.ts';
 import { parseImportFile } from '../../src/cli/import/import-file.ts';
 import { readImportSources } from '../../src/cli/import/import-sources.ts';
 import { readBodyOption } from '../../src/cli/tasks/task-request.ts';
-import { parseTimeBound } from '../../src/http/requests/time-bound.ts';
 import { createTemporaryDirectory, runCliInProcess } from './cli-harness.ts';
 import { startInMemoryNode } from './in-memory-node.ts';
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
-import { findClosedPort, startHttpTarget } from '../delivery/http/test-servers.ts';
 import { until } from '../harness/wait.ts';
+import { findClosedPort, startHttpTarget } from '../node/delivery/http/test-servers.ts';
 import { createTemporaryDirectory, runCliInProcess, spawnCli } from './cli-harness.ts';
 
 const SECRET = 'T0/B0/sesame-1234';

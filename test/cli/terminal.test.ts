@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { formatProgress, formatProgressBar } from '../../src/cli/terminal.ts';
+import { findClosestName } from '../../src/lib/text/did-you-mean.ts';
+import { formatTable } from '../../src/lib/text/table.ts';
+import { escapeControlCharacters, truncateText } from '../../src/lib/text/untrusted-text.ts';
 import { prettyPrintLogLine } from '../../src/server/node-log.ts';
-import { findClosestName } from '../../src/text/did-you-mean.ts';
-import { formatTable } from '../../src/text/table.ts';
-import { escapeControlCharacters, truncateText } from '../../src/text/untrusted-text.ts';
 import { anyCharacter } from '../support/any-character.ts';
 import { randomizedTest } from '../support/randomized.ts';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createTestServer } from '../http/test-server.ts';
+import { createTestServer } from '../api/http/test-server.ts';
 import { runCliInProcess } from './cli-harness.ts';
 
 test('xcron token creates, lists and revokes a token, and the node enforces its role', async (t) => {

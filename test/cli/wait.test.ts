@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { createAuthority } from '../delivery/http/self-signed.ts';
 import { reservePort } from '../harness/ports.ts';
+import { createAuthority } from '../node/delivery/http/self-signed.ts';
 import {
   createTemporaryDirectory,
   type FakeResponse,

@@ -4,9 +4,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { connect } from '../../src/client/client.ts';
+import { createTestServer } from '../api/http/test-server.ts';
 import { createTemporaryDirectory, startFakeNode } from '../cli/cli-harness.ts';
 import { captureChildOutput } from '../harness/node-process.ts';
-import { createTestServer } from '../http/test-server.ts';
 
 /** Runs the script of docs/migrate-from-queues.md against a mock of BullMQ. */
 

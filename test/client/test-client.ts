@@ -1,7 +1,7 @@
 import type { TestContext } from 'node:test';
 import { connect } from '../../src/client/client.ts';
+import { createTestServer } from '../api/http/test-server.ts';
 import { startFakeNode } from '../cli/cli-harness.ts';
-import { createTestServer } from '../http/test-server.ts';
 
 /** Connects a client to the real API through a proxy that rejects the first `failuresFirst` requests with 503. */
 export async function connectTestClient(t: TestContext, failuresFirst = 0) {

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { buildOpenApiDocument } from '../../src/http/openapi.ts';
-import { BASE_ROUTES } from '../../src/http/routes/api-routes.ts';
+import { buildOpenApiDocument } from '../../src/api/http/openapi.ts';
+import { BASE_ROUTES } from '../../src/api/http/routes/api-routes.ts';
 import { DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
 import { addNotifications } from '../../src/tasks/notifications/notification.ts';
 import {

@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { ADMIN_OPERATIONS } from '../../src/admin/operations.ts';
+import { ADMIN_OPERATIONS } from '../../src/api/admin/operations.ts';
+import { ERROR_CATALOGUE, ERROR_CODES } from '../../src/api/http/responses/error-catalogue.ts';
+import { API_ROUTES } from '../../src/api/http/routes/api-routes.ts';
+import { createMetricsRegistry } from '../../src/api/http/routes/monitoring/metrics.ts';
 import { buildProgram } from '../../src/cli/program.ts';
-import { ERROR_CATALOGUE, ERROR_CODES } from '../../src/http/responses/error-catalogue.ts';
-import { API_ROUTES } from '../../src/http/routes/api-routes.ts';
-import { createMetricsRegistry } from '../../src/http/routes/monitoring/metrics.ts';
 import { listAcceptedNames, SETTING_NAMES, toEnvVarName } from '../../src/server/config/settings.ts';
 import { openTypeReader } from './type-reader.ts';
 

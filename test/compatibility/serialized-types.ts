@@ -1,7 +1,7 @@
+import type { RpcMessage } from '../../src/node/rpc/messages.ts';
 import type { DiscoveryMessage } from '../../src/raft/bootstrap.ts';
 import type { Message } from '../../src/raft/messages.ts';
 import type { Configuration } from '../../src/raft/types.ts';
-import type { RpcMessage } from '../../src/rpc/messages.ts';
 import type { IdentityRecord } from '../../src/store/data-directory.ts';
 import type { GuardRecord } from '../../src/store/log/guard-file.ts';
 import type { LastIncluded } from '../../src/store/log/log-store.ts';

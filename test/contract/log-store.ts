@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import fc from 'fast-check';
-import { InvariantBroken } from '../../src/base/invariant.ts';
+import { InvariantBroken } from '../../src/lib/base/invariant.ts';
 import type { Configuration, Entry, EntryKind, InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
 import { type LogStore, StorageFailed } from '../../src/store/log/log-store.ts';
 import { anyCharacter } from '../support/any-character.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import fc from 'fast-check';
-import { InvariantBroken } from '../../src/base/invariant.ts';
+import { InvariantBroken } from '../../src/lib/base/invariant.ts';
 import type { Configuration } from '../../src/raft/types.ts';
 import type { LastIncludedSource } from '../../src/store/log/log-store.ts';
 import type { DuePosition } from '../../src/store/state/positions.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import fc from 'fast-check';
-import { InvariantBroken } from '../../src/base/invariant.ts';
+import { InvariantBroken } from '../../src/lib/base/invariant.ts';
 import type { SnapshotMetadata } from '../../src/raft/messages.ts';
 import type { Configuration, InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
 import type { LogStore } from '../../src/store/log/log-store.ts';

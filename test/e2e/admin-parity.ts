@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { connectOperator, type OperatorClient } from '../admin/nats-harness.ts';
+import { connectOperator, type OperatorClient } from '../api/admin/nats-harness.ts';
 import { runCliInProcess } from '../cli/cli-harness.ts';
 import type { NatsCluster } from '../harness/nats-cluster.ts';
 import { until } from '../harness/wait.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PAYLOAD_BYTES_MAX } from '../../src/http/limits.ts';
+import { PAYLOAD_BYTES_MAX } from '../../src/api/http/limits.ts';
 import { sendJson } from '../harness/client.ts';
 import { openNatsCluster } from '../harness/nats-cluster.ts';
 

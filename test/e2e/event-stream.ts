@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { connectOperator, type OperatorClient } from '../admin/nats-harness.ts';
+import { connectOperator, type OperatorClient } from '../api/admin/nats-harness.ts';
 import { runCliInProcess, spawnCli } from '../cli/cli-harness.ts';
 import { createTask, readJson, YEARLY_TASK } from '../harness/client.ts';
 import type { NatsCluster } from '../harness/nats-cluster.ts';

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { startNode } from '../../src/embedded/embedded.ts';
-import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
+import { schedulePlanner } from '../../src/node/scheduler/schedule-planner.ts';
 import { runCliInProcess } from '../cli/cli-harness.ts';
 import { readJson, sendJson } from '../harness/client.ts';
 

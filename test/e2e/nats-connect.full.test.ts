@@ -9,10 +9,10 @@ import { type TestContext, test } from 'node:test';
 import { createServer } from 'node:tls';
 import { startNatsServer } from '../../ops/tools/nats-server.ts';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
-import { createSelfSigned } from '../delivery/http/self-signed.ts';
 import { createTask, readJson, YEARLY_TASK } from '../harness/client.ts';
 import { serveInProcess, type TestNode } from '../harness/in-process-node.ts';
 import { until } from '../harness/wait.ts';
+import { createSelfSigned } from '../node/delivery/http/self-signed.ts';
 import { createOperatorModeConfig } from '../transport/nats-credentials.ts';
 
 /** Starts a nats-server, and returns functions that write files and start nodes. */

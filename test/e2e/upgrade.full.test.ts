@@ -15,13 +15,13 @@ import type { NodeEvents } from '../../src/node/dependencies.ts';
 import { readIdentity } from '../../src/store/data-directory.ts';
 import { STORE_FORMAT_VERSION, selectStoreFormatVersion } from '../../src/store/store-format.ts';
 import { ENTRY_VERSION, FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
+import { createTestServer } from '../api/http/test-server.ts';
 import { runCliInProcess } from '../cli/cli-harness.ts';
 import { createTask, readJson, YEARLY_TASK } from '../harness/client.ts';
 import { openInProcessCluster } from '../harness/nats-cluster.ts';
 import { createShiftableClock, startReadyNode } from '../harness/running-node.ts';
 import { openSink, type Sink } from '../harness/sink.ts';
 import { until } from '../harness/wait.ts';
-import { createTestServer } from '../http/test-server.ts';
 import { collectFailures } from '../support/ignored-events.ts';
 
 const FIXTURES = fileURLToPath(new URL('../fixtures/data-directories', import.meta.url));

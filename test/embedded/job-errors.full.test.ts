@@ -3,8 +3,8 @@ import { type TestContext, test } from 'node:test';
 import { z } from 'zod';
 import { defineJob, JobFailedError, type JobRun, SnoozeError } from '../../src/client/client.ts';
 import { describeError } from '../../src/client/worker/handler-error.ts';
-import { formatSecretReference } from '../../src/delivery/http/redact-secrets.ts';
 import { movableClock, type NodeOptions, startNode } from '../../src/embedded/embedded.ts';
+import { formatSecretReference } from '../../src/node/delivery/http/redact-secrets.ts';
 import { until } from '../harness/wait.ts';
 
 const SECRET = 'zq7-a-secret-that-is-long-enough-to-be-cut-in-its-middle';

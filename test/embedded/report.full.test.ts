@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Compile } from 'typebox/compile';
+import { occurrenceReportRoute } from '../../src/api/http/routes/runs/occurrence-report.ts';
 import { formatCsvRows } from '../../src/cli/report/report.ts';
 import { connect, type ReportFilter, receive } from '../../src/client/client.ts';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
-import { occurrenceReportRoute } from '../../src/http/routes/runs/occurrence-report.ts';
 import { runCliInProcess } from '../cli/cli-harness.ts';
 import { startRestartableNode } from './restartable-node.ts';
 

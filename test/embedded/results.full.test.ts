@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
-import { systemClock } from '../../src/base/clock.ts';
-import { formatSecretReference } from '../../src/delivery/http/redact-secrets.ts';
 import { startNode } from '../../src/embedded/embedded.ts';
+import { systemClock } from '../../src/lib/base/clock.ts';
+import { formatSecretReference } from '../../src/node/delivery/http/redact-secrets.ts';
 import { RESULT_BYTES_MAX } from '../../src/tasks/limits.ts';
 import { until } from '../harness/wait.ts';
 

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Compile } from 'typebox/compile';
+import { healthReportSchema } from '../../src/api/http/routes/tasks/task-health.ts';
 import type { HealthReport, HealthState } from '../../src/client/client.ts';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
-import { healthReportSchema } from '../../src/http/routes/tasks/task-health.ts';
 import { HEALTH_STATES } from '../../src/tasks/health/health-states.ts';
 import { reservePort } from '../harness/ports.ts';
 import { startCallbackTarget } from './callback-target.ts';

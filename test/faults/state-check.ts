@@ -1,4 +1,4 @@
-import { verifyState } from '../../src/recovery/verify-state.ts';
+import { verifyState } from '../../src/node/recovery/verify-state.ts';
 import type { ChaosCluster } from '../harness/chaos-cluster.ts';
 import { createLogAgreement, entriesThrough } from './log-agreement.ts';
 

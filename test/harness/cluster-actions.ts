@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { systemClock } from '../../src/base/clock.ts';
-import type { SubmitOutcome } from '../../src/rpc/outcomes.ts';
+import { systemClock } from '../../src/lib/base/clock.ts';
+import type { SubmitOutcome } from '../../src/node/rpc/outcomes.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { draft } from '../tasks/scenario.ts';
 import { type ClusterNode, type MemoryCluster, startMemoryCluster } from './memory-cluster.ts';

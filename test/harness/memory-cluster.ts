@@ -1,10 +1,13 @@
-import { type Clock, systemClock } from '../../src/base/clock.ts';
-import { refused } from '../../src/base/result.ts';
-import type { CallbackOutcome } from '../../src/delivery/http/callback.ts';
-import { EMPTY_SECRET_STORE, type SecretStore } from '../../src/delivery/http/secrets.ts';
-import type { Sender, SenderOptions } from '../../src/delivery/http/sender.ts';
+import { type Clock, systemClock } from '../../src/lib/base/clock.ts';
+import { refused } from '../../src/lib/base/result.ts';
+import type { CallbackOutcome } from '../../src/node/delivery/http/callback.ts';
+import { EMPTY_SECRET_STORE, type SecretStore } from '../../src/node/delivery/http/secrets.ts';
+import type { Sender, SenderOptions } from '../../src/node/delivery/http/sender.ts';
 import type { NodeSettings } from '../../src/node/dependencies.ts';
 import { Node } from '../../src/node/node.ts';
+import { createDeferredLogWriter, type LogWriter } from '../../src/node/replication/write-queue.ts';
+import type { CallbackRequest } from '../../src/node/rpc/callback-request.ts';
+import { schedulePlanner } from '../../src/node/scheduler/schedule-planner.ts';
 import { readRaftConfigurations } from '../../src/node/startup/open-stores.ts';
 import type { JoinIntent } from '../../src/raft/bootstrap.ts';
 import {
@@ -16,9 +19,6 @@ import {
   memberId,
   type NodeId,
 } from '../../src/raft/types.ts';
-import { createDeferredLogWriter, type LogWriter } from '../../src/replication/write-queue.ts';
-import type { CallbackRequest } from '../../src/rpc/callback-request.ts';
-import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
 import type { Projection } from '../../src/store/state/projection.ts';
 import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import type { SchedulePlanner } from '../../src/tasks/occurrences/due-times.ts';

@@ -1,4 +1,4 @@
-import { createTestServer, type InjectOptions, type TestResponse, type TestServer } from '../http/test-server.ts';
+import { createTestServer, type InjectOptions, type TestResponse, type TestServer } from '../api/http/test-server.ts';
 import { createManualClock, type ManualClock } from '../sim/year/manual-clock.ts';
 import { type ClusterNode, type MemoryCluster, startMemoryCluster } from './memory-cluster.ts';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import type { Clock } from '../../src/base/clock.ts';
+import type { Clock } from '../../src/lib/base/clock.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
 import { type MemberOptions, type MemoryCluster, startMemoryCluster } from './memory-cluster.ts';
 

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { executionMachine } from '../../machines/execution.ts';
 import { toMermaid } from '../../machines/mermaid.ts';
-import { EVENT_KINDS } from '../../src/observability/events/feed-event.ts';
+import { EVENT_KINDS } from '../../src/node/observability/events/feed-event.ts';
 import { listProjectFiles, ROOT, readProjectFile } from '../support/project-files.ts';
 
 /** The documentation pages. Every file that they mention or link to must exist. */

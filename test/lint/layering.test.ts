@@ -23,7 +23,7 @@ describe('layering rules', () => {
   test('pure layers of the code use no clock, randomness or I/O (I9)', () =>
     assertNoProblems(findImpureCalls(sources)));
   test('salvage and legacy migration code is only loaded on demand', () => {
-    const reads = /^src\/(?:recovery\/salvage|legacy)\//;
+    const reads = /^src\/(?:node\/recovery\/salvage|server\/legacy)\//;
     const loads = /^(?:import|export) (?!type )[^;]* from '[^']*\/(?:salvage|legacy)\//m;
     const loading = [...sources].filter(([path, source]) => !reads.test(path) && loads.test(source));
     assert.deepEqual(
@@ -75,21 +75,21 @@ describe('the layering checker', () => {
     ['src/raft/a.ts', "const fs = await import('node:fs');", /no I\/O/],
     ['src/raft/a.ts', 'const fs = await import(name);', /may import xstate/],
     ['src/raft/a.ts', "import '../node/loop.ts';", /raft may not know node/],
-    ['src/raft/a.ts', "import { systemClock } from '../base/clock.ts';", /see no clock/],
+    ['src/raft/a.ts', "import { systemClock } from '../lib/base/clock.ts';", /see no clock/],
     ['machines/a.ts', "import type { Term } from '../src/raft/types.ts';", /machines may not know raft/],
     ['src/store/a.ts', "import { fold } from '../tasks/evolve.ts';", /types of tasks only/],
     ['src/store/a.ts', "new Worker(new URL('../node/worker.ts', import.meta.url))", /store may not know node/],
-    ['src/node/a.ts', "import { listen } from '../http/server.ts';", /node may not know http/],
-    ['src/http/a.ts', "import { Log } from '../store/log.ts';", /http may import types of store only/],
+    ['src/node/a.ts', "import { listen } from '../api/http/server.ts';", /node may not know api\/http/],
+    ['src/api/http/a.ts', "import { Log } from '../../store/log.ts';", /http may import types of store only/],
     ['src/embedded/a.ts', "import { serve } from '../cli/serve/serve.ts';", /embedded may not know cli/],
-    ['src/ui/a.ts', "import { type Route } from '../http/route.ts';", /ui may import types of http only/],
+    ['src/ui/a.ts', "import { type Route } from '../api/http/route.ts';", /ui may import types of api\/http only/],
     ['src/server/a.ts', "import type { Terminal } from '../cli/terminal.ts';", /server may not know cli/],
     ['src/node/a.ts', "import { run } from '../sim/run.ts';", /node may not know sim/],
     ['src/cli/a.ts', "import { given } from '../../test/tasks/given.ts';", /production code only/],
-    ['src/scheduler/a.ts', "import type { Leader } from '../leader/b.ts';", /scheduler may not know leader/],
+    ['src/node/scheduler/a.ts', "import type { Leader } from '../leader/b.ts';", /scheduler may not know node\/leader/],
     ['src/schedule/a.ts', "import type { Task } from '../tasks/task.ts';", /schedule may not know tasks/],
-    ['src/scheduler/a.ts', "import type { A } from '../node/api.ts';", /scheduler may not know node/],
-    ['src/base/brand.ts', "import type { Term } from '../raft/types.ts';", /base may not know raft/],
+    ['src/node/scheduler/a.ts', "import type { A } from '../api.ts';", /scheduler may not know node/],
+    ['src/lib/base/brand.ts', "import type { Term } from '../../raft/types.ts';", /base may not know raft/],
   ];
   for (const [path, source, expectedMessage] of forbidden) {
     test(`the layering checker rejects ${JSON.stringify(source)} in ${path}`, () => {
@@ -102,11 +102,14 @@ describe('the layering checker', () => {
   const allowed: readonly (readonly [path: string, source: string])[] = [
     ['src/tasks/a.ts', "import type { Schedule } from '../schedule/types.ts';"],
     ['src/raft/a.ts', "import { createMachine } from 'xstate';\nimport { roles } from '../../machines/raft-role.ts';"],
-    ['src/raft/a.ts', "import type { Clock } from '../base/clock.ts';\nimport { ok } from '../base/result.ts';"],
+    [
+      'src/raft/a.ts',
+      "import type { Clock } from '../lib/base/clock.ts';\nimport { ok } from '../lib/base/result.ts';",
+    ],
     ['src/raft/a.ts', "// import fs from 'node:fs';\n/* import 'node:fs'; */"],
     ['src/raft/a.ts', 'const example = "import fs from \'node:fs\';";'],
     ['src/store/a.ts', "import Database from 'better-sqlite3';\nimport type { Entry } from '../raft/types.ts';"],
-    ['src/leader/a.ts', "import { b } from '../scheduler/b.ts';"],
+    ['src/node/leader/a.ts', "import { b } from '../scheduler/b.ts';"],
     ['src/node/a.ts', "import { step } from '../raft/step.ts';\nimport { setTimeout } from 'node:timers/promises';"],
   ];
   for (const [path, source] of allowed) {
@@ -169,11 +172,11 @@ describe('the layering checker', () => {
   });
   test('the import cycle check finds a cycle of layers whose files have none', () => {
     const files = new Map([
-      ['src/rpc/a.ts', "import './b.ts';\nimport type { C } from '../delivery/http/c.ts';"],
-      ['src/delivery/d.ts', "import { b } from '../rpc/b.ts';"],
+      ['src/node/rpc/a.ts', "import './b.ts';\nimport type { C } from '../delivery/http/c.ts';"],
+      ['src/node/delivery/d.ts', "import { b } from '../rpc/b.ts';"],
     ]);
     assertNoProblems(findImportCycles(files));
-    assert.deepEqual(findImportCycles(files, layerOf), ['rpc → delivery → rpc']);
+    assert.deepEqual(findImportCycles(files, layerOf), ['node/rpc → node/delivery → node/rpc']);
   });
   test('the layering checker finds a file outside every layer', () => {
     assert.deepEqual(findFilesOutsideLayers(['src/utils/a.ts', 'src/stray.ts', 'src/raft/a.ts']), [

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { getSimplePaths } from 'xstate/graph';
 import { executionMachine } from '../../machines/execution.ts';
 import { taskMachine } from '../../machines/task.ts';
-import { InvariantBroken } from '../../src/base/invariant.ts';
+import { InvariantBroken } from '../../src/lib/base/invariant.ts';
 import type { ExecutionState } from '../../src/tasks/execution.ts';
 import { canTransitionTask, transitionExecution, transitionTask } from '../../src/tasks/lifecycle.ts';
 import type { TaskState } from '../../src/tasks/task.ts';

@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises';
 import { machines } from '../../machines/all.ts';
 import { iterateTransitions } from '../../machines/chart.ts';
 import { createHostedActor, providedGuard, step } from '../../machines/host.ts';
-import { toActorClock } from '../../src/base/clock.ts';
+import { toActorClock } from '../../src/lib/base/clock.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
 
 const mapValues = (record, map) => Object.fromEntries(Object.keys(record).map((key) => [key, map(key)]));

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { LEADER_CONTACT_TIMEOUT_MS } from '../../src/node/replication/limits.ts';
+import type { SubmitOutcome } from '../../src/node/rpc/outcomes.ts';
 import type { InstanceId, NodeId } from '../../src/raft/types.ts';
-import { LEADER_CONTACT_TIMEOUT_MS } from '../../src/replication/limits.ts';
-import type { SubmitOutcome } from '../../src/rpc/outcomes.ts';
 import { by, followerOf, leaderOf, submitCreateTask } from '../harness/cluster-actions.ts';
 import type { ClusterNode } from '../harness/memory-cluster.ts';
 import { startSteppedCluster } from '../harness/stepped-cluster.ts';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { describeRecoveryWait, type RecoveringNode } from '../../src/node/health.ts';
+import { LeadershipTracker } from '../../src/node/replication/leadership.ts';
+import { LEADER_CONTACT_TIMEOUT_MS } from '../../src/node/replication/limits.ts';
 import type { MemberId } from '../../src/raft/types.ts';
-import { LeadershipTracker } from '../../src/replication/leadership.ts';
-import { LEADER_CONTACT_TIMEOUT_MS } from '../../src/replication/limits.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
 
 /** Tests of the reason that a node reports for not being ready. */

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ELECTION_TIMEOUT_MIN_MS, RAFT_HEARTBEAT_INTERVAL_MS } from '../../src/node/replication/limits.ts';
+import { Replica } from '../../src/node/replication/replica.ts';
+import { SenderPool } from '../../src/node/scheduler/sender-pool.ts';
 import { IDLE_AFTER_HEARTBEATS, IDLE_HEARTBEAT_FACTOR } from '../../src/raft/limits.ts';
-import { ELECTION_TIMEOUT_MIN_MS, RAFT_HEARTBEAT_INTERVAL_MS } from '../../src/replication/limits.ts';
-import { Replica } from '../../src/replication/replica.ts';
-import { SenderPool } from '../../src/scheduler/sender-pool.ts';
 import { startSteppedCluster } from '../harness/stepped-cluster.ts';
 
 const IDLE_MS = 3_000;

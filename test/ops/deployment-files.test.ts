@@ -12,7 +12,7 @@ import { EXIT_CODES } from '../../src/cli/action.ts';
 import { nodeFlags } from '../../src/cli/launch/runtime.mjs';
 import { FINAL_RESULTS_TIMEOUT_MS, STOP_TIMEOUT_MS } from '../../src/node/limits.ts';
 import { SETTING_NAMES, SETTINGS, toEnvVarName } from '../../src/server/config/settings.ts';
-import { createSelfSigned } from '../delivery/http/self-signed.ts';
+import { createSelfSigned } from '../node/delivery/http/self-signed.ts';
 import { ROOT, readProjectFile } from '../support/project-files.ts';
 import { validateEnvironment } from './validate-settings.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { parseAllDocuments } from 'yaml';
-import { healthRoutes } from '../../src/http/routes/monitoring/health.ts';
+import { healthRoutes } from '../../src/api/http/routes/monitoring/health.ts';
 import { FINAL_RESULTS_TIMEOUT_MS, STOP_TIMEOUT_MS } from '../../src/node/limits.ts';
 import { servicesOfKubernetes } from '../checks/containers/services.ts';
 import { readProjectFile } from '../support/project-files.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { parse } from 'yaml';
 import { QUEUE_KINDS, WAIT_REASONS } from '../../src/tasks/runs/queue-kinds.ts';
-import { createTestServer } from '../http/test-server.ts';
+import { createTestServer } from '../api/http/test-server.ts';
 import { readProjectFile } from '../support/project-files.ts';
 import { createQueueStats } from '../support/queue-stats-fixture.ts';
 import { dashboardExpressions } from './grafana-dashboard.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { computeRaftTimings } from '../../src/node/replication/raft-start.ts';
 import type { NodeId } from '../../src/raft/types.ts';
-import { computeRaftTimings } from '../../src/replication/raft-start.ts';
 import {
   createCluster,
   currentRole,

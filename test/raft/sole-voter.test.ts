@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { InvariantBroken } from '../../src/base/invariant.ts';
+import { InvariantBroken } from '../../src/lib/base/invariant.ts';
 import { createRaftCore, type RaftCore } from '../../src/raft/core.ts';
 import type { Effect, Input, RaftInitialState } from '../../src/raft/ports.ts';
 import { roleOf } from '../../src/raft/role.ts';

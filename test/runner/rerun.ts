@@ -2,7 +2,7 @@
 import { randomInt } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { ok, type Result, refused } from '../../src/base/result.ts';
+import { ok, type Result, refused } from '../../src/lib/base/result.ts';
 
 export const RERUN_OPTIONS = {
   failed: { type: 'boolean' },

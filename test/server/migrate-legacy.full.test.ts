@@ -7,9 +7,9 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { createTemporaryDirectory, runCliInProcess, spawnCli } from '../cli/cli-harness.ts';
-import { startHttpTarget } from '../delivery/http/test-servers.ts';
 import { until } from '../harness/wait.ts';
-import { writeLegacyLog } from '../legacy/legacy-log-writer.ts';
+import { startHttpTarget } from '../node/delivery/http/test-servers.ts';
+import { writeLegacyLog } from './legacy/legacy-log-writer.ts';
 
 /** The configuration file that ships with the original xcron, except for the port. */
 const ORIGINAL_CONFIG = `

@@ -14,7 +14,7 @@ test('every exemption stands for a row of the known issues or of the exceptions 
 });
 
 test('every exemption is used by a checker or a workload', () => {
-  const sources = globSync('test/{faults,harness,scheduler,sim,support}/**/*.ts', { cwd: ROOT })
+  const sources = globSync('test/{faults,harness,node/scheduler,sim,support}/**/*.ts', { cwd: ROOT })
     .filter((path) => !path.endsWith('.test.ts') && !path.endsWith('exemptions.ts'))
     .map(read);
   const unused = Object.keys(EXEMPTIONS).filter((name) => !sources.some((text) => text.includes(`'${name}'`)));

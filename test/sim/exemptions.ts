@@ -4,7 +4,7 @@
  * its exemption and its row in the manual; the type checker then finds the code to delete.
  */
 
-/** The modes of `npm run sim`, the randomized tests in test/scheduler, and `npm run faults`. */
+/** The modes of `npm run sim`, the randomized tests in test/node/scheduler, and `npm run faults`. */
 export type Harness = 'raft' | 'nodes' | 'polling' | 'backlogs' | 'edits' | 'owners' | 'scheduler' | 'faults';
 
 interface Exemption {

@@ -1,4 +1,4 @@
-import { InvariantBroken } from '../../src/base/invariant.ts';
+import { InvariantBroken } from '../../src/lib/base/invariant.ts';
 import { createTraceFile } from '../../src/sim/trace-file.ts';
 import { World } from '../../src/sim/world.ts';
 import { SafetyBroken } from './checks/rule.ts';

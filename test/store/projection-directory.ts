@@ -2,7 +2,7 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
-import { systemClock } from '../../src/base/clock.ts';
+import { systemClock } from '../../src/lib/base/clock.ts';
 import {
   openProjection,
   type ProjectionOptions,

@@ -1,4 +1,4 @@
-import { systemClock } from '../../src/base/clock.ts';
+import { systemClock } from '../../src/lib/base/clock.ts';
 import { type DataDirectory, openDataDirectory } from '../../src/store/data-directory.ts';
 import type { LogStore } from '../../src/store/log/log-store.ts';
 import { openLogStore } from '../../src/store/log/sqlite-log-store.ts';

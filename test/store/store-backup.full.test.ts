@@ -3,8 +3,8 @@ import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, write
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { backupStore } from '../../src/node/recovery/offline-backup.ts';
 import type { Configuration, InstanceId, NodeId } from '../../src/raft/types.ts';
-import { backupStore } from '../../src/recovery/offline-backup.ts';
 import { openDataDirectory, readIdentity } from '../../src/store/data-directory.ts';
 import { readLastIncludedAt, StorageRefused } from '../../src/store/log/log-store.ts';
 import { forceNewCluster } from '../../src/store/repair/force-new-cluster.ts';

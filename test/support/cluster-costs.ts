@@ -1,9 +1,9 @@
+import type { ApiContext, ApiRoute } from '../../src/api/http/route.ts';
+import { enqueueJobsRoute } from '../../src/api/http/routes/jobs/jobs.ts';
+import { originalApiRoutes } from '../../src/api/http/routes/tasks/original-api.ts';
 import { createRequestId } from '../../src/client/requests/request-id.ts';
-import type { ApiContext, ApiRoute } from '../../src/http/route.ts';
-import { enqueueJobsRoute } from '../../src/http/routes/jobs/jobs.ts';
-import { originalApiRoutes } from '../../src/http/routes/tasks/original-api.ts';
-import type { NodeMetrics } from '../../src/observability/metrics.ts';
-import { DEFAULT_LOOK_AHEAD_MS } from '../../src/scheduler/limits.ts';
+import type { NodeMetrics } from '../../src/node/observability/metrics.ts';
+import { DEFAULT_LOOK_AHEAD_MS } from '../../src/node/scheduler/limits.ts';
 import { createRandom } from '../../src/sim/random.ts';
 import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';

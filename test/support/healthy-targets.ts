@@ -1,4 +1,4 @@
-import { TargetHealthTracker } from '../../src/scheduler/breaker/target-health.ts';
+import { TargetHealthTracker } from '../../src/node/scheduler/breaker/target-health.ts';
 import type { LogDecision } from '../../src/tasks/log/entry.ts';
 
 /** Returns the dependencies of a node whose targets never fail. */

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { type LeaderService, ServiceRunner } from '../../src/leader/service-runner.ts';
+import { type LeaderService, ServiceRunner } from '../../src/node/leader/service-runner.ts';
 
 /** Runs one leader service as the leader would. `startTerm` also ends the previous term. */
 export function driveService(service: LeaderService, monotonicMs: () => number) {

@@ -1,4 +1,4 @@
-import type { QueueStats } from '../../src/rpc/target-status.ts';
+import type { QueueStats } from '../../src/node/rpc/target-status.ts';
 
 export const createQueueStats = (overrides: Partial<QueueStats> = {}): QueueStats => ({
   namespace: null,

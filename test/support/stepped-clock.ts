@@ -1,4 +1,4 @@
-import type { Clock } from '../../src/base/clock.ts';
+import type { Clock } from '../../src/lib/base/clock.ts';
 
 /** A fake clock that advances only when the test advances it. Timers fire in order, each at its own time. */
 export interface SteppedClock extends Clock {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
+import { schedulePlanner } from '../../src/node/scheduler/schedule-planner.ts';
 import { getAttemptTimeoutMs } from '../../src/tasks/runs/attempt-timeout.ts';
 
 const DUE_MS = Date.UTC(2027, 2, 1, 8);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { schedulePlanner as planner } from '../../src/scheduler/schedule-planner.ts';
+import { schedulePlanner as planner } from '../../src/node/scheduler/schedule-planner.ts';
 import { listLedgerPageKeys } from '../../src/tasks/ledger/ledger.ts';
 import { buildOccurrenceHistory } from '../../src/tasks/ledger/ledger-history.ts';
 import { BACKFILLED_SPANS_MAX } from '../../src/tasks/limits.ts';

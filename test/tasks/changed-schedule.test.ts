@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
+import { schedulePlanner } from '../../src/node/scheduler/schedule-planner.ts';
 import { previewRuns } from '../../src/tasks/occurrences/preview.ts';
 import { Scenario, START_MS } from './scenario.ts';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
+import { schedulePlanner } from '../../src/node/scheduler/schedule-planner.ts';
 import { decideChange } from '../../src/tasks/decide/decide.ts';
 import type { LogDecision } from '../../src/tasks/log/entry.ts';
 import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';

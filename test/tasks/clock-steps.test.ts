@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
+import { schedulePlanner } from '../../src/node/scheduler/schedule-planner.ts';
 import { decideChange } from '../../src/tasks/decide/decide.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { schedulePlanner as planner } from '../../src/scheduler/schedule-planner.ts';
+import { schedulePlanner as planner } from '../../src/node/scheduler/schedule-planner.ts';
 import type { TaskChanges } from '../../src/tasks/decide/command.ts';
 import { nominalMsOf } from '../../src/tasks/execution.ts';
 import { listLedgerPageKeys } from '../../src/tasks/ledger/ledger.ts';

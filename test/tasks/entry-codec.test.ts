@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
+import { schedulePlanner } from '../../src/node/scheduler/schedule-planner.ts';
 import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { decideCreate } from '../../src/tasks/decide/decide.ts';
 import type { ClaimHolder } from '../../src/tasks/evolve/event.ts';

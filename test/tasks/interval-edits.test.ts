@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { schedulePlanner as planner } from '../../src/scheduler/schedule-planner.ts';
+import { schedulePlanner as planner } from '../../src/node/scheduler/schedule-planner.ts';
 import { encodeTaskDefinition } from '../../src/store/state/rows.ts';
 import type { TaskChanges } from '../../src/tasks/decide/command.ts';
 import { definitionToDraft } from '../../src/tasks/decide/decide.ts';

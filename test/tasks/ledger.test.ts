@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
+import { schedulePlanner } from '../../src/node/scheduler/schedule-planner.ts';
 import { type LedgerSpan, listLedgerPageKeys, recordOutcomes } from '../../src/tasks/ledger/ledger.ts';
 import { buildOccurrenceHistory, createSentCheck, resolveOutcomes } from '../../src/tasks/ledger/ledger-history.ts';
 import { scanBackfillDueTimes } from '../../src/tasks/occurrences/backfill.ts';

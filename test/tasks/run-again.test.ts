@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
+import { schedulePlanner } from '../../src/node/scheduler/schedule-planner.ts';
 import { decideChange } from '../../src/tasks/decide/decide.ts';
 import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
 import type { AttemptOutcome } from '../../src/tasks/runs/outcome.ts';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
+import { schedulePlanner } from '../../src/node/scheduler/schedule-planner.ts';
 import type { ChangeCommand, CreateTask, Refusal, TaskDraft } from '../../src/tasks/decide/command.ts';
 import { decideChange, decideCreate } from '../../src/tasks/decide/decide.ts';
 import type { TaskEvent } from '../../src/tasks/evolve/event.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
-import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
+import { schedulePlanner } from '../../src/node/scheduler/schedule-planner.ts';
 import { encodeTaskDefinition } from '../../src/store/state/rows.ts';
 import type { TaskChanges, TaskDraft } from '../../src/tasks/decide/command.ts';
 import { decideChange, decideCreate } from '../../src/tasks/decide/decide.ts';

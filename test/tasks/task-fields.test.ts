@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseRfc3339 } from '../../src/http/requests/task-draft.ts';
+import { parseRfc3339 } from '../../src/api/http/requests/task-draft.ts';
 import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { applyFeatureGates } from '../../src/tasks/decide/feature-gates.ts';
 import { TASK_FIELD_ENTRIES } from '../../src/tasks/fields/task-fields.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { schedulePlanner } from '../../src/scheduler/schedule-planner.ts';
+import { schedulePlanner } from '../../src/node/scheduler/schedule-planner.ts';
 import { decodeTask, encodeTaskDefinition, encodeTaskStatus } from '../../src/store/state/rows.ts';
 import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { decideChange } from '../../src/tasks/decide/decide.ts';

@@ -8,8 +8,8 @@ import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { MemberId } from '../../src/raft/types.ts';
 import type { NatsConnectionConfig, NatsCredential } from '../../src/transport/nats-access.ts';
 import { batchOf, recordTransport } from '../contract/transport.ts';
-import { createSelfSigned } from '../delivery/http/self-signed.ts';
 import { until } from '../harness/wait.ts';
+import { createSelfSigned } from '../node/delivery/http/self-signed.ts';
 import { createOperatorModeConfig, createUserSeed } from './nats-credentials.ts';
 import { openNatsNetwork } from './nats-network.ts';
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { type TestContext, test } from 'node:test';
-import { type Clock, systemClock } from '../../src/base/clock.ts';
+import { type Clock, systemClock } from '../../src/lib/base/clock.ts';
 import { CONNECT_TIMEOUT_MS } from '../../src/transport/limits.ts';
 import { ReconnectingConnection } from '../../src/transport/reconnecting-connection.ts';
 import { until } from '../harness/wait.ts';

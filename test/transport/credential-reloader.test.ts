@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ok, refused } from '../../src/base/result.ts';
+import { ok, refused } from '../../src/lib/base/result.ts';
 import { CredentialReloader, type NatsSecretFiles } from '../../src/transport/credential-reloader.ts';
 import type { NatsCredential, NatsSecrets } from '../../src/transport/nats-access.ts';
-import { createSelfSigned } from '../delivery/http/self-signed.ts';
+import { createSelfSigned } from '../node/delivery/http/self-signed.ts';
 import { createOperatorModeConfig, createUserSeed } from './nats-credentials.ts';
 
 function createReloader(initial: NatsSecrets, paths: Partial<NatsSecretFiles>) {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { connect } from 'nats';
 import { type NatsServer, startNatsServer } from '../../ops/tools/nats-server.ts';
-import { systemClock } from '../../src/base/clock.ts';
+import { systemClock } from '../../src/lib/base/clock.ts';
 import type { Incarnation, MemberId } from '../../src/raft/types.ts';
 import type { Transport } from '../../src/transport/transport.ts';
 import { batchOf, recordTransport } from '../contract/transport.ts';

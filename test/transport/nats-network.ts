@@ -1,5 +1,5 @@
 import { type NatsServer, startNatsServer } from '../../ops/tools/nats-server.ts';
-import { systemClock } from '../../src/base/clock.ts';
+import { systemClock } from '../../src/lib/base/clock.ts';
 import type { ClusterId, Incarnation, InstanceId, NodeId } from '../../src/raft/types.ts';
 import { createNatsTransport, type NatsTransportOptions } from '../../src/transport/nats-transport.ts';
 import type { Transport } from '../../src/transport/transport.ts';

@@ -5,7 +5,7 @@ import { type TestContext, test } from 'node:test';
 import { TLSSocket } from 'node:tls';
 import { CONNECT_TIMEOUT_MS, CONNECT_TIMEOUT_MS_MAX } from '../../src/transport/limits.ts';
 import { probeServer } from '../../src/transport/server-probe.ts';
-import { createAuthority } from '../delivery/http/self-signed.ts';
+import { createAuthority } from '../node/delivery/http/self-signed.ts';
 
 /** Probes a server whose first `silentCount` connections time out. The timeouts and the busy time are mocked. */
 async function probeSlowServer(t: TestContext, busyMs: number, silentCount: number) {

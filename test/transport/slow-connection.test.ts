@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
-import { systemClock } from '../../src/base/clock.ts';
+import { systemClock } from '../../src/lib/base/clock.ts';
 import {
   CONNECT_TIMEOUT_MS,
   CONNECT_TIMEOUT_MS_MAX,

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
-import { systemClock } from '../../src/base/clock.ts';
+import { systemClock } from '../../src/lib/base/clock.ts';
 import { ReconnectingConnection } from '../../src/transport/reconnecting-connection.ts';
 
 /** Only ends a test that would otherwise hang. */

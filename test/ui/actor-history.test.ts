@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { serializeJson } from '../../src/http/responses/raw-json.ts';
-import { toExecutionJson, toTaskRecordJson } from '../../src/http/responses/task-json.ts';
+import { serializeJson } from '../../src/api/http/responses/raw-json.ts';
+import { toExecutionJson, toTaskRecordJson } from '../../src/api/http/responses/task-json.ts';
 import type { Execution, Target, Task, TaskRecord } from '../../src/ui/api/responses.ts';
 import type { ActorEvent, ActorView } from '../../src/ui/debugger/inspector/actor-view.ts';
 import { buildTargetView } from '../../src/ui/debugger/inspector/target-view.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { EVENT_KINDS } from '../../src/observability/events/feed-event.ts';
+import { EVENT_KINDS } from '../../src/node/observability/events/feed-event.ts';
 import {
   describeEvent,
   describeFaultTolerance,

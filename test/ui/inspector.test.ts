@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { machines } from '../../machines/all.ts';
-import { serializeJson } from '../../src/http/responses/raw-json.ts';
-import { toExecutionJson } from '../../src/http/responses/task-json.ts';
+import { serializeJson } from '../../src/api/http/responses/raw-json.ts';
+import { toExecutionJson } from '../../src/api/http/responses/task-json.ts';
 import type { Execution, Target, TargetList, Task, TaskRecord } from '../../src/ui/api/responses.ts';
 import { formatActorLink, MACHINES_BY_KIND, parseActorLink } from '../../src/ui/debugger/inspector/actor-link.ts';
 import { type ActorView, formatStatus, toPath } from '../../src/ui/debugger/inspector/actor-view.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { CALLBACK_ERROR_CODES } from '../../src/delivery/http/callback.ts';
+import { CALLBACK_ERROR_CODES } from '../../src/node/delivery/http/callback.ts';
 import { describeAttemptError } from '../../src/tasks/runs/attempt-errors.ts';
 import type { Attempt } from '../../src/ui/api/responses.ts';
 import { parseDateTimeInput, toDateTimeInput } from '../../src/ui/components/relative-time.ts';

@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { ok, type Result, refused } from '../../src/base/result.ts';
+import { ok, type Result, refused } from '../../src/lib/base/result.ts';
 import { chooseSeed, RERUN_OPTIONS, type RunRecord } from '../runner/rerun.ts';
 import { CHECK_SETS, type Check } from './checks.ts';
 

@@ -1,4 +1,4 @@
-"""Converts durations. Strings have the syntax of src/text/duration.ts."""
+"""Converts durations. Strings have the syntax of src/lib/text/duration.ts."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-import { ERROR_CATALOGUE, ERROR_CODES } from '../../../src/http/responses/error-catalogue.ts';
+import { ERROR_CATALOGUE, ERROR_CODES } from '../../../src/api/http/responses/error-catalogue.ts';
 
 const INTRODUCTION = `# Error codes
 

@@ -1,7 +1,7 @@
 import { request as httpRequest, STATUS_CODES } from 'node:http';
+import { BASE_ROUTES } from '../../../src/api/http/routes/api-routes.ts';
 import type { NewTask } from '../../../src/client/types.ts';
 import { movableClock, startNode } from '../../../src/embedded/embedded.ts';
-import { BASE_ROUTES } from '../../../src/http/routes/api-routes.ts';
 import { createNormalizer, formatJson, selectFields } from './example-format.ts';
 import {
   type ExampleRequest,

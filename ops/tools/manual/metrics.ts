@@ -1,7 +1,7 @@
 import { parse } from 'yaml';
-import { createMetricsRegistry } from '../../../src/http/routes/monitoring/metrics.ts';
+import { createMetricsRegistry } from '../../../src/api/http/routes/monitoring/metrics.ts';
 import type { SchedulerNode } from '../../../src/node/api.ts';
-import { JobMetrics } from '../../../src/observability/jobs/job-metrics.ts';
+import { JobMetrics } from '../../../src/node/observability/jobs/job-metrics.ts';
 import { inlineCode, markdownTable } from './markdown.ts';
 
 const HISTOGRAM = { buckets: [], sum: 0, count: 0 };

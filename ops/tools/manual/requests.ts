@@ -1,13 +1,13 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { TSchema } from 'typebox';
-import { memberSchema } from '../../../src/admin/read-operations.ts';
-import { getRequiredRole } from '../../../src/http/auth/authorize.ts';
-import { taskCreateBodySchema } from '../../../src/http/requests/task-schema.ts';
-import * as answers from '../../../src/http/responses/schemas.ts';
-import type { ApiRoute } from '../../../src/http/route.ts';
-import { BASE_ROUTES } from '../../../src/http/routes/api-routes.ts';
-import { statisticsCountsSchema } from '../../../src/http/routes/monitoring/statistics.ts';
-import { occurrenceCountsSchema } from '../../../src/http/routes/runs/occurrence-report.ts';
+import { memberSchema } from '../../../src/api/admin/read-operations.ts';
+import { getRequiredRole } from '../../../src/api/http/auth/authorize.ts';
+import { taskCreateBodySchema } from '../../../src/api/http/requests/task-schema.ts';
+import * as answers from '../../../src/api/http/responses/schemas.ts';
+import type { ApiRoute } from '../../../src/api/http/route.ts';
+import { BASE_ROUTES } from '../../../src/api/http/routes/api-routes.ts';
+import { statisticsCountsSchema } from '../../../src/api/http/routes/monitoring/statistics.ts';
+import { occurrenceCountsSchema } from '../../../src/api/http/routes/runs/occurrence-report.ts';
 import { type FieldRow, fieldRows, type JsonSchema } from './fields.ts';
 import { inlineCode, markdownTable, toSentence } from './markdown.ts';
 

@@ -1,4 +1,4 @@
-import { ok, type Result, refused } from '../../../src/base/result.ts';
+import { ok, type Result, refused } from '../../../src/lib/base/result.ts';
 
 /** Computes the file changes of a release. The module is pure, so that a test can run it on the real files. */
 export interface ReleasePlan {

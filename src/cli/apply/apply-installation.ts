@@ -1,4 +1,4 @@
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, createApiClient } from '../client/api-client.ts';
 import type { ReceivedFrom } from '../client/received.ts';

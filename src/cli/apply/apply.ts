@@ -1,6 +1,6 @@
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { readTextFileWithLimit } from '../../server/config/read-text-file.ts';
 import { toNamespacedKey } from '../../tasks/namespaced-key.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import {
   formatNamespaceFlag,

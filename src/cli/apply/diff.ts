@@ -1,6 +1,6 @@
-import { isRecord } from '../../base/is-record.ts';
+import { isRecord } from '../../lib/base/is-record.ts';
+import { extractRawJson } from '../../lib/text/json-span.ts';
 import { minifyJson } from '../../tasks/callbacks/callback-text.ts';
-import { extractRawJson } from '../../text/json-span.ts';
 import { TASK_FIELD_DEFAULTS } from './export.ts';
 import type { JsonObject } from './task-files.ts';
 

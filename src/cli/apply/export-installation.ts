@@ -1,7 +1,7 @@
-import { isRecord } from '../../base/is-record.ts';
+import { isRecord } from '../../lib/base/is-record.ts';
+import { extractRawJson, extractRawJsonItems } from '../../lib/text/json-span.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
-import { extractRawJson, extractRawJsonItems } from '../../text/json-span.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { createApiClient } from '../client/api-client.ts';
 import type { ReceivedFrom } from '../client/received.ts';

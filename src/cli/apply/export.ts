@@ -1,10 +1,10 @@
 import { stringify as tomlOf } from 'smol-toml';
 import { type ScalarTag, type Tags, stringify as yamlOf } from 'yaml';
+import { serializeDuration } from '../../lib/text/duration.ts';
+import { extractRawJson } from '../../lib/text/json-span.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { DEFAULT_RETRY_POLICY } from '../../tasks/limits.ts';
-import { serializeDuration } from '../../text/duration.ts';
-import { extractRawJson } from '../../text/json-span.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { openClient, printFailure, type ServerOptions } from '../client/server-options.ts';
 import { formatSetTag } from '../client/sets.ts';

@@ -1,5 +1,5 @@
-import { formatTable } from '../../text/table.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import { formatTable } from '../../lib/text/table.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
 import { formatNamespaceFlag } from '../client/server-options.ts';
 import { formatSetTag } from '../client/sets.ts';

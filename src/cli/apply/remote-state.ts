@@ -1,4 +1,4 @@
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { type ApiClient, type ApiFailure, createApiClient, sendWithRetries } from '../client/api-client.ts';
 import type { ReceivedItem } from '../client/received.ts';
 import { formatSetTag, getTaskSetNames } from '../client/sets.ts';

@@ -1,11 +1,11 @@
-import { ADMIN_OPERATIONS } from '../../admin/operations.ts';
-import { invariant } from '../../base/invariant.ts';
-import { ok, type Result, refused } from '../../base/result.ts';
-import { lazyValidatorCompiler, toFieldErrors } from '../../http/requests/schema-validation.ts';
+import { ADMIN_OPERATIONS } from '../../api/admin/operations.ts';
+import { lazyValidatorCompiler, toFieldErrors } from '../../api/http/requests/schema-validation.ts';
+import { invariant } from '../../lib/base/invariant.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
+import { parseDuration } from '../../lib/text/duration.ts';
 import { formatRate, parseRate, RATE_PERIOD_MAX_MS } from '../../tasks/cluster/named-limits.ts';
 import { mergeRetention, toRetentionJson, validateRetentionAges } from '../../tasks/retention/retention-policy.ts';
 import { parseHealthCheckPrefix, parseHealthCheckUrl } from '../../tasks/retries/health-checks.ts';
-import { parseDuration } from '../../text/duration.ts';
 import type { OperationSectionName } from './section-names.ts';
 import type { JsonObject } from './task-files.ts';
 

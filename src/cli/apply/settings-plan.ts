@@ -1,8 +1,8 @@
-import { isRecord } from '../../base/is-record.ts';
-import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../http/namespaces.ts';
+import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../api/http/namespaces.ts';
+import { isRecord } from '../../lib/base/is-record.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { qualifyCalendarName } from '../../schedule/calendars.ts';
 import { CALENDAR_NAME_PATTERN } from '../../tasks/fields/field-codecs.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type ApiClient, type ApiFailure, type ApiRequest, createApiClient } from '../client/api-client.ts';
 import type { ReceivedFrom } from '../client/received.ts';
 import type { FieldDiff } from './diff.ts';

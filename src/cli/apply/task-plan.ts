@@ -1,5 +1,5 @@
-import { ok, type Result, refused } from '../../base/result.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import type { ExitCode } from '../action.ts';
 import type { ApiClient, ApiFailure } from '../client/api-client.ts';
 import { printFailure } from '../client/server-options.ts';

@@ -1,13 +1,13 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
-import { isRecord } from '../../base/is-record.ts';
+import { addNamespaceToPath } from '../../api/http/namespaces.ts';
+import type { ResponseOf, RouteId } from '../../api/http/response-types.ts';
 import { describeForeignResponse, isGatewayStatus } from '../../client/errors.ts';
 import { createNodePool, parseNodeUrls } from '../../client/requests/node-pool.ts';
 import { type CopyOutcome, RequestCopies } from '../../client/requests/request-id.ts';
-import { addNamespaceToPath } from '../../http/namespaces.ts';
-import type { ResponseOf, RouteId } from '../../http/response-types.ts';
-import { tryParseJson } from '../../text/try-parse-json.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import { isRecord } from '../../lib/base/is-record.ts';
+import { tryParseJson } from '../../lib/text/try-parse-json.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ReceivedFrom } from './received.ts';
 

@@ -1,4 +1,4 @@
-import type { ResponseOf, RouteId } from '../../http/response-types.ts';
+import type { ResponseOf, RouteId } from '../../api/http/response-types.ts';
 
 /** Makes every member optional at every depth, because a node of another release may lack any of them. */
 export type Received<Value> = Value extends readonly (infer Item)[]

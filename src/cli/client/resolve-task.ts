@@ -1,6 +1,6 @@
-import { ok, type Result, refused } from '../../base/result.ts';
-import { PAGE_ITEMS_MAX } from '../../http/limits.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import { PAGE_ITEMS_MAX } from '../../api/http/limits.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { EXIT_CODES } from '../action.ts';
 import type { ApiClient, ApiFailure } from './api-client.ts';
 import { buildTaskPath, toQueryString } from './task-requests.ts';

@@ -1,9 +1,9 @@
 import { type Command, Option } from 'commander';
+import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../api/http/namespaces.ts';
 import { parseNodeUrls } from '../../client/requests/node-pool.ts';
-import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../http/namespaces.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { readSmallTextFile } from '../../server/config/read-text-file.ts';
 import { SETTINGS } from '../../server/config/settings.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { Terminal } from '../terminal.ts';
 import { type ApiClient, type ApiFailure, createApiClient, DEFAULT_SERVER_URL } from './api-client.ts';

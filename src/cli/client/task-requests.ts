@@ -1,5 +1,5 @@
-import { PAGE_ITEMS_MAX } from '../../http/limits.ts';
-import { extractRawJsonItems } from '../../text/json-span.ts';
+import { PAGE_ITEMS_MAX } from '../../api/http/limits.ts';
+import { extractRawJsonItems } from '../../lib/text/json-span.ts';
 import { type ApiClient, type ApiFailure, sendWithRetries } from './api-client.ts';
 import { forEachConcurrently } from './in-parallel.ts';
 import type { ReceivedTask } from './task-responses.ts';

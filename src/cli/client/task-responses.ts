@@ -1,4 +1,4 @@
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import type { ReceivedFrom, ReceivedItem } from './received.ts';
 
 export type ReceivedTask = ReceivedFrom<'readTask'>;

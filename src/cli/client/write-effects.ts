@@ -1,4 +1,4 @@
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import type { Terminal } from '../terminal.ts';
 import { formatTaskReference, type ReceivedTask } from './task-responses.ts';
 

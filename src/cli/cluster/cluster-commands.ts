@@ -1,9 +1,9 @@
 import { type Command, Option } from 'commander';
-import { OPERATION_REQUESTS } from '../../cluster/admin/operations/catalog.ts';
-import type { RequestField } from '../../cluster/admin/operations/definition.ts';
-import type { RouteId } from '../../http/response-types.ts';
-import { TRACE_PAGE_RECORDS_MAX } from '../../observability/limits.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import type { RouteId } from '../../api/http/response-types.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
+import { OPERATION_REQUESTS } from '../../node/cluster/admin/operations/catalog.ts';
+import type { RequestField } from '../../node/cluster/admin/operations/definition.ts';
+import { TRACE_PAGE_RECORDS_MAX } from '../../node/observability/limits.ts';
 import type { EndRecord } from '../../trace/format.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, createPeerClient } from '../client/api-client.ts';

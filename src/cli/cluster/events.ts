@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { createServerSentEventReader, type ServerSentEvent } from '../../text/server-sent-events.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import { createServerSentEventReader, type ServerSentEvent } from '../../lib/text/server-sent-events.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, type ApiFailure, createPeerClient } from '../client/api-client.ts';
 import { resolveTask } from '../client/resolve-task.ts';

@@ -1,8 +1,8 @@
-import { ok, type Result, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
+import { escapeControlCharacters, truncateText } from '../../lib/text/untrusted-text.ts';
 import { extractUrlHost } from '../../server/config/configuration-rules.ts';
 import { formatAddress, isWildcardHost } from '../../server/config/listen-address.ts';
 import { SETTINGS } from '../../server/config/settings.ts';
-import { escapeControlCharacters, truncateText } from '../../text/untrusted-text.ts';
 
 export interface Machine {
   readonly name: string;

@@ -1,5 +1,5 @@
 import { join, resolve } from 'node:path';
-import { shellQuote } from '../../text/shell-quote.ts';
+import { shellQuote } from '../../lib/text/shell-quote.ts';
 import { type Machine, OPERATOR, PORTS } from './init-machines.ts';
 import { type ClusterChange, type ClusterUpdate, listPreviousHosts } from './init-operator-folder.ts';
 import { type ClusterPlan, SUBJECT_PREFIX } from './init-templates.ts';

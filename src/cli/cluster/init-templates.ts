@@ -1,8 +1,8 @@
 import { isIP } from 'node:net';
+import { shellQuote } from '../../lib/text/shell-quote.ts';
 import { isLoopbackHost } from '../../server/config/configuration-rules.ts';
 import { formatAddress } from '../../server/config/listen-address.ts';
 import { SETTINGS } from '../../server/config/settings.ts';
-import { shellQuote } from '../../text/shell-quote.ts';
 import { type Machine, OPERATOR, PORTS } from './init-machines.ts';
 
 export interface ClusterPlan {

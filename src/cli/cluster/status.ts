@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { formatIncident } from '../../tasks/health/incident-title.ts';
 import { LONG_REQUEST_ADVICE } from '../../tasks/health/long-requests.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { fetchHealth, formatHealthCounts, KIND_LABELS } from '../client/one-time-work.ts';

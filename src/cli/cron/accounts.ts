@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { ok, type Result, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
 
 /** Another user, as whom root runs a command. */
 export interface Account {

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
-import { ok } from '../../base/result.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import { ok } from '../../lib/base/result.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import type { SystemTimeZone } from '../import/system-time-zone.ts';

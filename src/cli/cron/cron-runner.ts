@@ -2,7 +2,7 @@ import { hostname } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import { type ConnectOptions, connect, XcronError } from '../../client/client.ts';
 import { startWorker } from '../../client/worker/worker.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { formatNameList, type Terminal } from '../terminal.ts';

@@ -1,10 +1,10 @@
 import { resolve } from 'node:path';
-import { TAG_CHARS_MAX } from '../../http/limits.ts';
+import { TAG_CHARS_MAX } from '../../api/http/limits.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import { dependsOnTaskId, previewFires } from '../../schedule/preview.ts';
 import { SETTING_NAMES, toCliFlag } from '../../server/config/settings.ts';
 import { APP_PATTERN } from '../../tasks/jobs/job-type.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, createApiClient } from '../client/api-client.ts';
 import { openClient, printUsageError } from '../client/server-options.ts';

@@ -1,4 +1,4 @@
-import { ok, type Result, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { parseCronDialect } from '../../schedule/cron-dialect.ts';
 import { normalizeCron, tokenize } from '../../schedule/cron-expression.ts';
 import { CRON_FIELD_RULES, shortenNames } from '../../schedule/cron-fields.ts';

@@ -1,12 +1,12 @@
 import { once } from 'node:events';
 import { hostname } from 'node:os';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { NODE_TIMER_MS_MAX } from '../../base/clock.ts';
 import type { JobResult } from '../../client/worker/worker-job.ts';
+import { NODE_TIMER_MS_MAX } from '../../lib/base/clock.ts';
+import { serializeDuration } from '../../lib/text/duration.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import type { CommandResult } from '../../tasks/jobs/command-result.ts';
 import { ERROR_STACK_BYTES_MAX, JOB_DEADLINE_MAX_MS, JOB_MESSAGE_CHARS_MAX } from '../../tasks/limits.ts';
-import { serializeDuration } from '../../text/duration.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import type { CommandContext } from '../action.ts';
 import { CommandOutput, keepEnd } from './command-output.ts';
 import { type OutputSink, openCommandStreams } from './command-streams.ts';

@@ -1,7 +1,7 @@
 import { type NewTask, type Task, type Xcron, XcronError } from '../../client/client.ts';
+import { serializeDuration } from '../../lib/text/duration.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { DESCRIPTION_CHARS_MAX, JOB_DEADLINE_MAX_MS } from '../../tasks/limits.ts';
-import { serializeDuration } from '../../text/duration.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { keepEnd } from './command-output.ts';
 import { type CronLine, type Crontab, toYearBounds } from './load-crontab.ts';
 import { KILL_GRACE_MS } from './process-groups.ts';

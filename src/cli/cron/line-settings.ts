@@ -1,10 +1,10 @@
-import { ok, type Result, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
+import { formatNameSuggestion } from '../../lib/text/did-you-mean.ts';
+import { parseDuration, serializeDuration } from '../../lib/text/duration.ts';
+import { truncateText } from '../../lib/text/untrusted-text.ts';
 import { MISFIRE_POLICIES, OVERLAP_POLICIES } from '../../tasks/fields/choices.ts';
 import { JOB_TYPE_PATTERN } from '../../tasks/jobs/job-type.ts';
 import { JOB_DEADLINE_MAX_MS, JOB_DEADLINE_MIN_MS, RETRY_ATTEMPTS_MAX } from '../../tasks/limits.ts';
-import { formatNameSuggestion } from '../../text/did-you-mean.ts';
-import { parseDuration, serializeDuration } from '../../text/duration.ts';
-import { truncateText } from '../../text/untrusted-text.ts';
 
 /** The comment above a crontab line that configures it, such as `# xcron: name=backup deadline=2h`. */
 export const SETTINGS_COMMENT = /^#+\s*xcron\s*:(.*)$/i;

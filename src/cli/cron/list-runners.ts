@@ -1,4 +1,4 @@
-import { ok, type Result, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { toQueryString } from '../client/task-requests.ts';
 

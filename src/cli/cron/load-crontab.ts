@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { resolve } from 'node:path';
-import { ok, type Result } from '../../base/result.ts';
+import { ok, type Result } from '../../lib/base/result.ts';
 import { nextFireMs } from '../../schedule/next-fire.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import { collectHints } from '../import/crontab-parser.ts';

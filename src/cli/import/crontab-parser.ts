@@ -1,3 +1,4 @@
+import { normalizeLineEndings, UNDECODABLE_MARKER } from '../../lib/text/text-encoding.ts';
 import { normalizeCron, tokenize } from '../../schedule/cron-expression.ts';
 import { shortenNames } from '../../schedule/cron-fields.ts';
 import type { SchedulerDialect } from '../../schedule/dialect-differences.ts';
@@ -5,7 +6,6 @@ import { formatRanges } from '../../schedule/format-values.ts';
 import { normalizeScheduleText } from '../../schedule/normalize-text.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import { findZone } from '../../schedule/time-zone.ts';
-import { normalizeLineEndings, UNDECODABLE_MARKER } from '../../text/text-encoding.ts';
 import { detectUserColumn, findLeadingUser, mayStartWithUser, type UserColumnHints } from './crontab-users.ts';
 import type { LineDiagnostic } from './import-entry.ts';
 

@@ -1,10 +1,10 @@
 import { hash, randomUUID } from 'node:crypto';
 import { hostname, userInfo } from 'node:os';
 import { resolve } from 'node:path';
-import { TAG_CHARS_MAX } from '../../http/limits.ts';
+import { TAG_CHARS_MAX } from '../../api/http/limits.ts';
+import { escapeControlCharacters, truncateText } from '../../lib/text/untrusted-text.ts';
 import { createDstComparer, type SchedulerDialect } from '../../schedule/dialect-differences.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
-import { escapeControlCharacters, truncateText } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { type OutputOptions, openClient, printSelectedNode, printUsageError } from '../client/server-options.ts';

@@ -1,6 +1,6 @@
+import { formatTable } from '../../lib/text/table.ts';
+import { escapeControlCharacters, truncateText } from '../../lib/text/untrusted-text.ts';
 import { formatRanges } from '../../schedule/format-values.ts';
-import { formatTable } from '../../text/table.ts';
-import { escapeControlCharacters, truncateText } from '../../text/untrusted-text.ts';
 import type { ApiFailure } from '../client/api-client.ts';
 import { formatNamespaceFlag } from '../client/server-options.ts';
 import { formatSetTag, getTaskSetNames } from '../client/sets.ts';

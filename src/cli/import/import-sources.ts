@@ -1,9 +1,9 @@
 import { readdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { ok, type Result, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
+import { normalizeLineEndings } from '../../lib/text/text-encoding.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { readTextFileWithLimit } from '../../server/config/read-text-file.ts';
-import { normalizeLineEndings } from '../../text/text-encoding.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { formatNameList } from '../terminal.ts';
 import type { ImportFile } from './import-entry.ts';
 import { parseImportFile } from './import-file.ts';

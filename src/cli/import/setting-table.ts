@@ -1,6 +1,6 @@
+import { serializeDuration } from '../../lib/text/duration.ts';
 import { JITTER_MAX_MS } from '../../schedule/limits.ts';
 import { ATTEMPT_TIMEOUT_MAX_MS } from '../../tasks/limits.ts';
-import { serializeDuration } from '../../text/duration.ts';
 
 export type TaskFields = Readonly<Record<string, unknown>>;
 

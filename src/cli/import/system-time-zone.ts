@@ -1,5 +1,5 @@
 import { readFileSync, realpathSync, statSync } from 'node:fs';
-import { ok, type Result, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { DAY_SEC, findZone } from '../../schedule/time-zone.ts';
 import { parsePosixRule, parseTzif, type UtcOffsetLookup } from '../../schedule/zone-file.ts';
 

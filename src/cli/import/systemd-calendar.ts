@@ -1,4 +1,4 @@
-import { ok, type Result, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { toConsecutiveRanges, WEEKDAY_NAMES } from '../../schedule/format-values.ts';
 import { describeUnknownZone } from '../../schedule/parse-zone.ts';
 import { findZone } from '../../schedule/time-zone.ts';

@@ -1,5 +1,5 @@
+import { serializeDuration } from '../../lib/text/duration.ts';
 import { RETRY_ATTEMPTS_MAX } from '../../tasks/limits.ts';
-import { serializeDuration } from '../../text/duration.ts';
 import {
   AT_MOST_ONCE,
   convertRandomDelay,

@@ -1,5 +1,5 @@
-import { serializeDuration } from '../../text/duration.ts';
-import { shellQuote } from '../../text/shell-quote.ts';
+import { serializeDuration } from '../../lib/text/duration.ts';
+import { shellQuote } from '../../lib/text/shell-quote.ts';
 import type { ImportEntry, ImportFile, RejectedEntry } from './import-entry.ts';
 import { convertSettings, type SettingReport } from './setting-table.ts';
 import { convertCalendarEvent } from './systemd-calendar.ts';

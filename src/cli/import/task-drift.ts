@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
+import { parseDuration, serializeDuration } from '../../lib/text/duration.ts';
+import { shellQuote } from '../../lib/text/shell-quote.ts';
 import { parseTimestamp } from '../../schedule/instant.ts';
 import { type FieldValidators, formatFieldValue } from '../../tasks/fields/field-codecs.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { DEFAULT_RETRY_POLICY } from '../../tasks/limits.ts';
-import { parseDuration, serializeDuration } from '../../text/duration.ts';
-import { shellQuote } from '../../text/shell-quote.ts';
 import type { ReceivedTask } from '../client/task-responses.ts';
 import { formatNameList } from '../terminal.ts';
 import { type ImportedTask, normalizeSchedule } from './import-plan.ts';

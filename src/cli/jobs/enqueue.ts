@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { extractRawJson, extractRawJsonItems } from '../../text/json-span.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import { extractRawJson, extractRawJsonItems } from '../../lib/text/json-span.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, sendWithRetries } from '../client/api-client.ts';
 import { type OutputOptions, openClient, printFailure, printJson, printUsageError } from '../client/server-options.ts';

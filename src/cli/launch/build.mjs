@@ -11,7 +11,17 @@ export const PAGES = {
   directory: 'dist/ui',
   builder: 'ops/tools/build-ui.ts',
   sources: [
-    ...['src/ui', 'machines', 'src/raft', 'src/tasks', 'src/schedule', 'src/trace', 'src/sim', 'src/base', 'src/text'],
+    ...[
+      'src/ui',
+      'machines',
+      'src/raft',
+      'src/tasks',
+      'src/schedule',
+      'src/trace',
+      'src/sim',
+      'src/lib/base',
+      'src/lib/text',
+    ],
     'ops/tools/standalone-page.ts',
   ],
   except: [],

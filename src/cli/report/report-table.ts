@@ -1,6 +1,6 @@
-import type { ResponseOf } from '../../http/response-types.ts';
-import { formatTable } from '../../text/table.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import type { ResponseOf } from '../../api/http/response-types.ts';
+import { formatTable } from '../../lib/text/table.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { KIND_LABELS } from '../client/one-time-work.ts';
 import { formatTaskReference, qualifyName } from '../client/task-responses.ts';
 

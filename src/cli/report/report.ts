@@ -1,5 +1,5 @@
-import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound } from '../../http/requests/time-bound.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound } from '../../api/http/requests/time-bound.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { sendWithRetries } from '../client/api-client.ts';
 import { type OutputOptions, openClient, printFailure, printUsageError } from '../client/server-options.ts';

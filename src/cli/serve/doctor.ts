@@ -13,22 +13,23 @@ import {
 } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { systemClock } from '../../base/clock.ts';
-import { ok, type Result, refused } from '../../base/result.ts';
-import { DAY_MS } from '../../base/time-units.ts';
+import { type CertificateFiles, readCertificate } from '../../api/http/connections/certificates.ts';
+import type { ResponseOf } from '../../api/http/response-types.ts';
+import { systemClock } from '../../lib/base/clock.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
+import { DAY_MS } from '../../lib/base/time-units.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import {
   createSecretStore,
   isNamespaceDirectory,
   parseSigningKeys,
   SECRET_NAME_REGEX,
-} from '../../delivery/validate-callback.ts';
-import { type CertificateFiles, readCertificate } from '../../http/connections/certificates.ts';
-import type { ResponseOf } from '../../http/response-types.ts';
-import { CERTIFICATE_WARNING_MS } from '../../leader/problem-checks.ts';
+} from '../../node/delivery/validate-callback.ts';
+import { CERTIFICATE_WARNING_MS } from '../../node/leader/problem-checks.ts';
+import { testDestination } from '../../node/recovery/backup-destination.ts';
+import { parseBackupLocation } from '../../node/recovery/backup-location.ts';
+import { detectSqliteVersion } from '../../node/recovery/offline-commands.ts';
 import { findSystemTzdata, isNewerThanBundled } from '../../node/system-tzdata.ts';
-import { testDestination } from '../../recovery/backup-destination.ts';
-import { parseBackupLocation } from '../../recovery/backup-location.ts';
-import { detectSqliteVersion } from '../../recovery/offline-commands.ts';
 import { CALENDAR_EXPIRY_WARNING_DAYS } from '../../schedule/limits.ts';
 import type { NodeFlags } from '../../server/config/configuration.ts';
 import { extractUrlHost, getCertificateFiles } from '../../server/config/configuration-rules.ts';
@@ -38,7 +39,6 @@ import type { SettingValues } from '../../server/config/settings.ts';
 import { readNatsServerFiles } from '../../server/nats-server-files.ts';
 import { findNatsServer } from '../../server/nats-server-program.ts';
 import { createBackupDestination } from '../../server/scheduled-backups.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { locateOwnNode } from './own-node.ts';
 import { loadConfigurationOrReport } from './print-problems.ts';

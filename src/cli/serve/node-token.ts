@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { lstatSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { ok, type Result, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { readSmallTextFile } from '../../server/config/read-text-file.ts';
 import { SETTINGS } from '../../server/config/settings.ts';
 

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { ok, type Result, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { findOwnNodeUrl } from '../../server/config/own-node-url.ts';
 import type { SettingValues } from '../../server/config/settings.ts';
 import { readStoredToken, TOKEN_FILE_NAME } from './node-token.ts';

@@ -1,7 +1,7 @@
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { type LoadConfigurationResult, loadConfiguration, type NodeFlags } from '../../server/config/configuration.ts';
 import { readSmallTextFile } from '../../server/config/read-text-file.ts';
 import type { StorageDiagnosis } from '../../server/storage-failure.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { Terminal } from '../terminal.ts';
 

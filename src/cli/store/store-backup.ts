@@ -1,13 +1,13 @@
 import { resolve } from 'node:path';
-import type { NodeId } from '../../raft/types.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import {
   backupStore,
   type ForceNewClusterResult,
   forceNewCluster,
   restoreStore,
-} from '../../recovery/offline-commands.ts';
+} from '../../node/recovery/offline-commands.ts';
+import type { NodeId } from '../../raft/types.ts';
 import { SETTINGS } from '../../server/config/settings.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { Terminal } from '../terminal.ts';
 import { withRestoreSource } from './restore-source.ts';

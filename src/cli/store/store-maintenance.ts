@@ -1,5 +1,6 @@
 import { existsSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import {
   checkStore,
   defragmentState,
@@ -13,9 +14,8 @@ import {
   type VerifyReport,
   verifyBackup,
   verifyState,
-} from '../../recovery/offline-commands.ts';
+} from '../../node/recovery/offline-commands.ts';
 import { addDataDirFlag, diagnoseStorageError, formatRescueAdvice } from '../../server/storage-failure.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { printStorageDiagnosis } from '../serve/print-problems.ts';
 import type { Terminal } from '../terminal.ts';

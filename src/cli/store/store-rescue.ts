@@ -1,10 +1,10 @@
 import { resolve } from 'node:path';
-import type { EntryRange, SuspectTask, TaskIdAndName } from '../../recovery/salvage/replay.ts';
-import { type RescueReport, rescueStore } from '../../recovery/salvage/rescue-command.ts';
-import type { BlockedTask } from '../../recovery/salvage/safeguards.ts';
-import type { StateLoss } from '../../recovery/salvage/state-losses.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
+import type { EntryRange, SuspectTask, TaskIdAndName } from '../../node/recovery/salvage/replay.ts';
+import { type RescueReport, rescueStore } from '../../node/recovery/salvage/rescue-command.ts';
+import type { BlockedTask } from '../../node/recovery/salvage/safeguards.ts';
+import type { StateLoss } from '../../node/recovery/salvage/state-losses.ts';
 import type { StateKindName } from '../../tasks/state-kinds.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { handleStorageErrors } from './store-maintenance.ts';
 

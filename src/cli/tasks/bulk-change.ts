@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, createRequestCopies, sendWithRetries } from '../client/api-client.ts';
 import type { ReceivedFrom } from '../client/received.ts';

@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound, toUtcMs } from '../../http/requests/time-bound.ts';
+import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound, toUtcMs } from '../../api/http/requests/time-bound.ts';
 
 /** The options that select jobs. `task list`, the bulk commands and `job cancel` share them. */
 export interface JobFilterOptions {

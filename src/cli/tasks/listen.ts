@@ -2,8 +2,8 @@ import type { IncomingMessage, OutgoingHttpHeaders, RequestListener, ServerRespo
 import type { AddressInfo } from 'node:net';
 import { pipeline } from 'node:stream/promises';
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { escapeControlCharacters, truncateText } from '../../lib/text/untrusted-text.ts';
 import { describeListenError, formatHttpUrl } from '../../server/config/listen-address.ts';
-import { escapeControlCharacters, truncateText } from '../../text/untrusted-text.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { addTaskServerOptions, type OutputOptions, openClient, printUsageError } from '../client/server-options.ts';
 import { exitImmediately, waitForStopOrClosedPipe } from '../process-exit.ts';

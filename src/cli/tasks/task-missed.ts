@@ -1,5 +1,5 @@
-import { EXECUTION_PAGE_ITEMS_MAX } from '../../http/limits.ts';
-import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound } from '../../http/requests/time-bound.ts';
+import { EXECUTION_PAGE_ITEMS_MAX } from '../../api/http/limits.ts';
+import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound } from '../../api/http/requests/time-bound.ts';
 import type { SkipReason } from '../../tasks/task.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ReceivedItem } from '../client/received.ts';

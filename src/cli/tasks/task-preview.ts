@@ -1,4 +1,4 @@
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type OutputOptions, openClient, printFailure, printJson, printUsageError } from '../client/server-options.ts';
 import { formatCells, printLines } from '../client/show-response.ts';

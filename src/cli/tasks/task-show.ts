@@ -1,11 +1,11 @@
-import { EXECUTION_PAGE_ITEMS_MAX, PAGE_ITEMS_MAX } from '../../http/limits.ts';
+import { EXECUTION_PAGE_ITEMS_MAX, PAGE_ITEMS_MAX } from '../../api/http/limits.ts';
+import { escapeControlCharacters, truncateText } from '../../lib/text/untrusted-text.ts';
 import { formatFieldValue } from '../../tasks/fields/field-codecs.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { LONG_REQUEST_ADVICE } from '../../tasks/health/long-requests.ts';
 import { formatCommandResult } from '../../tasks/jobs/command-result.ts';
 import { isPathOfOrigin, maskUrl, parseTargetKeys, targetCoversUrl } from '../../tasks/retries/outage.ts';
 import { diagnoseRuns } from '../../tasks/runs/diagnosis.ts';
-import { escapeControlCharacters, truncateText } from '../../text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { fetchJobTypes, formatJobTypes } from '../client/job-type-table.ts';

@@ -1,10 +1,10 @@
-import { EXECUTION_PAGE_ITEMS_MAX } from '../../http/limits.ts';
+import { EXECUTION_PAGE_ITEMS_MAX } from '../../api/http/limits.ts';
+import { extractRawJson, extractRawJsonItems } from '../../lib/text/json-span.ts';
+import { truncateText } from '../../lib/text/untrusted-text.ts';
 import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { formatCommandResult } from '../../tasks/jobs/command-result.ts';
 import { getJobType } from '../../tasks/jobs/job-type.ts';
 import { describeWorker, formatErrorMessage } from '../../tasks/runs/attempt-errors.ts';
-import { extractRawJson, extractRawJsonItems } from '../../text/json-span.ts';
-import { truncateText } from '../../text/untrusted-text.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import type { Cells } from '../client/show-response.ts';
 import { buildTaskPath, toQueryString } from '../client/task-requests.ts';

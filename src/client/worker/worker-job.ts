@@ -1,4 +1,4 @@
-import { tryParseJson } from '../../text/try-parse-json.ts';
+import { tryParseJson } from '../../lib/text/try-parse-json.ts';
 import { runDetached } from '../async-context.ts';
 import {
   NonRetryableError,

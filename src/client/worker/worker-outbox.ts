@@ -1,4 +1,4 @@
-import { tryParseJson } from '../../text/try-parse-json.ts';
+import { tryParseJson } from '../../lib/text/try-parse-json.ts';
 import { byteLength } from '../byte-length.ts';
 import type { JobResult } from './worker-job.ts';
 

@@ -1,8 +1,4 @@
 import { createHash } from 'node:crypto';
-import { discoverCluster } from '../../cluster/discovery.ts';
-import { createInitialStatus } from '../../cluster/status.ts';
-import { createEmptyMetrics } from '../../observability/metrics.ts';
-import { Tracer } from '../../observability/tracer.ts';
 import type { JoinIntent } from '../../raft/bootstrap.ts';
 import type { ClusterId, NodeId } from '../../raft/types.ts';
 import { getMaxPayloadWarning } from '../../transport/counts.ts';
@@ -11,7 +7,11 @@ import type { NatsConnectionConfig } from '../../transport/nats-access.ts';
 import type { NatsConnectionEvents } from '../../transport/nats-transport.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { SchedulerNode } from '../api.ts';
+import { discoverCluster } from '../cluster/discovery.ts';
+import { createInitialStatus } from '../cluster/status.ts';
 import type { NodeEvents } from '../dependencies.ts';
+import { createEmptyMetrics } from '../observability/metrics.ts';
+import { Tracer } from '../observability/tracer.ts';
 import { appendInitialConfiguration, type OpenedStores } from './open-stores.ts';
 import { PendingNode } from './pending-node.ts';
 

@@ -1,6 +1,6 @@
 import { stat, statfs } from 'node:fs/promises';
-import type { HostStatus } from '../../rpc/messages.ts';
 import { groupPaths } from '../../store/store-layout.ts';
+import type { HostStatus } from '../rpc/messages.ts';
 import { RAFT_GROUP_ID } from './open-stores.ts';
 
 /** Returns a function that gives the latest sample and starts the next one, so that a hung disk blocks no caller. */

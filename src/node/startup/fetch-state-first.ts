@@ -1,13 +1,8 @@
 import { rmSync } from 'node:fs';
-import { type Clock, toActorClock } from '../../base/clock.ts';
-import { createInitialStatus } from '../../cluster/status.ts';
-import { createEmptyMetrics } from '../../observability/metrics.ts';
-import { Tracer } from '../../observability/tracer.ts';
+import { type Clock, toActorClock } from '../../lib/base/clock.ts';
 import { allMemberIds } from '../../raft/membership.ts';
 import type { SnapshotMetadata } from '../../raft/messages.ts';
 import { extractNodeId, type LogIndex, type MemberId, memberId } from '../../raft/types.ts';
-import { StateFetcher } from '../../recovery/state-transfer.ts';
-import { parseRpcMessage, RPC_KINDS } from '../../rpc/messages.ts';
 import type { DataDirectory } from '../../store/data-directory.ts';
 import { readLastIncludedAt, StorageRefused } from '../../store/log/log-store.ts';
 import { openLogStore } from '../../store/log/sqlite-log-store.ts';
@@ -17,7 +12,12 @@ import { quarantineStateFile } from '../../store/state/projection-repair.ts';
 import { groupPaths } from '../../store/store-layout.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { SchedulerNode } from '../api.ts';
+import { createInitialStatus } from '../cluster/status.ts';
 import type { NodeEvents } from '../dependencies.ts';
+import { createEmptyMetrics } from '../observability/metrics.ts';
+import { Tracer } from '../observability/tracer.ts';
+import { StateFetcher } from '../recovery/state-transfer.ts';
+import { parseRpcMessage, RPC_KINDS } from '../rpc/messages.ts';
 import { PendingNode } from './pending-node.ts';
 
 interface FetchStateOptions {

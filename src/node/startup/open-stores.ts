@@ -1,9 +1,8 @@
 import { rmSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { type Clock, systemClock, type Timer } from '../../base/clock.ts';
+import { type Clock, systemClock, type Timer } from '../../lib/base/clock.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
 import type { Configuration, IndexedConfiguration } from '../../raft/types.ts';
-import { rebuildStateInOpenDirectory } from '../../recovery/rebuild-state.ts';
 import type { DataDirectory } from '../../store/data-directory.ts';
 import { isCorruptionError, type LogStore, StorageRefused } from '../../store/log/log-store.ts';
 import { openLogStore } from '../../store/log/sqlite-log-store.ts';
@@ -16,6 +15,7 @@ import { groupPaths } from '../../store/store-layout.ts';
 import { removeStaleTempDirs } from '../../store/temp-dir.ts';
 import { ENTRY_VERSION } from '../../tasks/log/entry-version.ts';
 import type { NodeEvents } from '../dependencies.ts';
+import { rebuildStateInOpenDirectory } from '../recovery/rebuild-state.ts';
 import type { PrewarmedResources } from './prewarm.ts';
 
 /** Opens the log and the state in a data directory, and checks that they are consistent with each other. */
@@ -104,7 +104,7 @@ async function openLog(
     return open();
   } catch (error) {
     if (!isCorruptionError(error)) throw error;
-    const { salvageLog } = await import('../../recovery/salvage/rewrite-log.ts');
+    const { salvageLog } = await import('../recovery/salvage/rewrite-log.ts');
     const corruptFilesDir = salvageLog(directory, projection, clock.nowMs());
     if (corruptFilesDir === null) throw error;
     events.logSalvaged(error, corruptFilesDir);

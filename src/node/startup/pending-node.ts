@@ -1,17 +1,17 @@
-import type { Clock } from '../../base/clock.ts';
-import { refused } from '../../base/result.ts';
-import type { ClusterStatus } from '../../cluster/status.ts';
-import { type EventFeed, UNAVAILABLE_FEED } from '../../observability/events/event-feed.ts';
-import type { NodeMetrics } from '../../observability/metrics.ts';
-import type { Tracer } from '../../observability/tracer.ts';
-import { schedulePlanner } from '../../scheduler/schedule-planner.ts';
-import { UNAVAILABLE_RETRY_AFTER_MS } from '../../service/limits.ts';
-import { createStartingReader, type Reader } from '../../service/reads/dispatcher.ts';
-import { STARTING_READ } from '../../service/reads/views.ts';
-import { type TokenVerifier, UNAVAILABLE_TOKEN_VERIFIER } from '../../service/token-authenticator.ts';
+import type { Clock } from '../../lib/base/clock.ts';
+import { refused } from '../../lib/base/result.ts';
 import type { SchedulePlanner } from '../../tasks/occurrences/due-times.ts';
 import type { SchedulerNode } from '../api.ts';
+import type { ClusterStatus } from '../cluster/status.ts';
 import type { NodeHealth } from '../health.ts';
+import { type EventFeed, UNAVAILABLE_FEED } from '../observability/events/event-feed.ts';
+import type { NodeMetrics } from '../observability/metrics.ts';
+import type { Tracer } from '../observability/tracer.ts';
+import { schedulePlanner } from '../scheduler/schedule-planner.ts';
+import { UNAVAILABLE_RETRY_AFTER_MS } from '../service/limits.ts';
+import { createStartingReader, type Reader } from '../service/reads/dispatcher.ts';
+import { STARTING_READ } from '../service/reads/views.ts';
+import { type TokenVerifier, UNAVAILABLE_TOKEN_VERIFIER } from '../service/token-authenticator.ts';
 
 interface PendingNodeOptions {
   /** Resolves to the real node, or to null if the node was stopped first. */

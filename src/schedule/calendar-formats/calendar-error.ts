@@ -1,5 +1,5 @@
-import { type Result, refused } from '../../base/result.ts';
-import { DAY_MS } from '../../base/time-units.ts';
+import { type Result, refused } from '../../lib/base/result.ts';
+import { DAY_MS } from '../../lib/base/time-units.ts';
 import { formatEpochDay } from '../../schedule/calendar-content.ts';
 
 /** Error types and helpers shared by the calendar parsers. */

@@ -1,4 +1,4 @@
-import { ok } from '../../base/result.ts';
+import { ok } from '../../lib/base/result.ts';
 import { CALENDAR_ENTRIES_MAX, type CalendarResult, refuseCalendar, refuseTooManyEntries } from './calendar-error.ts';
 
 /** Splits an iCalendar file into events and their properties (RFC 5545 §3.1). */

@@ -1,4 +1,4 @@
-import { ok } from '../../base/result.ts';
+import { ok } from '../../lib/base/result.ts';
 import { type CalendarEntry, normalizeLabel } from './calendar-entry.ts';
 import { type CalendarResult, refuseCalendar, truncateForMessage } from './calendar-error.ts';
 import { isWeekendDay, whole } from './event-markers.ts';

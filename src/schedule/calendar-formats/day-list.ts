@@ -1,4 +1,4 @@
-import { ok } from '../../base/result.ts';
+import { ok } from '../../lib/base/result.ts';
 import { formatEpochDay } from '../../schedule/calendar-content.ts';
 import type { DaySpan } from '../../schedule/types.ts';
 import { type CalendarEntry, normalizeLabel, type ParsedEntries } from './calendar-entry.ts';

@@ -1,5 +1,5 @@
-import { ok } from '../../base/result.ts';
-import { DAY_MS } from '../../base/time-units.ts';
+import { ok } from '../../lib/base/result.ts';
+import { DAY_MS } from '../../lib/base/time-units.ts';
 import type { DaySpan } from '../../schedule/types.ts';
 import type { CalendarEntry } from './calendar-entry.ts';
 import { type CalendarResult, refuseCalendar, truncateForMessage } from './calendar-error.ts';

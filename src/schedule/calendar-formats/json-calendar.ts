@@ -1,9 +1,9 @@
-import { ok } from '../../base/result.ts';
+import { ok } from '../../lib/base/result.ts';
+import { extractRawJsonItems, findJsonSpan } from '../../lib/text/json-span.ts';
+import { describeJsonError } from '../../lib/text/json-syntax-error.ts';
+import { tryParseJson } from '../../lib/text/try-parse-json.ts';
 import { mergeDaySpans } from '../../schedule/days-off.ts';
 import type { DaySpan } from '../../schedule/types.ts';
-import { extractRawJsonItems, findJsonSpan } from '../../text/json-span.ts';
-import { describeJsonError } from '../../text/json-syntax-error.ts';
-import { tryParseJson } from '../../text/try-parse-json.ts';
 import type { CalendarEntry, Marker, ParsedEntries } from './calendar-entry.ts';
 import {
   CALENDAR_ENTRIES_MAX,

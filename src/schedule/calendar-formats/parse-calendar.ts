@@ -1,8 +1,8 @@
-import { ok } from '../../base/result.ts';
-import { DAY_MS } from '../../base/time-units.ts';
+import { ok } from '../../lib/base/result.ts';
+import { DAY_MS } from '../../lib/base/time-units.ts';
+import { decodeText, detectEncoding, normalizeLineEndings } from '../../lib/text/text-encoding.ts';
 import { CALENDAR_SPANS_MAX, formatEpochDay } from '../../schedule/calendar-content.ts';
 import type { DaySpan } from '../../schedule/types.ts';
-import { decodeText, detectEncoding, normalizeLineEndings } from '../../text/text-encoding.ts';
 import type { CalendarEntry, ParsedEntries } from './calendar-entry.ts';
 import { type CalendarResult, refuseCalendar } from './calendar-error.ts';
 import { parseDayList } from './day-list.ts';

@@ -1,4 +1,4 @@
-import { DAY_MS } from '../../base/time-units.ts';
+import { DAY_MS } from '../../lib/base/time-units.ts';
 import type { DaySpan } from '../../schedule/types.ts';
 import { localDay, parseDateTime } from './date-values.ts';
 

@@ -1,4 +1,4 @@
-import { ok } from '../../base/result.ts';
+import { ok } from '../../lib/base/result.ts';
 import {
   CALENDAR_EVENT_TEXT_CHARS_MAX,
   type CalendarContent,

@@ -1,4 +1,4 @@
-import { ok } from '../../base/result.ts';
+import { ok } from '../../lib/base/result.ts';
 import { formatEpochDay } from '../calendar-content.ts';
 import { type CalendarResult, refuseCalendar, toEpochDay } from './calendar-error.ts';
 

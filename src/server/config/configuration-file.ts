@@ -1,10 +1,10 @@
 import { networkInterfaces } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import { parse, TomlDate, TomlError } from 'smol-toml';
-import { ok, type Result, refused } from '../../base/result.ts';
-import { formatNameSuggestion, normalizeToml, suggestTomlFix } from '../../text/did-you-mean.ts';
-import { UNDECODABLE_MARKER } from '../../text/text-encoding.ts';
-import { escapeControlCharacters, truncateText } from '../../text/untrusted-text.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
+import { formatNameSuggestion, normalizeToml, suggestTomlFix } from '../../lib/text/did-you-mean.ts';
+import { UNDECODABLE_MARKER } from '../../lib/text/text-encoding.ts';
+import { escapeControlCharacters, truncateText } from '../../lib/text/untrusted-text.ts';
 import {
   getSetting,
   indexSettingsByTomlKey,

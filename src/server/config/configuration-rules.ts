@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
-import { isLoopback } from '../../delivery/validate-callback.ts';
-import type { CertificateFiles } from '../../http/connections/certificates.ts';
+import type { CertificateFiles } from '../../api/http/connections/certificates.ts';
+import { isLoopback } from '../../node/delivery/validate-callback.ts';
 import { checkMaxInFlight } from './open-files.ts';
 import { type SettingName, type SettingValues, toTomlKey } from './settings.ts';
 

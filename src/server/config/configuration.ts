@@ -1,14 +1,14 @@
 import { resolve } from 'node:path';
-import { ok, type Result, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
+import { findPasteArtifact, formatNameSuggestion } from '../../lib/text/did-you-mean.ts';
+import { formatTable } from '../../lib/text/table.ts';
+import { escapeControlCharacters, truncateText } from '../../lib/text/untrusted-text.ts';
 import type {
   NatsConnectionConfig,
   NatsCredential,
   NatsSecretFiles,
   PeeringOptions,
 } from '../../node/startup/start-node.ts';
-import { findPasteArtifact, formatNameSuggestion } from '../../text/did-you-mean.ts';
-import { formatTable } from '../../text/table.ts';
-import { escapeControlCharacters, truncateText } from '../../text/untrusted-text.ts';
 import { type FileSettings, type RawSetting, readConfigurationFile } from './configuration-file.ts';
 import { validateSettingCombinations } from './configuration-rules.ts';
 import { useLoopbackForOwnServer } from './own-nats-server.ts';

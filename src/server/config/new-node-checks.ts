@@ -1,6 +1,6 @@
 import { dirname, isAbsolute, join, resolve } from 'node:path';
-import { findClosestName, findPasteArtifact, suggestName } from '../../text/did-you-mean.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import { findClosestName, findPasteArtifact, suggestName } from '../../lib/text/did-you-mean.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import {
   isTaskSecretVariable,
   KNOWN_VARIABLES,

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { FALLBACK_MAX_IN_FLIGHT } from '../../delivery/limits.ts';
+import { FALLBACK_MAX_IN_FLIGHT } from '../../node/delivery/limits.ts';
 import { DEFAULT_MAX_IN_FLIGHT } from '../../node/limits.ts';
 
 /** File descriptors reserved for API clients, workers, NATS and the data directory, which callbacks must not use. */

@@ -1,4 +1,4 @@
-import type { NatsConnectionConfig } from '../../cluster/nats-connection.ts';
+import type { NatsConnectionConfig } from '../../node/cluster/nats-connection.ts';
 import { extractUrlHost } from './configuration-rules.ts';
 
 /** Two lines that `xcron cluster init` writes: the client port on all addresses, and the host of the machine. */

@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
-import { isValidForHost } from '../../http/connections/certificates.ts';
+import { isValidForHost } from '../../api/http/connections/certificates.ts';
 import { formatHttpUrl, isWildcardHost } from './listen-address.ts';
 import type { SettingValues } from './settings.ts';
 

@@ -1,7 +1,7 @@
 import { closeSync, createReadStream, openSync, readSync, statSync } from 'node:fs';
-import { ok, type Result, refused } from '../../base/result.ts';
-import { decodeText, normalizeLineEndings } from '../../text/text-encoding.ts';
-import { escapeControlCharacters } from '../../text/untrusted-text.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
+import { decodeText, normalizeLineEndings } from '../../lib/text/text-encoding.ts';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 
 /** Reads the files that users give to the command line. A file may be a pipe, so the limit applies while reading. */
 

@@ -1,9 +1,11 @@
 import { isIP } from 'node:net';
-import { LOG_LEVELS, type LogLevel } from '../../admin/operation.ts';
-import { FALLBACK_MAX_IN_FLIGHT } from '../../delivery/limits.ts';
-import { TRACE_CONTEXT_MODES, type TraceContextMode } from '../../delivery/trace-context.ts';
-import { parseCidrs, SECRET_NAME_REGEX } from '../../delivery/validate-callback.ts';
-import { CONNECTION_LIMITS, KEEP_ALIVE_MAX_MS, KEEP_ALIVE_MIN_MS } from '../../http/limits.ts';
+import { LOG_LEVELS, type LogLevel } from '../../api/admin/operation.ts';
+import { CONNECTION_LIMITS, KEEP_ALIVE_MAX_MS, KEEP_ALIVE_MIN_MS } from '../../api/http/limits.ts';
+import { findPasteArtifact } from '../../lib/text/did-you-mean.ts';
+import { parseDuration, serializeDuration } from '../../lib/text/duration.ts';
+import { FALLBACK_MAX_IN_FLIGHT } from '../../node/delivery/limits.ts';
+import { TRACE_CONTEXT_MODES, type TraceContextMode } from '../../node/delivery/trace-context.ts';
+import { parseCidrs, SECRET_NAME_REGEX } from '../../node/delivery/validate-callback.ts';
 import {
   DEFAULT_MAX_IN_FLIGHT,
   IN_FLIGHT_LIMIT_MAX,
@@ -11,17 +13,15 @@ import {
   STOP_TIMEOUT_MAX_MS,
   STOP_TIMEOUT_MS,
 } from '../../node/limits.ts';
-import { parseBackupLocation } from '../../recovery/backup-location.ts';
-import { BACKUP_INTERVAL_MAX_MS, BACKUP_INTERVAL_MIN_MS, BACKUP_KEEP_MAX } from '../../recovery/limits.ts';
-import { ELECTION_TIMEOUT_MAX_MS, ELECTION_TIMEOUT_MIN_MS } from '../../replication/limits.ts';
-import { HTTP_URL_CHARS_MAX } from '../../rpc/limits.ts';
+import { parseBackupLocation } from '../../node/recovery/backup-location.ts';
+import { BACKUP_INTERVAL_MAX_MS, BACKUP_INTERVAL_MIN_MS, BACKUP_KEEP_MAX } from '../../node/recovery/limits.ts';
+import { ELECTION_TIMEOUT_MAX_MS, ELECTION_TIMEOUT_MIN_MS } from '../../node/replication/limits.ts';
+import { HTTP_URL_CHARS_MAX } from '../../node/rpc/limits.ts';
+import { DEFAULT_LOOK_AHEAD_MS, LOOK_AHEAD_MAX_MS } from '../../node/scheduler/limits.ts';
 import { findZone } from '../../schedule/time-zone.ts';
-import { DEFAULT_LOOK_AHEAD_MS, LOOK_AHEAD_MAX_MS } from '../../scheduler/limits.ts';
 import { normalizeUrl } from '../../tasks/callbacks/normalize-url.ts';
 import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../tasks/fields/choices.ts';
 import { ENTRY_VERSION } from '../../tasks/log/entry-version.ts';
-import { findPasteArtifact } from '../../text/did-you-mean.ts';
-import { parseDuration, serializeDuration } from '../../text/duration.ts';
 import { isWildcardHost } from './listen-address.ts';
 
 /**

@@ -1,4 +1,4 @@
-import { invariant } from '../../base/invariant.ts';
+import { invariant } from '../../lib/base/invariant.ts';
 import type { Configuration, Entry, EntryKind, HardState, LogIndex, Term } from '../../raft/types.ts';
 import { isNonNegativeInteger } from '../checksummed-json.ts';
 

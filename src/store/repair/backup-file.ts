@@ -1,8 +1,8 @@
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import Database from 'better-sqlite3';
+import { shellQuote } from '../../lib/text/shell-quote.ts';
 import type { ClusterId, LogIndex, NodeId } from '../../raft/types.ts';
-import { shellQuote } from '../../text/shell-quote.ts';
 import { isNonNegativeInteger, parseChecksummedJson, toChecksummedJson } from '../checksummed-json.ts';
 import { syncFile } from '../durable-file.ts';
 import { type LastIncluded, StorageRefused } from '../log/log-store.ts';

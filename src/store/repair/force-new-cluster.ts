@@ -1,4 +1,4 @@
-import { ok, type Result, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type { ClusterId, Configuration, LogIndex, Member } from '../../raft/types.ts';
 import {
   type NodeIdentity,

@@ -1,7 +1,7 @@
 import { copyFileSync, existsSync, readdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import Database from 'better-sqlite3';
-import { ok, type Result, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type { Configuration, Incarnation, InstanceId, NodeId } from '../../raft/types.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import { generateRandomId, type NodeIdentity, toSingleNodeIdentity, writeIdentity } from '../data-directory.ts';

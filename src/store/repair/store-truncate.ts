@@ -1,6 +1,6 @@
 import { copyFileSync, existsSync, mkdirSync, renameSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { ok, type Result, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type { Configuration, LogIndex } from '../../raft/types.ts';
 import { syncDirectory, syncFile } from '../durable-file.ts';
 import { lockDirectory } from '../exclusive-lock.ts';

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { Clock, Timer } from '../../base/clock.ts';
+import type { Clock, Timer } from '../../lib/base/clock.ts';
 import type { SnapshotMetadata } from '../../raft/messages.ts';
 import { parseChecksummedJson, toChecksummedJson } from '../checksummed-json.ts';
 import type { DataDirectory } from '../data-directory.ts';

@@ -1,5 +1,5 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs';
-import { invariant } from '../../base/invariant.ts';
+import { invariant } from '../../lib/base/invariant.ts';
 import type { SnapshotMetadata } from '../../raft/messages.ts';
 import type { Configuration } from '../../raft/types.ts';
 import { isNonNegativeInteger, parseChecksummedJson, toChecksummedJson } from '../checksummed-json.ts';

@@ -1,4 +1,4 @@
-import { InvariantBroken, invariant } from '../../base/invariant.ts';
+import { InvariantBroken, invariant } from '../../lib/base/invariant.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import { hasLargeBody } from '../../tasks/callbacks/large-bodies.ts';
 import type { EntityStore, IdempotencyRecord, StateMeta } from '../../tasks/entities.ts';

@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { Clock, Timer } from '../../base/clock.ts';
+import type { Clock, Timer } from '../../lib/base/clock.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import { hasCompactRuns } from '../../tasks/retention/run-conversion.ts';
 import type { TaskId } from '../../tasks/task.ts';

@@ -1,5 +1,5 @@
 import type Database from 'better-sqlite3';
-import { invariant } from '../../base/invariant.ts';
+import { invariant } from '../../lib/base/invariant.ts';
 import { isOneTimeJob } from '../../tasks/jobs/job-type.ts';
 import { decodeCreatedTasks } from '../../tasks/log/entry-codec.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';

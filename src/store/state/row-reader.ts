@@ -1,5 +1,5 @@
 import type Database from 'better-sqlite3';
-import { unreachable } from '../../base/invariant.ts';
+import { unreachable } from '../../lib/base/invariant.ts';
 import { hashRow, type RowKind } from './entity-hash.ts';
 import { DOCUMENT_SQL } from './execution-parts.ts';
 import { corruptProjectionError } from './projection-file.ts';

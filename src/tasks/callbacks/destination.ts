@@ -1,4 +1,4 @@
-import { memoizeLast } from '../../base/memoize-last.ts';
+import { memoizeLast } from '../../lib/base/memoize-last.ts';
 import { getEndpointJob, getJobType, type JobType, type NamespacedJob } from '../jobs/job-type.ts';
 import { formatReceiverUrl, parseReceiverName, resolveCallbackUrl } from './receiver.ts';
 

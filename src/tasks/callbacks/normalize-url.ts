@@ -1,4 +1,4 @@
-import { ok, type Result, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
 
 /** Fast path: matches nearly all URLs, and is faster than the expressions below. */
 const SIMPLE_ASCII = /^[!#-;=?-~]*$/;

@@ -1,4 +1,4 @@
-import { serializeDuration } from '../../text/duration.ts';
+import { serializeDuration } from '../../lib/text/duration.ts';
 import type { NamedLimit } from './operation.ts';
 
 /**

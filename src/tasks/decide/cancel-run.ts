@@ -1,4 +1,4 @@
-import { ok, type Result, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type { TaskEvent } from '../evolve/event.ts';
 import { describeSkippedRun } from '../evolve/evolve-occurrences.ts';
 import type { Execution } from '../execution.ts';

@@ -1,5 +1,5 @@
-import { unreachable } from '../../base/invariant.ts';
-import { ok, type Result, refused } from '../../base/result.ts';
+import { unreachable } from '../../lib/base/invariant.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type { DstPolicy, OccurrenceSpan, Schedule, ScheduleRestrictionsInput } from '../../schedule/types.ts';
 import { checkScope } from '../access/access-scope.ts';
 import { hasCallbackOfRun } from '../callbacks/callback-history.ts';

@@ -1,4 +1,4 @@
-import { ok, type Result, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { parseWorkerTarget } from '../callbacks/receiver.ts';
 import { downgradeTraceContext } from '../callbacks/trace-context.ts';
 import { TASK_FIELD_ENTRIES } from '../fields/task-fields.ts';

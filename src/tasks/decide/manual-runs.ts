@@ -1,5 +1,5 @@
-import { unreachable } from '../../base/invariant.ts';
-import { ok, type Result, refused } from '../../base/result.ts';
+import { unreachable } from '../../lib/base/invariant.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { downgradeTraceContext } from '../callbacks/trace-context.ts';
 import type { TaskEvent } from '../evolve/event.ts';
 import { consumeOccurrences, describeSkippedRun } from '../evolve/evolve-occurrences.ts';

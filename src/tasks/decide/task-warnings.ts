@@ -1,4 +1,4 @@
-import { serializeDuration } from '../../text/duration.ts';
+import { serializeDuration } from '../../lib/text/duration.ts';
 import { isOneTimeJob } from '../jobs/job-type.ts';
 import { dailyScheduleAt } from '../notifications/success-deadline.ts';
 import type { SchedulePlanner } from '../occurrences/due-times.ts';

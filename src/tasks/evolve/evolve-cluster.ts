@@ -1,4 +1,4 @@
-import { invariant } from '../../base/invariant.ts';
+import { invariant } from '../../lib/base/invariant.ts';
 import type { OperationRecord } from '../cluster/operation.ts';
 import type { CommandId } from '../decide/command.ts';
 import type { StateMeta } from '../entities.ts';

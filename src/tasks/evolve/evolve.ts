@@ -1,4 +1,4 @@
-import { unreachable } from '../../base/invariant.ts';
+import { unreachable } from '../../lib/base/invariant.ts';
 import type { EntityStore } from '../entities.ts';
 import type { EventContext, EventsByType, Handlers } from './handler.ts';
 import { attemptHandlers } from './handlers/attempts.ts';

@@ -1,8 +1,8 @@
-import { ok, type Result, refused } from '../../base/result.ts';
-import { DAY_MS } from '../../base/time-units.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
+import { DAY_MS } from '../../lib/base/time-units.ts';
+import { DURATION_CHARS_MAX, parseDuration, serializeDuration } from '../../lib/text/duration.ts';
+import { DURATION_PATTERN } from '../../lib/text/duration-pattern.ts';
 import type { DaySpan } from '../../schedule/types.ts';
-import { DURATION_CHARS_MAX, parseDuration, serializeDuration } from '../../text/duration.ts';
-import { DURATION_PATTERN } from '../../text/duration-pattern.ts';
 
 /** A JSON Schema that carries the TypeScript type of its valid values. `is` exists only for the compiler. */
 export type TypedJsonSchema<T> = Readonly<Record<string, unknown>> & { readonly is?: T };

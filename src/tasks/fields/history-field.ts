@@ -1,6 +1,6 @@
-import { ok, refused } from '../../base/result.ts';
-import { DURATION_CHARS_MAX, parseDuration } from '../../text/duration.ts';
-import { DURATION_PATTERN } from '../../text/duration-pattern.ts';
+import { ok, refused } from '../../lib/base/result.ts';
+import { DURATION_CHARS_MAX, parseDuration } from '../../lib/text/duration.ts';
+import { DURATION_PATTERN } from '../../lib/text/duration-pattern.ts';
 import {
   describeAgeRange,
   isRetentionAgeInRange,

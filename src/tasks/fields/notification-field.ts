@@ -1,4 +1,4 @@
-import { ok, refused } from '../../base/result.ts';
+import { ok, refused } from '../../lib/base/result.ts';
 import { parseCallbackUrl } from '../callbacks/normalize-url.ts';
 import { NOTIFICATION_FORMATS, type NotificationFormat } from './choices.ts';
 import type { FieldCodec, TypedJsonSchema } from './field-codecs.ts';

@@ -1,4 +1,4 @@
-import { ok, type Result, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type { OnceSchedule, Schedule } from '../../schedule/types.ts';
 import { createOutOfScopeKeyRefusal, isInScope } from '../access/access-scope.ts';
 import { createRefusal, type EnqueueJob, type Refusal, type TaskChanges, type TaskDraft } from '../decide/command.ts';

@@ -1,4 +1,4 @@
-import { memoizeLast } from '../../base/memoize-last.ts';
+import { memoizeLast } from '../../lib/base/memoize-last.ts';
 import { type CallbackOwner, formatReceiverUrl, isReceiverUrl, qualifyReceiverName } from '../callbacks/receiver.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import type { TaskDefinition } from '../task.ts';

@@ -1,4 +1,4 @@
-import { DAY_MS } from '../../base/time-units.ts';
+import { DAY_MS } from '../../lib/base/time-units.ts';
 import type { OccurrenceSpan } from '../../schedule/types.ts';
 import type { IdempotencyRecord } from '../entities.ts';
 import { isEnded } from '../evolve/evolve-execution.ts';

@@ -1,4 +1,4 @@
-import { DAY_MS } from '../../base/time-units.ts';
+import { DAY_MS } from '../../lib/base/time-units.ts';
 import type { OccurrenceSpan } from '../../schedule/types.ts';
 import type { EntityStore, IdempotencyRecord } from '../entities.ts';
 import type { Ledger, PackedSpan, Task, TaskId } from '../task.ts';

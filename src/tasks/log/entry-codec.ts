@@ -1,4 +1,4 @@
-import { ok, type Result, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { isCommandResultKey } from '../decide/command.ts';
 import type { ExecutionClaimed, ExecutionSucceeded, TaskCreated, TaskEvent } from '../evolve/event.ts';
 import { createTask } from '../evolve/new-task.ts';

@@ -1,4 +1,4 @@
-import { invariant, unreachable } from '../../base/invariant.ts';
+import { invariant, unreachable } from '../../lib/base/invariant.ts';
 import type { CommandId } from '../decide/command.ts';
 import type { EntityStore } from '../entities.ts';
 import type { TaskEvent } from '../evolve/event.ts';

@@ -1,5 +1,5 @@
-import { serializeDuration } from '../../text/duration.ts';
-import { formatTimestamp } from '../../text/timestamp.ts';
+import { serializeDuration } from '../../lib/text/duration.ts';
+import { formatTimestamp } from '../../lib/text/timestamp.ts';
 import type { Outage, TargetChanges, TargetRecovery } from '../retries/outage.ts';
 import type { TaskDefinition } from '../task.ts';
 import { buildNotificationTask, type NotificationLabels, type NotificationRecipient } from './notification.ts';

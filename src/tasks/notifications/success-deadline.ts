@@ -1,4 +1,4 @@
-import { refused } from '../../base/result.ts';
+import { refused } from '../../lib/base/result.ts';
 import type { Schedule } from '../../schedule/types.ts';
 import { createRefusal, type Refusal } from '../decide/command.ts';
 import type { DeadlineWatch, DueTimesSkipped, SuccessExpected } from '../evolve/event.ts';

@@ -1,4 +1,4 @@
-import type { Result } from '../../base/result.ts';
+import type { Result } from '../../lib/base/result.ts';
 import type { OccurrenceSpan, Schedule, ScheduleParseContext, ScheduleRefusal } from '../../schedule/types.ts';
 import type { Execution } from '../execution.ts';
 import { LEDGER_RETENTION_MS } from '../ledger/ledger.ts';

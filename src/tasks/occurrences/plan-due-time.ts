@@ -1,4 +1,4 @@
-import { ok, type Result, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type { OccurrenceSpan, Schedule } from '../../schedule/types.ts';
 import { createRefusal, type Refusal } from '../decide/command.ts';
 import { consumeOccurrences } from '../evolve/evolve-occurrences.ts';

@@ -1,4 +1,4 @@
-import { ok } from '../../base/result.ts';
+import { ok } from '../../lib/base/result.ts';
 import type { Schedule } from '../../schedule/types.ts';
 import type { TaskDraft } from '../decide/command.ts';
 import { buildDefinition, type DecisionContext, parseDraftSchedule } from '../decide/decide.ts';

@@ -1,5 +1,5 @@
-import { DAY_MS } from '../../base/time-units.ts';
-import { serializeDuration } from '../../text/duration.ts';
+import { DAY_MS } from '../../lib/base/time-units.ts';
+import { serializeDuration } from '../../lib/text/duration.ts';
 import {
   DEAD_LETTER_RETENTION_MS,
   EXECUTIONS_PRUNE_MARGIN,

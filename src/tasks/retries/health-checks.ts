@@ -1,4 +1,4 @@
-import { ok, type Result, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { normalizeUrl } from '../callbacks/normalize-url.ts';
 
 /** Health checks are limited in number and length, because all of them are stored in one row of the state. */

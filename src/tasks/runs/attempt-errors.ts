@@ -1,4 +1,4 @@
-import { truncateText } from '../../text/untrusted-text.ts';
+import { truncateText } from '../../lib/text/untrusted-text.ts';
 import type { Attempt, AttemptWorker } from '../execution.ts';
 
 /** The description of each attempt error code. A newer node may send codes that are not listed here. */

@@ -1,4 +1,4 @@
-import { ok, type Result, refused } from '../../base/result.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { createBackfillRunEvent } from '../decide/manual-runs.ts';
 import type { StateMeta } from '../entities.ts';
 import type { ClaimHolder, ExecutionClaimed, TaskEvent } from '../evolve/event.ts';

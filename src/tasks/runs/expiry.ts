@@ -1,4 +1,4 @@
-import { serializeDuration } from '../../text/duration.ts';
+import { serializeDuration } from '../../lib/text/duration.ts';
 import type { Execution } from '../execution.ts';
 import { describeSkipped, nextDueExpiresAtMs, runExpiresAtMs } from '../occurrences/due-times.ts';
 import type { Task } from '../task.ts';

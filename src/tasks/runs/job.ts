@@ -1,4 +1,4 @@
-import { unreachable } from '../../base/invariant.ts';
+import { unreachable } from '../../lib/base/invariant.ts';
 import type { JobAwaited } from '../evolve/event.ts';
 import { type Attempt, type Execution, getLeaseMs, hasOpenAttempt, type JobProgress } from '../execution.ts';
 import { DEFAULT_JOB_DEADLINE_MS, JOB_REPORT_GRACE_MS, PROGRESS_INTERVAL_MAX_MS } from '../limits.ts';

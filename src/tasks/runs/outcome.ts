@@ -1,5 +1,5 @@
-import { unreachable } from '../../base/invariant.ts';
-import { tryParseJson } from '../../text/try-parse-json.ts';
+import { unreachable } from '../../lib/base/invariant.ts';
+import { tryParseJson } from '../../lib/text/try-parse-json.ts';
 import { destinationOf } from '../callbacks/destination.ts';
 import type { AttemptMeasurement, AttemptRef, TaskEvent } from '../evolve/event.ts';
 import type { Execution, HandlerError } from '../execution.ts';

@@ -1,4 +1,4 @@
-import { HOUR_MS, MINUTE_MS, SECOND_MS } from '../../base/time-units.ts';
+import { HOUR_MS, MINUTE_MS, SECOND_MS } from '../../lib/base/time-units.ts';
 
 /** The data of a time series chart, and the arithmetic for its axes. */
 

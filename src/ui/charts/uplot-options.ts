@@ -1,5 +1,5 @@
 import uPlot from 'uplot';
-import { DAY_MS } from '../../base/time-units.ts';
+import { DAY_MS } from '../../lib/base/time-units.ts';
 import { formatDateTime } from '../components/relative-time.ts';
 import { getDisplayZone } from '../components/time-zone.ts';
 import {

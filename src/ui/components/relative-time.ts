@@ -1,4 +1,4 @@
-import { DAY_MS } from '../../base/time-units.ts';
+import { DAY_MS } from '../../lib/base/time-units.ts';
 import { formatDisplayZoneName, getDisplayZone } from './time-zone.ts';
 
 /** The units of a relative time, each with the number of them that make up the next unit. */

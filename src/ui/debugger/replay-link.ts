@@ -1,4 +1,4 @@
-import { formatTimestamp } from '../../text/timestamp.ts';
+import { formatTimestamp } from '../../lib/text/timestamp.ts';
 
 /** The debugger's URL fragment that selects a historical time range. */
 export type ReplayLink =

@@ -1,5 +1,5 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { createServerSentEventReader } from '../../text/server-sent-events.ts';
+import { createServerSentEventReader } from '../../lib/text/server-sent-events.ts';
 import type { ApiClient } from '../api/client.ts';
 
 /**

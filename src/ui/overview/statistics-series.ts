@@ -1,4 +1,4 @@
-import { HOUR_MS } from '../../base/time-units.ts';
+import { HOUR_MS } from '../../lib/base/time-units.ts';
 import type { CountsResponse, StatisticsResponse } from '../api/responses.ts';
 import { formatStartTime } from '../components/relative-time.ts';
 

@@ -1,4 +1,4 @@
-import { DAY_MS } from '../../base/time-units.ts';
+import { DAY_MS } from '../../lib/base/time-units.ts';
 import { CALENDAR_EXPIRY_WARNING_DAYS } from '../../schedule/limits.ts';
 
 /** Date arithmetic for calendars. A day is text such as `2027-01-01`, which sorts chronologically. */

@@ -1,5 +1,5 @@
-import { ok } from '../../base/result.ts';
-import { DAY_MS } from '../../base/time-units.ts';
+import { ok } from '../../lib/base/result.ts';
+import { DAY_MS } from '../../lib/base/time-units.ts';
 import type { Schedule } from '../../schedule/types.ts';
 import { toSingleSpan } from '../../tasks/evolve/evolve-occurrences.ts';
 import type { SchedulePlanner } from '../../tasks/occurrences/due-times.ts';

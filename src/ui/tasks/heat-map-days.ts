@@ -1,4 +1,4 @@
-import { DAY_MS } from '../../base/time-units.ts';
+import { DAY_MS } from '../../lib/base/time-units.ts';
 import type { OccurrenceCounts, TaskReport } from '../api/responses.ts';
 
 /** The days of a task's calendar heat map, computed from its report. */

@@ -1,4 +1,4 @@
-import { SECOND_MS } from '../../base/time-units.ts';
+import { SECOND_MS } from '../../lib/base/time-units.ts';
 import type { TaskRecord } from '../api/responses.ts';
 import { formatDateTime, formatDateTimeWithZone } from '../components/relative-time.ts';
 

@@ -1,10 +1,10 @@
 import { LogIn, LogOut } from 'lucide-preact';
+import { tryParseJson } from '../../lib/text/try-parse-json.ts';
 import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { formatCommandResult } from '../../tasks/jobs/command-result.ts';
 import { DEFAULT_JOB_PRIORITY } from '../../tasks/limits.ts';
 import { formatWaitDuration } from '../../tasks/runs/waits.ts';
-import { tryParseJson } from '../../text/try-parse-json.ts';
 import type { ApiClient } from '../api/client.ts';
 import { extractJsonMemberText, prettyPrintJson } from '../api/json-text.ts';
 import type { Attempt, Execution, Task, WorkerListResponse } from '../api/responses.ts';

@@ -1,10 +1,10 @@
 import { Settings2 } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
+import { serializeDuration } from '../../lib/text/duration.ts';
 import { destinationOf, originOf } from '../../tasks/callbacks/destination.ts';
 import { formatTarget } from '../../tasks/callbacks/target-filter.ts';
 import { CALENDAR_NAME_PATTERN } from '../../tasks/fields/field-codecs.ts';
 import { DEFAULT_JOB_DEADLINE_MS, DEFAULT_RETRY_POLICY } from '../../tasks/limits.ts';
-import { serializeDuration } from '../../text/duration.ts';
 import type { ApiClient } from '../api/client.ts';
 import { prettyPrintJson } from '../api/json-text.ts';
 import type { CalendarListResponse, Task, TaskWithBody } from '../api/responses.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { parseTaskFile } from '../../../src/cli/apply/task-files.ts';
-import { UNDECODABLE_MARKER } from '../../../src/text/text-encoding.ts';
+import { UNDECODABLE_MARKER } from '../../../src/lib/text/text-encoding.ts';
 
 function parseTasks(file: string, text: string, set: string | null = null) {
   const read = parseTaskFile(file, text, set);

@@ -6,11 +6,11 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { startNode } from '../../../src/embedded/embedded.ts';
-import { BACKUP_DOWNLOADS_MAX } from '../../../src/recovery/limits.ts';
-import { verifyBackup } from '../../../src/recovery/offline-commands.ts';
-import { startHttpTarget } from '../../delivery/http/test-servers.ts';
+import { BACKUP_DOWNLOADS_MAX } from '../../../src/node/recovery/limits.ts';
+import { verifyBackup } from '../../../src/node/recovery/offline-commands.ts';
 import { YEARLY_TASK } from '../../harness/client.ts';
 import { until } from '../../harness/wait.ts';
+import { startHttpTarget } from '../../node/delivery/http/test-servers.ts';
 import { CLI_ENTRY, createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
 
 const TOKEN = 'token-of-the-backup-test';

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Command } from 'commander';
 import { Agent, getGlobalDispatcher, setGlobalDispatcher } from 'undici';
-import { ADMIN_OPERATIONS } from '../../../src/admin/operations.ts';
+import { ADMIN_OPERATIONS } from '../../../src/api/admin/operations.ts';
 import { createApiClient } from '../../../src/cli/client/api-client.ts';
 import { addClusterCommands } from '../../../src/cli/cluster/cluster-commands.ts';
 import { FailoverServerList } from '../../../src/cli/cluster/events.ts';
-import { createSelfSigned } from '../../delivery/http/self-signed.ts';
+import { createSelfSigned } from '../../node/delivery/http/self-signed.ts';
 import { type FakeResponse, problemResponse, runCliInProcess, startFakeNode } from '../cli-harness.ts';
 
 const ok = (json: object): FakeResponse => ({ status: 200, body: JSON.stringify(json) });

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { chmodSync, mkdirSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { ok } from '../../../src/base/result.ts';
 import { CrontabFiles } from '../../../src/cli/cron/crontab-files.ts';
 import { listLines, toCrontab } from '../../../src/cli/cron/load-crontab.ts';
 import { findPathThatOthersCanWrite } from '../../../src/cli/cron/path-ownership.ts';
+import { ok } from '../../../src/lib/base/result.ts';
 import { createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
 
 const OPTIONS = { dialect: 'cron', storeOutput: true };

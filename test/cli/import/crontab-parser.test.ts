@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { CRONTAB_LINE_CHARS_MAX, parseCrontabFile } from '../../../src/cli/import/crontab-parser.ts';
 import { parseImportFile } from '../../../src/cli/import/import-file.ts';
 import { buildImportLines, type ImportTaskSettings } from '../../../src/cli/import/import-requests.ts';
-import { UNDECODABLE_MARKER } from '../../../src/text/text-encoding.ts';
+import { UNDECODABLE_MARKER } from '../../../src/lib/text/text-encoding.ts';
 import { randomizedTest } from '../../support/randomized.ts';
 
 const parseTasks = (text: string) => parseCrontabFile(text).tasks;

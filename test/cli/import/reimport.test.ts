@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { createTestServer, jsonBodyOf, type TestServer } from '../../http/test-server.ts';
+import { createTestServer, jsonBodyOf, type TestServer } from '../../api/http/test-server.ts';
 import { createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
 
 /** Tests of repeated imports, against the real HTTP API backed by an in-memory node. */

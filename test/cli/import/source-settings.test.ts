@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { parseImportFile } from '../../../src/cli/import/import-file.ts';
-import { createTestServer, jsonBodyOf } from '../../http/test-server.ts';
+import { createTestServer, jsonBodyOf } from '../../api/http/test-server.ts';
 import { createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
 
 const TARGET = 'http://127.0.0.1:9000/run';

@@ -3,8 +3,8 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { EXIT_CODES } from '../../../src/cli/action.ts';
-import { testDestination } from '../../../src/recovery/backup-destination.ts';
-import { CREDENTIALS, startMockBucket } from '../../recovery/mock-bucket.ts';
+import { testDestination } from '../../../src/node/recovery/backup-destination.ts';
+import { CREDENTIALS, startMockBucket } from '../../node/recovery/mock-bucket.ts';
 import { createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
 
 test('doctor tests the backup destination, and leaves nothing in it', async (t) => {

@@ -4,9 +4,9 @@ import type { ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { verifyCallback } from '../../../src/webhook/webhook.ts';
-import { startHttpTarget } from '../../delivery/http/test-servers.ts';
 import { serveInProcess } from '../../harness/in-process-node.ts';
 import { until } from '../../harness/wait.ts';
+import { startHttpTarget } from '../../node/delivery/http/test-servers.ts';
 import { createTemporaryDirectory, runCliInProcess, spawnCli } from '../cli-harness.ts';
 
 const KEY = Buffer.alloc(32, 3).toString('base64');

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { globSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { startHttpTarget } from '../../delivery/http/test-servers.ts';
 import { until } from '../../harness/wait.ts';
+import { startHttpTarget } from '../../node/delivery/http/test-servers.ts';
 import { createTemporaryDirectory, runCliInProcess, runCliProcess, spawnCli } from '../cli-harness.ts';
 
 const SECRET = 'sesame-open-4711';

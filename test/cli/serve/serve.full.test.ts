@@ -11,9 +11,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { Agent, request } from 'undici';
 import { diagnoseStorageError } from '../../../src/server/storage-failure.ts';
-import { createSelfSigned } from '../../delivery/http/self-signed.ts';
 import { serveInProcess } from '../../harness/in-process-node.ts';
 import { startReadyNode } from '../../harness/running-node.ts';
+import { createSelfSigned } from '../../node/delivery/http/self-signed.ts';
 import {
   CLI_ENTRY,
   createTemporaryDirectory,

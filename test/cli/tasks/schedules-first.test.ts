@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { startPolledCluster } from '../../service/polled-cluster.ts';
+import { startPolledCluster } from '../../node/service/polled-cluster.ts';
 import { problemResponse, runCliInProcess, sampleTaskJson, startFakeNode } from '../cli-harness.ts';
 
 async function start(t: TestContext) {

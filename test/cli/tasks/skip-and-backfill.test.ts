@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { createTestServer, jsonBodyOf } from '../../http/test-server.ts';
+import { createTestServer, jsonBodyOf } from '../../api/http/test-server.ts';
 import { problemResponse, runCliInProcess, startFakeNode } from '../cli-harness.ts';
 
 /**

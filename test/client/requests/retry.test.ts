@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { type TestContext, test } from 'node:test';
+import { ERROR_CATALOGUE } from '../../../src/api/http/responses/error-catalogue.ts';
 import { connect } from '../../../src/client/client.ts';
-import { ERROR_CATALOGUE } from '../../../src/http/responses/error-catalogue.ts';
 import { problemResponse, sampleTaskJson, startFakeNode } from '../../cli/cli-harness.ts';
 import { connectTestClient } from '../test-client.ts';
 

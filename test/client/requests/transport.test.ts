@@ -8,10 +8,10 @@ import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { Agent, type Dispatcher, MockAgent, ProxyAgent, setGlobalDispatcher } from 'undici';
+import { parseFastPathHead } from '../../../src/api/http/connections/fast-path.ts';
 import { connect, defineJob, type XcronError } from '../../../src/client/client.ts';
-import { parseFastPathHead } from '../../../src/http/connections/fast-path.ts';
 import { type RecordedRequest, startFakeNode } from '../../cli/cli-harness.ts';
-import { createAuthority } from '../../delivery/http/self-signed.ts';
+import { createAuthority } from '../../node/delivery/http/self-signed.ts';
 
 const job = { app: 'shop', job: 'mail', data: 'é' };
 const receipt = { id: '7', run: 1, next_at: null };

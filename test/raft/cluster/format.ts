@@ -1,4 +1,4 @@
-import { unreachable } from '../../../src/base/invariant.ts';
+import { unreachable } from '../../../src/lib/base/invariant.ts';
 import type { Message, SnapshotMetadata } from '../../../src/raft/messages.ts';
 import type { Effect } from '../../../src/raft/ports.ts';
 import type { Configuration, Entry, Member } from '../../../src/raft/types.ts';

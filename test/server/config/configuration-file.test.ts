@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { UNDECODABLE_MARKER } from '../../../src/lib/text/text-encoding.ts';
 import { loadConfiguration } from '../../../src/server/config/configuration.ts';
 import { formatPeerMigrationConfig } from '../../../src/server/config/configuration-file.ts';
-import { UNDECODABLE_MARKER } from '../../../src/text/text-encoding.ts';
 
 const hosts = ['192.0.2.2:8899', '192.0.2.1:8899', '192.0.2.3:8899'];
 const secret = 'cluster_secret = "" # the same on all nodes; "openssl rand -hex 32" prints a good one';

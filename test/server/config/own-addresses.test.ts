@@ -8,7 +8,7 @@ import { formatNatsSettings } from '../../../src/cli/cluster/init-templates.ts';
 import { listenWithFallback } from '../../../src/server/config/listen-address.ts';
 import { useLoopbackForOwnServer } from '../../../src/server/config/own-nats-server.ts';
 import { findOwnNodeUrl } from '../../../src/server/config/own-node-url.ts';
-import { createSelfSigned } from '../../delivery/http/self-signed.ts';
+import { createSelfSigned } from '../../node/delivery/http/self-signed.ts';
 
 const SETTINGS = { httpHost: '::', httpPort: 8000, httpBasePath: '/x', httpUrl: 'https://n1.test/x', tlsCert: null };
 

@@ -1,6 +1,6 @@
 import type { Client, Dispatcher } from 'undici';
-import type { Connection } from '../../../src/delivery/http/connection-pools.ts';
-import type { SenderOptions } from '../../../src/delivery/http/sender.ts';
+import type { Connection } from '../../../src/node/delivery/http/connection-pools.ts';
+import type { SenderOptions } from '../../../src/node/delivery/http/sender.ts';
 import type { EventQueue } from '../../../src/sim/event-queue.ts';
 
 /** Returns the response to a request, or null if it hangs. */

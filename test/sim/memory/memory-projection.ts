@@ -1,4 +1,4 @@
-import { InvariantBroken, invariant } from '../../../src/base/invariant.ts';
+import { InvariantBroken, invariant } from '../../../src/lib/base/invariant.ts';
 import type { LogIndex } from '../../../src/raft/types.ts';
 import type { Random } from '../../../src/sim/random.ts';
 import {

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { invariant } from '../../../src/base/invariant.ts';
+import { invariant } from '../../../src/lib/base/invariant.ts';
 import type { LogIndex } from '../../../src/raft/types.ts';
 import { createOverlay, type Overlay } from '../../../src/store/state/overlay.ts';
 import type { ProjectionStart } from '../../../src/store/state/projection.ts';

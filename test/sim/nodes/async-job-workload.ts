@@ -1,4 +1,4 @@
-import type { CallbackRequest } from '../../../src/rpc/callback-request.ts';
+import type { CallbackRequest } from '../../../src/node/rpc/callback-request.ts';
 import type { Random } from '../../../src/sim/random.ts';
 import type { TaskDraft } from '../../../src/tasks/decide/command.ts';
 import type { TaskEvent } from '../../../src/tasks/evolve/event.ts';

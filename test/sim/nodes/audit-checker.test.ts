@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { OperationOutcome } from '../../../src/rpc/outcomes.ts';
+import type { OperationOutcome } from '../../../src/node/rpc/outcomes.ts';
 import type { AdminOperationOutcome } from '../../../src/tasks/cluster/operation.ts';
 import type { CommandId } from '../../../src/tasks/decide/command.ts';
 import { checkAudit } from './audit-checker.ts';

@@ -1,4 +1,4 @@
-import type { OperationOutcome } from '../../../src/rpc/outcomes.ts';
+import type { OperationOutcome } from '../../../src/node/rpc/outcomes.ts';
 import type { OperationRecord } from '../../../src/tasks/cluster/operation.ts';
 import type { CommandId } from '../../../src/tasks/decide/command.ts';
 import { assertRule } from '../checks/rule.ts';

@@ -1,4 +1,4 @@
-import type { BulkItemOutcome } from '../../../src/rpc/outcomes.ts';
+import type { BulkItemOutcome } from '../../../src/node/rpc/outcomes.ts';
 import { assertRule } from '../checks/rule.ts';
 import type { NodeWorld } from './node-world.ts';
 import { buildCreateTask, type RandomActor, startRandomActor } from './random-actor.ts';

@@ -1,4 +1,4 @@
-import type { ReadOutcome, SubmitOutcome } from '../../../src/rpc/outcomes.ts';
+import type { ReadOutcome, SubmitOutcome } from '../../../src/node/rpc/outcomes.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 import type { ChangeCommand, Command, TaskDraft } from '../../../src/tasks/decide/command.ts';
 import type { TaskEvent } from '../../../src/tasks/evolve/event.ts';

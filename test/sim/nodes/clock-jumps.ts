@@ -1,4 +1,4 @@
-import { CLOCK_SAMPLE_TTL_MS, CLOCK_SAMPLE_WINDOW_MS } from '../../../src/replication/limits.ts';
+import { CLOCK_SAMPLE_TTL_MS, CLOCK_SAMPLE_WINDOW_MS } from '../../../src/node/replication/limits.ts';
 import type { Random } from '../../../src/sim/random.ts';
 import type { NodeWorld } from './node-world.ts';
 import { buildCreateTask } from './random-actor.ts';

@@ -1,6 +1,6 @@
-import { createFairQueue } from '../../../src/delivery/http/fair-queue.ts';
-import type { Sender } from '../../../src/delivery/http/sender.ts';
-import type { CallbackRequest } from '../../../src/rpc/callback-request.ts';
+import { createFairQueue } from '../../../src/node/delivery/http/fair-queue.ts';
+import type { Sender } from '../../../src/node/delivery/http/sender.ts';
+import type { CallbackRequest } from '../../../src/node/rpc/callback-request.ts';
 import type { ClusterOperation } from '../../../src/tasks/cluster/operation.ts';
 import type { CommandId } from '../../../src/tasks/decide/command.ts';
 import { hasOpenAttempt } from '../../../src/tasks/execution.ts';

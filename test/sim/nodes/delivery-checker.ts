@@ -1,6 +1,6 @@
-import type { CallbackRequest } from '../../../src/rpc/callback-request.ts';
+import type { CallbackRequest } from '../../../src/node/rpc/callback-request.ts';
+import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
 import type { Schedule } from '../../../src/schedule/types.ts';
-import { schedulePlanner } from '../../../src/scheduler/schedule-planner.ts';
 import type { AttemptWithheld, ExecutionDoubted, TaskEvent } from '../../../src/tasks/evolve/event.ts';
 import { type Attempt, nominalMsOf } from '../../../src/tasks/execution.ts';
 import { clipSpan } from '../../../src/tasks/ledger/ledger.ts';

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { schedulePlanner } from '../../../src/scheduler/schedule-planner.ts';
+import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
 import type {
   ClockCorrection,
   ExecutionClaimed,

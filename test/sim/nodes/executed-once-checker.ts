@@ -1,4 +1,4 @@
-import type { SubmitOutcome } from '../../../src/rpc/outcomes.ts';
+import type { SubmitOutcome } from '../../../src/node/rpc/outcomes.ts';
 import { assertRule } from '../checks/rule.ts';
 
 /**

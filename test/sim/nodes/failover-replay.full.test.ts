@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { ApiRequest } from '../../../src/http/route.ts';
-import { clusterTraceRoute } from '../../../src/http/routes/monitoring/trace.ts';
+import type { ApiRequest } from '../../../src/api/http/route.ts';
+import { clusterTraceRoute } from '../../../src/api/http/routes/monitoring/trace.ts';
 import type { ApiResult, QueryParams } from '../../../src/ui/api/client.ts';
 import { fetchHistoricalTrace, type HistoricalTrace } from '../../../src/ui/debugger/historical-trace.ts';
 import { describeNodeRole } from '../../../src/ui/debugger/narration/node-labels.ts';

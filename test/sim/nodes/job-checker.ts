@@ -1,4 +1,4 @@
-import type { PolledJob } from '../../../src/service/poll-relay.ts';
+import type { PolledJob } from '../../../src/node/service/poll-relay.ts';
 import type { TaskEvent } from '../../../src/tasks/evolve/event.ts';
 import type { TaskDefinition, TaskId } from '../../../src/tasks/task.ts';
 import { assertRule } from '../checks/rule.ts';

@@ -1,4 +1,4 @@
-import { schedulePlanner } from '../../../src/scheduler/schedule-planner.ts';
+import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
 import type { Random } from '../../../src/sim/random.ts';
 import type { ChangeCommand } from '../../../src/tasks/decide/command.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';

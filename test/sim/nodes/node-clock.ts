@@ -1,5 +1,9 @@
-import type { Clock } from '../../../src/base/clock.ts';
-import { CLOCK_SAMPLE_TTL_MS, CLOCK_SAMPLE_WINDOW_MS, MESSAGE_DELAY_MS_MAX } from '../../../src/replication/limits.ts';
+import type { Clock } from '../../../src/lib/base/clock.ts';
+import {
+  CLOCK_SAMPLE_TTL_MS,
+  CLOCK_SAMPLE_WINDOW_MS,
+  MESSAGE_DELAY_MS_MAX,
+} from '../../../src/node/replication/limits.ts';
 import type { FailingDisk } from '../../../src/sim/disk.ts';
 import type { Host } from '../../../src/sim/host.ts';
 import type { HostedProcess } from '../../../src/sim/process.ts';

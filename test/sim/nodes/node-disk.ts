@@ -1,5 +1,5 @@
+import type { LogWriter } from '../../../src/node/replication/write-queue.ts';
 import type { Entry, InstanceId } from '../../../src/raft/types.ts';
-import type { LogWriter } from '../../../src/replication/write-queue.ts';
 import type { DiskPart, FailingDisk } from '../../../src/sim/disk.ts';
 import type { EventQueue } from '../../../src/sim/event-queue.ts';
 import type { Random } from '../../../src/sim/random.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { QUEUE_LIMITS } from '../../../src/scheduler/limits.ts';
+import { QUEUE_LIMITS } from '../../../src/node/scheduler/limits.ts';
 import { whyNotServing } from './node-liveness.ts';
 import type { NodeHost } from './node-process.ts';
 

@@ -1,4 +1,4 @@
-import { LOOK_AHEAD_MAX_MS, type QueueLimits } from '../../../src/scheduler/limits.ts';
+import { LOOK_AHEAD_MAX_MS, type QueueLimits } from '../../../src/node/scheduler/limits.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 
 /** The cluster's parameters for one simulation run, derived from the seed. */

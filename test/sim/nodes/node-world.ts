@@ -1,10 +1,10 @@
-import type { Sender } from '../../../src/delivery/http/sender.ts';
+import type { Sender } from '../../../src/node/delivery/http/sender.ts';
 import type { NodeEvents } from '../../../src/node/dependencies.ts';
+import { ELECTION_TIMEOUT_MAX_MS, ELECTION_TIMEOUT_MIN_MS } from '../../../src/node/replication/limits.ts';
+import { computeRaftTimings } from '../../../src/node/replication/raft-start.ts';
+import type { CallbackRequest } from '../../../src/node/rpc/callback-request.ts';
 import { allMemberIds } from '../../../src/raft/membership.ts';
 import type { Configuration, Entry, InstanceId, LogIndex, MemberId } from '../../../src/raft/types.ts';
-import { ELECTION_TIMEOUT_MAX_MS, ELECTION_TIMEOUT_MIN_MS } from '../../../src/replication/limits.ts';
-import { computeRaftTimings } from '../../../src/replication/raft-start.ts';
-import type { CallbackRequest } from '../../../src/rpc/callback-request.ts';
 import { createSimulatedClock } from '../../../src/sim/clock.ts';
 import type { DiskPart } from '../../../src/sim/disk.ts';
 import { createEventQueue, type EventQueue } from '../../../src/sim/event-queue.ts';

@@ -1,5 +1,5 @@
+import type { OperationOutcome } from '../../../src/node/rpc/outcomes.ts';
 import { memberIdOf } from '../../../src/raft/quorum.ts';
-import type { OperationOutcome } from '../../../src/rpc/outcomes.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 import type { ClusterOperation } from '../../../src/tasks/cluster/operation.ts';
 import type { CommandId } from '../../../src/tasks/decide/command.ts';

@@ -1,4 +1,4 @@
-import { computeRaftTimings } from '../../../src/replication/raft-start.ts';
+import { computeRaftTimings } from '../../../src/node/replication/raft-start.ts';
 import type { Random } from '../../../src/sim/random.ts';
 import type { ClientWorkload } from './client-workload.ts';
 import type { NodeHost } from './node-process.ts';

@@ -1,5 +1,5 @@
-import type { WorkerPoll } from '../../../src/rpc/poll-messages.ts';
-import type { PolledJob, PollOutcome } from '../../../src/service/poll-relay.ts';
+import type { WorkerPoll } from '../../../src/node/rpc/poll-messages.ts';
+import type { PolledJob, PollOutcome } from '../../../src/node/service/poll-relay.ts';
 import type { Random } from '../../../src/sim/random.ts';
 import type { LeaseChecker } from './lease-checker.ts';
 import type { NodeWorld } from './node-world.ts';

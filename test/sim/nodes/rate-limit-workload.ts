@@ -1,5 +1,5 @@
-import type { CallbackRequest } from '../../../src/rpc/callback-request.ts';
-import { SEND_LEASE_EXPIRY_WAIT_MS } from '../../../src/scheduler/limits.ts';
+import type { CallbackRequest } from '../../../src/node/rpc/callback-request.ts';
+import { SEND_LEASE_EXPIRY_WAIT_MS } from '../../../src/node/scheduler/limits.ts';
 import type { NamedLimit } from '../../../src/tasks/cluster/operation.ts';
 import type { CommandId } from '../../../src/tasks/decide/command.ts';
 import { assertRule } from '../checks/rule.ts';

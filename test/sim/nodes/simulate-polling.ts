@@ -1,4 +1,4 @@
-import { IDLE_WORKER_PRESENCE_MS } from '../../../src/delivery/limits.ts';
+import { IDLE_WORKER_PRESENCE_MS } from '../../../src/node/delivery/limits.ts';
 import { createRandom } from '../../../src/sim/random.ts';
 import { createTraceFile } from '../../../src/sim/trace-file.ts';
 import { FaultInjector } from '../fault-injector.ts';

@@ -1,7 +1,7 @@
-import type { CallbackOutcome } from '../../../src/delivery/http/callback.ts';
-import type { LocalWorkers } from '../../../src/delivery/http/receivers.ts';
-import type { Sender } from '../../../src/delivery/http/sender.ts';
-import type { CallbackRequest } from '../../../src/rpc/callback-request.ts';
+import type { CallbackOutcome } from '../../../src/node/delivery/http/callback.ts';
+import type { LocalWorkers } from '../../../src/node/delivery/http/receivers.ts';
+import type { Sender } from '../../../src/node/delivery/http/sender.ts';
+import type { CallbackRequest } from '../../../src/node/rpc/callback-request.ts';
 import type { Random } from '../../../src/sim/random.ts';
 import { parseReceiverName } from '../../../src/tasks/callbacks/receiver.ts';
 

@@ -1,5 +1,5 @@
-import type { LocalWorkers } from '../../../src/delivery/http/receivers.ts';
-import type { ConnectedWorkers } from '../../../src/rpc/messages.ts';
+import type { LocalWorkers } from '../../../src/node/delivery/http/receivers.ts';
+import type { ConnectedWorkers } from '../../../src/node/rpc/messages.ts';
 import type { Random } from '../../../src/sim/random.ts';
 
 /** The names of connected workers, as in `xcron://billing/`. */

@@ -1,8 +1,8 @@
-import type { CallbackRequest } from '../../../src/rpc/callback-request.ts';
+import type { CallbackRequest } from '../../../src/node/rpc/callback-request.ts';
 import { encodeCalendar, parseCalendarDays } from '../../../src/schedule/calendar-content.ts';
 import { createRandom } from '../../../src/sim/random.ts';
+import { createTestServer, type TestServer } from '../../api/http/test-server.ts';
 import { type MemoryCluster, type SentCallback, startMemoryCluster } from '../../harness/memory-cluster.ts';
-import { createTestServer, type TestServer } from '../../http/test-server.ts';
 import type { ManualClock } from '../year/manual-clock.ts';
 
 /** The system under test of the edit simulation: production nodes behind their HTTP API, in virtual time. */

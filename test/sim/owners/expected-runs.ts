@@ -1,4 +1,4 @@
-import { schedulePlanner } from '../../../src/scheduler/schedule-planner.ts';
+import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
 import type { TaskRecord } from '../../../src/tasks/task.ts';
 import type { ExemptionCounter, ExemptionName } from '../exemptions.ts';
 import { MOVED_ZONE, MOVED_ZONE_HOURS, type RequestSpan, type TaskOwner } from './owner.ts';

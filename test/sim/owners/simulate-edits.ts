@@ -1,4 +1,4 @@
-import type { CallbackRequest } from '../../../src/rpc/callback-request.ts';
+import type { CallbackRequest } from '../../../src/node/rpc/callback-request.ts';
 import { hashToIndex } from '../../../src/schedule/hash-slot.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 import type { SentCallback } from '../../harness/memory-cluster.ts';

@@ -1,9 +1,9 @@
-import type { CallbackOutcome } from '../../../src/delivery/http/callback.ts';
-import type { Sender } from '../../../src/delivery/http/sender.ts';
+import type { CallbackOutcome } from '../../../src/node/delivery/http/callback.ts';
+import type { Sender } from '../../../src/node/delivery/http/sender.ts';
 import { createRandom } from '../../../src/sim/random.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
+import { createTestServer } from '../../api/http/test-server.ts';
 import { type ClusterNode, type SenderDeps, startMemoryCluster } from '../../harness/memory-cluster.ts';
-import { createTestServer } from '../../http/test-server.ts';
 import { createManualClock } from '../year/manual-clock.ts';
 import { checkFailureAlerts } from './alert-model.ts';
 import { MINUTE_MS } from './naive-occurrences.ts';

@@ -1,4 +1,4 @@
-import { schedulePlanner } from '../../../src/scheduler/schedule-planner.ts';
+import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 import type { ChangeCommand } from '../../../src/tasks/decide/command.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';

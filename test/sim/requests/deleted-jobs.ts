@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { type Clock, sleep } from '../../../src/base/clock.ts';
+import { type Clock, sleep } from '../../../src/lib/base/clock.ts';
 import type { Random } from '../../../src/sim/random.ts';
 import { field, writeItem } from './subjects.ts';
 import type { UnreliableCaller } from './unreliable-caller.ts';

@@ -1,4 +1,4 @@
-import { sleep } from '../../../src/base/clock.ts';
+import { sleep } from '../../../src/lib/base/clock.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
 import { type MemoryCluster, startMemoryCluster } from '../../harness/memory-cluster.ts';

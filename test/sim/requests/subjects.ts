@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { Random } from '../../../src/sim/random.ts';
-import type { TestResponse } from '../../http/test-server.ts';
+import type { TestResponse } from '../../api/http/test-server.ts';
 import type { Call, UnreliableCaller } from './unreliable-caller.ts';
 
 /**

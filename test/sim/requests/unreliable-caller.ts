@@ -1,8 +1,8 @@
-import { sleep } from '../../../src/base/clock.ts';
 import { type CopyOutcome, RequestCopies } from '../../../src/client/requests/request-id.ts';
+import { sleep } from '../../../src/lib/base/clock.ts';
 import type { Random } from '../../../src/sim/random.ts';
+import { createTestServer, type TestResponse, type TestServer } from '../../api/http/test-server.ts';
 import type { ClusterNode, MemoryCluster } from '../../harness/memory-cluster.ts';
-import { createTestServer, type TestResponse, type TestServer } from '../../http/test-server.ts';
 import type { ManualClock } from '../year/manual-clock.ts';
 
 export interface Call {

@@ -1,4 +1,4 @@
-import type { Clock } from '../../../src/base/clock.ts';
+import type { Clock } from '../../../src/lib/base/clock.ts';
 
 /** A manual clock that advances only on request, and can skip over hours in which nothing happens. */
 export interface ManualClock extends Clock {

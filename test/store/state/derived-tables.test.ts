@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, test } from 'node:test';
 import Database from 'better-sqlite3';
-import { schedulePlanner } from '../../../src/scheduler/schedule-planner.ts';
-import { computeForecast } from '../../../src/service/reads/forecast.ts';
+import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
+import { computeForecast } from '../../../src/node/service/reads/forecast.ts';
 import type { MissedDueTimes } from '../../../src/store/state/projection-protocol.ts';
 import type { MissedRunsCursor } from '../../../src/store/state/queries/failures.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';

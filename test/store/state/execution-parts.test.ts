@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import Database from 'better-sqlite3';
-import { openSalvagedState } from '../../../src/recovery/salvage/state-reader.ts';
+import { openSalvagedState } from '../../../src/node/recovery/salvage/state-reader.ts';
 import { vacuumStateFile } from '../../../src/store/state/projection-file.ts';
 import { verifyStateFile } from '../../../src/store/state/projection-verify.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';

@@ -4,7 +4,7 @@ import { type TestContext, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import Database from 'better-sqlite3';
 import fc from 'fast-check';
-import { BLOOM_BYTES_PER_KEY, BloomFilter } from '../../../src/collections/bloom-filter.ts';
+import { BLOOM_BYTES_PER_KEY, BloomFilter } from '../../../src/lib/collections/bloom-filter.ts';
 import { KeyFilter } from '../../../src/store/state/key-filter.ts';
 import { KEY_SCAN_ROWS_MAX } from '../../../src/store/state/projection-limits.ts';
 import { prepareKeyScan } from '../../../src/store/state/row-reader.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { createSalvageReplay } from '../../../src/recovery/salvage/replay.ts';
+import { createSalvageReplay } from '../../../src/node/recovery/salvage/replay.ts';
 import { applyEntry, collectEntityRefs } from '../../../src/tasks/log/entry.ts';
 import { encodeEntry } from '../../../src/tasks/log/entry-codec.ts';
 import { logEntry } from '../../contract/log-store.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { type Clock, systemClock } from '../../../src/base/clock.ts';
-import { iterateTasks } from '../../../src/recovery/salvage/replay.ts';
+import { type Clock, systemClock } from '../../../src/lib/base/clock.ts';
+import { iterateTasks } from '../../../src/node/recovery/salvage/replay.ts';
 import { OVERLAY_BACKPRESSURE_FACTOR } from '../../../src/store/state/projection-limits.ts';
 import type { SqliteProjection } from '../../../src/store/state/sqlite-projection.ts';
 import { applyToProjection, createTasksDueAt } from '../../contract/projection.ts';

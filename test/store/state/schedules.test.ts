@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { HEALTH_CANDIDATES_MAX } from '../../../src/service/limits.ts';
-import { TaskHealthReader } from '../../../src/service/reads/task-health.ts';
-import { TASK_READS } from '../../../src/service/reads/task-reads.ts';
+import { HEALTH_CANDIDATES_MAX } from '../../../src/node/service/limits.ts';
+import { TaskHealthReader } from '../../../src/node/service/reads/task-health.ts';
+import { TASK_READS } from '../../../src/node/service/reads/task-reads.ts';
 import { applyToProjection } from '../../contract/projection.ts';
 import { createReadOracle } from '../../contract/projection-queries.ts';
 import { draft, Scenario, START_MS } from '../../tasks/scenario.ts';

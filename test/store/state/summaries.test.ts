@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, test } from 'node:test';
 import Database from 'better-sqlite3';
-import type { Clock } from '../../../src/base/clock.ts';
-import { schedulePlanner } from '../../../src/scheduler/schedule-planner.ts';
-import { TaskHealthReader } from '../../../src/service/reads/task-health.ts';
-import { TaskInventoryCache } from '../../../src/service/reads/task-inventory.ts';
+import type { Clock } from '../../../src/lib/base/clock.ts';
+import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
+import { TaskHealthReader } from '../../../src/node/service/reads/task-health.ts';
+import { TaskInventoryCache } from '../../../src/node/service/reads/task-inventory.ts';
 import type { Projection } from '../../../src/store/state/projection.ts';
 import { verifyStateFile } from '../../../src/store/state/projection-verify.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';

@@ -1,5 +1,5 @@
 import type Database from 'better-sqlite3';
-import { MINUTE_MS } from '../../../base/time-units.ts';
+import { MINUTE_MS } from '../../../lib/base/time-units.ts';
 import type { Schedule } from '../../../schedule/types.ts';
 import type { EntityRef } from '../../../tasks/log/entry.ts';
 import { nextPollAtMs } from '../../../tasks/occurrences/due-times.ts';

@@ -1,4 +1,4 @@
-import { invariant } from '../../../base/invariant.ts';
+import { invariant } from '../../../lib/base/invariant.ts';
 import { type EntityStore, requireRun, requireTask } from '../../entities.ts';
 import { type Execution, nominalMsOf } from '../../execution.ts';
 import { openLedger, type StoredOutcome } from '../../ledger/ledger.ts';

@@ -1,5 +1,5 @@
+import { formatTimestamp } from '../../../lib/text/timestamp.ts';
 import { extractNodeId } from '../../../raft/types.ts';
-import { formatTimestamp } from '../../../text/timestamp.ts';
 import type { StepRecord, TraceRecord, TransitionRecord } from '../../../trace/format.ts';
 import { type RoleTransition, replayRoleMachine } from '../../../trace/role-replay.ts';
 import { runsUrl } from '../../route.ts';

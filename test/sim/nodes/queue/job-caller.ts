@@ -1,6 +1,6 @@
-import type { ApiContext } from '../../../../src/http/route.ts';
-import { enqueueJobsRoute } from '../../../../src/http/routes/jobs/jobs.ts';
-import { acceptRequestId } from '../../../../src/http/routes/request-id.ts';
+import type { ApiContext } from '../../../../src/api/http/route.ts';
+import { enqueueJobsRoute } from '../../../../src/api/http/routes/jobs/jobs.ts';
+import { acceptRequestId } from '../../../../src/api/http/routes/request-id.ts';
 import type { Random } from '../../../../src/sim/random.ts';
 import { assertRule } from '../../checks/rule.ts';
 import type { NodeWorld } from '../node-world.ts';

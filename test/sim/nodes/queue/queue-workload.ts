@@ -1,4 +1,4 @@
-import type { PolledJob } from '../../../../src/service/poll-relay.ts';
+import type { PolledJob } from '../../../../src/node/service/poll-relay.ts';
 import { createRandom, type Random } from '../../../../src/sim/random.ts';
 import type { Command } from '../../../../src/tasks/decide/command.ts';
 import { FEATURE_LEVELS } from '../../../../src/tasks/log/entry-version.ts';

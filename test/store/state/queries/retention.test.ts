@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import Database from 'better-sqlite3';
-import { RunPruner } from '../../../../src/leader/retention.ts';
+import { RunPruner } from '../../../../src/node/leader/retention.ts';
 import { PRUNE_SCAN_TASKS_MAX, RUNS_PER_RESPONSE_MAX } from '../../../../src/store/state/projection-limits.ts';
 import { verifyStateFile } from '../../../../src/store/state/projection-verify.ts';
 import { groupPaths } from '../../../../src/store/store-layout.ts';

@@ -1,0 +1,97 @@
+import { isUtf8 } from 'node:buffer';
+import { ok, type Result, refused } from '../../../lib/base/result.ts';
+import { findExcessiveNesting } from '../../../lib/text/json-span.ts';
+import { describeJsonError, formatLineAndColumn } from '../../../lib/text/json-syntax-error.ts';
+import { decodeText, detectEncoding, UNDECODABLE_MARKER } from '../../../lib/text/text-encoding.ts';
+import { JSON_MEMBERS_MAX, JSON_NESTING_MAX } from '../limits.ts';
+import { type ApiError, apiError, fieldError } from '../responses/api-error.ts';
+import { escapeJsonPointer } from './schema-validation.ts';
+
+/** A parsed JSON body and its source text. Some values must be stored exactly as the client sent them. */
+export interface JsonBody {
+  readonly text: string;
+  readonly value: unknown;
+  /** The `/v1` fields that the parser of the createTask API has dropped, such as `callback.method`. */
+  readonly ignoredFields?: readonly string[];
+}
+
+const BYTE_ORDER_MARK = 0xfeff;
+/** The gzip magic number (RFC 1952 §2.3.1). */
+const GZIP_MAGIC = Buffer.from([0x1f, 0x8b]);
+const GZIP_MESSAGE = 'the body is compressed with gzip: send it uncompressed';
+
+/**
+ * Parses a JSON request body. Input that cannot be decoded losslessly is rejected, because the callback body must be
+ * sent exactly as the client wrote it. A byte-order mark and UTF-16, which Windows tools write, are accepted: both are
+ * easy to detect and lossless. With `isBulk`, the handler checks the member count itself.
+ */
+export function parseJsonBody(
+  bytes: Buffer,
+  isBulk = false,
+  membersMax = JSON_MEMBERS_MAX,
+): Result<JsonBody, ApiError> {
+  if (bytes.length === 0) return refused(apiError('body_missing', 'Send a JSON object as the body.'));
+  const isValidUtf8 = detectEncoding(bytes) === 'utf-8' && isUtf8(bytes);
+  const decoded = isValidUtf8 ? bytes.toString('utf8') : decodeText(bytes);
+  if (!isValidUtf8 && decoded.includes(UNDECODABLE_MARKER)) {
+    const isGzip = bytes.subarray(0, GZIP_MAGIC.length).equals(GZIP_MAGIC);
+    return refused(apiError('json_not_utf8', isGzip ? GZIP_MESSAGE : describeInvalidUtf8(decoded)));
+  }
+  const text = decoded.charCodeAt(0) === BYTE_ORDER_MARK ? decoded.slice(1) : decoded;
+  const deepAt = findExcessiveNesting(text, JSON_NESTING_MAX);
+  if (deepAt !== null) {
+    const detail = `at position ${deepAt} the nesting exceeds the allowed ${JSON_NESTING_MAX} levels`;
+    return refused(apiError('json_too_deep', detail));
+  }
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch {
+    return refused(apiError('json_malformed', describeJsonError(text)));
+  }
+  const oversizedPath = isBulk ? null : searchOversized(value, 'body', 1, membersMax);
+  if (oversizedPath !== null) {
+    const message = `must have at most ${membersMax} members`;
+    return refused(fieldError('validation_failed', oversizedPath, message));
+  }
+  return ok({ text, value });
+}
+
+function describeInvalidUtf8(text: string): string {
+  const location = formatLineAndColumn(text, text.indexOf(UNDECODABLE_MARKER));
+  return `the body contains bytes that are not UTF-8, the first one at ${location}: save or send it as UTF-8`;
+}
+
+/**
+ * The depth that the schemas validate (/callback/headers). Deeper levels, callback.body and the body of a single run
+ * are never inspected.
+ */
+const VALIDATED_DEPTH = 3;
+
+/**
+ * Returns the path of an array or object with more members than any schema allows, or null. This runs before schema
+ * validation, because reporting 80,000 invalid items individually would block the event loop for too long (invariant
+ * I10).
+ */
+export const findOversizedContainer = (value: unknown, payloadField = 'body'): string | null =>
+  searchOversized(value, payloadField, 1, JSON_MEMBERS_MAX);
+
+/** Returns the path relative to `value`. The path is built only on failure, to keep valid requests fast. */
+function searchOversized(
+  value: unknown,
+  payloadField: string | null,
+  level: number,
+  membersMax: number,
+): string | null {
+  if (typeof value !== 'object' || value === null) return null;
+  const keys = Object.keys(value);
+  if (keys.length > membersMax) return '';
+  for (const key of level === VALIDATED_DEPTH ? [] : keys) {
+    if (key === payloadField) continue;
+    const inner: unknown = (value as Readonly<Record<string, unknown>>)[key];
+    if (typeof inner !== 'object' || inner === null) continue;
+    const found = searchOversized(inner, level === 1 && key === 'callback' ? 'body' : null, level + 1, membersMax);
+    if (found !== null) return `/${escapeJsonPointer(key)}${found}`;
+  }
+  return null;
+}

@@ -1,0 +1,31 @@
+import { ok, type Result, refused } from '../../../lib/base/result.ts';
+import { parseTargetKeys } from '../../../tasks/retries/outage.ts';
+import { optionalText } from '../../admin/schema-builders.ts';
+import { TASK_NAME_CHARS_MAX } from '../limits.ts';
+import { type ApiError, fieldError } from '../responses/api-error.ts';
+
+/** The parameters that the lists of runs, dead letters and missed runs share. */
+
+export const NAME_FILTER_PARAMETERS = {
+  name: optionalText(
+    TASK_NAME_CHARS_MAX,
+    'Runs of tasks whose name contains this text, ignoring case. For a task without a name, the key is matched instead.',
+  ),
+  app: optionalText(64, 'Runs of the jobs of this worker name.'),
+  job: optionalText(TASK_NAME_CHARS_MAX, 'Runs of this job type, or `-` for tasks that have none.'),
+};
+
+export const TARGET_PARAMETER = optionalText(
+  300,
+  'Runs of tasks that call this target: an origin, a worker, a route or a URL prefix.',
+);
+
+export function parseTargetParameter(url: string | undefined): Result<string | undefined, ApiError> {
+  if (url === undefined) return ok(undefined);
+  const keys = URL.canParse(url) ? parseTargetKeys(url) : null;
+  return keys === null || keys.origin === 'null'
+    ? refused(
+        fieldError('validation_failed', '/target', 'must be a URL such as https://example.com or xcron://reports'),
+      )
+    : ok(keys.location.replace(/\/$/, ''));
+}

@@ -1,0 +1,249 @@
+import { type TOptional, type TSchema, type TUnsafe, Type } from 'typebox';
+import { DURATION_CHARS_MAX, serializeDuration } from '../../../lib/text/duration.ts';
+import { DURATION_PATTERN } from '../../../lib/text/duration-pattern.ts';
+import { DST_POLICIES, type DstPolicy } from '../../../schedule/types.ts';
+import { PAST_INSTANT_POLICIES, TIMEOUT_KINDS } from '../../../tasks/fields/choices.ts';
+import type { RequestFields } from '../../../tasks/fields/field-types.ts';
+import { HEADER_NAME_SCHEMA, URL_DESCRIPTION } from '../../../tasks/fields/notification-field.ts';
+import { TASK_FIELD_ENTRIES } from '../../../tasks/fields/task-fields.ts';
+import {
+  DEFAULT_JOB_PRIORITY,
+  DEFAULT_RETRY_POLICY,
+  RETRY_ATTEMPTS_MAX,
+  RETRY_BACKOFF_MAX_MS,
+} from '../../../tasks/limits.ts';
+import { CALLBACK_METHODS, type CallbackMethod } from '../../../tasks/task.ts';
+import { TASK_KEY_CHARS_MAX, TASK_KEY_PATTERN } from '../../../tasks/task-name.ts';
+import { closedObject } from '../../admin/schema-builders.ts';
+import { TAG_CHARS_MAX, TAGS_MAX, TASK_NAME_CHARS_MAX } from '../limits.ts';
+import { UPPERCASE_KEYWORD } from './schema-validation.ts';
+
+/** Request schemas. Each one validates requests, provides the handler's types, and appears in /openapi.json. */
+
+export const enumSchema = <T extends string>(values: readonly T[], description?: string) =>
+  Type.Unsafe<T>({ type: 'string', enum: [...values], ...(description === undefined ? {} : { description }) });
+
+/** The schema of an RFC 3339 timestamp. `parseRfc3339` validates the value. */
+export const instantSchema = (description: string) => Type.String({ format: 'date-time', maxLength: 40, description });
+
+const NO_CONTROL_CHARACTERS = '^[^\\u0000-\\u001f\\u007f]*$';
+const duration = Type.String({
+  pattern: DURATION_PATTERN,
+  maxLength: DURATION_CHARS_MAX,
+  description: 'a duration such as 250ms, 30s, 5m or 2h',
+});
+
+const nullable = (schema: TSchema) => ({ ...schema, type: [(schema as { type?: string }).type ?? 'string', 'null'] });
+
+const nameSchema = Type.String({
+  minLength: 1,
+  maxLength: TASK_NAME_CHARS_MAX,
+  pattern: NO_CONTROL_CHARACTERS,
+  description: 'a name without control characters',
+});
+
+const fields = {
+  key: Type.Unsafe<string | null>(
+    nullable(
+      Type.String({
+        minLength: 1,
+        maxLength: TASK_KEY_CHARS_MAX,
+        pattern: TASK_KEY_PATTERN,
+        description:
+          'a key that no other scheduled or paused task has, without control characters and without spaces at the beginning or end',
+      }),
+    ),
+  ),
+  name: Type.Unsafe<string | null>(nullable(nameSchema)),
+  tags: Type.Array(
+    Type.String({
+      minLength: 1,
+      maxLength: TAG_CHARS_MAX,
+      pattern: NO_CONTROL_CHARACTERS,
+      description: 'a tag without control characters',
+    }),
+    { maxItems: TAGS_MAX, uniqueItems: true, description: 'Labels to find tasks by.' },
+  ),
+  schedule: Type.String({
+    examples: ['0 8 * * 1-5', '@every 90s'],
+    description: 'a cron expression with 5 or 6 fields, a macro, @every with a duration, or a single timestamp',
+  }),
+  // Null is accepted because the API returns it for a schedule without a zone, so a task can be read and sent back
+  // unchanged.
+  timezone: Type.Unsafe<string | null>(
+    nullable(
+      Type.String({
+        examples: ['Europe/Berlin'],
+        description: 'an IANA name such as Europe/Berlin; the node’s default if omitted or null',
+      }),
+    ),
+  ),
+  dst: Type.Unsafe<DstPolicy | null>({
+    type: ['string', 'null'],
+    enum: [...DST_POLICIES, null],
+    description:
+      'How a daylight saving time (DST) transition affects a fixed time. `once`: the task always fires exactly once. `skip`: it does not fire if the clock skips that time. `both`: it fires twice if that time occurs twice.',
+  }),
+  timeout_kind: enumSchema(
+    TIMEOUT_KINDS,
+    'Only for a recurring HTTP task. `explicit` makes the timeout explicit, even if its value does not change. `automatic` preserves an automatic timeout when a task is copied or sent back, and never changes an explicit one.',
+  ),
+  if_past: enumSchema(
+    PAST_INSTANT_POLICIES,
+    'What to do if `schedule` is a timestamp more than 60 seconds in the past: `run` it now, or `skip` it and complete the task. Without this field, the request is rejected. It applies to this request only, and never restarts a finished task that has the same timestamp.',
+  ),
+};
+
+/** The fields of the field table (`task-fields.ts`), shared by create and update requests. */
+const tableFields = Object.fromEntries(
+  TASK_FIELD_ENTRIES.map(([name, { requestSchema, meaning }]) => [
+    name,
+    Type.Optional(Type.Unsafe({ ...requestSchema, description: meaning })),
+  ]),
+) as { readonly [N in keyof RequestFields]-?: TOptional<TUnsafe<Required<RequestFields>[N]>> };
+
+const retryFields = {
+  attempts: Type.Integer({
+    minimum: 1,
+    maximum: RETRY_ATTEMPTS_MAX,
+    description: 'The maximum number of attempts before the run fails permanently.',
+  }),
+  backoff: duration,
+  backoff_max: duration,
+};
+
+const RETRY_DESCRIPTION =
+  `The retry policy. \`backoff\` is the maximum delay before the first retry; it doubles with each failure up to \`backoff_max\`, which is at most ` +
+  `${serializeDuration(RETRY_BACKOFF_MAX_MS)}. Defaults: ${DEFAULT_RETRY_POLICY.attempts} attempts, ${serializeDuration(DEFAULT_RETRY_POLICY.backoffMs)} and ${serializeDuration(DEFAULT_RETRY_POLICY.backoffMaxMs)}.`;
+
+const SECRET_HINT = 'is replaced by a secret that is configured on the nodes.';
+const urlField = Type.String({
+  examples: ['https://example.com/hook'],
+  description: `${URL_DESCRIPTION}. \${secret:NAME} in its path or query ${SECRET_HINT}`,
+});
+const methodField = Type.Unsafe<CallbackMethod>({
+  ...enumSchema(CALLBACK_METHODS, '`POST` (the default), `PUT`, `PATCH`, `GET` or `DELETE`, in any letter case.'),
+  [UPPERCASE_KEYWORD]: true,
+});
+const exactBodyField = Type.Unknown({
+  description: 'Any JSON value. It is sent exactly as it is written in this request.',
+});
+const bodyField = Type.Unknown({
+  description:
+    'Any JSON value. It is sent exactly as it is written in this request. A string is sent as plain text, unless `headers` has a JSON content-type.',
+});
+
+/** Makes `url` required for a new task. Only an update may omit the URL of an existing notification. */
+const requireUrl = <T extends TSchema>(call: T) => Type.Optional({ ...call, required: ['url'] } as T);
+
+const NO_DEADLINE = { properties: { deadline: { const: null } } };
+const COMPLETES_BY_REPORT = { properties: { completion: { const: 'report' } }, required: ['completion'] };
+const TARGETS_RECEIVER = { properties: { callback: { properties: { url: { pattern: '^xcron://' } } } } };
+
+export const taskCreateBodySchema = closedObject(
+  {
+    key: Type.Optional(fields.key),
+    name: Type.Optional(fields.name),
+    tags: Type.Optional(fields.tags),
+    schedule: fields.schedule,
+    timezone: Type.Optional(fields.timezone),
+    dst: Type.Optional(fields.dst),
+    if_past: Type.Optional(fields.if_past),
+    callback: closedObject({
+      url: urlField,
+      method: Type.Optional(methodField),
+      headers: Type.Optional(
+        Type.Unsafe<Record<string, string>>({
+          type: 'object',
+          propertyNames: HEADER_NAME_SCHEMA,
+          additionalProperties: { type: 'string' },
+          description: `Up to 32 custom headers, by name. \${secret:NAME} in a value ${SECRET_HINT}`,
+        }),
+      ),
+      body: Type.Optional(bodyField),
+    }),
+    retry: Type.Optional(
+      Type.Partial(Type.Object(retryFields), { additionalProperties: false, description: RETRY_DESCRIPTION }),
+    ),
+    ...tableFields,
+    timeout_kind: Type.Optional(fields.timeout_kind),
+    on_failure: requireUrl(tableFields.on_failure),
+    on_success: requireUrl(tableFields.on_success),
+  },
+  {
+    dependentSchemas: {
+      deadline: { anyOf: [NO_DEADLINE, COMPLETES_BY_REPORT, TARGETS_RECEIVER] },
+      priority: { anyOf: [{ properties: { priority: { enum: [null, DEFAULT_JOB_PRIORITY] } } }, TARGETS_RECEIVER] },
+      group: { anyOf: [{ properties: { group: { const: null } } }, TARGETS_RECEIVER] },
+    },
+  },
+);
+
+/**
+ * A JSON Merge Patch (RFC 7396): omitted fields are unchanged, null removes a field, and objects are merged by member.
+ */
+export const taskUpdateBodySchema = closedObject({
+  key: Type.Optional(fields.key),
+  name: Type.Optional(fields.name),
+  tags: Type.Optional(fields.tags),
+  schedule: Type.Optional(fields.schedule),
+  timezone: Type.Optional(fields.timezone),
+  dst: Type.Optional(fields.dst),
+  if_past: Type.Optional(fields.if_past),
+  callback: Type.Optional(
+    closedObject({
+      url: Type.Optional(urlField),
+      method: Type.Optional(methodField),
+      headers: Type.Optional(
+        Type.Unsafe<Record<string, string | null>>({
+          type: 'object',
+          propertyNames: HEADER_NAME_SCHEMA,
+          additionalProperties: { type: ['string', 'null'] },
+          description: 'Merged by name; null removes a header.',
+        }),
+      ),
+      body: Type.Optional(Type.Unknown({ description: 'Any JSON value, as in a new task; null removes the body.' })),
+    }),
+  ),
+  retry: Type.Optional(
+    Type.Partial(Type.Object(retryFields), {
+      additionalProperties: false,
+      description: 'Omitted fields are unchanged. `backoff` grows up to `backoff_max`, so it must not be greater.',
+    }),
+  ),
+  ...tableFields,
+  timeout_kind: Type.Optional(fields.timeout_kind),
+});
+
+/**
+ * The createTask body of the original API. The handler validates `type`, `format` and `url` itself, to return the error
+ * numbers that existing clients expect.
+ */
+export const originalApiCreateBodySchema = Type.Object(
+  {
+    type: Type.Unsafe<1 | 2 | '1' | '2'>({
+      type: ['number', 'string'],
+      enum: [1, 2, '1', '2'],
+      description: '`1` for periodic, `2` for once. The value has no effect: `format` determines the schedule.',
+    }),
+    format: Type.Unsafe<string | number>({
+      type: ['string', 'integer'],
+      examples: ['0 8 * * 1-5'],
+      description: 'a cron expression, or a ten-digit Unix timestamp in seconds as a string or a whole number',
+    }),
+    callback: Type.Object({ url: urlField, body: Type.Optional(exactBodyField) }),
+  },
+  { description: 'Field names are case-insensitive, and unknown fields are ignored.' },
+);
+
+export const originalApiDeleteBodySchema = Type.Object(
+  {
+    task_id: Type.Unsafe<string | number>({
+      type: ['string', 'integer'],
+      description: 'A string. A number is accepted too, and keeps all its digits.',
+    }),
+  },
+  { description: 'Field names are case-insensitive, and unknown fields are ignored.' },
+);
+
+export const emptyBodySchema = closedObject({});

@@ -1,0 +1,527 @@
+import { type Static, type TObject, type TProperties, type TSchema, type TUnsafe, Type } from 'typebox';
+import { DST_POLICIES } from '../../../schedule/types.ts';
+import { TIMEOUT_KINDS } from '../../../tasks/fields/choices.ts';
+import type { ResponseFields } from '../../../tasks/fields/field-types.ts';
+import { TASK_FIELD_ENTRIES } from '../../../tasks/fields/task-fields.ts';
+import { CAUSE_KINDS, HEALTH_STATES } from '../../../tasks/health/health-states.ts';
+import { LONG_REQUEST_CAUSES } from '../../../tasks/health/long-requests.ts';
+import { JOB_STATES } from '../../../tasks/jobs/job-state.ts';
+import { RUN_WAIT_REASONS, WITHHELD_CAUSES } from '../../../tasks/runs/waits.ts';
+import { CALLBACK_METHODS } from '../../../tasks/task.ts';
+import {
+  closedObject,
+  countSchema,
+  nullable,
+  nullableEnum,
+  nullableObject,
+  timestampOrNull,
+  timestampSchema,
+} from '../../admin/schema-builders.ts';
+import { DROPPED_RUNS_LISTED_MAX, FAILING_TASKS_SCAN_MAX } from '../limits.ts';
+import { enumSchema } from '../requests/task-schema.ts';
+import { ERROR_CODES } from './error-catalogue.ts';
+import { jobSummarySchema } from './job-summary.ts';
+
+/** The response schemas that several routes share. */
+
+const id = Type.String({ pattern: '^[1-9][0-9]{0,18}$', description: 'The id of the task.' });
+export const EXECUTION_STATES = [
+  'attempting',
+  'running',
+  'waiting',
+  'succeeded',
+  'failed',
+  'skipped',
+  'cancelled',
+  'unknown',
+] as const;
+
+/** A closed object or null. Its keywords are in the order in which /openapi.json has published them. */
+const objectOrNull = <Properties extends TProperties>(description: string, properties: Properties) =>
+  Type.Unsafe<Static<TObject<Properties>> | null>({
+    type: ['object', 'null'],
+    description,
+    properties,
+    required: Type.Object(properties).required,
+    additionalProperties: false,
+  });
+
+const waitName = nullable('string', 'The limit or the target, if the reason has one.');
+
+export const waitSchema = closedObject({
+  reason: enumSchema(RUN_WAIT_REASONS, 'What the run waited for.'),
+  name: waitName,
+  duration_ms: countSchema('How long the run waited.'),
+});
+
+const queuedSchema = (description: string) =>
+  objectOrNull(description, {
+    reason: nullableEnum(RUN_WAIT_REASONS, 'What the run waits for now. Null if it is not known.'),
+    name: waitName,
+    since: timestampSchema('Since when the run or its next attempt has been due.'),
+  });
+
+export const longRequestsSchema = Type.Optional(
+  enumSchema(LONG_REQUEST_CAUSES, 'If a run waits behind long requests of its namespace: why they hold the slots.'),
+);
+
+const countsAs = Type.Optional(
+  enumSchema(
+    ['failed', 'missed'],
+    'Set if the next run ended the retries of this `skipped` or `cancelled` run: `failed` if it reached its target, or `missed` if it was replaced without reaching it.',
+  ),
+);
+
+const runSummaryFields = {
+  counts_as: countsAs,
+  id: Type.String({ description: 'The id of the run, which the target receives as webhook-id.' }),
+  state: enumSchema(EXECUTION_STATES),
+  scheduled_at: timestampSchema('When the run was due.'),
+  ended_at: timestampOrNull('When the run ended. Null while it is running or waiting for its next attempt.'),
+  status: nullable('integer', 'The HTTP status of the last response.'),
+  error: nullable('string', 'The error, if no response was received.'),
+  error_message: Type.Optional(
+    Type.String({ description: 'What the handler of a job threw or reported, shortened to one line.' }),
+  ),
+  attempts: countSchema('The number of attempts.'),
+};
+
+export const lastRunSchema = objectOrNull(
+  'The most recent run; null before the first one, and after it was deleted.',
+  runSummaryFields,
+);
+
+const recentRunSchema = Type.Object({ run: countSchema('The run number within the task.'), ...runSummaryFields });
+
+/** Schemas of the task fields that are declared in the field table (`task-fields.ts`). */
+const tableFields = Object.fromEntries(
+  TASK_FIELD_ENTRIES.map(([name, { responseSchema, responseDescription }]) => [
+    name,
+    Type.Unsafe(
+      responseDescription === undefined ? responseSchema : { ...responseSchema, description: responseDescription },
+    ),
+  ]),
+) as { [Name in keyof ResponseFields]: TUnsafe<ResponseFields[Name]> };
+
+const namespace = nullable('string', 'The namespace of the task. Null if it has none.');
+
+const callbackFields = {
+  url: Type.String({ description: 'The URL that is called.' }),
+  method: enumSchema(CALLBACK_METHODS),
+  headers: Type.Unsafe<Record<string, string>>({
+    type: 'object',
+    additionalProperties: { type: 'string' },
+    description: 'The headers that the task sets.',
+  }),
+  body: Type.Optional(Type.Unknown({ description: 'The body exactly as it was given; absent if there is none.' })),
+};
+
+const taskState = enumSchema(['scheduled', 'paused', 'completed', 'cancelled']);
+
+export const taskReferenceSchema = closedObject({
+  id,
+  namespace,
+  key: nullable('string', 'The key of the task.'),
+  name: nullable('string', 'The name of the task.'),
+  route: Type.Optional(
+    Type.String({
+      description:
+        'The callback URL without its query, and with `*` for ids. Only for a task that has neither a name nor a key.',
+    }),
+  ),
+  state: taskState,
+});
+
+export const droppedRunsSchema = closedObject(
+  {
+    count: countSchema('The number of dropped runs.'),
+    items: Type.Array(
+      closedObject({
+        task: taskReferenceSchema,
+        nominal_at: timestampSchema('The nominal time of the run.'),
+        scheduled_at: timestampSchema('When the run would have been due.'),
+      }),
+      { description: `The first ${DROPPED_RUNS_LISTED_MAX} of them.` },
+    ),
+    incomplete: Type.Optional(
+      Type.Literal(true, {
+        description: 'True if not all tasks could be checked, so more runs may have been dropped.',
+      }),
+    ),
+  },
+  { description: 'The pending runs that this change has dropped. Absent if there are none.' },
+);
+
+/** The fields that only the response to a write has. */
+export const writeEffectFields = {
+  warnings: Type.Optional(
+    Type.Array(Type.String(), {
+      description:
+        'In the response to a write: settings that are valid, but probably do not have the intended effect. Absent if there are none.',
+    }),
+  ),
+  dropped_runs: Type.Optional(droppedRunsSchema),
+};
+
+export const taskSchema = closedObject({
+  id,
+  namespace,
+  key: nullable('string', 'A client-chosen key that is unique among the scheduled and paused tasks of the namespace.'),
+  name: nullable('string'),
+  tags: Type.Array(Type.String()),
+  schedule: Type.String(),
+  timezone: nullable('string', 'Null if the schedule needs no time zone.'),
+  dst: nullableEnum(DST_POLICIES),
+  callback: closedObject(callbackFields),
+  retry: closedObject({
+    attempts: countSchema('The maximum number of attempts.'),
+    backoff: Type.String(),
+    backoff_max: Type.String(),
+  }),
+  ...tableFields,
+  timeout_kind: Type.Optional(
+    enumSchema(
+      TIMEOUT_KINDS,
+      'Only for a recurring HTTP task: `automatic` if createTask computed its timeout, and `explicit` if it was set to 30s. Without this field, 30s is the default, and any other value is explicit.',
+    ),
+  ),
+  state: taskState,
+  job_state: Type.Optional(enumSchema(JOB_STATES, 'Only for a job: its `state` in `GET /v1/jobs/{id}`.')),
+  health: Type.Optional(
+    enumSchema(
+      HEALTH_STATES,
+      'The first of these states that applies to the task. A list includes `job_state`, `health`, `health_since`, `health_cause` and `queued` only if `runs` or `health` was given.',
+    ),
+  ),
+  health_since: Type.Optional(timestampOrNull('When the task entered its health state. Null if it is healthy.')),
+  health_cause: Type.Optional(
+    objectOrNull('Why the task is overdue, failing or blocked. Null in the other states.', {
+      kind: enumSchema(CAUSE_KINDS, 'The kind of cause, such as `target_down`, `limit` or `namespace_quota`.'),
+      name: nullable('string', 'The limit, the target or the worker.'),
+      long_requests: longRequestsSchema,
+      heartbeats_stopped: Type.Optional(
+        Type.Boolean({
+          description: 'For `no_worker`: true if the worker of a running job has stopped polling.',
+        }),
+      ),
+      interrupted: Type.Optional(
+        Type.Boolean({
+          description: 'For `failed_runs`: true if stopping workers have interrupted the job repeatedly.',
+        }),
+      ),
+    }),
+  ),
+  version: Type.Integer({
+    minimum: 1,
+    description: 'Increases each time a client changes the task. It is part of the ETag.',
+  }),
+  next_at: timestampOrNull(
+    'The time of the next run. Null while the task is paused, and after its schedule has ended.',
+  ),
+  last_scheduled_at: timestampOrNull('The due time of the newest run.'),
+  run_count: countSchema('Number of runs that were started.'),
+  open_executions: countSchema('Number of runs that have not finished.'),
+  backfills: Type.Array(
+    closedObject({
+      next: timestampSchema('The due time that runs next.'),
+      through: timestampSchema('The last due time.'),
+    }),
+    { description: 'The remaining ranges of unfinished backfills.' },
+  ),
+  last_run: lastRunSchema,
+  queued: Type.Optional(
+    queuedSchema('Set while an occurrence is due and has no run yet. Null in the response to a creation.'),
+  ),
+  created_at: timestampSchema('When the task was created.'),
+  updated_at: timestampSchema('When a client last changed the task.'),
+  finished_at: timestampOrNull('When the task was completed or cancelled.'),
+  over: Type.Optional(
+    Type.Literal(true, {
+      description:
+        'True in the response to a `PUT` if the task finished so long ago that it has been purged. Nothing was created.',
+    }),
+  ),
+  ...writeEffectFields,
+});
+
+/** A task as a list item, with optional extra fields. */
+export const listedTaskSchema = closedObject({
+  ...taskSchema.properties,
+  schedule_text: Type.Optional(Type.String({ description: 'The schedule in words. Present if `runs` was given.' })),
+  job: Type.Optional(
+    closedObject(jobSummarySchema.properties, { description: 'Present for a job if `runs` was given.' }),
+  ),
+  recent_runs: Type.Optional(
+    Type.Array(
+      Type.Unsafe<Static<typeof recentRunSchema>>({
+        type: 'object',
+        properties: recentRunSchema.properties,
+        required: recentRunSchema.required,
+        additionalProperties: false,
+      }),
+      { description: 'Newest first. Present if `runs` was given.' },
+    ),
+  ),
+  failing_since: Type.Optional(timestampSchema('Present in the list of failing tasks.')),
+});
+
+export const taskPageSchema = closedObject({
+  items: Type.Array(listedTaskSchema),
+  total: Type.Optional(
+    countSchema(
+      `The number of failing tasks, out of at most ${FAILING_TASKS_SCAN_MAX} scanned. Present on the first page of the list of failing tasks.`,
+    ),
+  ),
+  more: Type.Optional(
+    Type.Boolean({
+      description:
+        'Whether the scan for `total` stopped at its limit, so more tasks may be failing. Present together with `total`.',
+    }),
+  ),
+  next_cursor: nullable('string', 'Null on the last page.'),
+});
+
+const errorTypeSchema = Type.Optional(
+  Type.String({ description: "The type of the error that a worker's handler threw." }),
+);
+
+const attemptSchema = closedObject({
+  number: countSchema('The attempt number, starting at 1.'),
+  node_id: Type.String({ description: 'The node that the attempt was assigned to.' }),
+  incarnation: countSchema('How many times that node had been started at the time of the attempt.'),
+  task_version: countSchema('The version of the task that was sent.'),
+  result: enumSchema(['open', 'succeeded', 'failed', 'lost', 'withheld']),
+  claimed_at: timestampSchema('When the attempt was assigned to the node.'),
+  started_at: timestampOrNull('When the request was sent.'),
+  ended_at: timestampOrNull('When the response was fully received, or the attempt was abandoned.'),
+  status: nullable('integer', 'The HTTP status of the response.'),
+  error: nullable('string', 'The error, if no response was received.'),
+  excerpt: nullable(
+    'string',
+    'The beginning of the response (200 bytes of a successful one, 1,024 of others), or the message of the final report from the target.',
+  ),
+  report: objectOrNull('The last progress report from the target.', {
+    at: timestampSchema('When the report was received.'),
+    progress: nullable('number', 'In percent.'),
+    message: nullable('string', 'The progress message from the target.'),
+  }),
+  waits: Type.Array(waitSchema, {
+    description: 'What the attempt waited for before it was sent, summed per reason. Empty if nothing was recorded.',
+  }),
+  withheld_reason: nullableEnum(
+    WITHHELD_CAUSES,
+    'Why a `withheld` attempt was not sent. Null for other results, and if no reason was recorded.',
+  ),
+  deferred: Type.Optional(
+    enumSchema(['rejected', 'snoozed'], 'Why a worker returned this `withheld` attempt for later.'),
+  ),
+  interrupted: Type.Optional(
+    Type.Boolean({ description: 'The handler of this `withheld` attempt ended because its worker was stopping.' }),
+  ),
+  error_type: errorTypeSchema,
+  error_stack: Type.Optional(
+    Type.String({ description: 'The stack and the causes of that error. A run keeps only its newest stack.' }),
+  ),
+  worker: Type.Optional(
+    closedObject({
+      host: nullable('string', 'The host of the worker that had this attempt. Only recorded for failed attempts.'),
+      pid: nullable('integer', 'The process id of that worker.'),
+    }),
+  ),
+});
+
+export const executionSchema = closedObject({
+  id: Type.String({ description: 'Sent to the target as webhook-id; the same for all attempts.' }),
+  task_id: id,
+  run: countSchema('The run number within the task.'),
+  trigger: enumSchema(
+    ['schedule', 'manual', 'backfill'],
+    'What triggered the run: `schedule`, `manual` for a manual run, or `backfill` for a requested run with a due time in the past.',
+  ),
+  scheduled_at: timestampSchema('When the run was due.'),
+  nominal_at: timestampSchema('The time that the schedule names, before a move to a workday and `jitter`.'),
+  late: Type.Boolean({ description: 'Whether the run started more than a second after its due time.' }),
+  state: enumSchema(EXECUTION_STATES),
+  counts_as: countsAs,
+  failures: countSchema('How many attempts have failed.'),
+  next_attempt_at: timestampOrNull('When the next attempt is due.'),
+  deadline_at: timestampOrNull(
+    'While the target is processing the run: the deadline for its next report. The attempt fails if the deadline is missed.',
+  ),
+  created_at: timestampSchema('When the run was created.'),
+  ended_at: timestampOrNull('When the run ended. Null while it is running or waiting for its next attempt.'),
+  cancelled_by: Type.Optional(
+    Type.String({ description: 'Who cancelled the run, if it was cancelled without its task.' }),
+  ),
+  manual_retry: Type.Optional(
+    closedObject(
+      {
+        at: timestampSchema('When the run was last retried manually.'),
+        was_dead_letter: Type.Boolean({
+          description: 'Whether the run had failed permanently before a manual retry.',
+        }),
+      },
+      { description: 'Absent unless the run has been retried manually.' },
+    ),
+  ),
+  queued: queuedSchema('Set while the run is due and its request is not in flight.'),
+  waits: Type.Array(waitSchema, { description: 'The waits of the listed attempts, summed per reason.' }),
+  attempts: Type.Array(attemptSchema),
+  result: Type.Optional(
+    Type.Unknown({ description: 'The JSON value that a succeeded run returned. Absent if it returned none.' }),
+  ),
+  body: Type.Optional(
+    Type.Unknown({
+      description: 'The body of this run, if it overrides the body of the task. Omitted in lists.',
+    }),
+  ),
+  sent: Type.Optional(
+    nullableObject(
+      closedObject({ task_version: countSchema('The version of the task.'), ...callbackFields }),
+      'The callback that the latest attempt sent, with secrets shown by name. Null if the task has changed since and that callback was not retained. Absent before the first attempt, and in lists.',
+    ),
+  ),
+});
+
+export const reportResponseSchema = closedObject({
+  id: Type.String({ description: 'The id of the run.' }),
+  state: enumSchema(EXECUTION_STATES),
+  deadline_at: timestampOrNull('The deadline for the next report from the target. Null once the run has ended.'),
+});
+
+export const deadLetterSchema = closedObject({ task: taskReferenceSchema, execution: executionSchema });
+
+export const failureGroupSchema = closedObject({
+  task: taskReferenceSchema,
+  job: jobSummarySchema,
+  target: Type.String({ description: 'Scheme, host and port of the callback.' }),
+  reason: Type.String({ description: 'The HTTP status or the error of the last attempt.' }),
+  error_type: errorTypeSchema,
+  count: countSchema('How many runs failed for this reason, among those that this page covers.'),
+  first_at: timestampSchema('When the first of them failed.'),
+  last_at: timestampSchema('When the last of them failed.'),
+  newest: nullableObject(executionSchema, 'The newest of these runs, or null if it was just deleted.'),
+});
+
+const runsAndTasks = (description: string) =>
+  closedObject(
+    { runs: countSchema('The number of runs.'), tasks: countSchema('The number of tasks that these runs belong to.') },
+    { description },
+  );
+
+export const failureCausesSchema = closedObject({
+  items: Type.Array(
+    closedObject({
+      target: Type.String({
+        description: 'Scheme, host and port of the callbacks. Can be passed to the `origin` filter.',
+      }),
+      job: Type.Optional(Type.String({ description: 'The job type, if the tasks have one.' })),
+      reason: Type.String({ description: 'The HTTP status or the error of the last attempt.' }),
+      error_type: errorTypeSchema,
+      runs: countSchema('How many runs failed for this reason, among those that this page covers.'),
+      tasks: countSchema('The number of tasks that these runs belong to.'),
+      first_at: timestampSchema('When the first of them failed.'),
+      last_at: timestampSchema('When the last of them failed.'),
+    }),
+  ),
+  retriable: closedObject(
+    {
+      at_least_once: runsAndTasks('Runs of tasks with at-least-once delivery, which may be sent again.'),
+      at_most_once: runsAndTasks('Runs of tasks with at-most-once delivery, which must not be sent twice.'),
+    },
+    {
+      description:
+        'The runs that can be retried, grouped by the `delivery` of their tasks. Runs of paused and cancelled tasks are excluded.',
+    },
+  ),
+  next_cursor: nullable('string', 'Null on the last page.'),
+});
+
+const skippedReason = Type.String({
+  description:
+    'Why the runs were skipped. `no_sender`: no node could send them, or all scheduling was paused. `overlap`: the previous run was still in progress. ' +
+    '`no_room`: the target or limit had no free capacity. `target_down`: the target was down. `node_lost`: a node had already claimed the run when all ' +
+    'nodes were lost, so it may have been sent. `changed`, `calendar_changed`: the task or a calendar was changed. Absent if it was not recorded.',
+});
+
+const hasFailedRun = Type.Optional(
+  Type.Boolean({ description: 'True if a run in the range reached its target and failed. Otherwise absent.' }),
+);
+
+export const missedRunsSchema = closedObject({
+  task: taskReferenceSchema,
+  at: timestampSchema('When these due times were skipped.'),
+  from: timestampSchema('The first skipped due time.'),
+  through: timestampSchema('The end of the skipped range, just before the due time that was sent.'),
+  nominal_at: Type.Optional(timestampSchema('The nominal time of a run that a change has dropped.')),
+  reason: Type.Optional(skippedReason),
+  has_failed_run: hasFailedRun,
+});
+
+export const taskRecordSchema = closedObject({
+  at: timestampSchema('When the event occurred.'),
+  type: Type.String({ description: 'What happened, such as `TaskUpdated`.' }),
+  by: Type.String({ description: 'Who caused the event, such as `token:ci` or `schedule`.' }),
+  from: Type.Optional(timestampSchema('The first due time that was skipped.')),
+  through: Type.Optional(timestampSchema('The end of the skipped range.')),
+  reason: Type.Optional(skippedReason),
+  has_failed_run: hasFailedRun,
+  changed: Type.Optional(Type.Array(Type.String(), { description: 'The fields that a change has set.' })),
+  before: Type.Optional(
+    closedObject(
+      {
+        schedule: Type.Optional(Type.String({ description: 'The previous schedule.' })),
+        timezone: Type.Optional(Type.String({ description: 'The previous time zone.' })),
+      },
+      { description: 'The schedule and time zone that a change has replaced.' },
+    ),
+  ),
+});
+
+export const pageSchema = <Item extends TSchema>(item: Item) =>
+  closedObject({
+    items: Type.Array(item),
+    next_cursor: nullable('string', 'Null on the last page.'),
+  });
+
+export const previewSchema = closedObject({
+  next: Type.Array(
+    closedObject({
+      at: timestampSchema('The due time.'),
+      local: Type.String({ description: 'The due time in the time zone of the schedule, with its offset.' }),
+      note: Type.Optional(
+        Type.String({ description: 'How a DST transition or a policy of the task moved this time.' }),
+      ),
+    }),
+  ),
+  text: Type.String({ description: 'A human-readable description of the schedule.' }),
+  note: Type.Optional(
+    Type.String({ description: 'A note that applies to all of these times, or the reason why there are none.' }),
+  ),
+});
+
+export const healthSchema = closedObject({
+  ready: Type.Boolean({ description: 'Whether the node accepts requests.' }),
+  state: Type.String({ description: 'The state of the node, such as `recovering` or `serving`.' }),
+  reason: nullable('string', 'Why the node does not accept requests.'),
+  warnings: Type.Optional(
+    Type.Array(Type.String(), {
+      description: 'Problems that an operator should know about, although the node works.',
+    }),
+  ),
+});
+
+export const problemSchema = closedObject({
+  type: Type.String({ description: 'The code as a URN, such as `urn:xcron:error:task_not_found`.' }),
+  title: Type.String({ description: 'A human-readable summary of the error code.' }),
+  status: Type.Integer({ description: 'The HTTP status.' }),
+  code: enumSchema(ERROR_CODES, 'A stable, machine-readable error code.'),
+  detail: Type.String({ description: 'A human-readable explanation of the error.' }),
+  errors: Type.Array(
+    closedObject({
+      path: Type.String({ description: 'Which field is wrong, as a JSON Pointer such as `/callback/url`.' }),
+      message: Type.String({ description: 'What is wrong with the field.' }),
+    }),
+  ),
+  task_id: Type.Optional(id),
+});

@@ -1,0 +1,153 @@
+import { type Static, Type } from 'typebox';
+import { ok, type Result, refused } from '../../../../lib/base/result.ts';
+import { scopeCallbackRules } from '../../../../node/delivery/validate-callback.ts';
+import { NOTIFICATION_FORMATS } from '../../../../tasks/fields/choices.ts';
+import { URL_DESCRIPTION } from '../../../../tasks/fields/notification-field.ts';
+import {
+  NOTIFICATION_TAG,
+  type NotificationRecipient,
+  serializeNotificationBody,
+} from '../../../../tasks/notifications/notification.ts';
+import type { Task } from '../../../../tasks/task.ts';
+import { closedObject } from '../../../admin/schema-builders.ts';
+import { parseJsonBody } from '../../requests/json-body.ts';
+import { draftTask } from '../../requests/task-draft.ts';
+import { findTask } from '../../requests/task-lookup.ts';
+import { enumSchema } from '../../requests/task-schema.ts';
+import { type ApiError, apiError, fieldError, submitOutcomeToApiError } from '../../responses/api-error.ts';
+import { taskSchema } from '../../responses/schemas.ts';
+import { type ApiContext, defineRoute } from '../../route.ts';
+import { buildTaskResponse } from '../tasks/tasks.ts';
+
+const testBody = closedObject({
+  url: Type.Optional(
+    Type.String({
+      description: `The URL to notify: ${URL_DESCRIPTION}. It excludes \`task\` and \`on\`, which select a configured URL.`,
+    }),
+  ),
+  task: Type.Optional(
+    Type.String({
+      minLength: 1,
+      description: 'The id of a task, or `key:` and its key. Its URL, format, headers and signature are used.',
+    }),
+  ),
+  on: Type.Optional(
+    enumSchema(
+      ['failure', 'success', 'target', 'problem'],
+      "Which configured URL to use: the task's or node's failure URL (the default), the task's `on_success`, or the node's `--on-target-url` or `--on-problem-url`.",
+    ),
+  ),
+  format: Type.Optional(
+    enumSchema(NOTIFICATION_FORMATS, 'The default is the configured format, or `json` with `url`.'),
+  ),
+});
+
+type TestRequest = Static<typeof testBody>;
+
+const TEST_TEXT = 'This is a test notification from xcron';
+
+export const testNotificationRoute = defineRoute({
+  id: 'testNotification',
+  method: 'POST',
+  path: '/v1/notifications/test',
+  summary: 'Send a test notification to a URL, or to the configured URL of a task or of the node',
+  body: testBody,
+  bodyOptional: true,
+  success: {
+    status: 202,
+    description: 'The task that sends the notification. Its run has the response, and expires after a minute.',
+    schema: taskSchema,
+  },
+  errors: [
+    'quota_exceeded',
+    'task_not_found',
+    'notification_url_missing',
+    'callback_url_refused',
+    'callback_headers_refused',
+    'feature_level_too_low',
+    'outcome_unknown',
+  ],
+  async handle(request, context) {
+    const { defaults, caller, requestContext } = context;
+    const input = (request.json?.value ?? {}) as TestRequest;
+    const task =
+      input.task === undefined ? null : await findTask({ ...request, params: { task_id: input.task } }, context.node);
+    if (task !== null && 'failed' in task) return task;
+    // The notification task contains its URL. The node's URLs can be credentials, so that task gets no namespace.
+    const owner = usesNodeUrl(input, task) ? context.unscoped : context;
+    if (owner === undefined)
+      return apiError(
+        'forbidden',
+        "a scoped token cannot test the node's URLs: name a URL, or a task that has its own",
+      );
+    const { node, rules } = owner;
+    const recipient = selectRecipient(input, task, context);
+    if (!recipient.ok) return recipient.error;
+    const { url, headers, format } = recipient.value;
+    const {
+      namespace,
+      signature,
+      tags = caller.tags ?? [],
+    } = task !== null && usesNodeUrl(input, task) ? inheritForNodeUrl(task, rules) : (task?.definition ?? {});
+    const body = serializeNotificationBody(input.format ?? format, { type: 'test', text: TEST_TEXT }, TEST_TEXT);
+    // The notification passes the same validation as a task that a client creates.
+    const fields = {
+      name: 'test notification',
+      tags: [...new Set([NOTIFICATION_TAG, ...tags])],
+      schedule: 'now',
+      callback: { url, headers, body: JSON.parse(body) },
+      retry: { attempts: 1 },
+      give_up_after: '1m',
+      signature,
+      on_failure: { url: null },
+    };
+    const json = parseJsonBody(Buffer.from(JSON.stringify(fields)));
+    const taskRules = namespace === undefined ? rules : scopeCallbackRules(rules, namespace);
+    const draft = json.ok ? draftTask(json.value, defaults, taskRules) : json;
+    if (!draft.ok) return draft.error;
+    const outcome = await node.submit(
+      {
+        type: 'CreateTask',
+        draft: { ...draft.value, ...(namespace === undefined ? {} : { namespace }) },
+        idempotency: null,
+      },
+      requestContext,
+    );
+    return outcome.outcome === 'committed'
+      ? buildTaskResponse(node, outcome.task, 202)
+      : submitOutcomeToApiError(outcome);
+  },
+});
+
+const usesNodeUrl = ({ url, on = 'failure' }: TestRequest, task: Task | null): boolean =>
+  url === undefined && (task === null ? on !== 'success' : on === 'failure' && task.definition.onFailure === undefined);
+
+/** Like a real notification to the node's URL, the test inherits only the signature, and only if its secret is shared. */
+function inheritForNodeUrl(
+  { definition: { namespace, signature } }: Task,
+  rules: ApiContext['rules'],
+): Partial<Task['definition']> {
+  if (signature === undefined) return {};
+  return namespace === undefined || rules.validateSignature(signature) === null ? { signature } : {};
+}
+
+function selectRecipient(
+  { url, on }: TestRequest,
+  task: Task | null,
+  { defaults }: ApiContext,
+): Result<NotificationRecipient, ApiError> {
+  const invalid = (path: string, message: string) => refused(fieldError('validation_failed', path, message));
+  if (url !== undefined)
+    return task === null && on === undefined ? ok({ url }) : invalid('/url', 'cannot be combined with "task" or "on"');
+  if (task === null && on === 'success') return invalid('/task', 'is required, because only a task has on_success');
+  if (task !== null && (on === 'target' || on === 'problem'))
+    return invalid('/task', `must be omitted, because only a node has --on-${on}-url`);
+  const { failureUrl = null, targetUrl = null, problemUrl = null, format = 'json' } = defaults.notifications ?? {};
+  const { onFailure = { url: failureUrl, format }, onSuccess = { url: null } } = task?.definition ?? {};
+  const ofNode = { target: { url: targetUrl, format }, problem: { url: problemUrl, format } };
+  const configured = { failure: onFailure, success: onSuccess, ...ofNode }[on ?? 'failure'];
+  if (configured.url !== null) return ok({ ...configured, url: configured.url });
+  const missing =
+    task === null ? `the node has no --on-${on ?? 'failure'}-url` : `the task has no on_${on ?? 'failure'} URL`;
+  return refused(apiError('notification_url_missing', `${missing}: configure one, or give the URL to test`));
+}

@@ -1,0 +1,213 @@
+import { type Static, Type } from 'typebox';
+import type { WorkerPoll } from '../../../../node/rpc/poll-messages.ts';
+import { qualifyReceiverName } from '../../../../tasks/callbacks/receiver.ts';
+import type { HandlerError } from '../../../../tasks/execution.ts';
+import { JOB_TYPE_PATTERN } from '../../../../tasks/jobs/job-type.ts';
+import { ERROR_STACK_BYTES_MAX, ERROR_TYPE_CHARS_MAX, JOB_MESSAGE_CHARS_MAX } from '../../../../tasks/limits.ts';
+import { nullable } from '../../../admin/schema-builders.ts';
+import { authorizeReceiver, RECEIVER_NAME_PATTERN, RECEIVERS_PATH } from '../../connections/receiver-upgrade.ts';
+import { parseJobSettings } from '../../requests/job-settings.ts';
+import { apiError, unavailableError } from '../../responses/api-error.ts';
+import { type BodyOf, stringifyAs } from '../../responses/checked-json.ts';
+import { defineRoute } from '../../route.ts';
+
+const ITEMS_MAX = 1_000;
+const JOB_SETTINGS_MAX = 200;
+/** A poll is relayed to the leader in one message. The job types and their settings take up to 68 KiB of it. */
+const POLL_BODY_BYTES_MAX = 324 * 1_024;
+const RETRY_AFTER_MS = 1_000;
+
+const id = (description: string) => Type.String({ minLength: 1, maxLength: 200, description });
+const count = (maximum: number, description: string) =>
+  Type.Optional(Type.Integer({ minimum: 0, maximum, description }));
+const leases = (description: string) => Type.Optional(Type.Array(id('A lease.'), { maxItems: ITEMS_MAX, description }));
+
+const errorSchema = Type.Object(
+  {
+    type: Type.String({ description: `Its class. The first ${ERROR_TYPE_CHARS_MAX} characters are stored.` }),
+    stack: Type.Optional(
+      Type.String({ description: `Its stack and causes. The first ${ERROR_STACK_BYTES_MAX} bytes are stored.` }),
+    ),
+  },
+  { description: 'The error that the handler threw.' },
+);
+
+const resultSchema = Type.Object({
+  lease: id('The lease of the job.'),
+  status: Type.Integer({ minimum: 200, maximum: 599, description: 'It means what the status of a callback means.' }),
+  text: Type.Optional(
+    Type.String({ description: `An error message. The first ${JOB_MESSAGE_CHARS_MAX} characters are stored.` }),
+  ),
+  retry_after_ms: count(Number.MAX_SAFE_INTEGER, 'The minimum delay before the next attempt.'),
+  deferred: Type.Optional(
+    Type.Boolean({ description: 'Returns the job without using an attempt. With `retry_after_ms`, it is a snooze.' }),
+  ),
+  interrupted: Type.Optional(
+    Type.Boolean({
+      description:
+        'The handler has ended because the worker is stopping. The job uses no attempt, unless it is `at_most_once`.',
+    }),
+  ),
+  error: Type.Optional(errorSchema),
+  took_ms: count(Number.MAX_SAFE_INTEGER, 'How long the handler ran.'),
+  output: Type.Optional(
+    Type.String({ description: 'JSON text of up to 16 KiB, which is stored with a succeeded run.' }),
+  ),
+});
+
+const progressSchema = Type.Object({
+  lease: id('The lease of the job.'),
+  percent: Type.Number({ minimum: 0, maximum: 100, description: 'How much is done.' }),
+  message: Type.Optional(
+    nullable('string', `The current step. The first ${JOB_MESSAGE_CHARS_MAX} characters are stored.`),
+  ),
+});
+
+const identitySchema = Type.Object(
+  {
+    host: Type.Optional(Type.String({ maxLength: 255, description: 'The host name.' })),
+    pid: count(Number.MAX_SAFE_INTEGER, 'The process id.'),
+    sdk: Type.Optional(Type.String({ maxLength: 100, description: 'The library that polls.' })),
+  },
+  { description: 'Describes the worker process in `GET /v1/workers`.' },
+);
+
+const pollBody = Type.Object({
+  id: id('Unique for each request.'),
+  worker: Type.Optional(id('Identifies the worker process, for statistics.')),
+  identity: Type.Optional(identitySchema),
+  concurrency: count(1_000_000, 'The total slots of the worker process, for statistics.'),
+  jobs: Type.Optional(
+    Type.Array(Type.String({ pattern: JOB_TYPE_PATTERN }), {
+      maxItems: ITEMS_MAX,
+      description: 'The job types that the worker can run. Without the list, it gets all of them.',
+    }),
+  ),
+  job_settings: Type.Optional(
+    Type.Record(Type.String(), Type.Unknown(), {
+      maxProperties: JOB_SETTINGS_MAX,
+      description:
+        'The `retry` and `timeout` of job types, by name, for the notifications that name them. Invalid settings are ignored.',
+    }),
+  ),
+  take: count(ITEMS_MAX, 'The number of free slots.'),
+  wait_ms: count(25_000, 'How long to wait for jobs, or for a listed lease to end.'),
+  running: leases('Renews the leases of running jobs. List each job at least every third of its `lease_ms`.'),
+  watch_new_jobs: Type.Optional(
+    Type.Boolean({ description: 'With `take: 0`, also waits for the end of the leases that `worker` gets meanwhile.' }),
+  ),
+  results: Type.Optional(
+    Type.Array(resultSchema, { maxItems: ITEMS_MAX, description: 'The results of finished jobs.' }),
+  ),
+  progress: Type.Optional(
+    Type.Array(progressSchema, {
+      maxItems: ITEMS_MAX,
+      description: 'The newest progress of jobs. It renews no lease.',
+    }),
+  ),
+  freed: leases('The finished jobs whose slots this poll offers. Their results may be in another poll.'),
+  released: leases('Jobs that were received and will not start.'),
+  lost: Type.Optional(
+    Type.Array(id('A request id.'), {
+      maxItems: 100,
+      description: 'Requests whose response the worker will never read.',
+    }),
+  ),
+});
+
+const jobSchema = Type.Object({
+  lease: Type.String({ description: 'Identifies this attempt in later polls.' }),
+  lease_ms: Type.Integer({ description: "The duration of the lease, which is the task's `timeout`." }),
+  method: Type.String({ description: 'The method of the callback.' }),
+  path: Type.String({ description: 'The path and query of the callback URL.' }),
+  headers: Type.Record(Type.String(), Type.String(), { description: 'The callback headers, with lowercase names.' }),
+  body: nullable('string', 'The callback body.'),
+});
+
+const responseSchema = Type.Object({
+  jobs: Type.Array(jobSchema, { description: 'At most `take` jobs.' }),
+  stop: Type.Array(Type.String(), { description: 'The listed or watched leases that have ended.' }),
+  watched_by: Type.Optional(Type.String({ description: 'The id of the open poll that watches these jobs.' })),
+  relist: Type.Optional(Type.Boolean({ description: 'A failover has ended the watch. List all jobs again now.' })),
+});
+
+export const pollReceiverRoute = defineRoute({
+  id: 'pollReceiver',
+  method: 'POST',
+  path: `${RECEIVERS_PATH}{name}/poll`,
+  ignoresRequestId: true,
+  summary: 'Take jobs for the URL `xcron://NAME/…`, renew their leases, and report their results',
+  role: 'receiver',
+  params: { name: Type.String({ pattern: RECEIVER_NAME_PATTERN, description: 'The name of the worker.' }) },
+  body: pollBody,
+  bodyLimits: { bytes: POLL_BODY_BYTES_MAX, members: ITEMS_MAX },
+  success: {
+    status: 200,
+    description: 'New jobs, and the leases of the jobs that have to stop.',
+    schema: responseSchema,
+  },
+  errors: ['feature_level_too_low'],
+  async handle({ params: { name = '', namespace }, json, onClosed, runPoll }, { node, caller }) {
+    const refusal = authorizeReceiver(caller, name, namespace);
+    if (refusal !== null) return refusal;
+    if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
+    const poll = toWorkerPoll(qualifyReceiverName(namespace, name), json.value as Static<typeof pollBody>);
+    const client = { isAllowed: () => caller.isStillValid(), onGone: (run: () => void) => onClosed?.(run) };
+    const polled = await (runPoll?.(poll, (waitMs, onHurry) =>
+      node.poll({ ...poll, waitMs }, { ...client, onHurry }),
+    ) ?? node.poll(poll, client));
+    if (polled.outcome === 'unavailable') return unavailableError(polled.reason, RETRY_AFTER_MS);
+    if (polled.outcome === 'unsupported')
+      return apiError(
+        'feature_level_too_low',
+        'a member of the cluster still runs a version without polling: finish the upgrade first',
+      );
+    const jobs = polled.jobs.map(
+      ({ lease, leaseMs, ...request }): BodyOf<typeof jobSchema> => ({ lease, lease_ms: leaseMs, ...request }),
+    );
+    const { stop, watchedBy, mustRelist } = polled;
+    return {
+      status: 200,
+      body: stringifyAs(responseSchema, { jobs, stop, watched_by: watchedBy, relist: mustRelist }),
+    };
+  },
+});
+
+function toWorkerPoll(receiver: string, body: Static<typeof pollBody>): WorkerPoll {
+  const { worker = '', take = 0, wait_ms: waitMs = 0, released = [], lost = [], freed } = body;
+  // Each listed lease can cost a log event.
+  const running = [...new Set(body.running)];
+  const results = (body.results ?? []).map(toWorkerResult);
+  const progress = body.progress?.map(({ lease, percent, message }) =>
+    message ? { lease, percent, message: message.slice(0, JOB_MESSAGE_CHARS_MAX) } : { lease, percent },
+  );
+  const jobs = body.jobs && [...new Set(body.jobs)].sort();
+  const { concurrency = take + running.length } = body;
+  const identity = body.identity && { host: body.identity.host, pid: body.identity.pid, sdk: body.identity.sdk };
+  const jobSettings = body.job_settings && parseJobSettings(body.job_settings);
+  const process = { receiver, worker, identity, concurrency, jobs, jobSettings };
+  const watch = body.watch_new_jobs && take === 0 && worker !== '' && { watchesNewJobs: true };
+  return { ...process, ...watch, id: body.id, take, waitMs, running, results, progress, freed, released, lost };
+}
+
+function toWorkerResult(result: Static<typeof resultSchema>): WorkerPoll['results'][number] {
+  const { lease, status, text, retry_after_ms = null, took_ms = 0, output, deferred, interrupted, error } = result;
+  const isFailure = status >= 300;
+  return {
+    lease,
+    status,
+    excerpt: text ? text.slice(0, JOB_MESSAGE_CHARS_MAX).toWellFormed() : null,
+    retryAfterMs: retry_after_ms,
+    tookMs: took_ms,
+    ...(output === undefined ? {} : { output }),
+    ...(isFailure && deferred && { isDeferred: true }),
+    ...(isFailure && interrupted && { isInterrupted: true }),
+    ...(isFailure && error && { thrown: toHandlerError(error) }),
+  };
+}
+
+/** Bounds the cost of redaction, which then truncates to the exact limits. */
+const toHandlerError = ({ type, stack = '' }: Static<typeof errorSchema>): HandlerError => ({
+  errorType: type.slice(0, ERROR_TYPE_CHARS_MAX),
+  errorStack: stack.slice(0, ERROR_STACK_BYTES_MAX),
+});

@@ -1,0 +1,115 @@
+import { Type } from 'typebox';
+import { formatAttemptKey } from '../../../../node/delivery/in-flight-attempts.ts';
+import { hasOpenAttempt } from '../../../../tasks/execution.ts';
+import type { ActorContext, MemberActors } from '../../../../trace/actor-snapshot.ts';
+import { nullable, timestampSchema } from '../../../admin/schema-builders.ts';
+import { findTaskId } from '../../requests/task-lookup.ts';
+import { apiError, unavailableError } from '../../responses/api-error.ts';
+import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
+import { toTimestamp } from '../../responses/task-json.ts';
+import { defineRoute } from '../../route.ts';
+
+/** Routes for the state machine actors that exist only in the memory of a node. */
+
+const NODES_MAX = 64;
+
+const transitionSchema = Type.Object({
+  at: timestampSchema('When the transition occurred.'),
+  event: Type.String({ description: 'The event that caused it.' }),
+  from: nullable('string', 'The previous state. Null if the actor started with this transition.'),
+  to: Type.String({ description: 'The new state.' }),
+});
+
+const actorSchema = Type.Object({
+  machine: Type.String({ description: 'The name of the state machine.' }),
+  state: Type.String({ description: 'The current state.' }),
+  active: Type.Boolean({ description: 'False once the actor has reached a final state.' }),
+  context: Type.Unsafe<ActorContext>({
+    type: 'object',
+    description:
+      'The context of the actor. For an `attempt`, `rate_limit` names the limit that delays it on its sender.',
+  }),
+  transitions: Type.Array(transitionSchema, {
+    description: 'The newest transitions, oldest first. Empty for `raft-role` and `attempt`, which are in the trace.',
+  }),
+});
+
+const memberSchema = Type.Object({
+  node_id: Type.String({ description: 'The id of the member.' }),
+  status: Type.Unsafe<MemberActors['status']>({
+    type: 'string',
+    enum: ['ok', 'unreachable', 'unsupported'],
+    description:
+      '`unreachable`: the member did not respond in time. `unsupported`: it was not queried, because the cluster has a member of an older version.',
+  }),
+  actors: Type.Array(actorSchema, {
+    description:
+      'The newest actor of each machine that has run in this process. For an unreachable member, this is its last report if it was shutting down, and otherwise empty.',
+  }),
+});
+
+const memberListSchema = Type.Object({
+  items: Type.Array(memberSchema, { description: 'One entry per queried member.' }),
+});
+
+const toMemberJson = (nodeId: string, member: MemberActors): BodyOf<typeof memberSchema> => ({
+  node_id: nodeId,
+  status: member.status,
+  actors: (member.actors ?? []).map(({ machine, state, isActive, context, transitions }) => ({
+    machine,
+    state,
+    active: isActive,
+    context,
+    transitions: transitions.map(({ atMs, event, from, to }) => ({ at: toTimestamp(atMs), event, from, to })),
+  })),
+});
+
+const listNodeActors = defineRoute({
+  id: 'listNodeActors',
+  method: 'GET',
+  path: '/v1/debug/actors',
+  summary: 'Read the current state of the Raft role and of the lifecycle machines of every member',
+  success: { status: 200, description: 'The actors of each member.', schema: memberListSchema },
+  errors: [],
+  async handle(_request, { node }) {
+    const { nodeId, members } = node.status();
+    const nodeIds = [...new Set([nodeId, ...members.map((member) => member.nodeId)])].slice(0, NODES_MAX).sort();
+    const items = await Promise.all(
+      nodeIds.map(async (id) => toMemberJson(id, await node.view('actors', { nodeId: id, attemptKey: null }))),
+    );
+    return jsonResponse(memberListSchema, { items });
+  },
+});
+
+const UNKNOWN_RUN = apiError('execution_not_found', 'this task has no run with the number in the path');
+
+const readAttemptActor = defineRoute({
+  id: 'readAttemptActor',
+  method: 'GET',
+  path: '/v1/debug/actors/{task_id}/{run}',
+  summary: 'Read the current state of the attempt that a run has in flight, from the member that sends it',
+  success: {
+    status: 200,
+    description: 'The member that has claimed the open attempt. `items` is empty if the run has no open attempt.',
+    schema: memberListSchema,
+  },
+  errors: ['execution_not_found'],
+  async handle(request, { node }) {
+    const taskId = await findTaskId(request, node, 'stale');
+    if (typeof taskId !== 'string') return taskId.code === 'task_not_found' ? UNKNOWN_RUN : taskId;
+    if (!/^[1-9][0-9]{0,14}$/.test(request.params.run ?? '')) return UNKNOWN_RUN;
+    const read = await node.read('execution', { taskId, run: Number(request.params.run) }, { consistency: 'stale' });
+    if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+    const execution = read.value;
+    if (execution === undefined) return UNKNOWN_RUN;
+    const attempt = hasOpenAttempt(execution) ? execution.attempts.at(-1) : undefined;
+    if (attempt === undefined) return jsonResponse(memberListSchema, { items: [] });
+    const key = formatAttemptKey({ taskId, run: execution.run, attempt: attempt.number });
+    const items = [
+      toMemberJson(attempt.nodeId, await node.view('actors', { nodeId: attempt.nodeId, attemptKey: key })),
+    ];
+    return jsonResponse(memberListSchema, { items });
+  },
+});
+
+export const actorRoutes = [listNodeActors, readAttemptActor];

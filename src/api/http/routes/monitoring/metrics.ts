@@ -1,0 +1,426 @@
+import { statfs } from 'node:fs/promises';
+import { type Metric, Registry } from '@prometheus-io/client';
+import { Type } from 'typebox';
+import type { Histogram } from '../../../../lib/collections/histogram.ts';
+import type { SchedulerNode } from '../../../../node/api.ts';
+import type { NodeMetrics } from '../../../../node/observability/metrics.ts';
+import type { QueueMetrics } from '../../../../node/observability/queue-metrics.ts';
+import type { WorkerMetrics } from '../../../../node/observability/worker-backlog.ts';
+import { stripCalendarNamespace } from '../../../../schedule/calendars.ts';
+import { type CheckedRoute, defineRoute } from '../../route.ts';
+import { registerProcessMetrics } from './process-metrics.ts';
+
+/**
+ * Prometheus metrics: the node's own counters, read at each scrape, and the standard process metrics. The node
+ * maintains its counters and histograms itself, so nothing is counted twice.
+ */
+
+interface Sample {
+  readonly value: number;
+  readonly labels?: Readonly<Record<string, string | number>>;
+  readonly metricName?: string;
+}
+type MetricType = 'counter' | 'gauge' | 'histogram';
+type MetricDefinition = readonly [
+  name: string,
+  kind: MetricType,
+  help: string,
+  read: (metrics: NodeMetrics) => readonly Sample[],
+];
+
+const singleSample = (value: number): readonly Sample[] => [{ value }];
+const labelled = (label: string, values: Readonly<Record<string, number>>): readonly Sample[] =>
+  Object.entries(values).map(([name, value]) => ({ value, labels: { [label]: name } }));
+
+function histogramSamples(name: string, { buckets: counts, sum, count }: Histogram): readonly Sample[] {
+  const finite = counts.filter(({ le }) => Number.isFinite(le));
+  return [
+    ...finite.map((bucket) => ({ metricName: `${name}_bucket`, value: bucket.count, labels: { le: bucket.le } })),
+    { metricName: `${name}_bucket`, value: count, labels: { le: '+Inf' } },
+    { metricName: `${name}_sum`, value: sum },
+    { metricName: `${name}_count`, value: count },
+  ];
+}
+
+/** Limits cardinality: each lost task is a separate time series. */
+const LOST_TASKS_MAX = 100;
+/** Limits cardinality: each target with an open circuit breaker is a separate time series. */
+const TARGETS_DOWN_MAX = 100;
+
+const METRIC_DEFINITIONS: readonly MetricDefinition[] = [
+  ['xcron_proposals_total', 'counter', 'Writes proposed to the log.', (m) => singleSample(m.proposals)],
+  ['xcron_entries_total', 'counter', 'Entries appended to the log.', (m) => singleSample(m.entries)],
+  ['xcron_turns_total', 'counter', 'Event loop iterations that did some work.', (m) => singleSample(m.turns)],
+  ['xcron_fsyncs_total', 'counter', 'Flushes of the log to disk.', (m) => singleSample(m.fsyncs)],
+  ['xcron_elections_total', 'counter', 'Elections started by this node.', (m) => singleSample(m.elections)],
+  ['xcron_fires_total', 'counter', 'Due times claimed.', (m) => singleSample(m.fires)],
+  ['xcron_attempts_total', 'counter', 'Attempts by result.', (m) => labelled('result', m.attempts)],
+  [
+    'xcron_target_requests_total',
+    'counter',
+    'Requests by target and result, for the 100 targets that this node called most recently.',
+    ({ targets }) =>
+      targets.flatMap(({ target, results }) =>
+        labelled('result', results).map(({ value, labels }) => ({ value, labels: { target, ...labels } })),
+      ),
+  ],
+  [
+    'xcron_target_request_seconds_total',
+    'counter',
+    'Total duration of requests by target, for the 100 targets that this node called most recently.',
+    ({ targets }) => targets.map(({ target, seconds }) => ({ value: seconds, labels: { target } })),
+  ],
+  [
+    'xcron_target_waiting_runs',
+    'gauge',
+    'Runs held by the circuit breaker of each target that is down. Only the leader exports it.',
+    ({ targetsDown }) =>
+      targetsDown.slice(0, TARGETS_DOWN_MAX).map(({ target, waiting }) => ({ value: waiting, labels: { target } })),
+  ],
+  [
+    'xcron_dead_letters_total',
+    'counter',
+    'Permanently failed runs on all nodes, up to the last log entry that this node has applied.',
+    (m) => singleSample(m.deadLetters),
+  ],
+  ['xcron_claims_in_hand', 'gauge', 'Claims that this node holds.', (m) => singleSample(m.activeClaims)],
+  [
+    'xcron_claims_held_ahead',
+    'gauge',
+    'Claims that this node holds before their due time.',
+    (m) => singleSample(m.preclaims),
+  ],
+  ['xcron_requests_in_flight', 'gauge', 'Callbacks that are being sent.', (m) => singleSample(m.requestsInFlight)],
+  ['xcron_parked', 'gauge', 'Due runs that are waiting for their target.', (m) => singleSample(m.parked)],
+  ['xcron_due_in_memory', 'gauge', 'Due times held in memory.', (m) => singleSample(m.dueInMemory)],
+  [
+    'xcron_group_overflows_total',
+    'counter',
+    'How often a job was queued in the shared list of its type, because there were too many groups.',
+    (m) => singleSample(m.groupOverflows),
+  ],
+  ['xcron_log_bytes', 'gauge', 'Size of the log on disk.', (m) => singleSample(m.logBytes)],
+  ['xcron_state_bytes', 'gauge', 'Size of the state file.', (m) => singleSample(m.stateBytes)],
+  ['xcron_members', 'gauge', 'Members of the cluster, reachable or not.', (m) => singleSample(m.members)],
+  ['xcron_term', 'gauge', 'Current term.', (m) => singleSample(m.term)],
+  ['xcron_commit_index', 'gauge', 'Newest committed entry.', (m) => singleSample(m.commitIndex)],
+  ['xcron_applied_index', 'gauge', 'Newest applied entry.', (m) => singleSample(m.appliedIndex)],
+  ['xcron_durable_index', 'gauge', 'Newest entry whose effects are on disk.', (m) => singleSample(m.durableIndex)],
+  ['xcron_tasks', 'gauge', 'Tasks by state.', (m) => labelled('state', m.counts.tasks)],
+  [
+    'xcron_runs_conversion_pending',
+    'gauge',
+    '1 until all stored runs have been converted to the compact form.',
+    (m) => singleSample(Number(m.isRunConversionPending)),
+  ],
+  [
+    'xcron_lost_task',
+    'gauge',
+    'A task that is lost because every copy of it was corrupt; /readyz says what to do.',
+    (m) => m.lostTasks.slice(0, LOST_TASKS_MAX).map((task) => ({ value: 1, labels: { task } })),
+  ],
+  ['xcron_executions', 'gauge', 'Runs in the state file.', (m) => singleSample(m.counts.executions)],
+  [
+    'xcron_transport_messages_total',
+    'counter',
+    'Messages to and from other nodes.',
+    ({ transport }) => labelled('direction', { sent: transport.sentMessages, received: transport.receivedMessages }),
+  ],
+  [
+    'xcron_transport_bytes_total',
+    'counter',
+    'Bytes of the messages to and from other nodes.',
+    ({ transport }) => labelled('direction', { sent: transport.sentBytes, received: transport.receivedBytes }),
+  ],
+  [
+    'xcron_transport_dropped_total',
+    'counter',
+    'Messages that arrived and were dropped.',
+    (m) => labelled('cause', m.transport.dropped),
+  ],
+  [
+    'xcron_transport_lost_total',
+    'counter',
+    'Messages that could not be sent.',
+    (m) => labelled('cause', m.transport.lost),
+  ],
+  [
+    'xcron_transport_reconnects_total',
+    'counter',
+    'Times that the connection to NATS was restored.',
+    (m) => singleSample(m.transport.reconnects),
+  ],
+  [
+    'xcron_nats_max_payload_bytes',
+    'gauge',
+    'Largest message that the NATS server accepts; 0 while there is no connection.',
+    (m) => singleSample(m.transport.messageBytesMax),
+  ],
+  [
+    'xcron_event_subscribers',
+    'gauge',
+    'Subscribers to the event stream of this node.',
+    (m) => singleSample(m.feed.subscribers),
+  ],
+  [
+    'xcron_events_told_total',
+    'counter',
+    'Events sent, counted once for each subscriber.',
+    (m) => singleSample(m.feed.published),
+  ],
+  ['xcron_event_gaps_total', 'counter', 'Times that a subscriber missed events.', (m) => singleSample(m.feed.gaps)],
+  [
+    'xcron_event_readers_cut_off_total',
+    'counter',
+    'Subscribers that were disconnected because they read too slowly.',
+    (m) => singleSample(m.feed.slow),
+  ],
+  [
+    'xcron_fsync_seconds',
+    'histogram',
+    'Duration of a flush of the log.',
+    (m) => histogramSamples('xcron_fsync_seconds', m.fsyncSeconds),
+  ],
+  [
+    'xcron_lateness_seconds',
+    'histogram',
+    'Delay between the due time and the sending of a first attempt, unless the delay was intended.',
+    (m) => histogramSamples('xcron_lateness_seconds', m.latenessSeconds),
+  ],
+  [
+    'xcron_loop_lag_seconds',
+    'histogram',
+    'Delay of the event loop, measured about ten times a second.',
+    (m) => histogramSamples('xcron_loop_lag_seconds', m.loopLagSeconds),
+  ],
+];
+
+/** Sources of metrics outside the node. A member is null if it does not apply. */
+export interface ExternalMetricSources {
+  readonly dataDirectory: string | null;
+  readonly certificateExpiresAtMs: () => number | null;
+  readonly backups?: BackupMetrics | undefined;
+}
+
+export interface BackupMetrics {
+  readonly intervalMs: number;
+  readonly lastSuccessMs: () => number;
+}
+
+export function createMetricsRegistry(
+  node: SchedulerNode,
+  version: string,
+  { dataDirectory, certificateExpiresAtMs, backups }: ExternalMetricSources,
+): Registry {
+  const registry = new Registry();
+  const readNode = cachePerScrape(() => node.metrics());
+  const readQueues = cachePerScrape(() => node.view('queueMetrics'));
+  registerProcessMetrics(registry);
+  registerMetric(registry, 'xcron_info', 'gauge', 'The running version.', () => [{ value: 1, labels: { version } }]);
+  registerMetric(registry, 'xcron_ready', 'gauge', '1 if the node accepts requests.', () =>
+    singleSample(node.health().ready ? 1 : 0),
+  );
+  registerMetric(registry, 'xcron_leader', 'gauge', '1 if this node is the leader.', () =>
+    singleSample(node.status().role === 'leader' ? 1 : 0),
+  );
+  registerMetric(registry, 'xcron_state_mismatch', 'gauge', '1 if members of the cluster have different states.', () =>
+    singleSample(node.status().problems?.some(({ kind }) => kind === 'state_mismatch') ? 1 : 0),
+  );
+  if (dataDirectory !== null) {
+    registerMetric(
+      registry,
+      'xcron_disk_free_bytes',
+      'gauge',
+      'Free space for this user on the disk of the data directory.',
+      () => sampleFreeDiskBytes(dataDirectory),
+    );
+  }
+  registerMetric(
+    registry,
+    'xcron_certificate_expires_timestamp_seconds',
+    'gauge',
+    'The earliest expiry of the certificates that this node uses for HTTPS and in its own NATS server, in Unix time. No value without any.',
+    () => {
+      const atMs = certificateExpiresAtMs();
+      return atMs === null ? [] : singleSample(atMs / 1_000);
+    },
+  );
+  registerMetric(
+    registry,
+    'xcron_backup_last_success_timestamp_seconds',
+    'gauge',
+    'When the newest scheduled backup that this node verified was taken, in Unix time, or 0. Only the leader updates it. No value without scheduled backups.',
+    () => (backups === undefined ? [] : singleSample(backups.lastSuccessMs() / 1_000)),
+  );
+  registerMetric(
+    registry,
+    'xcron_backup_interval_seconds',
+    'gauge',
+    'The time between scheduled backups. No value without scheduled backups.',
+    () => (backups === undefined ? [] : singleSample(backups.intervalMs / 1_000)),
+  );
+  for (const [name, kind, help, read] of METRIC_DEFINITIONS)
+    registerMetric(registry, name, kind, help, () => read(readNode()));
+  registerMetric(
+    registry,
+    'xcron_queue_depth',
+    'gauge',
+    'Due runs in each of the largest and oldest queues. Only the leader exports it.',
+    () => readQueues().map((queue) => ({ value: queue.depth, labels: labelQueue(queue) })),
+  );
+  registerMetric(
+    registry,
+    'xcron_queue_oldest_age_seconds',
+    'gauge',
+    'How overdue the oldest run of each of the largest and oldest queues is, and what blocks the queue.',
+    () =>
+      readQueues().map((queue) => ({
+        value: queue.oldestAgeMs / 1_000,
+        labels: { ...labelQueue(queue), blocked_by: queue.blockedBy ?? 'none' },
+      })),
+  );
+  registerMetric(
+    registry,
+    'xcron_task_health',
+    'gauge',
+    'Tasks by health state, without notification tasks.',
+    async () => {
+      const counts = await node.read('healthCounts', undefined, { consistency: 'stale' });
+      return labelled('health', (counts.ok ? counts.value : null) ?? {});
+    },
+  );
+  registerMetric(
+    registry,
+    'xcron_calendar_last_day_timestamp_seconds',
+    'gauge',
+    'The last day of each holiday calendar that an unfinished task uses, as the Unix time of its start in UTC.',
+    async () =>
+      (await node.view('calendarMetrics')).map(({ name, lastDayMs }) => ({
+        value: lastDayMs / 1_000,
+        labels: {
+          calendar: stripCalendarNamespace(name),
+          task_namespace: name.slice(0, Math.max(0, name.indexOf('/'))),
+        },
+      })),
+  );
+  const readWorkers = cachePerScrape(() => node.view('workerMetrics'));
+  for (const [name, help, read] of WORKER_GAUGES)
+    registerMetric(registry, name, 'gauge', `${help} Only the leader exports it.`, () =>
+      readWorkers().map((worker) => ({
+        value: read(worker),
+        labels: { worker: worker.name, task_namespace: worker.namespace },
+      })),
+    );
+  registerJobMetrics(registry, node);
+  return registry;
+}
+
+function registerJobMetrics(registry: Registry, node: SchedulerNode): void {
+  const readJobs = cachePerScrape(() => node.view('jobMetrics'));
+  type ReadSamples = (type: ReturnType<typeof readJobs>[number], name: string) => readonly Sample[];
+  const register = (name: string, kind: MetricType, help: string, read: ReadSamples) =>
+    registerMetric(registry, name, kind, help, () =>
+      readJobs().flatMap((type) =>
+        read(type, name).map((sample) => ({ ...sample, labels: { ...type.labels, ...sample.labels } })),
+      ),
+    );
+  register('xcron_job_attempts_total', 'counter', 'Ended attempts by job type and outcome.', (type) =>
+    labelled('outcome', type.outcomes),
+  );
+  register('xcron_job_duration_seconds', 'histogram', 'Duration of attempts by job type.', (type, name) =>
+    histogramSamples(name, type.durationSeconds.read()),
+  );
+  register('xcron_job_wait_seconds', 'histogram', 'Time from the due time to the first attempt.', (type, name) =>
+    histogramSamples(name, type.waitSeconds.read()),
+  );
+  register('xcron_job_queue_depth', 'gauge', 'Due runs by job type. Only the leader exports it.', ({ depth }) =>
+    depth === null ? [] : singleSample(depth),
+  );
+}
+
+const WORKER_GAUGES: readonly (readonly [name: string, help: string, read: (worker: WorkerMetrics) => number])[] = [
+  ['xcron_worker_queue_depth', 'Due runs that wait for each worker name.', ({ depth }) => depth],
+  [
+    'xcron_worker_queue_oldest_age_seconds',
+    'How overdue the oldest waiting run of each worker name is.',
+    ({ oldestAgeMs }) => oldestAgeMs / 1_000,
+  ],
+  ['xcron_worker_undeclared_jobs', 'Due jobs whose type no worker declares.', ({ undeclared = 0 }) => undeclared],
+  ['xcron_worker_pollers', 'Worker processes that poll under each name.', ({ pollers }) => pollers],
+  ['xcron_worker_slots', 'Total concurrency of the connected workers of each name.', ({ slots }) => slots],
+];
+
+/** Memoizes `read` for one scrape. All metrics of a scrape are collected in the same event loop iteration. */
+function cachePerScrape<T extends object>(read: () => T): () => T {
+  let cached: T | null = null;
+  return () => {
+    if (cached === null) {
+      cached = read();
+      queueMicrotask(() => {
+        cached = null;
+      });
+    }
+    return cached;
+  };
+}
+
+/** The library escapes the values. The label `namespace` would collide with the one that Kubernetes scrape jobs add. */
+const labelQueue = ({ target, namespace, limit, kind, isSlowPath }: QueueMetrics) => ({
+  target: target ?? '(overflow)',
+  task_namespace: namespace ?? '',
+  limit: limit ?? '',
+  kind,
+  slow_path: String(isSlowPath),
+});
+
+/** Samples the free disk space. An error yields no sample, so that the scrape does not fail. */
+async function sampleFreeDiskBytes(directory: string): Promise<readonly Sample[]> {
+  try {
+    const { bavail, bsize } = await statfs(directory);
+    return singleSample(bavail * bsize);
+  } catch {
+    return [];
+  }
+}
+
+/**
+ * Registers a metric whose samples come from `read`. The library's metric classes do their own counting, but these
+ * values are already counted, so the registry gets a minimal metric-like object.
+ */
+function registerMetric(
+  registry: Registry,
+  name: string,
+  type: MetricType,
+  help: string,
+  read: () => readonly Sample[] | Promise<readonly Sample[]>,
+): void {
+  const metric = {
+    name,
+    help,
+    type,
+    aggregator: 'sum',
+    get: async () => ({ name, help, type, aggregator: 'sum', values: await read() }),
+    reset() {},
+  };
+  registry.registerMetric(metric as unknown as Metric);
+}
+
+export function createMetricsRoute(registry: Registry): CheckedRoute {
+  return defineRoute({
+    id: 'readMetrics',
+    method: 'GET',
+    path: '/metrics',
+    coversAllTasks: true,
+    summary: 'Read the Prometheus metrics of this node',
+    success: {
+      status: 200,
+      description: 'Prometheus text format, version 0.0.4.',
+      schema: Type.String(),
+      contentType: 'text/plain',
+    },
+    errors: [],
+    async handle() {
+      return { status: 200, body: await registry.metrics(), contentType: registry.contentType };
+    },
+  });
+}

@@ -1,0 +1,139 @@
+import { Type } from 'typebox';
+import { ok, type Result, refused } from '../../../../lib/base/result.ts';
+import type { SchedulerNode } from '../../../../node/api.ts';
+import type { Consistency } from '../../../../node/service/reads/dispatcher.ts';
+import type { DeadLetter, RunFailure } from '../../../../store/state/queries/failures.ts';
+import { destinationOf } from '../../../../tasks/callbacks/destination.ts';
+import { parseWorkerTarget, resolveCallbackUrl } from '../../../../tasks/callbacks/receiver.ts';
+import { getTargetOrigin } from '../../../../tasks/callbacks/target-filter.ts';
+import { DELIVERY_GUARANTEES } from '../../../../tasks/fields/choices.ts';
+import { matchesNameFilter } from '../../../../tasks/jobs/name-filter.ts';
+import { ERROR_TYPE_CHARS_MAX } from '../../../../tasks/limits.ts';
+import { matchesTagFilter } from '../../../../tasks/notifications/notification.ts';
+import type { TaskId } from '../../../../tasks/task.ts';
+import type { TaskSummary } from '../../../../tasks/task-summary.ts';
+import { optionalText } from '../../../admin/schema-builders.ts';
+import { FAILURES_BATCH_SIZE, FAILURES_GROUPED_MAX, TAG_CHARS_MAX } from '../../limits.ts';
+import { NAME_FILTER_PARAMETERS } from '../../requests/run-filter-parameters.ts';
+import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../../requests/task-draft.ts';
+import { enumSchema, instantSchema } from '../../requests/task-schema.ts';
+import { type ApiError, fieldError, unavailableError } from '../../responses/api-error.ts';
+
+/** The filter for dead letters (permanently failed runs), shared by the list routes and the bulk retry. */
+
+export const FAILURE_FILTER_PARAMETERS = {
+  task_id: Type.Optional(Type.String({ maxLength: 19, description: 'Runs of this task.' })),
+  tag: optionalText(TAG_CHARS_MAX, 'Runs of tasks with this tag.'),
+  ...NAME_FILTER_PARAMETERS,
+  target: optionalText(200, 'Runs whose callback URL begins with this text.'),
+  reason: optionalText(
+    100,
+    'Runs whose last attempt ended with this HTTP status or error, such as `500` or `timeout`.',
+  ),
+  error_type: optionalText(ERROR_TYPE_CHARS_MAX, 'Runs whose last attempt threw this type of error, or `-` for none.'),
+  origin: optionalText(
+    300,
+    'Runs of exactly this target, in the format of the `target` field in lists: scheme, host and port.',
+  ),
+  delivery: Type.Optional(
+    enumSchema(
+      DELIVERY_GUARANTEES,
+      'Runs of tasks with this `delivery`. `at_least_once` excludes the runs that must not be sent twice.',
+    ),
+  ),
+  from: Type.Optional(instantSchema('Runs that failed at or after this time.')),
+  to: Type.Optional(instantSchema('Runs that failed before this time.')),
+};
+
+export type FailureFilter = { readonly [Field in keyof typeof FAILURE_FILTER_PARAMETERS]?: string };
+
+export function matchesFailureFilter(
+  task: TaskSummary,
+  { task_id, tag, name, target, origin, delivery, app, job }: FailureFilter,
+): boolean {
+  const { taskId, definition } = task;
+  return (
+    (task_id === undefined || taskId === task_id) &&
+    (tag === undefined || matchesTagFilter(tag, definition.tags)) &&
+    matchesNameFilter(definition, { app, job, name }) &&
+    (target === undefined || resolveCallbackUrl(definition).startsWith(target)) &&
+    (delivery === undefined || definition.delivery === delivery) &&
+    (origin === undefined || destinationOf(definition).target === origin)
+  );
+}
+
+/** As a prefix, `xcron://shop` also selects `xcron://shop.eu` of another namespace, which is too wide for a deletion. */
+export function narrowToWorker(filter: FailureFilter): FailureFilter {
+  const { target } = filter;
+  return target !== undefined && parseWorkerTarget(target) ? { origin: getTargetOrigin(target), ...filter } : filter;
+}
+
+export const formatFailureReason = ({ status, error }: Pick<RunFailure, 'status' | 'error'>): string =>
+  status === null ? (error ?? 'unknown') : String(status);
+
+/** Applies the fields of the filter that depend on the last attempt. */
+export const matchesLastAttempt = (
+  { reason, error_type }: FailureFilter,
+  { status = null, error = null, errorType }: Partial<Pick<RunFailure, 'status' | 'error' | 'errorType'>> = {},
+): boolean =>
+  (reason === undefined || formatFailureReason({ status, error }) === reason) &&
+  (error_type === undefined || (errorType ?? '-') === error_type);
+
+interface FailureRange {
+  readonly fromMs: number;
+  /** The exclusive upper bound, or null if the range has no end. */
+  readonly below: DeadLetter | null;
+}
+
+export function parseFailureRange({
+  from,
+  to,
+}: {
+  readonly from?: string;
+  readonly to?: string;
+}): Result<FailureRange, ApiError> {
+  const [fromMs, toMs] = [from, to].map((text) => (text === undefined ? undefined : parseRfc3339(text)));
+  if (fromMs === null) return refused(fieldError('validation_failed', '/from', INVALID_INSTANT_MESSAGE));
+  if (toMs === null) return refused(fieldError('validation_failed', '/to', INVALID_INSTANT_MESSAGE));
+  const below = toMs === undefined ? null : { endedAtMs: toMs, taskId: '1' as TaskId, run: 0 };
+  return ok({ fromMs: fromMs ?? 0, below });
+}
+
+interface FailureScanOptions {
+  readonly filter: FailureFilter;
+  readonly range: FailureRange;
+  /** The position at which the previous page ended. */
+  readonly after: DeadLetter | null;
+  readonly consistency: Consistency;
+  readonly signal: AbortSignal | undefined;
+  /**
+   * Called for each matching run, newest first. Returns false if the page is full; the next page then starts with this
+   * run.
+   */
+  readonly visit: (failure: RunFailure, task: TaskSummary) => boolean;
+}
+
+/**
+ * Scans up to `FAILURES_GROUPED_MAX` dead letters. Resolves to the position of the next page, or to null after the last
+ * run.
+ */
+export async function scanFailures(
+  node: SchedulerNode,
+  { filter, range, after, consistency, signal, visit }: FailureScanOptions,
+): Promise<Result<DeadLetter | null, ApiError>> {
+  let below = after ?? range.below;
+  for (let scanned = 0; scanned < FAILURES_GROUPED_MAX; scanned += FAILURES_BATCH_SIZE) {
+    const read = await node.read('failures', { after: below, limit: FAILURES_BATCH_SIZE }, { consistency, signal });
+    if (!read.ok) return refused(unavailableError(read.reason, read.retryAfterMs));
+    const { rows, through } = read.value;
+    for (const { row: failure, task } of rows) {
+      if (failure.endedAtMs < range.fromMs) return ok(null);
+      if (matchesLastAttempt(filter, failure) && matchesFailureFilter(task, filter) && !visit(failure, task))
+        return ok(below);
+      below = failure;
+    }
+    if (through === null || through.endedAtMs < range.fromMs) return ok(null);
+    below = through;
+  }
+  return ok(below);
+}

@@ -1,0 +1,439 @@
+import { setImmediate as othersTurn } from 'node:timers/promises';
+import { type Static, Type } from 'typebox';
+import { ok, type Result, refused } from '../../../../lib/base/result.ts';
+import type { SchedulerNode } from '../../../../node/api.ts';
+import type { Reader } from '../../../../node/service/reads/dispatcher.ts';
+import type { TaskOccurrences } from '../../../../node/service/reads/occurrences.ts';
+import { findZone, UTC_ZONE } from '../../../../schedule/time-zone.ts';
+import { checkConditions } from '../../../../tasks/decide/conditions.ts';
+import { getScheduleTimeZone } from '../../../../tasks/decide/decide.ts';
+import type { Execution } from '../../../../tasks/execution.ts';
+import {
+  type BackfillRequest,
+  type BackfillScan,
+  EMPTY_BACKFILL_SCAN,
+  findLastReplanMs,
+  scanBackfillDueTimes,
+} from '../../../../tasks/occurrences/backfill.ts';
+import { nextPollAtMs, type SchedulePlanner } from '../../../../tasks/occurrences/due-times.ts';
+import { isFutureRun } from '../../../../tasks/runs/preclaim.ts';
+import type { Task } from '../../../../tasks/task.ts';
+import type { TaskSummary } from '../../../../tasks/task-summary.ts';
+import { closedObject, countSchema, timestampOrNull, timestampSchema } from '../../../admin/schema-builders.ts';
+import {
+  BACKFILL_BATCH_SIZE,
+  BACKFILL_DUE_TIMES_MAX,
+  EXECUTION_PAGE_ITEMS_MAX,
+  UPDATE_ATTEMPTS_MAX,
+} from '../../limits.ts';
+import { IF_MATCH_HEADER, parsePreconditions } from '../../requests/preconditions.ts';
+import { endOf, startOf } from '../../requests/report-period.ts';
+import { IDEMPOTENCY_HEADER, parseIdempotencyKey, parseTraceHeaders } from '../../requests/shared-parameters.ts';
+import { INVALID_INSTANT_MESSAGE, parseRfc3339, parseRunBodyOverride } from '../../requests/task-draft.ts';
+import { findTask, findTaskSummary, toClientView } from '../../requests/task-lookup.ts';
+import { emptyBodySchema, instantSchema } from '../../requests/task-schema.ts';
+import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound, TIME_BOUND_CHARS_MAX } from '../../requests/time-bound.ts';
+import { retryOnConflict, toConflictOrError } from '../../requests/write-conflicts.ts';
+import {
+  type ApiError,
+  apiError,
+  fieldError,
+  refusalToApiError,
+  submitOutcomeToApiError,
+  unavailableError,
+} from '../../responses/api-error.ts';
+import { jsonResponse } from '../../responses/checked-json.ts';
+import { taskSchema } from '../../responses/schemas.ts';
+import { toTimestamp } from '../../responses/task-json.ts';
+import { type ApiRequest, defineRoute } from '../../route.ts';
+import { buildTaskResponse } from '../tasks/tasks.ts';
+
+/** Routes for manual runs: run now, skip the next run, and backfill. */
+
+const runBody = closedObject({
+  body: Type.Optional(
+    Type.Unknown({
+      description: 'A body for this run alone, in the same form as `callback.body` of a task.',
+    }),
+  ),
+});
+
+const runTask = defineRoute({
+  id: 'runTask',
+  method: 'POST',
+  path: '/v1/tasks/{task_id}/run',
+  summary:
+    'Run a task once now, in addition to its schedule; this also works for a completed task that has not been purged',
+  body: runBody,
+  bodyOptional: true,
+  headers: [IF_MATCH_HEADER, IDEMPOTENCY_HEADER],
+  success: {
+    status: 202,
+    description:
+      'The run is committed and starts immediately. The response is the current task. With the same Idempotency-Key, the run is started only once.',
+    schema: taskSchema,
+    headers: {
+      ETag: 'The version of the task, for If-Match.',
+      Location: 'Path of the list of runs, newest first.',
+    },
+  },
+  errors: [
+    'task_not_found',
+    'task_finished',
+    'key_taken',
+    'task_paused',
+    'task_busy',
+    'quota_exceeded',
+    'callback_body_too_large',
+    'feature_level_too_low',
+    'version_mismatch',
+    'if_match_refused',
+    'idempotency_key_refused',
+    'idempotency_key_reused',
+    'outcome_unknown',
+  ],
+  async handle(request, context) {
+    const { json, headers } = request;
+    const { node, requestContext, basePath } = context;
+    const version = parsePreconditions(headers);
+    if (!version.ok) return version.error;
+    const task = await findTask(request, node);
+    if ('failed' in task) return task;
+    const { taskId } = task;
+    const bodyOverride = json === null ? undefined : parseRunBodyOverride(json, task);
+    if (bodyOverride?.ok === false) return bodyOverride.error;
+    const methodAndPath = `POST /v1/tasks/${taskId}/run`;
+    const idempotency = parseIdempotencyKey(headers['idempotency-key'], methodAndPath, json?.text ?? '');
+    if (!idempotency.ok) return idempotency.error;
+    const outcome = await node.submit(
+      {
+        type: 'RunTask',
+        taskId,
+        version: version.value,
+        ...parseTraceHeaders(headers),
+        ...(bodyOverride?.value === undefined ? {} : { own: bodyOverride.value }),
+        ...(idempotency.value === null ? {} : { idempotency: idempotency.value }),
+      },
+      requestContext,
+    );
+    if (outcome.outcome !== 'committed') return submitOutcomeToApiError(outcome);
+    return buildTaskResponse(node, outcome.task, 202, { location: `${basePath}/v1/tasks/${taskId}/executions` });
+  },
+});
+
+const skipBody = closedObject({
+  at: Type.Optional(
+    instantSchema(
+      'The due time to skip, as `next_at` of the task shows it. It prevents a retried request from skipping another run.',
+    ),
+  ),
+});
+
+const skipResponseSchema = closedObject({
+  skipped_at: timestampSchema('The due time of the run that is skipped.'),
+  next_at: Type.Unsafe<string | null>({
+    type: ['string', 'null'],
+    format: 'date-time',
+    description: 'When the task is due after that. Null if this was its last run.',
+  }),
+});
+
+const skipRun = defineRoute({
+  id: 'skipRun',
+  method: 'POST',
+  path: '/v1/tasks/{task_id}/skip',
+  summary: 'Skip the next run of a task',
+  body: skipBody,
+  bodyOptional: true,
+  headers: [IF_MATCH_HEADER],
+  success: { status: 200, description: 'The skipped run.', schema: skipResponseSchema },
+  errors: [
+    'task_not_found',
+    'task_finished',
+    'task_paused',
+    'task_busy',
+    'quota_exceeded',
+    'schedule_exhausted',
+    'run_not_next',
+    'feature_level_too_low',
+    'version_mismatch',
+    'if_match_refused',
+    'update_contended',
+    'outcome_unknown',
+  ],
+  async handle(request, { node, requestContext, clock }) {
+    const { at } = (request.json?.value ?? {}) as { readonly at?: string };
+    const atMs = at === undefined ? null : parseRfc3339(at);
+    if (at !== undefined && atMs === null) return fieldError('validation_failed', '/at', INVALID_INSTANT_MESSAGE);
+    const conditions = parsePreconditions(request.headers);
+    if (!conditions.ok) return conditions.error;
+    const contendedMessage = `the next run started before it could be skipped, ${UPDATE_ATTEMPTS_MAX} times in a row`;
+    return retryOnConflict(async (attempt) => {
+      const task = await findTask(request, node);
+      if ('failed' in task) return task;
+      const mismatch = checkConditions(conditions.value, task);
+      if (mismatch !== null) return refusalToApiError(mismatch);
+      const recent = await readRecentExecutions(task, node);
+      if ('failed' in recent) return recent;
+      if (atMs !== null && wasSkipped(task, atMs)) return skipResponse(await toClientView(task, node), atMs);
+      const dueAtMs = atMs ?? nextDueAtMs(task, recent, clock.nowMs());
+      if (dueAtMs === null && task.finishedAtMs === null && task.state === 'scheduled')
+        return apiError('schedule_exhausted', 'the task has no further run');
+      const command = {
+        type: 'SkipRun',
+        taskId: task.taskId,
+        version: conditions.value,
+        dueAtMs: dueAtMs ?? 0,
+      } as const;
+      const outcome = await node.submit(command, requestContext);
+      if (outcome.outcome === 'committed')
+        return { ...skipResponse(await toClientView(outcome.task, node), command.dueAtMs), needsRecord: true };
+      // Either the run has just started and another one is next, or a concurrent duplicate of this request has skipped
+      // it.
+      const isNoLongerNext = outcome.outcome === 'refused' && outcome.refusal.code === 'run_not_next';
+      return isNoLongerNext && (atMs === null || attempt === 0) ? 'conflict' : submitOutcomeToApiError(outcome);
+    }, contendedMessage);
+  },
+});
+
+/**
+ * Reads the newest runs, including any that a node has claimed before their due time. Skips the read if the task has
+ * never run.
+ */
+async function readRecentExecutions(task: TaskSummary, node: Reader): Promise<readonly Execution[] | ApiError> {
+  if (task.runCount === 0) return [];
+  const read = await node.read(
+    'executions',
+    { taskId: task.taskId, after: null, limit: EXECUTION_PAGE_ITEMS_MAX, withPreclaimed: true },
+    { consistency: 'stale' },
+  );
+  return read.ok ? (read.value ?? []) : unavailableError(read.reason, read.retryAfterMs);
+}
+
+function nextDueAtMs(task: Task, newest: readonly Execution[], nowMs: number): number | null {
+  const preclaimed = newest.filter((execution) => isFutureRun(execution, nowMs));
+  const nextAtMs = nextPollAtMs(task);
+  const times = [...preclaimed.map(({ scheduledAtMs }) => scheduledAtMs), ...(nextAtMs === null ? [] : [nextAtMs])];
+  return times.length === 0 ? null : Math.min(...times);
+}
+
+const wasSkipped = ({ records }: Task, atMs: number): boolean =>
+  records.some(({ by, throughMs }) => by !== 'schedule' && throughMs === atMs);
+
+const skipResponse = (task: Task, atMs: number) =>
+  jsonResponse(skipResponseSchema, { skipped_at: toTimestamp(atMs), next_at: toTimestamp(nextPollAtMs(task)) });
+
+/**
+ * A backfill runs past due times. Each request scans a limited number of them and returns the position to continue
+ * from.
+ */
+
+const backfillBody = closedObject({
+  from: Type.String({
+    maxLength: TIME_BOUND_CHARS_MAX,
+    examples: ['7d'],
+    description:
+      "The beginning of the range: a timestamp, a duration before now such as `7d`, or a date in the task's time zone.",
+  }),
+  to: Type.Optional(
+    Type.String({
+      maxLength: TIME_BOUND_CHARS_MAX,
+      examples: ['1d'],
+      description:
+        'The end of the range, in the same formats. A date is included, and a timestamp is not. Defaults to now. Future due times are ignored.',
+    }),
+  ),
+  again: Type.Optional(
+    Type.Boolean({
+      description:
+        'Also run due times that have run already. A repeated request then runs them again. Required for a range before a change of the schedule.',
+    }),
+  ),
+  failed: Type.Optional(
+    Type.Boolean({
+      description:
+        'Also run due times whose runs have failed. Their target may have done the work. A repeated request runs those that have failed again.',
+    }),
+  ),
+  limit: Type.Optional(
+    Type.Integer({
+      minimum: 1,
+      maximum: BACKFILL_DUE_TIMES_MAX,
+      description: `The maximum number of due times to scan in this request; the default is ${BACKFILL_DUE_TIMES_MAX}.`,
+    }),
+  ),
+  dry_run: Type.Optional(Type.Boolean({ description: 'Only count the due times, without running them.' })),
+});
+
+const backfillResponseSchema = closedObject({
+  matched: countSchema('Number of due times that have not run yet.'),
+  done: countSchema('Number of runs that were requested; 0 with `dry_run`.'),
+  ran_already: countSchema('Number of due times that are skipped because they have already run.'),
+  failed: Type.Optional(
+    countSchema('How many of `ran_already` have failed. The option `failed` runs them. Absent if there are none.'),
+  ),
+  unknown: Type.Optional(
+    countSchema(
+      'Number of due times that are skipped because no record shows whether they have run. `again` runs them. Absent if there are none.',
+    ),
+  ),
+  first: timestampOrNull('The first due time to run.'),
+  last: timestampOrNull('The last due time to run.'),
+  next_from: timestampOrNull('Send it as `from` to continue. Null if the entire range was covered.'),
+});
+
+const backfillTask = defineRoute({
+  id: 'backfillTask',
+  method: 'POST',
+  path: '/v1/tasks/{task_id}/backfill',
+  summary: 'Backfill a time range in the past, skipping due times that have already run',
+  body: backfillBody,
+  headers: [IF_MATCH_HEADER],
+  success: { status: 200, description: 'The number of runs, and where to continue.', schema: backfillResponseSchema },
+  errors: [
+    'task_not_found',
+    'task_finished',
+    'key_taken',
+    'task_paused',
+    'task_busy',
+    'quota_exceeded',
+    'feature_level_too_low',
+    'version_mismatch',
+    'if_match_refused',
+    'update_contended',
+    'outcome_unknown',
+  ],
+  async handle(request, { node, requestContext, clock }) {
+    const { json } = request;
+    if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
+    const body = json.value as Static<typeof backfillBody>;
+    const conditions = parsePreconditions(request.headers);
+    if (!conditions.ok) return conditions.error;
+    const nowMs = clock.nowMs();
+    return retryOnConflict(async () => {
+      const occurrences = await findOccurrences(request, node);
+      if ('failed' in occurrences) return occurrences;
+      const { task } = occurrences;
+      const mismatch = checkConditions(conditions.value, task);
+      if (mismatch !== null) return refusalToApiError(mismatch);
+      const range = parseBackfillRange(body, task, nowMs);
+      if (!range.ok) return range.error;
+      const newest = await readRecentExecutions(task, node);
+      if ('failed' in newest) return newest;
+      const found = await scanDueTimes(occurrences, newest, range.value, node.planner);
+      if (found.crossesChangeAtMs !== undefined) return createChangedScheduleError(found.crossesChangeAtMs);
+      if (body.dry_run === true || found.count === 0) return backfillResponse(found, 0);
+      const { fromMs: sinceMs, again } = range.value;
+      const command = { type: 'BackfillTask', taskId: task.taskId, version: conditions.value, sinceMs, again } as const;
+      const scanResult = { spans: found.spans, replannedAtMs: findLastReplanMs(task), runCount: task.runCount };
+      const outcome = await node.submit({ ...command, ...scanResult, scannedVersion: task.version }, requestContext);
+      if (outcome.outcome === 'committed') return backfillResponse(found, found.count);
+      // A concurrent request may have changed the task or backfilled part of the range.
+      return toConflictOrError(outcome);
+    });
+  },
+});
+
+async function findOccurrences(request: ApiRequest, node: SchedulerNode): Promise<TaskOccurrences | ApiError> {
+  const task = await findTaskSummary(request, node);
+  if ('failed' in task) return task;
+  // The task was just read on this node, so a stale read of its ledger is current enough.
+  const read = await node.read('occurrences', { taskId: task.taskId }, { consistency: 'stale' });
+  if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+  return read.value ?? apiError('task_not_found', `task ${task.taskId} has been removed`);
+}
+
+const createChangedScheduleError = (changedAtMs: number): ApiError =>
+  fieldError(
+    'validation_failed',
+    '/from',
+    `is before the schedule changed at ${toTimestamp(changedAtMs)}, and the old schedule may have done this work at other times: start after the change, or set "again" (--again) to run every due time in the range`,
+  );
+
+type BackfillRange = BackfillRequest & { readonly limit: number };
+
+function parseBackfillRange(
+  { from, to, again = false, failed = false, limit = BACKFILL_DUE_TIMES_MAX }: Static<typeof backfillBody>,
+  task: TaskSummary,
+  nowMs: number,
+): Result<BackfillRange, ApiError> {
+  const start = parseTimeBound(from, nowMs);
+  if (start === null) return refused(fieldError('validation_failed', '/from', INVALID_TIME_BOUND_MESSAGE));
+  const end = to === undefined ? undefined : parseTimeBound(to, nowMs);
+  if (end === null) return refused(fieldError('validation_failed', '/to', INVALID_TIME_BOUND_MESSAGE));
+  const zone = findZone(getScheduleTimeZone(task.definition.schedule) ?? 'UTC') ?? UTC_ZONE;
+  const fromMs = startOf(start, zone);
+  const toMs = end === undefined ? nowMs : endOf(end, zone);
+  if (toMs <= fromMs) return refused(fieldError('validation_failed', '/to', 'must be later than from'));
+  return ok({ fromMs, toMs, again, failed, limit });
+}
+
+/** Finds the due times to backfill. Scans in batches, so that a long range does not block other requests. */
+async function scanDueTimes(
+  { task, history, nowMs }: TaskOccurrences,
+  newest: readonly Execution[],
+  { limit, ...range }: BackfillRange,
+  planner: SchedulePlanner,
+): Promise<BackfillScan> {
+  let found = EMPTY_BACKFILL_SCAN;
+  for (let scanned = 0; scanned < limit; scanned += BACKFILL_BATCH_SIZE) {
+    const until = Math.min(limit, scanned + BACKFILL_BATCH_SIZE);
+    found = scanBackfillDueTimes(task, newest, range, { nowMs, planner, history, limit: until }, found);
+    // The scan has reached the end of the range, or the maximum number of separate spans.
+    if (found.nextFromMs === null || found.count + found.ranAlready + found.unknown < until) break;
+    await othersTurn();
+  }
+  return found;
+}
+
+const backfillResponse = ({ spans, count, ranAlready, failed, unknown, nextFromMs }: BackfillScan, done: number) => ({
+  needsRecord: done > 0,
+  ...jsonResponse(backfillResponseSchema, {
+    matched: count,
+    done,
+    ran_already: ranAlready,
+    failed: failed === 0 ? undefined : failed,
+    unknown: unknown === 0 ? undefined : unknown,
+    first: toTimestamp(spans[0]?.fromMs ?? null),
+    last: toTimestamp(spans.at(-1)?.throughMs ?? null),
+    next_from: toTimestamp(nextFromMs),
+  }),
+});
+
+const stopBackfill = defineRoute({
+  id: 'stopBackfill',
+  method: 'DELETE',
+  path: '/v1/tasks/{task_id}/backfill',
+  summary: 'Stop the backfills of a task; runs that have already started continue',
+  body: emptyBodySchema,
+  bodyOptional: true,
+  headers: [IF_MATCH_HEADER],
+  success: { status: 200, description: 'The task as it is now.', schema: taskSchema },
+  errors: [
+    'task_not_found',
+    'task_finished',
+    'version_mismatch',
+    'if_match_refused',
+    'update_contended',
+    'outcome_unknown',
+  ],
+  async handle(request, { node, requestContext }) {
+    const conditions = parsePreconditions(request.headers);
+    if (!conditions.ok) return conditions.error;
+    return retryOnConflict(async () => {
+      const task = await findTask(request, node);
+      if ('failed' in task) return task;
+      const mismatch = checkConditions(conditions.value, task);
+      if (mismatch !== null) return refusalToApiError(mismatch);
+      if (task.backfills === undefined) return buildTaskResponse(node, task);
+      const outcome = await node.submit(
+        { type: 'StopBackfill', taskId: task.taskId, version: conditions.value },
+        requestContext,
+      );
+      if (outcome.outcome === 'committed') return buildTaskResponse(node, outcome.task);
+      return toConflictOrError(outcome);
+    });
+  },
+});
+
+export const manualRunRoutes = [runTask, skipRun, backfillTask, stopBackfill];

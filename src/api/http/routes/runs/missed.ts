@@ -1,0 +1,122 @@
+import type { WithTask } from '../../../../node/service/reads/definition.ts';
+import type { MissedDueTimes } from '../../../../store/state/projection-protocol.ts';
+import { matchesTarget } from '../../../../tasks/callbacks/target-filter.ts';
+import { matchesNameFilter } from '../../../../tasks/jobs/name-filter.ts';
+import { matchesTagFilter } from '../../../../tasks/notifications/notification.ts';
+import type { TaskId, TaskRecord } from '../../../../tasks/task.ts';
+import { TASK_KEY_CHARS_MAX } from '../../../../tasks/task-name.ts';
+import { optionalText } from '../../../admin/schema-builders.ts';
+import { EXECUTION_PAGE_ITEMS_MAX, TAG_CHARS_MAX } from '../../limits.ts';
+import {
+  buildPageQuerySchema,
+  buildPageResponse,
+  decodeMissedRunsCursor,
+  EXECUTION_PAGE_LIMITS,
+  encodeMissedRunsCursor,
+  parsePageQuery,
+} from '../../requests/pagination.ts';
+import {
+  NAME_FILTER_PARAMETERS,
+  parseTargetParameter,
+  TARGET_PARAMETER,
+} from '../../requests/run-filter-parameters.ts';
+import { parseConsistency } from '../../requests/shared-parameters.ts';
+import {
+  INVALID_TIME_BOUND_MESSAGE,
+  parseTimeBound,
+  TIME_BOUND_CHARS_MAX,
+  toUtcMs,
+} from '../../requests/time-bound.ts';
+import { fieldError, unavailableError } from '../../responses/api-error.ts';
+import type { BodyOf } from '../../responses/checked-json.ts';
+import { missedRunsSchema, pageSchema } from '../../responses/schemas.ts';
+import { toTaskReference, toTimestamp } from '../../responses/task-json.ts';
+import { defineRoute } from '../../route.ts';
+
+/** /v1/missed: the due times of all tasks that were skipped, so that a user can backfill some of them. */
+
+export const listMissedRoute = defineRoute({
+  id: 'listMissed',
+  method: 'GET',
+  path: '/v1/missed',
+  summary:
+    'List the due times of all tasks that the misfire policy skipped, most recent first (only among the newest 50 events of each task); a `target_down` range can include runs that failed',
+  query: buildPageQuerySchema(EXECUTION_PAGE_LIMITS, {
+    task_id: optionalText(19, 'The id of a task.'),
+    ...NAME_FILTER_PARAMETERS,
+    target: TARGET_PARAMETER,
+    key: optionalText(TASK_KEY_CHARS_MAX, 'Tasks with this key.'),
+    tag: optionalText(TAG_CHARS_MAX, 'Tasks with this tag.'),
+    reason: optionalText(40, 'Due times that were skipped for this reason, such as `no_sender`.'),
+    since: optionalText(
+      TIME_BOUND_CHARS_MAX,
+      'Due times that were skipped since then: a duration such as `7d`, a date in UTC, or a timestamp.',
+    ),
+    until: optionalText(TIME_BOUND_CHARS_MAX, 'The end of that range (exclusive), in the same forms.'),
+  }),
+  success: {
+    status: 200,
+    description: 'One page. With a filter, a page can be shorter than `limit` even if more pages follow.',
+    schema: pageSchema(missedRunsSchema),
+  },
+  errors: ['cursor_refused'],
+  async handle({ query, signal }, { node, clock }) {
+    const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeMissedRunsCursor);
+    if (!page.ok) return page.error;
+    const { limit } = page.value;
+    const { task_id: taskId, key, tag, reason, app, job, name } = query;
+    const target = parseTargetParameter(query.target);
+    if (!target.ok) return target.error;
+    const since = query.since === undefined ? undefined : parseTimeBound(query.since, clock.nowMs());
+    if (since === null) return fieldError('validation_failed', '/since', INVALID_TIME_BOUND_MESSAGE);
+    const until = query.until === undefined ? undefined : parseTimeBound(query.until, clock.nowMs());
+    if (until === null) return fieldError('validation_failed', '/until', INVALID_TIME_BOUND_MESSAGE);
+    const end = until === undefined ? null : { atMs: toUtcMs(until), taskId: '1' as TaskId, fromMs: 0 };
+    const after = page.value.after ?? end;
+    const isFiltered = (taskId ?? key ?? tag ?? reason ?? app ?? job ?? name ?? target.value) !== undefined;
+    const scanned = isFiltered ? EXECUTION_PAGE_ITEMS_MAX : limit;
+    const read = await node.read(
+      'missed',
+      { after, limit: scanned + 1 },
+      { consistency: parseConsistency(query), signal },
+    );
+    if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+    const { rows, through } = read.value;
+    const recent = rows.filter(({ row }) => since === undefined || row.atMs >= toUtcMs(since));
+    const matching = recent.filter(
+      (row) =>
+        (taskId === undefined || row.task.taskId === taskId) &&
+        matchesNameFilter(row.task.definition, { app, job, name }) &&
+        (target.value === undefined || matchesTarget(target.value, row.task.definition)) &&
+        (key === undefined || row.task.definition.key === key) &&
+        (tag === undefined || matchesTagFilter(tag, row.task.definition.tags)) &&
+        (reason === undefined || findRecord(row)?.reason === reason),
+    );
+    const resumeCursor = through === null || recent.length < rows.length ? null : encodeMissedRunsCursor(through);
+    return buildPageResponse(
+      missedRunsSchema,
+      matching,
+      limit,
+      missedJson,
+      ({ row }) => encodeMissedRunsCursor(row),
+      resumeCursor,
+    );
+  },
+});
+
+const findRecord = ({ task, row: missed }: WithTask<MissedDueTimes>): TaskRecord | undefined =>
+  task.records.find(({ atMs, fromMs }) => atMs === missed.atMs && fromMs === missed.fromMs);
+
+function missedJson(row: WithTask<MissedDueTimes>): BodyOf<typeof missedRunsSchema> {
+  const { task, row: missed } = row;
+  const { reason, nominalMs, hasFailedRun } = findRecord(row) ?? {};
+  return {
+    task: toTaskReference(task),
+    at: toTimestamp(missed.atMs),
+    from: toTimestamp(missed.fromMs),
+    through: toTimestamp(missed.throughMs),
+    nominal_at: nominalMs === undefined ? undefined : toTimestamp(nominalMs),
+    reason,
+    has_failed_run: hasFailedRun,
+  };
+}

@@ -1,0 +1,217 @@
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
+import { Type } from 'typebox';
+import type { TaskOccurrences } from '../../../../node/service/reads/occurrences.ts';
+import type { TaskFilter } from '../../../../store/state/task-filter.ts';
+import { getScheduleTimeZone } from '../../../../tasks/decide/decide.ts';
+import { buildTaskReport, type OccurrenceCounts, REPORT_EXCEPTIONS_MAX } from '../../../../tasks/ledger/report.ts';
+import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification.ts';
+import { parseTaskId, type TaskId } from '../../../../tasks/task.ts';
+import { getTaskKind, TASK_KINDS } from '../../../../tasks/task-kind.ts';
+import { TASK_KEY_CHARS_MAX } from '../../../../tasks/task-name.ts';
+import {
+  closedObject,
+  countSchema,
+  type JsonOf,
+  nullableObject,
+  optionalText,
+  timestampSchema,
+} from '../../../admin/schema-builders.ts';
+import { PAGE_CHARS_MAX, PAGE_READ_BATCH_SIZE, REPORT_PAGE_SPANS_MAX, TAG_CHARS_MAX } from '../../limits.ts';
+import {
+  buildPageQuerySchema,
+  decodeReportCursor,
+  encodeReportCursor,
+  parsePageQuery,
+  TASK_PAGE_LIMITS,
+} from '../../requests/pagination.ts';
+import { parseReportPeriod, REPORT_PERIOD_PARAMETERS, type ZonedPeriod } from '../../requests/report-period.ts';
+import { parseConsistency } from '../../requests/shared-parameters.ts';
+import { parseTaskFilter, TASK_KIND_PARAMETERS } from '../../requests/task-filter-parameters.ts';
+import { enumSchema } from '../../requests/task-schema.ts';
+import { backpressureError, fieldError, unavailableError } from '../../responses/api-error.ts';
+import { type BodyOf, pageResponse, stringifyAs } from '../../responses/checked-json.ts';
+import { RawJson } from '../../responses/raw-json.ts';
+import { pageSchema, taskReferenceSchema } from '../../responses/schemas.ts';
+import { toTaskReference, toTimestamp } from '../../responses/task-json.ts';
+import { defineRoute } from '../../route.ts';
+
+/** /v1/report: the outcomes of all occurrences in a period, for each task and day. */
+
+const countsOnly = Type.Boolean({
+  description:
+    'True if the ledger kept only counts for some of these occurrences. Their times, and their distribution over days, are approximate.',
+});
+
+export const occurrenceCountsSchema = closedObject({
+  due: countSchema('The number of occurrences: the sum of the next five fields.'),
+  succeeded: countSchema('Occurrences whose run succeeded.'),
+  failed: countSchema('Occurrences whose run failed permanently or has an unknown result.'),
+  skipped: countSchema('Occurrences that a user or a rule of the task skipped.'),
+  missed: countSchema('Occurrences that should have run, but did not.'),
+  pending: countSchema('Occurrences that are waiting or in flight.'),
+  outcomes: Type.Unsafe<Record<string, number>>({
+    type: 'object',
+    additionalProperties: { type: 'integer' },
+    description: 'The counts by outcome, such as `paused` or `no_sender`. New outcomes may be added.',
+  }),
+  counts_only: countsOnly,
+});
+
+const exceptionSchema = closedObject({
+  category: enumSchema(['failed', 'missed'], 'The count that includes these occurrences.'),
+  outcome: Type.String({ description: 'The outcome, such as `failed` or `no_sender`.' }),
+  from: timestampSchema('The first nominal time.'),
+  through: timestampSchema('The last nominal time.'),
+  count: countSchema('The number of occurrences.'),
+  counts_only: countsOnly,
+});
+
+const taskReportSchema = closedObject({
+  task: taskReferenceSchema,
+  kind: enumSchema(TASK_KINDS, 'The kind of the task. A recurring job is a schedule.'),
+  timezone: Type.String({ description: 'The time zone of the days.' }),
+  from: timestampSchema('The start of the period.'),
+  to: timestampSchema('The end of the period (exclusive).'),
+  unknown_period: nullableObject(
+    closedObject({ from: timestampSchema('Its start.'), to: timestampSchema('Its end (exclusive).') }),
+    'The part of the period in which the task existed, but that its ledger does not cover. It is not counted.',
+  ),
+  total: occurrenceCountsSchema,
+  days: Type.Optional(
+    Type.Array(
+      closedObject({
+        date: Type.String({ description: 'The day, such as `2027-03-14`.' }),
+        ...occurrenceCountsSchema.properties,
+      }),
+      { description: 'The days that have occurrences, oldest first. Absent with `days=false`.' },
+    ),
+  ),
+  exceptions: Type.Array(exceptionSchema, {
+    description: `The newest ${REPORT_EXCEPTIONS_MAX} ranges of failed and missed occurrences, newest first.`,
+  }),
+  more_exceptions: countSchema('The number of ranges that are not listed.'),
+});
+
+const reportPageSchema = pageSchema(taskReportSchema);
+
+export const occurrenceReportRoute = defineRoute({
+  id: 'readReport',
+  method: 'GET',
+  path: '/v1/report',
+  summary: 'Count the outcomes of all occurrences for each task and day; only retained tasks and jobs are covered',
+  query: buildPageQuerySchema(TASK_PAGE_LIMITS, {
+    ...REPORT_PERIOD_PARAMETERS,
+    task_id: optionalText(19, 'The id of a task to report alone, without another filter or `cursor`.'),
+    key: optionalText(TASK_KEY_CHARS_MAX, 'Tasks that have this key, or had it when they finished.'),
+    tag: Type.Optional(
+      Type.String({
+        minLength: 1,
+        maxLength: TAG_CHARS_MAX,
+        description: `Tasks with this tag. Notifications are only included with the tag \`${NOTIFICATION_TAG}\`.`,
+      }),
+    ),
+    ...TASK_KIND_PARAMETERS,
+    days: Type.Optional(enumSchema(['true', 'false'], '`false` omits the days.')),
+  }),
+  success: {
+    status: 200,
+    description: 'One page, with one item per task. A page can be shorter than `limit` even if more tasks follow.',
+    schema: reportPageSchema,
+  },
+  errors: ['cursor_refused', 'timezone_refused'],
+  async handle({ query, signal }, { node, clock, defaults, responseBudget }) {
+    const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeReportCursor);
+    if (!page.ok) return page.error;
+    const { limit } = page.value;
+    const nowMs = Math.min(clock.nowMs(), page.value.after?.nowMs ?? Number.POSITIVE_INFINITY);
+    const period = parseReportPeriod(query, nowMs);
+    if (!period.ok) return period.error;
+    const onlyId = query.task_id === undefined ? undefined : parseTaskId(query.task_id);
+    if (onlyId === null) return fieldError('validation_failed', '/task_id', 'must be the id of a task');
+    if (onlyId !== undefined && (query.key ?? query.tag ?? query.cursor) !== undefined)
+      return fieldError('validation_failed', '/task_id', 'cannot be combined with key, tag or cursor');
+    if (onlyId !== undefined && (query.recurring ?? query.one_time_jobs) !== undefined)
+      return fieldError('validation_failed', '/task_id', 'cannot be combined with recurring or one_time_jobs');
+    const serialize = (occurrences: TaskOccurrences) => {
+      const zoned = period.value(getScheduleTimeZone(occurrences.task.definition.schedule) ?? defaults.timezone);
+      return { text: taskReportJson(occurrences, zoned, query.days !== 'false'), days: zoned.dates.length };
+    };
+    if (onlyId !== undefined) {
+      const read = await node.read('occurrences', { taskId: onlyId }, { consistency: parseConsistency(query), signal });
+      if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+      const items = read.value === undefined ? [] : [new RawJson(serialize(read.value).text)];
+      return pageResponse(reportPageSchema, { items }, null);
+    }
+    const parsed = parseTaskFilter(query);
+    if (!parsed.ok) return parsed.error;
+    const filter: TaskFilter = {
+      ...parsed.value,
+      ...(query.tag === NOTIFICATION_TAG ? {} : { without: NOTIFICATION_TAG }),
+    };
+    const items: RawJson<JsonOf<typeof taskReportSchema>>[] = [];
+    let chars = 0;
+    let spans = 0;
+    let after: TaskId | null = page.value.after?.taskId ?? null;
+    try {
+      for (;;) {
+        // Read one extra task to detect whether another page follows.
+        const batchSize = Math.min(limit - items.length + 1, PAGE_READ_BATCH_SIZE);
+        const tasks = await node.read(
+          'taskSummaries',
+          { filter, after, limit: batchSize },
+          { consistency: parseConsistency(query), signal },
+        );
+        if (!tasks.ok) return unavailableError(tasks.reason, tasks.retryAfterMs);
+        for (const { taskId } of tasks.value) {
+          if (after !== null && (items.length === limit || chars >= PAGE_CHARS_MAX || spans >= REPORT_PAGE_SPANS_MAX))
+            return pageResponse(reportPageSchema, { items }, encodeReportCursor({ nowMs, taskId: after }));
+          // The task was just read on this node, so a stale read of its ledger is current enough.
+          const read = await node.read('occurrences', { taskId }, { consistency: 'stale', signal });
+          if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+          after = taskId;
+          if (read.value === undefined) continue;
+          const { text, days } = serialize(read.value);
+          items.push(new RawJson(text));
+          chars += text.length;
+          spans += read.value.history.spans.length + days;
+          responseBudget.add(text.length);
+          await yieldToEventLoop();
+        }
+        if (tasks.value.length < batchSize) return pageResponse(reportPageSchema, { items }, null);
+        if (responseBudget.isFull) return backpressureError();
+      }
+    } finally {
+      responseBudget.add(-chars);
+    }
+  },
+});
+
+function taskReportJson({ task, history, nowMs }: TaskOccurrences, period: ZonedPeriod, withDays: boolean) {
+  const { total, days, exceptions, moreExceptions, unknown } = buildTaskReport(task, history, period, nowMs);
+  return stringifyAs(taskReportSchema, {
+    task: toTaskReference(task),
+    kind: getTaskKind(task),
+    timezone: period.timezone,
+    from: toTimestamp(period.fromMs),
+    to: toTimestamp(period.toMs),
+    unknown_period: unknown && { from: toTimestamp(unknown.fromMs), to: toTimestamp(unknown.toMs) },
+    total: countsJson(total),
+    days: withDays
+      ? days.map(({ index, counts }) => ({ date: period.dates[index] ?? '', ...countsJson(counts) }))
+      : undefined,
+    exceptions: exceptions.map(({ category, outcome, fromMs, throughMs, count, isApproximate = false }) => ({
+      category,
+      outcome,
+      from: toTimestamp(fromMs),
+      through: toTimestamp(throughMs),
+      count,
+      counts_only: isApproximate,
+    })),
+    more_exceptions: moreExceptions,
+  });
+}
+
+const countsJson = ({ isApproximate, ...counts }: OccurrenceCounts): BodyOf<typeof occurrenceCountsSchema> => ({
+  ...counts,
+  counts_only: isApproximate,
+});

@@ -1,0 +1,53 @@
+import { type Static, Type } from 'typebox';
+import { ok, type Result, refused } from '../../../../lib/base/result.ts';
+import type { AssumedSettings } from '../../../../node/service/dry-run.ts';
+import { encodeCalendar } from '../../../../schedule/calendar-content.ts';
+import { parseCalendar } from '../../../../schedule/calendar-formats/parse-calendar.ts';
+import { qualifyCalendarName } from '../../../../schedule/calendars.ts';
+import { CALENDARS_MAX, CONFIGURED_LIMITS_MAX } from '../../../../tasks/cluster/named-limits.ts';
+import { CALENDAR_NAME_PATTERN } from '../../../../tasks/fields/field-codecs.ts';
+import { closedObject } from '../../../admin/schema-builders.ts';
+import { NAMESPACE_PATTERN } from '../../namespaces.ts';
+import { type ApiError, fieldError } from '../../responses/api-error.ts';
+
+/** The `assume` field of a bulk dry run. */
+
+const days = (description: string) => Type.Array(Type.String({ maxLength: 21 }), { maxItems: 1_000, description });
+
+export const assumeSchema = closedObject(
+  {
+    calendars: Type.Array(
+      closedObject({
+        name: Type.String({ pattern: CALENDAR_NAME_PATTERN, description: 'the name of a calendar' }),
+        namespace: Type.Optional(Type.String({ pattern: NAMESPACE_PATTERN, description: 'the name of a namespace' })),
+        days: days('The days off.'),
+        workdays: days('The extra workdays.'),
+      }),
+      // A task can use the calendars of its namespace and the global ones.
+      { maxItems: 2 * CALENDARS_MAX, description: 'Calendars that are new or replace the stored ones.' },
+    ),
+    limits: Type.Array(Type.String({ maxLength: 200 }), {
+      maxItems: CONFIGURED_LIMITS_MAX,
+      description: 'The names of limits that count as existing.',
+    }),
+  },
+  {
+    description:
+      'Only with `dry_run`: checks the tasks as if these settings were stored, and adds `next_runs`. If a setting is invalid, every task is refused.',
+  },
+);
+
+export function parseAssumedSettings(
+  { calendars, limits }: Static<typeof assumeSchema>,
+  isDryRun: boolean,
+  nowMs: number,
+): Result<AssumedSettings, ApiError> {
+  if (!isDryRun) return refused(fieldError('validation_failed', '/assume', 'requires dry_run'));
+  const encoded: [string, string][] = [];
+  for (const [index, { name, namespace, ...content }] of calendars.entries()) {
+    const parsed = parseCalendar(Buffer.from(JSON.stringify(content)), nowMs, undefined, true);
+    if (!parsed.ok) return refused(fieldError('validation_failed', `/assume/calendars/${index}`, parsed.error.message));
+    encoded.push([qualifyCalendarName(namespace, name), encodeCalendar(parsed.value)]);
+  }
+  return ok({ calendars: Object.fromEntries(encoded), limits });
+}

@@ -1,0 +1,110 @@
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
+import type { ReadOutcome } from '../../../../node/rpc/outcomes.ts';
+import { createCalendarPlanner, schedulePlanner } from '../../../../node/scheduler/schedule-planner.ts';
+import type { TaskDraft } from '../../../../tasks/decide/command.ts';
+import { buildDefinition, parseDraftSchedule } from '../../../../tasks/decide/decide.ts';
+import { listTaskWarnings } from '../../../../tasks/decide/task-warnings.ts';
+import { ENTRY_VERSION } from '../../../../tasks/log/entry-version.ts';
+import { isSameSchedule } from '../../../../tasks/occurrences/same-schedule.ts';
+import { type DroppedRun, listDroppedRuns } from '../../../../tasks/occurrences/schedule-change.ts';
+import type { Task, TaskDefinition, TaskId } from '../../../../tasks/task.ts';
+import type { TaskSummary } from '../../../../tasks/task-summary.ts';
+import { DROPPED_RUNS_LISTED_MAX, DROPPED_RUNS_SCAN_MAX, PAGE_READ_BATCH_SIZE } from '../../limits.ts';
+import { appendMembers, type BodyOf } from '../../responses/checked-json.ts';
+import { type droppedRunsSchema, taskSchema, type writeEffectFields } from '../../responses/schemas.ts';
+import { type TaskJson, toTaskReference, toTimestamp } from '../../responses/task-json.ts';
+import type { ApiContext, ApiResponse } from '../../route.ts';
+
+/** The side effects that the response to a write reports: warnings about settings, and dropped runs. */
+
+type DroppedRunJson = BodyOf<typeof droppedRunsSchema.properties.items.items>;
+export type WriteEffects = Pick<BodyOf<typeof taskSchema>, keyof typeof writeEffectFields>;
+
+/** Adds the effects of a write to the response for the task. `before` is the task before the write, if it existed. */
+export function addWriteEffects(
+  response: ApiResponse<TaskJson>,
+  context: ApiContext,
+  after: Task,
+  before?: TaskSummary,
+): ApiResponse<TaskJson> {
+  const effects = { ...findWarnings(after.definition, context), ...findRunsDroppedByEdit(before, after, context) };
+  return { ...response, body: appendMembers(taskSchema, response.body, effects) };
+}
+
+function findWarnings(definition: TaskDefinition, { node, clock, defaults }: ApiContext): WriteEffects {
+  const hasDefaultFailureUrl = defaults.notifications?.failureUrl != null;
+  const warnings = listTaskWarnings(definition, { nowMs: clock.nowMs(), planner: node.planner, hasDefaultFailureUrl });
+  return warnings.length === 0 ? {} : { warnings };
+}
+
+/** Finds the warnings for a task of a bulk write, whose outcome does not include the task. */
+export function findDraftWarnings(draft: TaskDraft, taskId: TaskId | null, context: ApiContext): WriteEffects {
+  // Most tasks cannot have a warning, so their schedules are not parsed again.
+  if (draft.expect == null && draft.misfire !== 'all') return {};
+  const parsing = { nowMs: context.clock.nowMs(), planner: context.node.planner, level: ENTRY_VERSION };
+  // A dry run has no task id, which only seeds `H` and jitter.
+  const schedule = parseDraftSchedule(draft, taskId ?? ('1' as TaskId), parsing);
+  return schedule.ok ? findWarnings(buildDefinition(draft, schedule.value), context) : {};
+}
+
+/** Reads the task that an upsert is about to change. The read is local, so that it adds no round trip to the leader. */
+export async function readTaskBeforePut(key: string, { node }: ApiContext): Promise<TaskSummary | undefined> {
+  const read = await node.read('taskSummary', { key }, { consistency: 'stale' });
+  return read.ok ? read.value : undefined;
+}
+
+export function findRunsDroppedByEdit(
+  before: TaskSummary | undefined,
+  after: TaskSummary,
+  { node }: ApiContext,
+): WriteEffects {
+  if (before?.taskId !== after.taskId || before.version + 1 !== after.version) return {};
+  if (before.state !== 'scheduled' || isSameSchedule(before.definition.schedule, after.definition.schedule)) return {};
+  const dropped = listDroppedRuns(before, after.definition.schedule, after.updatedAtMs, node.planner);
+  return toDroppedRunsField(dropped.map((run) => droppedRunJson(after, run)));
+}
+
+/** Predicts which pending runs of the caller's tasks are dropped if a calendar gets these days. */
+export async function findRunsDroppedByCalendar(
+  name: string,
+  days: string,
+  { node, clock }: ApiContext,
+  signal?: AbortSignal,
+): Promise<WriteEffects> {
+  const calendars = { ...node.view('calendars').days, [name]: days };
+  const newPlanner = createCalendarPlanner(schedulePlanner, () => calendars);
+  const dropped: DroppedRunJson[] = [];
+  let after: TaskId | null = null;
+  for (let scanned = 0; scanned <= DROPPED_RUNS_SCAN_MAX; scanned += SCAN_BATCH_SIZE) {
+    const filter = { calendar: name, state: 'scheduled' } as const;
+    const read: ReadOutcome<readonly TaskSummary[]> = await node.read(
+      'taskSummaries',
+      { filter, after, limit: SCAN_BATCH_SIZE },
+      { consistency: 'stale', signal },
+    );
+    if (!read.ok) break;
+    for (const task of read.value)
+      for (const run of listDroppedRuns(task, task.definition.schedule, clock.nowMs(), node.planner, newPlanner))
+        dropped.push(droppedRunJson(task, run));
+    if (read.value.length < SCAN_BATCH_SIZE) return toDroppedRunsField(dropped);
+    after = read.value.at(-1)?.taskId ?? null;
+    await yieldToEventLoop();
+  }
+  return { dropped_runs: { ...truncateDroppedRuns(dropped), incomplete: true } };
+}
+
+const SCAN_BATCH_SIZE = 4 * PAGE_READ_BATCH_SIZE;
+
+const droppedRunJson = (task: TaskSummary, run: DroppedRun): DroppedRunJson => ({
+  task: toTaskReference(task),
+  nominal_at: toTimestamp(run.nominalMs),
+  scheduled_at: toTimestamp(run.dueAtMs),
+});
+
+const truncateDroppedRuns = (runs: readonly DroppedRunJson[]): BodyOf<typeof droppedRunsSchema> => ({
+  count: runs.length,
+  items: runs.slice(0, DROPPED_RUNS_LISTED_MAX),
+});
+
+const toDroppedRunsField = (runs: readonly DroppedRunJson[]): WriteEffects =>
+  runs.length === 0 ? {} : { dropped_runs: truncateDroppedRuns(runs) };

@@ -1,0 +1,383 @@
+import { isDeepStrictEqual } from 'node:util';
+import { type Clock, sleep } from '../../../lib/base/clock.ts';
+import { featureLevelOf } from '../../../raft/membership.ts';
+import { memberIdOf } from '../../../raft/quorum.ts';
+import { extractNodeId, type LogIndex, type Member } from '../../../raft/types.ts';
+import { stripCalendarEvents } from '../../../schedule/calendar-content.ts';
+import {
+  type AdminOperationOutcome,
+  type ClusterOperation,
+  isNodeLocalOperation,
+  type OperationRecord,
+  redactForAudit,
+} from '../../../tasks/cluster/operation.ts';
+import type { CommandId } from '../../../tasks/decide/command.ts';
+import { requireUnusedId } from '../../../tasks/decide/request-record.ts';
+import type { StateMeta } from '../../../tasks/entities.ts';
+import type { TaskEvent } from '../../../tasks/evolve/event.ts';
+import { findOperationRecord } from '../../../tasks/evolve/evolve-cluster.ts';
+import { COMMAND_RESULT_RETENTION_MS } from '../../../tasks/limits.ts';
+import { FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../../../tasks/log/entry-version.ts';
+import { ageCutoffMs } from '../../../tasks/occurrences/clock-jumps.ts';
+import type { OperationOutcome, UnavailableReason } from '../../rpc/outcomes.ts';
+import { NODE_LOST_TIMEOUT_MS } from '../../scheduler/limits.ts';
+import type { RequestContext } from '../../service/client-request.ts';
+import { FEATURE_LEVEL_POLL_INTERVAL_MS, FEATURE_LEVEL_TIMEOUT_MS } from '../../service/limits.ts';
+import { REQUEST_COMPLETED_MESSAGE, unavailableOutcome } from '../../service/writes/outcomes.ts';
+import { propose } from '../../service/writes/propose.ts';
+import type { ClusterEvents } from '../events.ts';
+import { OperationResultRecorder, type OperationResultRecorderOptions } from './operation-results.ts';
+import { definitionOf, validateOperation } from './operations/catalog.ts';
+import type { OperationValidationContext } from './operations/definition.ts';
+import { chooseSuccessor } from './operations/members.ts';
+
+/** The result of a node-local admin operation, and the outcome to record in the audit log. */
+export interface LocalOperationResult<T> {
+  readonly result: T;
+  readonly end: AdminOperationOutcome;
+}
+
+export interface LocalOperationOutcome<T> {
+  /** Whether the operation was recorded in the audit log. */
+  readonly audited: boolean;
+  readonly result: T;
+}
+
+export interface AdminServiceOptions extends OperationResultRecorderOptions {
+  readonly clock: Clock;
+  /**
+   * Resolves to true when no node can still send a callback that was claimed before log index `index`, or to false if
+   * this node cannot determine that (invariant I6).
+   */
+  readonly waitForSenders: (index: LogIndex) => Promise<boolean>;
+  /** Returns null if this node has caught up with the leader. Otherwise its feature level can be outdated. */
+  readonly unreadyReason: () => UnavailableReason | null;
+  readonly events: Pick<ClusterEvents, 'operationStarted' | 'operationFinished'>;
+}
+
+/** The level of an empty log, and of a cluster with an older founder until its leader knows all members' levels. */
+const NEW_CLUSTER_LEVEL = 1;
+
+const featureLevelTooLow = (level: number): OperationOutcome => ({
+  outcome: 'refused',
+  code: 'feature_level_too_low',
+  message: `a member still runs a version that cannot read this operation (feature level ${level}): finish the upgrade first`,
+});
+
+const OPERATION_DONE: OperationOutcome = { outcome: 'done', changed: true };
+const OPERATION_UNKNOWN: OperationOutcome = { outcome: 'unknown' };
+const TOO_LARGE: OperationOutcome = {
+  outcome: 'refused',
+  code: 'operation_refused',
+  message: 'the operation is too large for the log',
+};
+interface ApprovedOperation {
+  readonly operation: ClusterOperation;
+  readonly events: readonly TaskEvent[];
+}
+interface ImmediateResult {
+  readonly respond: () => Promise<OperationOutcome>;
+}
+
+/**
+ * The service for admin operations, available on any node. The leader validates an operation, records it in the audit
+ * log, and executes it. A request that is repeated with the same id is not executed twice.
+ */
+export class AdminService {
+  readonly #options: AdminServiceOptions;
+  /** Resolves when the last operation decided on this node has been committed or has definitely failed. */
+  #previousCommit: Promise<void> = Promise.resolve();
+  readonly results: OperationResultRecorder;
+
+  constructor(options: AdminServiceOptions) {
+    this.#options = options;
+    this.results = new OperationResultRecorder(options);
+  }
+
+  operate(
+    requested: ClusterOperation,
+    { by, request }: RequestContext,
+    givenId: CommandId | null,
+  ): Promise<OperationOutcome> {
+    const { core } = this.#options.replica;
+    const level = featureLevelOf(core.configuration);
+    const partOf = level < FEATURE_LEVELS.requestIds ? undefined : request?.id;
+    if (partOf !== request?.id && this.#options.unreadyReason() !== null)
+      return Promise.resolve(this.#refuseAtLevel(level));
+    const requestId =
+      givenId ?? (partOf === undefined ? this.#options.nextRpcId() : (`${partOf}/operation` as CommandId));
+    // Calendar files must stay importable during an upgrade, although older members cannot store event names.
+    const isDowngraded = requested.type === 'set-calendar' && level === FEATURE_LEVELS.calendars;
+    if (isDowngraded && this.#options.unreadyReason() !== null) return Promise.resolve(this.#refuseAtLevel(level));
+    const operation = isDowngraded ? { ...requested, days: stripCalendarEvents(requested.days ?? '') } : requested;
+    // An older leader would not respond. The first level says nothing about the leader's version.
+    if (core.leading === null && level !== NEW_CLUSTER_LEVEL && level < requiredFeatureLevel(operation))
+      return Promise.resolve(this.#refuseAtLevel(level));
+    if (level < FEATURE_LEVELS.healthChecks && requiredFeatureLevel(operation) >= FEATURE_LEVELS.healthChecks)
+      return this.#waitForFeatureLevel(requiredFeatureLevel(operation)).then(
+        (refusal) => refusal ?? this.#submit(operation, by, requestId),
+      );
+    return this.#submit(operation, by, requestId, partOf);
+  }
+
+  #refuseAtLevel(level: number): OperationOutcome {
+    const reason = this.#options.unreadyReason();
+    return reason === null ? featureLevelTooLow(level) : unavailableOutcome(reason);
+  }
+
+  /**
+   * Resolves to null once this node sees the feature level, or to a refusal. A leader of version 9 would accept
+   * `set-target` and ignore its health check, so the operation must not be forwarded while the level is unknown.
+   */
+  async #waitForFeatureLevel(needed: number): Promise<OperationOutcome | null> {
+    const { replica, clock } = this.#options;
+    for (const untilMs = clock.monotonicMs() + FEATURE_LEVEL_TIMEOUT_MS; ; ) {
+      if (replica.core.leading !== null) return this.#checkFeatureLevel(needed);
+      const level = featureLevelOf(replica.core.configuration);
+      if (level >= needed) return null;
+      if (clock.monotonicMs() >= untilMs)
+        return replica.core.leaderContact === null ? unavailableOutcome('no_leader') : this.#refuseAtLevel(level);
+      await sleep(clock, FEATURE_LEVEL_POLL_INTERVAL_MS);
+    }
+  }
+
+  #submit(
+    operation: ClusterOperation,
+    by: string,
+    requestId: CommandId,
+    partOf?: CommandId,
+  ): Promise<OperationOutcome> {
+    return this.#options.leaderForwarder.execute<OperationOutcome>({
+      rpcId: requestId,
+      body: { type: 'operate', operation, by, ...(partOf === undefined ? {} : { partOf }) },
+      runLocally: () => this.decide(operation, by, requestId, partOf),
+      parseResponse: (response) => (response.type === 'operated' ? response.outcome : null),
+      unavailable: unavailableOutcome,
+      unknown: () => OPERATION_UNKNOWN,
+    });
+  }
+
+  /**
+   * Executes a node-local operation and records it in the audit log. The operation runs even if there is no leader to
+   * record it. The result is reported to the leader in the background. If the requests to several nodes share an id,
+   * the audit log names only one of those nodes.
+   */
+  async operateLocally<T>(
+    operation: ClusterOperation,
+    by: string,
+    requestId: CommandId,
+    work: () => Promise<LocalOperationResult<T>>,
+  ): Promise<LocalOperationOutcome<T>> {
+    const audit = await this.operate(operation, { by }, requestId);
+    const { result, end } = await work();
+    const { outcome } = audit;
+    this.#options.events.operationFinished({ operation, by, end });
+    // An operation that is not in the audit log has no result to report.
+    if (outcome === 'done' || outcome === 'unknown') void this.results.report(requestId, end);
+    return { audited: outcome === 'done', result };
+  }
+
+  /**
+   * Decides an operation on the leader. Operations are serialized: two concurrent drains could each be valid and
+   * together leave no node to send callbacks.
+   */
+  async decide(
+    requested: ClusterOperation,
+    by: string,
+    requestId: CommandId,
+    partOf?: CommandId,
+  ): Promise<OperationOutcome> {
+    const previous = this.#previousCommit;
+    const { promise, resolve: settled } = Promise.withResolvers<void>();
+    this.#previousCommit = promise;
+    await previous;
+    const verdict = await this.#validate(requested, requestId).catch((error: unknown) => {
+      settled();
+      throw error;
+    });
+    if (!('operation' in verdict)) {
+      settled();
+      return verdict.respond();
+    }
+    const { events } = verdict;
+    const operation = redactForAudit(verdict.operation);
+    const audit = { type: 'OperationRequested', requestId, operation, ...this.#findTenant(by) } as const;
+    const requires = (partOf === undefined ? [requestId] : [requestId, partOf]).map(requireUnusedId);
+    const decision = { requires, events: [audit, ...events], by };
+    const audited = await propose(this.#options, { decision, onSettled: () => settled() });
+    switch (audited.kind) {
+      case 'applied':
+        return this.#execute(operation, by, requestId, audited.index);
+      case 'not-applied':
+        if (isDeepStrictEqual(audited.failed, requires[1]))
+          return { outcome: 'refused', code: 'request_completed', message: REQUEST_COMPLETED_MESSAGE };
+        // The request id is already in the state, so this is a retry. The outcome depends on the recorded result of the
+        // first request.
+        return isRaftOperation(operation) ? OPERATION_UNKNOWN : this.#confirm(operation, OPERATION_DONE);
+      case 'refused':
+        return audited.why === 'too_large' ? TOO_LARGE : unavailableOutcome(audited.why);
+      case 'unknown':
+        return OPERATION_UNKNOWN;
+    }
+  }
+
+  /** Returns the namespace of the caller's token for the audit record, once all members can apply it. */
+  #findTenant(by: string): { readonly tenant?: string } {
+    const { replica, meta } = this.#options;
+    if (featureLevelOf(replica.core.configuration) < FEATURE_LEVELS.tenantAudit) return {};
+    const [, token] = Object.entries(meta().tokens ?? {}).find(([name]) => by === `token:${name}`) ?? [];
+    return token?.namespace === undefined ? {} : { tenant: token.namespace };
+  }
+
+  async #execute(
+    operation: ClusterOperation,
+    by: string,
+    requestId: CommandId,
+    index: LogIndex,
+  ): Promise<OperationOutcome> {
+    const { events } = this.#options;
+    events.operationStarted({ operation, by });
+    const executed = await definitionOf(operation).execute?.(operation, this.#options.replica);
+    const outcome = await this.#confirm(
+      operation,
+      toKnownOutcome(executed ?? { kind: 'done' }) ?? OPERATION_UNKNOWN,
+      index,
+    );
+    if (isNodeLocalOperation(operation)) return outcome;
+    const end = toOperationEnd(outcome);
+    events.operationFinished({ operation, by, end });
+    if (!takesEffectOnApply(operation)) await this.results.report(requestId, end);
+    return outcome;
+  }
+
+  async #confirm(operation: ClusterOperation, outcome: OperationOutcome, index?: LogIndex): Promise<OperationOutcome> {
+    const { replica, clock, waitForSenders } = this.#options;
+    const context = { replica, clock, waitForSenders: () => waitForSenders(index ?? replica.appliedIndex) };
+    return definitionOf(operation).confirm?.(outcome, context, operation) ?? outcome;
+  }
+
+  /** Returns the operation to commit and execute, or an immediate result if there is nothing to do. */
+  async #validate(requested: ClusterOperation, requestId: CommandId): Promise<ApprovedOperation | ImmediateResult> {
+    const { replica, meta } = this.#options;
+    const refusal = await this.#checkFeatureLevel(requiredFeatureLevel(requested));
+    if (refusal !== null) return { respond: async () => refusal };
+    // After the barrier, all previously acknowledged writes are applied. A follower could pass the barrier too, but
+    // only the leader knows which nodes are alive.
+    const isFresh = await replica.readBarrier();
+    if (!isFresh || replica.core.leading === null) return { respond: async () => unavailableOutcome('no_leader') };
+    const earlier = findOperationRecord(meta(), requestId);
+    const isRepeated = isRaftOperation(requested) && earlier !== undefined && isWithinDedupWindow(earlier, meta());
+    const ended = isRepeated
+      ? (toKnownOutcome(earlier.ended?.end) ?? (this.#isTransferToSelf(earlier) ? OPERATION_DONE : null))
+      : null;
+    if (ended !== null) return { respond: () => this.#confirm(requested, ended) };
+    const view: OperationValidationContext = {
+      self: extractNodeId(replica.core.self),
+      members: replica.core.configuration.members,
+      meta: meta(),
+      level: featureLevelOf(this.#options.replica.core.configuration),
+      nowMs: this.#options.clock.nowMs(),
+      isAlive: (nodeId) => this.#isAlive(nodeId),
+    };
+    const operation =
+      requested.type === 'transfer-leadership' && requested.to === null
+        ? { ...requested, to: chooseSuccessor(view, (nodeId) => this.#matchIndexOf(nodeId)) }
+        : requested;
+    const verdict = validateOperation(operation, view);
+    // A repeated request gets the same response as the first.
+    if (verdict.kind === 'already')
+      return {
+        respond: () => this.#confirm(operation, { outcome: 'done', changed: earlier !== undefined }),
+      };
+    // The first request's outcome is not known yet, and an operator may have reverted its effect, so it is not executed
+    // again. Its result may still be reported later.
+    if (isRepeated) return { respond: async () => OPERATION_UNKNOWN };
+    if (verdict.kind === 'go') {
+      if (!takesEffectOnApply(operation)) return { operation, events: verdict.events };
+      const end: TaskEvent = { type: 'OperationEnded', requestId, operation, end: { kind: 'done' } };
+      return { operation, events: [...verdict.events, end] };
+    }
+    const { code, message } = verdict;
+    return { respond: async () => ({ outcome: 'refused', code, message }) };
+  }
+
+  /**
+   * Returns a refusal if some member cannot read the operation, otherwise null. Waits briefly, because a new leader
+   * needs a few heartbeats to learn the members' feature levels.
+   */
+  async #checkFeatureLevel(needed: number): Promise<OperationOutcome | null> {
+    const { replica, clock } = this.#options;
+    for (const untilMs = clock.monotonicMs() + FEATURE_LEVEL_TIMEOUT_MS; ; ) {
+      const { configuration, leading } = replica.core;
+      const level = Math.max(FIRST_RELEASED_ENTRY_VERSION, featureLevelOf(configuration));
+      if (leading === null) return unavailableOutcome('no_leader');
+      if (level >= needed) return null;
+      const featureLevelOfMember = (member: Member): number | null | undefined =>
+        leading.peers.get(memberIdOf(member))?.featureLevel;
+      const isOld = configuration.members.some((member) => (featureLevelOfMember(member) ?? needed) < needed);
+      if (isOld || clock.monotonicMs() >= untilMs) {
+        const unknownMembers = configuration.members
+          .filter((member) => featureLevelOfMember(member) === null)
+          .map(({ nodeId }) => nodeId);
+        if (isOld || unknownMembers.length === 0) return featureLevelTooLow(level);
+        const message = `the leader does not know yet whether ${unknownMembers.join(', ')} can read operations: start them if they are not running`;
+        return { outcome: 'refused', code: 'feature_level_too_low', message };
+      }
+      await sleep(clock, FEATURE_LEVEL_POLL_INTERVAL_MS);
+    }
+  }
+
+  /** A leadership transfer may have elected this node, in which case the retried request has come back to it. */
+  #isTransferToSelf({ operation }: OperationRecord): boolean {
+    return operation.type === 'transfer-leadership' && operation.to === extractNodeId(this.#options.replica.core.self);
+  }
+
+  #matchIndexOf(nodeId: string): LogIndex {
+    const { core } = this.#options.replica;
+    const member = core.configuration.members.find((one) => one.nodeId === nodeId && one.kind === 'voter');
+    return (member === undefined ? undefined : core.leading?.peers.get(memberIdOf(member))?.matchIndex) ?? 0;
+  }
+
+  #isAlive(nodeId: string): boolean {
+    const { core } = this.#options.replica;
+    return core.configuration.members.some((member) => {
+      const id = memberIdOf(member);
+      if (member.nodeId !== nodeId) return false;
+      const heardAtMs = core.leading?.peers.get(id)?.lastContactAtMs;
+      return id === core.self || (heardAtMs !== undefined && core.monotonicMs - heardAtMs < NODE_LOST_TIMEOUT_MS);
+    });
+  }
+}
+
+function toOperationEnd(outcome: OperationOutcome): AdminOperationOutcome {
+  switch (outcome.outcome) {
+    case 'done':
+      return { kind: 'done' };
+    case 'refused':
+      return { kind: 'refused', reason: outcome.message };
+    case 'unavailable':
+    case 'unknown':
+      return { kind: 'unknown' };
+  }
+}
+
+function toKnownOutcome(end: AdminOperationOutcome | undefined): OperationOutcome | null {
+  if (end?.kind === 'done') return OPERATION_DONE;
+  return end?.kind === 'refused' ? { outcome: 'refused', code: 'operation_refused', message: end.reason } : null;
+}
+
+/** Audit records outlive request ids. Once an id has expired, the same id counts as a new request. */
+const isWithinDedupWindow = ({ atMs }: OperationRecord, { logTimeMs, leaps }: StateMeta): boolean =>
+  atMs > ageCutoffMs(logTimeMs, COMMAND_RESULT_RETENTION_MS, leaps);
+
+function requiredFeatureLevel(operation: ClusterOperation): number {
+  const { level = FIRST_RELEASED_ENTRY_VERSION } = definitionOf(operation);
+  return typeof level === 'number' ? level : level(operation);
+}
+
+/** Whether Raft executes the operation: membership changes and leadership transfers. */
+const isRaftOperation = (operation: ClusterOperation): boolean => 'execute' in definitionOf(operation);
+
+/** Whether the operation is complete as soon as its entry is applied. */
+const takesEffectOnApply = (operation: ClusterOperation): boolean =>
+  !isRaftOperation(operation) && !('confirm' in definitionOf(operation)) && !isNodeLocalOperation(operation);

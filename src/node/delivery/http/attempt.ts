@@ -1,0 +1,474 @@
+import { isUtf8 } from 'node:buffer';
+import type { Dispatcher } from 'undici';
+import { transition } from 'xstate';
+import { ATTEMPT_EVENTS, type AttemptEvent, type AttemptState, attemptMachine } from '../../../../machines/attempt.ts';
+import type { Clock, Timer } from '../../../lib/base/clock.ts';
+import { InvariantBroken } from '../../../lib/base/invariant.ts';
+import { DEFAULT_ATTEMPT_TIMEOUT_MS, RESULT_BYTES_MAX } from '../../../tasks/limits.ts';
+import { formatRedirect, NO_OVERTIME_DETAIL } from '../../../tasks/runs/attempt-errors.ts';
+import type { WorkerFailure } from '../../../tasks/runs/outcome.ts';
+import type { CallbackRequest } from '../../rpc/callback-request.ts';
+import type { CallbackErrorCode, CallbackOutcome, WithheldReason } from './callback.ts';
+import { classifyCallbackError, formatErrorDetail } from './callback-error.ts';
+import { buildRequestHeaders } from './callback-headers.ts';
+import { CompressedExcerptReader } from './compressed-excerpt.ts';
+import type { Connection } from './connection-pools.ts';
+import { parseFailureHeaders } from './handler-error.ts';
+import { extractVisibleText, HTML_SOURCE_BYTES_MAX, isHtml, SUCCESS_HTML_SOURCE_BYTES_MAX } from './html-text.ts';
+import { interpolateAndSign, needsSecrets } from './interpolate-secrets.ts';
+import { type ExposedSecrets, redactMessage, redactResult } from './redact-secrets.ts';
+import {
+  createExcerptReader,
+  type ExcerptReader,
+  parseRetryAfterMs,
+  RESPONSE_EXCERPT_BYTES_MAX,
+  resolveRedirectUrl,
+  SUCCESS_EXCERPT_BYTES_MAX,
+  truncateToBytes,
+} from './response.ts';
+import type { SecretStore } from './secrets.ts';
+
+export interface AttemptTransition {
+  readonly key: string;
+  readonly from: AttemptState;
+  readonly to: AttemptState;
+  readonly event: AttemptEvent['type'];
+  readonly atMs: number;
+}
+
+interface AttemptOptions {
+  readonly request: CallbackRequest;
+  /** The path and query of the request's URL. */
+  readonly path: string;
+  readonly connection: Connection;
+  readonly clock: Clock;
+  readonly userAgent: string;
+  readonly secrets: SecretStore;
+  readonly connectMsMax: number;
+  readonly responseBytesMax: number;
+  readonly successBytesMax: number;
+  readonly mayStillSend: () => boolean;
+  /** If set, it is called after the default timeout. The request gets the rest of its timeout only if it returns true. */
+  readonly tryContinue: (() => boolean) | undefined;
+  readonly onTransition: ((transition: AttemptTransition) => void) | undefined;
+  /** The clock for the `webhook-timestamp` header, if it differs from `clock`. */
+  readonly timestampMs: (() => number) | undefined;
+  readonly broken: (error: unknown) => void;
+  /**
+   * Called once, and never from inside undici's parser. `reusable` is true if the connection may carry another request.
+   */
+  readonly onFinished: (outcome: CallbackOutcome, reusable: boolean) => void;
+}
+
+/**
+ * One HTTP attempt. It drives the attempt state machine with the events of its connection, and ignores everything after
+ * the final state, so that there is exactly one outcome. For example, undici reports errors for aborted requests, and a
+ * timer may fire just after the response.
+ *
+ * A target may close an idle connection just as a request is written to it. It is then unknown whether the target has
+ * read the request, so it is never resent as the same attempt; the task's retry policy decides (I6). Three things make
+ * this race rare:
+ *
+ * - An `at_most_once` callback gets a new connection, and so does every retry.
+ * - Other callbacks reuse a connection only within `keepAliveMs` of its last response, or within the keep-alive timeout
+ *   that the target has announced.
+ * - undici 8 waits for one turn of the event loop before it writes to an idle connection. If the close has already
+ *   arrived, it uses a new connection.
+ *
+ * A request on a reused connection to a dead machine gets no error, so it waits for its full timeout.
+ *
+ * This is one object without closures, because one is allocated per attempt, and garbage collection dominates the cost
+ * of a burst (decision 0019).
+ */
+export class Attempt implements Dispatcher.DispatchHandler {
+  readonly #options: AttemptOptions;
+  readonly #startedAtMs: number;
+  readonly #startedMs: number;
+  #timeoutMs: number;
+  #finalDeadlineMs: number;
+  #state: AttemptState = 'waiting';
+  #isFinished = false;
+  #status = 0;
+  #retryMs: number | null = null;
+  #excerpt: ExcerptReader | null = null;
+  #compressed: CompressedExcerptReader | null = null;
+  #isHtml = false;
+  #result: ResultReader | null = null;
+  /** The location of a redirect, which is not followed. */
+  #redirectUrl: string | null = null;
+  #exposedSecrets: ExposedSecrets | null = null;
+  #bodyBytes = 0;
+  /** Set when a worker that is shutting down responds that it has not started the run. */
+  #isDeclined = false;
+  #workerFailure: WorkerFailure | null = null;
+  #timer: Timer | null = null;
+  #timerDeadlineMs = Number.POSITIVE_INFINITY;
+
+  constructor(options: AttemptOptions) {
+    const { request, clock } = options;
+    this.#options = options;
+    this.#startedAtMs = clock.nowMs();
+    this.#startedMs = clock.monotonicMs();
+    this.#timeoutMs = options.tryContinue === undefined ? request.timeoutMs : DEFAULT_ATTEMPT_TIMEOUT_MS;
+    this.#finalDeadlineMs = this.#startedMs + this.#timeoutMs;
+  }
+
+  get state(): AttemptState {
+    return this.#state;
+  }
+
+  get runningMs(): number {
+    return this.#options.clock.monotonicMs() - this.#startedMs;
+  }
+
+  start(): void {
+    const { request, connection } = this.#options;
+    const prepared = this.#prepare();
+    if (prepared === null) return;
+    this.#watchDeadline();
+    if (connection.isReceiver === true) connection.onHeartbeat = () => this.#onWorkerHeartbeat();
+    const { proxied } = connection;
+    connection.client.dispatch(
+      {
+        path: proxied == null ? prepared.path : proxied.origin + prepared.path,
+        method: request.method,
+        headers: proxied == null ? prepared.wire : [...prepared.wire, ...proxied.headers],
+        body: request.body === null ? null : Buffer.from(request.body, 'utf8'),
+        // Sends `Connection: close`, because no other request will follow on this connection.
+        reset: request.atMostOnce && connection.isReceiver !== true,
+      },
+      this,
+    );
+  }
+
+  /**
+   * Builds the path and headers, with secrets interpolated. If a secret is missing, fails the attempt and returns null.
+   */
+  #prepare(): { readonly path: string; readonly wire: string[] } | null {
+    const { request, path, userAgent, secrets, timestampMs } = this.#options;
+    const atMs = timestampMs?.() ?? this.#startedAtMs;
+    if (!needsSecrets(request)) return { path, wire: buildRequestHeaders(request, atMs, userAgent) };
+    const found = interpolateAndSign(request, path, atMs, userAgent, secrets);
+    if (!found.ok) {
+      this.#fail('failed', 'secret_missing', found.error);
+      return null;
+    }
+    this.#exposedSecrets = found.value.exposed;
+    return found.value;
+  }
+
+  #redact(text: string): string {
+    return this.#exposedSecrets === null
+      ? text
+      : truncateToBytes(redactMessage(text, this.#exposedSecrets), RESPONSE_EXCERPT_BYTES_MAX);
+  }
+
+  /**
+   * Ends the attempt. The outcome is `withheld` with this reason if nothing was sent yet, else the error `cancelled`.
+   */
+  cancel(reason: WithheldReason): void {
+    if (this.#isFinished) return;
+    if (this.#state === 'waiting') {
+      this.#transitionOn('cancelled');
+      this.#finish({ kind: 'withheld', reason }, false);
+    } else {
+      this.#fail('cancelled', 'cancelled', reason === 'closed' ? 'the sender closed' : 'cancelled');
+    }
+  }
+
+  onRequestStart(controller: Dispatcher.DispatchController): void {
+    if (this.#isFinished) {
+      controller.abort(new Error('the attempt has already ended'));
+      return;
+    }
+    // undici must never send one attempt twice.
+    if (this.#state !== 'waiting') {
+      controller.abort(new Error('the attempt was already sent'));
+      this.#options.broken(new InvariantBroken('I6', `attempt ${this.#options.request.key} would be sent twice`));
+      return;
+    }
+    if (this.#transitionOn(this.#isAllowed() ? 'released' : 'refused') === 'withheld') {
+      this.#finish({ kind: 'withheld', reason: 'may_not_send' }, false);
+      controller.abort(new Error('withheld'));
+      return;
+    }
+    this.#options.connection.expectResponse();
+  }
+
+  onResponseStart(
+    controller: Dispatcher.DispatchController,
+    statusCode: number,
+    headers: Record<string, string | string[] | undefined>,
+  ): void {
+    // Ignores 1xx responses, which come before the final response (RFC 9110 §15.2).
+    if (this.#isFinished || statusCode < 200) return;
+    if (statusCode === 407 && this.#options.connection.proxied != null) {
+      // The request never reached the target.
+      this.#fail('failed', 'connect_failed', 'the proxy requires authentication: see callback_proxy_login', false);
+      controller.abort(new Error('proxy authentication required'));
+      return;
+    }
+    this.#transitionOn('answered');
+    this.#options.connection.onResponseHeaders(headers);
+    this.#status = statusCode;
+    this.#compressed = CompressedExcerptReader.forEncoding(headers['content-encoding']);
+    this.#isHtml = isHtml(headers['content-type']);
+    this.#isDeclined = this.#options.connection.isReceiver === true && headers['xcron-begun'] === 'no';
+    if (this.#isSuccess) {
+      if (headers[RESULT_HEADER] === 'json') this.#result = new ResultReader();
+      return;
+    }
+    if (this.#options.connection.isReceiver) this.#workerFailure = parseFailureHeaders(headers, this.#exposedSecrets);
+    // The leader bounds the delay of a worker, which can be longer than that of an HTTP target.
+    const retryMsMax = this.#options.connection.isReceiver ? Number.MAX_SAFE_INTEGER : undefined;
+    this.#retryMs = parseRetryAfterMs(headers['retry-after'], this.#options.clock.nowMs(), retryMsMax);
+    this.#redirectUrl = resolveRedirectUrl(headers.location, this.#options.request.url);
+  }
+
+  onResponseData(controller: Dispatcher.DispatchController, chunk: Buffer): void {
+    if (this.#isFinished) return;
+    this.#bodyBytes += chunk.length;
+    // Most successful responses have no body, so they need no reader.
+    if (this.#compressed === null) this.#excerpt ??= createExcerptReader(this.#keptBytesMax);
+    (this.#compressed ?? this.#excerpt)?.append(chunk);
+    this.#result?.append(chunk);
+    if (this.#isOverReadLimit) {
+      this.#finishWithResponse(false);
+      controller.abort(new Error('the response body exceeds the read limit'));
+    }
+  }
+
+  onResponseEnd(): void {
+    if (!this.#isFinished) this.#finishWithResponse(true);
+  }
+
+  onResponseError(_controller: Dispatcher.DispatchController, error: Error): void {
+    // The worker disconnected before anything was written. Another worker may be connected.
+    if (this.#state === 'waiting' && this.#options.connection.isReceiver === true) this.cancel('given_back');
+    if (!this.#isFinished)
+      this.#fail('failed', classifyCallbackError(error, this.#state !== 'waiting'), formatErrorDetail(error));
+  }
+
+  #transitionOn(event: AttemptEvent['type']): AttemptState {
+    const from = this.#state;
+    const to = nextAttemptState(from, event);
+    const { request, onTransition, clock, broken } = this.#options;
+    if (to === null) {
+      broken(new InvariantBroken('I6', `attempt ${request.key}: ${event} in state ${from}`));
+      return from;
+    }
+    this.#state = to;
+    onTransition?.({ key: request.key, from, to, event, atMs: clock.nowMs() });
+    return to;
+  }
+
+  #finish(outcome: CallbackOutcome, reusable: boolean): void {
+    this.#isFinished = true;
+    this.#timer?.cancel();
+    // Wait until undici has left its parser, because `onFinished` may pass the connection to the next attempt.
+    queueMicrotask(() => this.#options.onFinished(outcome, reusable));
+  }
+
+  get #endedAtMs(): number {
+    return this.#startedAtMs + Math.round(this.runningMs);
+  }
+
+  #fail(event: AttemptEvent['type'], error: CallbackErrorCode, detail: string, sent = this.#state !== 'waiting'): void {
+    this.#transitionOn(event);
+    // `reused` is read only now, because undici may have replaced a closed connection before the request was sent.
+    const redacted = this.#redact(detail);
+    const fullDetail = sent && this.#options.connection.reused ? `${redacted} (on a reused connection)` : redacted;
+    const times = { startedAtMs: this.#startedAtMs, endedAtMs: this.#endedAtMs };
+    this.#finish({ kind: 'error', error, detail: fullDetail, sent, ...times }, false);
+  }
+
+  get #isSuccess(): boolean {
+    return this.#status < 300;
+  }
+
+  /** How much of the body the excerpt is built from. */
+  get #keptBytesMax(): number {
+    if (!this.#isHtml) return RESPONSE_EXCERPT_BYTES_MAX;
+    return this.#isSuccess ? SUCCESS_HTML_SOURCE_BYTES_MAX : HTML_SOURCE_BYTES_MAX;
+  }
+
+  get #isOverReadLimit(): boolean {
+    return this.#bodyBytes > (this.#isSuccess ? this.#options.successBytesMax : this.#options.responseBytesMax);
+  }
+
+  /**
+   * Builds the response excerpt. Secrets are redacted before truncation, because a partial secret would not be found.
+   */
+  #excerptOf(body: string | null): string | null {
+    const bytesMax = this.#isSuccess ? SUCCESS_EXCERPT_BYTES_MAX : RESPONSE_EXCERPT_BYTES_MAX;
+    const lines: string[] = [];
+    if (this.#redirectUrl !== null) lines.push(formatRedirect(this.#redirectUrl));
+    if (this.#isSuccess && this.#isOverReadLimit) lines.push(describeCut(this.#options.successBytesMax));
+    const text = this.#isHtml && body !== null ? extractVisibleText(body, this.#exposedSecrets, bytesMax) : body;
+    if (text !== null) lines.push(text);
+    if (lines.length === 0) return null;
+    return truncateToBytes(this.#redact(lines.join('\n')), bytesMax);
+  }
+
+  #finishWithResponse(complete: boolean): void {
+    this.#transitionOn('ended');
+    if (this.#isDeclined) {
+      this.#finish({ kind: 'withheld', reason: 'given_back' }, false);
+      return;
+    }
+    if (this.#compressed === null) {
+      this.#finish(this.#buildResponseOutcome(this.#excerpt?.text(complete) ?? null), complete);
+      return;
+    }
+    // The outcome is decided, so later events are ignored while the body is decoded off the event loop.
+    this.#isFinished = true;
+    this.#compressed
+      .text(this.#keptBytesMax)
+      .then((body) => this.#finish(this.#buildResponseOutcome(body), complete))
+      .catch(this.#options.broken);
+  }
+
+  #buildResponseOutcome(body: string | null): CallbackOutcome {
+    const outcome: CallbackOutcome = {
+      kind: 'response',
+      status: this.#status,
+      retryAfterMs: this.#retryMs,
+      excerpt: this.#excerptOf(body),
+      startedAtMs: this.#startedAtMs,
+      endedAtMs: this.#endedAtMs,
+      ...this.#workerFailure,
+    };
+    const result = this.#result?.text() ?? null;
+    const output =
+      result === null || this.#exposedSecrets === null ? result : redactResult(result, this.#exposedSecrets);
+    return output === null ? outcome : { ...outcome, output };
+  }
+
+  /**
+   * Extends the deadline when the worker signals progress. `timeoutMs` then limits the gap between signals, and
+   * `deadlineMs` the whole run.
+   */
+  #onWorkerHeartbeat(): void {
+    const { request, clock } = this.#options;
+    const deadlineMs = this.#startedMs + (request.deadlineMs ?? request.timeoutMs);
+    this.#finalDeadlineMs = Math.min(deadlineMs, clock.monotonicMs() + request.timeoutMs);
+  }
+
+  get #nextDeadlineMs(): number {
+    if (this.#state !== 'waiting') return this.#finalDeadlineMs;
+    return Math.min(this.#startedMs + this.#options.connectMsMax, this.#finalDeadlineMs);
+  }
+
+  /**
+   * Sets a single timer for the nearest deadline. The timer is not reset when the deadline is extended, so most
+   * attempts set it only once.
+   */
+  #watchDeadline(): void {
+    const due = this.#nextDeadlineMs;
+    if (due >= this.#timerDeadlineMs) return;
+    const { clock } = this.#options;
+    this.#timer?.cancel();
+    this.#timerDeadlineMs = due;
+    this.#timer = clock.setTimer(due - clock.monotonicMs(), () => {
+      this.#timerDeadlineMs = Number.POSITIVE_INFINITY;
+      if (this.#isFinished) return;
+      // After the event loop was blocked, timers run before sockets. So data that has already arrived is read first.
+      if (clock.monotonicMs() < this.#nextDeadlineMs) this.#watchDeadline();
+      else clock.nextTurn(() => this.#onTimeout());
+    });
+  }
+
+  #onTimeout(): void {
+    if (this.#isFinished) return;
+    const { clock, request, tryContinue } = this.#options;
+    const nowMs = clock.monotonicMs();
+    if (nowMs >= this.#finalDeadlineMs && this.#timeoutMs < request.timeoutMs && tryContinue?.() === true) {
+      this.#timeoutMs = request.timeoutMs;
+      this.#finalDeadlineMs = this.#startedMs + request.timeoutMs;
+    }
+    if (nowMs < this.#nextDeadlineMs) {
+      this.#watchDeadline();
+      return;
+    }
+    const { deadlineMs = Number.POSITIVE_INFINITY } = request;
+    const timeoutMs = nowMs - this.#startedMs < deadlineMs ? this.#timeoutMs : deadlineMs;
+    const cause = this.#timeoutMs < request.timeoutMs ? `, and ${NO_OVERTIME_DETAIL}` : '';
+    if (this.#state === 'waiting') {
+      const connectMs = Math.min(this.#options.connectMsMax, timeoutMs);
+      this.#fail('timedOut', 'connect_timeout', `no connection within ${connectMs} ms`);
+    } else if (this.#state === 'requesting') {
+      this.#fail('timedOut', 'headers_timeout', `no response within ${timeoutMs} ms${cause}`);
+    } else {
+      this.#fail('timedOut', 'total_timeout', `not finished within ${timeoutMs} ms${cause}`);
+    }
+  }
+
+  /**
+   * Calls `mayStillSend`, which should never throw. If it does, nothing is sent and the node stops. The error must not
+   * reach undici, which would report it as a network error.
+   */
+  #isAllowed(): boolean {
+    try {
+      return this.#options.mayStillSend();
+    } catch (error) {
+      this.#options.broken(error);
+      return false;
+    }
+  }
+}
+
+type Transitions = Readonly<Partial<Record<AttemptEvent['type'], AttemptState>>>;
+
+const STATES = Object.keys(attemptMachine.states) as AttemptState[];
+
+/**
+ * The transition table, precomputed from the attempt machine (decision 0004). Running the machine itself took 16 to 24
+ * µs for the three events of an attempt. An XState actor around this table left 3 KB of long-lived garbage per attempt.
+ */
+const TRANSITION_TABLE = Object.fromEntries(STATES.map((state) => [state, transitionsFrom(state)])) as Readonly<
+  Record<AttemptState, Transitions>
+>;
+
+function transitionsFrom(state: AttemptState): Transitions {
+  const transitions: Partial<Record<AttemptEvent['type'], AttemptState>> = {};
+  if (attemptMachine.states[state]?.type === 'final') return transitions;
+  const from = attemptMachine.resolveState({ value: state });
+  for (const type of ATTEMPT_EVENTS) {
+    const [to] = transition(attemptMachine, from, { type });
+    if (to.value !== state) transitions[type] = to.value;
+  }
+  return transitions;
+}
+
+/** Returns null if the machine does not accept the event in this state. */
+export const nextAttemptState = (state: AttemptState, event: AttemptEvent['type']): AttemptState | null =>
+  TRANSITION_TABLE[state][event] ?? null;
+
+const BYTES_PER_MIB = 1_024 * 1_024;
+
+const describeCut = (bytesMax: number): string =>
+  `The response was cut after ${bytesMax / BYTES_PER_MIB} MiB, so the target may not have finished.`;
+
+/** A 2xx response with this header and the value `json` has the run's result as its body. */
+const RESULT_HEADER = 'xcron-result';
+
+/** Collects a response body as a result. It keeps one byte above the limit, so that the leader rejects a larger one. */
+class ResultReader {
+  readonly #chunks: Buffer[] = [];
+  #remaining = RESULT_BYTES_MAX + 1;
+
+  append(chunk: Buffer): void {
+    if (this.#remaining === 0) return;
+    // undici reuses the memory of its chunks, so the bytes are copied.
+    const kept = Buffer.from(chunk.subarray(0, this.#remaining));
+    this.#chunks.push(kept);
+    this.#remaining -= kept.length;
+  }
+
+  /** Returns null for an empty body. A body that is not UTF-8 becomes the empty string, which is not valid JSON. */
+  text(): string | null {
+    const bytes = Buffer.concat(this.#chunks);
+    if (bytes.length === 0) return null;
+    return this.#remaining === 0 || isUtf8(bytes) ? bytes.toString('utf8') : '';
+  }
+}

@@ -1,0 +1,189 @@
+import { type LookupAddress, Resolver } from 'node:dns';
+import { readFile } from 'node:fs/promises';
+import type { Clock } from '../../../lib/base/clock.ts';
+
+type LookupCallback = (error: Error | null, addresses: readonly LookupAddress[]) => void;
+/** The interface of `dns.lookup` with `all: true`. */
+export type DnsLookup = (hostname: string, options: { readonly all: true }, callback: LookupCallback) => void;
+/** `isAwaited` returns whether the caller still needs the result. A lookup that no caller needs is not started. */
+export type SharedDnsLookup = (hostname: string, isAwaited: () => boolean, callback: LookupCallback) => void;
+
+interface PendingLookup {
+  readonly hostname: string;
+  callers: { readonly isAwaited: () => boolean; readonly callback: LookupCallback }[];
+}
+
+/** A pool of slots for concurrent lookups, and the names that wait for one. */
+interface SlotPool {
+  free: number;
+  readonly waiting: Set<PendingLookup>;
+}
+
+/** A lookup that takes longer than this is assumed to hang. Most responses arrive within a few milliseconds. */
+const HANG_THRESHOLD_MS = 100;
+/**
+ * If a lookup takes longer than this although the name servers respond, the host name is treated as slow and uses a
+ * separate pool of slots.
+ */
+const SLOW_LOOKUP_THRESHOLD_MS = 1_000;
+const SLOW_NAMES_MAX = 1_000;
+
+/**
+ * Creates a DNS lookup with request coalescing and bulkheads: concurrent callers for one name share a lookup, and
+ * hanging names cannot block others. `dns.lookup` occupies a thread until the system resolver returns. With dead name
+ * servers, that takes 10 s or more and cannot be cancelled.
+ *
+ * Unchecked names may therefore use only half of the slots. When hanging lookups occupy all of those, a waiting name's
+ * servers are probed without a thread. If they respond, the name gets a reserved slot. Names with dead servers never
+ * get one, however many there are.
+ *
+ * Results are not cached. Each connection resolves the name again and checks the addresses.
+ */
+export function createSharedDnsLookup(options: {
+  readonly lookup: DnsLookup;
+  readonly probeNameServers: NameServerProbe;
+  readonly clock: Clock;
+  /**
+   * How many lookups the system runs concurrently. Further lookups would queue inside the system, where they cannot be
+   * prioritized.
+   */
+  readonly concurrency: number;
+}): SharedDnsLookup {
+  const { lookup, probeNameServers, clock, concurrency } = options;
+  const reservedMax = Math.floor(concurrency / 2);
+  const slowPoolMax = Math.floor(reservedMax / 4);
+  const general: SlotPool = { free: concurrency - reservedMax, waiting: new Set() };
+  const reserved: SlotPool = { free: reservedMax - slowPoolMax, waiting: new Set() };
+  /**
+   * A share of the reserved slots, for names that were slow although their servers respond. This happens with mDNS
+   * names, or after packet loss.
+   */
+  const slowPool: SlotPool = { free: slowPoolMax, waiting: new Set() };
+  const slow = new Set<string>();
+  const pending = new Map<string, PendingLookup>();
+  let lastStartedAtMs = 0;
+
+  function start(name: PendingLookup, pool: SlotPool): void {
+    const { hostname } = name;
+    const startedAtMs = clock.monotonicMs();
+    if (pool === general) lastStartedAtMs = startedAtMs;
+    pool.free -= 1;
+    lookup(hostname, { all: true }, (error, addresses) => {
+      pool.free += 1;
+      pending.delete(hostname);
+      if (clock.monotonicMs() - startedAtMs < SLOW_LOOKUP_THRESHOLD_MS) slow.delete(hostname);
+      else if (pool !== general && slow.size < SLOW_NAMES_MAX) slow.add(hostname);
+      startNext(pool);
+      for (const { callback } of name.callers) callback(error, addresses ?? []);
+    });
+  }
+
+  function startNext(pool: SlotPool): void {
+    for (const name of pool.waiting) {
+      if (pool.free === 0) return;
+      if (!pruneCallers(name)) continue;
+      dequeue(name);
+      start(name, pool);
+    }
+  }
+
+  function dequeue(name: PendingLookup): void {
+    for (const { waiting } of [general, reserved, slowPool]) waiting.delete(name);
+  }
+
+  /**
+   * Removes the callers that no longer wait, and the name itself if none is left. Returns whether any caller remains.
+   */
+  function pruneCallers(name: PendingLookup): boolean {
+    name.callers = name.callers.filter(({ isAwaited }) => isAwaited());
+    if (name.callers.length > 0) return true;
+    dequeue(name);
+    pending.delete(name.hostname);
+    return false;
+  }
+
+  /** Probes the name servers. This repeats while the name waits, because the servers may recover. */
+  async function probeServers(name: PendingLookup): Promise<void> {
+    if (!general.waiting.has(name) || !pruneCallers(name)) return;
+    const didRespond = await probeNameServers(name.hostname);
+    if (!general.waiting.has(name)) return;
+    if (didRespond) {
+      const pool = slow.has(name.hostname) ? slowPool : reserved;
+      pool.waiting.add(name);
+      startNext(pool);
+    } else {
+      clock.setTimer(HANG_THRESHOLD_MS, () => void probeServers(name));
+    }
+  }
+
+  return (hostname, isAwaited, callback) => {
+    const existing = pending.get(hostname);
+    if (existing !== undefined) {
+      existing.callers.push({ isAwaited, callback });
+      return;
+    }
+    const name: PendingLookup = { hostname, callers: [{ isAwaited, callback }] };
+    pending.set(hostname, name);
+    if (general.free > 0) {
+      start(name, general);
+      return;
+    }
+    general.waiting.add(name);
+    // Give the running lookups time to finish. In a burst of healthy names, this name then gets a slot without a probe.
+    clock.setTimer(lastStartedAtMs + HANG_THRESHOLD_MS - clock.monotonicMs(), () => void probeServers(name));
+  };
+}
+
+/**
+ * Resolves to whether the name servers respond at all for a name, even with NXDOMAIN. If they do, a lookup will not
+ * hang.
+ */
+type NameServerProbe = (hostname: string) => Promise<boolean>;
+
+/**
+ * The timeout of the first query, doubled on each retry. All four take 3.75 s, which is less than the connect timeout.
+ */
+const QUERY_TIMEOUT_MS = 250;
+const QUERY_TRIES_MAX = 4;
+
+/** Names in this file resolve without a name server. If the file does not exist, all names are probed. */
+const HOSTS_FILE = '/etc/hosts';
+
+/**
+ * Creates a probe that sends the same queries as `getaddrinfo`, but from a socket on the event loop instead of a
+ * thread. It only detects whether the servers respond. The addresses come from `getaddrinfo`, which also applies search
+ * domains, mDNS and other system settings.
+ */
+export function createNameServerProbe(servers?: readonly string[]): NameServerProbe {
+  let resolver: Resolver | null = null;
+  let inFlight = 0;
+
+  /**
+   * A resolver reads the system's settings only on creation, so a new one is created whenever no query is in flight.
+   */
+  function getResolver(): Resolver {
+    if (resolver !== null && inFlight > 0) return resolver;
+    resolver = new Resolver({ timeout: QUERY_TIMEOUT_MS, tries: QUERY_TRIES_MAX });
+    if (servers !== undefined) resolver.setServers(servers);
+    return resolver;
+  }
+
+  function probeType(hostname: string, type: 'A' | 'AAAA'): Promise<boolean> {
+    const current = getResolver();
+    inFlight += 1;
+    return new Promise((resolve) => {
+      current.resolve(hostname, type, (error) => {
+        inFlight -= 1;
+        resolve(error?.code !== 'ETIMEOUT');
+      });
+    });
+  }
+
+  return async (hostname) => {
+    const hosts = await readFile(HOSTS_FILE, 'utf8').catch(() => '');
+    if (hosts.split(/\s+/).includes(hostname)) return true;
+    // Query both types, because some servers respond for only one. The queries are sequential, because dead names are
+    // probed repeatedly, and too many queries delay the responses for other names.
+    return (await probeType(hostname, 'A')) && probeType(hostname, 'AAAA');
+  };
+}

@@ -1,0 +1,177 @@
+import { YoungGenerationMap } from '../../../lib/collections/young-map.ts';
+import { OvertimeBudget } from './overtime.ts';
+import { countFreeTargetSlots, laneShareOf } from './slots.ts';
+
+/**
+ * The sender's local fair queue, which decides which attempt gets the next free slot. Each target has a FIFO queue, and
+ * targets are served round robin. The leader divides the node's slots among targets and namespaces
+ * (`src/node/scheduler/limiters/concurrency-limiter.ts`). At each target, every named limit and every class of slow paths (see
+ * `PathLatencyTracker`) has its own lane, which may use three quarters of the slots that other lanes leave free.
+ */
+interface FairQueue<T> {
+  /** `limit` is the name of the task's limit or lane. Omit it for the default lane. */
+  add(origin: string, key: string, item: T, limit?: string): void;
+  /** Returns null if the item is not waiting. */
+  remove(origin: string, key: string, limit?: string): T | null;
+  /** Returns the next item whose target has a free slot, and acquires that slot. Null if there is none. */
+  take(): T | null;
+  /** Frees a slot of the target. */
+  release(origin: string, limit?: string): void;
+  /** Moves a slot to another lane, unless that lane has its whole share of the target. Returns whether it did. */
+  move(origin: string, from: string, to: string): boolean;
+  /** Frees a slot of the target, but not that of the node, if the overtime budget has room. Returns whether it did. */
+  startOvertime(origin: string, limit: string | undefined, openElsewhere: number): boolean;
+  endOvertime(origin: string): void;
+  /** Re-evaluates a target whose concurrency may have increased. */
+  refresh(origin: string): void;
+  /** Returns the number of items that hold a slot of the target or wait for one. */
+  countOf(origin: string): number;
+  /** The number of targets that have anything in flight or waiting. */
+  readonly targets: number;
+  readonly inFlight: number;
+}
+
+interface LaneQueue<T> {
+  readonly waiting: YoungGenerationMap<string, T>;
+  inFlight: number;
+}
+
+interface Target<T> {
+  /** The lanes, by limit name. */
+  readonly lanes: Map<string, LaneQueue<T>>;
+  inFlight: number;
+}
+
+const DEFAULT_LANE = '';
+
+export function createFairQueue<T>(limits: {
+  readonly inFlightMax: number;
+  readonly perTargetMax: number;
+  /** Returns a target's own concurrency, which overrides `perTargetMax`. */
+  readonly concurrencyOf?: (origin: string) => number | undefined;
+}): FairQueue<T> {
+  const targets = new Map<string, Target<T>>();
+  /** Targets that have queued items and a free slot, in round-robin order. */
+  const ready = new Set<string>();
+  const overtime = new OvertimeBudget(limits.inFlightMax);
+  /** The node's slots that are in use, including those in overtime. */
+  let inFlight = 0;
+
+  const slotsOf = (origin: string): number => limits.concurrencyOf?.(origin) ?? limits.perTargetMax;
+
+  function openLane(target: Target<T>, limit: string): LaneQueue<T> {
+    const lane = target.lanes.get(limit) ?? { waiting: new YoungGenerationMap<string, T>(), inFlight: 0 };
+    target.lanes.set(limit, lane);
+    return lane;
+  }
+
+  function nextLane(target: Target<T>, slots: number): [string, LaneQueue<T>] | null {
+    for (const [limit, lane] of target.lanes) {
+      const inLane = limit === DEFAULT_LANE ? null : lane.inFlight;
+      const free = countFreeTargetSlots({ slots, inFlight: target.inFlight, inLane });
+      if (lane.waiting.size > 0 && free > 0) return [limit, lane];
+    }
+    return null;
+  }
+
+  function updateReadiness(origin: string, target: Target<T>): void {
+    if (nextLane(target, slotsOf(origin)) === null) ready.delete(origin);
+    else ready.add(origin);
+    if (target.lanes.size === 0) targets.delete(origin);
+  }
+
+  function removeIfEmpty(target: Target<T>, limit: string, lane: LaneQueue<T>): void {
+    if (lane.waiting.size === 0 && lane.inFlight === 0) target.lanes.delete(limit);
+  }
+
+  return {
+    add(origin, key, item, limit = DEFAULT_LANE) {
+      let target = targets.get(origin);
+      if (target === undefined) {
+        target = { lanes: new Map(), inFlight: 0 };
+        targets.set(origin, target);
+      }
+      openLane(target, limit).waiting.set(key, item);
+      updateReadiness(origin, target);
+    },
+    remove(origin, key, limit = DEFAULT_LANE) {
+      const target = targets.get(origin);
+      const lane = target?.lanes.get(limit);
+      const item = lane?.waiting.get(key);
+      if (target === undefined || lane === undefined || item === undefined) return null;
+      lane.waiting.delete(key);
+      removeIfEmpty(target, limit, lane);
+      updateReadiness(origin, target);
+      return item;
+    },
+    take() {
+      if (inFlight >= limits.inFlightMax) return null;
+      for (const origin of ready) {
+        const target = targets.get(origin);
+        const slots = overtime.usableSlotsOf(origin, slotsOf(origin), inFlight);
+        const next = target === undefined ? null : nextLane(target, slots);
+        if (target === undefined || next === null) continue;
+        const [limit, lane] = next;
+        const [first] = lane.waiting;
+        if (first === undefined) continue;
+        lane.waiting.delete(first[0]);
+        lane.inFlight += 1;
+        target.inFlight += 1;
+        inFlight += 1;
+        // Move the lane and the target to the end of the round robin.
+        target.lanes.delete(limit);
+        target.lanes.set(limit, lane);
+        ready.delete(origin);
+        updateReadiness(origin, target);
+        return first[1];
+      }
+      return null;
+    },
+    release(origin, limit = DEFAULT_LANE) {
+      const target = targets.get(origin);
+      const lane = target?.lanes.get(limit);
+      if (target === undefined || lane === undefined) return;
+      lane.inFlight -= 1;
+      target.inFlight -= 1;
+      inFlight -= 1;
+      removeIfEmpty(target, limit, lane);
+      updateReadiness(origin, target);
+    },
+    move(origin, from, to) {
+      const target = targets.get(origin);
+      const lane = target?.lanes.get(from);
+      if (target === undefined || lane === undefined) return false;
+      if ((target.lanes.get(to)?.inFlight ?? 0) >= laneShareOf(slotsOf(origin))) return false;
+      lane.inFlight -= 1;
+      openLane(target, to).inFlight += 1;
+      removeIfEmpty(target, from, lane);
+      updateReadiness(origin, target);
+      return true;
+    },
+    startOvertime(origin, limit, openElsewhere) {
+      if (!overtime.tryAcquire(origin, openElsewhere)) return false;
+      this.release(origin, limit);
+      inFlight += 1;
+      return true;
+    },
+    endOvertime(origin) {
+      overtime.release(origin);
+      inFlight -= 1;
+    },
+    refresh(origin) {
+      const target = targets.get(origin);
+      if (target !== undefined) updateReadiness(origin, target);
+    },
+    countOf(origin) {
+      const target = targets.get(origin);
+      if (target === undefined) return 0;
+      return [...target.lanes.values()].reduce((sum, { waiting }) => sum + waiting.size, target.inFlight);
+    },
+    get targets() {
+      return targets.size;
+    },
+    get inFlight() {
+      return inFlight;
+    },
+  };
+}

@@ -1,0 +1,307 @@
+import { type LookupAddress, lookup as systemLookup } from 'node:dns';
+import { connect, isIP, type Socket } from 'node:net';
+import { buildConnector } from 'undici';
+import type { Clock, Timer } from '../../../lib/base/clock.ts';
+import { type CaCertificateEnvVars, createTrustedTlsContext } from './ca-certificates.ts';
+import { ConnectFailure, mergeConnectErrors } from './callback-error.ts';
+import { type CallbackProxy, openTunnel } from './callback-proxy.ts';
+import { findHostDenyReason, type HttpUrl, isLocalhost } from './callback-url.ts';
+import { createNameServerProbe, createSharedDnsLookup, type DnsLookup, type SharedDnsLookup } from './dns-lookup.ts';
+import { type AddressRules, checkAddress, type SsrfGuard } from './ssrf-guard.ts';
+
+/** TCP sends keep-alive probes after a connection has been idle for a minute. */
+const TCP_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 };
+
+export interface PendingConnection {
+  /** Stops connecting, at any stage. The callback is still called once, with an error. */
+  abort(failure: ConnectFailure): void;
+}
+
+export type GuardedConnector = (
+  options: buildConnector.Options,
+  callback: buildConnector.Callback,
+) => PendingConnection;
+
+/** Returns the options with which undici would call a connector. It derives the TLS server name from `host`. */
+export function toConnectorTarget({ origin, hostname, protocol, port }: HttpUrl): buildConnector.Options {
+  return { host: new URL(origin).host, hostname, protocol, port: String(port) };
+}
+
+export interface ConnectorOptions {
+  readonly clock: Clock;
+  readonly guard: SsrfGuard;
+  /** Without a proxy, targets are called directly. */
+  readonly proxy?: CallbackProxy | null;
+  /** Replaces the system's resolver. */
+  readonly lookup?: DnsLookup;
+  /** Replaces the environment variables of the process that name trusted certificate authorities. */
+  readonly environment?: CaCertificateEnvVars;
+}
+
+/**
+ * Creates an undici connector that applies the SSRF guard three times. First to the host itself: an IP address is never
+ * resolved, so a check during DNS lookup alone would miss it. Then to each address that a name resolves to. Finally to
+ * the peer of the connected socket, before any byte is sent.
+ *
+ * For a target behind a proxy, only the host itself can be checked, because the proxy resolves the name.
+ *
+ * The connector has no deadline. The attempt has one, and calls `abort`.
+ */
+export function createGuardedConnector(options: ConnectorOptions & { readonly lookupsMax: number }): GuardedConnector {
+  const { clock, guard, proxy = null } = options;
+  const resolve = createGuardedLookup(
+    createSharedDnsLookup({
+      lookup: options.lookup ?? (systemLookup as DnsLookup),
+      probeNameServers: createNameServerProbe(),
+      clock,
+      concurrency: options.lookupsMax,
+    }),
+  );
+  // This connector only adds TLS to a socket that has already been checked, with SNI, ALPN for HTTP/1.1 and a limited
+  // cache of sessions. It is created when the first HTTPS target needs it.
+  let secure: Promise<buildConnector.connector> | null = null;
+  const makeSecure = async (): Promise<buildConnector.connector> =>
+    buildConnector({
+      allowH2: false,
+      timeout: 0,
+      secureContext: await createTrustedTlsContext(options.environment ?? process.env),
+    });
+
+  return (target, callback) => {
+    const port = Number(target.port) || (target.protocol === 'https:' ? 443 : 80);
+    const { hostname } = target;
+    let done = false;
+    const finish = (result: Socket | ConnectFailure): void => {
+      const late = done;
+      done = true;
+      if (result instanceof ConnectFailure) {
+        if (!late) callback(result, null);
+      } else if (late) {
+        result.destroy();
+      } else {
+        callback(null, result);
+      }
+    };
+
+    const reason = findHostDenyReason(hostname, port, guard.rules());
+    if (reason !== null) {
+      // undici sets its own state after this call returns, so the callback must be asynchronous.
+      queueMicrotask(() => finish(new ConnectFailure('blocked_address', `${hostname} port ${port}: ${reason}`)));
+      return { abort: () => {} };
+    }
+
+    const viaProxy = proxy?.appliesTo(hostname) === true ? proxy : null;
+    // The operator has configured the proxy, so its address is trusted.
+    const rulesOf = (): AddressRules => (viaProxy === null ? guard.rules() : ANY_ADDRESS);
+    const [host, hostPort] = viaProxy === null ? [hostname, port] : [viaProxy.hostname, viaProxy.port];
+    const withProxyContext = (failure: ConnectFailure): ConnectFailure =>
+      viaProxy === null ? failure : new ConnectFailure(failure.code, `the proxy ${host}: ${failure.message}`, failure);
+    /** Aborts the current stage. */
+    let stop = (): void => {};
+    const fail = (failure: ConnectFailure): void => {
+      finish(failure);
+      stop();
+    };
+    resolve(
+      { hostname: host, port: hostPort, rules: rulesOf },
+      () => !done,
+      (addresses) => {
+        if (done) return;
+        const openSocket = (address: string): Socket => connect({ ...TCP_OPTIONS, host: address, port: hostPort });
+        if (addresses instanceof ConnectFailure) finish(withProxyContext(addresses));
+        else stop = raceConnections(addresses, openSocket, clock, onConnected);
+      },
+    );
+    return { abort: fail };
+
+    function onConnected(tcp: Socket | null, errors: readonly Error[]): void {
+      if (tcp === null) {
+        finish(withProxyContext(mergeConnectErrors(errors)));
+        return;
+      }
+      stop = () => tcp.destroy();
+      const verdict = checkAddress(tcp.remoteAddress ?? '', tcp.remotePort ?? hostPort, rulesOf());
+      if (!verdict.allowed) {
+        fail(new ConnectFailure('blocked_address', `connected to ${tcp.remoteAddress}: ${verdict.reason}`));
+        return;
+      }
+      if (viaProxy?.usesTls !== true) {
+        reachTarget(tcp);
+        return;
+      }
+      const authority = `${isIP(host) === 6 ? `[${host}]` : host}:${hostPort}`;
+      const proxyPeer = { protocol: 'https:', hostname: host, host: authority, port: String(hostPort) };
+      startTls(tcp, proxyPeer, reachTarget, (error) => withProxyContext(tlsFailure(error, 'it')));
+    }
+
+    /** Continues on a socket that is connected to the target or to the proxy. */
+    function reachTarget(socket: Socket): void {
+      const secureTarget = (): void => startTls(socket, target, finish, tlsFailure);
+      if (target.protocol !== 'https:') finish(socket);
+      else if (viaProxy === null) secureTarget();
+      else {
+        openTunnel(viaProxy, socket, { hostname, port }, (reason) => {
+          if (reason === null) secureTarget();
+          else fail(withProxyContext(new ConnectFailure('connect_failed', `${reason} to CONNECT ${hostname}:${port}`)));
+        });
+      }
+    }
+
+    function startTls(
+      transport: Socket,
+      peer: buildConnector.Options,
+      onSecured: (socket: Socket) => void,
+      toFailure: (error: Error) => ConnectFailure,
+    ): void {
+      transport.on('error', (error) => finish(toFailure(error)));
+      transport.once('close', () => finish(toFailure(new ConnectFailure('tls_failed', 'closed while connecting'))));
+      secure ??= makeSecure();
+      secure.then(
+        (secured) => {
+          if (done) return;
+          secured({ ...peer, httpSocket: transport }, (error, socket) => {
+            if (error === null) onSecured(socket);
+            else fail(toFailure(error));
+          });
+        },
+        (error: Error) => fail(toFailure(error)),
+      );
+    }
+  };
+}
+
+const tlsFailure = (error: Error, peer = 'the target'): ConnectFailure =>
+  error instanceof ConnectFailure ? error : new ConnectFailure('tls_failed', describeTlsError(error, peer), error);
+
+const NO_TLS = /^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/;
+const NOT_TRUSTED = /SELF_SIGNED|UNABLE_TO_(?:VERIFY|GET_ISSUER)/;
+
+/** Rewords TLS errors, because Node's messages refer to its command line and OpenSSL's to its source code. */
+function describeTlsError(error: Error & { readonly code?: string }, peer: string): string {
+  const { code = '', message } = error;
+  if (NO_TLS.test(code)) return `${peer} does not speak TLS on this port: use http:// in the URL`;
+  if (!NOT_TRUSTED.test(code)) return message;
+  const [summary] = message.split(';', 1);
+  return `${summary}: set NODE_EXTRA_CA_CERTS on the nodes to the certificate file of the CA that signed it, and restart them`;
+}
+
+const ANY_ADDRESS: AddressRules = {
+  ...{ allowLoopback: true, own: [], localAddresses: [] },
+  ...{ allow: { includes: () => true }, deny: { includes: () => false } },
+};
+
+interface HostQuery {
+  readonly hostname: string;
+  readonly port: number;
+  readonly rules: () => AddressRules;
+}
+
+/** Resolves a host to its addresses, in connection order, or to the reason why there are none. */
+type GuardedLookup = (
+  host: HostQuery,
+  isAwaited: () => boolean,
+  callback: (result: readonly string[] | ConnectFailure) => void,
+) => void;
+
+/** The addresses of `localhost`, in the order that systems use (RFC 6724 §2.1). */
+const LOOPBACK_ADDRESSES = ['::1', '127.0.0.1'];
+
+/**
+ * Returns only the addresses that the guard allows. This check happens at each connection, so it also stops DNS
+ * rebinding, where a name first resolves to a public address and later to 127.0.0.1.
+ */
+function createGuardedLookup(lookup: SharedDnsLookup): GuardedLookup {
+  return ({ hostname, port, rules }, isAwaited, callback) => {
+    const filterAllowed = (addresses: readonly string[]): void => {
+      const currentRules = rules();
+      const reasons = new Set<string>();
+      const allowed = addresses.filter((address) => {
+        const verdict = checkAddress(address, port, currentRules);
+        if (!verdict.allowed) reasons.add(verdict.reason);
+        return verdict.allowed;
+      });
+      callback(allowed.length > 0 ? allowed : noAddressFailure(hostname, [...reasons]));
+    };
+    if (isIP(hostname) !== 0) filterAllowed([hostname]);
+    // These names are never resolved (RFC 6761 §6.3). Many name servers return nothing, or something else, for
+    // `localhost.` or `x.localhost`.
+    else if (isLocalhost(hostname)) filterAllowed(LOOPBACK_ADDRESSES);
+    else {
+      lookup(hostname, isAwaited, (error, addresses) => {
+        if (error === null) filterAllowed(interleaveFamilies(addresses));
+        else callback(new ConnectFailure('dns_failed', error.message, error));
+      });
+    }
+  };
+}
+
+/**
+ * Alternates between IPv4 and IPv6, beginning with the family that the system returned first (RFC 8305 §4). So if one
+ * family does not work, the next address tried is of the other one.
+ */
+function interleaveFamilies(addresses: readonly LookupAddress[]): readonly string[] {
+  const first = addresses.filter(({ family }) => family === addresses[0]?.family);
+  const other = addresses.filter(({ family }) => family !== addresses[0]?.family);
+  const longer = Math.max(first.length, other.length);
+  return Array.from({ length: longer }, (_, at) => [first[at], other[at]])
+    .flat()
+    .filter((each) => each !== undefined)
+    .map(({ address }) => address);
+}
+
+function noAddressFailure(hostname: string, reasons: readonly string[]): ConnectFailure {
+  return reasons.length === 0
+    ? new ConnectFailure('dns_failed', `${hostname} has no address`)
+    : new ConnectFailure('blocked_address', `${hostname} resolves to a blocked address: ${reasons.join(', ')}`);
+}
+
+/** How long to wait for one address before trying the next one as well (RFC 8305 §5). */
+export const CONNECTION_ATTEMPT_DELAY_MS = 250;
+
+/**
+ * Happy Eyeballs (RFC 8305): tries several addresses of a host and uses the first that connects. The next address is
+ * tried after a short delay, or immediately if the previous one has failed. Earlier attempts continue, because a
+ * distant host, or one whose first packet was lost, may respond late. Node's own `autoSelectFamily` abandons each
+ * address after 250 ms. The caller enforces the overall deadline with the returned abort function.
+ */
+export function raceConnections(
+  addresses: readonly string[],
+  openSocket: (address: string) => Socket,
+  clock: Clock,
+  done: (socket: Socket | null, errors: readonly Error[]) => void,
+): () => void {
+  const remaining = [...addresses];
+  const pending = new Set<Socket>();
+  const errors: Error[] = [];
+  let timer: Timer | null = null;
+
+  function stop(): void {
+    timer?.cancel();
+    remaining.length = 0;
+    for (const socket of pending) socket.destroy();
+    pending.clear();
+  }
+
+  function next(): void {
+    timer?.cancel();
+    const address = remaining.shift();
+    if (address === undefined) return;
+    const socket = openSocket(address);
+    pending.add(socket);
+    socket.on('error', (error) => {
+      if (!pending.delete(socket)) return;
+      errors.push(error);
+      if (remaining.length > 0) next();
+      else if (pending.size === 0) done(null, errors);
+    });
+    socket.once('connect', () => {
+      if (!pending.delete(socket)) return;
+      stop();
+      done(socket, errors);
+    });
+    if (remaining.length > 0) timer = clock.setTimer(CONNECTION_ATTEMPT_DELAY_MS, next);
+  }
+
+  next();
+  return stop;
+}

@@ -1,0 +1,479 @@
+import type { AttemptState } from '../../../../machines/attempt.ts';
+import type { Timer } from '../../../lib/base/clock.ts';
+import { invariant } from '../../../lib/base/invariant.ts';
+import { YoungGenerationMap } from '../../../lib/collections/young-map.ts';
+import type { Destination } from '../../../tasks/callbacks/destination.ts';
+import { formatReceiverUrl } from '../../../tasks/callbacks/receiver.ts';
+import type { StateMeta } from '../../../tasks/entities.ts';
+import { DEFAULT_ATTEMPT_TIMEOUT_MS } from '../../../tasks/limits.ts';
+import type { StoredWait } from '../../../tasks/runs/waits.ts';
+import type { CallbackRequest } from '../../rpc/callback-request.ts';
+import { Attempt, type AttemptTransition } from './attempt.ts';
+import { TargetRequestCounter, type TargetRequestStats } from './busiest-targets.ts';
+import type { CallbackOutcome, WithheldReason } from './callback.ts';
+import { type CallbackUrl, createCachingUrlParser } from './callback-url.ts';
+import { createConnectionPools } from './connection-pools.ts';
+import { createConnectionProbes } from './connection-probes.ts';
+import { createFairQueue } from './fair-queue.ts';
+import { type ConnectorOptions, createGuardedConnector } from './guarded-connector.ts';
+import { computeDnsLookupConcurrency, SENDER_LIMITS, type SenderLimits, validateSenderLimits } from './limits.ts';
+import type { ReceiverRegistry } from './receivers.ts';
+import { EMPTY_SECRET_STORE, type SecretStore } from './secrets.ts';
+import { computeSlotsPerNode, LANE_CHECK_INTERVAL_MS, PathLatencyTracker, SLOW_REQUEST_THRESHOLD_MS } from './slots.ts';
+
+/**
+ * The HTTP sender. It accepts attempts, queues them fairly per target, enforces the concurrency limits, and runs each
+ * one on a pooled connection or a worker's connection. Every accepted attempt gets exactly one outcome.
+ */
+
+export type WaitListener = (wait: StoredWait) => void;
+
+/** The dispatcher adds these fields. They stay on this node, whereas a `CallbackRequest` can be sent to a peer. */
+export interface OutgoingRequest extends CallbackRequest {
+  readonly destination?: Destination;
+  /** Set if the timeout is automatic and longer than the default. The target's requests on other nodes share its budget. */
+  readonly overtime?: { countOpenElsewhere(): number };
+}
+
+export interface Sender {
+  /**
+   * Makes one attempt. `mayStillSend` is called just before the request is written to a live connection; if it returns
+   * false, nothing is sent. `settled` is called exactly once, and never synchronously. `waited` is called before
+   * that, for each time that the attempt has spent in a queue.
+   *
+   * Throws if the key is already in use (I6) or if there are more than `acceptedMax` attempts (I10). The caller has to
+   * limit its claims.
+   */
+  send(
+    request: OutgoingRequest,
+    mayStillSend: () => boolean,
+    settled: (outcome: CallbackOutcome) => void,
+    waited?: WaitListener,
+  ): void;
+  /**
+   * Tests whether a callback to the URL's origin could be written now: connects as a callback would, within
+   * `connectMsMax`, and closes the connection. It writes no request to the target and takes no slot. An `xcron:` URL is
+   * reachable if its worker is connected to this node. `done` is called exactly once, and never during this call.
+   * `close` aborts the probe without a grace period, and the result is then `false`.
+   */
+  connect(url: string, done: (isReachable: boolean) => void): void;
+  /**
+   * Opens up to `count` connections for requests that are due in `dueInMs`, as far as the target and this node have
+   * free slots. It writes nothing to them, and reports no failure.
+   */
+  connectEarly?(origin: string, count: number, dueInMs: number): void;
+  /** The number of accepted attempts without an outcome, both in flight and queued. */
+  readonly inFlight: number;
+  /** Statistics of the targets that have recently had the most requests. */
+  readonly busiest: readonly TargetRequestStats[];
+  /**
+   * Prevents an attempt from being sent. A queued attempt is withheld now. For one that already has a connection,
+   * `mayStillSend` is called before the request is written.
+   */
+  withhold(key: string): void;
+  /** Withholds an unsent attempt, or aborts one that is in flight. Unknown keys are ignored. */
+  cancel(key: string): void;
+  /** Returns the state of an attempt that has a slot, or null for any other key. */
+  stateOf?(key: string): AttemptState | null;
+  /** Returns the name of the rate limit that delays an attempt on this node, or null. */
+  rateLimitOf?(key: string): string | null;
+  /**
+   * Shuts down gracefully: accepts no new attempts, and resolves when all accepted ones have an outcome. Attempts that
+   * are unfinished after `graceMs` are cancelled.
+   */
+  close(graceMs: number): Promise<void>;
+}
+
+/** `targets` and `connections` reveal leaks. */
+interface SenderCounts {
+  readonly sending: number;
+  readonly waiting: number;
+  readonly targets: number;
+  readonly connections: number;
+  readonly idleConnections: number;
+}
+
+export interface SenderOptions extends ConnectorOptions {
+  readonly limits?: Partial<SenderLimits>;
+  /**
+   * The number of nodes that send to the same targets. `perTargetMax` applies to all of them
+   * together, and this node uses its share.
+   */
+  readonly sharedBy?: () => number;
+  /** Per-target concurrency settings, which override `perTargetMax`. */
+  readonly targets?: () => StateMeta['targets'];
+  readonly userAgent: string;
+  /** The connections that workers have opened. Defaults to none. */
+  readonly receivers?: ReceiverRegistry;
+  /** Replaces the connections to targets, for the simulator. */
+  readonly pools?: ReturnType<typeof createConnectionPools>;
+  /** Defaults to no secrets. */
+  readonly secrets?: SecretStore | undefined;
+  /**
+   * The clock for `webhook-timestamp`, if it differs from `clock`. Targets compare the timestamp with their own clocks.
+   */
+  readonly timestampMs?: (() => number) | undefined;
+  /** Called when an invariant is violated. By default the error is thrown as an uncaught exception. */
+  readonly broken?: (error: unknown) => void;
+  /** Called for each state transition of an attempt, for the debugger. */
+  readonly onTransition?: (transition: AttemptTransition) => void;
+}
+
+interface AcceptedAttempt {
+  readonly request: OutgoingRequest;
+  readonly url: CallbackUrl;
+  readonly mayStillSend: () => boolean;
+  readonly settled: (outcome: CallbackOutcome) => void;
+  readonly waited: WaitListener | undefined;
+  /** Set while the attempt waits for a slot: since when, by the monotonic clock, and whether the node was full. */
+  queued: { readonly sinceMs: number; readonly isNodeFull: boolean } | null;
+  /** The attempt's lane at its target. Undefined for the shared default lane. */
+  lane: string | undefined;
+  isInOvertime: boolean;
+  /** When the wait for a slot times out, by the monotonic clock. */
+  waitsUntilMs: number;
+  /** Null while the attempt waits. */
+  attempt: Attempt | null;
+}
+
+export function createSender(options: SenderOptions): Sender & { readonly counts: SenderCounts } {
+  const { clock, sharedBy = () => 1, targets = () => undefined, secrets = EMPTY_SECRET_STORE, receivers } = options;
+  const lookupsMax = computeDnsLookupConcurrency(process.env.UV_THREADPOOL_SIZE);
+  const limits = validateSenderLimits({ ...SENDER_LIMITS, lookupsMax, ...options.limits });
+  const connector = createGuardedConnector({ ...options, lookupsMax: limits.lookupsMax });
+  const pools = options.pools ?? createConnectionPools(connector, limits, clock, options.proxy);
+  const probes = createConnectionProbes(connector, clock, limits.connectMsMax);
+  const parseUrl = createCachingUrlParser();
+  const queue = createFairQueue<AcceptedAttempt>({
+    inFlightMax: limits.inFlightMax,
+    get perTargetMax() {
+      return computeSlotsPerNode(limits.perTargetMax, sharedBy());
+    },
+    concurrencyOf(origin) {
+      const url = parseUrl(origin);
+      if (url.ok && url.value.kind === 'worker') return receivers?.usableSlotsOf(url.value.app);
+      const own = targets()?.[origin];
+      return own && computeSlotsPerNode(own.concurrency, sharedBy());
+    },
+  });
+  const accepted = new YoungGenerationMap<string, AcceptedAttempt>();
+  const speeds = new PathLatencyTracker();
+  const busiest = new TargetRequestCounter();
+  /** The single timer for queue timeouts, and its due time. */
+  let waitTimer: { readonly atMs: number; readonly timer: Timer } | null = null;
+  /** The waiting attempts, by the length of their timeout. Each map is therefore in deadline order. */
+  const shortWaits = new YoungGenerationMap<string, AcceptedAttempt>();
+  const longWaits = new YoungGenerationMap<string, AcceptedAttempt>();
+  /** Set while attempts wait behind paths of unknown speed. */
+  let laneTimer: Timer | null = null;
+  let closed: Promise<void> | null = null;
+  let drained: (() => void) | null = null;
+
+  function clearDeadline({ request }: AcceptedAttempt): void {
+    shortWaits.delete(request.key);
+    longWaits.delete(request.key);
+  }
+
+  function settle(item: AcceptedAttempt, outcome: CallbackOutcome): void {
+    clearDeadline(item);
+    accepted.delete(item.request.key);
+    if (accepted.size === 0) {
+      setWaitTimer(null);
+      laneTimer?.cancel();
+      laneTimer = null;
+    }
+    try {
+      item.settled(outcome);
+    } finally {
+      if (accepted.size === 0) drained?.();
+    }
+  }
+
+  function withhold(item: AcceptedAttempt, reason: WithheldReason): void {
+    if (queue.remove(item.url.origin, item.request.key, item.lane) === null) return;
+    reportWait(item);
+    queueMicrotask(() => settle(item, { kind: 'withheld', reason }));
+  }
+
+  /** Reports a wait for a slot. If the node was full at only one end of the wait, the cause is not known. */
+  function reportWait(item: AcceptedAttempt): void {
+    const { queued, url, waited } = item;
+    item.queued = null;
+    if (queued === null || queued.isNodeFull !== queue.inFlight >= limits.inFlightMax) return;
+    const durationMs = clock.monotonicMs() - queued.sinceMs;
+    waited?.(queued.isNodeFull ? ['node_concurrency', durationMs] : ['target_concurrency', durationMs, url.origin]);
+  }
+
+  /**
+   * Returns the lane of a request. Limit names contain no spaces, so they cannot collide with the names of speed lanes.
+   */
+  function laneOf({ kind, origin }: CallbackUrl, request: CallbackRequest): string | undefined {
+    // A worker sets its own concurrency, so it needs no lanes to protect its slots.
+    if (kind === 'worker') return undefined;
+    return request.limit ?? speeds.laneOf(origin, request.url, clock.monotonicMs(), request.timeoutMs);
+  }
+
+  function startNext(): void {
+    for (let item = queue.take(); item !== null; item = queue.take()) {
+      const lane = laneOf(item.url, item.request);
+      if (lane === item.lane) {
+        start(item);
+        continue;
+      }
+      // The speed class of the path has changed while the attempt was queued.
+      queue.release(item.url.origin, item.lane);
+      item.lane = lane;
+      queue.add(item.url.origin, item.request.key, item, lane);
+    }
+  }
+
+  function start(item: AcceptedAttempt): void {
+    const { request, url } = item;
+    const { overtime } = request;
+    clearDeadline(item);
+    reportWait(item);
+    const pool = url.kind === 'worker' ? receivers : pools;
+    // A retry also gets a new connection, because a reused one may have caused the failure.
+    const connection =
+      url.kind === 'worker'
+        ? receivers?.acquire(url.app)
+        : pools.acquire(url.origin, request.atMostOnce || request.attempt > 1);
+    if (pool === undefined || connection == null) {
+      queue.release(url.origin, item.lane);
+      queueMicrotask(() => settle(item, { kind: 'withheld', reason: 'no_receiver' }));
+      return;
+    }
+    item.attempt = new Attempt({
+      request,
+      path: url.path,
+      connection,
+      clock,
+      userAgent: options.userAgent,
+      secrets,
+      connectMsMax: limits.connectMsMax,
+      responseBytesMax: limits.responseBytesMax,
+      // A probe has no task, and needs only the status. A long page must not make a health check time out.
+      successBytesMax: request.taskId === '' ? limits.responseBytesMax : limits.successBytesMax,
+      mayStillSend: item.mayStillSend,
+      tryContinue: overtime && (() => tryContinue(item, overtime.countOpenElsewhere())),
+      onTransition: options.onTransition,
+      timestampMs: options.timestampMs,
+      broken: options.broken ?? throwUncaught,
+      onFinished(outcome, reusable) {
+        if (reusable) pool.release(connection);
+        else pool.drop(connection);
+        if (item.isInOvertime) queue.endOvertime(url.origin);
+        else queue.release(url.origin, item.lane);
+        // Requeue the attempt, because another worker of this node may be able to take it.
+        if (outcome.kind === 'withheld' && outcome.reason === 'given_back' && closed === null && isAvailable(url)) {
+          item.attempt = null;
+          enqueue(item);
+          return;
+        }
+        busiest.record(url.origin, outcome);
+        if ('endedAtMs' in outcome)
+          speeds.record(url.origin, request.url, outcome.endedAtMs - outcome.startedAtMs, clock.monotonicMs());
+        try {
+          settle(item, outcome);
+        } finally {
+          startNext();
+        }
+      },
+    });
+    item.attempt.start();
+  }
+
+  receivers?.onChanged((app) => {
+    const origin = formatReceiverUrl(app);
+    // Withhold the queued attempts, because another node may have a worker of this app.
+    if (!receivers.has(app))
+      for (const item of accepted.values())
+        if (item.url.origin === origin && item.attempt === null) withhold(item, 'no_receiver');
+    queue.refresh(origin);
+    startNext();
+  });
+
+  const isAvailable = (url: CallbackUrl): boolean => url.kind === 'http' || receivers?.has(url.app) === true;
+
+  function enqueue(item: AcceptedAttempt): void {
+    const { url, request, lane } = item;
+    queue.add(url.origin, request.key, item, lane);
+    startNext();
+    if (item.attempt !== null) return;
+    item.queued = { sinceMs: clock.monotonicMs(), isNodeFull: queue.inFlight >= limits.inFlightMax };
+    if (item.lane === 'other paths') laneTimer ??= clock.setTimer(LANE_CHECK_INTERVAL_MS, moveSlowAttempts);
+    const isShort = request.atMostOnce || request.report !== undefined || url.kind === 'worker';
+    const waitMs = isShort ? limits.atMostOnceWaitMsMax : limits.waitMsMax;
+    item.waitsUntilMs = clock.monotonicMs() + waitMs;
+    (isShort ? shortWaits : longWaits).set(request.key, item);
+    if (waitTimer === null || item.waitsUntilMs < waitTimer.atMs) setWaitTimer(item.waitsUntilMs);
+  }
+
+  /** A request may hang for minutes, so its path counts as slow before it ends. That frees the lane for other paths. */
+  function moveSlowAttempts(): void {
+    const nowMs = clock.monotonicMs();
+    let isAnyWaiting = false;
+    for (const item of accepted.values()) {
+      const { attempt, lane, url, request } = item;
+      if (lane !== 'other paths' || item.isInOvertime) continue;
+      isAnyWaiting ||= attempt === null;
+      if (attempt === null || attempt.runningMs < SLOW_REQUEST_THRESHOLD_MS) continue;
+      speeds.record(url.origin, request.url, attempt.runningMs, nowMs);
+      if (queue.move(url.origin, lane, 'slow paths')) item.lane = 'slow paths';
+    }
+    laneTimer = isAnyWaiting ? clock.setTimer(LANE_CHECK_INTERVAL_MS, moveSlowAttempts) : null;
+    startNext();
+  }
+
+  /** Starts the overtime of a request. Under a concurrency that an operator has set, it keeps its slot instead (D1). */
+  function tryContinue(item: AcceptedAttempt, openElsewhere: number): boolean {
+    const { url, request, lane } = item;
+    if (targets()?.[url.origin] !== undefined) return true;
+    if (!queue.startOvertime(url.origin, lane, openElsewhere)) return false;
+    item.isInOvertime = true;
+    speeds.record(url.origin, request.url, DEFAULT_ATTEMPT_TIMEOUT_MS, clock.monotonicMs());
+    startNext();
+    return true;
+  }
+
+  /** Sets the timer for queue timeouts, or cancels it if `atMs` is null. */
+  function setWaitTimer(atMs: number | null): void {
+    waitTimer?.timer.cancel();
+    waitTimer = null;
+    if (atMs === null) return;
+    const timer = clock.setTimer(Math.max(0, atMs - clock.monotonicMs()), () => {
+      let nextMs: number | null = null;
+      const nowMs = Math.max(atMs, clock.monotonicMs());
+      for (const waits of [shortWaits, longWaits])
+        for (const item of waits.values()) {
+          if (item.waitsUntilMs > nowMs) {
+            nextMs = Math.min(nextMs ?? item.waitsUntilMs, item.waitsUntilMs);
+            break;
+          }
+          withhold(item, 'waited_too_long');
+        }
+      setWaitTimer(nextMs);
+    });
+    waitTimer = { atMs, timer };
+  }
+
+  function cancel(item: AcceptedAttempt, reason: WithheldReason): void {
+    if (item.attempt === null) withhold(item, reason);
+    else item.attempt.cancel(reason);
+  }
+
+  return {
+    send(request, mayStillSend, settled, waited) {
+      invariant(!accepted.has(request.key), 'I6', `attempt ${request.key} is already in flight`);
+      invariant(
+        accepted.size < limits.acceptedMax,
+        'I10',
+        `more than ${limits.acceptedMax} attempts were passed to the sender`,
+      );
+      const url = parseUrl(request.url);
+      if (!url.ok) {
+        const atMs = clock.nowMs();
+        const times = { startedAtMs: atMs, endedAtMs: atMs };
+        const { message } = url.error;
+        queueMicrotask(() =>
+          settled({ kind: 'error', error: 'request_invalid', detail: message, sent: false, ...times }),
+        );
+        return;
+      }
+      const reason = reasonToWithhold(url.value);
+      if (reason !== null) {
+        queueMicrotask(() => settled({ kind: 'withheld', reason }));
+        return;
+      }
+      const lane = laneOf(url.value, request);
+      const item: AcceptedAttempt = {
+        request,
+        url: url.value,
+        mayStillSend,
+        settled,
+        waited,
+        queued: null,
+        lane,
+        isInOvertime: false,
+        waitsUntilMs: Number.POSITIVE_INFINITY,
+        attempt: null,
+      };
+      accepted.set(request.key, item);
+      enqueue(item);
+    },
+    stateOf: (key) => accepted.get(key)?.attempt?.state ?? null,
+    connect(text, done) {
+      const url = parseUrl(text);
+      if (!url.ok || closed !== null) queueMicrotask(() => done(false));
+      else if (url.value.kind === 'worker') queueMicrotask(() => done(isAvailable(url.value)));
+      else probes.start(url.value, done);
+    },
+    connectEarly(origin, count, dueInMs) {
+      const url = parseUrl(origin);
+      if (!url.ok || url.value.kind !== 'http' || closed !== null) return;
+      const slots = computeSlotsPerNode(targets()?.[origin]?.concurrency ?? limits.perTargetMax, sharedBy());
+      pools.openEarly(url.value, {
+        count: Math.min(count, slots - queue.countOf(origin)),
+        openedMax: limits.inFlightMax - queue.inFlight - pools.early,
+        dueInMs,
+      });
+    },
+    get inFlight() {
+      return accepted.size;
+    },
+    get counts() {
+      return {
+        sending: queue.inFlight,
+        waiting: accepted.size - queue.inFlight,
+        targets: queue.targets,
+        connections: pools.open + pools.early,
+        idleConnections: pools.idle,
+      };
+    },
+    get busiest() {
+      return busiest.read();
+    },
+    withhold(key) {
+      const item = accepted.get(key);
+      if (item?.attempt === null) withhold(item, 'may_not_send');
+    },
+    cancel(key) {
+      const item = accepted.get(key);
+      if (item !== undefined) cancel(item, 'cancelled');
+    },
+    close(graceMs) {
+      closed ??= drain(graceMs);
+      return closed;
+    },
+  };
+
+  function reasonToWithhold(url: CallbackUrl): WithheldReason | null {
+    if (closed !== null) return 'closed';
+    if (!isAvailable(url)) return 'no_receiver';
+    return queue.countOf(url.origin) < limits.perTargetAcceptedMax ? null : 'target_line_full';
+  }
+
+  async function drain(graceMs: number): Promise<void> {
+    probes.abortAll();
+    receivers?.close();
+    if (accepted.size > 0) {
+      const grace = clock.setTimer(graceMs, () => {
+        // Waiting attempts are withheld first. Otherwise each one that ends would start the next.
+        for (const item of [...accepted.values()]) if (item.attempt === null) withhold(item, 'closed');
+        for (const item of [...accepted.values()]) cancel(item, 'closed');
+      });
+      await new Promise<void>((resolve) => {
+        drained = resolve;
+      });
+      grace.cancel();
+    }
+    await pools.close();
+  }
+}
+
+/** Throws in a microtask. If it were thrown directly, undici would catch it and report a failed request. */
+function throwUncaught(error: unknown): void {
+  queueMicrotask(() => {
+    throw error;
+  });
+}

@@ -1,0 +1,152 @@
+import { CRON_TIMEOUT_MAX_MS, DEFAULT_ATTEMPT_TIMEOUT_MS } from '../../../tasks/limits.ts';
+import { normalizePathIds } from '../../../tasks/retries/outage.ts';
+
+/** How a target's slots are divided. The leader applies these rules to claims, and each sender to its requests. */
+interface TargetLoad {
+  /** The target's concurrency limit. */
+  readonly slots: number;
+  /** The number of requests in flight to the target. */
+  readonly inFlight: number;
+  /**
+   * The requests in flight in the requesting lane, if that lane must leave slots to others: a named limit, or paths
+   * that may hang. Null if the lane may use all slots.
+   */
+  readonly inLane: number | null;
+}
+
+/** Returns each node's share of a target's slots. */
+export const computeSlotsPerNode = (slots: number, nodes: number): number => Math.max(1, Math.floor(slots / nodes));
+
+/** Returns how many more requests a target may get. */
+export const countFreeTargetSlots = ({ slots, inFlight, inLane }: TargetLoad): number =>
+  inLane === null ? slots - inFlight : Math.min(slots - inFlight, laneShareOf(slots - inFlight + inLane) - inLane);
+
+/**
+ * A lane may hold three quarters of the slots that other lanes leave, so some slots stay free with any number of lanes.
+ */
+export const laneShareOf = (available: number): number => Math.max(1, Math.floor((3 / 4) * available));
+
+/**
+ * A latency class of paths. Requests in a lane may use only part of the origin's slots, so that other paths are not
+ * starved.
+ */
+export type LatencyLane = 'slow paths' | 'other paths';
+
+/** A request that takes this long counts as slow. A target that is merely busy responds sooner. */
+export const SLOW_REQUEST_THRESHOLD_MS = 5_000;
+/** How often requests in flight are compared with that threshold. */
+export const LANE_CHECK_INTERVAL_MS = 500;
+/** A target that responds within this time frees its slots almost immediately. */
+const INSTANT_REQUEST_MS = 500;
+/** How long an origin counts as responsive after such a response. */
+const INSTANT_TTL_MS = 10_000;
+/** How long a path counts as fast after a request that was not slow. It covers a task that runs every minute. */
+const FAST_TTL_MS = 70_000;
+/**
+ * How long a path counts as fast while its origin has slow paths. It is long, so that an infrequent task stays isolated
+ * from the slow paths.
+ */
+const FAST_TTL_WITH_SLOW_PATHS_MS = 300_000;
+/** How long an origin counts as having slow paths. This is longer than any timeout that a task gets by default. */
+const SLOW_TTL_MS = CRON_TIMEOUT_MAX_MS + 30_000;
+/**
+ * After this many consecutive new paths of a family (paths that differ only in ids) were slow, the next new path of
+ * that family is presumed slow.
+ */
+const SLOW_FAMILY_THRESHOLD = 3;
+/** How many of the most recently called paths are tracked. */
+export const TRACKED_PATHS_MAX = 2_000;
+/** A path's timestamp is updated at most once in this interval. */
+const TOUCH_INTERVAL_MS = 1_000;
+
+/**
+ * Assigns paths to lanes by their recent latency (a bulkhead). Otherwise hundreds of tasks with hanging paths would
+ * repeatedly take all slots of their origin. A recently fast path may use all slots. Slow paths get a separate lane,
+ * which leaves slots to others. While the origin has fast paths, paths of unknown speed get such a lane too. So do those
+ * with a long timeout, which could otherwise hold all slots for minutes.
+ */
+export class PathLatencyTracker {
+  /** When each path and origin was last fast, or slow. Oldest first. */
+  readonly #fast = new Map<string, number>();
+  readonly #slow = new Map<string, number>();
+  readonly #instantOrigins = new Map<string, number>();
+  /** Per path family (see `pathFamilyOf`): the number of consecutive new paths that were slow. */
+  readonly #slowFamilies = new Map<string, number>();
+
+  /** Records the duration of a request until `nowMs`, by the monotonic clock. A slow one need not have ended. */
+  record(origin: string, url: string, durationMs: number, nowMs: number): void {
+    const path = pathOf(url);
+    if (durationMs >= SLOW_REQUEST_THRESHOLD_MS) {
+      const family = this.#fast.delete(path) || this.#slow.has(path) ? null : pathFamilyOf(path);
+      if (family !== null) setNewest(this.#slowFamilies, family, (this.#slowFamilies.get(family) ?? 0) + 1);
+      setNewest(this.#slow, path, nowMs);
+      touch(this.#slow, slowKeyOf(origin), nowMs);
+      return;
+    }
+    if (this.#slowFamilies.size > 0 && !this.#fast.has(path)) this.#slowFamilies.delete(pathFamilyOf(path) ?? '');
+    this.#slow.delete(path);
+    touch(this.#fast, path, nowMs);
+    touch(this.#fast, origin, nowMs);
+    if (durationMs < INSTANT_REQUEST_MS) touch(this.#instantOrigins, origin, nowMs);
+  }
+
+  /** Returns the lane for requests to this URL, or undefined if they may use all slots. */
+  laneOf(origin: string, url: string, nowMs: number, timeoutMs = DEFAULT_ATTEMPT_TIMEOUT_MS): LatencyLane | undefined {
+    const path = pathOf(url);
+    if (this.#slow.has(path)) return 'slow paths';
+    const hasSlowPaths = this.#slow.size > 0 && ageMs(this.#slow, slowKeyOf(origin), nowMs) < SLOW_TTL_MS;
+    const fastTtlMs = (hasSlowPaths ? FAST_TTL_WITH_SLOW_PATHS_MS : FAST_TTL_MS) + TOUCH_INTERVAL_MS;
+    if (ageMs(this.#fast, path, nowMs) < fastTtlMs) return undefined;
+    // URLs with an id are often called only once.
+    const isNew = this.#slowFamilies.size > 0 && !this.#fast.has(path);
+    if (isNew && (this.#slowFamilies.get(pathFamilyOf(path) ?? '') ?? 0) >= SLOW_FAMILY_THRESHOLD) return 'slow paths';
+    const mustLeaveSlots = timeoutMs > DEFAULT_ATTEMPT_TIMEOUT_MS || ageMs(this.#fast, origin, nowMs) < fastTtlMs;
+    return mustLeaveSlots ? 'other paths' : undefined;
+  }
+
+  /** Whether this origin has recently responded within half a second. */
+  isResponsive(origin: string, nowMs: number): boolean {
+    return ageMs(this.#instantOrigins, origin, nowMs) < INSTANT_TTL_MS + TOUCH_INTERVAL_MS;
+  }
+}
+
+/** Returns an origin's key in the map of slow paths. The `#` avoids a collision with a path that is a bare origin. */
+const slowKeyOf = (origin: string): string => `${origin}#`;
+
+const ageMs = (times: ReadonlyMap<string, number>, key: string, nowMs: number): number =>
+  nowMs - (times.get(key) ?? Number.NEGATIVE_INFINITY);
+
+function touch(times: Map<string, number>, key: string, nowMs: number): void {
+  if (ageMs(times, key, nowMs) >= TOUCH_INTERVAL_MS) setNewest(times, key, nowMs);
+}
+
+/** Sets an entry and evicts the oldest. Some paths are called only once, so only the size limit removes them. */
+function setNewest(values: Map<string, number>, key: string, value: number): void {
+  values.delete(key);
+  values.set(key, value);
+  evictOldest(values);
+}
+
+/** Paths that differ only in ids form a family. Paths without an id form one with their siblings, except at the root. */
+function pathFamilyOf(path: string): string | null {
+  const start = path.indexOf('/', path.indexOf('//') + 2);
+  if (start < 0) return null;
+  const origin = path.slice(0, start);
+  const pathname = path.slice(start);
+  const route = normalizePathIds(pathname);
+  // A version such as `/v1` is normalized too, but it must not separate a path from its siblings.
+  const hasId = normalizePathIds(pathname.replace(/\/v\d+(?=\/|$)/g, '')).includes('*');
+  const family = hasId ? route : route.slice(0, route.lastIndexOf('/') + 1);
+  return family === '/' ? null : `${origin}${family}`;
+}
+
+function evictOldest(paths: Map<string, number>): void {
+  if (paths.size <= TRACKED_PATHS_MAX) return;
+  const [first] = paths.keys();
+  if (first !== undefined) paths.delete(first);
+}
+
+/** Strips the query and fragment, which often differ for each request. */
+function pathOf(url: string): string {
+  return url.includes('?') || url.includes('#') ? url.slice(0, url.search(/[?#]/)) : url;
+}

@@ -1,0 +1,148 @@
+import type { Clock } from '../../lib/base/clock.ts';
+import { featureLevelOf } from '../../raft/membership.ts';
+import { destinationOf } from '../../tasks/callbacks/destination.ts';
+import { jobsResumedAtMs } from '../../tasks/cluster/settings.ts';
+import type { AttemptRef, JobAwaited, TaskEvent } from '../../tasks/evolve/event.ts';
+import type { AttemptWorker, Execution, JobProgress } from '../../tasks/execution.ts';
+import type { NotificationFormat } from '../../tasks/fields/choices.ts';
+import type { LogDecision } from '../../tasks/log/entry.ts';
+import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
+import type { FailureGroups } from '../../tasks/notifications/failure-groups.ts';
+import { addNotifications } from '../../tasks/notifications/notification.ts';
+import type { TargetHealthView } from '../../tasks/retries/retry-policy.ts';
+import { decideJobOutcome, type JobOutcome } from '../../tasks/runs/job.ts';
+import { decideClaimReturn, decideLeaseReport, isLeaseReport, type LeaseReport } from '../../tasks/runs/lease.ts';
+import { type AttemptOutcome, decideOutcome } from '../../tasks/runs/outcome.ts';
+import type { EndedRun } from '../../tasks/runs/unsent-runs.ts';
+import { extractTaskIdTimeMs, isLaterTaskId, nextTaskId, type Task, type TaskId } from '../../tasks/task.ts';
+import type { TaskSummary } from '../../tasks/task-summary.ts';
+import type { NodeContext } from '../replication/node-context.ts';
+import type { SecretStore } from './http/secrets.ts';
+
+interface DeciderOptions extends Pick<NodeContext, 'core' | 'meta'> {
+  readonly clock: Pick<Clock, 'nowMs'>;
+  readonly random: () => number;
+  readonly group: number;
+  readonly isEmbedded?: boolean | undefined;
+  readonly secrets?: SecretStore | undefined;
+  readonly onFailureUrl?: string | null;
+  readonly notificationFormat?: NotificationFormat;
+  readonly failureGroups?: FailureGroups;
+  readonly httpUrl?: (() => string | null) | null;
+  /** Returns the worker that this leader has last seen with an attempt. */
+  readonly workerOf?: (attempt: AttemptRef) => AttemptWorker | undefined;
+  readonly progressOf?: (attempt: AttemptRef) => JobProgress | undefined;
+  readonly health: { viewOf(definition: Task['definition']): TargetHealthView };
+}
+
+/**
+ * Decides on the leader what follows from an attempt's result. The caller must propose the decisions immediately,
+ * because each new task id must be higher than all earlier ones.
+ */
+export type OutcomeDecider = (
+  task: Task,
+  execution: Execution,
+  outcome: AttemptOutcome | JobOutcome | LeaseReport,
+) => readonly LogDecision[];
+
+/** Adds a notification about a finished run to a decision, if a notification is configured. */
+export type NotificationAppender = (decision: LogDecision, task: TaskSummary, run: EndedRun) => LogDecision;
+
+/**
+ * The range of task ids, in milliseconds of their timestamp part, that a new leader skips. It covers more ids than any
+ * leader has in flight.
+ */
+const SKIPPED_ID_RANGE_MS = 1_000;
+
+/**
+ * Creates a generator of task ids that exceed all applied and all pending ids, so ids stay unique if the clock goes
+ * back. A new leader skips a range, because its predecessor may have handed out those ids for tasks that were never
+ * created. A client that retried with such an id would mistake another task for its own (`writes/bulk.ts`).
+ */
+export function createTaskIdGenerator({
+  meta,
+  group,
+}: Pick<DeciderOptions, 'meta' | 'group'>): (nowMs: number) => TaskId {
+  let lastIssued = '0' as TaskId;
+  return (nowMs) => {
+    const { lastTaskId } = meta();
+    lastIssued = isLaterTaskId(lastTaskId, lastIssued)
+      ? nextTaskId(lastTaskId, Math.max(nowMs, extractTaskIdTimeMs(lastTaskId) + SKIPPED_ID_RANGE_MS), group)
+      : nextTaskId(lastIssued, nowMs, group);
+    return lastIssued;
+  };
+}
+
+export function createNotificationAppender(
+  {
+    core,
+    clock,
+    onFailureUrl = null,
+    notificationFormat = 'json',
+    secrets,
+    failureGroups: groups,
+    httpUrl,
+  }: DeciderOptions,
+  taskIdAt: (nowMs: number) => TaskId,
+): NotificationAppender {
+  const isSharedSecret = (name: string): boolean => secrets?.read(name).ok === true;
+  return (decision, task, run) => {
+    const level = featureLevelOf(core.configuration);
+    // Members on an older version cannot read notification events.
+    if (level < FEATURE_LEVELS.runs) return decision;
+    const nowMs = clock.nowMs();
+    const common = { url: onFailureUrl, format: notificationFormat };
+    const context = { nowMs, level, common, isSharedSecret, nextTaskId: () => taskIdAt(nowMs), groups, httpUrl };
+    return addNotifications(decision, task, run, context);
+  };
+}
+
+export function createOutcomeDecider(
+  options: DeciderOptions,
+  appendNotifications: NotificationAppender,
+): OutcomeDecider {
+  const { core, clock, random, health, meta, isEmbedded, workerOf, progressOf } = options;
+  return (task, execution, outcome) => {
+    const nowMs = clock.nowMs();
+    const jitter = random();
+    const level = featureLevelOf(core.configuration);
+    if (execution.state === 'cancelled' && (outcome.kind === 'withheld' || outcome.kind === 'released'))
+      return decideClaimReturn(execution, level);
+    const destination = destinationOf(task.definition);
+    const app = destination.kind === 'worker' ? destination.app : (destination.job?.app ?? null);
+    const resumedAtMs = jobsResumedAtMs(meta(), app);
+    // Until all members support outages, a failed run only uses its retries.
+    const context =
+      level < FEATURE_LEVELS.outages
+        ? { nowMs, random: jitter, level, isEmbedded }
+        : { nowMs, random: jitter, level, isEmbedded, resumedAtMs, target: health.viewOf(task.definition) };
+    const decisions =
+      outcome.kind === 'job' || outcome.kind === 'silent'
+        ? [decideJobOutcome(task, execution, outcome, context)]
+        : isLeaseReport(outcome)
+          ? decideLeaseReport(task, execution, outcome, context)
+          : decideOutcome(task, execution, outcome, context);
+    return decisions.map((decided) => {
+      const decision =
+        progressOf && level >= FEATURE_LEVELS.workerProgress ? addProgress(decided, progressOf) : decided;
+      const failure = level < FEATURE_LEVELS.attemptWorkers ? undefined : decision.events.find(isAttemptFailure);
+      const worker = failure && ((outcome.kind === 'result' && outcome.worker) || workerOf?.(failure));
+      const events = worker && decision.events.map((event) => (event === failure ? { ...failure, worker } : event));
+      return appendNotifications(events ? { ...decision, events } : decision, task, execution);
+    });
+  };
+}
+
+/** Progress gets no event of its own. It is stored with a renewal or a failure that is logged anyway. */
+function addProgress(decision: LogDecision, progressOf: NonNullable<DeciderOptions['progressOf']>): LogDecision {
+  const event = decision.events.find((one) => isRenewal(one) || isAttemptFailure(one));
+  const last = event && progressOf(event);
+  if (event === undefined || last === undefined) return decision;
+  const word = { progress: last.progress, message: last.message };
+  const added = event.type === 'JobAwaited' ? { ...event, word } : { ...event, lastProgress: last };
+  return { ...decision, events: decision.events.map((one) => (one === event ? added : one)) };
+}
+
+const isRenewal = (event: TaskEvent): event is JobAwaited => 'leasedAtMs' in event;
+const isAttemptFailure = (event: TaskEvent) =>
+  event.type === 'AttemptFailed' || event.type === 'ExecutionFailed' || event.type === 'ExecutionDoubted';

@@ -1,0 +1,160 @@
+import { type Clock, systemClock } from '../../lib/base/clock.ts';
+import type { FieldValidators } from '../../tasks/fields/field-codecs.ts';
+import { checkCallbackHeaders } from './http/callback-headers.ts';
+import { checkCallbackUrl, parseCallbackUrl } from './http/callback-url.ts';
+import { validateSecretReferences } from './http/interpolate-secrets.ts';
+import { SECRET_REFERENCE_PREFIX } from './http/redact-secrets.ts';
+import { EMPTY_SECRET_STORE, type SecretStore, scopeSecrets } from './http/secrets.ts';
+import { parseSigningKeys } from './http/signatures.ts';
+import { type ClusterHttpAddress, createSsrfGuard, parseCidrs, type SsrfGuard } from './http/ssrf-guard.ts';
+
+export { createSecretStore, isNamespaceDirectory, SECRET_NAME_REGEX, toSecretEnvVarName } from './http/secrets.ts';
+export { parseSigningKeys } from './http/signatures.ts';
+export { isLoopback, parseCidrs } from './http/ssrf-guard.ts';
+
+/** Validates callbacks when a task is created. */
+export interface CallbackRules extends Omit<FieldValidators, 'readInstant'> {
+  /** Returns the rules for the tasks of a namespace. Absent if the rules do not depend on the namespace. */
+  forNamespace?(namespace: string | undefined): CallbackRules;
+}
+
+export const scopeCallbackRules = (rules: CallbackRules, namespace: string | undefined): CallbackRules =>
+  rules.forNamespace?.(namespace) ?? rules;
+
+interface CallbackGuardOptions {
+  /** True if this node's own HTTP server listens only on loopback. */
+  readonly allowLoopback: boolean;
+  /** Networks in CIDR notation. */
+  readonly allow: readonly string[];
+  readonly deny: readonly string[];
+  /** Returns the current HTTP addresses of all nodes. The array keeps its identity until they change. */
+  readonly ownAddresses: () => readonly ClusterHttpAddress[];
+  /** Defaults to no secrets. */
+  readonly secrets?: SecretStore;
+}
+
+/**
+ * Creates the SSRF guard and the validation rules together, so that task creation and each connection apply the same
+ * rules.
+ */
+export function createCallbackGuard({
+  allowLoopback,
+  allow,
+  deny,
+  ownAddresses,
+  secrets = EMPTY_SECRET_STORE,
+}: CallbackGuardOptions): {
+  readonly guard: SsrfGuard;
+  readonly rules: CallbackRules;
+} {
+  const guard = createSsrfGuard({
+    clock: systemClock,
+    allowLoopback,
+    allow: toCidrList(allow),
+    deny: toCidrList(deny),
+    ownAddresses,
+  });
+  const allowed = createAllowedUrlCache(ownAddresses);
+  const createRules = (namespace: string | undefined): CallbackRules => {
+    const usable = scopeSecrets(secrets, namespace);
+    return {
+      validateUrl(url) {
+        if (!allowed.has(url)) {
+          const checked = checkCallbackUrl(url, guard.rules());
+          if (!checked.ok) return checked.error.message;
+          allowed.add(url);
+        }
+        // All namespaces share the cache, so it does not cover secrets.
+        return url.includes(SECRET_REFERENCE_PREFIX) ? validateSecretReferences(url, usable) : null;
+      },
+      validateHeaders(headers) {
+        const checked = checkCallbackHeaders(headers, (value) => validateSecretReferences(value, usable));
+        return checked.ok ? [] : checked.error;
+      },
+      validateSignature(name) {
+        const found = usable.read(name);
+        const keys = found.ok ? parseSigningKeys(name, found.value) : found;
+        return keys.ok ? null : keys.error;
+      },
+      forNamespace: createRules,
+    };
+  };
+  return { guard, rules: createRules(undefined) };
+}
+
+/**
+ * The size of the cache of recently allowed URLs, which helps because clients create many tasks for one target. Every
+ * connection is still checked.
+ */
+const ALLOWED_URLS_MAX = 1_000;
+const ALLOWED_URLS_TTL_MS = 5_000;
+
+function createAllowedUrlCache(ownAddresses: () => readonly ClusterHttpAddress[]) {
+  const urls = new Set<string>();
+  let untilMs = 0;
+  let own: readonly ClusterHttpAddress[] = [];
+  const refresh = (): void => {
+    if (systemClock.monotonicMs() < untilMs && ownAddresses() === own && urls.size < ALLOWED_URLS_MAX) return;
+    urls.clear();
+    untilMs = systemClock.monotonicMs() + ALLOWED_URLS_TTL_MS;
+    own = ownAddresses();
+  };
+  return {
+    has(url: string): boolean {
+      refresh();
+      return urls.has(url);
+    },
+    add: (url: string) => urls.add(url),
+  };
+}
+
+function toCidrList(cidrs: readonly string[]) {
+  const parsed = parseCidrs(cidrs);
+  // The settings were already validated with this parser.
+  if (!parsed.ok) throw new Error(parsed.error.message);
+  return parsed.value;
+}
+
+/**
+ * How long the member addresses are cached. Members exchange them once a second, and thousands of tasks can be created
+ * in that time.
+ */
+const MEMBER_ADDRESSES_TTL_MS = 1_000;
+
+interface ClusterAddressesOptions {
+  readonly clock: Clock;
+  /** Returns the address of this node's HTTP server, or null if it is not listening yet. */
+  readonly bound: () => ClusterHttpAddress | null;
+  /** Whether the nodes serve HTTPS themselves. Otherwise an https URL is that of a proxy. */
+  readonly isSecure?: boolean;
+  /** Returns the HTTP URLs that the members advertise. */
+  readonly httpUrls: () => readonly (string | null)[];
+}
+
+/**
+ * Creates a cached getter for the HTTP addresses of all nodes. The array keeps its identity until they change. Proxy
+ * addresses are omitted, because callbacks to other services behind a proxy must work.
+ */
+export function createClusterAddressProvider({ clock, bound, isSecure = false, httpUrls }: ClusterAddressesOptions) {
+  let cached: readonly ClusterHttpAddress[] = [];
+  let freshUntilMs = Number.NEGATIVE_INFINITY;
+  return (): readonly ClusterHttpAddress[] => {
+    const own = bound();
+    if (own === null) return cached;
+    const nowMs = clock.monotonicMs();
+    if (nowMs < freshUntilMs) return cached;
+    freshUntilMs = nowMs + MEMBER_ADDRESSES_TTL_MS;
+    const current = [own, ...httpUrls().flatMap((url) => addressOf(url, isSecure))];
+    const isSame =
+      current.length === cached.length &&
+      current.every(({ host, port }, at) => host === cached[at]?.host && port === cached[at]?.port);
+    if (!isSame) cached = current;
+    return cached;
+  };
+}
+
+function addressOf(httpUrl: string | null, isSecure: boolean): readonly ClusterHttpAddress[] {
+  const parsed = parseCallbackUrl(httpUrl ?? '');
+  if (!parsed.ok || parsed.value.kind !== 'http' || (parsed.value.protocol === 'https:' && !isSecure)) return [];
+  return [{ host: parsed.value.hostname, port: parsed.value.port }];
+}

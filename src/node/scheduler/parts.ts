@@ -1,0 +1,137 @@
+import type { ClaimHolder } from '../../tasks/evolve/event.ts';
+import type { Sender } from '../delivery/http/sender.ts';
+import { PathLatencyTracker } from '../delivery/http/slots.ts';
+import type { PollQueue } from '../delivery/polling/poll-queue.ts';
+import type { NodeContext } from '../replication/node-context.ts';
+import { RetryQueues } from './breaker/retry-queues.ts';
+import type { TargetHealthTracker } from './breaker/target-health.ts';
+import { ClaimProposer } from './claim-proposer.ts';
+import { DueScanner } from './due-scanner.ts';
+import { JobHolds } from './job-holds.ts';
+import { ConcurrencyLimiter } from './limiters/concurrency-limiter.ts';
+import { HttpPool } from './limiters/http-pool.ts';
+import type { ReceiverCapacity } from './limiters/receiver-capacity.ts';
+import { SharedLimits } from './limiters/shared-limits.ts';
+import type { WaitingQueues } from './limiters/slot-pool.ts';
+import { SlotUsage } from './limiters/slot-usage.ts';
+import { WorkerPool } from './limiters/worker-pool.ts';
+import { QUEUE_LIMITS, type QueueLimits } from './limits.ts';
+import { PendingDecisions } from './pending-decisions.ts';
+import { createQueuePolicy } from './queue-policy.ts';
+import { QueueRouter } from './queues/queue-key.ts';
+import { RunQueues } from './queues/run-queues.ts';
+import { RowLoader } from './row-loader.ts';
+import { RunningJobs } from './running-jobs.ts';
+import { SenderAssigner } from './sender-assigner.ts';
+import type { SenderPool } from './sender-pool.ts';
+import { TermState } from './term-state.ts';
+import { TurnPlanner } from './turn-planner.ts';
+import { UptimeTracker } from './uptime-tracker.ts';
+import { WaitTracker } from './wait-tracker.ts';
+import { WorkerDirectory } from './worker-directory.ts';
+
+export interface SchedulerContext
+  extends Pick<NodeContext, 'projection' | 'replica' | 'planner' | 'clock' | 'isSingleNode' | 'failed'> {
+  readonly self: ClaimHolder;
+  /** How long before its due time a run may be preclaimed. 0 disables preclaims. */
+  readonly lookAheadMs: number;
+  readonly queueLimits?: QueueLimits | undefined;
+  /** Creates the pool of nodes that may get claims. `openClaimsOf` returns the number of open claims of a node. */
+  readonly senders: (openClaimsOf: (nodeId: string) => number) => SenderPool;
+  readonly health: TargetHealthTracker;
+  readonly sender: Pick<Sender, 'send' | 'connect'>;
+  readonly polls?: PollQueue | undefined;
+  readonly receiverCapacity?: ReceiverCapacity | undefined;
+}
+
+export type SchedulerParts = ReturnType<typeof createSchedulerParts>;
+
+/** Builds the state of the scheduler. A part uses only those above it, apart from the two kinds of wake-up at the top. */
+export function createSchedulerParts(context: SchedulerContext) {
+  const { self, clock, projection, replica, planner, failed, health, polls, receiverCapacity } = context;
+  const { pageSize, queuesMax } = context.queueLimits ?? QUEUE_LIMITS;
+  const meta = () => projection.entities.meta();
+  const waiting: WaitingQueues = {
+    wake: (id) => queues.wake(id),
+    needsFreeSlot: (lane) => queues.needsFreeSlot(lane),
+    hasDueInLane: (lane) => queues.hasDueInLane(lane),
+    hasSlowJobs: (app, matches) => queues.hasSlowJobs(app, matches),
+  };
+  const onRead = (): void => {
+    turns.arm();
+    replica.wake();
+  };
+
+  const term = new TermState();
+  const uptime = new UptimeTracker();
+  const waits = new WaitTracker();
+  const pending = new PendingDecisions();
+  const speeds = new PathLatencyTracker();
+  const router = new QueueRouter(speeds, () => clock.monotonicMs(), polls);
+  const rows = new RowLoader(context, onRead);
+
+  const usage = new SlotUsage();
+  const limits = new SharedLimits(meta);
+  const senders = context.senders((nodeId) => usage.holders.openClaimsOf(nodeId));
+  const workers = new WorkerDirectory({ self, senders, polls, receiverCapacity });
+  const assigner = new SenderAssigner({ self, clock, senders, workers, usage, limits });
+  const httpPool = new HttpPool({ usage, queues: waiting, assigner });
+  const workerPool = new WorkerPool({ usage, queues: waiting, limits, workers });
+  const limiter = new ConcurrencyLimiter({ usage, limits, httpPool, workerPool });
+  const holds = new JobHolds({ meta, workers, queues: waiting });
+
+  const policy = createQueuePolicy({ term, limiter, limits, usage, holds, workers, speeds, rows, waits }, clock);
+  const queues: RunQueues = new RunQueues(policy, queuesMax);
+  const retries = new RetryQueues({ queues, health, planner });
+  const scanner = new DueScanner({
+    projection,
+    clock,
+    failed,
+    queues,
+    router,
+    retries,
+    rows,
+    pending,
+    pageSize,
+    onRead,
+  });
+  const running = new RunningJobs({ projection, clock, shares: queues.shares, limits, limiter, scanner });
+  const proposer = new ClaimProposer({
+    self,
+    replica,
+    polls,
+    limiter,
+    limits,
+    pending,
+    scanner,
+    retries,
+    waits,
+    running,
+    assigner,
+  });
+  const turns: TurnPlanner = new TurnPlanner({ term, queues, retries, health, limits, uptime }, context);
+  return {
+    term,
+    uptime,
+    waits,
+    pending,
+    speeds,
+    router,
+    rows,
+    usage,
+    limits,
+    senders,
+    workers,
+    assigner,
+    limiter,
+    holds,
+    health,
+    policy,
+    queues,
+    retries,
+    scanner,
+    running,
+    proposer,
+    turns,
+  } as const;
+}

@@ -1,0 +1,137 @@
+import type { Clock } from '../../lib/base/clock.ts';
+import type { RunRef } from '../../store/state/positions.ts';
+import type { LongRequestCause } from '../../tasks/health/long-requests.ts';
+import type { QueuedStatus } from '../../tasks/runs/waits.ts';
+import type { TaskId } from '../../tasks/task.ts';
+import type { ConnectedWorkers } from '../rpc/messages.ts';
+import type { QueueStats } from '../rpc/target-status.ts';
+import type { OpenClaim } from './limiters/concurrency-limiter.ts';
+import { type DueClaim, findLongRequestCause } from './long-request-cause.ts';
+import type { SchedulerContext, SchedulerParts } from './parts.ts';
+import { type QueueKey, toQueuedRef } from './queues/queue-key.ts';
+import { collectQueueStats, type QueueView, type RunLocation } from './queues/queue-stats.ts';
+import { earlier } from './turn-planner.ts';
+
+type StatusParts = Pick<
+  SchedulerParts,
+  'term' | 'queues' | 'limiter' | 'usage' | 'senders' | 'workers' | 'waits' | 'policy' | 'speeds' | 'rows'
+>;
+
+/** What the API, the metrics and the log show of the leader's queues. */
+export class QueueStatus {
+  readonly #parts: StatusParts;
+  readonly #clock: Clock;
+  readonly #projection: SchedulerContext['projection'];
+
+  constructor(parts: StatusParts, { clock, projection }: Pick<SchedulerContext, 'clock' | 'projection'>) {
+    this.#parts = parts;
+    this.#clock = clock;
+    this.#projection = projection;
+  }
+
+  /** Returns where a run waits, and why. Null if it is in flight, finished, or past the horizon. */
+  locate(taskId: TaskId, run: number | null): RunLocation | null {
+    const { queues, senders } = this.#parts;
+    const queued = queues.find(taskId, run);
+    if (queued === null) return null;
+    if (queued.position.dueAtMs > this.#clock.nowMs()) return { state: 'not_due', queue: queued.key };
+    const blockedBy = senders.eligible.length > 0 ? queues.blockerOf(taskId, run) : 'no_sender';
+    return { state: 'queued', queue: queued.key, blockedBy };
+  }
+
+  /** Returns what each run of a peer's query waits for now, or null if it is not queued. */
+  waitCausesOf(runs: readonly RunRef[]): readonly (Omit<QueuedStatus, 'sinceMs'> | null)[] {
+    const { term, limiter, waits, policy } = this.#parts;
+    if (term.phase !== 'active' || runs.length === 0) return runs.map(() => null);
+    limiter.advance(this.#clock.nowMs(), this.#clock.monotonicMs());
+    const findAtSender = limiter.findQueuedAtSenders();
+    const explain = this.#explainSlotWaits(findAtSender);
+    return runs.map(toQueuedRef).map(({ taskId, run }) => {
+      const location = this.locate(taskId, run);
+      if (location?.state === 'queued') {
+        const { queue, blockedBy } = location;
+        if (waits.stall === 'paused' || blockedBy === null) return { reason: waits.stall, name: null };
+        const needsSlot = blockedBy === 'target_concurrency' || blockedBy === 'task_concurrency';
+        return { ...policy.causeOf(queue, blockedBy), ...(needsSlot && explain(queue)) };
+      }
+      if (waits.isOverlapping({ taskId, run })) return { reason: 'overlap', name: null };
+      const target = run === null ? null : findAtSender(taskId, run);
+      if (target === null) return null;
+      const slot = limiter.claimsOf(taskId).find((claim) => claim.run === run)?.slot;
+      return { reason: 'target_concurrency', name: target, ...(slot && explain(slot.key)) };
+    });
+  }
+
+  /** Returns a lookup of the long requests that a queue waits behind. It lists the claims at most once. */
+  #explainSlotWaits(findAtSender: (taskId: TaskId, run: number) => string | null) {
+    const { limiter, rows } = this.#parts;
+    const toDueClaim = ({ taskId, run, slot }: OpenClaim): readonly DueClaim[] => {
+      if (slot === null || slot.state === 'ahead') return [];
+      const task = rows.isLoaded({ taskId, run: null }) ? this.#projection.entities.task(taskId) : undefined;
+      return [{ slot, isInFlight: findAtSender(taskId, run) === null, definition: task?.definition }];
+    };
+    let claims: ReadonlyMap<string | null, readonly OpenClaim[]> | undefined;
+    const causes = new Map<string, LongRequestCause | undefined>();
+    return ({ target, namespace, app }: QueueKey): Pick<QueuedStatus, 'longRequests'> | undefined => {
+      if (app !== null) return undefined;
+      claims ??= Map.groupBy(limiter.list(), ({ slot }) => slot?.key.target ?? null);
+      const id = JSON.stringify([target, namespace]);
+      if (!causes.has(id))
+        causes.set(id, findLongRequestCause(claims.get(target)?.flatMap(toDueClaim) ?? [], namespace, this.#parts));
+      const longRequests = causes.get(id);
+      return longRequests && { longRequests };
+    };
+  }
+
+  /** Counts the due runs in the leader's queues, of one namespace or, if it is null, of all. */
+  queueDepth(namespace: string | null): number | null {
+    if (this.#parts.term.phase !== 'active') return null;
+    return this.#countDue(({ key }) => namespace === null || key.namespace === namespace);
+  }
+
+  /** The number of due runs that wait for a slot or a rate token. */
+  get parked(): number {
+    return this.#countDue(({ key }) => key.kind === 'first_attempt' || key.kind === 'retry');
+  }
+
+  #countDue(matches: (queue: QueueView) => boolean): number {
+    let count = 0;
+    for (const queue of this.#parts.queues.list(this.#clock.nowMs())) if (matches(queue)) count += queue.depth;
+    return count;
+  }
+
+  sampleQueues(limit: number): readonly TaskId[] {
+    return this.#parts.queues.sample(limit);
+  }
+
+  queueStats(): readonly QueueStats[] {
+    const { term, queues, limiter, senders } = this.#parts;
+    if (term.phase !== 'active') return [];
+    const all = [...queues.list(this.#clock.nowMs()), ...limiter.listQueuedAtSenders()];
+    return collectQueueStats(all, senders.eligible.length > 0);
+  }
+
+  /** Lists the claimed runs that wait in the local queue of a sender, one entry per run. */
+  queuedAtSenders(): readonly QueueView[] {
+    return this.#parts.term.phase === 'active' ? this.#parts.limiter.listQueuedAtSenders() : [];
+  }
+
+  /** The earliest due time of a queued run. It may be in the future. */
+  get oldestQueuedAtMs(): number | null {
+    const atSenders = this.#parts.limiter.listQueuedAtSenders().map(({ oldestDueAtMs }) => oldestDueAtMs);
+    return atSenders.reduce(earlier, this.#parts.queues.oldestAtMs);
+  }
+  get dueInMemory(): number {
+    return this.#parts.queues.size;
+  }
+  get groupOverflows(): number {
+    return this.#parts.queues.groupOverflows;
+  }
+  get openClaims(): number {
+    return this.#parts.usage.holders.open;
+  }
+  /** The workers that are connected to eligible nodes. */
+  get connectedWorkers(): ConnectedWorkers {
+    return this.#parts.workers.connected;
+  }
+}

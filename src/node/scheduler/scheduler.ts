@@ -1,0 +1,323 @@
+import { invariant } from '../../lib/base/invariant.ts';
+import { featureLevelOf } from '../../raft/membership.ts';
+import type { ClaimHolder } from '../../tasks/evolve/event.ts';
+import type { ApplyResult, EntryContent } from '../../tasks/log/entry.ts';
+import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
+import type { NotificationAppender, OutcomeDecider } from '../delivery/outcome-deciders.ts';
+import type { PollQueueListener } from '../delivery/polling/poll-queue.ts';
+import { generateReportKey } from '../delivery/report-tokens.ts';
+import type { EvaluationContext } from './admission.ts';
+import { Prober } from './breaker/prober.ts';
+import { TrackedRoute } from './breaker/route.ts';
+import type { TrackedTarget } from './breaker/tracked-target.ts';
+import { Claimer } from './claimer.ts';
+import { EventHandler } from './event-handler.ts';
+import { LaneTracker } from './lane-tracker.ts';
+import { RateLimitOwnerTracker } from './limiters/rate-limiter.ts';
+import { CLAIM_BATCH_SIZE, CLAIM_TIME_BUDGET_MS, CLOCK_JUMP_MS_MIN, LOOK_AHEAD_MAX_MS } from './limits.ts';
+import { OpenClaims } from './open-claims.ts';
+import { createSchedulerParts, type SchedulerContext, type SchedulerParts } from './parts.ts';
+import { claimProposedJobs } from './proposed-jobs.ts';
+import { QueueStatus } from './queue-status.ts';
+import { countSendingMembers, preclaimBatchAtMs } from './turn-planner.ts';
+import { knownLeaderlessMs } from './wait-causes.ts';
+import { createWorkerListener } from './worker-listener.ts';
+
+interface SchedulerOptions extends SchedulerContext {
+  /** These two decide the outcome of runs that end without a response. */
+  readonly decideResult: OutcomeDecider;
+  readonly appendNotifications: NotificationAppender;
+  /** Generates the key that signs report tokens. Defaults to a random key. */
+  readonly generateKey?: (() => string) | undefined;
+  readonly hasTestClock?: boolean | undefined;
+}
+
+/**
+ * The scheduler turns due runs into claims while this node is the leader. A claim is in the log before its request is
+ * sent (I6). If the state has changed since the decision, the claim is rejected when it is applied (I5).
+ *
+ *   state --DueScanner--> RunQueues --head of a queue--> Claimer, `admit` --claim--> log
+ *                             ^                             |
+ *                             '---------- must wait --------'        HttpPool, WorkerPool: count claims, wake queues
+ *
+ * Every run that is due by the scanner's horizon is in a queue: one per namespace, target, job type, priority, limit, lane and kind
+ * (`queue-key.ts`). A queue that has no slot or rate token is blocked as a whole and costs nothing until it is woken,
+ * so a backlog delays only the runs behind it. Queues hold positions, and rows are loaded only near their heads. They
+ * live in the leader's memory: the next leader finds the same runs with its own scan. A preclaim is a claim that is
+ * made up to `lookAheadMs` before the due time.
+ *
+ * Invariants:
+ * - Q1: No cursor of the scan moves back. An election, a repair, or a backward clock step restarts the scan.
+ * - Q2: A run is in at most one queue. An entry is a hint: the state and the log's preconditions decide.
+ * - Q3: A run never leaves its queue because its rows are not in memory.
+ * - Q4: Whatever blocks a queue wakes it. A pool wakes the lane that frees a slot, a circuit breaker, hold or retry
+ *   budget wakes its gate or names a time, and named limits and quotas that block a queue are polled in each turn.
+ * - Q5: A decision that frees a slot never waits for that slot.
+ * - Q6: A run that cannot start goes to a queue that is blocked, or is postponed. So no turn spins.
+ * - Q7: The number of queues is bounded.
+ * - Q8: The recorded waits of an attempt never exceed the time between its due time (for a later attempt, the end of
+ *   the previous one) and its request, and each reason held for at least the recorded time. Other time is unrecorded.
+ * - Q9: A job is claimed before its creation is applied only if no earlier job of its app waits for a slot or
+ *   for its evaluation, and only as the claimer would claim it afterwards.
+ * - Q10: The free slot of an app goes to the job that `queues/job-order.ts` chooses among the queued ones.
+ * - Q11: A handler that outlasts its attempt keeps the slot of its limit and delays its run's retry, until it returns,
+ *   for at most one lease, or, unless a client has stopped the run, until an election (`running-jobs.ts`).
+ * - Q12: A job whose handler has returned stops counting for its limit, type and group before its slot is given out.
+ */
+export class Scheduler {
+  readonly status: QueueStatus;
+  readonly claims: OpenClaims;
+  readonly claimer: Claimer;
+  readonly workerListener: PollQueueListener;
+  readonly rateOwners: RateLimitOwnerTracker;
+  readonly senders: SchedulerParts['senders'];
+  readonly uptime: SchedulerParts['uptime'];
+  readonly retries: SchedulerParts['retries'];
+  readonly limits: Pick<SchedulerParts['limits'], 'returnToken'>;
+  readonly #options: SchedulerOptions;
+  readonly #parts: SchedulerParts;
+  readonly #prober: Prober;
+  readonly #lanes: LaneTracker;
+  readonly #events: EventHandler;
+  readonly #bootedAtMs: number;
+  /** When a due run last found no eligible sender, by the wall clock. */
+  #noSenderAtMs = 0;
+  /** Since when the cluster is known to have had no leader before this term, by the wall clock. */
+  #leaderlessSinceMs = 0;
+
+  constructor(options: SchedulerOptions) {
+    const { clock, projection, sender, polls, lookAheadMs, appendNotifications, decideResult } = options;
+    const { generateKey = generateReportKey, hasTestClock = false } = options;
+    invariant(lookAheadMs <= LOOK_AHEAD_MAX_MS, 'I10', `a look-ahead of ${lookAheadMs} ms exceeds the maximum`);
+    const parts = createSchedulerParts(options);
+    this.#options = options;
+    this.#parts = parts;
+    this.senders = parts.senders;
+    this.uptime = parts.uptime;
+    this.retries = parts.retries;
+    this.limits = parts.limits;
+    this.rateOwners = new RateLimitOwnerTracker(options);
+    this.status = new QueueStatus(parts, options);
+    this.claims = new OpenClaims(parts, options, this.rateOwners);
+    this.workerListener = createWorkerListener(parts, clock);
+    const reports = { decideResult, polls, uptime: parts.uptime };
+    this.claimer = new Claimer(parts, { projection, appendNotifications, generateKey, reports, hasTestClock, polls });
+    this.#lanes = new LaneTracker(parts, options);
+    this.#events = new EventHandler(parts, options, this.claims.formerHolders, this.workerListener);
+    this.#prober = new Prober({
+      sender,
+      clock,
+      onResult(breaker, failure) {
+        if (failure === null) parts.assigner.onProbeSucceeded(breaker.name);
+        parts.health.onProbed(breaker, failure, clock.nowMs());
+        parts.turns.arm();
+      },
+    });
+    // Only the log shows how long an earlier process was up.
+    this.#bootedAtMs = clock.nowMs();
+    this.uptime.lastUpAtMs = projection.entities.meta().logTimeMs;
+  }
+
+  /** Whether a due run could start now, or has a claim that has not ended. */
+  get isBusy(): boolean {
+    const { scanner, pending, usage, term, turns } = this.#parts;
+    if (scanner.isReading || pending.size > 0 || usage.holders.open > 0 || this.#prober.isBusy) return true;
+    return !term.areSendersFull && (turns.nextAtMs ?? Number.POSITIVE_INFINITY) <= this.#options.clock.nowMs();
+  }
+
+  get nextUnblockAtMs(): number | null {
+    return this.#parts.turns.nextUnblockAtMs;
+  }
+
+  /**
+   * The divisor of each target's concurrency on this node. During an upgrade the leader may be of an older version, which
+   * spreads a target over all members and relies on each to use only its share.
+   */
+  get senderCount(): number {
+    const { replica, lookAheadMs } = this.#options;
+    const { configuration } = replica.core;
+    if (this.#parts.term.phase !== 'stopped' || featureLevelOf(configuration) >= FEATURE_LEVELS.singleSender) return 1;
+    return Math.max(1, countSendingMembers(configuration) - (lookAheadMs === 0 ? 0 : 1));
+  }
+
+  /** Probes the matching targets and wakes their retries, at an operator's request. Returns those targets. */
+  retryTargets(matches: (target: TrackedTarget) => boolean): readonly TrackedTarget[] {
+    const { health, retries, turns } = this.#parts;
+    const nowMs = this.#options.clock.nowMs();
+    const targets = health.expedite(matches, nowMs);
+    for (const target of targets)
+      if (target instanceof TrackedRoute) retries.wake(target.namespaces.values(), nowMs, 'operator');
+    turns.arm();
+    return targets;
+  }
+
+  /** Starts subtracting the claims that end. The caller must add the existing open claims with `claims.adopt`. */
+  startCounting(): void {
+    const { clock, replica } = this.#options;
+    this.#parts.term.phase = 'counting';
+    this.rateOwners.onTermStarted();
+    this.#leaderlessSinceMs = clock.nowMs() - knownLeaderlessMs(replica.core);
+  }
+
+  /** Starts scheduling. The leader calls this after it has reclaimed the claims of earlier incarnations. */
+  start(raftTerm = 0): void {
+    const { term, uptime, waits, health, queues, retries, scanner } = this.#parts;
+    const { clock, projection } = this.#options;
+    const startedAtMs = clock.nowMs();
+    term.phase = 'active';
+    term.activeSinceMs = clock.monotonicMs();
+    uptime.start(raftTerm, startedAtMs);
+    waits.recordNoLeader(this.#leaderlessSinceMs, startedAtMs);
+    health.start(
+      { wakeGate: ({ id }) => queues.wake(id), wakeRetries: (uses, nowMs) => retries.wake(uses, nowMs) },
+      projection.entities.meta(),
+      startedAtMs,
+    );
+    queues.advance(startedAtMs);
+    scanner.start();
+    // Workers may have connected before this node became the leader.
+    this.workerListener.onConnectionChanged();
+  }
+
+  stop(): void {
+    const { term, turns, uptime, scanner, running, limiter, health, holds, waits, pending } = this.#parts;
+    term.phase = 'stopped';
+    for (const part of [turns.timer, uptime, scanner]) part.stop();
+    for (const part of [running, limiter]) part.clear();
+    health.stop();
+    for (const part of [holds, this.claims.formerHolders, waits, pending]) part.clear();
+    this.rateOwners.onTermEnded();
+  }
+
+  /** Restarts the scan after a state repair, because the corruption may have hidden due times. */
+  onStateRepaired(): void {
+    this.#parts.scanner.restart();
+  }
+
+  /** Proposes the claims for this turn's log entry. */
+  proposeClaims(nowMs: number): void {
+    const parts = this.#parts;
+    const { term, queues, waits, health, turns } = parts;
+    const { replica, polls } = this.#options;
+    // During a leadership transfer the log rejects proposals. The queues are kept in case the transfer fails.
+    if (term.phase !== 'active' || replica.core.transfer !== null) return;
+    this.#advance(nowMs);
+    const decided = this.#claimDue(nowMs);
+    if (polls?.hasWorkers)
+      claimProposedJobs(nowMs, { replica, parts, claimer: this.claimer, nextContext: () => this.#nextContext() });
+    waits.endTurn(this.#stall, queues.listThrottledNamespaces(), nowMs);
+    if (decided < CLAIM_BATCH_SIZE) this.#preclaim(nowMs, CLAIM_BATCH_SIZE - decided);
+    queues.loadMissingRows();
+    // Set the timer here, because moving a run between queues produces no log entry whose application would set it.
+    if (!health.isIdle || queues.size > 0) turns.arm();
+  }
+
+  onApplied(content: EntryContent, results: readonly ApplyResult[]): void {
+    const { term, health, turns } = this.#parts;
+    if (content.atMs < this.#bootedAtMs && term.phase === 'stopped') this.uptime.lastUpAtMs = content.atMs;
+    this.rateOwners.onApplied(content, results);
+    const events = content.pairs.flatMap((decision, index) =>
+      results[index]?.applied === true ? decision.events : [],
+    );
+    for (const event of events) this.#lanes.record(event, content.atMs);
+    for (const event of events) this.#events.recordResult(event, content.atMs);
+    if (term.phase !== 'active') health.sweep(content.atMs);
+    if (term.phase === 'stopped') return;
+    this.claims.formerHolders.startEntry();
+    term.areSendersFull = false;
+    term.arePreclaimsFull = false;
+    for (const event of events) this.#events.handle(event);
+    turns.arm();
+  }
+
+  /** Brings every part to the time of this turn. */
+  #advance(nowMs: number): void {
+    const { term, turns, uptime, waits, senders, scanner, limiter, queues, running, health, retries } = this.#parts;
+    const { clock, projection } = this.#options;
+    const { schedulingPaused, healthChecks } = projection.entities.meta();
+    turns.timer.checkStall(nowMs);
+    uptime.extend(nowMs, schedulingPaused === true);
+    // After a backward clock step, the recorded intervals would overlap the new ones.
+    if (nowMs < term.turnAtMs - CLOCK_JUMP_MS_MIN) waits.clear();
+    term.turnAtMs = nowMs;
+    senders.refresh();
+    scanner.advance(nowMs);
+    limiter.advance(nowMs, clock.monotonicMs());
+    // An idle node has a turn for every tick and message, so it skips listing the senders.
+    if (queues.hasWaiting || (turns.nextAtMs ?? Number.POSITIVE_INFINITY) <= nowMs) this.#updateCapacity();
+    term.areSendersFull = false;
+    running.advance(clock.monotonicMs());
+    this.#lanes.review();
+    health.configure(healthChecks, nowMs);
+    health.sweep(nowMs, (breaker) => this.#prober.probe(breaker));
+    retries.advance(nowMs, (position) => scanner.recheck(position));
+    queues.advance(nowMs);
+  }
+
+  /** What has kept this turn from claiming any further run. */
+  get #stall(): 'paused' | 'no_sender' | 'node_concurrency' | null {
+    if (this.#options.projection.entities.meta().schedulingPaused === true) return 'paused';
+    if (!this.#parts.term.areSendersFull) return null;
+    return this.senders.eligible.length > 0 ? 'node_concurrency' : 'no_sender';
+  }
+
+  #updateCapacity(): void {
+    const { usage, queues } = this.#parts;
+    const { eligible, slots } = this.senders;
+    const { targets } = this.#options.projection.entities.meta();
+    if (eligible.length > 0 && usage.setCapacity({ nodes: eligible.length, slots, targets }))
+      queues.wakeWhere(() => true);
+  }
+
+  /** Returns how many runs got a decision. A run that only moves to another queue does not count. */
+  #claimDue(nowMs: number): number {
+    const { pending, queues, term } = this.#parts;
+    const { clock } = this.#options;
+    const startedAtMs = clock.monotonicMs();
+    const before = pending.size;
+    while (pending.size - before < CLAIM_BATCH_SIZE && queues.hasRunnable) {
+      if (clock.monotonicMs() - startedAtMs > CLAIM_TIME_BUDGET_MS) return CLAIM_BATCH_SIZE;
+      const sender = this.senders.firstWithRoom();
+      if (sender === undefined) {
+        term.areSendersFull = true;
+        if (this.senders.eligible.length === 0) this.#noSenderAtMs = nowMs;
+        break;
+      }
+      const run = queues.take();
+      if (run === null) break;
+      this.claimer.decide(run, this.#contextOf(nowMs, sender));
+    }
+    return pending.size - before;
+  }
+
+  #nextContext(): EvaluationContext | null {
+    this.#updateCapacity();
+    const sender = this.senders.firstWithRoom();
+    return sender === undefined ? null : this.#contextOf(this.#parts.term.turnAtMs, sender);
+  }
+
+  #contextOf(nowMs: number, sender: ClaimHolder): EvaluationContext {
+    const { replica, planner } = this.#options;
+    const level = featureLevelOf(replica.core.configuration);
+    const { schedulingSinceMs } = this.uptime;
+    const waitedSinceMs = Math.max(schedulingSinceMs, Math.min(this.#noSenderAtMs, nowMs));
+    return { nowMs, schedulingSinceMs, waitedSinceMs, aheadMs: 0, planner, sender, level };
+  }
+
+  #preclaim(nowMs: number, runsMax: number): void {
+    const { term, turns, queues, usage } = this.#parts;
+    const { replica, planner } = this.#options;
+    const { aheadMs } = turns;
+    const nextAtMs = queues.nextPreclaimAtMs;
+    if (aheadMs === 0 || nextAtMs === null || nextAtMs > nowMs + aheadMs) return;
+    if (!term.arePreclaimsFull && preclaimBatchAtMs(nextAtMs, aheadMs) > nowMs) return;
+    for (let count = 0; count < runsMax; count += 1) {
+      const sender = usage.admitsPreclaim ? (this.senders.firstWithRoom() ?? null) : null;
+      term.arePreclaimsFull = sender === null;
+      const run = sender === null ? null : queues.takeForPreclaim(nowMs + aheadMs);
+      if (sender === null || run === null) return;
+      this.claimer.tryPreclaim(run, { nowMs, aheadMs, planner, sender });
+    }
+    replica.wake();
+  }
+}

@@ -1,0 +1,107 @@
+import { featureLevelOf } from '../../raft/membership.ts';
+import type { Configuration } from '../../raft/types.ts';
+import type { StateMeta } from '../../tasks/entities.ts';
+import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
+import type { NodeContext } from '../replication/node-context.ts';
+import type { RetryQueues } from './breaker/retry-queues.ts';
+import type { TargetHealthTracker } from './breaker/target-health.ts';
+import { DueTimer } from './due-timer.ts';
+import type { SharedLimits } from './limiters/shared-limits.ts';
+import { DEFAULT_LOOK_AHEAD_MS, PRECLAIM_BATCH_WINDOW_MS } from './limits.ts';
+import type { RunQueues } from './queues/run-queues.ts';
+import type { TermState } from './term-state.ts';
+import type { UptimeTracker } from './uptime-tracker.ts';
+
+interface PlannerParts {
+  readonly term: TermState;
+  readonly queues: RunQueues;
+  readonly retries: RetryQueues;
+  readonly health: TargetHealthTracker;
+  readonly limits: SharedLimits;
+  readonly uptime: UptimeTracker;
+}
+
+type PlannerContext = Pick<NodeContext, 'projection' | 'replica' | 'clock'> & { readonly lookAheadMs: number };
+
+/** Finds when the scheduler next has work, and starts a turn then. */
+export class TurnPlanner {
+  readonly #parts: PlannerParts;
+  readonly #context: PlannerContext;
+  readonly timer: DueTimer;
+
+  constructor(parts: PlannerParts, context: PlannerContext) {
+    this.#parts = parts;
+    this.#context = context;
+    this.timer = new DueTimer(context.clock, {
+      poll: () => {
+        context.replica.wake();
+        this.arm();
+      },
+      onStall: (nowMs) => parts.uptime.restart(nowMs),
+    });
+  }
+
+  /** Sets the timer. While all senders are full, no timer is needed: the next attempt that ends sets it again. */
+  arm(): void {
+    const { phase, areSendersFull } = this.#parts.term;
+    if (this.timer.set(phase === 'active' && !areSendersFull ? this.nextAtMs : null)) this.#context.replica.wake();
+  }
+
+  /** When the next turn has work to do. */
+  get nextAtMs(): number | null {
+    const { queues, term } = this.#parts;
+    if (queues.hasReady) return Number.NEGATIVE_INFINITY;
+    const dueAtMs = earlier(queues.nextDueAtMs, this.nextUnblockAtMs);
+    const preclaimAtMs = term.arePreclaimsFull ? null : queues.nextPreclaimAtMs;
+    const aheadMs = preclaimAtMs === null ? 0 : this.aheadMs;
+    return preclaimAtMs === null || aheadMs === 0
+      ? dueAtMs
+      : earlier(dueAtMs, preclaimBatchAtMs(preclaimAtMs, aheadMs));
+  }
+
+  /** When a rate limit or a circuit breaker lets the next waiting run start, by the wall clock. */
+  get nextUnblockAtMs(): number | null {
+    const { term, health, retries, queues, limits } = this.#parts;
+    const { clock } = this.#context;
+    const nowMs = clock.nowMs();
+    const targetsAtMs = Math.min(
+      term.phase === 'active' ? health.nextAtMs : Number.POSITIVE_INFINITY,
+      retries.nextAtMs(nowMs),
+    );
+    let nextMs = earlier(Number.isFinite(targetsAtMs) ? targetsAtMs : null, queues.nextGateAtMs);
+    for (const key of queues.blockedByLimits()) {
+      const atMs = limits.nextTokenAtMs(key);
+      if (atMs !== null) nextMs = earlier(nextMs, Math.ceil(atMs - clock.monotonicMs() + nowMs));
+    }
+    return nextMs;
+  }
+
+  /** The effective look-ahead. It saves writes, because many runs are claimed at once. */
+  get aheadMs(): number {
+    const { replica, projection, lookAheadMs } = this.#context;
+    const { configuration } = replica.core;
+    if (lookAheadMs === 0 || !mayLookAhead(configuration, projection.entities.meta())) return 0;
+    if (countSendingMembers(configuration) > 1) return lookAheadMs;
+    // Below this feature level, the log cannot record that a preclaimed run has started.
+    if (featureLevelOf(configuration) < FEATURE_LEVELS.preclaimState) return 0;
+    return Math.min(lookAheadMs, DEFAULT_LOOK_AHEAD_MS);
+  }
+}
+
+/** Returns when a run is preclaimed. A short delay batches it with later runs, because each alone would cost a turn. */
+export const preclaimBatchAtMs = (dueAtMs: number, aheadMs: number): number =>
+  dueAtMs - aheadMs + Math.min(aheadMs, PRECLAIM_BATCH_WINDOW_MS);
+
+export const countSendingMembers = ({ members }: Configuration): number =>
+  members.reduce((count, { kind }) => count + Number(kind !== 'learner'), 0);
+
+export const earlier = (one: number | null, other: number | null): number | null =>
+  one === null || other === null ? (one ?? other) : Math.min(one, other);
+
+/**
+ * Whether preclaims are allowed. A node of an older version would show preclaimed runs as in flight too early. After a
+ * backward clock step, tasks are corrected first: if the clock stepped back again during the correction, a run
+ * preclaimed in between would appear due by the first wrong clock, and would be sent immediately.
+ */
+const mayLookAhead = (configuration: Configuration, { setBack }: StateMeta): boolean =>
+  featureLevelOf(configuration) >= FEATURE_LEVELS.preclaims && setBack?.isOver !== false;

@@ -1,0 +1,78 @@
+import { ok, type Result, refused } from '../../lib/base/result.ts';
+import type { CreateTask, PutTask, Refusal } from '../../tasks/decide/command.ts';
+import { type DecisionContext, decideCreate, decideUpdate } from '../../tasks/decide/decide.ts';
+import { planPut } from '../../tasks/decide/put.ts';
+import type { StateMeta } from '../../tasks/entities.ts';
+import { applyOccurrencePlan } from '../../tasks/evolve/evolve-occurrences.ts';
+import { getNamespacedKey } from '../../tasks/namespaced-key.ts';
+import { previewRuns } from '../../tasks/occurrences/preview.ts';
+import type { Task, TaskId } from '../../tasks/task.ts';
+import { createKeyTakenRefusal, type KeyOwner } from '../replication/task-by-key.ts';
+import type { PutTaskResult } from '../rpc/outcomes.ts';
+import { createCalendarPlanner, schedulePlanner } from '../scheduler/schedule-planner.ts';
+
+/** Settings that a dry run treats as stored. */
+export interface AssumedSettings {
+  /** Calendars in their stored form, by qualified name. */
+  readonly calendars: Readonly<Record<string, string>>;
+  readonly limits: readonly string[];
+}
+
+export type DryRunResult = Result<PutTaskResult, Refusal>;
+
+const COMPARED_RUNS = 10;
+
+type ProposedSettings = Pick<DecisionContext, 'planner' | 'limits'>;
+
+/** Adds the assumed settings to the stored ones. */
+export function assumeSettings(meta: StateMeta, assumed: AssumedSettings): ProposedSettings {
+  const calendars = { ...meta.calendars, ...assumed.calendars };
+  return {
+    planner: createCalendarPlanner(schedulePlanner, () => calendars),
+    limits: { ...Object.fromEntries(assumed.limits.map((name) => [name, {}])), ...meta.limits },
+  };
+}
+
+function listNextRunsMs(task: Task, { nowMs, planner }: DecisionContext): readonly number[] {
+  const runsMs: number[] = [];
+  for (const { atMs } of previewRuns(task, nowMs, planner)) if (runsMs.push(atMs) === COMPARED_RUNS) break;
+  return runsMs;
+}
+
+/**
+ * Returns the effect that a write would have on the task with its key, using the same decision code as a real write.
+ */
+export function dryRunWrite(
+  command: CreateTask | PutTask,
+  { task: owner, past }: Pick<KeyOwner, 'task' | 'past'>,
+  current: DecisionContext,
+  proposed?: ProposedSettings,
+): DryRunResult {
+  const context = { ...current, ...proposed };
+  const key = getNamespacedKey(command.draft);
+  if (command.type === 'PutTask') {
+    const verdict = planPut(command, owner, context, past);
+    if (!verdict.ok) return verdict;
+    if (verdict.value.kind === 'change' && owner !== undefined) {
+      const { changes, changed } = verdict.value;
+      const change = { type: 'UpdateTask', taskId: owner.taskId, version: null, changes } as const;
+      const decided = decideUpdate(change, owner, [], context);
+      if (!decided.ok) return decided;
+      if (proposed === undefined) return ok({ result: 'changed', changed });
+      const { definition, nextAtMs, plan } = decided.value.event;
+      const updated = { ...owner, definition, nextAtMs };
+      const beforeMs = listNextRunsMs(owner, current);
+      const afterMs = listNextRunsMs(plan === undefined ? updated : applyOccurrencePlan(updated, plan), context);
+      const moves = beforeMs.join() !== afterMs.join();
+      return ok({ result: 'changed', changed, ...(moves ? { nextRuns: { beforeMs, afterMs } } : {}) });
+    }
+    if (verdict.value.kind === 'over') return ok({ result: 'unchanged', changed: [], isOver: true });
+    if (verdict.value.kind === 'unchanged') return ok({ result: 'unchanged', changed: [] });
+  } else if (key !== null && owner !== undefined && owner.finishedAtMs === null) {
+    return refused(createKeyTakenRefusal(key, owner));
+  }
+  const creation: CreateTask = { type: 'CreateTask', draft: command.draft, idempotency: null };
+  // `H` fields and jitter depend on the task id, but any id is sufficient for validation.
+  const decided = decideCreate(creation, '1' as TaskId, context);
+  return decided.ok ? ok({ result: 'created', changed: [] }) : decided;
+}

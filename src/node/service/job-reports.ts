@@ -1,0 +1,116 @@
+import type { Projection } from '../../store/state/projection.ts';
+import { callbackAtLastAttempt } from '../../tasks/callbacks/callback-history.ts';
+import type { AttemptRef } from '../../tasks/evolve/event.ts';
+import type { Execution, HandlerError } from '../../tasks/execution.ts';
+import { JOB_MESSAGE_CHARS_MAX } from '../../tasks/limits.ts';
+import { classifyReport, type JobReport } from '../../tasks/runs/job.ts';
+import type { TaskId } from '../../tasks/task.ts';
+import { REPORT_TOKEN_HEADER } from '../delivery/http/callback-headers.ts';
+import { sanitizeHandlerError } from '../delivery/http/handler-error.ts';
+import { collectExposedSecrets } from '../delivery/http/interpolate-secrets.ts';
+import { redactMessage, redactResult } from '../delivery/http/redact-secrets.ts';
+import { EMPTY_SECRET_STORE, type SecretStore, scopeSecrets } from '../delivery/http/secrets.ts';
+import { verifyReportToken } from '../delivery/report-tokens.ts';
+import type { ResultHandler } from '../delivery/result-reporter.ts';
+import type { NodeContext } from '../replication/node-context.ts';
+import { SUBMIT_DEADLINE_MS } from '../rpc/limits.ts';
+import type { Unavailable, UnavailableReason } from '../rpc/outcomes.ts';
+import type { Reader } from './reads/dispatcher.ts';
+import { unavailableOutcome } from './writes/outcomes.ts';
+
+export type ReportOutcome =
+  /** The report was accepted, now or earlier. `execution` may not reflect the report yet. */
+  | { readonly outcome: 'taken'; readonly execution: Execution }
+  | { readonly outcome: 'forged' }
+  | { readonly outcome: 'late'; readonly message: string }
+  | Unavailable
+  | { readonly outcome: 'unknown'; readonly taskId: TaskId };
+
+interface JobReportHandlerOptions extends Pick<NodeContext, 'meta' | 'clock'> {
+  readonly reader: Reader;
+  readonly resultHandler: ResultHandler;
+  readonly projection: Pick<Projection, 'readTaskSummary' | 'readExecution'>;
+  readonly secrets?: SecretStore | undefined;
+  /** The secret that signs the callbacks of tasks without a `signature`. */
+  readonly signature?: string | null;
+  readonly onClosed: () => UnavailableReason | null;
+}
+
+const RETRY_DELAY_MS = 50;
+
+/**
+ * Handles job reports from targets, on any node. The leader decides the consequences, as for a callback's response.
+ * Reports are idempotent, because earlier ones are recorded in the state.
+ */
+export class JobReportHandler {
+  readonly #options: JobReportHandlerOptions;
+
+  constructor(options: JobReportHandlerOptions) {
+    this.#options = options;
+  }
+
+  async handleReport(executionId: string, token: string, report: Omit<JobReport, 'kind'>): Promise<ReportOutcome> {
+    const { reader, resultHandler, clock, onClosed, meta } = this.#options;
+    const untilMs = clock.monotonicMs() + SUBMIT_DEADLINE_MS;
+    // A node that has just started may not have the key yet. A linearizable read makes it catch up.
+    const catchUp = meta().reportKey === undefined ? await reader.read('barrier') : null;
+    const subject = verifyReportToken(meta().reportKey, executionId, token);
+    if (subject === null) return catchUp?.ok === false ? unavailableOutcome(catchUp.reason) : { outcome: 'forged' };
+    const { taskId, run, attempt } = subject;
+    let isAccepted = true;
+    for (let attempts = 0; ; attempts += 1) {
+      // Usually the first report is accepted and visible in the state immediately, so no delay is needed.
+      if (!isAccepted || attempts > 1) await new Promise<void>((resolve) => clock.setTimer(RETRY_DELAY_MS, resolve));
+      const reason = onClosed();
+      if (reason !== null) return unavailableOutcome(reason);
+      const read = await reader.read('execution', { taskId, run });
+      if (!read.ok) return { outcome: 'unavailable', reason: read.reason, retryAfterMs: read.retryAfterMs };
+      const execution = read.value?.executionId === executionId ? read.value : undefined;
+      const verdict = classifyReport(execution, attempt, report.status);
+      if (typeof verdict === 'object') return { outcome: 'late', message: verdict.late };
+      if (verdict === 'known' && execution !== undefined) return { outcome: 'taken', execution };
+      const message =
+        report.message === null ? null : (await this.createRedactor(subject, token)).message(report.message);
+      isAccepted = await resultHandler.report({ taskId, run, attempt, outcome: { kind: 'job', ...report, message } });
+      if (isAccepted && report.status === 'running' && execution !== undefined) {
+        // Progress may be written slightly later, batched with the next report.
+        const latest = await reader.read('execution', { taskId, run });
+        return { outcome: 'taken', execution: (latest.ok ? latest.value : undefined) ?? execution };
+      }
+      if (clock.monotonicMs() >= untilMs) return { outcome: 'unknown', taskId };
+    }
+  }
+
+  /**
+   * Redacts secrets. Error reports often quote the whole request, whose headers contain the token and other secrets.
+   */
+  async createRedactor({ taskId, run }: AttemptRef, token: string): Promise<Redactor> {
+    const { projection, secrets = EMPTY_SECRET_STORE, signature } = this.#options;
+    const [task, execution] = await Promise.all([
+      projection.readTaskSummary(taskId),
+      projection.readExecution(taskId, run),
+    ]);
+    const definition = task?.definition;
+    // The task may have been edited while the job was running.
+    const sent = task && execution && callbackAtLastAttempt(task, execution);
+    const { url = '', headers = {} } = sent ?? definition?.callback ?? {};
+    const revealed = collectExposedSecrets(
+      { url, headers, signature: definition?.signature ?? signature ?? undefined },
+      scopeSecrets(secrets, definition?.namespace),
+    );
+    revealed.set(REPORT_TOKEN_HEADER, [token]);
+    const text = (original: string): string => redactResult(original, revealed);
+    // A message is truncated again, because a secret's name can be longer than its value. That may split a surrogate pair.
+    return {
+      text,
+      message: (original) => redactMessage(original, revealed).slice(0, JOB_MESSAGE_CHARS_MAX).toWellFormed(),
+      error: (original) => sanitizeHandlerError(original, revealed),
+    };
+  }
+}
+
+interface Redactor {
+  text(original: string): string;
+  message(original: string): string;
+  error(original: HandlerError): HandlerError;
+}

@@ -1,0 +1,270 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import type { TSchema } from 'typebox';
+import { Compile } from 'typebox/compile';
+import { ERROR_CATALOGUE, ERROR_CODES } from '../../../src/api/http/responses/error-catalogue.ts';
+import { randomizedTest } from '../../support/randomized.ts';
+import { SEED_OFFSET } from '../../support/seeds.ts';
+import { isThorough } from '../../support/thorough.ts';
+import { createManualClock } from './manual-clock.ts';
+import { mostlyValidValues, type RequestSchema } from './schema-arbitraries.ts';
+import { createTestServer, jsonBodyOf, type TestResponse, type TestServer } from './test-server.ts';
+
+/**
+ * Contract test for /openapi.json. Requests are generated from the document, most valid and some almost valid, and the
+ * document and the server must agree on each one.
+ */
+
+interface Parameter {
+  readonly name: string;
+  readonly in: 'path' | 'query' | 'header';
+  readonly required: boolean;
+  readonly schema: RequestSchema;
+}
+
+interface DocumentedRoute {
+  readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
+  readonly path: string;
+  readonly parameters?: readonly Parameter[];
+  readonly requestBody?: {
+    readonly required: boolean;
+    readonly content: { readonly 'application/json': { readonly schema: RequestSchema } };
+  };
+  readonly 'x-error-codes': readonly string[];
+}
+
+/**
+ * Rules that JSON Schema cannot express. Each has a pattern for the server's error, and one for the description that
+ * documents it.
+ */
+const RULES: Readonly<Record<string, readonly [error: RegExp, description: RegExp]>> = {
+  'a backfill range parses': [/\/(from|to) must be a duration such as 30d/, /a duration before now/],
+  'a wait has a maximum': [/\/wait must be a duration of at most 25s/, /at most 25s/],
+  'a schedule parses and fires': [
+    /^(schedule_refused|instant_past) /,
+    /a cron expression|schedule, in the same format as in a task|The schedule, in the same format as the `schedule` field of a task/,
+  ],
+  'a run belongs to a task': [/\/run requires the parameter task/, /the number of a run of `task`/],
+  'a time zone exists': [/^timezone_refused /, /IANA (time zone )?name/],
+  'a URL may be called': [/^callback_url_refused /, /absolute http or https URL/],
+  'a header can be sent, and xcron does not set it': [
+    /^callback_headers_refused /,
+    /custom headers|Request headers of the notification/,
+  ],
+  'an Idempotency-Key identifies one request': [
+    /^idempotency_key_reused /,
+    /a different request with that key is rejected/,
+  ],
+  'each task of a bulk request has a key, or none has': [
+    /must have one key for each task/,
+    /One idempotency key per task/,
+  ],
+  'a target gets at least one setting': [/there is nothing to set/, /Required without `health_check`/],
+  'a health check covers a plain prefix': [/the URL prefix is refused/, /a prefix without query/],
+  'a test notification has one recipient': [
+    /\/url cannot be combined|\/task .*because only a (task|node) has/,
+    /which select a configured URL/,
+  ],
+  'a limit exists': [/^limit_unknown /, /limit that this task shares/],
+  'a cursor comes from the previous response': [/^cursor_refused /, /of the previous (page|response)/],
+  'an event id comes from the cluster': [/^event_id_refused /, /the event with this id/],
+  'a secret exists': [/\/signature secret ".*" does not exist/, /name of the secret/],
+  'a duration has bounds': [/ must be (at most|from) \d+\w+/, /\d+m?s to \d+h|at most 24h/],
+  'backoff is not above backoff_max': [/\/backoff_max must not be less than backoff/, /up to `backoff_max`/],
+  'a task with a deadline reports': [/\/deadline applies only to/, /With `completion: report`/],
+  'a priority or a group needs a worker': [/\/(priority|group) applies only to/, /Which task of a worker name/],
+  'a new notification needs a URL': [
+    /\/on_(failure|success)\/url is required/,
+    /An update may omit it if it is already set/,
+  ],
+  'a range of days begins with the earlier one': [
+    /\/except\/\d+ must be a valid day/,
+    /a day such as|Excluded days, as a comma-separated list/,
+  ],
+  'a calendar has days that exist and are not all in the past': [
+    /^validation_failed .*(does not exist|are in the past|runs backwards)/,
+    /Valid dates.*earlier day first.*in the future/,
+  ],
+  'patterns leave a future day in a calendar': [/all future events are omitted/, /if no future day remains/],
+  'a token expires in the future': [/\/expires_at must be in the future/, /in the future/],
+  'a range has its end after its beginning': [/\/to must be later than from/, /The end of the range/],
+  'a period is in the past, and its bounds parse': [
+    /\/(since|until) must (be a duration|be later than since|not be in the future)/,
+    /a duration .*, a date.*, or a timestamp/,
+  ],
+  'the bounds of a range of due times parse': [/\/(from|to) must be a duration/, /range of due times/],
+  'a task filter is an id': [/\/task_id must be the id of a task/, /The id of a task/],
+  'a report of one task has no other filter': [/\/task_id cannot be combined/, /without `key`, `tag` and `cursor`/],
+  'a target filter is a URL': [/\/target must be a URL/, /a route or a URL prefix/],
+  'other fields of a preview need its format': [/\/format is required if other fields/, /and the parameters below/],
+  'the key in a body is that of the path': [/\/key must be the same/, /`key` in the body must be the same/],
+};
+
+async function readDocument({ inject }: TestServer): Promise<readonly DocumentedRoute[]> {
+  const { paths, components } = jsonBodyOf(await inject('GET', '/openapi.json')) as {
+    readonly paths: Readonly<Record<string, Readonly<Record<string, DocumentedRoute>>>>;
+    readonly components: { readonly schemas: Readonly<Record<string, unknown>> };
+  };
+  const resolveRefs = (value: unknown): unknown => {
+    if (typeof value !== 'object' || value === null) return value;
+    if (Array.isArray(value)) return value.map(resolveRefs);
+    if ('$ref' in value) return resolveRefs(components.schemas[String(value.$ref).split('/').at(-1) ?? '']);
+    return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, resolveRefs(inner)]));
+  };
+  return Object.entries(paths).flatMap(([path, item]) =>
+    Object.entries(item).map(([method, one]) => ({
+      ...(resolveRefs(one) as DocumentedRoute),
+      method: method.toUpperCase() as DocumentedRoute['method'],
+      path,
+    })),
+  );
+}
+
+/** The number of requests per route. It is also the seed, so a different number generates different requests. */
+const REQUESTS = Number(process.env.REQUESTS ?? (isThorough ? 100 : 20));
+const TASK = { schedule: '0 8 * * 1-5', callback: { url: 'https://example.com/report' } };
+const asText = (value: unknown): string => (typeof value === 'string' ? value : JSON.stringify(value));
+/** Whether the text can be transmitted in the parameter's location (path, query or header). */
+const isSendable = ({ in: location }: Parameter, text: string): boolean =>
+  location === 'header' ? /^[!-~]([ -~]*[!-~])?$/.test(text) : location === 'query' || !/^(\.{0,2}|bulk)$/.test(text);
+
+/** A generated request: one value per parameter, and the body. Undefined values are omitted. */
+interface GeneratedRequest {
+  readonly values: readonly (string | undefined)[];
+  readonly body: unknown;
+}
+
+function valueFor(parameter: Parameter): fc.Arbitrary<string | undefined> {
+  const value = mostlyValidValues(parameter.schema)
+    .map(asText)
+    .filter((text) => isSendable(parameter, text));
+  if (parameter.name === 'task_id' && parameter.in === 'path')
+    return fc.oneof({ weight: 2, arbitrary: fc.constant('key:nightly-report') }, { weight: 1, arbitrary: value });
+  if (parameter.required) return value;
+  return fc.oneof({ weight: 2, arbitrary: fc.constant(undefined) }, { weight: 1, arbitrary: value });
+}
+
+function requestsTo({ parameters = [], requestBody }: DocumentedRoute): fc.Arbitrary<GeneratedRequest> {
+  const body =
+    requestBody === undefined
+      ? fc.constant(undefined)
+      : mostlyValidValues(requestBody.content['application/json'].schema);
+  return fc.record({
+    values: fc.tuple(...parameters.map(valueFor)),
+    body: requestBody?.required === false ? fc.option(body, { nil: undefined }) : body,
+  });
+}
+
+async function send(
+  { inject }: TestServer,
+  { method, path, parameters = [] }: DocumentedRoute,
+  { values, body }: GeneratedRequest,
+) {
+  const given = (location: Parameter['in']) =>
+    parameters.flatMap(({ name, in: at }, index) => {
+      const value = values[index];
+      return at === location && value !== undefined ? [[name, value] as const] : [];
+    });
+  const inPath = new Map(given('path'));
+  const fill = (to: string) => to.replace(/\{(\w+)\}/g, (_, name) => encodeURIComponent(inPath.get(name) ?? ''));
+  // Create the referenced task or token first, if possible. Otherwise every response would be a 404.
+  const [task] = /^.*\{task_id\}/.exec(path) ?? [];
+  if (task !== undefined) await inject('PUT', fill(task), { json: TASK });
+  const name = inPath.get('name');
+  if (name !== undefined) await inject('POST', '/v1/tokens', { json: { name, role: 'viewer' } });
+  const query = new URLSearchParams(given('query').map((pair) => [...pair]));
+  const headers = Object.fromEntries(given('header'));
+  return inject(method, `${fill(path)}?${query}`, { headers, ...(body === undefined ? {} : { json: body }) });
+}
+
+interface Rejection {
+  readonly code: string;
+  readonly status: number;
+  readonly summary: string;
+}
+
+/** Extracts the error from a response, or returns null if the request was accepted. */
+function parseRejection({ status, json }: TestResponse): Rejection | null {
+  const { code, errors = [], detail, message } = (json ?? {}) as Problem;
+  // The original API reports errors with status 200 and an error number.
+  const original = ERROR_CODES.find((one) => ERROR_CATALOGUE[one].number === code);
+  if (original !== undefined)
+    return { code: original, status: ERROR_CATALOGUE[original].status, summary: `${original} ${message}` };
+  if (status < 400) return null;
+  const [first] = errors;
+  return {
+    code: String(code),
+    status,
+    summary: `${code} ${first === undefined ? detail : `${first.path} ${first.message}`}`,
+  };
+}
+
+interface Problem {
+  readonly code?: string | number;
+  readonly message?: string;
+  readonly detail?: string;
+  readonly errors?: readonly { readonly path: string; readonly message: string }[];
+}
+
+/** Whether the server rejected the request as invalid, rather than because of the current state. */
+const isInvalidRequest = ({ status }: Rejection): boolean => status === 400 || status === 413 || status === 422;
+
+randomizedTest('the server accepts requests that /openapi.json allows and rejects the others', async () => {
+  // No task finishes here, so each request with `wait` would take its full duration.
+  const clock = createManualClock();
+  const server = createTestServer({
+    clock: { ...clock, setTimer: (ms, run) => clock.setTimer(Math.min(ms, 10), run) },
+  });
+  const mismatches: string[] = [];
+  let requestCount = 0;
+  for (const one of await readDocument(server)) {
+    const { method, path, parameters = [], requestBody } = one;
+    const checks = parameters.map(({ schema }) => Compile(schema as TSchema));
+    const bodyCheck = Compile((requestBody?.content['application/json'].schema ?? {}) as TSchema);
+    const described = JSON.stringify(one);
+    const numRuns = parameters.length === 0 && requestBody === undefined ? 1 : REQUESTS;
+    for (const request of fc.sample(requestsTo(one), { numRuns, seed: SEED_OFFSET + REQUESTS + requestCount })) {
+      const { values, body } = request;
+      const invalidParameters = parameters.filter(
+        (_, at) => values[at] !== undefined && !checks[at]?.Check(values[at]),
+      );
+      const isAllowed =
+        invalidParameters.length === 0 &&
+        // A null body is treated as no body, because some clients send it.
+        (body === undefined || (body === null && requestBody?.required === false) || bodyCheck.Check(body));
+      const refusal = parseRejection(await send(server, one, request));
+      requestCount += 1;
+      const isRule = Object.values(RULES).some(
+        ([refused, description]) => refused.test(refusal?.summary ?? '') && description.test(described),
+      );
+      // An invalid path parameter identifies no resource, which counts as a state error.
+      const isNotFound = refusal?.status === 404 || invalidParameters.some((parameter) => parameter.in === 'path');
+      const isFault = refusal !== null && isInvalidRequest(refusal);
+      // Uploads are parsed by content, regardless of type. A JSON string is then a list with one quoted line.
+      const isFile =
+        invalidParameters.length === 0 && typeof body === 'string' && 'text/plain' in (requestBody?.content ?? {});
+      const isRight = isFile || (isAllowed ? !isFault || isRule : isFault || (refusal !== null && isNotFound));
+      const isDescribed = refusal === null || one['x-error-codes'].includes(refusal.code);
+      if (isRight && isDescribed && refusal?.status !== 500) continue;
+      const word = isAllowed ? 'allowed' : 'not allowed';
+      mismatches.push(`${method} ${path} ${JSON.stringify(request)}: ${word}, and ${refusal?.summary ?? 'taken'}`);
+    }
+  }
+  assert.deepEqual(mismatches.slice(0, 10), [], `${mismatches.length} of ${requestCount}`);
+});
+
+test('/openapi.json and the server both allow a deadline for a worker task but not for an HTTP task', async () => {
+  const server = createTestServer();
+  const described = await readDocument(server);
+  const body = described.find(({ method, path }) => method === 'POST' && path === '/v1/tasks')?.requestBody;
+  const check = Compile(body?.content['application/json'].schema as unknown as TSchema);
+  for (const [url, status] of [
+    ['xcron://billing/close', 201],
+    ['https://example.com/close', 400],
+  ] as const) {
+    const json = { schedule: '@daily', callback: { url }, deadline: '2h' };
+    assert.equal(check.Check(json), status === 201, url);
+    assert.equal((await server.inject('POST', '/v1/tasks', { json })).status, status, url);
+  }
+});

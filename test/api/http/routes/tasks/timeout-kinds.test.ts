@@ -1,0 +1,102 @@
+import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { createTemporaryDirectory, runCliInProcess } from '../../../../cli/cli-harness.ts';
+import { startInMemoryNode } from '../../../../cli/in-memory-node.ts';
+import { assertProblem, createTestServer, jsonBodyOf, type TestServer } from '../../test-server.ts';
+
+const TASK = { schedule: '@daily', callback: { url: 'https://example.com/cron' } };
+const PATH = '/v1/tasks/key:k';
+const ABSENT = { timeout: '30s', timeout_kind: undefined };
+const MARKED = { timeout: '10m', timeout_kind: 'automatic' };
+const EXPLICIT_DEFAULT = { timeout: '30s', timeout_kind: 'explicit' };
+const EXPLICIT = { timeout: '10m', timeout_kind: undefined };
+const KINDS = [ABSENT, MARKED, EXPLICIT_DEFAULT, EXPLICIT];
+
+async function read(server: TestServer) {
+  const { timeout, timeout_kind } = jsonBodyOf(await server.inject('GET', PATH));
+  return { timeout, timeout_kind };
+}
+
+/** Returns the task's version. */
+async function write(server: TestServer, method: 'PUT' | 'PATCH', fields: object) {
+  const response = await server.inject(method, PATH, { json: { ...(method === 'PUT' && TASK), ...fields } });
+  assert.ok(response.status < 300, response.text);
+  return jsonBodyOf(response).version;
+}
+
+async function create(kind: (typeof KINDS)[number], server = createTestServer()): Promise<TestServer> {
+  if (kind === MARKED) {
+    const json = { type: 1, format: TASK.schedule, callback: TASK.callback };
+    const { data } = JSON.parse((await server.inject('POST', '/xcron/createTask', { json })).text);
+    await server.inject('PATCH', `/v1/tasks/${data.task_id}`, { json: { key: 'k' } });
+  } else await write(server, 'PUT', kind === ABSENT ? {} : { timeout: kind.timeout });
+  assert.deepEqual(await read(server), kind);
+  return server;
+}
+
+test('a PUT of the timeout that was read keeps its kind, even from a client that drops timeout_kind', async () => {
+  for (const kind of KINDS) {
+    const server = await create(kind);
+    const { version } = jsonBodyOf(await server.inject('GET', PATH));
+    assert.equal(await write(server, 'PUT', kind), version);
+    assert.equal(await write(server, 'PUT', { timeout: kind.timeout }), version);
+    await write(server, 'PUT', { timeout: kind.timeout, schedule: '@hourly' });
+    assert.deepEqual(await read(server), kind);
+  }
+});
+
+test('each kind can become explicit with the same value, or return to the default', async () => {
+  for (const kind of KINDS) {
+    const { timeout } = kind;
+    const explicit = timeout === '30s' ? EXPLICIT_DEFAULT : EXPLICIT;
+    for (const [method, fields, expected] of [
+      ['PATCH', { timeout }, explicit],
+      ['PATCH', { timeout_kind: 'explicit' }, explicit],
+      ['PUT', { timeout, timeout_kind: 'explicit' }, explicit],
+      ['PATCH', { timeout: null }, ABSENT],
+      ['PUT', { ...kind, timeout: null }, ABSENT],
+      ['PUT', {}, ABSENT],
+    ] as const) {
+      const server = await create(kind);
+      await write(server, method, fields);
+      assert.deepEqual(await read(server), expected, JSON.stringify([kind, method, fields]));
+    }
+  }
+});
+
+test('another value removes the mark, even if each request still calls the timeout automatic', async () => {
+  for (const method of ['PUT', 'PATCH'] as const) {
+    const server = await create(MARKED);
+    await write(server, method, MARKED);
+    assert.deepEqual(await read(server), MARKED);
+    for (const timeout of ['5m', '5m', '10m']) {
+      await write(server, method, { ...MARKED, timeout });
+      assert.deepEqual(await read(server), { ...EXPLICIT, timeout });
+    }
+    const response = await server.inject('PATCH', PATH, { json: { timeout_kind: 'automatic' } });
+    assertProblem(response, 'validation_failed', '/timeout_kind');
+  }
+});
+
+test('the kind alone creates an explicit 30s, because release 0.4.0 exports it that way', async () => {
+  const server = createTestServer();
+  await write(server, 'PUT', { timeout_kind: 'explicit' });
+  assert.deepEqual(await read(server), EXPLICIT_DEFAULT);
+});
+
+test('applying an export changes nothing, and creates the same kind on another node', async (t) => {
+  const file = join(createTemporaryDirectory(t), 'tasks.yaml');
+  for (const kind of KINDS) {
+    const { api, url } = await startInMemoryNode(t);
+    await create(kind, api);
+    const { out } = await runCliInProcess(['export', '--server', url]);
+    assert.equal(out.includes(`timeout: ${kind.timeout}`), kind !== ABSENT, out);
+    writeFileSync(file, out);
+    assert.match((await runCliInProcess(['apply', file, '--server', url])).out, /0 changed · 1 unchanged/);
+    const other = await startInMemoryNode(t);
+    await runCliInProcess(['apply', file, '--server', other.url]);
+    assert.deepEqual(await read(other.api), kind);
+  }
+});

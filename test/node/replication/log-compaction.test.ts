@@ -1,0 +1,82 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { systemClock } from '../../../src/lib/base/clock.ts';
+import { LOG_BYTES_MAX } from '../../../src/node/replication/limits.ts';
+import { type CompactionBounds, createCompaction } from '../../../src/node/replication/log-compaction.ts';
+import type { LogStore } from '../../../src/store/log/log-store.ts';
+import type { Projection } from '../../../src/store/state/projection.ts';
+
+const bounds: CompactionBounds = {
+  compactableThrough: (index) => index,
+  configurationAt: () => ({ members: [] }),
+  compacted: () => {},
+};
+
+/** Creates a compaction with minimal stubs for the log and the projection. */
+function setUp(sizeBytes: number, copy: () => Promise<{ index: number }>) {
+  const calls: string[] = [];
+  let slices = 3;
+  const log = {
+    sizeBytes,
+    base: { index: 0 },
+    termAt: () => 1,
+    compact(throughIndex: number) {
+      calls.push(`compact ${throughIndex}`);
+      slices -= 1;
+      return slices > 0;
+    },
+  } as unknown as LogStore;
+  const projection = {
+    appliedIndex: 7,
+    copyTo(file: string) {
+      calls.push(`copy ${file}`);
+      return copy();
+    },
+  } as unknown as Projection;
+  const onPostponed: Error[] = [];
+  const compact = createCompaction({
+    log,
+    projection,
+    snapshotFile: 'snapshot.db',
+    stateBytes: () => 0,
+    clock: systemClock,
+    onPostponed: (error) => onPostponed.push(error),
+  });
+  return { calls, onPostponed, compact };
+}
+
+test('log compaction leaves a log within its size limit unchanged, and only copies the state once to verify it', async () => {
+  const { calls, compact } = setUp(LOG_BYTES_MAX, async () => ({ index: 7 }));
+  for (let round = 0; round < 3; round += 1) await compact(bounds, () => false);
+  assert.deepEqual(calls, ['copy snapshot.db']);
+});
+
+test('an oversized log is compacted in batches, and only after a snapshot is written', async () => {
+  const { calls, compact } = setUp(LOG_BYTES_MAX + 1, async () => ({ index: 7 }));
+  await compact(bounds, () => false);
+  assert.deepEqual(calls, ['copy snapshot.db', 'compact 7', 'compact 7', 'compact 7']);
+});
+
+test('no snapshot is written while a lagging member prevents any log entry from being compacted', async () => {
+  const { calls, compact } = setUp(LOG_BYTES_MAX + 1, async () => ({ index: 7 }));
+  const heldBack = { ...bounds, compactableThrough: () => 0 };
+  // Only the compaction shortly after startup is forced.
+  for (const force of [false, false, true]) await compact(heldBack, () => false, force);
+  assert.deepEqual(calls, ['copy snapshot.db']);
+});
+
+test('a failed snapshot is reported and postpones compaction, and no entries are removed', async () => {
+  const { calls, onPostponed, compact } = setUp(LOG_BYTES_MAX + 1, async () => {
+    throw new Error('no space');
+  });
+  await compact(bounds, () => false);
+  await compact(bounds, () => false);
+  assert.deepEqual(calls, ['copy snapshot.db']);
+  assert.equal(onPostponed.length, 1);
+});
+
+test('a stopping node does not compact the log after the snapshot', async () => {
+  const { calls, compact } = setUp(LOG_BYTES_MAX + 1, async () => ({ index: 7 }));
+  await compact(bounds, () => true);
+  assert.deepEqual(calls, ['copy snapshot.db']);
+});

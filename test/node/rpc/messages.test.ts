@@ -1,0 +1,31 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { parseRpcMessage } from '../../../src/node/rpc/messages.ts';
+
+const head = { snapshotId: '7-1-a', index: 7, term: 1, bytes: 9, configuration: { members: [] } };
+const piece = { head, offset: 0, data: 'AAAA', checksum: 1 };
+const request = { kind: 'state-asked', snapshotId: null, offset: 0, fromIndex: 3 };
+
+test('the RPC parser accepts valid state transfer messages and rejects malformed ones', () => {
+  for (const message of [
+    request,
+    { ...request, snapshotId: head.snapshotId, offset: 4 },
+    { kind: 'state-told', piece: null },
+    { kind: 'state-told', piece },
+  ])
+    assert.deepEqual(parseRpcMessage(message), message);
+  for (const message of [
+    { ...request, offset: '0' },
+    { ...request, snapshotId: 7 },
+    { ...request, fromIndex: undefined },
+    { kind: 'state-told' },
+    { kind: 'state-told', piece: 'AAAA' },
+    { kind: 'state-told', piece: { ...piece, data: [65] } },
+    { kind: 'state-told', piece: { ...piece, offset: 0.5 } },
+    { kind: 'state-told', piece: { ...piece, head: null } },
+    { kind: 'state-told', piece: { ...piece, head: { ...head, bytes: '9' } } },
+    { kind: 'state-told', piece: { ...piece, head: { ...head, configuration: null } } },
+    { kind: 'state-told', piece: { ...piece, head: { ...head, configuration: { members: [1] } } } },
+  ])
+    assert.equal(parseRpcMessage(message), null, JSON.stringify(message));
+});

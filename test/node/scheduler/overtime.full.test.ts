@@ -1,0 +1,156 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { dailyAt, SendingCluster, type TaskPlan } from '../../sim/hanging/sending-cluster.ts';
+import type { HostRequest } from '../../sim/hanging/simulated-hosts.ts';
+
+const HOST = 'http://app.test';
+const OTHER_HOST = 'http://other.test';
+const DUE_S = 60;
+const TRANSFER = { type: 'transfer-leadership', to: null } as const;
+
+const respondAfter = (afterMs: number) => () => ({ status: 200, afterMs });
+const secondsOpen = ({ startedAtMs, endedAtMs }: HostRequest) =>
+  endedAtMs === null ? null : Math.round((endedAtMs - startedAtMs) / 1_000);
+
+/** By default, the tasks come from createTask and hang. */
+async function createMany(cluster: SendingCluster, count: number, plan: Partial<TaskPlan> = {}) {
+  const tasks = [];
+  while (tasks.length < count)
+    tasks.push(await cluster.create({ route: `${HOST}/hang`, schedule: dailyAt(DUE_S), respond: () => null, ...plan }));
+  return tasks;
+}
+
+async function createHealthy(cluster: SendingCluster, route: string, dueS: number) {
+  const requests = await cluster.create({ route, schedule: dailyAt(dueS), respond: respondAfter(20) });
+  return (maxS: number) => {
+    const lateS = (requests[0]?.startedAtMs ?? Number.POSITIVE_INFINITY) / 1_000 - dueS;
+    assert.ok(lateS <= maxS, `${route}, due at ${dueS} s, was ${lateS} s late`);
+  };
+}
+
+test('a new sibling of three hanging paths starts when their requests are 30 seconds old', async () => {
+  const cluster = new SendingCluster();
+  for (const path of ['a', 'b', 'c']) await createMany(cluster, 17, { route: `${HOST}/cron/${path}` });
+  const assertLateAtMost = await createHealthy(cluster, `${HOST}/cron/ping`, DUE_S + 20);
+  await cluster.runUntil(DUE_S + 60);
+  assertLateAtMost(12);
+});
+
+test('the retry of a healthy task passes 60 hanging retries', async () => {
+  const cluster = new SendingCluster();
+  await createMany(cluster, 60, { fields: {} });
+  const respond = (earlier: number) => ({ status: earlier === 0 ? 500 : 200, afterMs: 20 });
+  const requests = await cluster.create({ route: `${HOST}/ping`, schedule: dailyAt(DUE_S + 70), respond, fields: {} });
+  await cluster.runUntil(DUE_S + 75);
+  assert.deepEqual(
+    requests.map(({ status }) => status),
+    [500, 200],
+  );
+});
+
+for (const maxInFlight of [512, 4_096]) {
+  test(`200 tasks that work for two minutes start once and succeed, with ${maxInFlight} slots`, async () => {
+    const cluster = new SendingCluster({ maxInFlight });
+    const tasks = await createMany(cluster, 200, { respond: respondAfter(120_000) });
+    await cluster.runUntil(DUE_S + 260);
+    assert.deepEqual(new Set(tasks.map((requests) => requests.map(({ status }) => status).join())), new Set(['200']));
+  });
+
+  for (const hosts of [5, 20])
+    test(`${hosts} hanging hosts delay no other host, and leave it some overtime, with ${maxInFlight} slots`, async () => {
+      const cluster = new SendingCluster({ maxInFlight });
+      const hanging = [];
+      for (let host = 0; host < hosts; host += 1)
+        hanging.push(...(await createMany(cluster, 1_000 / hosts, { route: `http://host-${host}.test/hang` })));
+      const checks = [];
+      for (let dueS = DUE_S + 3; dueS < DUE_S + 200; dueS += 7)
+        checks.push(await createHealthy(cluster, `${OTHER_HOST}/ping-${dueS}`, dueS));
+      const report = { route: `${OTHER_HOST}/report`, schedule: dailyAt(DUE_S + 100), respond: respondAfter(90_000) };
+      const requests = await cluster.create(report);
+      await cluster.runUntil(DUE_S + 200);
+      for (const assertLateAtMost of checks) assertLateAtMost(0.1);
+      assert.deepEqual(requests.map(secondsOpen), [90]);
+      const inOvertime = hanging
+        .flat()
+        .filter((one) => one.endedAtMs === null && one.startedAtMs < (DUE_S + 169) * 1_000);
+      assert.ok(inOvertime.length > 200 && inOvertime.length <= maxInFlight / 2, `${inOvertime.length} in overtime`);
+    });
+}
+
+for (const transfersAtS of [[], [100], [250], [250, 260]])
+  test(`256 of 500 hanging requests continue, with transfers after [${transfersAtS}] seconds (D6)`, async () => {
+    const cluster = new SendingCluster({ voters: 3 });
+    const tasks = await createMany(cluster, 500);
+    const assertLateAtMost = await createHealthy(cluster, `${HOST}/ping`, DUE_S + 350);
+    for (const atS of transfersAtS) {
+      await cluster.runUntil(DUE_S + atS);
+      await cluster.operate(TRANSFER);
+    }
+    await cluster.runUntil(DUE_S + 450);
+    const durations = tasks
+      .flat()
+      .filter(({ startedAtMs }) => startedAtMs < (DUE_S + 415) * 1_000)
+      .map(secondsOpen);
+    assert.deepEqual(new Set(durations), new Set([null, 30]));
+    assert.equal(durations.filter((seconds) => seconds === null).length, 256);
+    assert.ok(cluster.hosts.peaks.get(HOST) <= 320, `${cluster.hosts.peaks.get(HOST)} open requests`);
+    assertLateAtMost(31);
+  });
+
+test('the budget is shared with followers that send for a rate limit (D6)', async () => {
+  const cluster = new SendingCluster({ voters: 3 });
+  const tasks = [];
+  for (const name of ['a', 'b', 'c']) {
+    await cluster.operate({ type: 'set-limit', name, limit: { rate: { count: 100, perMs: 1_000 } } });
+    const fields = { limit: name, timeout: '10m', timeout_kind: 'automatic' };
+    tasks.push(...(await createMany(cluster, 110, { fields })));
+  }
+  const assertLateAtMost = await createHealthy(cluster, `${HOST}/ping`, DUE_S + 300);
+  await cluster.runUntil(DUE_S + 350);
+  assert.ok(new Set(tasks.flat().map(({ nodeId }) => nodeId)).size > 1, 'only one node has sent');
+  assertLateAtMost(31);
+});
+
+test('requests that have ended on the previous leader cut off no new ones', async () => {
+  const cluster = new SendingCluster({ voters: 3 });
+  await createMany(cluster, 256, { respond: respondAfter(200_000) });
+  const later = await createMany(cluster, 40, { schedule: dailyAt(DUE_S + 195), respond: respondAfter(60_000) });
+  await cluster.runUntil(DUE_S + 190);
+  await cluster.operate(TRANSFER);
+  await cluster.runUntil(DUE_S + 300);
+  assert.deepEqual(later.flat().map(secondsOpen), Array(40).fill(60));
+});
+
+test('the tasks that have not started are reported as blocked in every round', async () => {
+  const cluster = new SendingCluster();
+  const tasks = await createMany(cluster, 200);
+  for (const afterS of [15, 45, 75, 105]) {
+    await cluster.runUntil(DUE_S + afterS);
+    const unsent = tasks.filter((requests) => requests.length === 0).length;
+    assert.equal((await cluster.readHealth()).tasks.blocked, unsent, `after ${afterS} s`);
+  }
+});
+
+const HARD_LIMITS = [
+  { name: 'an explicit timeout', fields: { timeout: '10m' }, openMax: 64 },
+  { name: 'a set concurrency', operation: { type: 'set-target', target: HOST, concurrency: 64 }, openMax: 64 },
+  {
+    name: 'a named limit',
+    operation: { type: 'set-limit', name: 'db', limit: { concurrency: 60 } },
+    fields: { limit: 'db', timeout: '10m', timeout_kind: 'automatic' },
+    openMax: 60,
+  },
+] as const;
+
+for (const { name, operation, fields, openMax } of HARD_LIMITS)
+  test(`${name} stays a hard limit and cuts off no request, also under a new leader`, async () => {
+    const cluster = new SendingCluster({ voters: 3 });
+    if (operation !== undefined) await cluster.operate(operation);
+    const first = await createMany(cluster, 40, { fields });
+    await createMany(cluster, 100, { fields, schedule: dailyAt(DUE_S + 100) });
+    await cluster.runUntil(DUE_S + 50);
+    await cluster.operate(TRANSFER);
+    await cluster.runUntil(DUE_S + 250);
+    assert.deepEqual(first.flat().map(secondsOpen), Array(40).fill(null));
+    assert.ok(cluster.hosts.peaks.get(HOST) <= openMax, `${cluster.hosts.peaks.get(HOST)} open requests`);
+  });

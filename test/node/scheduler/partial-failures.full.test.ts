@@ -1,0 +1,20 @@
+import assert from 'node:assert/strict';
+import { ExemptionCounter, formatExemptions } from '../../sim/exemptions.ts';
+import { randomizedTest, seedsOfSuite } from '../../support/randomized.ts';
+import { seedsFromEnvironment } from '../../support/seeds.ts';
+import { findViolations } from './partial-failure-invariants.ts';
+import { drawScenario } from './partial-failure-scenarios.ts';
+
+/** `FAILURES=500` sets the number of seeds; `FAILURES=37-37` repeats one. */
+const SEEDS = seedsFromEnvironment('FAILURES', seedsOfSuite(9, 60));
+
+for (const seed of SEEDS)
+  randomizedTest(
+    `healthy tasks lose no run because of tasks that always fail, and retry policies are enforced (FAILURES=${seed}-${seed})`,
+    (t) => {
+      const exemptions = new ExemptionCounter();
+      const violations = findViolations(drawScenario(seed), exemptions);
+      t.diagnostic(formatExemptions('scheduler', [exemptions.counts]));
+      assert.ok(violations.length === 0, violations.join('\n'));
+    },
+  );
