@@ -45,10 +45,13 @@ export interface HardState {
   readonly votedFor: MemberId | null;
 }
 
+/** The kind of a member that sends callbacks and never votes. Stored data, messages and the API keep its old name. */
+export const SENDER_NODE = 'worker';
+
 export interface Member {
   readonly nodeId: NodeId;
   readonly instance: InstanceId;
-  readonly kind: 'voter' | 'learner' | 'worker';
+  readonly kind: 'voter' | 'learner' | typeof SENDER_NODE;
 }
 
 export interface Configuration {

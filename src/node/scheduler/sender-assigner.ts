@@ -20,7 +20,7 @@ interface SenderAssignerOptions {
 /**
  * Chooses the node that sends a run (decision 0035).
  *
- * - An HTTP target has one sender. It is the leader, which shares whole targets with the worker nodes if there are any.
+ * - An HTTP target has one sender. It is the leader, which shares whole targets with the sender nodes if there are any.
  * - The leader sends for every rate limit, because only a single clock can enforce a rate.
  * - If that sender cannot connect, the target or rate limit takes a detour through the next node. An error status or a
  *   missing secret is not a failure to connect.
@@ -70,7 +70,7 @@ export class SenderAssigner {
 
   /** Whether the target can move without an election, which would make its sender return the queued claims. */
   mayChangeSender(key: TargetQueueKey): boolean {
-    return this.#options.senders.hasWorkerNodes || this.senderOf(key)?.nodeId !== this.#options.self.nodeId;
+    return this.#options.senders.hasSenderNodes || this.senderOf(key)?.nodeId !== this.#options.self.nodeId;
   }
 
   /** Starts a detour if this node is the sender, and seems to be cut off from the target. */
@@ -105,11 +105,11 @@ export class SenderAssigner {
   }
 }
 
-/** Rendezvous hashing. All voters have the same weight, so an election moves no target to or from a worker node. */
+/** Rendezvous hashing. All voters have the same weight, so an election moves no target to or from a sender node. */
 function rankSenders(senders: readonly EligibleSender[], target: string): readonly EligibleSender[] {
   if (senders.length === 1) return senders;
   // A CRC is linear, so the weights of two nodes would be correlated without the multiplication.
-  const weightOf = ({ holder, isWorkerNode }: EligibleSender): number =>
-    Math.imul(crc32(target, crc32(isWorkerNode ? holder.nodeId : '')), 0x9e3779b1);
+  const weightOf = ({ holder, isSenderNode }: EligibleSender): number =>
+    Math.imul(crc32(target, crc32(isSenderNode ? holder.nodeId : '')), 0x9e3779b1);
   return senders.toSorted((a, b) => weightOf(b) - weightOf(a));
 }

@@ -1,6 +1,6 @@
 import type { RaftCore } from '../../raft/core.ts';
 import { memberIdOf } from '../../raft/quorum.ts';
-import type { LogIndex, Member, MemberId } from '../../raft/types.ts';
+import { type LogIndex, type Member, type MemberId, SENDER_NODE } from '../../raft/types.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import type { ClaimHolder } from '../../tasks/evolve/event.ts';
 import type { TaskId } from '../../tasks/task.ts';
@@ -36,7 +36,7 @@ export interface EligibleSender {
   readonly holder: ClaimHolder;
   /** The member's in-flight request limit. */
   readonly slots: number;
-  readonly isWorkerNode: boolean;
+  readonly isSenderNode: boolean;
 }
 
 /**
@@ -48,7 +48,7 @@ export interface EligibleSender {
 export type HolderStatus = 'alive' | 'suspected' | 'absent' | 'lost';
 
 /**
- * The nodes that may get claims: the voters and worker nodes that have responded recently and whose current incarnation
+ * The nodes that may get claims: the voters and sender nodes that have responded recently and whose current incarnation
  * is recorded (invariant I6). Only the leader has this information.
  */
 export class SenderPool {
@@ -82,9 +82,9 @@ export class SenderPool {
     return this.#eligible;
   }
 
-  /** The nodes that share the HTTP targets: the worker nodes, and the leader or a stand-in while it is drained. */
+  /** The nodes that share the HTTP targets: the sender nodes, and the leader or a stand-in while it is drained. */
   get primary(): readonly EligibleSender[] {
-    this.#primary ??= this.eligible.filter(({ isWorkerNode }, index) => isWorkerNode || index === 0);
+    this.#primary ??= this.eligible.filter(({ isSenderNode }, index) => isSenderNode || index === 0);
     return this.#primary;
   }
 
@@ -99,8 +99,8 @@ export class SenderPool {
     this.#nodeIds ??= this.eligible.map(({ holder }) => holder.nodeId);
     return this.#nodeIds;
   }
-  get hasWorkerNodes(): boolean {
-    return this.#options.core.configuration.members.some(({ kind }) => kind === 'worker');
+  get hasSenderNodes(): boolean {
+    return this.#options.core.configuration.members.some(({ kind }) => kind === SENDER_NODE);
   }
 
   /** The sum of the in-flight request limits of the primary senders. */
@@ -125,7 +125,7 @@ export class SenderPool {
           id,
           holder: { nodeId, incarnation, instance },
           slots: maxInFlightOf?.(id, incarnation) ?? FALLBACK_MAX_IN_FLIGHT,
-          isWorkerNode: kind !== 'voter',
+          isSenderNode: kind === SENDER_NODE,
         },
       ];
     });
