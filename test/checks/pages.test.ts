@@ -218,8 +218,9 @@ describe('the dashboard, full checks', () => {
     const killedAtMs = Date.now();
     await page.getByText('The node is unreachable').waitFor({ timeout: 30_000 });
     await page.getByRole('link', { name: 'before' }).waitFor();
+    // The latest misfire is still sent. The margin leaves some missed runs, however quickly the node restarts.
     await until(
-      () => Date.now() - killedAtMs > MISFIRE_AFTER_MS + 2_000,
+      () => Date.now() - killedAtMs > MISFIRE_AFTER_MS + 4_000,
       () => 'the misfire threshold has not passed',
     );
     const restarted = await startNodeProcess(join(folder, 'away'), { flags: ['--http-port', new URL(first.url).port] });
@@ -236,8 +237,8 @@ describe('the dashboard, full checks', () => {
       .waitFor();
     await assertAccessible(page, 'missed due times');
     await page.getByRole('button', { name: 'Backfill all' }).click();
-    await page.getByRole('button', { name: /^Backfill \d+ runs$/ }).click();
-    await page.getByText(/^[1-9]\d* runs queued\.$/).waitFor();
+    await page.getByRole('button', { name: /^Backfill \d+ runs?$/ }).click();
+    await page.getByText(/^[1-9]\d* runs? queued\.$/).waitFor();
     await page.getByRole('button', { name: 'Close' }).click();
     await missed.getByRole('button', { name: 'Backfill: frequent' }).last().click();
     await page.getByText(/^0 runs to backfill/).waitFor();
