@@ -24,7 +24,7 @@ const SAMPLE_US = 200;
  * A sample belongs to the innermost stack frame that matches a subsystem.
  */
 const SUBSYSTEMS: readonly (readonly [part: string, files: RegExp])[] = [
-  ['', /bench\/profile|stepped-clock|memory-cluster|memory-network|src\/sim\/|src\/clock/],
+  ['', /bench\/profile|stepped-clock|memory-cluster|memory-network|src\/sim\/|base\/clock/],
   ['consensus', /src\/raft|machines\/|xstate/],
   ['messages', /src\/(node\/)?(transport|cluster|rpc)/],
   ['decisions and events', /src\/tasks|immer/],

@@ -7,7 +7,7 @@ import { toMermaid } from '../../machines/mermaid.ts';
 import { EVENT_KINDS } from '../../src/node/observability/events/feed-event.ts';
 import { listProjectFiles, ROOT, readProjectFile } from '../support/project-files.ts';
 
-/** The documentation pages. Every file that they mention or link to must exist. */
+/** The documentation pages. Every file that they link to must exist. */
 const pages = listProjectFiles().filter((path) => /^(?:[A-Z]+|docs\/[\w/-]+|ops\/[\w-]+)\.md$/.test(path));
 /** The changelog is excluded, because old entries keep the names that were correct at the time. */
 const currentPages = pages.filter((path) => path !== 'CHANGELOG.md');
@@ -22,17 +22,6 @@ const anchorsOf = (markdown: string): ReadonlySet<string> =>
         .replaceAll(' ', '-'),
     ),
   );
-
-test('every file path mentioned in the docs exists', () => {
-  const named = currentPages.flatMap((page) =>
-    [...readProjectFile(page).matchAll(/`((?:src|machines|ops|docs|test)\/[\w./-]+?)`/g)].map(
-      ([, path = '']) => [page, path] as const,
-    ),
-  );
-  assert.ok(named.length > 100);
-  const absent = named.filter(([, path]) => !existsSync(join(ROOT, path)));
-  assert.deepEqual(absent, []);
-});
 
 test('every link in the docs points to an existing file and heading', () => {
   const broken: string[] = [];

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Message } from '../../src/raft/messages.ts';
-import type { Configuration, Entry } from '../../src/raft/types.ts';
+import { type Configuration, type Entry, SENDER_NODE } from '../../src/raft/types.ts';
 import {
   createCluster,
   currentRole,
@@ -20,7 +20,7 @@ import { addMember, changeMembership, removeMember } from './cluster/membership-
 import { inject, ofType, preVote, proposals, requestVote } from './cluster/messages.ts';
 import { coreOf, crashNode, startNode } from './cluster/node.ts';
 
-/** Tests for members that are removed and later re-added (docs/decisions/0007). */
+/** Tests for members that are removed and later re-added (docs/decisions/0007-consensus.md). */
 
 const createThreeVoters = () => createCluster(votersNamed('n1', 'n2', 'n3'));
 
@@ -94,7 +94,7 @@ describe('a removed member that is re-added with the same instance id', () => {
     });
     const two = votersNamed('n1', 'n2');
     const joint: Configuration = { ...two, outgoing: votersNamed('n1', 'n2', 'n3').members };
-    const again: Configuration = { members: [...two.members, ...membersNamed('worker', 'n3')] };
+    const again: Configuration = { members: [...two.members, ...membersNamed(SENDER_NODE, 'n3')] };
     const at = lastIndex;
     const removal = appended(at, at + 2, entry(at + 1, joint), entry(at + 2, two));
     const addition = appended(at + 2, at + 2, entry(at + 3, again));

@@ -86,7 +86,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     { name: 'types', lane: 'static', command: [bin('tsc'), '-p', '.'] },
     { name: 'types-of-pages', lane: 'static', command: [bin('tsc'), '-p', 'src/ui'] },
     { name: 'layering', lane: 'static', command: lintTests('layering') },
-    { name: 'repository-rules', lane: 'static', command: lintTests('rules', 'documentation') },
+    { name: 'repository-rules', lane: 'static', command: lintTests('rules', 'documentation', 'dead-paths') },
 
     { name: 'tests', lane: 'alone', command: testRunner('tests') },
     { name: 'full-tests', lane: 'alone', command: testRunner('full-tests', '--full-only') },

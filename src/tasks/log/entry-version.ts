@@ -160,7 +160,7 @@ export const FEATURE_LEVELS = {
   otherClusterProblems: 14,
   /** `createTask` marks its timeout as automatic, and a recurring HTTP task stores an explicit default timeout. */
   automaticTimeouts: 15,
-  /** A claim tells its sender how many claims of the target other nodes hold. */
+  /** A claim records how many claims of the target other nodes hold. */
   sharedOvertime: 15,
   /** The hour before the alert of a recurring task starts at its first failure, and continues across its runs. */
   failingSchedules: 15,
