@@ -1,13 +1,20 @@
 import { EMPTY_META, type EntityStore, type IdempotencyRecord, type StateMeta } from '../../src/tasks/entities.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
+import { deepFreeze, type Freeze } from '../support/deep-freeze.ts';
 
-/** An in-memory state backed by maps, with only what the code in `src/tasks` needs. */
+/** An in-memory state backed by maps, with only what the code in `src/tasks` needs. It freezes its entities. */
 export class InMemoryEntities implements EntityStore {
   readonly tasks = new Map<TaskId, Task>();
   readonly executions = new Map<string, Execution>();
   readonly keys = new Map<string, IdempotencyRecord>();
-  #meta: StateMeta = EMPTY_META;
+  readonly #freeze: Freeze;
+  #meta: StateMeta;
+
+  constructor(freeze: Freeze = deepFreeze) {
+    this.#freeze = freeze;
+    this.#meta = freeze(EMPTY_META);
+  }
 
   task(taskId: TaskId): Task | undefined {
     return this.tasks.get(taskId);
@@ -16,7 +23,7 @@ export class InMemoryEntities implements EntityStore {
     this.putTask(task);
   }
   putTask(task: Task): void {
-    this.tasks.set(task.taskId, task);
+    this.tasks.set(task.taskId, this.#freeze(task));
   }
   removeTask(taskId: TaskId): void {
     this.tasks.delete(taskId);
@@ -25,7 +32,7 @@ export class InMemoryEntities implements EntityStore {
     return this.executions.get(`${taskId}/${run}`);
   }
   putExecution(execution: Execution): void {
-    this.executions.set(`${execution.taskId}/${execution.run}`, execution);
+    this.executions.set(`${execution.taskId}/${execution.run}`, this.#freeze(execution));
   }
   removeExecution(taskId: TaskId, run: number): void {
     this.executions.delete(`${taskId}/${run}`);
@@ -34,7 +41,7 @@ export class InMemoryEntities implements EntityStore {
     return this.keys.get(key);
   }
   putKey(record: IdempotencyRecord): void {
-    this.keys.set(record.key, record);
+    this.keys.set(record.key, this.#freeze(record));
   }
   removeKey(key: string): void {
     this.keys.delete(key);
@@ -43,6 +50,6 @@ export class InMemoryEntities implements EntityStore {
     return this.#meta;
   }
   putMeta(meta: StateMeta): void {
-    this.#meta = meta;
+    this.#meta = this.#freeze(meta);
   }
 }

@@ -15,6 +15,7 @@ import { decideJobOutcome, type JobOutcome, type JobReport } from '../../src/tas
 import { type AttemptOutcome, decideOutcome } from '../../src/tasks/runs/outcome.ts';
 import { nextTaskId, type Task, type TaskId } from '../../src/tasks/task.ts';
 import { encodeTaskKeyRowKey } from '../../src/tasks/task-key.ts';
+import { deepFreeze, type Freeze } from '../support/deep-freeze.ts';
 import { InMemoryEntities } from './in-memory-entities.ts';
 
 /** The start time of every scenario: 2027-01-01T00:00:00Z. */
@@ -43,7 +44,7 @@ type Command =
  * does.
  */
 export class Scenario {
-  readonly state = new InMemoryEntities();
+  readonly state: InMemoryEntities;
   readonly entries: EntryContent[] = [];
   sender: { nodeId: string; incarnation: number; instance?: string } = { nodeId: 'n1', incarnation: 1 };
   nowMs = START_MS;
@@ -52,6 +53,13 @@ export class Scenario {
   taskId = '0' as TaskId;
   /** The version of the entries that are written. */
   version = ENTRY_VERSION;
+  readonly #freeze: Freeze;
+
+  /** Events and entities are frozen, unless a benchmark replaces `freeze`. */
+  constructor(freeze: Freeze = deepFreeze) {
+    this.#freeze = freeze;
+    this.state = new InMemoryEntities(freeze);
+  }
 
   get task(): Task {
     const task = this.state.task(this.taskId);
@@ -180,7 +188,7 @@ export class Scenario {
     );
     assert.ok(decoded.ok);
     this.entries.push(decoded.value);
-    return applyEntry(this.state, decoded.value);
+    return applyEntry(this.state, this.#freeze(decoded.value));
   }
 
   /** Fires every due time up to `untilMs` on time. Returns the due times. */

@@ -28,7 +28,7 @@ export interface Simulation {
 export function simulateTask(profile: TaskProfile, { fromMs, untilMs, url, seed }: Simulation): Scenario {
   const { schedule, jitterMs, failureRate = 0, isInterrupted = false } = profile;
   const random = createRandom(seed, 'report');
-  const scenario = new Scenario();
+  const scenario = new Scenario((unfrozen) => unfrozen);
   // The id gets its usual length, which also keeps it from matching other numbers when the task is copied.
   scenario.state.putMeta({ ...scenario.state.meta(), lastTaskId: nextTaskId(scenario.taskId, untilMs, 0) });
   scenario.at(fromMs).create({

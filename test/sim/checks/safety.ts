@@ -74,6 +74,7 @@ export class RaftSafetyChecker implements InvariantChecker {
     const member = memberHistoryOf(this.history, id);
     if (write.kind === 'install') return;
     for (const entry of write.entries) {
+      Object.freeze(entry);
       checkLeaderWrite(this.history, member, entry);
       const chain = putEntry(member.log, entry);
       checkLogMatching(this.history, member, entry, chain);

@@ -7,10 +7,11 @@ import { createEventQueue } from '../../../src/sim/event-queue.ts';
 import { createRandom } from '../../../src/sim/random.ts';
 import type { ClusterOperation } from '../../../src/tasks/cluster/operation.ts';
 import { createTestServer, type TestServer } from '../../api/http/test-server.ts';
-import { type ClusterNode, type MemoryCluster, startMemoryCluster } from '../../harness/memory-cluster.ts';
+import type { ClusterNode, MemoryCluster } from '../../harness/memory-cluster.ts';
 import { createLoopbackGuard } from '../../node/delivery/http/sender-fixture.ts';
 import { SIMULATION_START_MS } from '../nodes/node-clock.ts';
 import { flushPromises } from '../nodes/simulate-nodes.ts';
+import { startSimulatedCluster } from '../simulated-cluster.ts';
 import { type HostRequest, type Responder, SimulatedHosts } from './simulated-hosts.ts';
 
 export interface TaskPlan {
@@ -54,7 +55,7 @@ export class SendingCluster {
   constructor({ seed = 1, voters = 1, maxInFlight = 4_096 }: ClusterOptions = {}) {
     const nodeIds = ['n1', 'n2', 'n3'].slice(0, voters);
     const options = { limits: scaleSenderLimits(maxInFlight), userAgent: 'xcron', guard: createLoopbackGuard() };
-    this.#cluster = startMemoryCluster(nodeIds, this.#clock, DEFAULT_LOOK_AHEAD_MS, undefined, undefined, {
+    this.#cluster = startSimulatedCluster(nodeIds, this.#clock, DEFAULT_LOOK_AHEAD_MS, undefined, undefined, {
       random: createRandom(seed, 'node').next,
       deliver: (run) => this.#time.after(MESSAGE_DELAY_MS, run),
       maxInFlight,

@@ -29,6 +29,7 @@ import type { EntityRef } from '../../../src/tasks/log/entry.ts';
 import { hasCompactRuns } from '../../../src/tasks/retention/run-conversion.ts';
 import { isLaterTaskId, type Task, type TaskState } from '../../../src/tasks/task.ts';
 import { summarize } from '../../../src/tasks/task-summary.ts';
+import type { Freeze } from '../../support/deep-freeze.ts';
 import { createMemoryQueries, toAsyncQueries } from './memory-projection-queries.ts';
 import { StoreMirror } from './store-mirror.ts';
 
@@ -77,6 +78,8 @@ export interface MemoryProjectionOptions {
    * they rebuild, and so does the memory for the entities that this generator evicts.
    */
   readonly evictionRandom?: Random;
+  /** Called with every entity that enters the memory, from a change, the disk or a snapshot. */
+  readonly freeze?: Freeze | undefined;
 }
 
 const EVICTION_CHANCE = 0.5;
@@ -85,9 +88,10 @@ const EVICTION_CHANCE = 0.5;
 export function openMemoryProjection(options: MemoryProjectionOptions = {}): Projection & {
   readonly start: ProjectionStart;
 } {
-  const { disk = createMemoryStateDisk(), delay = async () => undefined, evictsOnFlush = false } = options;
+  const { disk = createMemoryStateDisk(), delay = async () => undefined, evictsOnFlush = false, freeze } = options;
   const start: ProjectionStart = { appliedIndex: disk.index, meta: disk.meta };
   let { meta } = disk;
+  freeze?.(meta);
   let appliedIndex = disk.index;
   let refused = createRejectedDecisions(disk.refused, disk.index);
   let betweenEntries = true;
@@ -97,11 +101,11 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
   let replacements = 0;
   let failure: Error | undefined;
   const listeners: ((error: Error) => void)[] = [];
-  const tasks = createEntityTable(disk.tasks, evictsOnFlush, taskHash);
-  const executions = createEntityTable(disk.executions, evictsOnFlush, (key, run) =>
+  const tasks = createEntityTable(disk.tasks, evictsOnFlush, freeze, taskHash);
+  const executions = createEntityTable(disk.executions, evictsOnFlush, freeze, (key, run) =>
     executionHash(key, run, disk.meta),
   );
-  const keys = createEntityTable(disk.keys, evictsOnFlush, keyHash);
+  const keys = createEntityTable(disk.keys, evictsOnFlush, freeze, keyHash);
 
   const { evictionRandom } = options;
   const mirror = evictionRandom && new StoreMirror(start);
@@ -122,6 +126,7 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
     putMeta: (changed) =>
       change(() => {
         meta = changed;
+        freeze?.(meta);
       }),
   };
   const entities = mirror?.attachTo(objects) ?? objects;
@@ -285,6 +290,7 @@ export function openMemoryProjection(options: MemoryProjectionOptions = {}): Pro
       executions.replaceAll(copy.executions);
       keys.replaceAll(copy.keys);
       ({ index: appliedIndex, meta } = copy);
+      freeze?.(meta);
       mirror?.reset({ appliedIndex, meta });
       betweenEntries = true;
       replacements += 1;
@@ -321,9 +327,11 @@ interface EntityTable<V> {
 function createEntityTable<V>(
   disk: Map<string, V>,
   evictsOnFlush: boolean,
+  freezeEntity: Freeze | undefined,
   hashOf: (key: string, value: V) => bigint,
 ): EntityTable<V> {
   const all = new Map(disk);
+  freezeEntity?.([...all.values()]);
   const resident = new Set<string>();
   let changed = new Set<string>();
   const has = (key: string): boolean => !evictsOnFlush || resident.has(key) || changed.has(key);
@@ -335,6 +343,7 @@ function createEntityTable<V>(
       return all.get(key);
     },
     put(key, value) {
+      freezeEntity?.(value);
       changed.add(key);
       resident.add(key);
       if (value === undefined) all.delete(key);
@@ -345,6 +354,7 @@ function createEntityTable<V>(
     },
     changes: () => changed.size,
     replaceAll(stored) {
+      freezeEntity?.([...stored.values()]);
       for (const map of [disk, all]) {
         map.clear();
         for (const [key, value] of stored) map.set(key, value);
@@ -354,7 +364,7 @@ function createEntityTable<V>(
     },
     freeze(isEvicted, stored) {
       const frozen = [...changed].map((key) => [key, (stored ?? all).get(key)] as const);
-      for (const [key, value] of stored ?? []) if (isEvicted()) all.set(key, value);
+      for (const [key, value] of stored ?? []) if (isEvicted()) all.set(key, freezeEntity?.(value) ?? value);
       changed = new Set();
       resident.clear();
       return () => {

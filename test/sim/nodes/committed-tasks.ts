@@ -7,6 +7,7 @@ import { listLedgerPageKeys } from '../../../src/tasks/ledger/ledger.ts';
 import { type ApplyResult, applyEntry, type EntryContent } from '../../../src/tasks/log/entry.ts';
 import { decodeEntry } from '../../../src/tasks/log/entry-codec.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
+import { deepFreeze } from '../../support/deep-freeze.ts';
 import { assertRule } from '../checks/rule.ts';
 import { openMemoryProjection } from '../memory/memory-projection.ts';
 
@@ -24,7 +25,7 @@ interface CommitListener {
  * yields the state that every node must have at that index, and all events in order for the checkers.
  */
 export class CommittedTasks {
-  readonly #state = openMemoryProjection();
+  readonly #state = openMemoryProjection({ freeze: deepFreeze });
   readonly #entries: Entry[] = [];
   readonly #taskIds = new Set<TaskId>();
   readonly #hashes = new Map<LogIndex, string>();
@@ -92,7 +93,7 @@ export class CommittedTasks {
     assertRule(decoded.ok, 'State Machine Safety', () => `entry ${entry.index} cannot be read`);
     const { pairs, atMs, v } = decoded.value;
     this.entryVersion = v;
-    const results = applyEntry(this.#state.entities, decoded.value);
+    const results = applyEntry(this.#state.entities, deepFreeze(decoded.value));
     for (const [at, { events, by }] of pairs.entries()) {
       if (results[at]?.applied !== true) continue;
       this.#listener.onDecision(by);

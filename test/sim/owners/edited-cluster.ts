@@ -2,7 +2,8 @@ import type { CallbackRequest } from '../../../src/node/rpc/callback-request.ts'
 import { encodeCalendar, parseCalendarDays } from '../../../src/schedule/calendar-content.ts';
 import { createRandom } from '../../../src/sim/random.ts';
 import { createTestServer, type TestServer } from '../../api/http/test-server.ts';
-import { type MemoryCluster, type SentCallback, startMemoryCluster } from '../../harness/memory-cluster.ts';
+import type { MemoryCluster, SentCallback } from '../../harness/memory-cluster.ts';
+import { startSimulatedCluster } from '../simulated-cluster.ts';
 import type { ManualClock } from '../year/manual-clock.ts';
 
 /** The system under test of the edit simulation: production nodes behind their HTTP API, in virtual time. */
@@ -29,7 +30,15 @@ export class EditedCluster {
     const determinism = { random: createRandom(seed, 'node').next, writesAfterSends: false };
     const { latencyMsOf, statusOf } = target;
     this.#clock = clock;
-    this.#cluster = startMemoryCluster(nodeIds, clock, LOOK_AHEAD_MS, undefined, undefined, determinism, latencyMsOf);
+    this.#cluster = startSimulatedCluster(
+      nodeIds,
+      clock,
+      LOOK_AHEAD_MS,
+      undefined,
+      undefined,
+      determinism,
+      latencyMsOf,
+    );
     this.#cluster.setTargetStatus(statusOf);
     this.#cluster.enableCompaction();
   }

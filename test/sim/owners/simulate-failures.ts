@@ -3,7 +3,8 @@ import type { Sender } from '../../../src/node/delivery/http/sender.ts';
 import { createRandom } from '../../../src/sim/random.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
 import { createTestServer } from '../../api/http/test-server.ts';
-import { type ClusterNode, type SenderDeps, startMemoryCluster } from '../../harness/memory-cluster.ts';
+import type { ClusterNode, SenderDeps } from '../../harness/memory-cluster.ts';
+import { startSimulatedCluster } from '../simulated-cluster.ts';
 import { createManualClock } from '../year/manual-clock.ts';
 import { checkFailureAlerts } from './alert-model.ts';
 import { MINUTE_MS } from './naive-occurrences.ts';
@@ -77,7 +78,7 @@ export async function simulateFailures(scenario: FailureScenario): Promise<reado
   }
 
   let featureLevel = upgradeMinute > 0 ? 14 : ENTRY_VERSION;
-  const cluster = startMemoryCluster(nodeIds, clock, 500, featureLevel, featureLevel, {
+  const cluster = startSimulatedCluster(nodeIds, clock, 500, featureLevel, featureLevel, {
     random: createRandom(seed, 'node').next,
     createSender,
     // Heartbeats are most of the cost of an idle hour.

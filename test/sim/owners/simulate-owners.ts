@@ -4,8 +4,9 @@ import type { ChangeCommand } from '../../../src/tasks/decide/command.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
 import type { SchedulePlanner } from '../../../src/tasks/occurrences/due-times.ts';
 import type { TaskRecord } from '../../../src/tasks/task.ts';
-import { LOOK_AHEAD_MS, type MemoryCluster, startMemoryCluster } from '../../harness/memory-cluster.ts';
+import { LOOK_AHEAD_MS, type MemoryCluster } from '../../harness/memory-cluster.ts';
 import { ExemptionCounter, type ExemptionCounts } from '../exemptions.ts';
+import { startSimulatedCluster } from '../simulated-cluster.ts';
 import { createManualClock, type ManualClock } from '../year/manual-clock.ts';
 import { type ClusterTimeline, findViolations, type SchedulingGap } from './expected-runs.ts';
 import { LIMITS, MOVED_ZONE, type RequestSpan, randomSchedule, randomTaskDraft, type TaskOwner } from './owner.ts';
@@ -48,7 +49,7 @@ export async function simulateOwners(seed: number): Promise<OwnersReport> {
   const responseTimeMs = new Map<string, number>();
   /** The typical message latency between nodes. */
   const latencyMs = random.pick([1, 1, 10]);
-  const cluster = startMemoryCluster(
+  const cluster = startSimulatedCluster(
     ['n1', 'n2', 'n3'],
     clock,
     random.chance(0.8) ? LOOK_AHEAD_MS : 0,

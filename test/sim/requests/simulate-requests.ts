@@ -1,7 +1,8 @@
 import { sleep } from '../../../src/lib/base/clock.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
-import { type MemoryCluster, startMemoryCluster } from '../../harness/memory-cluster.ts';
+import type { MemoryCluster } from '../../harness/memory-cluster.ts';
+import { startSimulatedCluster } from '../simulated-cluster.ts';
 import { createManualClock, type ManualClock } from '../year/manual-clock.ts';
 import { checkDeletedJobs } from './deleted-jobs.ts';
 import { SUBJECTS, SUBJECTS_WITHOUT_CRASHES } from './subjects.ts';
@@ -32,7 +33,7 @@ export async function simulateRequests(seed: number, sendsIds = true): Promise<R
   const faultKinds = FAULTS.filter((one) =>
     one === 'crash' ? seed % 2 === 1 || names.length === 1 : names.length > 1,
   );
-  const cluster = startMemoryCluster(names, clock, undefined, ENTRY_VERSION, ENTRY_VERSION, {
+  const cluster = startSimulatedCluster(names, clock, undefined, ENTRY_VERSION, ENTRY_VERSION, {
     random: network.next,
     deliver: (run) => clock.setTimer(network.chance(0.05) ? network.between(5, 40) : network.between(0.2, 2), run),
   });

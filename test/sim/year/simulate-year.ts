@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 import type { TaskDraft } from '../../../src/tasks/decide/command.ts';
-import { startMemoryCluster } from '../../harness/memory-cluster.ts';
 import { naiveFires, parseNaiveCron, sampleOffsetPeriods } from '../../schedule/naive-cron.ts';
 import { draft } from '../../tasks/scenario.ts';
+import { startSimulatedCluster } from '../simulated-cluster.ts';
 import { createManualClock } from './manual-clock.ts';
 import { type ExcludedPeriod, modelSentRuns, type TimelineEvent } from './naive-runs.ts';
 
@@ -100,7 +100,7 @@ export async function simulateYear({ seed, tasks, days }: YearOptions): Promise<
   const planned = Array.from({ length: tasks }, () => planTask(random, days)).filter(({ dueMs }) => dueMs.length > 0);
   const byId = new Map<string, PlannedTask>();
   const clock = createManualClock(START_MS);
-  const cluster = startMemoryCluster(
+  const cluster = startSimulatedCluster(
     ['n1'],
     clock,
     undefined,
