@@ -1,5 +1,14 @@
-import type { ClusterId, Configuration, InstanceId, LogIndex, Member, MemberId, NodeId } from './types.ts';
-import { memberId } from './types.ts';
+import type {
+  ClusterId,
+  Configuration,
+  InstanceId,
+  LogIndex,
+  Member,
+  MemberId,
+  NodeId,
+  NonVoterKind,
+} from './types.ts';
+import { memberId, SENDER_NODE } from './types.ts';
 
 /**
  * Cluster bootstrap and discovery: how empty nodes create a cluster or find an existing one. This runs before there is
@@ -60,9 +69,9 @@ export type SeenInstances = Readonly<Record<string, InstanceId>>;
 
 /**
  * The intent of an empty node. `found`: bootstrap a cluster with the configured peers, or rejoin a cluster that already
- * has a member with this node id. `learner` and `worker`: join an existing cluster in that role.
+ * has a member with this node id. `learner` and `SENDER_NODE`: join an existing cluster in that role.
  */
-export type JoinIntent = 'found' | 'learner' | 'worker';
+export type JoinIntent = 'found' | NonVoterKind;
 
 export interface BootstrapState {
   readonly nodeId: NodeId;
@@ -171,13 +180,14 @@ function peerAgrees({ nodeId, received }: BootstrapState, peer: NodeId, ownView:
 export function memberToAdmit(
   configuration: Configuration,
   message: DiscoveryMessage,
-): (Member & { readonly kind: 'learner' | 'worker' }) | null {
+): (Member & { readonly kind: NonVoterKind }) | null {
   if (message.state !== 'empty') return null;
   const { nodeId, instance, wants } = message;
   const existing = configuration.members.filter((member) => member.nodeId === nodeId);
   if (existing.some((member) => member.instance === instance)) return null;
   if (existing.length === 0 && wants === 'found') return null;
-  const kind = wants === 'worker' || existing.some((member) => member.kind === 'worker') ? 'worker' : 'learner';
+  const kind =
+    wants === SENDER_NODE || existing.some((member) => member.kind === SENDER_NODE) ? SENDER_NODE : 'learner';
   return { nodeId, instance, kind };
 }
 
@@ -214,7 +224,7 @@ export function parseDiscoveryMessage(payload: unknown): DiscoveryMessage | null
       ? (payload as DiscoveryMessage)
       : null;
   }
-  if (state !== 'empty' || (wants !== 'found' && wants !== 'learner' && wants !== 'worker')) return null;
+  if (state !== 'empty' || (wants !== 'found' && wants !== 'learner' && wants !== SENDER_NODE)) return null;
   if (typeof sees !== 'object' || sees === null) return null;
   if (featureLevel !== undefined && !isFeatureLevel(featureLevel)) return null;
   if (answers !== undefined && (typeof answers !== 'object' || answers === null)) return null;

@@ -4,6 +4,7 @@ import { MEMBERS_MAX, VOTERS_MAX } from './limits.ts';
 import type { MembershipChange } from './ports.ts';
 import { isVoter, memberIdOf, voterSetsOf } from './quorum.ts';
 import type { Configuration, IndexedConfiguration, LogIndex, Member, MemberId } from './types.ts';
+import { SENDER_NODE } from './types.ts';
 
 /**
  * Computes the configuration that results from a membership change (paper §6). `conf-change.ts` decides when a
@@ -74,7 +75,7 @@ function membersAfter(members: readonly Member[], change: MembershipChange): Res
       const existing = members.find((other) => memberIdOf(other) === id);
       if (existing !== undefined) return refused(`${id} is already a member, as ${existing.kind}`);
       const voter = members.find(({ nodeId, kind }) => nodeId === member.nodeId && kind === 'voter');
-      if (voter !== undefined && member.kind === 'worker') {
+      if (voter !== undefined && member.kind === SENDER_NODE) {
         return refused(`${memberIdOf(voter)} is a voter: remove it before its node rejoins as a worker node`);
       }
       // An older non-voting instance of the node is replaced immediately. A voter stays until the new instance has

@@ -9,6 +9,7 @@ import type {
   Member,
   MemberId,
   NodeId,
+  NonVoterKind,
   Term,
 } from './types.ts';
 
@@ -29,7 +30,7 @@ export type MembershipChange =
    * Adds a member. A learner is promoted automatically once it has caught up, and then replaces any older instance of
    * its node.
    */
-  | { readonly type: 'add'; readonly member: Member & { readonly kind: 'learner' | 'worker' } }
+  | { readonly type: 'add'; readonly member: Member & { readonly kind: NonVoterKind } }
   /** Promotes a learner to voter immediately. Rejected if the learner has not caught up. */
   | { readonly type: 'promote'; readonly nodeId: NodeId }
   | { readonly type: 'remove'; readonly nodeId: NodeId };

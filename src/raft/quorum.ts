@@ -1,7 +1,7 @@
 import type { Configuration, LogIndex, Member, MemberId } from './types.ts';
 import { memberId } from './types.ts';
 
-/** Quorum arithmetic (paper §5.3, §6). Only voters count, never learners or workers. */
+/** Quorum arithmetic (paper §5.3, §6). Only voters count, never learners or sender nodes. */
 
 export const memberIdOf = (member: Member): MemberId => memberId(member.nodeId, member.instance);
 

@@ -47,11 +47,12 @@ export interface HardState {
 
 /** The kind of a member that sends callbacks and never votes. Stored data, messages and the API keep its old name. */
 export const SENDER_NODE = 'worker';
+export type NonVoterKind = 'learner' | typeof SENDER_NODE;
 
 export interface Member {
   readonly nodeId: NodeId;
   readonly instance: InstanceId;
-  readonly kind: 'voter' | 'learner' | typeof SENDER_NODE;
+  readonly kind: 'voter' | NonVoterKind;
 }
 
 export interface Configuration {

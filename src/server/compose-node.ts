@@ -21,7 +21,7 @@ import { DEFAULT_MAX_IN_FLIGHT } from '../node/limits.ts';
 import { createDiskSampler } from '../node/startup/disk-sampler.ts';
 import type { PrewarmedResources } from '../node/startup/prewarm.ts';
 import { type PeeringOptions, ReceiverRegistry, startNode } from '../node/startup/start-node.ts';
-import type { NodeId } from '../raft/types.ts';
+import { type NodeId, SENDER_NODE } from '../raft/types.ts';
 import type { PeeringSettings } from './config/configuration.ts';
 import { extractUrlHost, getCertificateFiles, hasNatsLogin, isLoopbackHost } from './config/configuration-rules.ts';
 import { formatHttpUrl, isWildcardHost, listenWithFallback } from './config/listen-address.ts';
@@ -290,11 +290,11 @@ function advertisedUrl({ host, port }: BoundAddress, values: SettingValues): str
 
 /**
  * Returns how a node with an empty data directory enters a cluster: by bootstrapping it, or by joining as a learner or
- * a worker.
+ * a sender node.
  */
 const membershipIntentOf = ({ peers, join, role }: SettingValues): Pick<PeeringOptions, 'peers' | 'wants'> => ({
   peers: peers.map((name) => name as NodeId),
-  wants: role === 'worker' ? 'worker' : join ? 'learner' : 'found',
+  wants: role === SENDER_NODE ? SENDER_NODE : join ? 'learner' : 'found',
 });
 
 type CloseFunction = () => unknown;

@@ -25,7 +25,7 @@ export type PlannedFault =
   | { readonly kind: 'replace'; readonly target: FaultTarget }
   | { readonly kind: 'damage-disk'; readonly target: FaultTarget; readonly how: LogCorruption; readonly at: number };
 
-export type FaultTarget = 'leader' | 'follower' | 'worker';
+export type FaultTarget = 'leader' | 'follower' | 'sender node';
 export type LogCorruption = 'flip-a-bit' | 'cut-the-tail' | 'lose-the-wal';
 export type FaultKind = PlannedFault['kind'];
 
@@ -73,7 +73,7 @@ export function drawFault(random: Random): PlannedFault {
 
 function drawOf(kind: FaultKind, random: Random): PlannedFault {
   const randomInt = (min: number, max: number): number => Math.floor(random.between(min, max));
-  const randomTarget = (): FaultTarget => random.pick(['leader', 'leader', 'follower', 'follower', 'worker']);
+  const randomTarget = (): FaultTarget => random.pick(['leader', 'leader', 'follower', 'follower', 'sender node']);
   switch (kind) {
     case 'kill':
       return { kind, target: randomTarget(), forMs: randomInt(0, 5_000) };

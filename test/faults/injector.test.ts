@@ -19,7 +19,7 @@ function createThreeVoters(isReady: (nodeId: string) => boolean) {
   });
   const cluster = {
     voters,
-    workers: [],
+    senderNodes: [],
     machines: voters,
     brokers: [],
     leader: () => Promise.resolve(voters[0] ?? null),

@@ -1,4 +1,5 @@
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
+import { SENDER_NODE } from '../../src/raft/types.ts';
 import { call } from '../harness/call.ts';
 import { type ChaosCluster, fetchNodeStatus, type Machine } from '../harness/chaos-cluster.ts';
 import type { TcpProxy } from '../harness/tcp-proxy.ts';
@@ -57,7 +58,8 @@ export function createFaultInjector({
       machines.filter((machine) => !busy.has(machine) && machine.node.isRunning);
     const leader = await cluster.leader();
     if (target === 'leader') return leader !== null && free([leader]).length === 1 ? leader : null;
-    const others = target === 'worker' ? cluster.workers : cluster.voters.filter((machine) => machine !== leader);
+    const others =
+      target === 'sender node' ? cluster.senderNodes : cluster.voters.filter((machine) => machine !== leader);
     return free(others)[0] ?? null;
   }
 
@@ -152,7 +154,7 @@ export function createFaultInjector({
   /** Waits until the node's new instance is a member and the old instance has been removed. */
   async function waitForMembership(machine: Machine): Promise<void> {
     const { nodeId } = machine.node;
-    const kind = cluster.voters.includes(machine) ? 'voter' : 'worker';
+    const kind = cluster.voters.includes(machine) ? 'voter' : SENDER_NODE;
     const instances = async () =>
       (await fetchNodeStatus(machine))?.members.filter(({ node_id }) => node_id === nodeId) ?? [];
     await until(

@@ -50,7 +50,7 @@ export interface SoakReport {
 const CRON_TASKS = 12;
 const TRANSIENT_TASKS = 4;
 const SINK_FAULTS = { refused: 0.02, hungUp: 0.01, slow: 0.03 };
-/** Each target has one sender. With this many, both the leader and the worker node almost always send. */
+/** Each target has one sender. With this many, both the leader and the sender node almost always send. */
 const SINK_ORIGINS = 8;
 const PROGRESS_INTERVAL_MS = 10_000;
 const SETTLE_MS = 3_000;
@@ -69,13 +69,13 @@ export async function runSoakTest(options: SoakOptions): Promise<SoakReport> {
   const beganMs = performance.now();
   const logWithTime = (line: string): void =>
     log(`${((performance.now() - beganMs) / 1_000).toFixed(1).padStart(6)} s  ${line}`);
-  logWithTime(`seed ${seed}: three voters and a worker, ${brokers === 'one' ? 'one broker' : 'a broker each'}`);
+  logWithTime(`seed ${seed}: three voters and a sender node, ${brokers === 'one' ? 'one broker' : 'a broker each'}`);
   logWithTime(`the nodes run with ${flags.join(' ')}`);
   let cluster: ChaosCluster | null = null;
   try {
     const open = await openCluster({
       directory,
-      workers: 1,
+      senderNodes: 1,
       brokers,
       flags,
       shiftableClocks: true,

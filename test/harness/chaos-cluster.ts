@@ -12,8 +12,7 @@ import { until } from './wait.ts';
 /** A cluster of real node processes, started as users start them. Each node reaches its broker over its own link. */
 export interface ChaosCluster {
   readonly voters: readonly Machine[];
-  /** The non-voting members. */
-  readonly workers: readonly Machine[];
+  readonly senderNodes: readonly Machine[];
   /** The nodes that have not been started yet. Each joins the cluster when it starts. */
   readonly joiners: readonly Machine[];
   readonly machines: readonly Machine[];
@@ -44,7 +43,7 @@ export interface ClusterOptions {
   readonly directory: string;
   /** The default is three voters and no other members. */
   readonly voters?: number;
-  readonly workers?: number;
+  readonly senderNodes?: number;
   readonly joiners?: number;
   /** One broker for all nodes, which is the default, or one per node. */
   readonly brokers?: 'one' | 'routed';
@@ -103,9 +102,9 @@ export async function isReady({ node }: Pick<Machine, 'node'>): Promise<boolean>
 export async function openCluster(options: ClusterOptions): Promise<ChaosCluster> {
   const { directory, shiftableClocks } = options;
   const voterIds = Array.from({ length: options.voters ?? 3 }, (_, at) => `n${at + 1}`);
-  const workerIds = Array.from({ length: options.workers ?? 0 }, (_, at) => `w${at + 1}`);
+  const senderNodeIds = Array.from({ length: options.senderNodes ?? 0 }, (_, at) => `w${at + 1}`);
   const joinerIds = Array.from({ length: options.joiners ?? 0 }, (_, at) => `n${voterIds.length + at + 1}`);
-  const nodeIds = [...voterIds, ...workerIds, ...joinerIds];
+  const nodeIds = [...voterIds, ...senderNodeIds, ...joinerIds];
   const brokerCount = options.brokers === 'routed' ? nodeIds.length : 1;
   const ports = await reservePorts(nodeIds.length + 2 * brokerCount);
   const httpPorts = ports.slice(0, nodeIds.length);
@@ -126,7 +125,7 @@ export async function openCluster(options: ClusterOptions): Promise<ChaosCluster
     const natsUrl = `nats://127.0.0.1:${(proxy ?? broker).port}`;
     const clockFile = join(directory, `${nodeId}.clock`);
     writeFileSync(clockFile, `+${(options.aheadMs ?? 0) / 1_000}\n`);
-    const role = workerIds.includes(nodeId)
+    const role = senderNodeIds.includes(nodeId)
       ? ['--role', 'worker']
       : joinerIds.includes(nodeId)
         ? ['--join']
@@ -161,7 +160,7 @@ export async function openCluster(options: ClusterOptions): Promise<ChaosCluster
   const cluster: ChaosCluster = {
     machines,
     voters: machines.filter(({ node }) => voterIds.includes(node.nodeId)),
-    workers: machines.filter(({ node }) => workerIds.includes(node.nodeId)),
+    senderNodes: machines.filter(({ node }) => senderNodeIds.includes(node.nodeId)),
     joiners: machines.filter(({ node }) => joinerIds.includes(node.nodeId)),
     brokers,
     machine,
@@ -197,7 +196,7 @@ export async function openCluster(options: ClusterOptions): Promise<ChaosCluster
   try {
     for (const { node } of cluster.voters) node.start();
     await cluster.waitUntilReady();
-    for (const { node } of cluster.workers) node.start();
+    for (const { node } of cluster.senderNodes) node.start();
     await cluster.waitUntilReady();
   } catch (error) {
     await cluster.close();

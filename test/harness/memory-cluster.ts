@@ -10,15 +10,8 @@ import type { CallbackRequest } from '../../src/node/rpc/callback-request.ts';
 import { schedulePlanner } from '../../src/node/scheduler/schedule-planner.ts';
 import { readRaftConfigurations } from '../../src/node/startup/open-stores.ts';
 import type { JoinIntent } from '../../src/raft/bootstrap.ts';
-import {
-  type ClusterId,
-  type Configuration,
-  type Incarnation,
-  type InstanceId,
-  type MemberId,
-  memberId,
-  type NodeId,
-} from '../../src/raft/types.ts';
+import type { ClusterId, Configuration, Incarnation, InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
+import { memberId, SENDER_NODE } from '../../src/raft/types.ts';
 import type { Projection } from '../../src/store/state/projection.ts';
 import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import type { SchedulePlanner } from '../../src/tasks/occurrences/due-times.ts';
@@ -30,6 +23,7 @@ import {
   createMemorySnapshotStore,
   type MemorySnapshotDisk,
 } from '../sim/memory/memory-snapshot-store.ts';
+import type { Freeze } from '../support/deep-freeze.ts';
 import { collectFailures } from '../support/ignored-events.ts';
 import { createTestRandom } from '../support/seeds.ts';
 import { createMemoryNetwork, type MemoryNetwork } from '../transport/memory-network.ts';
@@ -112,9 +106,11 @@ export type SenderDeps = Required<Pick<SenderOptions, 'clock' | 'sharedBy' | 'ta
 
 export interface MemberOptions {
   readonly maxInFlight?: number;
+  /** Called with every entity that enters a node's state. */
+  readonly freeze?: Freeze;
   readonly settingsOf?: (nodeId: string) => NodeSettings;
-  /** The members that have the role `worker`. The others are voters. */
-  readonly workerNodes?: readonly string[];
+  /** The members that are sender nodes. The others are voters. */
+  readonly senderNodes?: readonly string[];
   /** The intent of nodes that are not members. The default is `learner`, as with `--join`. */
   readonly wants?: JoinIntent;
   /** Replaces the recording sender, which has no queues and so enforces no concurrency. */
@@ -137,10 +133,11 @@ export function startMemoryCluster(
     writesAfterSends = false,
     deliver,
     maxInFlight,
-    workerNodes = [],
+    senderNodes = [],
     wants = 'learner',
     createSender,
     settingsOf,
+    freeze,
   }: Partial<DeterminismOptions> & MemberOptions = {},
   latencyMs: (request: CallbackRequest) => number = () => 0,
 ): MemoryCluster {
@@ -150,7 +147,10 @@ export function startMemoryCluster(
   const failures: Error[] = [];
   const members = names.map((name) => ({ nodeId: name as NodeId, instance: `i-${name}` as InstanceId }));
   const configuration: Configuration = {
-    members: members.map((member) => ({ ...member, kind: workerNodes.includes(member.nodeId) ? 'worker' : 'voter' })),
+    members: members.map((member) => ({
+      ...member,
+      kind: senderNodes.includes(member.nodeId) ? SENDER_NODE : 'voter',
+    })),
     featureLevel: knownLevel,
   };
   const disks = new Map<
@@ -182,7 +182,7 @@ export function startMemoryCluster(
       disks.set(nodeId, disk);
     }
     disk.starts += 1;
-    const projection = openMemoryProjection({ disk: disk.state });
+    const projection = openMemoryProjection({ disk: disk.state, freeze });
     const log = openMemoryLogStore(disk.log, { onLostTail: 'recover', state: projection });
     projection.attachLog(log);
     if (isBootstrap && log.lastIndex === 0) {

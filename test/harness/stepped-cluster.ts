@@ -33,9 +33,9 @@ export function startSteppedCluster(
         run();
       }),
   };
-  const { featureLevel, workerNodes = [] } = options;
+  const { featureLevel, senderNodes = [] } = options;
   const cluster = startMemoryCluster(
-    [...voters, ...workerNodes],
+    [...voters, ...senderNodes],
     clock,
     lookAheadMs,
     featureLevel,

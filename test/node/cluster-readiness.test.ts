@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { LEADER_CONTACT_TIMEOUT_MS } from '../../src/node/replication/limits.ts';
 import type { SubmitOutcome } from '../../src/node/rpc/outcomes.ts';
-import type { InstanceId, NodeId } from '../../src/raft/types.ts';
+import { type InstanceId, type NodeId, SENDER_NODE } from '../../src/raft/types.ts';
 import { by, followerOf, leaderOf, submitCreateTask } from '../harness/cluster-actions.ts';
 import type { ClusterNode } from '../harness/memory-cluster.ts';
 import { startSteppedCluster } from '../harness/stepped-cluster.ts';
@@ -112,24 +112,27 @@ test('nodes stay ready during a leader election, but not without a quorum', () =
     assert.match(reasonOf(survivor), /^waiting for a leader: 2 of the voters n1, n2, n3 are needed/);
   }));
 
-test('a worker node is ready while the leader responds, and becomes not ready soon after it loses contact', () =>
+test('a sender node is ready while the leader responds, and becomes not ready soon after it loses contact', () =>
   withSteppedCluster(async ({ cluster, pass, passUntil }) => {
-    const member = { nodeId: 'n4' as NodeId, instance: 'i4' as InstanceId, kind: 'worker' } as const;
+    const member = { nodeId: 'n4' as NodeId, instance: 'i4' as InstanceId, kind: SENDER_NODE } as const;
     void leaderOf(cluster).node.changeMembers({ type: 'add', member });
-    const worker = cluster.startEmpty('n4', 'i4');
+    const senderNode = cluster.startEmpty('n4', 'i4');
     await passUntil(
-      () => worker.node.health().ready,
-      () => reasonOf(worker),
+      () => senderNode.node.health().ready,
+      () => reasonOf(senderNode),
     );
     for (const other of cluster.nodes()) {
-      cluster.network.cut(worker.self, other.self);
-      cluster.network.cut(other.self, worker.self);
+      cluster.network.cut(senderNode.self, other.self);
+      cluster.network.cut(other.self, senderNode.self);
     }
     await pass(LEADER_CONTACT_TIMEOUT_MS + 1_000);
-    assert.match(reasonOf(worker), /^waiting for a leader: 2 of the voters n1, n2, n3 are needed, and no other voter/);
+    assert.match(
+      reasonOf(senderNode),
+      /^waiting for a leader: 2 of the voters n1, n2, n3 are needed, and no other voter/,
+    );
     cluster.network.heal();
     await passUntil(
-      () => worker.node.health().ready,
-      () => reasonOf(worker),
+      () => senderNode.node.health().ready,
+      () => reasonOf(senderNode),
     );
   }));

@@ -12,7 +12,7 @@ import {
   startBootstrap,
 } from '../../src/raft/bootstrap.ts';
 import type { ClusterId, InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
-import { memberId } from '../../src/raft/types.ts';
+import { memberId, SENDER_NODE } from '../../src/raft/types.ts';
 import { randomizedTest } from '../support/randomized.ts';
 
 const names = ['a', 'b', 'c'].map((name) => name as NodeId);
@@ -139,8 +139,8 @@ test('known bug 32: the leader admits a wiped voter as a learner with a new inst
     null,
     'an unknown node that did not request to join',
   );
-  const joining = startBootstrap({ nodeId: 'd' as NodeId, instance: '1' as InstanceId }, names, 'worker', 11);
-  assert.equal(memberToAdmit(configuration, createDiscoveryRequest(joining))?.kind, 'worker');
+  const joining = startBootstrap({ nodeId: 'd' as NodeId, instance: '1' as InstanceId }, names, SENDER_NODE, 11);
+  assert.equal(memberToAdmit(configuration, createDiscoveryRequest(joining))?.kind, SENDER_NODE);
 });
 
 randomizedTest(

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import type { Configuration, Entry, NodeId } from '../../src/raft/types.ts';
+import { type Configuration, type Entry, type NodeId, SENDER_NODE } from '../../src/raft/types.ts';
 import {
   createCluster,
   currentRole,
@@ -204,9 +204,9 @@ describe('known bug 10: votes or acknowledgements from removed members are count
     assert.equal(currentRole(cluster, 'n1'), 'follower');
   });
 
-  test('workers do not count toward the quorum', () => {
+  test('sender nodes do not count toward the quorum', () => {
     const cluster = createCluster({
-      members: [...membersNamed('voter', 'n1', 'n2', 'n3'), ...membersNamed('worker', 'w1', 'w2')],
+      members: [...membersNamed('voter', 'n1', 'n2', 'n3'), ...membersNamed(SENDER_NODE, 'w1', 'w2')],
     });
     elect(cluster, 'n1');
     partition(cluster, ['n1', 'w1', 'w2'], ['n2', 'n3']);
@@ -214,7 +214,7 @@ describe('known bug 10: votes or acknowledgements from removed members are count
     runUntilIdle(cluster);
     assert.equal(coreOf(getNode(cluster, 'n1')).commitIndex, 1);
     runFor(cluster, 1_000);
-    assert.equal(currentRole(cluster, 'n1'), 'follower', 'two workers must not form a quorum');
+    assert.equal(currentRole(cluster, 'n1'), 'follower', 'two sender nodes must not form a quorum');
   });
 });
 

@@ -11,6 +11,7 @@ import {
 import type { MembershipChange } from '../../src/raft/ports.ts';
 import { isQuorum, memberIdOf, voterSetsOf } from '../../src/raft/quorum.ts';
 import type { Configuration, InstanceId, Member, MemberId, NodeId } from '../../src/raft/types.ts';
+import { SENDER_NODE } from '../../src/raft/types.ts';
 import { randomizedTest } from '../support/randomized.ts';
 import { votersNamed } from './cluster/cluster.ts';
 import { addMember, promoteMember, removeMember } from './cluster/membership-changes.ts';
@@ -26,7 +27,7 @@ const change: fc.Arbitrary<MembershipChange> = fc.oneof(
   },
   {
     weight: 1,
-    arbitrary: fc.tuple(name, fc.integer({ min: 1, max: 2 })).map(([nodeId, of]) => addMember('worker', nodeId, of)),
+    arbitrary: fc.tuple(name, fc.integer({ min: 1, max: 2 })).map(([nodeId, of]) => addMember(SENDER_NODE, nodeId, of)),
   },
   { weight: 5, arbitrary: name.map(promoteMember) },
   { weight: 2, arbitrary: name.map(removeMember) },
@@ -108,7 +109,7 @@ randomizedTest('quorums of consecutive configurations always overlap', () => {
   );
 });
 
-/** Drops learners and workers, which have no vote, to shorten the search. */
+/** Drops learners and sender nodes, which have no vote, to shorten the search. */
 const onlyVoters = (configuration: Configuration): Configuration => ({
   ...configuration,
   members: configuration.members.filter(({ kind }) => kind === 'voter'),
@@ -133,7 +134,7 @@ test('a new instance replaces a non-voter immediately, and a voter only on promo
   const promoted = applyMembershipChange(besideVoter.value, promoteMember('n2'));
   assert.ok(promoted.ok);
   assert.deepEqual(votersIn(promoted.value), ['n1/i1', 'n2/i2']);
-  assert.equal(applyMembershipChange(votersNamed('n1', 'n2'), addMember('worker', 'n2', 2)).ok, false);
+  assert.equal(applyMembershipChange(votersNamed('n1', 'n2'), addMember(SENDER_NODE, 'n2', 2)).ok, false);
 });
 
 test('a change that violates a membership limit is rejected with an error that names the limit', () => {
@@ -144,12 +145,12 @@ test('a change that violates a membership limit is rejected with an error that n
     ok: false,
     error: 'at most 7 voters are allowed',
   });
-  const worker = (at: number): Member => ({
+  const senderNode = (at: number): Member => ({
     ...{ nodeId: `w${at}` as NodeId, instance: 'i1' as InstanceId },
-    kind: 'worker',
+    kind: SENDER_NODE,
   });
-  const full: Configuration = { members: [...seven.members, ...Array.from({ length: 57 }, (_, at) => worker(at))] };
-  assert.deepEqual(applyMembershipChange(full, addMember('worker', 'w99')), {
+  const full: Configuration = { members: [...seven.members, ...Array.from({ length: 57 }, (_, at) => senderNode(at))] };
+  assert.deepEqual(applyMembershipChange(full, addMember(SENDER_NODE, 'w99')), {
     ok: false,
     error: 'at most 64 members are allowed',
   });

@@ -1,4 +1,5 @@
 import { memberIdOf } from '../../src/raft/quorum.ts';
+import { SENDER_NODE } from '../../src/raft/types.ts';
 import type { AnyHost, FaultyWorld } from '../../src/sim/faulty-world.ts';
 import type { NetworkConditions } from '../../src/sim/network.ts';
 import { injectCpuStarvation } from './cpu-starvation.ts';
@@ -293,7 +294,7 @@ export class FaultInjector {
       [configuration.members, configuration.outgoing ?? []].every((side) => {
         const voters = side.filter(({ kind }) => kind === 'voter').map(memberIdOf);
         // Learners count too, because one may be promoted before its loss is detected.
-        const potentialVoters = side.filter(({ kind }) => kind !== 'worker').map(memberIdOf);
+        const potentialVoters = side.filter(({ kind }) => kind !== SENDER_NODE).map(memberIdOf);
         return [voters, potentialVoters].every(
           (set) => set.filter((voter) => lost.has(voter) || !known.has(voter)).length * 2 < Math.max(1, set.length),
         );

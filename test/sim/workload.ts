@@ -1,6 +1,6 @@
 import { isChangingMembers } from '../../src/raft/core.ts';
 import type { MembershipChange } from '../../src/raft/ports.ts';
-import type { LogIndex, Member, NodeId } from '../../src/raft/types.ts';
+import { type LogIndex, type Member, type NodeId, SENDER_NODE } from '../../src/raft/types.ts';
 import type { Host } from '../../src/sim/host.ts';
 import { createRandom, type Random } from '../../src/sim/random.ts';
 import type { World } from '../../src/sim/world.ts';
@@ -173,7 +173,7 @@ export class Workload {
       this.counts.transfers += 1;
       leader.process?.transfer(this.#random.pick(this.#world.hosts).nodeId, () => {});
     } else if (nonMember !== null && (this.#membership || nonMember.instance !== 'i1') && this.#random.chance(0.7)) {
-      const kind = this.#random.chance(0.85) ? 'learner' : 'worker';
+      const kind = this.#random.chance(0.85) ? 'learner' : SENDER_NODE;
       this.change(leader, { type: 'add', member: { nodeId: nonMember.nodeId, instance: nonMember.instance, kind } });
     } else if (this.#membership) {
       const { nodeId } = this.#random.pick(this.#world.hosts);

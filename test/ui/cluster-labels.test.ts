@@ -75,13 +75,13 @@ describe('member status labels', () => {
   });
   test('the fault tolerance label counts how many more voters may fail', () => {
     const voter = (alive: boolean) => ({ kind: 'voter' as const, alive });
-    const worker = { kind: 'worker' as const, alive: false };
+    const senderNode = { kind: 'worker' as const, alive: false };
     assert.equal(
-      describeFaultTolerance([voter(true), voter(true), voter(false), worker]),
+      describeFaultTolerance([voter(true), voter(true), voter(false), senderNode]),
       'Other nodes send its callbacks. 2 of 3 voters are reachable, and the quorum is 2: if one more fails, no task fires.',
     );
     assert.equal(
-      describeFaultTolerance([voter(true), voter(true), voter(true), worker]),
+      describeFaultTolerance([voter(true), voter(true), voter(true), senderNode]),
       'Other nodes send its callbacks. 3 of 3 voters are reachable, and the quorum is 2: 1 more may fail.',
     );
   });

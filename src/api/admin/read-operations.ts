@@ -2,6 +2,7 @@ import { Type } from 'typebox';
 import type { SchedulerNode } from '../../node/api.ts';
 import type { ClusterStatus } from '../../node/cluster/status.ts';
 import { TRACE_PAGE_RECORDS_MAX, TRACE_WATCH_MS_MAX } from '../../node/observability/limits.ts';
+import { type Member, SENDER_NODE } from '../../raft/types.ts';
 import { splitReceiverName } from '../../tasks/callbacks/receiver.ts';
 import { toLimitJson } from '../../tasks/cluster/named-limits.ts';
 import type { OperationRecord } from '../../tasks/cluster/operation.ts';
@@ -26,7 +27,7 @@ const emptyInput = closedObject({});
 export const memberSchema = closedObject({
   node_id: Type.String({ description: 'The id of the member.' }),
   instance: Type.String({ description: 'The id of its data directory.' }),
-  kind: Type.Unsafe<'voter' | 'learner' | 'worker'>({ type: 'string', enum: ['voter', 'learner', 'worker'] }),
+  kind: Type.Unsafe<Member['kind']>({ type: 'string', enum: ['voter', 'learner', SENDER_NODE] }),
   role: nullable('string', 'Its Raft role, such as `leader`. Null if this node does not know it.'),
   drained: Type.Boolean({ description: 'Whether it is drained: it gets no new callbacks.' }),
   http_url: nullable('string', 'The address at which other nodes reach it. Null if it reports none.'),

@@ -1,5 +1,6 @@
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { escapeControlCharacters, truncateText } from '../../lib/text/untrusted-text.ts';
+import { SENDER_NODE } from '../../raft/types.ts';
 import { extractUrlHost } from '../../server/config/configuration-rules.ts';
 import { formatAddress, isWildcardHost } from '../../server/config/listen-address.ts';
 import { SETTINGS } from '../../server/config/settings.ts';
@@ -8,14 +9,14 @@ export interface Machine {
   readonly name: string;
   /** A lowercase host name, or an IP address without brackets. */
   readonly host: string;
-  readonly role: 'voter' | 'worker';
+  readonly role: 'voter' | typeof SENDER_NODE;
 }
 
 export const OPERATOR = 'operator';
 export const PORTS = { api: 8000, nats: 4222, routes: 6222 } as const;
 const CLUSTER_SIZES = [3, 5, 7];
 /** Every machine has a NATS route to every other. */
-const WORKERS_MAX = 32;
+const SENDER_NODES_MAX = 32;
 const API_NAMES_MAX = 32;
 const SHOWN_CHARS_MAX = 80;
 
@@ -29,14 +30,15 @@ export const quoteArgument = (text: string): string =>
 /** Parses NAME=HOST arguments. Accepted names and hosts need no escaping in TOML, NATS, OpenSSL or shell syntax. */
 export function parseMachines(
   voterArgs: readonly string[],
-  workerArgs: readonly string[] = [],
+  senderNodeArgs: readonly string[] = [],
 ): Result<readonly Machine[], string> {
   const voters = splitLists(voterArgs);
-  const workers = splitLists(workerArgs);
-  if (workers.length > WORKERS_MAX) return refused(`give at most ${WORKERS_MAX} worker nodes, not ${workers.length}`);
+  const senderNodes = splitLists(senderNodeArgs);
+  if (senderNodes.length > SENDER_NODES_MAX)
+    return refused(`give at most ${SENDER_NODES_MAX} worker nodes, not ${senderNodes.length}`);
   const machines: Machine[] = [];
-  for (const [index, text] of [...voters, ...workers].entries()) {
-    const parsed = parseMachine(text, index < voters.length ? 'voter' : 'worker', machines);
+  for (const [index, text] of [...voters, ...senderNodes].entries()) {
+    const parsed = parseMachine(text, index < voters.length ? 'voter' : SENDER_NODE, machines);
     if (!parsed.ok) return refused(`${quoteArgument(text)}: ${parsed.error}`);
     machines.push(parsed.value);
   }

@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
 import { shellQuote } from '../../lib/text/shell-quote.ts';
+import { SENDER_NODE } from '../../raft/types.ts';
 import { isLoopbackHost } from '../../server/config/configuration-rules.ts';
 import { formatAddress } from '../../server/config/listen-address.ts';
 import { SETTINGS } from '../../server/config/settings.ts';
@@ -34,7 +35,7 @@ export const formatNodeSettings = ({ name, host, role }: Machine, { machines, sc
 # Start this node on ${host}: xcron serve --config xcron.toml
 paths_relative_to_file = true
 node_id = "${name}"
-${role === 'worker' ? 'role = "worker"' : `peers = ${formatList(listVoters(machines).map((voter) => voter.name))}`}
+${role === SENDER_NODE ? 'role = "worker"' : `peers = ${formatList(listVoters(machines).map((voter) => voter.name))}`}
 data_dir = "data"
 cluster_secret_file = "cluster-secret"
 

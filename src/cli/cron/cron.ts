@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import { TAG_CHARS_MAX } from '../../api/http/limits.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
+import { SENDER_NODE } from '../../raft/types.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import { dependsOnTaskId, previewFires } from '../../schedule/preview.ts';
 import { SETTING_NAMES, toCliFlag } from '../../server/config/settings.ts';
@@ -99,7 +100,7 @@ async function runWithEmbeddedNode(options: CronOptions, context: CommandContext
   const nodeCode = await startCheckedNode(withToken, context, async (server) => {
     if (tokenFile !== null) terminal.out(`sign in with the token in ${tokenFile}, which is also the --api-token-file`);
     trustOwnIssuer(values);
-    const isAlone = values.peers.length === 0 && !values.join && values.role !== 'worker';
+    const isAlone = values.peers.length === 0 && !values.join && values.role !== SENDER_NODE;
     runnerCode = await run(createApiClient({ server, token, namespace }), isAlone);
   });
   return nodeCode || runnerCode;

@@ -6,7 +6,7 @@ import {
   forceNewCluster,
   restoreStore,
 } from '../../node/recovery/offline-commands.ts';
-import type { NodeId } from '../../raft/types.ts';
+import { type NodeId, SENDER_NODE } from '../../raft/types.ts';
 import { SETTINGS } from '../../server/config/settings.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { Terminal } from '../terminal.ts';
@@ -72,7 +72,7 @@ export async function runRestore(source: string, flags: RestoreFlags, context: C
   const settings = readStoreSettings(flags, RESTORE_SETTINGS, context);
   if (settings === null) return EXIT_CODES.usage;
   const { dataDir = SETTINGS.dataDir.fallback, nodeId = SETTINGS.nodeId.fallback } = settings;
-  if (settings.role === 'worker' && flags.nodeId === undefined)
+  if (settings.role === SENDER_NODE && flags.nodeId === undefined)
     return printNothingChanged(terminal, `${nodeId} is a worker node: restore with the settings of a voter`);
   const target = { dataDir, nodeId, isPaused: flags.paused === true };
   const code = await handleStorageErrors(terminal, undefined, () =>

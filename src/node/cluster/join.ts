@@ -19,8 +19,8 @@ interface JoinHandlerOptions
 
 /**
  * Handles the join protocol. Members respond to discovery requests from nodes with an empty data directory, and the
- * leader admits those nodes as learners or workers. A node that has discovered its cluster keeps requesting to join
- * until it is a member. A removed node never does, even after a restart.
+ * leader admits those nodes as learners or sender nodes. A node that has discovered its cluster keeps requesting to
+ * join until it is a member. A removed node never does, even after a restart.
  */
 export class JoinHandler {
   readonly #options: JoinHandlerOptions;

@@ -3,7 +3,8 @@ import { allMemberIds, featureLevelOf, isJoint } from '../../raft/membership.ts'
 import { isRecentlyActive } from '../../raft/progress.ts';
 import { memberIdOf } from '../../raft/quorum.ts';
 import { type RaftRole, roleOf } from '../../raft/role.ts';
-import { type Configuration, extractNodeId, type LogIndex, type MemberId, type Term } from '../../raft/types.ts';
+import type { Configuration, LogIndex, Member, MemberId, Term } from '../../raft/types.ts';
+import { extractNodeId } from '../../raft/types.ts';
 import type { NodeIdentity } from '../../store/data-directory.ts';
 import type { ClusterSettings, NamedLimit, TargetSettings } from '../../tasks/cluster/operation.ts';
 import type { ClusterProblem } from '../../tasks/cluster/problems.ts';
@@ -52,7 +53,7 @@ export interface ClusterStatus {
     readonly instance: string;
     /** Whether an operator has drained this node. A drained node gets no claims and does not lead. */
     readonly drained: boolean;
-    readonly kind: 'voter' | 'learner' | 'worker';
+    readonly kind: Member['kind'];
     readonly role: RaftRole | null;
     readonly httpUrl: string | null;
     readonly matchIndex: LogIndex | null;

@@ -2,6 +2,7 @@ import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import type { CertificateFiles } from '../../api/http/connections/certificates.ts';
 import { isLoopback } from '../../node/delivery/validate-callback.ts';
+import { SENDER_NODE } from '../../raft/types.ts';
 import { checkMaxInFlight } from './open-files.ts';
 import { type SettingName, type SettingValues, toTomlKey } from './settings.ts';
 
@@ -44,7 +45,7 @@ export function validateSettingCombinations(values: SettingValues): string[] {
   if (logins.length > 1)
     problems.push(`${logins.join(' and ')} are different NATS authentication methods; give only one of them`);
   if (natsUrl.length === 0) {
-    const clusterSettings = [peers.length > 0 && 'peers', join && 'join', role === 'worker' && 'role = "worker"'];
+    const clusterSettings = [peers.length > 0 && 'peers', join && 'join', role === SENDER_NODE && 'role = "worker"'];
     for (const setting of clusterSettings.filter((one) => one !== false))
       problems.push(`${setting} needs other nodes, which are reached through NATS: also give --nats-url`);
     if (values.natsServerConfig !== null) problems.push('nats_server_config runs a NATS server: also give --nats-url');

@@ -18,6 +18,7 @@ import { BACKUP_INTERVAL_MAX_MS, BACKUP_INTERVAL_MIN_MS, BACKUP_KEEP_MAX } from 
 import { ELECTION_TIMEOUT_MAX_MS, ELECTION_TIMEOUT_MIN_MS } from '../../node/replication/limits.ts';
 import { HTTP_URL_CHARS_MAX } from '../../node/rpc/limits.ts';
 import { DEFAULT_LOOK_AHEAD_MS, LOOK_AHEAD_MAX_MS } from '../../node/scheduler/limits.ts';
+import { SENDER_NODE } from '../../raft/types.ts';
 import { findZone } from '../../schedule/time-zone.ts';
 import { normalizeUrl } from '../../tasks/callbacks/normalize-url.ts';
 import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../tasks/fields/choices.ts';
@@ -250,7 +251,7 @@ const secret = (allowed: SettingType<string>, help: string): Setting<string | nu
   secret: true,
 });
 
-const NODE_ROLES = ['voter', 'worker'] as const;
+const NODE_ROLES = ['voter', SENDER_NODE] as const;
 type NodeRole = (typeof NODE_ROLES)[number];
 
 /**

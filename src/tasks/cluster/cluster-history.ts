@@ -56,6 +56,7 @@ export interface MemberChange {
 export interface RecordedMember {
   readonly nodeId: string;
   readonly instance: string;
+  /** `worker` is a sender node. This layer cannot import Raft's `SENDER_NODE`. */
   readonly kind: 'voter' | 'learner' | 'worker';
   /** Set while the member does not respond to the leader. */
   readonly away?: 'stopped' | 'silent';

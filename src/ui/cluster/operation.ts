@@ -1,3 +1,4 @@
+import { type NonVoterKind, SENDER_NODE } from '../../raft/types.ts';
 import type { MemberResponse } from '../api/responses.ts';
 
 /** An `xcron cluster` operation as the dashboard offers it: the request, and the texts of its confirmation dialog. */
@@ -85,12 +86,12 @@ export const removeMember = ({ node_id: nodeId, kind }: MemberResponse): Cluster
   successMessage: `${nodeId} is removed.`,
 });
 
-export const addMember = (nodeId: string, instance: string, kind: 'learner' | 'worker'): ClusterOperation => ({
+export const addMember = (nodeId: string, instance: string, kind: NonVoterKind): ClusterOperation => ({
   verb: 'add',
   input: { node_id: nodeId, instance, kind },
   title: `Add ${nodeId}?`,
   consequences: [
-    kind === 'worker'
+    kind === SENDER_NODE
       ? `${nodeId} gets a copy of the log and sends callbacks. It never votes.`
       : `${nodeId} gets a copy of the log, and becomes a voter automatically once it is up to date.`,
     'This is not necessary for an empty node that is started with --join.',

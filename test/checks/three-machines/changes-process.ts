@@ -216,7 +216,7 @@ const STEPS: Readonly<Record<string, () => Promise<void>>> = {
   'a renewal after the certificates have expired': renewAfterExpiry,
   'growing to five voters': async () =>
     addMachines('Add nodes', [await createMachine(cluster, 'n4', 4), await createMachine(cluster, 'n5', 5)], '--join'),
-  'adding a worker node': async () => addMachines('Add a sender node', [await createMachine(cluster, 'w1', 6)], ''),
+  'adding a sender node': async () => addMachines('Add a sender node', [await createMachine(cluster, 'w1', 6)], ''),
   'shrinking to three voters': shrink,
   'replacing a machine': replaceMachine,
 };

@@ -21,7 +21,7 @@ export interface Machine {
   readonly natsHost: Host;
   /** The working directory, which has a copy of the machine's folder. */
   readonly directory: string;
-  readonly isWorker?: boolean;
+  readonly isSenderNode?: boolean;
   process?: ChildProcess;
 }
 
@@ -115,7 +115,7 @@ export class Cluster {
   /** Waits until all nodes are ready, are the only members, and agree on the leader. */
   findLeader(): Promise<Machine> {
     type Status = { ready?: boolean; leader_id?: string; members?: { kind: string }[] };
-    const kinds = this.machines.map(({ isWorker }) => (isWorker ? 'worker' : 'voter')).sort();
+    const kinds = this.machines.map(({ isSenderNode }) => (isSenderNode ? 'worker' : 'voter')).sort();
     let statuses: readonly Status[] = [];
     const find = async (): Promise<Machine | undefined> => {
       statuses = await Promise.all(this.machines.map((one) => this.call<Status>(one, '/v1/cluster').catch(() => ({}))));

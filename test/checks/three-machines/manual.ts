@@ -31,5 +31,5 @@ export async function createMachine(cluster: Cluster, name: string, number: numb
   const host = await createHost(number);
   const directory = join(cluster.directory, host.address);
   mkdirSync(directory);
-  return { name, host, natsHost: host, directory, isWorker: name.startsWith('w') };
+  return { name, host, natsHost: host, directory, isSenderNode: name.startsWith('w') };
 }

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { startNatsServer } from '../../../ops/tools/nats-server.ts';
 import { line, startRunner } from './runner-fixture.ts';
 
-test('a runner on a worker node changes no schedule while another runner has a different file', async (t) => {
+test('a runner on a sender node changes no schedule while another runner has a different file', async (t) => {
   const nats = await startNatsServer();
   t.after(() => nats.kill('SIGKILL'));
   const flags = ['--nats-url', nats.url, '--election-timeout', '3s'];
@@ -11,7 +11,7 @@ test('a runner on a worker node changes no schedule while another runner has a d
   await voter.runner.waitForOutput('out', /registered as cron:shared/);
   // Lines are written in order, so the runner has passed the first one when it registers the second.
   const crontab = line('shared', 'true', 'attempts=2') + line('own', 'true');
-  const worker = await startRunner(t, crontab, [...flags, '--node-id', 'w1', '--role', 'worker']);
-  await worker.runner.waitForOutput('out', /registered as cron:own/);
-  assert.doesNotMatch(worker.runner.out(), /changed cron:shared/);
+  const senderNode = await startRunner(t, crontab, [...flags, '--node-id', 'w1', '--role', 'worker']);
+  await senderNode.runner.waitForOutput('out', /registered as cron:own/);
+  assert.doesNotMatch(senderNode.runner.out(), /changed cron:shared/);
 });

@@ -32,7 +32,7 @@ test('a broken configuration file stops a store command only if the command depe
   }
 });
 
-test("a worker node's settings do not prevent a restore for a node that is named directly", async (t) => {
+test("a sender node's settings do not prevent a restore for a node that is named directly", async (t) => {
   const directory = createTemporaryDirectory(t);
   const args = ['store', 'restore', join(directory, 'missing.backup'), '--data-dir', join(directory, 'data')];
   const { err } = await runCliInProcess([...args, '--node-id', 'n1'], { XCRON_ROLE: 'worker' });

@@ -20,7 +20,7 @@ export const STABLE_LEADER = { flags: ['--election-timeout', LONG_ELECTION_TIMEO
 /** Runs a case on three new voters. A node that exits by itself is a violation. */
 export async function withCluster(
   context: ScenarioContext,
-  shape: Partial<Pick<ClusterOptions, 'workers' | 'flags' | 'shiftableClocks'>>,
+  shape: Partial<Pick<ClusterOptions, 'senderNodes' | 'flags' | 'shiftableClocks'>>,
   run: (fixture: DeliveryFixture) => Promise<ScenarioOutcome>,
 ): Promise<ScenarioOutcome> {
   await using cleanup = new AsyncDisposableStack();

@@ -15,14 +15,14 @@ import { lostPollScenario } from './lost-poll.ts';
 import { lostWalScenario } from './lost-wal.ts';
 import { jobBacklogScenario, plannedScenario } from './planned.ts';
 import type { Scenario } from './scenario.ts';
-import { workerNodesScenario } from './sender-nodes.ts';
+import { senderNodesScenario } from './sender-nodes.ts';
 import { stallScenario } from './stall.ts';
 import { wrongClockScenario } from './wrong-clock.ts';
 
 export const SCENARIOS: readonly Scenario[] = [
   leaderKillScenario,
   followerKillScenario,
-  workerNodesScenario,
+  senderNodesScenario,
   stallScenario,
   lostPollScenario,
   plannedScenario,

@@ -57,7 +57,9 @@ const DELIVERY_GRACE_MS = 3_000;
 
 export async function withScenarioFixture<T>(
   { directory }: Pick<ScenarioContext, 'directory'>,
-  shape: Partial<Pick<ClusterOptions, 'voters' | 'workers' | 'joiners' | 'flags' | 'program' | 'frequentCheckpoints'>>,
+  shape: Partial<
+    Pick<ClusterOptions, 'voters' | 'senderNodes' | 'joiners' | 'flags' | 'program' | 'frequentCheckpoints'>
+  >,
   run: (fixture: ScenarioFixture) => Promise<T>,
 ): Promise<T> {
   const failovers = createFailoverTimer();

@@ -10,13 +10,13 @@ const SECONDS = 10;
 const KILLED = 'w1';
 const WORST_MS_MAX = 1_500;
 
-export const workerNodesScenario: Scenario = {
-  name: 'worker-nodes',
-  goal: `two worker nodes and the leader share ${TARGETS} targets, and one worker node is killed: only its targets move, only its requests repeat, worst lateness < ${WORST_MS_MAX} ms`,
-  run: (context) => withCluster(context, { ...STABLE_LEADER, workers: 2 }, killWorkerNode),
+export const senderNodesScenario: Scenario = {
+  name: 'sender-nodes',
+  goal: `two sender nodes and the leader share ${TARGETS} targets, and one sender node is killed: only its targets move, only its requests repeat, worst lateness < ${WORST_MS_MAX} ms`,
+  run: (context) => withCluster(context, { ...STABLE_LEADER, senderNodes: 2 }, killSenderNode),
 };
 
-async function killWorkerNode({ api, cluster, cleanup }: DeliveryFixture): Promise<ScenarioOutcome> {
+async function killSenderNode({ api, cluster, cleanup }: DeliveryFixture): Promise<ScenarioOutcome> {
   const targets = await Promise.all(Array.from({ length: TARGETS }, () => startTarget(cleanup, 200)));
   const startMs = Date.now() + 3_000;
   const taskIds = await api.createTasks(
@@ -34,7 +34,7 @@ async function killWorkerNode({ api, cluster, cleanup }: DeliveryFixture): Promi
   ]);
   const shares = Map.groupBy(sendersByTarget, (senders) => senders.join(' then '));
   const split = sendersByTarget.filter((senders) => senders.filter((nodeId) => nodeId !== KILLED).length > 1);
-  const idle = cluster.workers.filter(({ node }) => !sendersByTarget.some(([first]) => first === node.nodeId));
+  const idle = cluster.senderNodes.filter(({ node }) => !sendersByTarget.some(([first]) => first === node.nodeId));
 
   const requests = targets.flatMap((target) => target.requests);
   const affected = new Set(runs.filter((run) => sendersOf(run).includes(KILLED)).map(({ task_id }) => task_id));

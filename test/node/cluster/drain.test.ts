@@ -64,7 +64,7 @@ test('a stopping leader transfers leadership before it waits for its callbacks, 
     });
   }));
 
-test('a stopping worker node or leader is assigned no new runs', () =>
+test('a stopping sender node or leader is assigned no new runs', () =>
   withSteppedCluster(
     async (cluster, time) => {
       const follower = followerOf(cluster);
@@ -76,10 +76,10 @@ test('a stopping worker node or leader is assigned no new runs', () =>
       }
     },
     0,
-    { workerNodes: ['w1'] },
+    { senderNodes: ['w1'] },
   ));
 
-test('a drained worker node is assigned no runs until it is undrained', () =>
+test('a drained sender node is assigned no runs until it is undrained', () =>
   withSteppedCluster(
     async (cluster, time) => {
       const leader = leaderOf(cluster);
@@ -89,7 +89,7 @@ test('a drained worker node is assigned no runs until it is undrained', () =>
       assert.deepEqual(new Set(await findHolders(leader, time)), new Set([leader.nodeId, 'w1']));
     },
     0,
-    { workerNodes: ['w1'] },
+    { senderNodes: ['w1'] },
   ));
 
 test('a leader whose followers are down stops without waiting for them', () =>

@@ -60,7 +60,7 @@ test('a follower reports its in-flight limit to a new leader immediately and the
 
 const MAX_IN_FLIGHT = 4;
 
-test('the leader applies the in-flight limit of a worker node, also after a failover', () =>
+test('the leader applies the in-flight limit of a sender node, also after a failover', () =>
   withSteppedCluster(
     async (cluster, time) => {
       leaderOf(cluster).kill();
@@ -79,5 +79,5 @@ test('the leader applies the in-flight limit of a worker node, also after a fail
       assert.ok(claims > 0 && claims <= CLAIMS_PER_SLOT * MAX_IN_FLIGHT, `${claims} claims`);
     },
     0,
-    { workerNodes: ['w1'], maxInFlight: MAX_IN_FLIGHT },
+    { senderNodes: ['w1'], maxInFlight: MAX_IN_FLIGHT },
   ));

@@ -7,7 +7,7 @@ import { EMPTY_META } from '../../../src/tasks/entities.ts';
 
 const LEADER = { nodeId: 'n1' as never, instance: 'i1' as never, kind: 'voter' as const };
 
-/** Creates the join handler of a cluster's only member, or of a node that wants to join it as a worker. */
+/** Creates the join handler of a cluster's only member, or of a node that wants to join it as a sender node. */
 function createNode(nodeId: string, incarnation: number, meta = EMPTY_META) {
   const self = memberId(nodeId as never, 'i1' as never);
   const sent: DiscoveryMessage[] = [];
@@ -67,23 +67,23 @@ function deliver(from: ReturnType<typeof createNode>, to: ReturnType<typeof crea
 
 test('the leader admits a joining node once it echoes the leader’s challenge', () => {
   const leader = createNode('n1', 3);
-  const worker = createNode('w1', 1);
-  worker.handler.start();
-  deliver(worker, leader);
+  const senderNode = createNode('w1', 1);
+  senderNode.handler.start();
+  deliver(senderNode, leader);
   assert.deepEqual(leader.memberAdmitted, [], 'the first request has no challenge');
-  deliver(leader, worker);
-  deliver(worker, leader);
+  deliver(leader, senderNode);
+  deliver(senderNode, leader);
   assert.deepEqual(leader.memberAdmitted, ['w1 as a worker']);
   assert.deepEqual(leader.refused, []);
 });
 
 test('a replayed join request is not admitted by a leader that has restarted since', () => {
   const leader = createNode('n1', 3);
-  const worker = createNode('w1', 1);
-  worker.handler.start();
-  const recorded = [...deliver(worker, leader)];
-  deliver(leader, worker);
-  recorded.push(...deliver(worker, leader));
+  const senderNode = createNode('w1', 1);
+  senderNode.handler.start();
+  const recorded = [...deliver(senderNode, leader)];
+  deliver(leader, senderNode);
+  recorded.push(...deliver(senderNode, leader));
   assert.deepEqual(leader.memberAdmitted, ['w1 as a worker'], 'the original requests are admitted');
 
   const later = createNode('n1', 4);
@@ -99,28 +99,40 @@ test('a join request from an older version, which echoes no challenge, is reject
 });
 
 test('a node that was removed while running does not request to join again', () => {
-  const worker = createNode('w1', 1);
-  worker.setMembers([LEADER, { ...LEADER, nodeId: 'w1' as never }]);
-  worker.setMembers([LEADER]);
-  worker.handler.start();
-  worker.handler.handleDiscovery({ state: 'member', nodeId: 'n1', instance: 'i1', clusterId: 'c', greeting: 'i1.4' });
-  assert.deepEqual(worker.sent, []);
+  const senderNode = createNode('w1', 1);
+  senderNode.setMembers([LEADER, { ...LEADER, nodeId: 'w1' as never }]);
+  senderNode.setMembers([LEADER]);
+  senderNode.handler.start();
+  senderNode.handler.handleDiscovery({
+    state: 'member',
+    nodeId: 'n1',
+    instance: 'i1',
+    clusterId: 'c',
+    greeting: 'i1.4',
+  });
+  assert.deepEqual(senderNode.sent, []);
 });
 
 test('a node requests to join again if the membership change that admitted it was lost before it committed', () => {
-  const worker = createNode('w1', 1);
-  worker.setMembers([LEADER, { ...LEADER, nodeId: 'w1' as never }], false);
-  worker.handler.start();
-  assert.equal(worker.sent.length, 0);
-  worker.setMembers([LEADER]);
-  worker.runTimers();
-  assert.equal(worker.sent.length, 1);
+  const senderNode = createNode('w1', 1);
+  senderNode.setMembers([LEADER, { ...LEADER, nodeId: 'w1' as never }], false);
+  senderNode.handler.start();
+  assert.equal(senderNode.sent.length, 0);
+  senderNode.setMembers([LEADER]);
+  senderNode.runTimers();
+  assert.equal(senderNode.sent.length, 1);
 });
 
 test('a removed node does not request to join after a restart, even if its log no longer shows its membership', () => {
   const nodes = { w1: { instance: 'i1', incarnation: 1, startedAtMs: 0 } } as never;
-  const worker = createNode('w1', 2, { ...EMPTY_META, nodes });
-  worker.handler.start();
-  worker.handler.handleDiscovery({ state: 'member', nodeId: 'n1', instance: 'i1', clusterId: 'c', greeting: 'i1.4' });
-  assert.deepEqual(worker.sent, []);
+  const senderNode = createNode('w1', 2, { ...EMPTY_META, nodes });
+  senderNode.handler.start();
+  senderNode.handler.handleDiscovery({
+    state: 'member',
+    nodeId: 'n1',
+    instance: 'i1',
+    clusterId: 'c',
+    greeting: 'i1.4',
+  });
+  assert.deepEqual(senderNode.sent, []);
 });

@@ -139,8 +139,8 @@ for (const [title, options, isPreclaimed] of [
     }));
 }
 
-test('worker nodes take whole targets and keep them after an election, and only the targets of a dead one move', () =>
-  withTestbed({ workerNodes: ['w1', 'w2'] }, async ({ cluster, time, findSenders }) => {
+test('sender nodes take whole targets and keep them after an election, and only the targets of a dead one move', () =>
+  withTestbed({ senderNodes: ['w1', 'w2'] }, async ({ cluster, time, findSenders }) => {
     const former = leaderOf(cluster);
     const initial = await findSenders(ORIGINS);
     assert.deepEqual(new Set(initial), new Set([former.nodeId, 'w1', 'w2']));
@@ -165,8 +165,8 @@ test('worker nodes take whole targets and keep them after an election, and only 
     );
   }));
 
-test('a worker node keeps a target with a backlog across leadership transfers', () =>
-  withTestbed({ workerNodes: ['w1'] }, async ({ cluster, time, operate, create, finish, requestsOf, findTargetOf }) => {
+test('a sender node keeps a target with a backlog across leadership transfers', () =>
+  withTestbed({ senderNodes: ['w1'] }, async ({ cluster, time, operate, create, finish, requestsOf, findTargetOf }) => {
     const target = await findTargetOf('w1');
     await operate({ type: 'set-target', target, concurrency: 2 });
     const ids = await create(repeat(target, 60));
@@ -259,13 +259,13 @@ test('a rate is never exceeded across transfers, and pauses for less than a seco
 
 for (const concurrency of [1, 2, 12]) {
   for (const [first, second, isSecondDeep] of [
-    ['worker node', 'leader', false],
-    ['leader', 'worker node', false],
-    ['worker node', 'leader', true],
-    ['leader', 'worker node', true],
+    ['sender node', 'leader', false],
+    ['leader', 'sender node', false],
+    ['sender node', 'leader', true],
+    ['leader', 'sender node', true],
   ] as const) {
     test(`at a concurrency of ${concurrency}, a backlog on the ${first} shares the target with ${isSecondDeep ? 'a backlog' : 'a few runs'} on the ${second}`, () =>
-      withTestbed({ voters: ['n1'], workerNodes: ['w1'] }, async (testbed) => {
+      withTestbed({ voters: ['n1'], senderNodes: ['w1'] }, async (testbed) => {
         const { time, targets, operate, setRate, create, finish, requestsOf, findTargetOf } = testbed;
         const target = await findTargetOf('w1');
         await operate({ type: 'set-target', target, concurrency });
@@ -291,8 +291,8 @@ for (const concurrency of [1, 2, 12]) {
   }
 }
 
-test('runs that wait for their rate leave the other slots of a shared target to the worker node', () =>
-  withTestbed({ voters: ['n1'], workerNodes: ['w1'] }, async (testbed) => {
+test('runs that wait for their rate leave the other slots of a shared target to the sender node', () =>
+  withTestbed({ voters: ['n1'], senderNodes: ['w1'] }, async (testbed) => {
     const { targets, operate, setRate, create, finish, requestsOf, findTargetOf } = testbed;
     const target = await findTargetOf('w1');
     await operate({ type: 'set-target', target, concurrency: 2 });
@@ -306,8 +306,8 @@ test('runs that wait for their rate leave the other slots of a shared target to 
     assert.ok(Math.max(...backlogGaps) < 2 * targets.latencyMs, backlogGaps.join());
   }));
 
-test('a pause is acknowledged only when a worker node can no longer send a queued run of the task (I6)', () =>
-  withTestbed({ workerNodes: ['w1'] }, async (testbed) => {
+test('a pause is acknowledged only when a sender node can no longer send a queued run of the task (I6)', () =>
+  withTestbed({ senderNodes: ['w1'] }, async (testbed) => {
     const { cluster, time, targets, operate, create, isolate, requestsOf, findTargetOf } = testbed;
     const target = await findTargetOf('w1');
     await operate({ type: 'set-target', target, concurrency: 1 });
@@ -323,15 +323,15 @@ test('a pause is acknowledged only when a worker node can no longer send a queue
     assert.equal(
       requestsOf([taskId]).length,
       1,
-      'the worker node does not know of the pause, and sends under its lease',
+      'the sender node does not know of the pause, and sends under its lease',
     );
     cluster.network.heal();
   }));
 
 /** Starts an `at_least_once` and an `at_most_once` request on a node with this role. */
-async function startRequestsOn(role: 'leader' | 'former leader' | 'worker node', testbed: Testbed) {
+async function startRequestsOn(role: 'leader' | 'former leader' | 'sender node', testbed: Testbed) {
   const { cluster, time, targets, create, requestsOf, findTargetOf } = testbed;
-  const holder = role === 'worker node' ? nodeOf(cluster, 'w1') : leaderOf(cluster);
+  const holder = role === 'sender node' ? nodeOf(cluster, 'w1') : leaderOf(cluster);
   const target = await findTargetOf(holder.nodeId);
   targets.latencyMs = 1_000;
   const ids = [...(await create([target])), ...(await create([target], { delivery: 'at_most_once' }))];
@@ -344,10 +344,10 @@ async function startRequestsOn(role: 'leader' | 'former leader' | 'worker node',
   return { holder, ids };
 }
 
-for (const role of ['leader', 'former leader', 'worker node'] as const) {
+for (const role of ['leader', 'former leader', 'sender node'] as const) {
   for (const lookAheadMs of role === 'leader' ? [0, 2_000] : [0]) {
     test(`a ${role} that is silent for two seconds keeps its requests, with a look-ahead of ${lookAheadMs} ms (D5)`, () =>
-      withTestbed({ workerNodes: ['w1'], lookAheadMs }, async (testbed) => {
+      withTestbed({ senderNodes: ['w1'], lookAheadMs }, async (testbed) => {
         const { cluster, time, isolate, finish, requestsOf } = testbed;
         const { holder, ids } = await startRequestsOn(role, testbed);
         await time.sleep(200);
@@ -365,7 +365,7 @@ for (const role of ['leader', 'former leader', 'worker node'] as const) {
     ['exits', 'within a second', 0, 1_000],
   ] as const) {
     test(`a ${role} that ${fault} loses its requests ${when}`, () =>
-      withTestbed({ workerNodes: ['w1'] }, async (testbed) => {
+      withTestbed({ senderNodes: ['w1'] }, async (testbed) => {
         const { cluster, time, isolate, finish, requestsOf } = testbed;
         const { holder, ids } = await startRequestsOn(role, testbed);
         const sinceMs = time.nowMs();
@@ -405,9 +405,9 @@ for (const [featureLevel, lookAheadMs, slots] of [
 }
 
 for (const cause of ['a rate limit', 'a drain'])
-  test(`a slow backlog on a worker node does not delay a run that the leader sends because of ${cause}`, () =>
+  test(`a slow backlog on a sender node does not delay a run that the leader sends because of ${cause}`, () =>
     withTestbed(
-      { workerNodes: ['w1'] },
+      { senderNodes: ['w1'] },
       async ({ time, targets, operate, create, requestsOf, findTargetOf, setRate }) => {
         const origin = await findTargetOf('w1');
         await setRate(10);

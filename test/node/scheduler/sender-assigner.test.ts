@@ -5,6 +5,7 @@ import type { TargetQueueKey } from '../../../src/node/scheduler/queues/queue-ke
 import { SenderAssigner } from '../../../src/node/scheduler/sender-assigner.ts';
 import { SenderPool } from '../../../src/node/scheduler/sender-pool.ts';
 import type { RaftCore } from '../../../src/raft/core.ts';
+import { SENDER_NODE } from '../../../src/raft/types.ts';
 import type { StateMeta } from '../../../src/tasks/entities.ts';
 import { createSteppedClock } from '../../support/stepped-clock.ts';
 
@@ -17,12 +18,12 @@ const PORTS = HOSTS.map((_, index) => `http://127.0.0.1:${9_000 + index}`);
 const keyOf = (target: string, limit: string | null = null) => ({ target, app: null, limit }) as TargetQueueKey;
 
 /** Creates the assigner of a leader whose peers all respond. Only the limit `paced` has a rate. */
-function createAssigner(workerNodes: readonly string[] = [], leader = 'n1') {
-  const names = [...VOTERS, ...workerNodes];
+function createAssigner(senderNodes: readonly string[] = [], leader = 'n1') {
+  const names = [...VOTERS, ...senderNodes];
   const members = names.map((nodeId) => ({
     nodeId,
     instance: 'i',
-    kind: VOTERS.includes(nodeId) ? 'voter' : 'worker',
+    kind: VOTERS.includes(nodeId) ? 'voter' : SENDER_NODE,
   }));
   const nodes = Object.fromEntries(names.map((nodeId) => [nodeId, { instance: 'i', incarnation: 1 }]));
   const peers = new Map(
@@ -68,23 +69,23 @@ function assertEven(placed: readonly (string | undefined)[], nodeIds: readonly s
     );
 }
 
-test('without worker nodes the leader gets every target, and one other voter does while it is drained', () => {
+test('without sender nodes the leader gets every target, and one other voter does while it is drained', () => {
   const { place, drained } = createAssigner([], 'n2');
   assertEven(place(), ['n2']);
   drained.push('n2');
   assertEven(place(), ['n1']);
 });
 
-test('the leader and the worker nodes share the targets evenly, even if all names are similar', () => {
+test('the leader and the sender nodes share the targets evenly, even if all names are similar', () => {
   for (const prefix of ['w', 'xcron-worker-'])
     for (const length of [1, 2, 3, 7]) {
-      const workerNodes = Array.from({ length }, (_, index) => prefix + index);
+      const senderNodes = Array.from({ length }, (_, index) => prefix + index);
       for (const targets of [HOSTS, PORTS])
-        assertEven(createAssigner(workerNodes).place(targets), ['n1', ...workerNodes]);
+        assertEven(createAssigner(senderNodes).place(targets), ['n1', ...senderNodes]);
     }
 });
 
-test('an election moves no target to or from a worker node', () => {
+test('an election moves no target to or from a sender node', () => {
   const before = createAssigner(['w1', 'w2'], 'n1').place();
   const after = createAssigner(['w1', 'w2'], 'n3').place();
   assert.deepEqual(
@@ -93,7 +94,7 @@ test('an election moves no target to or from a worker node', () => {
   );
 });
 
-test('only the targets of an ineligible worker node move, evenly to the others, and they return with it', () => {
+test('only the targets of an ineligible sender node move, evenly to the others, and they return with it', () => {
   const { place, drained } = createAssigner(['w1', 'w2', 'w3']);
   const before = place();
   drained.push('w2');

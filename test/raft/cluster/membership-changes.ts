@@ -1,11 +1,11 @@
 import type { ChangeOutcome, MembershipChange } from '../../../src/raft/ports.ts';
-import type { InstanceId, Member, NodeId } from '../../../src/raft/types.ts';
+import type { InstanceId, Member, NodeId, NonVoterKind } from '../../../src/raft/types.ts';
 import { getNode, runFor, stepNode, type TestCluster } from './cluster.ts';
 import { effectsOf } from './effects.ts';
 
 /** Builders for membership changes, as an operator would request them. */
 
-export const addMember = (kind: 'learner' | 'worker', name: string, instance = 1): MembershipChange => {
+export const addMember = (kind: NonVoterKind, name: string, instance = 1): MembershipChange => {
   const member: Member = { nodeId: name as NodeId, instance: `i${instance}` as InstanceId, kind };
   return { type: 'add', member: { ...member, kind } };
 };

@@ -1,5 +1,5 @@
 import type { MembershipChange } from '../../../src/raft/ports.ts';
-import type { InstanceId, Member, NodeId } from '../../../src/raft/types.ts';
+import { type InstanceId, type Member, type NodeId, type NonVoterKind, SENDER_NODE } from '../../../src/raft/types.ts';
 import {
   createCluster,
   deliver,
@@ -36,7 +36,7 @@ function setUpCluster(state: ScriptState, list: string): void {
   let kind: Member['kind'] = 'voter';
   const members: Member[] = [];
   for (const word of splitWords(list)) {
-    if (word === 'learner' || word === 'worker') kind = word;
+    if (word === 'learner' || word === SENDER_NODE) kind = word;
     else {
       members.push(...membersNamed(kind, word));
       kind = 'voter';
@@ -91,7 +91,11 @@ function change(state: ScriptState, name: string, request: MembershipChange): vo
 
 function add(state: ScriptState, name: string, kind: string, added: string): void {
   const [nodeId, instance] = (state.cluster.nodes.get(added)?.id ?? `${added}/i1`).split('/');
-  const member = { nodeId: nodeId as NodeId, instance: instance as InstanceId, kind: kind as 'learner' | 'worker' };
+  const member = {
+    nodeId: nodeId as NodeId,
+    instance: instance as InstanceId,
+    kind: kind as NonVoterKind,
+  };
   change(state, name, { type: 'add', member });
 }
 

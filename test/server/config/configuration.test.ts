@@ -309,7 +309,7 @@ describe('NATS and cluster settings', () => {
   const peers = { peers: 'n1,n2,n3' };
   const remoteNats = { natsUrl: 'nats://127.0.0.1:4222,nats://nats.example:4222' };
 
-  test('peers, join and the worker role require a NATS URL', () => {
+  test('peers, join and the role of a sender node require a NATS URL', () => {
     for (const flags of [peers, { join: 'true' }, { role: 'worker' }]) {
       assert.match(
         configurationErrors({ flags }).join(),

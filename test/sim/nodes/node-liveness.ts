@@ -1,3 +1,4 @@
+import { SENDER_NODE } from '../../../src/raft/types.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { SafetyBroken } from '../checks/rule.ts';
 import { healFaults, waitFor, waitUntil } from '../healing.ts';
@@ -138,7 +139,8 @@ export function whyNotServing(world: Pick<NodeWorld, 'leader' | 'hosts' | 'keptD
     const leaderId = process?.node.status().leaderId ?? null;
     if (leaderId !== leader.nodeId) return `${nodeId} takes ${leaderId} for its leader, not ${leader.nodeId}`;
     const kind = members.find((member) => member.nodeId === nodeId)?.kind;
-    if (kind !== 'voter' && (kind !== 'worker' || world.shape.nonVoterKind !== 'worker')) return `${nodeId} is ${kind}`;
+    if (kind !== 'voter' && (kind !== SENDER_NODE || world.shape.nonVoterKind !== SENDER_NODE))
+      return `${nodeId} is ${kind}`;
   }
   return null;
 }

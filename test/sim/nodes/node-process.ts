@@ -9,13 +9,15 @@ import { QUEUE_LIMITS, type QueueLimits } from '../../../src/node/scheduler/limi
 import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
 import { readRaftConfigurations } from '../../../src/node/startup/open-stores.ts';
 import type { RaftRole } from '../../../src/raft/role.ts';
-import type { ClusterId, Entry, Incarnation, LogIndex, MemberId } from '../../../src/raft/types.ts';
+import type { ClusterId, Entry, Incarnation, LogIndex, MemberId, NonVoterKind } from '../../../src/raft/types.ts';
 import type { Host } from '../../../src/sim/host.ts';
 import type { HostedProcess } from '../../../src/sim/process.ts';
 import type { Random } from '../../../src/sim/random.ts';
 import type { LogStore } from '../../../src/store/log/log-store.ts';
 import type { Projection } from '../../../src/store/state/projection.ts';
 import { noopTransport, type Transport, type TransportListener } from '../../../src/transport/transport.ts';
+import { deepFreeze } from '../../support/deep-freeze.ts';
+import { freezeNodeEvents } from '../frozen-events.ts';
 import { openMemoryLogStore } from '../memory/memory-log-store.ts';
 import { openMemoryProjection } from '../memory/memory-projection.ts';
 import { createMemorySnapshotStore } from '../memory/memory-snapshot-store.ts';
@@ -40,7 +42,7 @@ export interface NodeProcessDeps {
   readonly slowDisk: boolean;
   readonly compacts: boolean;
   /** The role that the node requests if it is not in any configuration. */
-  readonly wants: 'learner' | 'worker';
+  readonly wants: NonVoterKind;
   readonly lookAheadMs: number;
   readonly electionTimeoutMs?: number;
   readonly checkpointIntervalMs: number;
@@ -75,7 +77,9 @@ export class NodeProcess implements HostedProcess {
     this.#onAbsent = world.onAbsent;
     disk.starts += 1;
     disk.highestIncarnation = Math.max(disk.highestIncarnation, disk.starts);
+    freezeNodeEvents();
     const opened = openMemoryProjection({
+      freeze: deepFreeze,
       disk: disk.state,
       evictsOnFlush: world.evictsOnFlush,
       evictionRandom: world.evictionRandom,

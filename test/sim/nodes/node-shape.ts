@@ -1,4 +1,5 @@
 import { LOOK_AHEAD_MAX_MS, type QueueLimits } from '../../../src/node/scheduler/limits.ts';
+import { type NonVoterKind, SENDER_NODE } from '../../../src/raft/types.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 
 /** The cluster's parameters for one simulation run, derived from the seed. */
@@ -9,7 +10,7 @@ export interface ClusterShape {
   readonly slowDisk: boolean;
   readonly compacts: boolean;
   /** The role of the initial non-voting nodes. */
-  readonly nonVoterKind: 'learner' | 'worker';
+  readonly nonVoterKind: NonVoterKind;
   readonly lookAheadMs: number;
   readonly queueLimits: QueueLimits;
   readonly maxInFlight: number;
@@ -43,6 +44,6 @@ function drawShape(random: Random): Omit<ClusterShape, 'lookAheadMs' | 'queueLim
     evictsOnFlush: random.chance(0.5),
     slowDisk: random.chance(0.6),
     compacts: random.chance(0.6),
-    nonVoterKind: random.chance(0.5) ? 'learner' : 'worker',
+    nonVoterKind: random.chance(0.5) ? 'learner' : SENDER_NODE,
   };
 }

@@ -4,7 +4,7 @@ import { ELECTION_TIMEOUT_MAX_MS, ELECTION_TIMEOUT_MIN_MS } from '../../../src/n
 import { computeRaftTimings } from '../../../src/node/replication/raft-start.ts';
 import type { CallbackRequest } from '../../../src/node/rpc/callback-request.ts';
 import { allMemberIds } from '../../../src/raft/membership.ts';
-import type { Configuration, Entry, InstanceId, LogIndex, MemberId } from '../../../src/raft/types.ts';
+import type { Configuration, Entry, InstanceId, LogIndex, MemberId, NonVoterKind } from '../../../src/raft/types.ts';
 import { createSimulatedClock } from '../../../src/sim/clock.ts';
 import type { DiskPart } from '../../../src/sim/disk.ts';
 import { createEventQueue, type EventQueue } from '../../../src/sim/event-queue.ts';
@@ -20,6 +20,7 @@ import { StorageRefused } from '../../../src/store/log/log-store.ts';
 import type { TaskEvent } from '../../../src/tasks/evolve/event.ts';
 import type { ApplyResult, EntryContent } from '../../../src/tasks/log/entry.ts';
 import type { PeerBatch } from '../../../src/transport/transport.ts';
+import { isFreezeViolation } from '../../support/deep-freeze.ts';
 import { IGNORED_EVENTS } from '../../support/ignored-events.ts';
 import { assertRule, SafetyBroken } from '../checks/rule.ts';
 import { ExemptionCounter } from '../exemptions.ts';
@@ -298,7 +299,11 @@ export class NodeWorld implements FaultyWorld {
         for (const [nodeId, hash] of Object.entries(hashes))
           this.check(() => this.committed.checkHash(nodeId, index, hash));
       },
-      messageDropped: (from, cause) => this.note(host, 'dropped', hashText(cause), 0, () => ({ from, cause })),
+      messageDropped: (from, cause) => {
+        this.note(host, 'dropped', hashText(cause), 0, () => ({ from, cause }));
+        // A node survives an error in the handler of a forwarded request, and only reports it here.
+        if (isFreezeViolation(cause)) this.violation ??= new Error(`${host.nodeId}: ${cause}`);
+      },
       failed: (kind, error) => this.#failed(host, kind, error),
     };
   }
@@ -326,7 +331,7 @@ export class NodeWorld implements FaultyWorld {
     });
   }
 
-  wants(host: NodeHost): 'learner' | 'worker' {
+  wants(host: NodeHost): NonVoterKind {
     return host.number < this.shape.voters ? 'learner' : this.shape.nonVoterKind;
   }
 

@@ -1,5 +1,6 @@
 import type { OperationOutcome } from '../../../src/node/rpc/outcomes.ts';
 import { memberIdOf } from '../../../src/raft/quorum.ts';
+import { SENDER_NODE } from '../../../src/raft/types.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 import type { ClusterOperation } from '../../../src/tasks/cluster/operation.ts';
 import type { CommandId } from '../../../src/tasks/decide/command.ts';
@@ -233,7 +234,9 @@ function mayRemove(world: NodeWorld, { nodeId }: NodeHost): boolean {
   const intact = new Set(world.hosts.filter(({ impaired }) => !impaired).map(({ member }) => member as string));
   return [...world.configurations()].every(({ members, outgoing = [] }) =>
     [members, outgoing].every((side) => {
-      const remaining = side.filter((member) => member.kind !== 'worker' && member.nodeId !== nodeId).map(memberIdOf);
+      const remaining = side
+        .filter((member) => member.kind !== SENDER_NODE && member.nodeId !== nodeId)
+        .map(memberIdOf);
       return (
         side.length === 0 ||
         (remaining.length >= 2 && remaining.filter((id) => !intact.has(id)).length * 2 < remaining.length)

@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
-import type { Configuration, InstanceId, MemberId, NodeId } from '../../../src/raft/types.ts';
+import type { Configuration, InstanceId, Member, MemberId, NodeId } from '../../../src/raft/types.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import { logEntry } from '../../contract/log-store.ts';
 import { openLog, removeDirectory, temporaryDirectory } from '../log-directory.ts';
 import { createCrashImage, flipBit } from '../log-image.ts';
 
-export const member = (nodeId: string, instance: string, kind: 'voter' | 'learner' | 'worker' = 'voter') => ({
+export const member = (nodeId: string, instance: string, kind: Member['kind'] = 'voter') => ({
   nodeId: nodeId as NodeId,
   instance: instance as InstanceId,
   kind,

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { SENDER_NODE } from '../../../../src/raft/types.ts';
 import type { AdminOperationOutcome } from '../../../../src/tasks/cluster/operation.ts';
 import type { CommandId } from '../../../../src/tasks/decide/command.ts';
 import {
@@ -70,7 +71,7 @@ test('add-member warns if the new member is not running, and a retry of a reject
 
 test('add-member returns no warning if the new member starts while the operation waits for it', () =>
   withCluster(async (cluster) => {
-    const add = { type: 'add-member', nodeId: 'n4', instance: 'i4', kind: 'worker' } as const;
+    const add = { type: 'add-member', nodeId: 'n4', instance: 'i4', kind: SENDER_NODE } as const;
     const { node } = leaderOf(cluster);
     const adding = node.operate(add, by, null);
     await until(

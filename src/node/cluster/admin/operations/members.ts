@@ -1,5 +1,6 @@
 import { sleep } from '../../../../lib/base/clock.ts';
-import { type InstanceId, type LogIndex, type Member, memberId, type NodeId } from '../../../../raft/types.ts';
+import type { InstanceId, LogIndex, Member, NodeId } from '../../../../raft/types.ts';
+import { memberId, SENDER_NODE } from '../../../../raft/types.ts';
 import type { OperationOutcome } from '../../../rpc/outcomes.ts';
 import { NEW_MEMBER_CONTACT_TIMEOUT_MS, NEW_MEMBER_POLL_INTERVAL_MS } from '../../limits.ts';
 import {
@@ -62,7 +63,7 @@ export const MEMBER_OPERATIONS = {
           help: 'instance id of its data directory, which the node prints while it waits',
         },
         kind: {
-          schema: { type: 'string', enum: ['learner', 'worker'], default: 'learner' },
+          schema: { type: 'string', enum: ['learner', SENDER_NODE], default: 'learner' },
           usage: '--kind <KIND>',
           help: 'learner (a voter once it has caught up) or worker',
         },
@@ -71,7 +72,7 @@ export const MEMBER_OPERATIONS = {
         type: 'add-member',
         nodeId: String(input.node_id),
         instance: String(input.instance),
-        kind: input.kind === 'worker' ? 'worker' : 'learner',
+        kind: input.kind === SENDER_NODE ? SENDER_NODE : 'learner',
       }),
     },
   },
