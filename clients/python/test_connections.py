@@ -198,7 +198,7 @@ class Connections(unittest.TestCase):
     def test_a_child_does_not_wait_for_the_calls_of_its_parent(self) -> None:
         app = xcron.App("forks", self.client)
         job = app.job(name="a")(lambda: None)
-        with app._in_order([("a", "k")]), app._lock:
+        with app._key_order.take_turn([("a", "k")], app.client._deadline()), app._key_order._lock:
             self.in_child(lambda: bool(job.enqueue(key="k")))
 
     def test_a_program_exits_without_a_warning(self) -> None:

@@ -204,6 +204,7 @@ class Handlers(unittest.TestCase):
     def test_without_a_payload_the_default_applies(self) -> None:
         job = define(purge, schedule="@daily")
         with patch.object(job._app.client, "put", return_value=({}, "created")) as put:
+            assert isinstance(job._app, xcron.App)
             job._app.sync()
         bodies = [
             put.call_args.args[1]["callback"]["body"],

@@ -33,3 +33,6 @@ test('the Python client reuses its connections safely', (t) =>
 
 test('the Python package keeps its public names', (t) =>
   runClientTestSuite(t, 'python', 'python3', '-B', '-W', 'error', 'test_exports.py'));
+
+test('the Python package has no import cycles', (t) =>
+  runClientTestSuite(t, 'python', 'python3', '-B', '-W', 'error', 'test_imports.py'));

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import inspect
 import json
-import os
 import re
 import threading
 import time
@@ -15,13 +14,12 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager
 from contextvars import Context
 from functools import partial
 from typing import Any, Protocol, TypedDict, TypeVar, overload
-from weakref import WeakSet, WeakValueDictionary
 
 from ._client import Client
 from ._errors import NonRetryableError, XcronError
 from ._event_loop import _await_inline, _resolve
 from ._job import Job, _Data, _JobSettings, _Return
-from ._key_order import _KeyState, _Turn
+from ._key_order import _KeyOrder
 from ._payload import _to_json
 from ._poll import _BATCH_MAX
 from ._run import Run, _current_run, _parse_envelope
@@ -64,8 +62,7 @@ class App:
         self.client = client or Client()
         self._jobs: dict[str, Job[Any, Any]] = {}
         self._middleware: list[Callable[[Run], Any]] = []
-        self._forget_calls()
-        _apps.add(self)
+        self._key_order = _KeyOrder()
 
     @overload
     def job(self, handler: Callable[[_Data], _Return], /) -> Job[_Data, _Return]: ...
@@ -167,41 +164,6 @@ class App:
                     raise TypeError(f"the middleware {hook!r} must yield once, or return a context manager")
                 stack.enter_context(manager)
             return stack.pop_all()
-
-    def _forget_calls(self) -> None:
-        self._lock = threading.Lock()
-        self._key_states: WeakValueDictionary[tuple[str, str], _KeyState] = WeakValueDictionary()
-
-    def _key_state(self, job: str, key: str) -> _KeyState:
-        with self._lock:
-            return self._key_states.setdefault((job, key), _KeyState())
-
-    @contextmanager
-    def _in_order(self, job_keys: list[tuple[str, str]]) -> Iterator[None]:
-        """Waits for the previous calls with these keys, so that their retries cannot overwrite this call."""
-        states, turn = {self._key_state(*job_key) for job_key in job_keys}, _Turn()
-        try:
-            with self._lock:  # Taking all turns at once rules out a deadlock between two batches.
-                turn.previous = list({state.last_turn for state in states if state.last_turn})
-                for state in states:
-                    state.last_turn = turn
-            turn.wait(self.client._deadline())
-            yield
-        finally:
-            turn.has_ended.set()
-
-
-_apps: WeakSet[App] = WeakSet()
-
-
-def _forget_parent_calls() -> None:
-    """A forked child does not have the threads that would end the calls of its parent."""
-    for app in _apps:
-        app._forget_calls()
-
-
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_forget_parent_calls)
 
 
 class _AppWorker(Receiver):

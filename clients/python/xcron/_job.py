@@ -20,7 +20,7 @@ from ._encoding import _encode_json
 from ._enqueued_job import EnqueuedJob
 from ._error_reporting import _log
 from ._errors import NonRetryableError, PayloadRejectedError, XcronError
-from ._job_type import _JobType
+from ._job_type import _JobOwner, _JobType
 from ._key_order import _order_key
 from ._options import _RUN_FIELDS, _check_option, _format_options, _parse_settings
 from ._payload import _parse_payload
@@ -31,8 +31,6 @@ from ._types import Duration, Instant, NewTask, Retry, _Id
 
 if typing.TYPE_CHECKING:
     from typing_extensions import Unpack
-
-    from ._app import App
 
 _TIMING_FIELDS = {"at", "delay", "debounce", "cron"}
 
@@ -91,7 +89,7 @@ def _check_items(items: Iterable[_Data]) -> Iterable[_Data]:
 class Job(_JobType, Generic[_Data, _Return]):
     """A function that `App.job` has decorated. Calling it runs the function in this process."""
 
-    def __init__(self, app: App, handler: Callable[..., _Return], name: str, settings: Mapping[str, Any]) -> None:
+    def __init__(self, app: _JobOwner, handler: Callable[..., _Return], name: str, settings: Mapping[str, Any]) -> None:
         update_wrapper(self, handler)
         self.name = name
         self._app = app
@@ -137,8 +135,8 @@ class Job(_JobType, Generic[_Data, _Return]):
         """
         key = key if isinstance(key, str) else str(key)
         client, address = self._app.client, f"key:{self._app.name}:{self.name}:" + key
-        with _timed_from(_call_start()), self._app._in_order([(self.name, key)]):
-            self._app._key_state(self.name, key).receipt = None
+        with _timed_from(_call_start()), self._app._key_order.take_turn([(self.name, key)], client._deadline()):
+            self._app._key_order.state(self.name, key).receipt = None
             task = client.get(address)
             return task is not None and task["finished_at"] is None and client.cancel(address)["state"] == "cancelled"
 
@@ -186,7 +184,7 @@ class Job(_JobType, Generic[_Data, _Return]):
     async def _write(self, key: _Id | None, options: _Options, call: Callable[[], EnqueuedJob]) -> EnqueuedJob:
         """Holds the state of the key while the call waits for a thread, so that it can still be merged."""
         order_key = _order_key(key, options.get("idempotency_key"))
-        _held = order_key and self._app._key_state(self.name, order_key)
+        _held = order_key and self._app._key_order.state(self.name, order_key)
         return await _write_in_thread(self._app.client, call)
 
     def _enqueue_many(self, items: Iterable[_Data | JobItem[_Data]], is_known: bool) -> list[EnqueuedJob | Exception]:
@@ -217,8 +215,9 @@ class Job(_JobType, Generic[_Data, _Return]):
         return entry.outcome
 
     def _send(self, entries: list[_Entry]) -> XcronError | None:
+        job_keys = [(self.name, entry.key) for entry in entries if entry.key]
         try:
-            with self._app._in_order([(self.name, entry.key) for entry in entries if entry.key]):
+            with self._app._key_order.take_turn(job_keys, self._app.client._deadline()):
                 return _send_batch(self._app.client, entries)
         except XcronError as error:  # The wait for the turn has timed out.
             return error
@@ -268,7 +267,7 @@ class Job(_JobType, Generic[_Data, _Return]):
         if len(content) > _JOB_BYTES_MAX:
             problem = {"code": "body_too_large", "status": 413}
             raise XcronError(f"the job {self.name} exceeds {_JOB_BYTES_MAX} bytes", problem, was_sent=False)
-        state = self._app._key_state(self.name, key) if key else None
+        state = self._app._key_order.state(self.name, key) if key else None
         return _Entry(key, content, called_at or time.monotonic(), state, kind, is_keep or "key" not in job)
 
     @cached_property

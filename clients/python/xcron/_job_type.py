@@ -5,20 +5,29 @@ from __future__ import annotations
 import typing
 from collections.abc import AsyncIterator, Iterator
 from itertools import islice
-from typing import Any, cast
+from typing import Any, Protocol, cast
 
-from ._client import _naming_required_version
+from ._client import Client, _naming_required_version
 from ._enqueued_job import EnqueuedJob
 from ._errors import XcronError
+from ._key_order import _KeyOrder
+from ._run import Run
 from ._threads import _in_thread, _write_in_thread
 from ._transport import _idempotency
 from ._types import Duration, JobCounts, JobState, JobView
 
-if typing.TYPE_CHECKING:
-    from ._app import App
-
 _NO_JOBS = dict.fromkeys(("scheduled", "queued", "running", "paused", "completed", "cancelled", "failed"), 0)
 _VIEWS_PER_READ = 100  # How many views `alist` takes from its thread at a time.
+
+
+class _JobOwner(Protocol):
+    """What a job needs from its app. A job reads `client` for each call, because a program may replace it."""
+
+    name: str
+    client: Client
+    _key_order: _KeyOrder
+
+    def _run_inline(self, run: Run) -> Any: ...
 
 
 class _JobType:
@@ -26,7 +35,7 @@ class _JobType:
 
     if typing.TYPE_CHECKING:
         name: str
-        _app: App
+        _app: _JobOwner
 
     def get(self, job_id: str | int) -> JobView | None:
         """Returns the job's state, progress, result and error, or None if this type has no job with the ID."""

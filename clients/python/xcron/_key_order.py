@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import os
 import threading
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
+from weakref import WeakSet, WeakValueDictionary
 
 from ._enqueued_job import EnqueuedJob
 from ._errors import XcronError
@@ -41,6 +45,49 @@ class _KeyState:
 
     last_turn: _Turn | None = None
     receipt: _Receipt | None = None  # Only that of the key's last write.
+
+
+class _KeyOrder:
+    """Orders the calls of one app that have the same job and key."""
+
+    def __init__(self) -> None:
+        self._forget_calls()
+        _key_orders.add(self)
+
+    def _forget_calls(self) -> None:
+        self._lock = threading.Lock()
+        self._states: WeakValueDictionary[tuple[str, str], _KeyState] = WeakValueDictionary()
+
+    def state(self, job: str, key: str) -> _KeyState:
+        with self._lock:
+            return self._states.setdefault((job, key), _KeyState())
+
+    @contextmanager
+    def take_turn(self, job_keys: list[tuple[str, str]], deadline: float) -> Iterator[None]:
+        """Waits for the previous calls with these keys, so that their retries cannot overwrite this call."""
+        states, turn = {self.state(*job_key) for job_key in job_keys}, _Turn()
+        try:
+            with self._lock:  # Taking all turns at once rules out a deadlock between two batches.
+                turn.previous = list({state.last_turn for state in states if state.last_turn})
+                for state in states:
+                    state.last_turn = turn
+            turn.wait(deadline)
+            yield
+        finally:
+            turn.has_ended.set()
+
+
+_key_orders: WeakSet[_KeyOrder] = WeakSet()
+
+
+def _forget_parent_calls() -> None:
+    """A forked child does not have the threads that would end the calls of its parent."""
+    for key_order in _key_orders:
+        key_order._forget_calls()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_forget_parent_calls)
 
 
 def _order_key(key: object, idempotency_key: object) -> str | None:
