@@ -1,4 +1,4 @@
-import type { ClaimHolder, ExecutionClaimed } from '../../tasks/evolve/event.ts';
+import type { ExecutionClaimed } from '../../tasks/evolve/event.ts';
 import { addOpenRun } from '../../tasks/evolve/evolve-task.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import type { LogDecision } from '../../tasks/log/entry.ts';
@@ -7,31 +7,14 @@ import { mayUseOvertime } from '../../tasks/runs/attempt-timeout.ts';
 import { type ClaimContext, decideAttempt, decideClaim } from '../../tasks/runs/claim.ts';
 import type { StoredWait } from '../../tasks/runs/waits.ts';
 import type { Task } from '../../tasks/task.ts';
-import type { PollQueue, PollReservation } from '../delivery/polling/poll-queue.ts';
-import type { NodeContext } from '../replication/node-context.ts';
-import type { RetryQueues } from './breaker/retry-queues.ts';
-import type { DueScanner } from './due-scanner.ts';
-import type { ConcurrencyLimiter } from './limiters/concurrency-limiter.ts';
-import type { SharedLimits } from './limiters/shared-limits.ts';
+import type { PollReservation } from '../delivery/polling/poll-queue.ts';
 import { CATCH_UP_CLAIMS_MAX, OVERTIME_CLAIM_AGE_MS } from './limits.ts';
-import type { PendingDecisions } from './pending-decisions.ts';
+import type { SchedulerContext, SchedulerParts } from './parts.ts';
 import type { QueuePosition, TargetQueueKey } from './queues/queue-key.ts';
-import type { RunningJobs } from './running-jobs.ts';
-import type { SenderAssigner } from './sender-assigner.ts';
-import type { WaitTracker } from './wait-tracker.ts';
 
-interface ClaimProposerOptions extends Pick<NodeContext, 'replica'> {
-  readonly self: ClaimHolder;
-  readonly limiter: ConcurrencyLimiter;
-  readonly scanner: DueScanner;
-  readonly retries: RetryQueues;
-  readonly waits: WaitTracker;
-  readonly running: RunningJobs;
-  readonly assigner: SenderAssigner;
-  readonly limits: SharedLimits;
-  readonly pending: PendingDecisions;
-  readonly polls: Pick<PollQueue, 'reserve'> | undefined;
-}
+/** Builds the claims of admitted runs, and proposes all of the scheduler's decisions. */
+
+export type ProposerParts = SchedulerParts & Pick<SchedulerContext, 'self' | 'replica' | 'polls'>;
 
 interface AdmittedRun {
   readonly position: QueuePosition;
@@ -40,145 +23,165 @@ interface AdmittedRun {
   readonly execution: Execution | undefined;
 }
 
-/** Builds the claims of admitted runs, and proposes all of the scheduler's decisions. */
-export class ClaimProposer {
-  readonly #options: ClaimProposerOptions;
+/** Proposes a decision that is not a claim. */
+export function proposeDecision(parts: ProposerParts, position: QueuePosition, decision: LogDecision): void {
+  const { pending, replica, scanner } = parts;
+  pending.add(position);
+  replica.propose(decision, ({ kind }) => {
+    pending.delete(position);
+    if (kind !== 'unknown') scanner.refresh(position.taskId, position.run);
+  });
+}
 
-  constructor(options: ClaimProposerOptions) {
-    this.#options = options;
-  }
+export function proposeClaim(
+  parts: ProposerParts,
+  run: AdmittedRun,
+  key: TargetQueueKey,
+  claimsMax: number,
+  context: ClaimContext,
+): void {
+  const { task, execution } = run;
+  const assigned = assignSender(parts, key, context);
+  const claims =
+    execution === undefined
+      ? claimsForDueTimes(parts, task, claimsMax, assigned)
+      : claimsForAttempt(parts, task, execution, assigned);
+  const bound = bindToPolls(parts, task, key, claims, assigned);
+  acquireAndPropose(parts, run, key, addWaits(parts, run, bound, context), assigned);
+}
 
-  /** Proposes a decision that is not a claim. */
-  propose(position: QueuePosition, decision: LogDecision): void {
-    const { pending, replica, scanner } = this.#options;
-    pending.add(position);
-    replica.propose(decision, ({ kind }) => {
-      pending.delete(position);
-      if (kind !== 'unknown') scanner.refresh(position.taskId, position.run);
+/** Returns whether the run was preclaimed. */
+export function proposePreclaim(
+  parts: ProposerParts,
+  position: QueuePosition,
+  task: Task,
+  key: TargetQueueKey,
+  context: ClaimContext,
+): boolean {
+  const { limiter, self } = parts;
+  const assigned = assignSender(parts, key, context);
+  // When the task changes, the leader can take back only its own preclaims in time.
+  const free = assigned.sender.nodeId === self.nodeId ? limiter.freeForPreclaims(key) : 0;
+  const claims = decideDueTimes(task, Math.min(free, CATCH_UP_CLAIMS_MAX), assigned);
+  if (claims === 'not-due' || claims.length === 0) return false;
+  acquireAndPropose(parts, { position, task, execution: undefined }, key, claims, assigned);
+  return true;
+}
+
+function assignSender(parts: ProposerParts, key: TargetQueueKey, context: ClaimContext): ClaimContext {
+  return { ...context, sender: parts.assigner.assign(key) ?? context.sender };
+}
+
+function addWaits(
+  parts: ProposerParts,
+  { task, execution }: AdmittedRun,
+  claims: readonly Claim[],
+  { nowMs, level = 0 }: ClaimContext,
+): readonly Claim[] {
+  if (level < FEATURE_LEVELS.waits) return claims;
+  return claims.map((claim) => withWaits(claim, parts.waits.collect(task, execution, claim.dueAtMs, nowMs)));
+}
+
+/** Only the leader knows how much of a target's overtime budget other senders use. */
+function addOpenElsewhere(
+  parts: ProposerParts,
+  key: TargetQueueKey,
+  claims: readonly Claim[],
+  context: ClaimContext,
+): readonly Claim[] {
+  const { sender, level = 0 } = context;
+  const openElsewhere = parts.limiter.countElsewhere(key.target, sender.nodeId);
+  if (openElsewhere === 0 || level < FEATURE_LEVELS.sharedOvertime) return claims;
+  return claims.map((claim) => withFields(claim, { openElsewhere }));
+}
+
+/**
+ * Binds claims to waiting polls, so that any leader can release them if the poll is lost. Prefetched and rate-limited
+ * jobs stay unbound unless they need a free slot, so they wait for their `timeout` if this leader fails.
+ */
+function bindToPolls(
+  parts: ProposerParts,
+  { definition }: Task,
+  key: TargetQueueKey,
+  claims: readonly Claim[],
+  context: ClaimContext,
+): readonly Claim[] {
+  const { sender, level = 0 } = context;
+  const isPaced = key.limit !== null && parts.limits.hasRate(key.limit);
+  const { app, jobType } = key;
+  if (app === null || !sender.isPolled || level < FEATURE_LEVELS.boundClaims) return claims;
+  // Earlier claims that were prefetched get the free slots first, and a paced claim would need a poll to itself.
+  if (!key.needsFreeSlot && (isPaced || parts.limiter.free({ ...key, needsFreeSlot: true }) <= 0)) return claims;
+  return claims.map((claim) => {
+    const poll = parts.polls?.reserve(app, jobType, definition.callback, isPaced);
+    return poll === undefined ? claim : { ...withFields(claim, { poll: poll.ids }), poll };
+  });
+}
+
+function claimsForDueTimes(
+  parts: ProposerParts,
+  task: Task,
+  claimsMax: number,
+  context: ClaimContext,
+): readonly Claim[] {
+  const claims = decideDueTimes(task, claimsMax, context);
+  if (claims === 'not-due') parts.scanner.refresh(task.taskId, null);
+  else if (claims.length === 0) parts.waits.onOverlap({ taskId: task.taskId, run: null }, context.nowMs);
+  return claims === 'not-due' ? [] : claims;
+}
+
+function claimsForAttempt(
+  parts: ProposerParts,
+  task: Task,
+  execution: Execution,
+  context: ClaimContext,
+): readonly Claim[] {
+  const { run, nextAttemptAtMs } = execution;
+  const decided = decideAttempt(task, execution, context);
+  if (decided.ok) return [{ decision: decided.value, run, dueAtMs: nextAttemptAtMs ?? 0 }];
+  if (decided.error === 'busy') parts.waits.onOverlap({ taskId: task.taskId, run }, context.nowMs);
+  // The due time in the queue was stale.
+  if (nextAttemptAtMs !== null && nextAttemptAtMs > context.nowMs) parts.scanner.refresh(task.taskId, run);
+  return [];
+}
+
+function acquireAndPropose(
+  parts: ProposerParts,
+  { position, task, execution }: AdmittedRun,
+  key: TargetQueueKey,
+  claims: readonly Claim[],
+  context: ClaimContext,
+): void {
+  const { replica, limiter, limits, pending, scanner, retries, waits, running } = parts;
+  const { taskId, run } = position;
+  if (claims.length === 0) return;
+  const hasOvertime = key.app === null && mayUseOvertime(task.definition, execution);
+  const proposed = hasOvertime ? addOpenElsewhere(parts, key, claims, context) : claims;
+  retries.forget(position);
+  pending.add(position);
+  for (const [index, { decision, run: claimedRun, dueAtMs, isNextDue, poll }] of proposed.entries()) {
+    limits.takeToken(key);
+    const claim = limiter.acquire(key, context.sender, {
+      taskId,
+      run: claimedRun,
+      isProvisional: run === null,
+      dueAtMs: Math.max(dueAtMs, position.dueAtMs),
+      isPreclaim: run === null && dueAtMs > context.nowMs,
+      overtimeInMs: hasOvertime ? OVERTIME_CLAIM_AGE_MS : undefined,
     });
-  }
-
-  claim(run: AdmittedRun, key: TargetQueueKey, claimsMax: number, context: ClaimContext): void {
-    const { task, execution } = run;
-    const assigned = this.#assignSender(key, context);
-    const claims =
-      execution === undefined
-        ? this.#decideDueTimes(task, claimsMax, assigned)
-        : this.#decideAttempt(task, execution, assigned);
-    const bound = this.#bindToPolls(task, key, claims, assigned);
-    this.#proposeClaims(run, key, this.#addWaits(run, bound, context), assigned);
-  }
-
-  /** Returns whether the run was preclaimed. */
-  preclaim(position: QueuePosition, task: Task, key: TargetQueueKey, context: ClaimContext): boolean {
-    const { limiter, self } = this.#options;
-    const assigned = this.#assignSender(key, context);
-    // When the task changes, the leader can take back only its own preclaims in time.
-    const free = assigned.sender.nodeId === self.nodeId ? limiter.freeForPreclaims(key) : 0;
-    const claims = decideDueTimes(task, Math.min(free, CATCH_UP_CLAIMS_MAX), assigned);
-    if (claims === 'not-due' || claims.length === 0) return false;
-    this.#proposeClaims({ position, task, execution: undefined }, key, claims, assigned);
-    return true;
-  }
-
-  #assignSender(key: TargetQueueKey, context: ClaimContext): ClaimContext {
-    return { ...context, sender: this.#options.assigner.assign(key) ?? context.sender };
-  }
-
-  #addWaits(
-    { task, execution }: AdmittedRun,
-    claims: readonly Claim[],
-    { nowMs, level = 0 }: ClaimContext,
-  ): readonly Claim[] {
-    if (level < FEATURE_LEVELS.waits) return claims;
-    return claims.map((claim) => withWaits(claim, this.#options.waits.collect(task, execution, claim.dueAtMs, nowMs)));
-  }
-
-  /** Only the leader knows how much of a target's overtime budget other senders use. */
-  #addOpenElsewhere(key: TargetQueueKey, claims: readonly Claim[], context: ClaimContext): readonly Claim[] {
-    const { sender, level = 0 } = context;
-    const openElsewhere = this.#options.limiter.countElsewhere(key.target, sender.nodeId);
-    if (openElsewhere === 0 || level < FEATURE_LEVELS.sharedOvertime) return claims;
-    return claims.map((claim) => withFields(claim, { openElsewhere }));
-  }
-
-  /**
-   * Binds claims to waiting polls, so that any leader can release them if the poll is lost. Prefetched and rate-limited
-   * jobs stay unbound unless they need a free slot, so they wait for their `timeout` if this leader fails.
-   */
-  #bindToPolls(
-    { definition }: Task,
-    key: TargetQueueKey,
-    claims: readonly Claim[],
-    context: ClaimContext,
-  ): readonly Claim[] {
-    const { sender, level = 0 } = context;
-    const isPaced = key.limit !== null && this.#options.limits.hasRate(key.limit);
-    const { app, jobType } = key;
-    if (app === null || !sender.isPolled || level < FEATURE_LEVELS.boundClaims) return claims;
-    // Earlier claims that were prefetched get the free slots first, and a paced claim would need a poll to itself.
-    if (!key.needsFreeSlot && (isPaced || this.#options.limiter.free({ ...key, needsFreeSlot: true }) <= 0))
-      return claims;
-    return claims.map((claim) => {
-      const poll = this.#options.polls?.reserve(app, jobType, definition.callback, isPaced);
-      return poll === undefined ? claim : { ...withFields(claim, { poll: poll.ids }), poll };
+    const job = running.add(task, claimedRun, key);
+    replica.propose(decision, (outcome) => {
+      poll?.settle(outcome.kind === 'applied');
+      if (index === claims.length - 1) pending.delete(position);
+      // An occurrence that is already due has waited for the same causes as the one before it.
+      if (outcome.kind === 'applied' && isNextDue !== true) waits.forget(position);
+      if (outcome.kind === 'applied') return;
+      // The state has changed since the decision, or the proposal was rejected.
+      limiter.release(claim);
+      running.remove(job);
+      const isOpen = outcome.kind === 'not-applied' || (outcome.kind === 'refused' && outcome.why === 'no_leader');
+      if (isOpen) scanner.refresh(taskId, run);
     });
-  }
-
-  #decideDueTimes(task: Task, claimsMax: number, context: ClaimContext): readonly Claim[] {
-    const claims = decideDueTimes(task, claimsMax, context);
-    if (claims === 'not-due') this.#options.scanner.refresh(task.taskId, null);
-    else if (claims.length === 0) this.#options.waits.onOverlap({ taskId: task.taskId, run: null }, context.nowMs);
-    return claims === 'not-due' ? [] : claims;
-  }
-
-  #decideAttempt(task: Task, execution: Execution, context: ClaimContext): readonly Claim[] {
-    const { run, nextAttemptAtMs } = execution;
-    const decided = decideAttempt(task, execution, context);
-    if (decided.ok) return [{ decision: decided.value, run, dueAtMs: nextAttemptAtMs ?? 0 }];
-    if (decided.error === 'busy') this.#options.waits.onOverlap({ taskId: task.taskId, run }, context.nowMs);
-    // The due time in the queue was stale.
-    if (nextAttemptAtMs !== null && nextAttemptAtMs > context.nowMs) this.#options.scanner.refresh(task.taskId, run);
-    return [];
-  }
-
-  #proposeClaims(
-    { position, task, execution }: AdmittedRun,
-    key: TargetQueueKey,
-    claims: readonly Claim[],
-    context: ClaimContext,
-  ): void {
-    const { replica, limiter, limits, pending, scanner, retries, waits, running } = this.#options;
-    const { taskId, run } = position;
-    if (claims.length === 0) return;
-    const hasOvertime = key.app === null && mayUseOvertime(task.definition, execution);
-    const proposed = hasOvertime ? this.#addOpenElsewhere(key, claims, context) : claims;
-    retries.forget(position);
-    pending.add(position);
-    for (const [index, { decision, run: claimedRun, dueAtMs, isNextDue, poll }] of proposed.entries()) {
-      limits.takeToken(key);
-      const claim = limiter.acquire(key, context.sender, {
-        taskId,
-        run: claimedRun,
-        isProvisional: run === null,
-        dueAtMs: Math.max(dueAtMs, position.dueAtMs),
-        isPreclaim: run === null && dueAtMs > context.nowMs,
-        overtimeInMs: hasOvertime ? OVERTIME_CLAIM_AGE_MS : undefined,
-      });
-      const job = running.add(task, claimedRun, key);
-      replica.propose(decision, (outcome) => {
-        poll?.settle(outcome.kind === 'applied');
-        if (index === claims.length - 1) pending.delete(position);
-        // An occurrence that is already due has waited for the same causes as the one before it.
-        if (outcome.kind === 'applied' && isNextDue !== true) waits.forget(position);
-        if (outcome.kind === 'applied') return;
-        // The state has changed since the decision, or the proposal was rejected.
-        limiter.release(claim);
-        running.remove(job);
-        const isOpen = outcome.kind === 'not-applied' || (outcome.kind === 'refused' && outcome.why === 'no_leader');
-        if (isOpen) scanner.refresh(taskId, run);
-      });
-    }
   }
 }
 

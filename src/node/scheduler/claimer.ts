@@ -10,7 +10,12 @@ import { replanStaleDueTime } from '../../tasks/occurrences/calendar-change.ts';
 import { nextPollAtMs, restrictToCurrentSchedule } from '../../tasks/occurrences/due-times.ts';
 import { replanAfterForwardStep } from '../../tasks/occurrences/replan.ts';
 import { decideSupersededRetry } from '../../tasks/retries/backlog-policy.ts';
-import { isAwaitingRetry } from '../../tasks/retries/retry-policy.ts';
+import {
+  earliestRetryMs,
+  finalAttemptAtMs,
+  isAwaitingRetry,
+  mayExpediteRetry,
+} from '../../tasks/retries/retry-policy.ts';
 import type { ClaimContext } from '../../tasks/runs/claim.ts';
 import { isNextLossFree } from '../../tasks/runs/lost-attempts.ts';
 import { mayBePreclaimed } from '../../tasks/runs/preclaim.ts';
@@ -20,11 +25,10 @@ import type { EndedRun } from '../../tasks/runs/unsent-runs.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { IDLE_WORKER_PRESENCE_MS } from '../delivery/limits.ts';
 import type { NotificationAppender } from '../delivery/outcome-deciders.ts';
-import type { PollQueue } from '../delivery/polling/poll-queue.ts';
 import { type Admission, type AdmissionView, admit, type DueRun, type EvaluationContext } from './admission.ts';
+import { type ProposerParts, proposeClaim, proposeDecision, proposePreclaim } from './claim-proposer.ts';
 import { BACKLOG_EXPIRY_RETRY_MS, ON_TIME_THRESHOLD_MS, SHUTDOWN_SLOW_REQUEST_MS } from './limits.ts';
 import { decideMissingReport, type MissingReportOptions } from './missing-reports.ts';
-import type { SchedulerParts } from './parts.ts';
 import {
   type QueueKey,
   type QueuePosition,
@@ -34,7 +38,6 @@ import {
 } from './queues/queue-key.ts';
 import type { QueuePlacement } from './queues/queue-table.ts';
 import type { QueuedRun } from './queues/run-queues.ts';
-import { releaseRetry } from './retry-release.ts';
 
 export interface ClaimerOptions {
   readonly projection: Pick<Projection, 'entities'>;
@@ -42,7 +45,6 @@ export interface ClaimerOptions {
   readonly generateKey: () => string;
   readonly reports: MissingReportOptions;
   readonly hasTestClock: boolean;
-  readonly polls: Pick<PollQueue, 'isDeclared' | 'settingsOf' | 'closeReservedPolls'> | undefined;
 }
 
 /** The lanes in order, from the one that may use all slots of a target to the slowest. */
@@ -50,13 +52,13 @@ const LANES: readonly QueueKey['lane'][] = [null, 'other paths', 'slow paths'];
 
 /** Collects the facts about a due run, passes them to `admit`, and carries out the result. */
 export class Claimer {
-  readonly #parts: SchedulerParts;
+  readonly #parts: ProposerParts;
   readonly #options: ClaimerOptions;
   readonly #view: AdmissionView;
   /** Tasks that get no more claims during a graceful shutdown. Null until the shutdown begins. */
   #excluded: Set<TaskId> | null = null;
 
-  constructor(parts: SchedulerParts, options: ClaimerOptions) {
+  constructor(parts: ProposerParts, options: ClaimerOptions) {
     this.#parts = parts;
     this.#options = options;
     this.#view = {
@@ -91,7 +93,7 @@ export class Claimer {
       return;
     }
     if (this.#endIfStale(task, execution, outageContext)) return;
-    const release = releaseRetry({ ...found, execution }, this.#parts, given.nowMs);
+    const release = this.#releaseRetry(found, execution, given.nowMs);
     if (release === null) return;
     const due = { ...found, ...release };
     const context = { ...outageContext, isWaitingForTarget: true } as const;
@@ -134,9 +136,9 @@ export class Claimer {
     if (replanned !== null) return this.#propose(position, replanned, stored);
     const destination = destinationOf(definition);
     const { app } = destination;
-    const configured = run === null ? decideJobSettings(stored, app, this.#options.polls) : null;
+    const configured = run === null ? decideJobSettings(stored, app, this.#parts.polls) : null;
     if (configured !== null) return this.#propose(position, configured, stored);
-    if (app !== null && hasLargeBody(stored)) this.#options.polls?.closeReservedPolls(app);
+    if (app !== null && hasLargeBody(stored)) this.#parts.polls?.closeReservedPolls(app);
     const hold =
       app === null
         ? destination.job && holds.holdOfEndpointJob(destination.job, context.nowMs)
@@ -152,8 +154,42 @@ export class Claimer {
     return { ...queued, app, hold, breaker, isTrial: breaker !== null && retries.isTrial(position), resumedAtMs };
   }
 
+  /**
+   * Checks that the next attempt of a run is due, and that the retry budget of its route admits it. Otherwise puts the run
+   * back, and returns null.
+   */
+  #releaseRetry(due: DueRun, execution: Execution, nowMs: number): Pick<DueRun, 'isOnSchedule'> | null {
+    const { position, key, task, breaker } = due;
+    const { queues, retries, scanner, waits } = this.#parts;
+    if (key.kind === 'first_attempt' || key.kind === 'retry' || key.kind === 'circuit_breaker')
+      return { isOnSchedule: key.lane === 'failing' };
+    const isDue = (execution.nextAttemptAtMs ?? Number.POSITIVE_INFINITY) <= nowMs;
+    const isRetry = isAwaitingRetry(execution);
+    if (isRetry && key.kind === 'released' && (isDue || mayExpediteRetry(task, execution, 'operator'))) {
+      const earliestMs = earliestRetryMs(task, execution);
+      if (earliestMs > nowMs) {
+        queues.put(key, { ...position, dueAtMs: earliestMs }, 'blocked');
+        return null;
+      }
+      waits.onReleased(position, nowMs);
+      return { isOnSchedule: false };
+    }
+    if (isRetry) {
+      const isDown = breaker?.state === 'down';
+      if (isDue && (key.gate !== null || isDown || nowMs >= finalAttemptAtMs(task, execution))) {
+        if (!isDown) key.gate?.take(nowMs);
+        return { isOnSchedule: true };
+      }
+      waits.onBackoffResumed(position);
+      if (retries.park(task, execution, nowMs, true)) return null;
+    }
+    if (isDue) return { isOnSchedule: isRetry };
+    scanner.refresh(task.taskId, execution.run);
+    return null;
+  }
+
   #carryOut(due: DueRun, admission: ReturnType<typeof admit>, context: EvaluationContext): void {
-    const { proposer, retries, queues } = this.#parts;
+    const { retries, queues } = this.#parts;
     const { position, task, execution, breaker } = due;
     const { nowMs } = context;
     if (admission.passesGate === true && breaker !== null) {
@@ -164,19 +200,19 @@ export class Claimer {
       case 'claim':
         if (due.app !== null && due.key.jobType === null) queues.shares.endSharedTurn(due.app);
         if (execution === undefined || !due.isOnSchedule || retries.admitClaim(task, execution, nowMs))
-          proposer.claim(due, admission.key, admission.count, context);
+          proposeClaim(this.#parts, due, admission.key, admission.count, context);
         return;
       case 'decide':
         this.#propose(position, admission.decision, task, admission.run);
         return;
       case 'report-overdue': {
         const decision = execution && decideMissingReport(task, execution, nowMs, this.#options.reports);
-        if (decision !== undefined) proposer.propose(position, decision);
+        if (decision !== undefined) proposeDecision(this.#parts, position, decision);
         return;
       }
       case 'needs-report-key': {
         const events = [{ type: 'ReportKeyChosen', reportKey: this.#options.generateKey() }] as const;
-        proposer.propose(position, { requires: [], events, by: 'schedule' });
+        proposeDecision(this.#parts, position, { requires: [], events, by: 'schedule' });
         return;
       }
       case 'hold':
@@ -195,7 +231,7 @@ export class Claimer {
   }
 
   #requeue(due: DueRun, { key, cause }: Extract<Admission, { kind: 'wait' }>, nowMs: number): void {
-    const { queues, limits, running, policy } = this.#parts;
+    const { queues, limits, running } = this.#parts;
     if (cause === 'handler') {
       running.hold(due.task, due.position.run);
       this.#postpone(due, key, nowMs);
@@ -204,7 +240,8 @@ export class Claimer {
     // An overflow queue can wait for a named limit, but not for one target.
     const needsOwnQueue = cause === 'no_slot' && limits.blockerOf(key) === null;
     const to = queues.put(key, queuedPosition(due), needsOwnQueue ? 'blocked' : placementOf(due, nowMs));
-    if (cause === 'order' ? to.kind === 'unchecked' : policy.blockerOf(to) === null) this.#postpone(due, to, nowMs);
+    if (cause === 'order' ? to.kind === 'unchecked' : queues.policy.blockerOf(to) === null)
+      this.#postpone(due, to, nowMs);
   }
 
   /** Postpones a run whose queue would otherwise offer it again immediately (Q6). */
@@ -214,7 +251,7 @@ export class Claimer {
 
   #propose(position: QueuePosition, decision: LogDecision, task: Task, ended?: EndedRun): null {
     const { appendNotifications } = this.#options;
-    this.#parts.proposer.propose(position, ended ? appendNotifications(decision, task, ended) : decision);
+    proposeDecision(this.#parts, position, ended ? appendNotifications(decision, task, ended) : decision);
     return null;
   }
 
@@ -315,7 +352,7 @@ export class Claimer {
    * in an unchecked queue, so that it does not block the preclaiming of later runs.
    */
   tryPreclaim({ position, key: from }: QueuedRun, context: ClaimContext): void {
-    const { limiter, health, queues, proposer, pending } = this.#parts;
+    const { limiter, health, queues, pending } = this.#parts;
     const { entities } = this.#options.projection;
     const task = entities.task(position.taskId);
     if (task?.state !== 'scheduled' || pending.has(position)) return;
@@ -332,7 +369,7 @@ export class Claimer {
       key.jobType === null &&
       health.breakerOf(task.definition) === null &&
       limiter.freeForTask(key, task.taskId) > 0;
-    if (mayClaim && proposer.preclaim(position, task, key, context)) return;
+    if (mayClaim && proposePreclaim(this.#parts, position, task, key, context)) return;
     const hasOwnLane = mayClaim && key.lane !== from.lane && from.target !== null;
     queues.put(hasOwnLane ? key : toUncheckedKey(key), position);
   }

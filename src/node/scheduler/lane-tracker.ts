@@ -7,7 +7,7 @@ import type { OpenClaim } from './limiters/concurrency-limiter.ts';
 import { LANE_REVIEW_INTERVAL_MS } from './limits.ts';
 import type { SchedulerContext, SchedulerParts } from './parts.ts';
 
-type LaneParts = Pick<SchedulerParts, 'speeds' | 'usage' | 'limiter' | 'router' | 'rows'>;
+type LaneParts = Pick<SchedulerParts, 'usage' | 'limiter' | 'router' | 'rows'>;
 
 /** Tracks request durations, which select the lane of a path. Every node does, so the data survives a failover. */
 export class LaneTracker {
@@ -26,13 +26,13 @@ export class LaneTracker {
   record(event: TaskEvent, atMs: number): void {
     if (!('endedAtMs' in event) && event.type !== 'JobAwaited' && event.type !== 'ExecutionDoubted') return;
     const { projection, clock } = this.#context;
-    const { speeds, usage } = this.#parts;
+    const { router, usage } = this.#parts;
     const task = projection.entities.task(event.taskId);
     const durationMs = task === undefined ? null : requestDurationMsOf(event, task.definition, atMs);
     if (task === undefined || durationMs === null) return;
     const { callback } = task.definition;
     const { kind, target } = destinationOf({ callback });
-    speeds.record(target, callback.url, durationMs, clock.monotonicMs());
+    router.speeds.record(target, callback.url, durationMs, clock.monotonicMs());
     if (durationMs >= SLOW_REQUEST_THRESHOLD_MS && usage.holders.open > 0 && kind === 'http')
       this.#slowTargets.add(target);
   }
@@ -66,10 +66,10 @@ export class LaneTracker {
   }
 
   #recordSlow({ taskId, slot }: OpenClaim, nowMs: number): void {
-    const { speeds, rows } = this.#parts;
+    const { router, rows } = this.#parts;
     const task = rows.isLoaded({ taskId, run: null }) ? this.#context.projection.entities.task(taskId) : undefined;
     if (task === undefined || slot === null) return;
-    speeds.record(slot.key.target, task.definition.callback.url, SLOW_REQUEST_THRESHOLD_MS, nowMs);
+    router.speeds.record(slot.key.target, task.definition.callback.url, SLOW_REQUEST_THRESHOLD_MS, nowMs);
     this.#slowTargets.add(slot.key.target);
   }
 }

@@ -25,7 +25,7 @@ export interface DueClaim {
 export function findLongRequestCause(
   claims: readonly DueClaim[],
   namespace: string | null,
-  { usage, speeds }: Pick<SchedulerParts, 'usage' | 'speeds'>,
+  { usage, router }: Pick<SchedulerParts, 'usage' | 'router'>,
 ): LongRequestCause | undefined {
   const nowMs = usage.monotonicMs;
   const ageMs = ({ sinceMs }: Slot): number => nowMs - sinceMs;
@@ -42,7 +42,7 @@ export function findLongRequestCause(
     if (hasRunFor(slot, SLOW_REQUEST_THRESHOLD_MS)) return true;
     if (isBacklogMoving) return false;
     if (isStalled(slot) && ageMs(slot) >= SLOW_REQUEST_THRESHOLD_MS) return true;
-    const lane = definition && speeds.laneOf(slot.key.target, definition.callback.url, nowMs);
+    const lane = definition && router.speeds.laneOf(slot.key.target, definition.callback.url, nowMs);
     return isTimingOut && lane === 'slow paths';
   }
 

@@ -11,8 +11,11 @@ import type { RateLimitOwnerTracker } from './limiters/rate-limiter.ts';
 import { OVERTIME_CLAIM_AGE_MS, SEND_LEASE_EXPIRY_WAIT_MS } from './limits.ts';
 import type { SchedulerContext, SchedulerParts } from './parts.ts';
 import { FormerClaimHolderTracker } from './sender-pool.ts';
+import type { TurnPlanner } from './turn-planner.ts';
 
-type ClaimParts = Pick<SchedulerParts, 'term' | 'limiter' | 'usage' | 'router' | 'running' | 'turns'>;
+type ClaimParts = Pick<SchedulerParts, 'term' | 'limiter' | 'usage' | 'router' | 'running'> & {
+  readonly turns: TurnPlanner;
+};
 
 /** What failover, delivery and the barrier for changes ask and report about the claims that have not ended. */
 export class OpenClaims {

@@ -5,7 +5,6 @@ import type { PollQueue } from '../delivery/polling/poll-queue.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import { RetryQueues } from './breaker/retry-queues.ts';
 import type { TargetHealthTracker } from './breaker/target-health.ts';
-import { ClaimProposer } from './claim-proposer.ts';
 import { DueScanner } from './due-scanner.ts';
 import { JobHolds } from './job-holds.ts';
 import { ConcurrencyLimiter } from './limiters/concurrency-limiter.ts';
@@ -25,7 +24,6 @@ import { RunningJobs } from './running-jobs.ts';
 import { SenderAssigner } from './sender-assigner.ts';
 import type { SenderPool } from './sender-pool.ts';
 import { TermState } from './term-state.ts';
-import { TurnPlanner } from './turn-planner.ts';
 import { UptimeTracker } from './uptime-tracker.ts';
 import { WaitTracker } from './wait-tracker.ts';
 import { WorkerDirectory } from './worker-directory.ts';
@@ -46,20 +44,17 @@ export interface SchedulerContext
 
 export type SchedulerParts = ReturnType<typeof createSchedulerParts>;
 
-/** Builds the state of the scheduler. A part uses only those above it, apart from the two kinds of wake-up at the top. */
-export function createSchedulerParts(context: SchedulerContext) {
-  const { self, clock, projection, replica, planner, failed, health, polls, receiverCapacity } = context;
+/** Builds the state that the scheduler's files share. `onRead` is called when a scan or a load of rows has returned. */
+export function createSchedulerParts(context: SchedulerContext, onRead: () => void) {
+  const { self, clock, projection, planner, failed, health, polls, receiverCapacity } = context;
   const { pageSize, queuesMax } = context.queueLimits ?? QUEUE_LIMITS;
   const meta = () => projection.entities.meta();
+  // The only cycle: the queues ask the pools and holds what blocks them, and those wake the queues (Q4).
   const waiting: WaitingQueues = {
     wake: (id) => queues.wake(id),
     needsFreeSlot: (lane) => queues.needsFreeSlot(lane),
     hasDueInLane: (lane) => queues.hasDueInLane(lane),
     hasSlowJobs: (app, matches) => queues.hasSlowJobs(app, matches),
-  };
-  const onRead = (): void => {
-    turns.arm();
-    replica.wake();
   };
 
   const term = new TermState();
@@ -96,26 +91,11 @@ export function createSchedulerParts(context: SchedulerContext) {
     onRead,
   });
   const running = new RunningJobs({ projection, clock, shares: queues.shares, limits, limiter, scanner });
-  const proposer = new ClaimProposer({
-    self,
-    replica,
-    polls,
-    limiter,
-    limits,
-    pending,
-    scanner,
-    retries,
-    waits,
-    running,
-    assigner,
-  });
-  const turns: TurnPlanner = new TurnPlanner({ term, queues, retries, health, limits, uptime }, context);
   return {
     term,
     uptime,
     waits,
     pending,
-    speeds,
     router,
     rows,
     usage,
@@ -126,12 +106,9 @@ export function createSchedulerParts(context: SchedulerContext) {
     limiter,
     holds,
     health,
-    policy,
     queues,
     retries,
     scanner,
     running,
-    proposer,
-    turns,
   } as const;
 }

@@ -1,29 +1,30 @@
 import type { Clock } from '../../lib/base/clock.ts';
 import type { RunRef } from '../../store/state/positions.ts';
 import type { LongRequestCause } from '../../tasks/health/long-requests.ts';
+import type { WaitReason } from '../../tasks/runs/queue-kinds.ts';
 import type { QueuedStatus } from '../../tasks/runs/waits.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import type { ConnectedWorkers } from '../rpc/messages.ts';
-import type { QueueStats } from '../rpc/target-status.ts';
+import { mergeQueueStats, type QueueStats } from '../rpc/target-status.ts';
 import type { OpenClaim } from './limiters/concurrency-limiter.ts';
 import { type DueClaim, findLongRequestCause } from './long-request-cause.ts';
 import type { SchedulerContext, SchedulerParts } from './parts.ts';
+import type { QueueView } from './queues/queue.ts';
 import { type QueueKey, toQueuedRef } from './queues/queue-key.ts';
-import { collectQueueStats, type QueueView, type RunLocation } from './queues/queue-stats.ts';
 import { earlier } from './turn-planner.ts';
+import { toWaitCause } from './wait-causes.ts';
 
-type StatusParts = Pick<
-  SchedulerParts,
-  'term' | 'queues' | 'limiter' | 'usage' | 'senders' | 'workers' | 'waits' | 'policy' | 'speeds' | 'rows'
->;
+type RunLocation =
+  | { readonly state: 'not_due'; readonly queue: QueueKey }
+  | { readonly state: 'queued'; readonly queue: QueueKey; readonly blockedBy: WaitReason | null };
 
 /** What the API, the metrics and the log show of the leader's queues. */
 export class QueueStatus {
-  readonly #parts: StatusParts;
+  readonly #parts: SchedulerParts;
   readonly #clock: Clock;
   readonly #projection: SchedulerContext['projection'];
 
-  constructor(parts: StatusParts, { clock, projection }: Pick<SchedulerContext, 'clock' | 'projection'>) {
+  constructor(parts: SchedulerParts, { clock, projection }: Pick<SchedulerContext, 'clock' | 'projection'>) {
     this.#parts = parts;
     this.#clock = clock;
     this.#projection = projection;
@@ -41,7 +42,7 @@ export class QueueStatus {
 
   /** Returns what each run of a peer's query waits for now, or null if it is not queued. */
   waitCausesOf(runs: readonly RunRef[]): readonly (Omit<QueuedStatus, 'sinceMs'> | null)[] {
-    const { term, limiter, waits, policy } = this.#parts;
+    const { term, limiter, waits, workers } = this.#parts;
     if (term.phase !== 'active' || runs.length === 0) return runs.map(() => null);
     limiter.advance(this.#clock.nowMs(), this.#clock.monotonicMs());
     const findAtSender = limiter.findQueuedAtSenders();
@@ -52,7 +53,7 @@ export class QueueStatus {
         const { queue, blockedBy } = location;
         if (waits.stall === 'paused' || blockedBy === null) return { reason: waits.stall, name: null };
         const needsSlot = blockedBy === 'target_concurrency' || blockedBy === 'task_concurrency';
-        return { ...policy.causeOf(queue, blockedBy), ...(needsSlot && explain(queue)) };
+        return { ...toWaitCause(queue, blockedBy, workers), ...(needsSlot && explain(queue)) };
       }
       if (waits.isOverlapping({ taskId, run })) return { reason: 'overlap', name: null };
       const target = run === null ? null : findAtSender(taskId, run);
@@ -134,4 +135,25 @@ export class QueueStatus {
   get connectedWorkers(): ConnectedWorkers {
     return this.#parts.workers.connected;
   }
+}
+
+/** Merges the queues that differ only in internal parts of their keys. */
+function collectQueueStats(queues: Iterable<QueueView>, hasSender: boolean): readonly QueueStats[] {
+  return mergeQueueStats(
+    Array.from(
+      queues,
+      ({ key: { namespace, target, jobType, endpointApp: app, limit, kind, lane, gate }, blockedBy, ...counts }) => ({
+        namespace,
+        target,
+        ...(jobType === null ? {} : { jobType }),
+        ...(app === undefined ? {} : { app }),
+        ...(gate?.hold === undefined || blockedBy === null ? {} : { hold: gate.hold }),
+        limit,
+        kind: kind === 'backoff' || kind === 'released' ? 'retry' : kind,
+        isSlowPath: lane === 'slow paths',
+        ...counts,
+        blockedBy: hasSender ? blockedBy : 'no_sender',
+      }),
+    ),
+  );
 }

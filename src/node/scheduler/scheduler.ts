@@ -11,7 +11,7 @@ import { Prober } from './breaker/prober.ts';
 import { TrackedRoute } from './breaker/route.ts';
 import type { TrackedTarget } from './breaker/tracked-target.ts';
 import { Claimer } from './claimer.ts';
-import { EventHandler } from './event-handler.ts';
+import { type EventParts, handleEvent, recordResult } from './event-handler.ts';
 import { LaneTracker } from './lane-tracker.ts';
 import { RateLimitOwnerTracker } from './limiters/rate-limiter.ts';
 import { CLAIM_BATCH_SIZE, CLAIM_TIME_BUDGET_MS, CLOCK_JUMP_MS_MIN, LOOK_AHEAD_MAX_MS } from './limits.ts';
@@ -19,7 +19,7 @@ import { OpenClaims } from './open-claims.ts';
 import { createSchedulerParts, type SchedulerContext, type SchedulerParts } from './parts.ts';
 import { claimProposedJobs } from './proposed-jobs.ts';
 import { QueueStatus } from './queue-status.ts';
-import { countSendingMembers, preclaimBatchAtMs } from './turn-planner.ts';
+import { countSendingMembers, preclaimBatchAtMs, TurnPlanner } from './turn-planner.ts';
 import { knownLeaderlessMs } from './wait-causes.ts';
 import { createWorkerListener } from './worker-listener.ts';
 
@@ -78,7 +78,8 @@ export class Scheduler {
   readonly #parts: SchedulerParts;
   readonly #prober: Prober;
   readonly #lanes: LaneTracker;
-  readonly #events: EventHandler;
+  readonly #turns: TurnPlanner;
+  readonly #eventParts: EventParts;
   readonly #bootedAtMs: number;
   /** When a due run last found no eligible sender, by the wall clock. */
   #noSenderAtMs = 0;
@@ -86,10 +87,14 @@ export class Scheduler {
   #leaderlessSinceMs = 0;
 
   constructor(options: SchedulerOptions) {
-    const { clock, projection, sender, polls, lookAheadMs, appendNotifications, decideResult } = options;
+    const { self, clock, projection, replica, sender, polls, lookAheadMs, appendNotifications, decideResult } = options;
     const { generateKey = generateReportKey, hasTestClock = false } = options;
     invariant(lookAheadMs <= LOOK_AHEAD_MAX_MS, 'I10', `a look-ahead of ${lookAheadMs} ms exceeds the maximum`);
-    const parts = createSchedulerParts(options);
+    const parts = createSchedulerParts(options, () => {
+      this.#turns.arm();
+      replica.wake();
+    });
+    this.#turns = new TurnPlanner(parts, options);
     this.#options = options;
     this.#parts = parts;
     this.senders = parts.senders;
@@ -98,19 +103,23 @@ export class Scheduler {
     this.limits = parts.limits;
     this.rateOwners = new RateLimitOwnerTracker(options);
     this.status = new QueueStatus(parts, options);
-    this.claims = new OpenClaims(parts, options, this.rateOwners);
-    this.workerListener = createWorkerListener(parts, clock);
+    this.claims = new OpenClaims({ ...parts, turns: this.#turns }, options, this.rateOwners);
+    this.workerListener = createWorkerListener(parts, this.#turns, clock);
     const reports = { decideResult, polls, uptime: parts.uptime };
-    this.claimer = new Claimer(parts, { projection, appendNotifications, generateKey, reports, hasTestClock, polls });
+    this.claimer = new Claimer(
+      { ...parts, self, replica, polls },
+      { projection, appendNotifications, generateKey, reports, hasTestClock },
+    );
     this.#lanes = new LaneTracker(parts, options);
-    this.#events = new EventHandler(parts, options, this.claims.formerHolders, this.workerListener);
+    const { formerHolders } = this.claims;
+    this.#eventParts = { ...parts, self, clock, projection, polls, formerHolders, workerListener: this.workerListener };
     this.#prober = new Prober({
       sender,
       clock,
-      onResult(breaker, failure) {
+      onResult: (breaker, failure) => {
         if (failure === null) parts.assigner.onProbeSucceeded(breaker.name);
         parts.health.onProbed(breaker, failure, clock.nowMs());
-        parts.turns.arm();
+        this.#turns.arm();
       },
     });
     // Only the log shows how long an earlier process was up.
@@ -120,13 +129,13 @@ export class Scheduler {
 
   /** Whether a due run could start now, or has a claim that has not ended. */
   get isBusy(): boolean {
-    const { scanner, pending, usage, term, turns } = this.#parts;
+    const { scanner, pending, usage, term } = this.#parts;
     if (scanner.isReading || pending.size > 0 || usage.holders.open > 0 || this.#prober.isBusy) return true;
-    return !term.areSendersFull && (turns.nextAtMs ?? Number.POSITIVE_INFINITY) <= this.#options.clock.nowMs();
+    return !term.areSendersFull && (this.#turns.nextAtMs ?? Number.POSITIVE_INFINITY) <= this.#options.clock.nowMs();
   }
 
   get nextUnblockAtMs(): number | null {
-    return this.#parts.turns.nextUnblockAtMs;
+    return this.#turns.nextUnblockAtMs;
   }
 
   /**
@@ -142,12 +151,12 @@ export class Scheduler {
 
   /** Probes the matching targets and wakes their retries, at an operator's request. Returns those targets. */
   retryTargets(matches: (target: TrackedTarget) => boolean): readonly TrackedTarget[] {
-    const { health, retries, turns } = this.#parts;
+    const { health, retries } = this.#parts;
     const nowMs = this.#options.clock.nowMs();
     const targets = health.expedite(matches, nowMs);
     for (const target of targets)
       if (target instanceof TrackedRoute) retries.wake(target.namespaces.values(), nowMs, 'operator');
-    turns.arm();
+    this.#turns.arm();
     return targets;
   }
 
@@ -180,9 +189,9 @@ export class Scheduler {
   }
 
   stop(): void {
-    const { term, turns, uptime, scanner, running, limiter, health, holds, waits, pending } = this.#parts;
+    const { term, uptime, scanner, running, limiter, health, holds, waits, pending } = this.#parts;
     term.phase = 'stopped';
-    for (const part of [turns.timer, uptime, scanner]) part.stop();
+    for (const part of [this.#turns.timer, uptime, scanner]) part.stop();
     for (const part of [running, limiter]) part.clear();
     health.stop();
     for (const part of [holds, this.claims.formerHolders, waits, pending]) part.clear();
@@ -197,7 +206,7 @@ export class Scheduler {
   /** Proposes the claims for this turn's log entry. */
   proposeClaims(nowMs: number): void {
     const parts = this.#parts;
-    const { term, queues, waits, health, turns } = parts;
+    const { term, queues, waits, health } = parts;
     const { replica, polls } = this.#options;
     // During a leadership transfer the log rejects proposals. The queues are kept in case the transfer fails.
     if (term.phase !== 'active' || replica.core.transfer !== null) return;
@@ -209,33 +218,33 @@ export class Scheduler {
     if (decided < CLAIM_BATCH_SIZE) this.#preclaim(nowMs, CLAIM_BATCH_SIZE - decided);
     queues.loadMissingRows();
     // Set the timer here, because moving a run between queues produces no log entry whose application would set it.
-    if (!health.isIdle || queues.size > 0) turns.arm();
+    if (!health.isIdle || queues.size > 0) this.#turns.arm();
   }
 
   onApplied(content: EntryContent, results: readonly ApplyResult[]): void {
-    const { term, health, turns } = this.#parts;
+    const { term, health } = this.#parts;
     if (content.atMs < this.#bootedAtMs && term.phase === 'stopped') this.uptime.lastUpAtMs = content.atMs;
     this.rateOwners.onApplied(content, results);
     const events = content.pairs.flatMap((decision, index) =>
       results[index]?.applied === true ? decision.events : [],
     );
     for (const event of events) this.#lanes.record(event, content.atMs);
-    for (const event of events) this.#events.recordResult(event, content.atMs);
+    for (const event of events) recordResult(this.#eventParts, event, content.atMs);
     if (term.phase !== 'active') health.sweep(content.atMs);
     if (term.phase === 'stopped') return;
     this.claims.formerHolders.startEntry();
     term.areSendersFull = false;
     term.arePreclaimsFull = false;
-    for (const event of events) this.#events.handle(event);
-    turns.arm();
+    for (const event of events) handleEvent(this.#eventParts, event);
+    this.#turns.arm();
   }
 
   /** Brings every part to the time of this turn. */
   #advance(nowMs: number): void {
-    const { term, turns, uptime, waits, senders, scanner, limiter, queues, running, health, retries } = this.#parts;
+    const { term, uptime, waits, senders, scanner, limiter, queues, running, health, retries } = this.#parts;
     const { clock, projection } = this.#options;
     const { schedulingPaused, healthChecks } = projection.entities.meta();
-    turns.timer.checkStall(nowMs);
+    this.#turns.timer.checkStall(nowMs);
     uptime.extend(nowMs, schedulingPaused === true);
     // After a backward clock step, the recorded intervals would overlap the new ones.
     if (nowMs < term.turnAtMs - CLOCK_JUMP_MS_MIN) waits.clear();
@@ -244,7 +253,7 @@ export class Scheduler {
     scanner.advance(nowMs);
     limiter.advance(nowMs, clock.monotonicMs());
     // An idle node has a turn for every tick and message, so it skips listing the senders.
-    if (queues.hasWaiting || (turns.nextAtMs ?? Number.POSITIVE_INFINITY) <= nowMs) this.#updateCapacity();
+    if (queues.hasWaiting || (this.#turns.nextAtMs ?? Number.POSITIVE_INFINITY) <= nowMs) this.#updateCapacity();
     term.areSendersFull = false;
     running.advance(clock.monotonicMs());
     this.#lanes.review();
@@ -305,9 +314,9 @@ export class Scheduler {
   }
 
   #preclaim(nowMs: number, runsMax: number): void {
-    const { term, turns, queues, usage } = this.#parts;
+    const { term, queues, usage } = this.#parts;
     const { replica, planner } = this.#options;
-    const { aheadMs } = turns;
+    const { aheadMs } = this.#turns;
     const nextAtMs = queues.nextPreclaimAtMs;
     if (aheadMs === 0 || nextAtMs === null || nextAtMs > nowMs + aheadMs) return;
     if (!term.arePreclaimsFull && preclaimBatchAtMs(nextAtMs, aheadMs) > nowMs) return;

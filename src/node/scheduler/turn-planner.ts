@@ -2,34 +2,17 @@ import { featureLevelOf } from '../../raft/membership.ts';
 import type { Configuration } from '../../raft/types.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
 import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
-import type { NodeContext } from '../replication/node-context.ts';
-import type { RetryQueues } from './breaker/retry-queues.ts';
-import type { TargetHealthTracker } from './breaker/target-health.ts';
 import { DueTimer } from './due-timer.ts';
-import type { SharedLimits } from './limiters/shared-limits.ts';
 import { DEFAULT_LOOK_AHEAD_MS, PRECLAIM_BATCH_WINDOW_MS } from './limits.ts';
-import type { RunQueues } from './queues/run-queues.ts';
-import type { TermState } from './term-state.ts';
-import type { UptimeTracker } from './uptime-tracker.ts';
-
-interface PlannerParts {
-  readonly term: TermState;
-  readonly queues: RunQueues;
-  readonly retries: RetryQueues;
-  readonly health: TargetHealthTracker;
-  readonly limits: SharedLimits;
-  readonly uptime: UptimeTracker;
-}
-
-type PlannerContext = Pick<NodeContext, 'projection' | 'replica' | 'clock'> & { readonly lookAheadMs: number };
+import type { SchedulerContext, SchedulerParts } from './parts.ts';
 
 /** Finds when the scheduler next has work, and starts a turn then. */
 export class TurnPlanner {
-  readonly #parts: PlannerParts;
-  readonly #context: PlannerContext;
+  readonly #parts: SchedulerParts;
+  readonly #context: SchedulerContext;
   readonly timer: DueTimer;
 
-  constructor(parts: PlannerParts, context: PlannerContext) {
+  constructor(parts: SchedulerParts, context: SchedulerContext) {
     this.#parts = parts;
     this.#context = context;
     this.timer = new DueTimer(context.clock, {

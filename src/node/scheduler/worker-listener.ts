@@ -2,10 +2,12 @@ import type { Clock } from '../../lib/base/clock.ts';
 import { formatReceiverUrl } from '../../tasks/callbacks/receiver.ts';
 import type { PollQueueListener } from '../delivery/polling/poll-queue.ts';
 import type { SchedulerParts } from './parts.ts';
+import type { TurnPlanner } from './turn-planner.ts';
 
 /** Updates the queues and counts when workers connect, poll and report. */
 export const createWorkerListener = (
-  { term, queues, limiter, running, holds, health, workers, turns }: SchedulerParts,
+  { term, queues, limiter, running, holds, health, workers }: SchedulerParts,
+  turns: TurnPlanner,
   clock: Pick<Clock, 'nowMs'>,
 ): PollQueueListener => ({
   onConnectionChanged() {

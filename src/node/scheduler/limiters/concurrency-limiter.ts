@@ -12,8 +12,8 @@ import {
   TARGET_QUEUE_LOW_WATERMARK,
   TASK_SLOTS_MIN,
 } from '../limits.ts';
+import type { QueueView } from '../queues/queue.ts';
 import { formatLaneId, type TargetQueueKey } from '../queues/queue-key.ts';
-import type { QueueView } from '../queues/queue-stats.ts';
 import type { HolderClaimCount } from './claim-holders.ts';
 import type { HttpPool } from './http-pool.ts';
 import type { SharedLimits } from './shared-limits.ts';

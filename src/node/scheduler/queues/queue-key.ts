@@ -167,12 +167,12 @@ export const formatPositionKey = ({ taskId, run }: QueuedRef): string => (run ==
 
 /** Chooses the queues of runs. */
 export class QueueRouter {
-  readonly #speeds: PathLatencyTracker;
+  readonly speeds: PathLatencyTracker;
   readonly #monotonicMs: () => number;
   readonly #workers: DeclaredJobs | undefined;
 
   constructor(speeds: PathLatencyTracker, monotonicMs: () => number, workers?: DeclaredJobs) {
-    this.#speeds = speeds;
+    this.speeds = speeds;
     this.#monotonicMs = monotonicMs;
     this.#workers = workers;
   }
@@ -195,7 +195,7 @@ export class QueueRouter {
       priority: routing.priority ?? DEFAULT_JOB_PRIORITY,
       endpointApp: app === null ? destination.job?.app : undefined,
       limit,
-      lane: hasLanes ? (this.#speeds.laneOf(target, callback.url, this.#monotonicMs(), timeoutMs) ?? null) : null,
+      lane: hasLanes ? (this.speeds.laneOf(target, callback.url, this.#monotonicMs(), timeoutMs) ?? null) : null,
       kind,
       gate: null,
       needsFreeSlot: delivery !== 'at_least_once' || completion !== undefined || hasLongLease,

@@ -1,3 +1,4 @@
+import type { QueueStats } from '../../rpc/target-status.ts';
 import type { GroupedRuns } from './grouped-runs.ts';
 import type { PositionHeap } from './position-heap.ts';
 import type { QueueKey } from './queue-key.ts';
@@ -39,6 +40,10 @@ export interface Queue {
 
 /** A queue whose runs go to the workers of an app. */
 export type JobQueue = Queue & { readonly runs: GroupedRuns };
+
+export interface QueueView extends Pick<QueueStats, 'depth' | 'oldestDueAtMs' | 'blockedBy'> {
+  readonly key: QueueKey;
+}
 
 export interface QueueTimer {
   readonly atMs: number;

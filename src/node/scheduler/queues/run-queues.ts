@@ -14,7 +14,7 @@ import { compareContenders } from './job-order.ts';
 import { JobShares } from './job-shares.ts';
 import { type BlockingPolicy, isLimitBlocker, LimitWaiters } from './limit-waiters.ts';
 import { NO_ENTRY, type PositionEntry, PositionStore } from './position-store.ts';
-import { type JobQueue, needsSlot, type Queue, type QueueTimer, secondOf } from './queue.ts';
+import { type JobQueue, needsSlot, type Queue, type QueueTimer, type QueueView, secondOf } from './queue.ts';
 import {
   isSameQueueKey,
   type QueuedRef,
@@ -23,7 +23,6 @@ import {
   SHARED_QUEUE_KEY,
   withGroup,
 } from './queue-key.ts';
-import type { QueueView } from './queue-stats.ts';
 import { type QueuePlacement, QueueTable } from './queue-table.ts';
 import { QueueWaits } from './queue-waits.ts';
 import { type QueuePriority, ReadyQueues } from './ready-queues.ts';
@@ -82,7 +81,7 @@ const compareTimers = (a: QueueTimer, b: QueueTimer): number => a.atMs - b.atMs 
 
 /** Moves the leader's run queues between their states (`queue.ts`). See `scheduler.ts` for the invariants. */
 export class RunQueues {
-  readonly #policy: QueuePolicy;
+  readonly policy: QueuePolicy;
   readonly #queuesMax: number;
   readonly #store = new PositionStore();
   #table: QueueTable;
@@ -122,7 +121,7 @@ export class RunQueues {
   #startedAtMs = Number.POSITIVE_INFINITY;
 
   constructor(policy: QueuePolicy, queuesMax: number) {
-    this.#policy = policy;
+    this.policy = policy;
     this.#queuesMax = queuesMax;
     this.#table = new QueueTable(this.#grouping, queuesMax);
     this.#limitWaiters = new LimitWaiters(policy);
@@ -151,7 +150,7 @@ export class RunQueues {
     }
     const queue = this.#table.open(key, placement, position.dueAtMs > this.#nowMs ? position.dueAtMs : null);
     const entry = this.#store.add(position, queue.id);
-    this.#policy.waits.onQueued(position, this.#nowMs);
+    this.policy.waits.onQueued(position, this.#nowMs);
     queue.runs.push(entry, position.group);
     if (queue.key.gate !== null) queue.key.gate.waiting += 1;
     if (queue.state === 'sleeping' && queue.runs.head === entry) this.#schedule(queue);
@@ -275,7 +274,7 @@ export class RunQueues {
   listThrottledNamespaces(): readonly (string | null)[] {
     const names: (string | null)[] = [];
     for (const namespace of this.#ready.namespaces)
-      if (!this.#policy.admits(namespace.name, 'backlog')) names.push(namespace.name);
+      if (!this.policy.admits(namespace.name, 'backlog')) names.push(namespace.name);
     return names;
   }
 
@@ -313,7 +312,7 @@ export class RunQueues {
       timer = peekLiveTimer(timers)
     ) {
       const { queue } = timer;
-      if (!this.#policy.hasPreclaimSlot(queue.key)) {
+      if (!this.policy.hasPreclaimSlot(queue.key)) {
         timers.pop();
         this.#waitersOf(queue)?.ahead.add(queue);
         continue;
@@ -333,11 +332,11 @@ export class RunQueues {
     this.#toLoad = { heads: [], others: [] };
     // The heads come first, because a prefetch is bounded in bytes.
     const positions = [...heads.map(({ position }) => position), ...others];
-    this.#policy.load(positions, () => {
+    this.policy.load(positions, () => {
       this.#rowsLoading -= positions.length;
       for (const { queue, position } of heads) {
         if (queue.state !== 'loading') continue;
-        if (this.#policy.isLoaded(position)) this.#schedule(queue);
+        if (this.policy.isLoaded(position)) this.#schedule(queue);
         else (isJobQueue(queue) ? this.#largeJobs : this.#largeCallbacks).queues.add(queue);
       }
       this.#wakeAwaitingRows();
@@ -395,8 +394,8 @@ export class RunQueues {
 
   #reasonOf(queue: Queue): WaitReason | null {
     const priority = this.#priorityOf(queue);
-    const isAdmitted = priority === 'unchecked' || this.#policy.admits(queue.key.namespace, priority);
-    return this.#policy.blockerOf(queue.key) ?? (isAdmitted ? null : 'node_concurrency');
+    const isAdmitted = priority === 'unchecked' || this.policy.admits(queue.key.namespace, priority);
+    return this.policy.blockerOf(queue.key) ?? (isAdmitted ? null : 'node_concurrency');
   }
 
   /** Returns null if the queue has moved to another state or priority instead. */
@@ -408,12 +407,12 @@ export class RunQueues {
       this.#schedule(queue);
       return null;
     }
-    const blocker = this.#policy.blockerOf(key);
+    const blocker = this.policy.blockerOf(key);
     if (blocker !== null) {
       this.#block(queue, blocker);
       return null;
     }
-    const isReserved = priority === 'on_time' && !this.#policy.admits(key.namespace, 'backlog');
+    const isReserved = priority === 'on_time' && !this.policy.admits(key.namespace, 'backlog');
     const chosen = isJobQueue(queue) && needsSlot(key) ? this.#giveWay(queue) : queue;
     const run = chosen === null ? null : this.#takeHead(chosen);
     if (chosen === null || run === null) return null;
@@ -458,21 +457,21 @@ export class RunQueues {
     // Before their evaluation, the runs of a queue without a job type can be of any type, so only urgency counts.
     const isUrgent = key.priority < inTurn.key.priority && (key.kind === 'unchecked' || key.kind === 'circuit_breaker');
     if (!needsSlot(key) && key.jobType === null && !isUrgent) return false;
-    const mayStart = this.#policy.blockerOf(key) === null;
+    const mayStart = this.policy.blockerOf(key) === null;
     if (!mayStart) queue.refusedInTurn = this.#turn;
     return mayStart;
   }
 
   #mayTry(queue: Queue): boolean {
     return (
-      this.#rowsLoading < ROW_LOADS_IN_FLIGHT_MAX || this.#policy.isLoaded(this.#store.position(nextEntryOf(queue)))
+      this.#rowsLoading < ROW_LOADS_IN_FLIGHT_MAX || this.policy.isLoaded(this.#store.position(nextEntryOf(queue)))
     );
   }
 
   #takeHead(queue: Queue): QueuedRun | null {
     const head = nextEntryOf(queue);
     const position = this.#store.position(head);
-    if (!this.#policy.isLoaded(position)) {
+    if (!this.policy.isLoaded(position)) {
       this.#prefetch(queue);
       return null;
     }
@@ -509,13 +508,13 @@ export class RunQueues {
     const onLoaded = (): void => {
       line.isLoading = false;
       for (const { queue, position } of heads) {
-        if (queue !== needed.queue && !this.#policy.isLoaded(position)) continue;
+        if (queue !== needed.queue && !this.policy.isLoaded(position)) continue;
         line.queues.delete(queue);
         if (queue.state === 'loading') this.#schedule(queue);
       }
       this.#wakeAwaitingRows();
     };
-    this.#policy.load(
+    this.policy.load(
       heads.slice(1).map(({ position }) => position),
       onLoaded,
       [needed.position],
@@ -525,7 +524,7 @@ export class RunQueues {
   /** Whether a due head could not be taken now. A job can also get the turn of another queue, at that one's priority. */
   #isHeldBack(queue: Queue): boolean {
     if (this.#headAtMs(queue) > this.#nowMs) return false;
-    return (isJobQueue(queue) ? this.#policy.blockerOf(queue.key) : this.#reasonOf(queue)) !== null;
+    return (isJobQueue(queue) ? this.policy.blockerOf(queue.key) : this.#reasonOf(queue)) !== null;
   }
 
   #wakeAwaitingRows(): void {
@@ -574,7 +573,7 @@ export class RunQueues {
     queue.waits ??= new QueueWaits();
     if (queue.key.gate === null && isLimitBlocker(reason))
       queue.waits.blockByLimit(this.#limitWaiters.add(queue, reason, this.#nowMs), this.#nowMs);
-    else queue.waits.block(this.#policy.causeOf(queue.key, reason), this.#nowMs);
+    else queue.waits.block(this.policy.causeOf(queue.key, reason), this.#nowMs);
   }
 
   #leaveState(queue: Queue): void {
@@ -628,7 +627,7 @@ export class RunQueues {
     for (const queue of waiters.due) {
       if (queue.state === 'ready' && !this.#ready.isListedAs(queue, this.#priorityOf(queue))) toReschedule.push(queue);
       if (queue.state !== 'blocked' || queue.list !== null) continue;
-      const blocker = this.#policy.blockerOf(queue.key);
+      const blocker = this.policy.blockerOf(queue.key);
       if (blocker === 'target_concurrency' && this.#provesLaneFull(queue.key)) break;
       if (blocker === 'target_concurrency' || blocker === 'task_concurrency') continue;
       // The queues of a gate are all woken at once, because a closed gate would block each batch again.
@@ -642,20 +641,20 @@ export class RunQueues {
   /** Whether no queue of the lane has a slot if this one has none. Other job types may have other workers. */
   #provesLaneFull(key: QueueKey): boolean {
     if (key.needsFreeSlot || key.lane === 'failing') return false;
-    return key.jobType === null || this.#policy.blockerOf({ ...key, jobType: null }) === 'target_concurrency';
+    return key.jobType === null || this.policy.blockerOf({ ...key, jobType: null }) === 'target_concurrency';
   }
 
   #priorityOf(queue: Queue): QueuePriority | 'unchecked' {
     if (!needsSlot(queue.key)) return 'unchecked';
     // The queues of an app take turns only at equal priority. Otherwise new jobs would starve an older backlog.
     if (isJobQueue(queue) && (this.#lanes.get(queue.waitsFor ?? '')?.due.size ?? 0) > 1)
-      return this.#policy.priorityOf(queue.key, true);
+      return this.policy.priorityOf(queue.key, true);
     const headAtMs = this.#headAtMs(queue);
     // A run that became due during a failover has not waited in any queue, unless it is part of a backlog.
     const wasMissed = headAtMs <= this.#startedAtMs && !queue.isBulk;
     const { second, count } = queue.namespace.reserved;
-    const isCrowded = second === secondOf(headAtMs) && count >= this.#policy.reservedPerSecond();
-    return this.#policy.priorityOf(
+    const isCrowded = second === secondOf(headAtMs) && count >= this.policy.reservedPerSecond();
+    return this.policy.priorityOf(
       queue.key,
       !isCrowded && (wasMissed || this.#nowMs - headAtMs < ON_TIME_THRESHOLD_MS),
     );
@@ -673,7 +672,7 @@ export class RunQueues {
     const queue = this.#table.queueOf(entry);
     const wasHead = queue.runs.head === entry;
     const waited = queue.waits?.since(this.#store.dueAtMs(entry), this.#nowMs);
-    if (waited !== undefined && waited.length > 0) this.#policy.waits.onDequeued(this.#store.position(entry), waited);
+    if (waited !== undefined && waited.length > 0) this.policy.waits.onDequeued(this.#store.position(entry), waited);
     queue.runs.remove(entry);
     if (queue.key.gate !== null) queue.key.gate.waiting -= 1;
     this.#store.delete(entry);
