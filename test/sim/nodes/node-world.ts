@@ -498,8 +498,10 @@ export class NodeWorld implements FaultyWorld {
         this.counts.compared += 1;
         this.check(() => this.committed.checkHash(host.nodeId, index, hash));
       },
-      // The disk has failed, and the node reports that itself.
-      () => {},
+      (error: unknown) => {
+        // The node reports a failed disk itself.
+        if (isFreezeViolation(String(error))) this.violation ??= error;
+      },
     );
   }
 
