@@ -84,7 +84,7 @@ test('at entry version 9, the tracestate is neither stored nor sent to the leade
   await send('POST', '/tasks', task('created'));
   await clock.advance('6m');
   assert.deepEqual(received, { created: [UNSAMPLED, undefined] });
-  const run = { type: 'RunTask', taskId: '1' as TaskId, trace: `${UNSAMPLED} ${STATE}` } as const;
+  const run = { type: 'RunTask', taskId: '1' as TaskId, version: null, trace: `${UNSAMPLED} ${STATE}` } as const;
   assert.deepEqual(applyFeatureGates(9, run), { ok: true, value: { ...run, trace: UNSAMPLED } });
 });
 

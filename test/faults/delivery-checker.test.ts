@@ -1,10 +1,18 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Execution } from '../../src/client/types.ts';
+import { ATTEMPT_JSON, RUN_JSON } from '../support/response-fixtures.ts';
 import { findAnomalies, findPeakRate } from './delivery/checker.ts';
 
 const runOf = (state: string, results: readonly string[]) =>
-  ({ id: 'run', task_id: 'task', state, failures: 0, attempts: results.map((result) => ({ result })) }) as Execution;
+  ({
+    ...RUN_JSON,
+    id: 'run',
+    task_id: 'task',
+    state,
+    failures: 0,
+    attempts: results.map((result) => ({ ...ATTEMPT_JSON, result })),
+  }) as Execution;
 const SUCCEEDED = runOf('succeeded', ['succeeded']);
 
 for (const [title, runs, attempts, expected] of [

@@ -117,7 +117,7 @@ test('state metadata with every optional field survives an encode/decode round t
     targets: { 'https://a.example': { concurrency: 400 } },
     healthChecks: { 'https://a.example': 'https://a.example/up', 'https://a.example/b': 'https://a.example/b/up' },
     outages: [{ target: 'https://a.example', sinceMs: 1, reason: '502', waitingTold: ['https://b.example'] }],
-    tokens: { one: { hash: 'h', role: 'writer', createdBy: 'me', createdAtMs: 1 } },
+    tokens: { one: { hash: 'h', role: 'editor', createdBy: 'me', createdAtMs: 1 } },
     drained: ['a'],
     operations: [],
     history: [{ type: 'start', atMs: 1, nodeId: 'a' }],

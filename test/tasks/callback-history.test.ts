@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { callbackAtLastAttempt } from '../../src/tasks/callbacks/callback-history.ts';
 import { ENTRY_VERSION, FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
 import type { Callback } from '../../src/tasks/task.ts';
-import { Scenario } from './scenario.ts';
+import { responseOutcome, Scenario } from './scenario.ts';
 
 const callback = (changes: Partial<Callback> = {}): Callback => ({
   url: 'https://example.com/1',
@@ -12,7 +12,6 @@ const callback = (changes: Partial<Callback> = {}): Callback => ({
   body: '{"v":1}',
   ...changes,
 });
-const SUCCESS = { kind: 'response', status: 200, startedAtMs: 0, endedAtMs: 0 } as const;
 
 function createFixture(first = callback(), version?: number) {
   const scenario = new Scenario();
@@ -20,7 +19,7 @@ function createFixture(first = callback(), version?: number) {
   scenario.create({ schedule: '* * * * *', callback: first });
   const fire = () => {
     assert.ok(scenario.after(60_000).claim());
-    scenario.outcome(scenario.task.runCount, SUCCESS);
+    scenario.outcome(scenario.task.runCount, responseOutcome(200));
   };
   const change = (next: Callback) =>
     assert.equal(scenario.when({ type: 'UpdateTask', version: null, changes: { callback: next } }), null);

@@ -90,7 +90,8 @@ for (const isRetry of [false, true]) {
     }
     const nowMs = isRetry ? (given.run(1).nextAttemptAtMs ?? 0) : START_MS + 1_000;
     const command = { type: 'CancelTask', taskId: given.task.taskId, version: null, ifQueued: true } as const;
-    const context = { nowMs, planner: schedulePlanner, by: 'test', level: ENTRY_VERSION };
+    const { logTimeMs } = given.state.meta();
+    const context = { nowMs, logTimeMs, planner: schedulePlanner, by: 'test', level: ENTRY_VERSION };
     const decide = () =>
       decideChange(
         command,

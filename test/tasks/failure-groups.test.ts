@@ -134,7 +134,7 @@ test('60 recoveries create one message and a summary, and on_success is never gr
   const fields = { onFailure: { ...CHAT, recovered: true }, onSuccess: CHAT };
   const ids = Array.from({ length: 60 }, () => {
     const { taskId } = given.fail(fields);
-    assert.equal(given.when({ type: 'RetryRun', run: 1 }), null);
+    assert.equal(given.when({ type: 'RetryRun', run: 1, version: null }), null);
     assert.ok(given.claimAttempt(1));
     return taskId;
   });
@@ -171,7 +171,7 @@ test('continuing failures send only summaries, and a quiet period ends the group
 test('a failure is decided again if its summary was claimed or cancelled first', () => {
   for (const remove of [
     (given: Scenario) => assert.ok(given.claim(FAILURE_SUMMARY_DELAY_MS)),
-    (given: Scenario) => assert.equal(given.when({ type: 'CancelTask' }), null),
+    (given: Scenario) => assert.equal(given.when({ type: 'CancelTask', version: null }), null),
   ]) {
     const given = new GroupScenario().fail().fail();
     const id = given.start();
@@ -186,7 +186,7 @@ test('a failure is decided again if its summary was claimed or cancelled first',
 test('a rejected failure is not counted, and does not use up the first message', () => {
   const given = new GroupScenario();
   const decision = given.decideFailure(given.start());
-  given.when({ type: 'CancelTask' });
+  given.when({ type: 'CancelTask', version: null });
   assert.deepEqual(given.commit(decision), [false]);
   assert.deepEqual(given.fail().fail().texts, [FIRST, summaryOf(2)]);
 });

@@ -58,7 +58,7 @@ test('a notification that waits for a retry or was cancelled is not deleted earl
   assert.ok(given.claim());
   given.outcome(1, responseOutcome(500));
   assert.equal(getJobRetentionMs(given.task), null);
-  assert.equal(given.when({ type: 'CancelTask' }), null);
+  assert.equal(given.when({ type: 'CancelTask', version: null }), null);
   assert.equal(getJobRetentionMs(given.task), null);
 });
 

@@ -2,11 +2,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OccurrenceHistory } from '../../src/tasks/ledger/ledger-history.ts';
 import { buildTaskReport } from '../../src/tasks/ledger/report.ts';
-import type { Task } from '../../src/tasks/task.ts';
-import { START_MS } from './scenario.ts';
+import { Scenario, START_MS } from './scenario.ts';
 
 const hour = (hours: number): number => START_MS + hours * 3_600_000;
-const task = { createdAtMs: hour(1) } as Task;
+const { task } = new Scenario().at(hour(1)).create();
 const period = { fromMs: hour(0), toMs: hour(48), boundariesMs: [hour(0), hour(24), hour(48)] };
 const report = (history: OccurrenceHistory) => buildTaskReport(task, history, period, hour(48));
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { MISFIRE_AFTER_MS } from '../../src/tasks/limits.ts';
-import { Scenario } from './scenario.ts';
+import { responseOutcome, Scenario } from './scenario.ts';
 
 const MINUTE = 60_000;
 
@@ -23,7 +23,7 @@ test('a due time skipped by overlap skip is recorded with the reason overlap', (
 
 test('due times coalesced by overlap queue are recorded with the reason overlap', () => {
   const given = createWithOpenRun({ overlap: 'queue' }).after(3 * MINUTE);
-  given.outcome(1, { kind: 'response', status: 200, startedAtMs: given.nowMs, endedAtMs: given.nowMs });
+  given.outcome(1, { ...responseOutcome(200), startedAtMs: given.nowMs, endedAtMs: given.nowMs });
   assert.ok(given.claim());
   assert.deepEqual(reasonsOf(given), ['overlap']);
 });

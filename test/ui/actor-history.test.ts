@@ -6,17 +6,11 @@ import type { Execution, Target, Task, TaskRecord } from '../../src/ui/api/respo
 import type { ActorEvent, ActorView } from '../../src/ui/debugger/inspector/actor-view.ts';
 import { buildTargetView } from '../../src/ui/debugger/inspector/target-view.ts';
 import { buildExecutionView, buildTaskView } from '../../src/ui/debugger/inspector/task-views.ts';
+import { TASK_JSON } from '../support/response-fixtures.ts';
 import { errorOutcome, responseOutcome, Scenario } from '../tasks/scenario.ts';
 
 const DUE = '2027-01-01T00:01:00.000Z';
-const TASK = {
-  id: '1',
-  namespace: null,
-  version: 1,
-  state: 'scheduled',
-  next_at: DUE,
-  callback: { url: 'https://a.example/x' },
-} as Task;
+const TASK: Task = { ...TASK_JSON, id: '1', next_at: DUE };
 
 const readRun = (given: Scenario): Execution => JSON.parse(serializeJson(toExecutionJson(given.run(1))));
 const contextOf = ({ context = [] }: ActorEvent) => Object.fromEntries(context);

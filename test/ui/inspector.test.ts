@@ -11,9 +11,10 @@ import type { MemberActors } from '../../src/ui/debugger/inspector/responses.ts'
 import { buildTargetView, findTargetState, toScopedTargetStates } from '../../src/ui/debugger/inspector/target-view.ts';
 import { buildAttemptView, buildExecutionView, buildTaskView } from '../../src/ui/debugger/inspector/task-views.ts';
 import { inspectorUrl } from '../../src/ui/route.ts';
+import { TASK_JSON } from '../support/response-fixtures.ts';
 import { responseOutcome, Scenario } from '../tasks/scenario.ts';
 
-const TASK = { id: '1', namespace: null, state: 'scheduled', callback: { url: 'https://a.example/x' } } as Task;
+const TASK: Task = { ...TASK_JSON, id: '1' };
 const targetList = (states: Readonly<Record<string, Target['state']>>, more = false): TargetList => ({
   items: Object.entries(states).map(([target, state]) => ({ target, state }) as Target),
   more,

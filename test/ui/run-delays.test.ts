@@ -4,35 +4,38 @@ import type { Attempt, Execution } from '../../src/ui/api/responses.ts';
 import { setDisplayZone } from '../../src/ui/components/time-zone.ts';
 import { describeRunStart, describeSendTime } from '../../src/ui/tasks/run-delays.ts';
 import { buildRunTimeline } from '../../src/ui/tasks/run-timeline.ts';
+import { ATTEMPT_JSON, RUN_JSON } from '../support/response-fixtures.ts';
 
 before(() => setDisplayZone('utc'));
 after(() => setDisplayZone('local'));
 
 const at = (seconds: string): string => `2027-01-01T03:00:${seconds}Z`;
 const ms = (seconds: string): number => Date.parse(at(seconds));
-const attempt = (claimed: string, started: string | null, ended: string | null, number = 1, changes = {}) =>
-  ({
-    number,
-    node_id: 'n2',
-    claimed_at: at(claimed),
-    started_at: started && at(started),
-    ended_at: ended && at(ended),
-    result: ended === null ? 'open' : 'failed',
-    waits: [],
-    ...changes,
-  }) as Attempt;
-const run = (attempts: readonly Attempt[], changes: Partial<Execution> = {}) =>
-  ({
-    run: 4,
-    trigger: 'schedule',
-    scheduled_at: at('00.000'),
-    created_at: at('00.001'),
-    ended_at: null,
-    next_attempt_at: null,
-    queued: null,
-    attempts,
-    ...changes,
-  }) as Execution;
+const attempt = (claimed: string, started: string | null, ended: string | null, number = 1, changes = {}): Attempt => ({
+  ...ATTEMPT_JSON,
+  status: ended === null ? null : 503,
+  number,
+  node_id: 'n2',
+  claimed_at: at(claimed),
+  started_at: started && at(started),
+  ended_at: ended && at(ended),
+  result: ended === null ? 'open' : 'failed',
+  waits: [],
+  ...changes,
+});
+const run = (attempts: readonly Attempt[], changes: Partial<Execution> = {}): Execution => ({
+  ...RUN_JSON,
+  state: attempts.at(-1)?.result === 'open' ? 'attempting' : 'waiting',
+  run: 4,
+  trigger: 'schedule',
+  scheduled_at: at('00.000'),
+  created_at: at('00.001'),
+  ended_at: null,
+  next_attempt_at: null,
+  queued: null,
+  attempts,
+  ...changes,
+});
 
 const DUE = 'Due at 2027-01-01 03:00:00 UTC';
 const behindLimit = (duration_ms: number) => ({ reason: 'limit_concurrency', name: 'warehouse-db', duration_ms });

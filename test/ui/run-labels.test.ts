@@ -22,8 +22,10 @@ import {
   getRetryAdvice,
   startDelayMs,
 } from '../../src/ui/tasks/run-labels.ts';
+import { ATTEMPT_JSON } from '../support/response-fixtures.ts';
 
 const ATTEMPT: Attempt = {
+  ...ATTEMPT_JSON,
   number: 1,
   node_id: 'n1',
   result: 'succeeded',
@@ -72,9 +74,9 @@ describe('attempt result labels', () => {
   });
 
   test('the dashboard’s heading for a response excerpt depends on the HTTP status', () => {
-    assert.equal(formatExcerptTitle({ status: 503 }), 'Response body');
-    assert.equal(formatExcerptTitle({ status: null }), 'Details');
-    assert.equal(formatExcerptTitle({ status: 200 }), 'Output');
+    assert.equal(formatExcerptTitle({ ...ATTEMPT, status: 503 }), 'Response body');
+    assert.equal(formatExcerptTitle({ ...ATTEMPT, status: null }), 'Details');
+    assert.equal(formatExcerptTitle({ ...ATTEMPT, status: 200 }), 'Output');
   });
 
   test('an attempt’s duration and start delay are computed from its timestamps', () => {

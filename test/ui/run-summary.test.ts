@@ -2,19 +2,20 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Execution } from '../../src/client/responses.ts';
 import { describeResult, summarizeQueuedWait, summarizeWait } from '../../src/ui/runs/run-summary.ts';
+import { ATTEMPT_JSON, RUN_JSON } from '../support/response-fixtures.ts';
 
 const at = (seconds: number): string => new Date(seconds * 1_000).toISOString();
-const attempt = (fields: object) => ({ number: 1, result: 'succeeded', status: null, error: null, ...fields });
-const run = (fields: object) =>
-  ({
-    trigger: 'schedule',
-    scheduled_at: at(0),
-    ended_at: null,
-    queued: null,
-    waits: [],
-    attempts: [],
-    ...fields,
-  }) as unknown as Execution;
+const attempt = (fields: object) => ({ ...ATTEMPT_JSON, started_at: null, ended_at: null, status: null, ...fields });
+const run = (fields: object): Execution => ({
+  ...RUN_JSON,
+  trigger: 'schedule',
+  scheduled_at: at(0),
+  ended_at: null,
+  queued: null,
+  waits: [],
+  attempts: [],
+  ...fields,
+});
 
 const sentAt = (seconds: number, fields = {}) =>
   attempt({ started_at: at(seconds), ended_at: at(seconds + 1), ...fields });

@@ -18,10 +18,12 @@ import {
   toTaskForm,
 } from '../../src/ui/tasks/task-form.ts';
 import { randomizedTest } from '../support/randomized.ts';
+import { TASK_JSON } from '../support/response-fixtures.ts';
 
 const FORM: TaskForm = { ...DEFAULT_TASK_FORM, schedule: '@daily', url: 'http://127.0.0.1:9000/' };
 
 const TASK: TaskWithBody = {
+  ...TASK_JSON,
   id: '1',
   name: 'report',
   tags: ['a', 'b'],

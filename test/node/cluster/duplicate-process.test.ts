@@ -4,7 +4,7 @@ import { toActorClock } from '../../../src/lib/base/clock.ts';
 import { DuplicateProcessMonitor } from '../../../src/node/cluster/duplicate-process.ts';
 import { DUPLICATE_PROCESS_POLL_INTERVAL_MS } from '../../../src/node/cluster/limits.ts';
 import type { ClusterId, Incarnation, InstanceId, NodeId } from '../../../src/raft/types.ts';
-import type { StateMeta } from '../../../src/tasks/entities.ts';
+import { EMPTY_META } from '../../../src/tasks/entities.ts';
 import { createSteppedClock } from '../../support/stepped-clock.ts';
 
 type Nodes = { n2?: { instance: string; incarnation: number; startedAtMs: number } };
@@ -23,7 +23,7 @@ function createMonitor(...duplicateRuns: boolean[]) {
       instance: 'i' as InstanceId,
       incarnation: 3 as Incarnation,
     },
-    meta: () => ({ nodes }) as unknown as StateMeta,
+    meta: () => ({ ...EMPTY_META, nodes }),
     transport: { detectDuplicateProcess: async () => duplicateRuns.shift() ?? false },
     clock,
     machineHost: { clock: toActorClock(clock), onTransition() {} },

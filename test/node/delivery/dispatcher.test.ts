@@ -39,8 +39,10 @@ test('the node that holds the request of a stopped run closes it', async () => {
     () => sends.length > 0,
     () => 'the claim is never sent',
   );
-  const event = { type: 'ExecutionsWithdrawn', taskId: scenario.taskId, runs: [1], isStopped: true };
-  sending.onApplied({ pairs: [{ events: [event] }] }, [{ applied: true }]);
+  assert.equal(scenario.when({ type: 'CancelRun', run: 1, version: null }), null);
+  const entry = scenario.entries.at(-1);
+  assert.ok(entry);
+  sending.onApplied(entry, [{ applied: true }]);
   assert.deepEqual(cancelled, [sends[0]?.request.key]);
 });
 

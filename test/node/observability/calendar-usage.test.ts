@@ -2,17 +2,16 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../../src/lib/base/clock.ts';
 import { CALENDAR_SCAN_TASKS_MAX, CalendarUsageTracker } from '../../../src/node/observability/calendar-usage.ts';
-import type { Task } from '../../../src/tasks/task.ts';
+import type { Task, TaskId } from '../../../src/tasks/task.ts';
+import { Scenario } from '../../tasks/scenario.ts';
 
-const createTask = (id: number, calendar: string): Task =>
-  ({
-    taskId: String(id),
-    finishedAtMs: null,
-    definition: { schedule: { kind: 'cron', within: { except: { calendars: [calendar] } } } },
-  }) as unknown as Task;
+function createTask(id: number, namespace: string): Task {
+  const { task } = new Scenario().create({ namespace, except: ['office'] });
+  return { ...task, taskId: String(id) as TaskId };
+}
 
 test('a search through many shadowed tasks continues across scrapes, each with bounded work', async () => {
-  const tasks = Array.from({ length: 1_200 }, (_, at) => createTask(at + 1, 'mail/office'));
+  const tasks = Array.from({ length: 1_200 }, (_, at) => createTask(at + 1, 'mail'));
   let reads = 0;
   const tracker = new CalendarUsageTracker({
     clock: systemClock,
@@ -39,7 +38,7 @@ test('a search through many shadowed tasks continues across scrapes, each with b
     return isUsed;
   };
   assert.deepEqual(await scrapeThreeTimes(), [true, true, false]);
-  tasks.push(createTask(1_201, 'shop/office'));
+  tasks.push(createTask(1_201, 'shop'));
   assert.deepEqual(await scrapeThreeTimes(), [false, false, true]);
   assert.deepEqual(await scrapeThreeTimes(), [true, true, true]);
   assert.equal(reads, 2, 'one known task per calendar');

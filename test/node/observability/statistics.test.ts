@@ -6,10 +6,11 @@ import { test } from 'node:test';
 import { removeOwn } from '../../../ops/tools/remove-own.mjs';
 import type { SchedulerNode } from '../../../src/node/api.ts';
 import { StatisticsCollector } from '../../../src/node/observability/statistics.ts';
+import type { ApplyResult } from '../../../src/tasks/log/entry.ts';
 import { by, createTaskOn, startReadyNode } from '../../harness/running-node.ts';
 import { openSink } from '../../harness/sink.ts';
 import { until } from '../../harness/wait.ts';
-import { draft } from '../../tasks/scenario.ts';
+import { draft, errorOutcome, JOB_ACCEPTED, jobReport, responseOutcome, Scenario } from '../../tasks/scenario.ts';
 
 test('node statistics count created tasks and runs, and reset after a restart', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'xcron-stats-'));
@@ -43,20 +44,29 @@ test('node statistics count created tasks and runs, and reset after a restart', 
 });
 
 test('responses that take a second or more count as slow for their target, but job completion reports do not', () => {
-  const definition = { tags: [], callback: { url: 'https://api.example/billing?x=1' }, completion: 'answer' };
-  const tasks = { 1: { definition }, 2: { definition: { ...definition, completion: 'report' } } };
-  const entities = { meta: () => ({ logTimeMs: 1 }), task: (id) => tasks[id], execution: () => undefined };
-  const statistics = new StatisticsCollector(entities);
-  const ended = (taskId, tookMs, more) => ({
-    ...{ type: 'AttemptFailed', taskId, run: 1, attempt: 2, startedAtMs: 1_000, endedAtMs: 1_000 + tookMs },
-    ...{ status: 500, error: null, ...more },
-  });
-  const events = [
-    ...[ended('1', 3_000), ended('1', 5_000, { status: null, error: 'total_timeout' }), ended('1', 999)],
-    ...[ended('1', 9_000, { status: null, error: 'connect_refused' }), ended('2', 60_000)],
-  ];
-  statistics.applied({ atMs: 10_000, pairs: [{ events }] }, [{ applied: true }]);
-  assert.deepEqual(statistics.read('hour', 10_000).slowTargets, [
+  const given = new Scenario();
+  const statistics = new StatisticsCollector(given.state);
+  const callback = { ...draft().callback, url: 'https://api.example/billing?x=1' };
+  const start = (changes = {}) => assert.ok(given.create({ schedule: 'now', callback, ...changes }).claim());
+  const took = (ms: number) => ({ startedAtMs: given.nowMs, endedAtMs: given.after(ms).nowMs });
+  const collect = (results: readonly ApplyResult[]) => {
+    const entry = given.entries.at(-1);
+    assert.ok(entry);
+    statistics.applied(entry, results);
+  };
+  for (const [outcome, tookMs] of [
+    [responseOutcome(500), 3_000],
+    [errorOutcome(true), 5_000],
+    [responseOutcome(500), 999],
+    [errorOutcome(false), 9_000],
+  ] as const) {
+    start();
+    collect(given.outcome(1, { ...outcome, ...took(tookMs) }));
+  }
+  start({ completion: 'report' });
+  collect(given.outcome(1, { ...JOB_ACCEPTED, ...took(5) }));
+  collect(given.after(60_000).job(1, jobReport('failed')));
+  assert.deepEqual(statistics.read('hour', given.nowMs).slowTargets, [
     { target: 'https://api.example', answers: 2, meanMs: 4_000, maxMs: 5_000 },
   ]);
 });

@@ -21,7 +21,7 @@ function setUp(slotKey = key('http://a'), draft = {}) {
   const facts = { position, task, key: toUncheckedKey(slotKey), app: slotKey.app, hold: null, breaker: null };
   const decide = ({ due = {}, view = {}, lateMs = 0 } = {}) =>
     admit(
-      { ...facts, resumedAtMs: 0, ...due },
+      { ...facts, execution: undefined, isOnSchedule: false, isTrial: false, resumedAtMs: 0, ...due },
       {
         ...pools,
         queues: { hasDue: () => false, hasWaitingRuns: () => false },

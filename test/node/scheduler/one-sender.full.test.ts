@@ -415,7 +415,7 @@ for (const cause of ['a rate limit', 'a drain'])
         targets.latencyMs = 2_000;
         await create(repeat(`${origin}/slow`, 150), { limit: 'bulk' });
         await time.sleep(2 * DUE_IN_MS);
-        if (cause === 'a drain') await operate({ type: 'drain-node', nodeId: 'w1' });
+        if (cause === 'a drain') await operate({ type: 'drain-node', nodeId: 'w1', acceptNoSender: false });
         const ids = await create([`${origin}/other`], cause === 'a drain' ? {} : { limit: 'paced' });
         await time.sleep(2 * DUE_IN_MS);
         targets.latencyMs = 1;

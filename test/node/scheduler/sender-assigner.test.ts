@@ -6,7 +6,7 @@ import { SenderAssigner } from '../../../src/node/scheduler/sender-assigner.ts';
 import { SenderPool } from '../../../src/node/scheduler/sender-pool.ts';
 import type { RaftCore } from '../../../src/raft/core.ts';
 import { SENDER_NODE } from '../../../src/raft/types.ts';
-import type { StateMeta } from '../../../src/tasks/entities.ts';
+import { EMPTY_META } from '../../../src/tasks/entities.ts';
 import { createSteppedClock } from '../../support/stepped-clock.ts';
 
 const VOTERS = ['n1', 'n2', 'n3'];
@@ -25,7 +25,7 @@ function createAssigner(senderNodes: readonly string[] = [], leader = 'n1') {
     instance: 'i',
     kind: VOTERS.includes(nodeId) ? 'voter' : SENDER_NODE,
   }));
-  const nodes = Object.fromEntries(names.map((nodeId) => [nodeId, { instance: 'i', incarnation: 1 }]));
+  const nodes = Object.fromEntries(names.map((nodeId) => [nodeId, { instance: 'i', incarnation: 1, startedAtMs: 0 }]));
   const peers = new Map(
     names.map((nodeId) => [`${nodeId}/i`, { hasResponded: true, lastContactAtMs: 0, appliedIndex: 0 }]),
   );
@@ -36,7 +36,7 @@ function createAssigner(senderNodes: readonly string[] = [], leader = 'n1') {
   const clock = createSteppedClock(0);
   const senders = new SenderPool({
     core: core as unknown as RaftCore,
-    meta: () => ({ nodes, drained }) as unknown as StateMeta,
+    meta: () => ({ ...EMPTY_META, nodes, drained }),
     openClaimsOf: (nodeId) => openClaims[nodeId] ?? 0,
     isDraining: () => false,
     reportedIncarnationOf: () => undefined,

@@ -11,7 +11,7 @@ import { SenderPool } from '../../../src/node/scheduler/sender-pool.ts';
 import type { RaftCore } from '../../../src/raft/core.ts';
 import { createProgress, type Progress } from '../../../src/raft/progress.ts';
 import { type InstanceId, type MemberId, memberId, type NodeId } from '../../../src/raft/types.ts';
-import type { StateMeta } from '../../../src/tasks/entities.ts';
+import { EMPTY_META } from '../../../src/tasks/entities.ts';
 import type { Attempt } from '../../../src/tasks/execution.ts';
 import { isFromEarlierIncarnation } from '../../../src/tasks/runs/claim.ts';
 
@@ -41,7 +41,7 @@ function createPool(limits?: Readonly<Record<string, number>>) {
   const open: Record<string, number> = {};
   const senders = new SenderPool({
     core: core as unknown as RaftCore,
-    meta: () => ({ nodes }) as unknown as StateMeta,
+    meta: () => ({ ...EMPTY_META, nodes }),
     openClaimsOf: (nodeId) => open[nodeId] ?? 0,
     ...(limits === undefined ? {} : { maxInFlightOf: (member: MemberId) => limits[member] ?? 0 }),
     checkAbsent: () => reported.isAbsent,
@@ -188,7 +188,7 @@ test('a claim on a run records the data directory instance id of the claiming no
 });
 
 test('a claim without an instance id is attributed to an earlier process if it predates the node’s latest start', () => {
-  const meta = { nodes: { n2: { instance: 'i', incarnation: 1, startedAtMs: 500 } } } as unknown as StateMeta;
+  const meta = { ...EMPTY_META, nodes: { n2: { instance: 'i', incarnation: 1, startedAtMs: 500 } } };
   const attemptAt = (claimedAtMs: number, instance?: string): Attempt =>
     ({ nodeId: 'n2', incarnation: 1, claimedAtMs, ...(instance === undefined ? {} : { instance }) }) as Attempt;
   assert.equal(isFromEarlierIncarnation(attemptAt(499), meta), true);

@@ -12,11 +12,11 @@ import { encodeExecution } from '../../../src/store/state/rows.ts';
 import type { TaskDraft } from '../../../src/tasks/decide/command.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import { encodeDecision } from '../../../src/tasks/log/entry-codec.ts';
-import { describeWait, sumWaits, toWait } from '../../../src/tasks/runs/waits.ts';
+import { describeWait, sumWaits, toWait, type WaitReason } from '../../../src/tasks/runs/waits.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
 import { randomizedTest } from '../../support/randomized.ts';
 import { SchedulerSimulator, type SchedulerSimulatorOptions } from '../../support/scheduler-simulator.ts';
-import { START_MS } from '../../tasks/scenario.ts';
+import { draft, Scenario, START_MS } from '../../tasks/scenario.ts';
 
 /** The simulator also checks invariant Q8 for every claim. */
 
@@ -183,14 +183,20 @@ test('only the time that is known to have had no leader counts as no_leader', ()
 });
 
 test('a wait for a slot is lateness at an HTTP target, but not at a worker', () => {
-  const measure = (url: string, reason: string) =>
-    measureLatenessMs(
-      { definition: { callback: { url } }, records: [], createdAtMs: 0 } as unknown as Task,
-      { scheduledAtMs: 0, attempts: [{ waits: [[reason, 2_000]] }] } as unknown as Execution,
-      [],
-      2_000,
-    );
-  const reasons = ['target_concurrency', 'task_concurrency', 'node_concurrency', 'no_leader', 'no_sender'];
+  const measure = (url: string, reason: WaitReason) => {
+    const given = new Scenario().create({ schedule: 'now', callback: { ...draft().callback, url } });
+    const claim = given.after(2_000).decideClaim();
+    assert.ok(claim);
+    given.apply({ ...claim, events: claim.events.map((event) => ({ ...event, waits: [[reason, 2_000]] })) });
+    return measureLatenessMs(given.task, given.run(1), [], given.nowMs);
+  };
+  const reasons: WaitReason[] = [
+    'target_concurrency',
+    'task_concurrency',
+    'node_concurrency',
+    'no_leader',
+    'no_sender',
+  ];
   const listLate = (url: string) => reasons.filter((reason) => measure(url, reason) === 2_000);
   assert.deepEqual(listLate('https://api.example/'), reasons);
   assert.deepEqual(listLate('xcron://mail/send'), ['node_concurrency', 'no_leader', 'no_sender']);

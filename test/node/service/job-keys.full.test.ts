@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Replica } from '../../../src/node/replication/replica.ts';
 import { collectEntityRefs } from '../../../src/tasks/log/entry.ts';
+import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
 import { withSteppedCluster } from '../../harness/stepped-cluster.ts';
 import { draft } from '../../tasks/scenario.ts';
 import { startPolledCluster } from './polled-cluster.ts';
@@ -109,7 +110,8 @@ test('J1: an instant runs after its claim and a cancellation were committed toge
 
 test('the return of a cancelled claim loads its run, although it has no precondition', () => {
   const events = [{ type: 'CancelledClaimReturned', taskId: '1', run: 2 }];
-  assert.ok(collectEntityRefs({ pairs: [{ requires: [], events }] }).some(({ run }) => run === 2));
+  const entry = { v: ENTRY_VERSION, atMs: 0, pairs: [{ requires: [], events, by: 'dispatch' }] };
+  assert.ok(collectEntityRefs(entry).some(({ run }) => run === 2));
 });
 
 test('J2, J3: a new leader knows the instants and the request ids of a key', async (t) => {

@@ -6,10 +6,22 @@ import { READS } from '../../../src/node/service/reads/dispatcher.ts';
 import { VIEWS } from '../../../src/node/service/reads/views.ts';
 import { createFakeNode } from '../../api/http/fake-node.ts';
 import { createManualClock } from '../../api/http/manual-clock.ts';
+import { createQueueStats } from '../../support/queue-stats-fixture.ts';
 import { draft } from '../../tasks/scenario.ts';
 
 const clock = createManualClock();
-const node = createFakeNode(clock, [{ type: 'leader', atMs: 1, nodeId: 'n1', by: 'token:rival' }]);
+const node = createFakeNode(clock, [
+  {
+    type: 'leader',
+    atMs: 1,
+    nodeId: 'n1',
+    term: 2,
+    before: 'n2',
+    cause: 'handed_over',
+    silentMs: 0,
+    by: 'token:rival',
+  },
+]);
 const by = { by: 'token' };
 const HIDDEN_COUNT = 424_242;
 /** A cancelled task of each tenant. */
@@ -38,7 +50,7 @@ async function populate(namespace, count) {
     endedAtMs: clock.nowMs(),
   });
   const cancelled = await create('cancelled');
-  await node.submit({ type: 'CancelTask', taskId: cancelled }, by);
+  await node.submit({ type: 'CancelTask', taskId: cancelled, version: null }, by);
   endedIds.set(namespace, cancelled);
   jobIds.set(
     namespace,
@@ -46,8 +58,19 @@ async function populate(namespace, count) {
   );
   await node.operate({ type: 'set-calendar', name: `${namespace}/days`, days: '2027-05-01' }, { by: namespace }, null);
   await node.operate({ type: 'set-quota', namespace, changes: { tasks: count } }, { by: namespace }, null);
-  node.queues.push({ namespace, target: `https://${namespace}.example`, depth: count, oldestDueAtMs: 1 });
-  node.workers.push({ receiver: `app.${namespace}`, worker: 'w', jobs: ['send'], isConnected: true, leases: [] });
+  node.queues.push(
+    createQueueStats({ namespace, target: `https://${namespace}.example`, depth: count, oldestDueAtMs: 1 }),
+  );
+  node.workers.push({
+    receiver: `app.${namespace}`,
+    worker: 'w',
+    identity: {},
+    concurrency: 1,
+    heartbeatAtMs: clock.nowMs(),
+    jobs: ['send'],
+    isConnected: true,
+    leases: [],
+  });
   return [failed, running];
 }
 

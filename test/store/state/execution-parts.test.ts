@@ -78,7 +78,7 @@ test('split runs keep their content through a pause, a retry and the conversion,
   given.fail(retried, '    at handler\n'.repeat(250));
   await assertMatchesModel(given, directory, LEVEL);
   for (const type of ['PauseTask', 'ResumeTask'] as const) {
-    assert.equal(given.when({ type }), null);
+    assert.equal(given.when({ type, version: null }), null);
     await assertMatchesModel(given, directory, LEVEL);
   }
   const partsBefore = Number(countParts(directory));

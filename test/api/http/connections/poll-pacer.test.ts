@@ -5,6 +5,7 @@ import { PollPacer } from '../../../../src/api/http/connections/poll-pacer.ts';
 import { findConnectionToEvict } from '../../../../src/api/http/connections/write-batcher.ts';
 import { waitFor } from '../../../harness/wait.ts';
 import { createSteppedClock } from '../../../support/stepped-clock.ts';
+import { createWorkerPoll } from '../../../support/worker-poll-fixture.ts';
 import { assertProblem, createTestServer } from '../test-server.ts';
 
 const WAIT_MS = 9_000;
@@ -15,7 +16,7 @@ function createFixture(usedShare: number) {
   function open(worker: string, take = 0) {
     const response = Promise.withResolvers();
     const poll = { waitMs: 0, hurries: 0 };
-    const done = pacer.run({ receiver: 'mail', worker, take, waitMs: WAIT_MS }, (waitMs, onHurry) => {
+    const done = pacer.run(createWorkerPoll({ worker, take, waitMs: WAIT_MS }), (waitMs, onHurry) => {
       poll.waitMs = waitMs;
       onHurry(() => (poll.hurries += 1));
       return response.promise;

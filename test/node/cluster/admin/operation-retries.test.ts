@@ -90,23 +90,23 @@ const recordOf = (operation: ClusterOperation, end?: AdminOperationOutcome): Ope
 test('a retried operation with no recorded result is reported as unknown and is not executed again', async () => {
   for (const arePeersAlive of [true, false]) {
     const again = createLeader({ record: recordOf(transfer('n2')), arePeersAlive });
-    assert.deepEqual(await again.decide(transfer('n2'), 'test', ID), { outcome: 'unknown' });
+    assert.deepEqual(await again.decide(transfer('n2'), { by: 'test' }, ID), { outcome: 'unknown' });
   }
 });
 
 test('a retried operation returns its recorded result, regardless of the current cluster state', async () => {
   const done = createLeader({ record: recordOf(transfer('n2'), { kind: 'done' }), arePeersAlive: false });
-  assert.deepEqual(await done.decide(transfer('n2'), 'test', ID), { outcome: 'done', changed: true });
+  assert.deepEqual(await done.decide(transfer('n2'), { by: 'test' }, ID), { outcome: 'done', changed: true });
   const refused = createLeader({
     record: recordOf(transfer('n2'), { kind: 'refused', reason: 'another was elected' }),
   });
-  const result = await refused.decide(transfer('n2'), 'test', ID);
+  const result = await refused.decide(transfer('n2'), { by: 'test' }, ID);
   assert.ok(result.outcome === 'refused' && result.message === 'another was elected', JSON.stringify(result));
 });
 
 test('a leadership transfer request that is retried on the new leader has the outcome "done"', async () => {
   const transferee = createLeader({ record: recordOf(transfer('n1')) });
-  assert.deepEqual(await transferee.decide({ type: 'transfer-leadership', to: null }, 'test', ID), {
+  assert.deepEqual(await transferee.decide({ type: 'transfer-leadership', to: null }, { by: 'test' }, ID), {
     outcome: 'done',
     changed: true,
   });
@@ -131,7 +131,7 @@ test('a follower refuses an operation for the feature level only once it has cau
   const pause = { type: 'pause-jobs', receiver: 'app', job: 'mail' };
   for (const featureLevel of [1, 7]) {
     const operate = (isCatchingUp) =>
-      createLeader({ deposed: 'before', featureLevel, isCatchingUp }).operate(pause, 'test', ID);
+      createLeader({ deposed: 'before', featureLevel, isCatchingUp }).operate(pause, { by: 'test' }, ID);
     assert.equal((await operate(false)).code, 'feature_level_too_low');
     assert.equal((await operate(true)).reason, 'starting');
   }
@@ -139,7 +139,11 @@ test('a follower refuses an operation for the feature level only once it has cau
 
 test('a follower that is catching up does not drop the event names of a calendar', async () => {
   const follower = createLeader({ deposed: 'before', featureLevel: FEATURE_LEVELS.calendars, isCatchingUp: true });
-  const outcome = await follower.operate({ type: 'set-calendar', name: 'office', days: '2028-01-01' }, 'test', ID);
+  const outcome = await follower.operate(
+    { type: 'set-calendar', name: 'office', days: '2028-01-01' },
+    { by: 'test' },
+    ID,
+  );
   assert.equal(outcome.reason, 'starting');
 });
 
@@ -147,7 +151,7 @@ test('a deposed leader responds with no_leader instead of rejecting an operation
   // A deposed leader no longer tracks peer liveness, and would consider both other members lost.
   const removal: ClusterOperation = { type: 'remove-member', nodeId: 'n3', acceptLostMajority: false };
   for (const setup of [{ deposed: 'before', featureLevel: 7 }, { deposed: 'while it looked' }] as const) {
-    const result = await createLeader(setup).decide(removal, 'test', ID);
+    const result = await createLeader(setup).decide(removal, { by: 'test' }, ID);
     assert.deepEqual({ ...result, retryAfterMs: 0 }, { outcome: 'unavailable', reason: 'no_leader', retryAfterMs: 0 });
   }
 });

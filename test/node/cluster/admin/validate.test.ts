@@ -8,7 +8,13 @@ import { EMPTY_META } from '../../../../src/tasks/entities.ts';
 
 function createContext(drained: readonly string[], unresponsive: readonly string[] = []): OperationValidationContext {
   const members = ['n1', 'n2', 'n3'].map((nodeId) => ({ nodeId, instance: 'i', kind: 'voter' }) as unknown as Member);
-  return { self: 'n1', members, meta: { ...EMPTY_META, drained }, isAlive: (nodeId) => !unresponsive.includes(nodeId) };
+  return {
+    self: 'n1',
+    nowMs: 0,
+    members,
+    meta: { ...EMPTY_META, drained },
+    isAlive: (nodeId) => !unresponsive.includes(nodeId),
+  };
 }
 
 const validateRemoval = (nodeId: string, context: OperationValidationContext, acceptLostMajority = false): string => {

@@ -4,6 +4,7 @@ import { STOP_WAIT_MS } from '../../../../src/node/delivery/limits.ts';
 import { PollQueue } from '../../../../src/node/delivery/polling/poll-queue.ts';
 import { WorkerRegistry } from '../../../../src/node/delivery/polling/worker-registry.ts';
 import { createSteppedClock } from '../../../support/stepped-clock.ts';
+import { createWorkerPoll } from '../../../support/worker-poll-fixture.ts';
 
 const COUNT = 1_200;
 const VISITS_PER_POLL_MAX = 40;
@@ -48,7 +49,18 @@ function createFixture() {
     });
   const add = (key: string, poll?: readonly string[]) =>
     polls.add('mail', {
-      request: { ...CALLBACK, key, taskId: key, timeoutMs: 30_000, lease: { id: key, run: 1, attempt: 1, poll } },
+      request: {
+        ...CALLBACK,
+        key,
+        taskId: key,
+        executionId: `${key}-1`,
+        scheduledAtMs: 0,
+        attempt: 1,
+        term: 1,
+        atMostOnce: false,
+        timeoutMs: 30_000,
+        lease: { id: key, run: 1, attempt: 1, poll },
+      },
       mayStillSend: () => true,
       settled: ({ kind }) => outcomes.push(kind),
     });
@@ -107,7 +119,7 @@ test('a claim reserves the oldest offer that accepts it, whatever else its worke
 test('a poll visits no other worker of its name', async () => {
   const { polls } = createFixture();
   await assertLinear(() => {
-    for (const at of range) polls.recordPoll({ receiver: 'mail', worker: `w${at}`, running: [], waitMs: 0 })(0);
+    for (const at of range) polls.recordPoll(createWorkerPoll({ worker: `w${at}` }))(0);
   });
 });
 
@@ -115,7 +127,7 @@ test('the search for a silent attempt visits no other lease', async () => {
   const clock = createSteppedClock(0);
   const registry = new WorkerRegistry(clock);
   const attempts = range.map((at) => ({ taskId: `${at}`, run: 1, attempt: 1 }));
-  const registration = registry.recordPoll({ receiver: 'mail', worker: 'w', take: 1 });
+  const registration = registry.recordPoll(createWorkerPoll({ take: 1 }));
   for (const attempt of attempts) registration.hold(attempt.taskId, attempt);
   registration.end(COUNT);
   registry.forgetLeases(['0']);

@@ -2,8 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { WorkerRegistry } from '../../../../src/node/delivery/polling/worker-registry.ts';
 import { createManualClock } from '../../../api/http/manual-clock.ts';
+import { createWorkerPoll } from '../../../support/worker-poll-fixture.ts';
 
-const poll = { receiver: 'shop', worker: 'w', concurrency: 2, take: 1 };
+const poll = createWorkerPoll({ receiver: 'shop', worker: 'w', concurrency: 2, take: 1 });
 
 test('a silent process is listed as disconnected for five minutes, and until its leases end', async () => {
   const time = createManualClock();

@@ -11,7 +11,7 @@ test('the TargetSet event has a health_check field only if a health check change
   const event = { type: 'TargetSet', ...settings } as const;
   const pairs = [{ requires: [], events: [event, { ...event, healthCheck }], by: 'test' }];
   const data = encodeEntry({ v: ENTRY_VERSION, atMs: 0, pairs });
-  const entry = decodeFeedEntry({ index: 1, term: 1, kind: 'command', data }, []);
+  const entry = decodeFeedEntry({ index: 1, term: 1, kind: 'events', data }, []);
   assert.ok(entry !== null);
   const details = toFeedEvents('c' as ClusterId, entry).map(({ text }) => {
     const { id: _id, at: _at, by: _by, ...rest } = JSON.parse(text) as Readonly<Record<string, unknown>>;

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { RateLimitOwnerTracker } from '../../../../src/node/scheduler/limiters/rate-limiter.ts';
 import { RATE_OWNER_CHANGE_PAUSE_MAX_MS, SEND_LEASE_EXPIRY_WAIT_MS } from '../../../../src/node/scheduler/limits.ts';
 import type { NamedLimit } from '../../../../src/tasks/cluster/operation.ts';
-import { Scenario } from '../../../tasks/scenario.ts';
+import { responseOutcome, Scenario } from '../../../tasks/scenario.ts';
 
 const PAUSE_MS = 600;
 const n1 = { nodeId: 'n1', incarnation: 1, instance: 'i1' };
@@ -42,7 +42,10 @@ function createOwners(isAlone = false) {
   };
   const endFirstRunAt = (atMs: number, type: 'ExecutionSucceeded' | 'AttemptLost'): number | null => {
     monotonicMs = atMs;
-    two.onApplied({ pairs: [{ events: [{ type, taskId: task.taskId, run: 1, attempt: 1 }] }] }, [{ applied: true }]);
+    const results = scenario.outcome(1, type === 'AttemptLost' ? { kind: 'lost' } : responseOutcome(200));
+    const entry = scenario.entries.at(-1);
+    assert.ok(entry?.pairs[0]?.events[0]?.type === type);
+    two.onApplied(entry, results);
     return two.earliestSendAtMs('mail', PAUSE_MS);
   };
   return { claimAt, earliestSendAtMs, setLimit, one, elect, endFirstRunAt };
