@@ -48,7 +48,7 @@ export interface DueRun extends QueuedRun {
   readonly execution: Execution | undefined;
   /** The app whose workers run it. Null for an HTTP target. */
   readonly app: string | null;
-  /** Whether this retry has reached its scheduled time, as opposed to being woken or released early. */
+  /** Whether this retry has reached its scheduled time, as opposed to being released early. */
   readonly isOnSchedule: boolean;
   readonly hold: JobHold | null;
   /** A circuit breaker that is not closed. Null under a hold. */
@@ -59,7 +59,7 @@ export interface DueRun extends QueuedRun {
   readonly resumedAtMs: number;
 }
 
-/** What the rule reads of the leader's state. */
+/** What `admit` reads of the leader's state. */
 export interface AdmissionView {
   readonly limiter: Pick<ConcurrencyLimiter, 'free' | 'freeForTask' | 'freeInSharedLimits' | 'blockerOf' | 'claimsOf'>;
   readonly limits: Pick<SharedLimits, 'freeInLimit'>;
@@ -84,12 +84,12 @@ export type Admission =
   /** The run lacks a slot, comes after others, or has to wait for the handler of an earlier attempt. */
   | { readonly kind: 'wait'; readonly key: QueueKey; readonly cause: 'no_slot' | 'order' | 'handler' };
 
-/** `passesGate` is set if the run uses up a release of its circuit breaker. */
+/** `passesGate` is set if the run counts against its circuit breaker's gate, as a trial or in slow start. */
 type GatedAdmission = Admission & { readonly passesGate?: boolean };
 
 /**
- * Decides whether a due run is claimed, waits or ends: first its hold and its circuit breaker, then the policies of its
- * task, and then the slots. The caller carries the result out (`claimer.ts`).
+ * Evaluates a due run: decides whether it is claimed, waits or ends. Checks its hold and its circuit breaker, then the
+ * policies of its task, and then the slots. `claimer.ts` executes the result.
  */
 export function admit(due: DueRun, view: AdmissionView, context: EvaluationContext): GatedAdmission {
   const { task, execution, app, hold, breaker } = due;
@@ -124,7 +124,7 @@ export function admit(due: DueRun, view: AdmissionView, context: EvaluationConte
 function decideHold(due: DueRun, hold: JobHold, view: AdmissionView, context: EvaluationContext): BacklogVerdict {
   const { task, execution } = due;
   if (hold.reason === 'paused') return decideWaitUntilExpiry(task, execution, context);
-  // An old backlog gets a whole day too, if its workers have only just gone.
+  // The maximum wait counts from the last success, so an old backlog does not fail as soon as its workers leave.
   const waitingSinceMs = Math.max(due.resumedAtMs, view.health.lastSuccessAtMs(task.definition));
   const dueAtMs = (execution === undefined ? task.nextAtMs : execution.nextAttemptAtMs) ?? context.nowMs;
   const latestMs = Math.max(dueAtMs + UNDECLARED_JOB_WAIT_MAX_MS, view.uptime.graceSinceMs + RECONNECT_GRACE_MS);
@@ -190,15 +190,15 @@ function findSlot(due: DueRun, view: AdmissionView, context: EvaluationContext):
     const freesItsSlot = isReplacing && limiter.blockerOf(key) !== 'rate_limit';
     return { kind: 'wait', key: freesItsSlot ? toUncheckedKey(key) : key, cause: 'no_slot' };
   }
-  const hasHadTurn = needsSlot(due.key) || isReplacing;
-  if (!hasHadTurn && (areOthersWaiting(due, key, view) || !view.usage.admits(key.namespace, 'backlog')))
+  const hasQueuedForSlot = needsSlot(due.key) || isReplacing;
+  if (!hasQueuedForSlot && (areOthersWaiting(due, key, view) || !view.usage.admits(key.namespace, 'backlog')))
     return { kind: 'wait', key, cause: 'order' };
   // During an outage, each run passes the circuit breaker on its own.
   const isSingle = key.needsFreeSlot || context.awaySinceMs !== undefined;
   return { kind: 'claim', key, count: isSingle ? 1 : Math.min(free, freeForTask, CATCH_UP_CLAIMS_MAX) };
 }
 
-/** No run overtakes those that wait (Q9). The queue that a run comes from has chosen it, but may not know its group. */
+/** No run overtakes waiting ones (Q9). A job's own queue counts only if the job has a group, which may not be next. */
 function areOthersWaiting({ task, key: from }: DueRun, key: TargetQueueKey, { queues }: AdmissionView): boolean {
   const hasChosen = task.definition.group === undefined || from.app === null;
   if (key.app !== null) return queues.hasWaitingRuns(key.app, hasChosen ? from : undefined);
@@ -206,8 +206,8 @@ function areOthersWaiting({ task, key: from }: DueRun, key: TargetQueueKey, { qu
 }
 
 /**
- * Makes a job whose key is written often wait for a free slot, once it is first in its queue. An update withdraws a
- * claim that waits for a poll, so the job would never run (J1). So does a large body, which a claim keeps in memory.
+ * Makes two kinds of jobs wait for a free slot, once they are first in their queue. If its key is written often, each
+ * update would withdraw a job's prefetched claim, so it would never run (J1). A large body would stay in memory.
  */
 function avoidPrefetch({ task, key: from }: DueRun, key: TargetQueueKey, view: AdmissionView, nowMs: number) {
   const isHot = key.jobType !== null && task.version > 1 && nowMs - task.updatedAtMs < HOT_KEY_WINDOW_MS;

@@ -82,7 +82,7 @@ function addWaits(
   return claims.map((claim) => withWaits(claim, parts.waits.collect(task, execution, claim.dueAtMs, nowMs)));
 }
 
-/** Only the leader knows how much of a target's overtime budget other senders use. */
+/** Only the leader knows a target's claims on other nodes, which count against its limit of requests in overtime. */
 function addOpenElsewhere(
   parts: ProposerParts,
   key: TargetQueueKey,
@@ -110,7 +110,7 @@ function bindToPolls(
   const isPaced = key.limit !== null && parts.limits.hasRate(key.limit);
   const { app, jobType } = key;
   if (app === null || !sender.isPolled || level < FEATURE_LEVELS.boundClaims) return claims;
-  // Earlier claims that were prefetched get the free slots first, and a paced claim would need a poll to itself.
+  // Prefetched claims get the free slots first, and a rate-limited claim would need a poll to itself.
   if (!key.needsFreeSlot && (isPaced || parts.limiter.free({ ...key, needsFreeSlot: true }) <= 0)) return claims;
   return claims.map((claim) => {
     const poll = parts.polls?.reserve(app, jobType, definition.callback, isPaced);

@@ -50,7 +50,7 @@ export interface ClaimerOptions {
 /** The lanes in order, from the one that may use all slots of a target to the slowest. */
 const LANES: readonly QueueKey['lane'][] = [null, 'other paths', 'slow paths'];
 
-/** Collects the facts about a due run, passes them to `admit`, and carries out the result. */
+/** Collects the facts about a due run, passes them to `admit`, and claims, ends or requeues the run accordingly. */
 export class Claimer {
   readonly #parts: ProposerParts;
   readonly #options: ClaimerOptions;
@@ -89,7 +89,7 @@ export class Claimer {
     const { task, execution } = found;
     if (execution === undefined) {
       if (!this.#requeueBehindEarlierRun(found) && !this.#endStaleRunsFirst(found, outageContext))
-        this.#carryOut(found, admit(found, this.#view, outageContext), outageContext);
+        this.#execute(found, admit(found, this.#view, outageContext), outageContext);
       return;
     }
     if (this.#endIfStale(task, execution, outageContext)) return;
@@ -97,7 +97,7 @@ export class Claimer {
     if (release === null) return;
     const due = { ...found, ...release };
     const context = { ...outageContext, isWaitingForTarget: true } as const;
-    this.#carryOut(due, admit(due, this.#view, context), context);
+    this.#execute(due, admit(due, this.#view, context), context);
   }
 
   /**
@@ -110,12 +110,12 @@ export class Claimer {
     if (due !== null) {
       const context = withOutage(due, given);
       const admission = admit(due, this.#view, context);
-      if (admission.kind !== 'wait' && admission.kind !== 'hold') this.#carryOut(due, admission, context);
+      if (admission.kind !== 'wait' && admission.kind !== 'hold') this.#execute(due, admission, context);
     }
     return pending.has(position);
   }
 
-  /** Returns null if the run needs no admission: its queue entry is stale, or something else has to happen first. */
+  /** Returns null if the run is not to be evaluated: its position is stale, or something else has to happen first. */
   #describe({ position, key }: QueuedRun, stored: Task | undefined, context: EvaluationContext): DueRun | null {
     const { health, holds, router, workers, retries, pending } = this.#parts;
     const { entities } = this.#options.projection;
@@ -188,7 +188,7 @@ export class Claimer {
     return null;
   }
 
-  #carryOut(due: DueRun, admission: ReturnType<typeof admit>, context: EvaluationContext): void {
+  #execute(due: DueRun, admission: ReturnType<typeof admit>, context: EvaluationContext): void {
     const { retries, queues } = this.#parts;
     const { position, task, execution, breaker } = due;
     const { nowMs } = context;
@@ -198,7 +198,7 @@ export class Claimer {
     }
     switch (admission.kind) {
       case 'claim':
-        if (due.app !== null && due.key.jobType === null) queues.shares.endSharedTurn(due.app);
+        if (due.app !== null && due.key.jobType === null) queues.shares.onOverflowStarted(due.app);
         if (execution === undefined || !due.isOnSchedule || retries.admitClaim(task, execution, nowMs))
           proposeClaim(this.#parts, due, admission.key, admission.count, context);
         return;
@@ -237,7 +237,7 @@ export class Claimer {
       this.#postpone(due, key, nowMs);
       return;
     }
-    // An overflow queue can wait for a named limit, but not for one target.
+    // An overflow queue mixes targets (`queue-table.ts`), so it cannot wait for the slot of one.
     const needsOwnQueue = cause === 'no_slot' && limits.blockerOf(key) === null;
     const to = queues.put(key, queuedPosition(due), needsOwnQueue ? 'blocked' : placementOf(due, nowMs));
     if (cause === 'order' ? to.kind === 'unchecked' : queues.policy.blockerOf(to) === null)
@@ -317,14 +317,14 @@ export class Claimer {
   }
 
   /**
-   * Chooses the slot key of a run. A queued run only moves to a slower lane, or a backlog would move each time its path
-   * changes speed.
+   * Chooses the queue in which a run waits for a slot. A waiting run only moves to a slower lane, or a backlog would
+   * move each time its path changes speed.
    */
   #slotKeyOf({ key: from, task, execution, isOnSchedule }: RoutedRun): TargetQueueKey {
     const { router, limiter } = this.#parts;
     const isRetry = execution?.attempts.at(-1)?.result === 'failed';
     const routed = router.slotKey(task.definition, isRetry ? 'retry' : 'first_attempt');
-    // A claim whose loss would count must not be lost while it only waits in a queue.
+    // If losing the sender would cost this run an attempt, it must not wait in that sender's local queue.
     const key = execution !== undefined && !isNextLossFree(execution) ? { ...routed, needsFreeSlot: true } : routed;
     if (isRetry ? isOnSchedule : this.#isLikelyToFail(task)) return { ...key, lane: 'failing' };
     if (from.lane === 'failing') return key;
@@ -347,10 +347,7 @@ export class Claimer {
     );
   }
 
-  /**
-   * Preclaims a run (claims it before it is due) if it can. Otherwise the run waits for its due time
-   * in an unchecked queue, so that it does not block the preclaiming of later runs.
-   */
+  /** Preclaims a run, or else moves it to another queue, so that it does not block the preclaims of later runs. */
   tryPreclaim({ position, key: from }: QueuedRun, context: ClaimContext): void {
     const { limiter, health, queues, pending } = this.#parts;
     const { entities } = this.#options.projection;

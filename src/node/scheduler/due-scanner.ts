@@ -53,11 +53,11 @@ interface Range {
 interface Scan {
   readonly startedAtMs: number;
   horizonMs: number;
-  /** Set while the cursors leave the runs that are due by this time to `#loadRuns`. */
+  /** While set, the scan skips existing runs that are due by this time, because `#loadRuns` queues them. */
   runsAfterMs?: number | undefined;
   /** Null when the main cursor has reached the horizon. */
   main: Range | null;
-  /** The bulk ranges, which are read round robin, one page at a time. The first is being read. */
+  /** The ranges that the main cursor has skipped. They are read round robin, one page at a time. */
   readonly bulk: Range[];
   isListingRuns: boolean;
 }
@@ -69,11 +69,11 @@ interface Scan {
 const SINGLE_INSTANT_RANGES_MAX = 4;
 
 /**
- * Keeps the queues filled with every run that is due up to a horizon, `SCAN_HORIZON_MS` from now. One forward scan of the
- * state adds runs as the horizon moves; `refresh` applies changes behind it.
+ * Keeps the queues filled with every run that is due up to the horizon, `SCAN_HORIZON_MS` from now. The main cursor
+ * reads the state in due order as the horizon moves, and `refresh` applies changes behind it.
  *
- * A full page means that a backlog may follow. The scan then leaves a part of its range to a bulk cursor and skips past
- * it, so it reaches the runs that are due now after a few pages, however large the backlog is.
+ * A full page means that a backlog may follow. If it ends at 10:00 and it is now 12:00, the cursor skips to 11:00, then
+ * to 11:30, and so reaches the present in a few pages. The skipped "bulk" ranges are read alongside.
  */
 export class DueScanner {
   readonly #options: DueScannerOptions;
@@ -187,7 +187,7 @@ export class DueScanner {
       if (last === undefined) scan.main = null;
       else if (scan.bulk.length === BACKLOG_SCAN_RANGES_MAX) scan.main = { ...range, after: last };
       else {
-        // Skip the rest of a crowded instant, or else half the distance to the present.
+        // Skip the rest of an instant that fills half the page, or else half the distance to the present.
         const nowMs = Math.min(this.#options.clock.nowMs(), range.untilMs);
         const isCrowded = middle?.dueAtMs === last.dueAtMs && scan.bulk.length < SINGLE_INSTANT_RANGES_MAX;
         const skippedMs = isCrowded ? 0 : Math.max(0, Math.floor((nowMs - last.dueAtMs) / 2));
@@ -254,7 +254,7 @@ export class DueScanner {
   #waitsForFreeSlot({ taskId, dueAtMs, group }: QueuePosition, wanted: QueueKey): boolean {
     const { key, position } = this.#options.queues.find(taskId, null) ?? {};
     if (key?.kind !== 'first_attempt' || position?.dueAtMs !== dueAtMs) return false;
-    // A group that leaves its queue loses its turn, so a key that is written often would never run (J1).
+    // A requeued group goes to the back, so a key that is written often would never run (J1).
     if (!key.needsFreeSlot && group === undefined) return false;
     const isSameType = key.target === wanted.target && key.jobType === wanted.jobType;
     return isSameType && key.limit === wanted.limit && key.priority === wanted.priority && position.group === group;

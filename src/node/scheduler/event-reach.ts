@@ -1,6 +1,6 @@
 import type { TaskEvent } from '../../tasks/evolve/event.ts';
 
-/** An event about one task cannot reach the others, and any other event cannot reach just one. */
+/** An event with a task id affects at most that task. Any other event affects all tasks or none. */
 type ReachByType = {
   readonly [Event in TaskEvent as Event['type']]:
     | 'none'
@@ -8,8 +8,8 @@ type ReachByType = {
 };
 
 /**
- * Whose admission an event can change: nobody's, that of its task, or that of all tasks. A job is not claimed at its
- * creation if its own decision has a `task` event, or while an `all` event is only proposed (`proposed-jobs.ts`).
+ * The tasks whose evaluation an event can change: none, its own, or all. A job is not claimed at its creation if its
+ * own decision has a `task` event, or while an `all` event is only proposed (`proposed-jobs.ts`).
  */
 export const EVENT_REACH: ReachByType = {
   TaskCreated: 'none',

@@ -37,7 +37,7 @@ export class LaneTracker {
       this.#slowTargets.add(target);
   }
 
-  /** Moves the open claims of paths that have become slow to the slow lane, and long ones to overtime. */
+  /** Moves the claims of newly slow paths to the slow lane, and frees the target's slots of long requests (overtime). */
   review(): void {
     const { projection, clock } = this.#context;
     const { limiter, router, rows } = this.#parts;

@@ -45,18 +45,18 @@ export const JOB_QUEUES_PER_NAME_MAX = 1_000;
 /** The groups with queued or running jobs: of one job type, and in total. Further groups of a type share one list. */
 export const GROUPS_PER_TYPE_MAX = 20_000;
 export const GROUPS_MAX = 200_000;
-/** A queue loses its precedence while this many of its runs in a row have not started, for example because they expired. */
-export const FRUITLESS_TURNS_MAX = 32;
+/** A queue stops going before others of its app once this many of its runs in a row did not start (they expired, say). */
+export const UNSTARTED_RUNS_MAX = 32;
 /**
- * A job whose type nobody declares fails only after this long on hold, because workers reconnect one by one. A day must
- * also have passed since its type last succeeded. The error is `target_down`.
+ * A job whose type no worker declares fails only after this long on hold, because workers reconnect one by one. A day
+ * must also have passed since its type last succeeded. The error is `target_down`.
  */
 export const UNDECLARED_JOB_GRACE_MS = 3_600_000;
-/** Each election restarts that grace, but only until the job has been due for this long. */
+/** Each election restarts that grace period, but only until the job has been due for this long. */
 export const UNDECLARED_JOB_WAIT_MAX_MS = 7 * 86_400_000;
 /** After downtime, workers have this long to reconnect before a run fails for lack of them. */
 export const RECONNECT_GRACE_MS = 60_000;
-/** If downtime interrupts this many graces in a row, there is no further one until the cluster has stayed up. */
+/** After downtime has interrupted this many grace periods in a row, there is none until the cluster has stayed up. */
 export const RECONNECT_GRACES_IN_A_ROW_MAX = 5;
 /**
  * Each election or stall gives a silent job more time to report, but only until this long after its deadline or
@@ -110,12 +110,9 @@ export const PRECLAIM_RATE_WINDOW_MS = 2_000;
 export const PRECLAIM_BATCH_WINDOW_MS = 100;
 /** The cluster-wide limit of concurrent requests to one target (scheme, host and port). */
 export const DEFAULT_TARGET_CONCURRENCY = 64;
-/**
- * How many additional claims for one target are queued at the nodes, so that the next request needs no round trip to
- * the leader (decision 0023).
- */
+/** How many claims of one target may wait in a sender's local queue (decision 0023). */
 export const TARGET_QUEUED_CLAIMS_MAX = 192;
-/** A target with low concurrency has a shorter queue: this many claims per slot. */
+/** A target with low concurrency has a shorter local queue: this many claims per slot. */
 export const TARGET_QUEUED_CLAIMS_PER_SLOT = 4;
 /**
  * How many extra preclaims a fast or idle target may get. Together with the target's concurrency and
@@ -126,7 +123,7 @@ export const TARGET_EXTRA_PRECLAIMS_MAX = 768;
 export const IDLE_TARGET_PRECLAIMS_PER_SLOT = 12;
 /** How many lanes the leader remembers as too slow for those extra preclaims. */
 export const SLOW_LANES_REMEMBERED_MAX = 2_000;
-/** A target queue longer than this is refilled only in turns that happen anyway, such as those that commit results. */
+/** A local queue longer than this is refilled only in turns that happen anyway, such as those that commit results. */
 export const TARGET_QUEUE_LOW_WATERMARK = 64;
 /**
  * The number of a target's slots that any task may use, so that it queues like other tasks when the target is

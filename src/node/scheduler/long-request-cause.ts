@@ -8,7 +8,7 @@ import type { Slot } from './limiters/slot-usage.ts';
 import { PRECLAIM_RATE_WINDOW_MS } from './limits.ts';
 import type { SchedulerParts } from './parts.ts';
 
-/** A lane's window gets this old only if none of its requests ends for a long time. */
+/** A lane's window for counting responses (`LaneUsage`) gets this old only if none of its requests ends. */
 const STALLED_AFTER_MS = PRECLAIM_RATE_WINDOW_MS + SLOW_REQUEST_THRESHOLD_MS;
 
 export interface DueClaim {
@@ -19,8 +19,8 @@ export interface DueClaim {
 }
 
 /**
- * Returns the most common cause if at least half of a target's requests are long ones of this namespace. Those of other
- * namespaces are never described, because a tenant may read the result.
+ * Explains a wait for a slot: returns the most common cause if at least half of the target's requests are long ones of
+ * this namespace. Those of other namespaces are never described, because a tenant may read the result.
  */
 export function findLongRequestCause(
   claims: readonly DueClaim[],

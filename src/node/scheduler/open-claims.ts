@@ -17,7 +17,7 @@ type ClaimParts = Pick<SchedulerParts, 'term' | 'limiter' | 'usage' | 'router' |
   readonly turns: TurnPlanner;
 };
 
-/** What failover, delivery and the barrier for changes ask and report about the claims that have not ended. */
+/** Lets other subsystems query the claims that have not ended, add those of earlier leaders, and free their slots. */
 export class OpenClaims {
   readonly #parts: ClaimParts;
   readonly #context: Pick<SchedulerContext, 'self' | 'clock'>;

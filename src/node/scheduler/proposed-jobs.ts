@@ -61,7 +61,7 @@ function groupDueJobs(decisions: readonly LogDecision[], nowMs: number, { pendin
   return byApp;
 }
 
-/** Whether the order of the log could differ from that of the rule (Q10), and not every job gets a slot. */
+/** Whether the order of the log could differ from that of `job-order.ts` (Q10), and not every job gets a slot. */
 function mayCompete(jobs: readonly ProposedJob[], { limiter, router }: SchedulerParts): boolean {
   const [first, ...others] = jobs.map(({ event }) => event.definition);
   const isAlike = ({ name, priority, group }: TaskDefinition): boolean =>

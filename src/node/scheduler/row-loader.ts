@@ -5,7 +5,7 @@ import type { QueuedRef } from './queues/queue-key.ts';
 const refsOf = ({ taskId, run }: QueuedRef): readonly EntityRef[] =>
   run === null ? [{ kind: 'task', taskId }] : buildRunEntityRefs(taskId, run);
 
-/** Loads the rows of queued runs without pinning them: runs that wait must not keep their bodies in memory. */
+/** Loads the stored task and execution of queued runs into the cache. They stay evictable, as bodies can be large. */
 export class RowLoader {
   readonly #context: Pick<NodeContext, 'projection' | 'failed'>;
   readonly #onRead: () => void;
@@ -37,7 +37,7 @@ export class RowLoader {
     this.loadEntities(runs.flatMap(refsOf), done);
   }
 
-  /** Loads the `needed` runs, and the others as far as their bodies fit into a prefetch (`toPrefetchRef`). */
+  /** Loads the `needed` runs, and the others unless their bodies exceed the size limit of a batch (`toPrefetchRef`). */
   prefetch(runs: readonly QueuedRef[], done?: () => void, needed: readonly QueuedRef[] = []): void {
     this.loadEntities([...runs.flatMap(refsOf).map(toPrefetchRef), ...needed.flatMap(refsOf)], done);
   }

@@ -37,7 +37,7 @@ interface RunningJob {
   readonly weight: number;
   /** Whether its work can outlast its handler, until a report. */
   readonly isReported: boolean;
-  /** The attempt that a worker that polls may be running. */
+  /** The number of the attempt that a polling worker has received and may still be running. */
   handedOut: number | null;
   /** Whether it counts for its type and group. */
   isCounted: boolean;

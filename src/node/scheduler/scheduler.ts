@@ -35,25 +35,16 @@ interface SchedulerOptions extends SchedulerContext {
 /**
  * The scheduler turns due runs into claims while this node is the leader. A claim is in the log before its request is
  * sent (I6). If the state has changed since the decision, the claim is rejected when it is applied (I5).
- *
- *   state --DueScanner--> RunQueues --head of a queue--> Claimer, `admit` --claim--> log
- *                             ^                             |
- *                             '---------- must wait --------'        HttpPool, WorkerPool: count claims, wake queues
- *
- * Every run that is due by the scanner's horizon is in a queue: one per namespace, target, job type, priority, limit, lane and kind
- * (`queue-key.ts`). A queue that has no slot or rate token is blocked as a whole and costs nothing until it is woken,
- * so a backlog delays only the runs behind it. Queues hold positions, and rows are loaded only near their heads. They
- * live in the leader's memory: the next leader finds the same runs with its own scan. A preclaim is a claim that is
- * made up to `lookAheadMs` before the due time.
+ * `docs/contributing/scheduler.md` follows three runs through this folder, and defines its terms.
  *
  * Invariants:
  * - Q1: No cursor of the scan moves back. An election, a repair, or a backward clock step restarts the scan.
- * - Q2: A run is in at most one queue. An entry is a hint: the state and the log's preconditions decide.
+ * - Q2: A run is in at most one queue. Its position is a hint: the state and the log's preconditions decide.
  * - Q3: A run never leaves its queue because its rows are not in memory.
  * - Q4: Whatever blocks a queue wakes it. A pool wakes the lane that frees a slot, a circuit breaker, hold or retry
  *   budget wakes its gate or names a time, and named limits and quotas that block a queue are polled in each turn.
  * - Q5: A decision that frees a slot never waits for that slot.
- * - Q6: A run that cannot start goes to a queue that is blocked, or is postponed. So no turn spins.
+ * - Q6: A run that cannot start goes to a queue that is blocked, or is postponed. So a turn never takes it in a loop.
  * - Q7: The number of queues is bounded.
  * - Q8: The recorded waits of an attempt never exceed the time between its due time (for a later attempt, the end of
  *   the previous one) and its request, and each reason held for at least the recorded time. Other time is unrecorded.

@@ -87,7 +87,7 @@ export class SenderAssigner {
     this.#detours.set(limit ?? key.target, { nodeId: next, untilMs: clock.monotonicMs() + DETOUR_MS });
   }
 
-  /** Leads the detour of a target back to the leader, whose probe has reached it. */
+  /** Makes the leader the substitute sender of a target, because its probe has reached it. */
   onProbeSucceeded(origin: string): void {
     const detour = this.#detours.get(origin);
     if (detour !== undefined) this.#detours.set(origin, { ...detour, nodeId: this.#options.self.nodeId });

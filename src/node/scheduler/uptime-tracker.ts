@@ -3,9 +3,9 @@ import type { SchedulingPeriod } from '../../transport/transport.ts';
 import { RECONNECT_GRACE_MS, RECONNECT_GRACES_IN_A_ROW_MAX } from './limits.ts';
 
 /**
- * Tracks since when the cluster has been scheduling without downtime, across leaders (I16). The leader's period travels
- * with its heartbeats and returns with the votes, so its successor knows it without a log write, even if that node
- * has only just started. All times are cluster time.
+ * Tracks the period in which the cluster has been scheduling without downtime, across leaders (I16). The leader sends
+ * it with its heartbeats, and voters send it with their votes, so the next leader knows it without a log write, even if
+ * that node has only just started. All times are cluster time.
  */
 export class UptimeTracker {
   /** The end of this leader's own last absence: its election, a stall or a pause of all scheduling (decision 0013). */
@@ -19,7 +19,7 @@ export class UptimeTracker {
   lastUpAtMs = 0;
   #period: SchedulingPeriod | null = null;
   #isScheduling = false;
-  /** How many periods have begun since the last one that outlasted its grace. */
+  /** How many periods have begun since the last one that lasted `RECONNECT_GRACE_MS`. */
   #shortPeriods = 0;
 
   /** The newest period that this node knows. */
@@ -32,7 +32,7 @@ export class UptimeTracker {
     return this.#period?.sinceMs ?? 0;
   }
 
-  /** Records the period of another leader. Its own word always counts, because its clock may have been set back. */
+  /** Records the period of another leader. A report from that leader itself wins, as its clock may have stepped back. */
   learn(period: SchedulingPeriod, isFromLeader: boolean): void {
     const { term, throughMs } = this.#period ?? { term: -1, throughMs: 0 };
     const isNewer = period.term > term || (period.term === term && (isFromLeader || period.throughMs > throughMs));

@@ -11,7 +11,7 @@ interface WorkerDirectoryOptions {
   readonly polls: Pick<PollQueue, 'isQuick' | 'slotsOf' | 'prefetchOf' | 'isConnected' | 'workers'> | undefined;
 }
 
-/** The leader's view of the workers of both protocols. With a job type, only the workers that can run it count. */
+/** Counts the slots of polling and Upgrade workers. With a job type, only the workers that can run it count. */
 export class WorkerDirectory {
   readonly #options: WorkerDirectoryOptions;
 

@@ -109,7 +109,7 @@ export class RetryQueues {
     const use = health.track(task.definition, nowMs);
     if (use === undefined || last === undefined || nextAttemptAtMs === null) return false;
     const isExempt = isExemptFromRetryBudget(task, execution);
-    // A detour through the queue would make a new leader read the rows of a large backlog once more.
+    // Queuing it again would make a new leader read the rows of a large backlog once more.
     if (isExempt && isChecked && nextAttemptAtMs <= nowMs) return false;
     const position = { dueAtMs: nextAttemptAtMs, taskId, run };
     const isWakeable =
@@ -219,7 +219,7 @@ export class RetryQueues {
     if (wake.pending.size > 0) this.#activate(wake, nowMs);
   }
 
-  /** Starts releasing the retries of these routes early. An operator also wakes the dormant retries. */
+  /** Starts releasing the retries of these routes early. An operator also releases those that a success would not. */
   wake(uses: Iterable<NamespaceRouteHealth>, nowMs: number, by: 'success' | 'operator' = 'success'): void {
     const { queues } = this.#options;
     for (const use of uses)

@@ -34,18 +34,6 @@ import { CircuitBreaker } from './circuit-breaker.ts';
 import { NamespaceRouteHealth, TrackedRoute } from './route.ts';
 import type { TrackedTarget } from './tracked-target.ts';
 
-/**
- * Tracks the health of targets from the results of requests, and owns their circuit breakers. Every node reads the
- * results from the log, so the state survives a failover. Only the leader has waiting runs and sends probes.
- *
- * The failures of some tasks indicate nothing about other tasks, so a circuit breaker opens in three cases only:
- * - the origin is unreachable: a request failed before it was written;
- * - a health check that an operator has configured fails;
- * - an `at_most_once` run got a gateway error, and the next such runs of its route would be lost the same way.
- *
- * After other failures, only the run's own retries back off (`src/tasks/retries/retry-policy.ts`), and a success on its route wakes
- * them (`retry-queues.ts`).
- */
 export interface TargetHealthListener {
   /** Called when the gate may open earlier than it has announced. */
   wakeGate(gate: QueueGate): void;
@@ -72,6 +60,18 @@ interface Origin {
 const NO_LISTENER: TargetHealthListener = { wakeGate: () => {}, wakeRetries: () => {} };
 const RECOVERIES_MAX = 1_000;
 
+/**
+ * Tracks the health of targets from the results of requests, and owns their circuit breakers. Every node reads the
+ * results from the log, so the state survives a failover. Only the leader has waiting runs and sends probes.
+ *
+ * The failures of some tasks indicate nothing about other tasks, so a circuit breaker opens in three cases only:
+ * - the origin is unreachable: a request failed before it was written;
+ * - a health check that an operator has configured fails;
+ * - an `at_most_once` run got a gateway error, and the next such runs of its route would be lost the same way.
+ *
+ * After other failures, only the run's own retries back off (`src/tasks/retries/retry-policy.ts`), and a success on its route wakes
+ * them (`retry-queues.ts`).
+ */
 export class TargetHealthTracker {
   readonly #isAlone: () => boolean;
   readonly #origins = new Map<string, Origin>();
@@ -360,13 +360,13 @@ export class TargetHealthTracker {
     this.#nextAtMs = Math.min(this.#nextAtMs, check.probeAtMs);
   }
 
-  /** Opens the circuit breaker of a worker when a run is due and no worker is connected. */
+  /** Opens the circuit breaker of an app when a run is due and no worker is connected. */
   onNoWorker(task: CallbackTask, nowMs: number): void {
     const breaker = this.#getOrCreateBreaker(destinationOf(task).target);
     if (breaker !== null) this.#open(breaker, NOT_CONNECTED_REASON, nowMs, nowMs);
   }
 
-  /** Closes the breakers of the workers that are connected now. */
+  /** Closes the breakers of the apps that have a worker now. */
   onWorkersChanged(isConnected: (app: string) => boolean, nowMs: number): void {
     for (const { breaker } of this.#origins.values())
       if (breaker?.state === 'down' && breaker.app !== null && isConnected(breaker.app)) this.#close(breaker, nowMs);
@@ -527,8 +527,8 @@ export class TargetHealthTracker {
   }
 
   /**
-   * Returns the origin's breaker, creating it if necessary. Null over `BREAKERS_MAX`: the origin's runs then rely on
-   * their free retries.
+   * Returns the origin's breaker, creating it if necessary. Null over `BREAKERS_MAX`: the origin's runs are then
+   * retried individually.
    */
   #getOrCreateBreaker(name: string): CircuitBreaker | null {
     const known = this.#origins.get(name)?.breaker ?? null;

@@ -212,7 +212,7 @@ export class ConcurrencyLimiter {
     }
   }
 
-  /** Starts the overtime of the claims that are old enough, and returns them. They keep their limits and quotas. */
+  /** Frees the target's slots of old claims (overtime), and returns those claims. They keep their limits and quotas. */
   startOvertime(targets: StateMeta['targets']): readonly OpenClaim[] {
     const { usage, httpPool } = this.#options;
     const started: OpenClaim[] = [];
@@ -225,7 +225,7 @@ export class ConcurrencyLimiter {
       if (slot.overtimeAtMs > usage.monotonicMs) young.push([claim, slot]);
       else if (httpPool.tryStartOvertime(slot)) started.push(claim);
     }
-    // A wait at the sender does not count, except for retries: their lane has to turn over every 30 seconds (D7).
+    // A wait at the sender does not count, except for retries: their lane must free its slots every 30 seconds (D7).
     const findQueued = this.findQueuedAtSenders();
     for (const [{ taskId, run }, slot] of young)
       if (slot.key.lane !== 'failing' && findQueued(taskId, run) !== null)

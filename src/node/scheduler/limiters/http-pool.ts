@@ -24,14 +24,14 @@ interface HttpPoolOptions {
 /**
  * The slots of HTTP targets: the concurrency of each lane, plus a short local queue at the sender (decision 0023).
  *
- * That queue is exact only while one node holds all claims of a target (D2). After an election, or with a rate limit on
- * another node, the target is shared: every claim needs a free slot of the whole target (D1), and its lanes take turns.
+ * A sender can enforce the concurrency only if it holds all claims of the target (D2). After an election, or with a
+ * rate limit on another node, the target is "shared": every claim needs a free slot (D1), and lanes go round robin.
  */
 export class HttpPool implements SlotPool {
   readonly #options: HttpPoolOptions;
   /** Per shared target: the lanes that want its slots, each with its sender, least recently served first. */
   readonly #contenders = new Map<string, Map<string, string>>();
-  /** The lanes whose last burst began with a slow response or none, oldest first. They outlive their usage. */
+  /** The lanes whose last burst began with a slow response or none, oldest first. Idle lanes stay listed. */
   readonly #slowLanes = new Set<string>();
 
   constructor(options: HttpPoolOptions) {
@@ -55,9 +55,9 @@ export class HttpPool implements SlotPool {
   }
 
   /**
-   * Existing preclaims count as well. A busy target gets a bonus of as many claims as it has recently completed, so
-   * preclaims never pile up for a slow target. An idle target gets a bonus for a herd, unless it is known to be slow
-   * or may have no local queue.
+   * Existing preclaims count as well. A busy target gets as many extra ones as it has recently completed requests, so
+   * they never pile up for a slow target. An idle target gets extra ones for a burst (768 with 64 slots), unless it is
+   * known to be slow or may have no local queue.
    */
   freeForPreclaims(key: TargetQueueKey): number {
     if (this.#contendFor(key)) return 0;
@@ -67,9 +67,9 @@ export class HttpPool implements SlotPool {
     if (lane === undefined || key.lane === 'failing') return free;
     this.#rollWindow(lane);
     let bonus = lane.completedBefore;
-    // Other runs of a slow target would wait for the whole herd in the sender's queue.
+    // Other runs of a slow target would wait for the whole burst in the local queue.
     const isSlow = key.lane === 'slow paths' || this.#slowLanes.has(lane.id);
-    if (lane.due === 0 && lane.ahead >= free && !isSlow && usage.admitsHerd) {
+    if (lane.due === 0 && lane.ahead >= free && !isSlow && usage.admitsBurst) {
       const concurrency = this.concurrencyOf(key);
       if (free > concurrency) bonus = Math.max(bonus, IDLE_TARGET_PRECLAIMS_PER_SLOT * concurrency);
     }
@@ -129,7 +129,7 @@ export class HttpPool implements SlotPool {
     this.#options.queues.wake(lane.id);
   }
 
-  /** Ends the turns of targets that are no longer shared. */
+  /** Forgets and wakes the competing lanes of targets that are no longer shared. */
   pruneContenders(): void {
     const { queues } = this.#options;
     for (const [target, lanes] of this.#contenders) {

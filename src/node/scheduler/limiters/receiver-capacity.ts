@@ -19,7 +19,7 @@ interface CapacityReport {
 }
 
 /**
- * Tracks the concurrency of the workers that are connected to each node, by worker name. Each node reports it to the
+ * Tracks the concurrency of the Upgrade workers that are connected to each node, by app. Each node reports it to the
  * leader on every change and once a second, so a new leader learns it quickly. None of this is in the log.
  */
 export class ReceiverCapacity {
@@ -88,7 +88,7 @@ export class ReceiverCapacity {
     return all;
   }
 
-  /** Returns the concurrency of the workers with this name at one node. */
+  /** Returns the concurrency of an app's workers at one node. */
   slotsAt(nodeId: string, receiver: string): number {
     const { core, receivers } = this.#options;
     return nodeId === extractNodeId(core.self)

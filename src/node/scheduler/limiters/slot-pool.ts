@@ -7,7 +7,7 @@ import type { LaneUsage, Slot, SlotRequest } from './slot-usage.ts';
 export interface SlotPool {
   /** How many requests the lane of this queue may have in flight. */
   concurrencyOf(key: TargetQueueKey): number;
-  /** How many more claims the queue may get: free slots, and claims that wait for one close to the target. */
+  /** How many more claims the queue may get: for free slots, and to wait in a local queue or for a poll. */
   free(key: TargetQueueKey): number;
   freeForPreclaims(key: TargetQueueKey): number;
   /** Whether several lanes of the target take turns for its slots. */

@@ -79,8 +79,8 @@ const FREE_SLOT_MULTIPLIER: Readonly<Record<QueuePriority, number>> = {
 const BACKLOG_SHARE = FREE_SLOT_MULTIPLIER.backlog / (FREE_SLOT_MULTIPLIER.backlog + 1);
 
 /**
- * Counts the claims of both pools, and shares the slots of all nodes among the namespaces. Claims beyond a target's
- * concurrency wait at a sender, and do not count for that share.
+ * Counts the claims of each lane, target and namespace, and divides the slots of all nodes among the namespaces. Claims
+ * beyond a target's concurrency wait at a sender, and do not count for a namespace's share.
  */
 export class SlotUsage {
   readonly holders = new OpenClaimCounter();
@@ -130,8 +130,8 @@ export class SlotUsage {
     return this.holders.open - this.#slotsHeld < this.capacity.slots;
   }
 
-  /** Herds may fill only half of the local queues, because their targets may turn out to hang. */
-  get admitsHerd(): boolean {
+  /** Preclaimed bursts may fill only half of the local queues, because their targets may turn out to hang. */
+  get admitsBurst(): boolean {
     return 2 * (this.holders.open - this.#slotsHeld) < this.capacity.slots;
   }
 

@@ -56,7 +56,7 @@ export class WorkerPool implements SlotPool {
     return { slots: this.#options.workers.at(nodeId, key.app), lane: null };
   }
 
-  /** Nothing is prefetched while a slow job waits. It would take a slot from the job that deserves it by then (Q10). */
+  /** Nothing is prefetched while a slow job waits, because that job may be first in order when a slot frees up (Q10). */
   #prefetchOf({ target, app, jobType, needsFreeSlot }: WorkerQueueKey): number {
     const { usage, queues, limits, workers } = this.#options;
     if (needsFreeSlot || !usage.admitsQueuedClaim || queues.needsFreeSlot(target)) return 0;

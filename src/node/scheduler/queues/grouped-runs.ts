@@ -4,7 +4,7 @@ import { PositionHeap } from './position-heap.ts';
 import type { PositionEntry, PositionStore } from './position-store.ts';
 import type { QueueKey } from './queue-key.ts';
 
-/** The runs of one group in one queue, and its neighbors in the ring of turns. */
+/** The runs of one group in one queue, as a node of a circular list. */
 class GroupList {
   readonly share: GroupShare;
   readonly runs: PositionHeap;
@@ -26,7 +26,7 @@ export interface GroupedRunsOptions {
 }
 
 /**
- * The runs of a queue of an app, in one list per group. The lists take turns.
+ * The runs of one queue of an app, in one list per job group. The lists are served round robin.
  *
  * A run that is not due yet goes to the list of the runs without a group, so that no search visits groups that have
  * nothing to start. It joins its group when it has been evaluated.
@@ -38,7 +38,7 @@ export class GroupedRuns implements Contender {
   readonly #ungrouped: GroupList;
   readonly #byShare = new Map<GroupShare, GroupList>();
   readonly #byEntry = new Map<PositionEntry, GroupList>();
-  /** The list whose turn it is. */
+  /** The front of the round-robin order. */
   #first: GroupList;
 
   constructor(key: QueueKey, app: string, options: GroupedRunsOptions) {
@@ -64,11 +64,11 @@ export class GroupedRuns implements Contender {
   }
   get oldestAtMs(): number {
     const { store } = this.#options;
-    const lists = this.#listInTurn().filter(({ runs }) => runs.size > 0);
+    const lists = this.#listInOrder().filter(({ runs }) => runs.size > 0);
     return lists.reduce((ms, { runs }) => Math.min(ms, store.dueAtMs(runs.head)), Number.POSITIVE_INFINITY);
   }
 
-  /** Returns the earliest run of the first group in turn among those with the fewest running jobs. */
+  /** Returns the earliest run of the first group among those with the fewest running jobs. */
   next(): { readonly entry: PositionEntry; readonly share: GroupShare; readonly dueAtMs: number } {
     let best = this.#first;
     if (this.hasGroups) {
@@ -82,7 +82,7 @@ export class GroupedRuns implements Contender {
 
   /** Returns the runs that will probably start next. */
   peek(count: number): readonly PositionEntry[] {
-    const lists = this.#listInTurn()
+    const lists = this.#listInOrder()
       .filter(({ runs }) => runs.size > 0)
       .take(count)
       .toArray();
@@ -102,8 +102,8 @@ export class GroupedRuns implements Contender {
     const { store, nowMs } = this.#options;
     const list = group === undefined || store.dueAtMs(entry) > nowMs() ? this.#ungrouped : this.#listOf(group);
     if (list !== this.#ungrouped) this.#byEntry.set(entry, list);
-    // This list stays in the ring while it is empty, but joins the round at its end like any other.
-    else if (list.runs.size === 0) this.endTurn(list.share);
+    // This list stays linked while it is empty, but starts at the back like a new one.
+    else if (list.runs.size === 0) this.moveToBack(list.share);
     list.runs.push(entry);
   }
 
@@ -120,8 +120,7 @@ export class GroupedRuns implements Contender {
     return (this.#byEntry.get(entry) ?? this.#ungrouped).share;
   }
 
-  /** Makes the group the last in turn. */
-  endTurn(share: GroupShare): void {
+  moveToBack(share: GroupShare): void {
     if (!this.hasGroups) return;
     const list = share === this.#ungrouped.share ? this.#ungrouped : this.#byShare.get(share);
     if (list === undefined) return;
@@ -131,7 +130,7 @@ export class GroupedRuns implements Contender {
 
   /** Releases the shares of a queue that is deleted. */
   close(): void {
-    for (const { share } of this.#listInTurn()) this.#options.shares.release(share);
+    for (const { share } of this.#listInOrder()) this.#options.shares.release(share);
   }
 
   #isDue(list: GroupList): boolean {
@@ -154,7 +153,7 @@ export class GroupedRuns implements Contender {
     return list;
   }
 
-  *#listInTurn(): Generator<GroupList> {
+  *#listInOrder(): Generator<GroupList> {
     yield this.#first;
     for (let list = this.#first.next; list !== this.#first; list = list.next) yield list;
   }

@@ -27,14 +27,14 @@ export function compareContenders(a: Contender, b: Contender): number {
   const jobOfB = b.next();
   return (
     compareShares(jobOfA.share, jobOfB.share) ||
-    Number(hadLastTurn(a, jobOfA.share)) - Number(hadLastTurn(b, jobOfB.share)) ||
+    Number(startedLast(a, jobOfA.share)) - Number(startedLast(b, jobOfB.share)) ||
     jobOfA.dueAtMs - jobOfB.dueAtMs
   );
 }
 
-const compareShares = (a: Share, b: Share): number => a.running - b.running || a.turn - b.turn;
+const compareShares = (a: Share, b: Share): number => a.running - b.running || a.lastStart - b.lastStart;
 
-const compareTypes = (a: TypeShare, b: TypeShare): number => weigh(a) - weigh(b) || a.turn - b.turn;
+const compareTypes = (a: TypeShare, b: TypeShare): number => weigh(a) - weigh(b) || a.lastStart - b.lastStart;
 
 /** A quick large job has ended by the next poll. If it no longer counted, it would end that poll after one small job. */
 const weigh = ({ running, lastLarge, app }: TypeShare): number =>
@@ -43,4 +43,4 @@ const weigh = ({ running, lastLarge, app }: TypeShare): number =>
 const mustYield = ({ key, type: { app } }: Contender): boolean =>
   key.lane === 'failing' && 2 * app.failing + Number(app.wasFailing) > app.running;
 
-const hadLastTurn = ({ key }: Contender, group: GroupShare): boolean => (key.kind === 'retry') === group.wasRetry;
+const startedLast = ({ key }: Contender, group: GroupShare): boolean => (key.kind === 'retry') === group.wasRetry;

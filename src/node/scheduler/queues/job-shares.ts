@@ -1,10 +1,10 @@
 import { GROUPS_MAX, GROUPS_PER_TYPE_MAX } from '../limits.ts';
 
-/** What a job type or a group has of its app's slots. It exists while its jobs are queued or running. */
+/** The number of running jobs of a job type or a group. It exists while its jobs are queued or running. */
 export interface Share {
   running: number;
-  /** The sequence number of its last start. A new share is last in turn. */
-  turn: number;
+  /** The sequence number of its last start, or of its creation. The lowest wins a tie. */
+  lastStart: number;
 }
 
 export interface AppShare {
@@ -22,10 +22,7 @@ export interface TypeShare extends Share {
   readonly app: AppShare;
   readonly name: string | null;
   readonly groups: Map<GroupName, GroupShare>;
-  /**
-   * Its last large job keeps its weight until the app has this many starts, even if it has ended. That is as many
-   * further starts as the job weighs.
-   */
+  /** A large job of weight 8 counts as 8 running jobs until the app has started 8 more, even if it has ended. */
   lastLarge: { readonly weight: number; readonly untilStarts: number };
 }
 
@@ -61,7 +58,7 @@ export class JobShares {
     const name = group === undefined || hasRoom || groups.has(group) ? group : null;
     let share = groups.get(name);
     if (share === undefined) {
-      share = { type, name, running: 0, turn: ++this.#sequence, users: 0, wasRetry: false };
+      share = { type, name, running: 0, lastStart: ++this.#sequence, users: 0, wasRetry: false };
       groups.set(name, share);
       app.groupCount += 1;
       this.#groupCount += 1;
@@ -85,18 +82,18 @@ export class JobShares {
     const { type } = share;
     addRunning(share, isFailing, 1, weight);
     this.#sequence += 1;
-    share.turn = this.#sequence;
-    type.turn = this.#sequence;
+    share.lastStart = this.#sequence;
+    type.lastStart = this.#sequence;
     share.wasRetry = isRetry;
     type.app.wasFailing = isFailing;
     type.app.starts += 1;
     if (weight > 1) type.lastLarge = { weight, untilStarts: type.app.starts + weight };
   }
 
-  /** The types past the limit on queues share one turn, which ends when any of their jobs starts. */
-  endSharedTurn(appName: string): void {
+  /** Job types past the limit on queues count as one type, which goes to the back when any of their jobs starts. */
+  onOverflowStarted(appName: string): void {
     const type = this.#apps.get(appName)?.types.get(null);
-    if (type !== undefined) type.turn = ++this.#sequence;
+    if (type !== undefined) type.lastStart = ++this.#sequence;
   }
 
   onEnded(share: GroupShare, isFailing: boolean, weight = 1): void {
@@ -120,7 +117,7 @@ export class JobShares {
       name,
       groups: new Map(),
       running: 0,
-      turn: ++this.#sequence,
+      lastStart: ++this.#sequence,
       lastLarge: NO_LARGE_JOB,
     };
     this.#apps.set(appName, app);

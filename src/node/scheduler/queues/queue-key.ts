@@ -10,7 +10,7 @@ import type { LatencyLane, PathLatencyTracker } from '../../delivery/http/slots.
 /** Identifies a queue. Runs share a queue only if the same things can block them. */
 export interface QueueKey {
   readonly namespace: string | null;
-  /** An origin, `xcron://NAME`, or the name of a circuit breaker or route. Null for an overflow queue. */
+  /** An origin, `xcron://NAME`, or the name of a circuit breaker or route. Null if the queue mixes targets. */
   readonly target: string | null;
   /** The app whose workers the target stands for. Null for an HTTP target. */
   readonly app: string | null;
@@ -24,7 +24,7 @@ export interface QueueKey {
    * `failing`: retries that have reached their scheduled time, and first attempts of tasks whose last request failed.
    */
   readonly lane: LatencyLane | 'failing' | null;
-  /** `backoff`: retries that wait for their scheduled time. `released`: retries that were woken early. */
+  /** `backoff`: retries that wait for their scheduled time. `released`: retries that may start before it. */
   readonly kind: QueueKind | 'backoff' | 'released';
   /** Set for the queues of a circuit breaker, a route or a job hold. */
   readonly gate: QueueGate | null;
@@ -38,7 +38,7 @@ export interface QueueKey {
   readonly taskId: TaskId | null;
 }
 
-/** Controls when the queues of a circuit breaker or a route may release their next run. */
+/** Controls when the queues of a circuit breaker, a retry budget or a hold may release their next run. */
 export interface QueueGate {
   readonly id: string;
   readonly reason: WaitReason;

@@ -23,7 +23,7 @@ export type QueuePlacement =
   /** The queue has a gate. The number of gates is bounded, so it does not count against `queuesMax`. */
   | 'pinned';
 
-/** Creates, finds and deletes queues, and bounds their number (Q7 in `scheduler.ts`). */
+/** Creates, finds and deletes queues. To bound their number (Q7), further targets share "overflow" queues. */
 export class QueueTable {
   readonly #options: GroupedRunsOptions;
   readonly #queuesMax: number;
@@ -114,7 +114,7 @@ export class QueueTable {
       timer: null,
       hadCacheMiss: false,
       refusedInTurn: 0,
-      offered: { sinceTurn: 0, count: 0 },
+      offered: { sinceStart: 0, count: 0 },
       waits: null,
     };
     this.#byId[queue.id] = queue;

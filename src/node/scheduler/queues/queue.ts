@@ -32,8 +32,8 @@ export interface Queue {
   hadCacheMiss: boolean;
   /** The last turn of the scheduler in which the queue was found unable to start a job. */
   refusedInTurn: number;
-  /** How many runs it has offered before other queues since `sinceTurn`, the last start of its job type. */
-  readonly offered: { sinceTurn: number; count: number };
+  /** How many of its runs went before other queues since `sinceStart`, the last start of its job type. */
+  readonly offered: { sinceStart: number; count: number };
   /** Null until the queue is first blocked. */
   waits: QueueWaits | null;
 }

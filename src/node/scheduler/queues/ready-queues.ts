@@ -9,7 +9,7 @@ import { first, moveToEnd } from '../../../lib/collections/ordered-set.ts';
  */
 const PRIORITIES = ['responsive', 'on_time', 'catching_up', 'below_share', 'backlog'] as const;
 /** Prevents starvation: under a steady overload of on-time runs, late queues still get one in this many starts. */
-const LATE_TURN_INTERVAL = 8;
+const LATE_START_INTERVAL = 8;
 export type QueuePriority = (typeof PRIORITIES)[number];
 
 /** The ready queues of one priority. Queues whose rows were just loaded go first, before the cache evicts the rows. */
@@ -91,9 +91,9 @@ export class ReadyQueues<Queue extends ReadyQueue<Queue>> {
     const { admits } = this.#options;
     const unchecked = this.#firstOf(ready.unchecked);
     if (unchecked !== undefined && prefersUnchecked) return unchecked;
-    const isLateTurn =
-      starts % LATE_TURN_INTERVAL === LATE_TURN_INTERVAL - 1 && this.#firstOf(ready.on_time) !== undefined;
-    const late = isLateTurn ? this.#firstOf(ready.below_share) : undefined;
+    const prefersLate =
+      starts % LATE_START_INTERVAL === LATE_START_INTERVAL - 1 && this.#firstOf(ready.on_time) !== undefined;
+    const late = prefersLate ? this.#firstOf(ready.below_share) : undefined;
     if (late !== undefined && admits(name, 'on_time')) return late;
     for (const priority of PRIORITIES) {
       const queue = this.#firstOf(ready[priority]);

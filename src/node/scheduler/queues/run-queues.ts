@@ -3,11 +3,11 @@ import { first, moveToEnd } from '../../../lib/collections/ordered-set.ts';
 import type { WaitReason } from '../../../tasks/runs/queue-kinds.ts';
 import type { TaskId } from '../../../tasks/task.ts';
 import {
-  FRUITLESS_TURNS_MAX,
   ON_TIME_THRESHOLD_MS,
   PREFETCH_ROWS,
   QUEUE_WAKES_PER_TURN_MAX,
   ROW_LOADS_IN_FLIGHT_MAX,
+  UNSTARTED_RUNS_MAX,
 } from '../limits.ts';
 import { GroupedRuns, type GroupedRunsOptions } from './grouped-runs.ts';
 import { compareContenders } from './job-order.ts';
@@ -51,7 +51,7 @@ export interface QueuedRun {
   readonly key: QueueKey;
 }
 
-/** The queues that wait for a slot of one lane. */
+/** The queues that wait for a slot of one lane, or for one gate. */
 interface LaneWaiters {
   /** Queues with due runs, least recently served first. */
   readonly due: Set<Queue>;
@@ -67,19 +67,23 @@ interface MissingHead {
 }
 
 /**
- * The loading queues whose head a prefetch has skipped for its size. A line has one load in flight and starts the next
- * after a turn, so each head is taken before others evict it. Prefetches do not wait for the lines.
+ * The queues whose first run has a body too large to be loaded in a batch. If the runs of queues A and B were loaded
+ * together, B's could evict A's from the cache. So A's is loaded, a turn takes it, and only then is B's loaded. Batches
+ * of small rows do not wait for this.
  */
-interface LargeHeadLine {
+interface LargeBodyWaiters {
   readonly queues: Set<Queue>;
   isLoading: boolean;
 }
 
-const createLine = (): LargeHeadLine => ({ queues: new Set(), isLoading: false });
+const createLargeBodyWaiters = (): LargeBodyWaiters => ({ queues: new Set(), isLoading: false });
 
 const compareTimers = (a: QueueTimer, b: QueueTimer): number => a.atMs - b.atMs || a.sequence - b.sequence;
 
-/** Moves the leader's run queues between their states (`queue.ts`). See `scheduler.ts` for the invariants. */
+/**
+ * Holds the leader's queues, and moves them between their states (`queue.ts`). In each turn, `advance` wakes queues,
+ * `take` returns due runs in a fair order, and `loadMissingRows` reads what `take` did not find in the cache.
+ */
 export class RunQueues {
   readonly policy: QueuePolicy;
   readonly #queuesMax: number;
@@ -111,9 +115,9 @@ export class RunQueues {
   };
   #turn = 0;
   #toLoad: { readonly heads: MissingHead[]; readonly others: QueuedRef[] } = { heads: [], others: [] };
-  /** Jobs have their own line, because the other jobs of an app may wait for them (Q10). */
-  #largeJobs = createLine();
-  #largeCallbacks = createLine();
+  /** Large jobs do not wait for large callbacks, because the other jobs of an app may wait for them (Q10). */
+  #largeJobs = createLargeBodyWaiters();
+  #largeCallbacks = createLargeBodyWaiters();
   #rowsLoading = 0;
   #sequence = 0;
   #nowMs = 0;
@@ -195,7 +199,7 @@ export class RunQueues {
     return this.hasDue(SHARED_QUEUE_KEY) && !(except && isSameQueueKey(except, SHARED_QUEUE_KEY));
   }
 
-  /** Whether slow jobs wait for a slot of this app. Every queue asks, so the answer holds for the turn. */
+  /** Whether slow jobs wait for a slot of this app. The result is cached for the turn. */
   hasSlowJobs(app: string, isSlow: (key: QueueKey) => boolean): boolean {
     const waits = ({ key }: Queue): boolean => key.gate === null && needsSlot(key) && isSlow(key);
     const found = this.#slowJobsByApp.get(app) ?? this.#dueByApp.get(app)?.values().some(waits) ?? false;
@@ -254,8 +258,8 @@ export class RunQueues {
   /** Whether a turn would find a due run to evaluate or a head to load, not counting sleeping queues. */
   get hasReady(): boolean {
     if (this.hasRunnable) return true;
-    for (const line of [this.#largeJobs, this.#largeCallbacks])
-      if (line.queues.size > 0 && !line.isLoading) return true;
+    for (const waiters of [this.#largeJobs, this.#largeCallbacks])
+      if (waiters.queues.size > 0 && !waiters.isLoading) return true;
     for (const { due } of this.#wokenLanes) if (due.size > 0) return true;
     return this.#limitWaiters.hasOpenLimit;
   }
@@ -323,10 +327,10 @@ export class RunQueues {
     return null;
   }
 
-  /** Prefetches the rows that missed the cache in this turn, in one batch, and loads the next large heads. */
+  /** Loads the rows that missed the cache in this turn, in one batch, and starts the next loads of large bodies. */
   loadMissingRows(): void {
-    for (const line of [this.#largeJobs, this.#largeCallbacks])
-      if (line.queues.size > 0 && !line.isLoading) this.#loadLargeHead(line);
+    for (const waiters of [this.#largeJobs, this.#largeCallbacks])
+      if (waiters.queues.size > 0 && !waiters.isLoading) this.#loadLargeBody(waiters);
     const { heads, others } = this.#toLoad;
     if (heads.length === 0) return;
     this.#toLoad = { heads: [], others: [] };
@@ -386,8 +390,8 @@ export class RunQueues {
     for (const all of [this.#store, this.#ready.namespaces, this.#lanes, this.#wokenLanes, this.#limitWaiters])
       all.clear();
     this.#toLoad = { heads: [], others: [] };
-    this.#largeJobs = createLine();
-    this.#largeCallbacks = createLine();
+    this.#largeJobs = createLargeBodyWaiters();
+    this.#largeCallbacks = createLargeBodyWaiters();
     this.#rowsLoading = 0;
     this.#startedAtMs = Number.POSITIVE_INFINITY;
   }
@@ -413,7 +417,7 @@ export class RunQueues {
       return null;
     }
     const isReserved = priority === 'on_time' && !this.policy.admits(key.namespace, 'backlog');
-    const chosen = isJobQueue(queue) && needsSlot(key) ? this.#giveWay(queue) : queue;
+    const chosen = isJobQueue(queue) && needsSlot(key) ? this.#chooseJobQueue(queue) : queue;
     const run = chosen === null ? null : this.#takeHead(chosen);
     if (chosen === null || run === null) return null;
     const second = secondOf(run.position.dueAtMs);
@@ -427,10 +431,10 @@ export class RunQueues {
   }
 
   /**
-   * Passes the turn of a queue to the queue of its app that gets the free slot (`job-order.ts`). That one may
-   * have to be evaluated first. Returns null if its rows are missing, because a cache miss must not change the order.
+   * Returns the queue of the same app that gets the free slot (`job-order.ts`), which may be an unchecked one. Returns
+   * null if its rows are missing, because a cache miss must not change the order.
    */
-  #giveWay(queue: JobQueue): Queue | null {
+  #chooseJobQueue(queue: JobQueue): Queue | null {
     let best = queue;
     for (const other of this.#dueByApp.get(queue.runs.app) ?? [])
       if (other !== queue && compareContenders(other.runs, best.runs) < 0 && this.#mayPrecede(other, queue))
@@ -443,19 +447,20 @@ export class RunQueues {
       return null;
     }
     const { offered, runs } = best;
-    offered.count = offered.sinceTurn === runs.type.turn ? offered.count + 1 : 1;
-    offered.sinceTurn = runs.type.turn;
+    offered.count = offered.sinceStart === runs.type.lastStart ? offered.count + 1 : 1;
+    offered.sinceStart = runs.type.lastStart;
     this.#schedule(queue);
     this.#schedule(best);
     return best;
   }
 
-  #mayPrecede(queue: JobQueue, inTurn: JobQueue): boolean {
+  #mayPrecede(queue: JobQueue, current: JobQueue): boolean {
     const { key, runs, offered } = queue;
     if (queue.refusedInTurn === this.#turn || this.#headAtMs(queue) > this.#nowMs) return false;
-    if (offered.sinceTurn === runs.type.turn && offered.count >= FRUITLESS_TURNS_MAX) return false;
+    if (offered.sinceStart === runs.type.lastStart && offered.count >= UNSTARTED_RUNS_MAX) return false;
     // Before their evaluation, the runs of a queue without a job type can be of any type, so only urgency counts.
-    const isUrgent = key.priority < inTurn.key.priority && (key.kind === 'unchecked' || key.kind === 'circuit_breaker');
+    const isUrgent =
+      key.priority < current.key.priority && (key.kind === 'unchecked' || key.kind === 'circuit_breaker');
     if (!needsSlot(key) && key.jobType === null && !isUrgent) return false;
     const mayStart = this.policy.blockerOf(key) === null;
     if (!mayStart) queue.refusedInTurn = this.#turn;
@@ -476,40 +481,40 @@ export class RunQueues {
       return null;
     }
     queue.hadCacheMiss = false;
-    if (isJobQueue(queue)) this.#endTurn(queue, head);
+    if (isJobQueue(queue)) this.#moveGroupToBack(queue, head);
     this.#removeEntry(head);
     if (queue.state === 'ready') this.#schedule(queue);
     return { position, key: queue.key };
   }
 
-  /** The jobs of a group can wait in several queues, for example as retries. They have one turn together. */
-  #endTurn({ key, runs }: JobQueue, entry: PositionEntry): void {
+  /** The jobs of a group can wait in several queues, for example as retries. It goes to the back in all of them. */
+  #moveGroupToBack({ key, runs }: JobQueue, entry: PositionEntry): void {
     const share = runs.shareOf(entry);
-    if (!needsSlot(key)) runs.endTurn(share);
-    else for (const other of this.#dueByApp.get(runs.app) ?? []) other.runs.endTurn(share);
+    if (!needsSlot(key)) runs.moveToBack(share);
+    else for (const other of this.#dueByApp.get(runs.app) ?? []) other.runs.moveToBack(share);
   }
 
-  /** Loads the first head of a line, and any behind it that fit into a prefetch. */
-  #loadLargeHead(line: LargeHeadLine): void {
+  /** Loads the next run of the first queue whatever its size, and those of the others if they fit into the batch. */
+  #loadLargeBody(waiters: LargeBodyWaiters): void {
     const heads: MissingHead[] = [];
-    for (const queue of line.queues) {
+    for (const queue of waiters.queues) {
       if (heads.length === ROW_LOADS_IN_FLIGHT_MAX) break;
-      if (queue.state === 'loading' && !this.#isHeldBack(queue)) {
+      if (queue.state === 'loading' && !this.#isBlocked(queue)) {
         heads.push({ queue, position: this.#store.position(nextEntryOf(queue)) });
         continue;
       }
-      line.queues.delete(queue);
+      waiters.queues.delete(queue);
       if (queue.state === 'loading') this.#schedule(queue);
       this.#wakeAwaitingRows();
     }
     const [needed] = heads;
     if (needed === undefined) return;
-    line.isLoading = true;
+    waiters.isLoading = true;
     const onLoaded = (): void => {
-      line.isLoading = false;
+      waiters.isLoading = false;
       for (const { queue, position } of heads) {
         if (queue !== needed.queue && !this.policy.isLoaded(position)) continue;
-        line.queues.delete(queue);
+        waiters.queues.delete(queue);
         if (queue.state === 'loading') this.#schedule(queue);
       }
       this.#wakeAwaitingRows();
@@ -521,8 +526,8 @@ export class RunQueues {
     );
   }
 
-  /** Whether a due head could not be taken now. A job can also get the turn of another queue, at that one's priority. */
-  #isHeldBack(queue: Queue): boolean {
+  /** Whether a due run could not start now. A job queue's priority is ignored: `#chooseJobQueue` can bypass it. */
+  #isBlocked(queue: Queue): boolean {
     if (this.#headAtMs(queue) > this.#nowMs) return false;
     return (isJobQueue(queue) ? this.policy.blockerOf(queue.key) : this.#reasonOf(queue)) !== null;
   }
@@ -653,10 +658,10 @@ export class RunQueues {
     // A run that became due during a failover has not waited in any queue, unless it is part of a backlog.
     const wasMissed = headAtMs <= this.#startedAtMs && !queue.isBulk;
     const { second, count } = queue.namespace.reserved;
-    const isCrowded = second === secondOf(headAtMs) && count >= this.policy.reservedPerSecond();
+    const isReserveUsedUp = second === secondOf(headAtMs) && count >= this.policy.reservedPerSecond();
     return this.policy.priorityOf(
       queue.key,
-      !isCrowded && (wasMissed || this.#nowMs - headAtMs < ON_TIME_THRESHOLD_MS),
+      !isReserveUsedUp && (wasMissed || this.#nowMs - headAtMs < ON_TIME_THRESHOLD_MS),
     );
   }
 
