@@ -108,6 +108,8 @@ export interface MemberOptions {
   readonly maxInFlight?: number;
   /** Called with every entity that enters a node's state. */
   readonly freeze?: Freeze;
+  /** Called with each error that is added to `failures`. */
+  readonly onFailure?: (error: Error) => void;
   readonly settingsOf?: (nodeId: string) => NodeSettings;
   /** The members that are sender nodes. The others are voters. */
   readonly senderNodes?: readonly string[];
@@ -138,6 +140,7 @@ export function startMemoryCluster(
     createSender,
     settingsOf,
     freeze,
+    onFailure,
   }: Partial<DeterminismOptions> & MemberOptions = {},
   latencyMs: (request: CallbackRequest) => number = () => 0,
 ): MemoryCluster {
@@ -250,7 +253,7 @@ export function startMemoryCluster(
       clock: killableClock,
       random: () => firstDraws.shift() ?? random(),
       httpUrl: null,
-      events: collectFailures(failures),
+      events: collectFailures(failures, onFailure),
       compact: async (bounds) => {
         if (!compacting) return null;
         await projection.flush();

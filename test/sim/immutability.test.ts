@@ -65,8 +65,7 @@ for (const [name, select] of Object.entries(TARGETS)) {
       { type: 'CreateTask', draft: draft({ schedule: 'now' }), idempotency: null },
       { by: 'test' },
     );
-    await clock.advance(1_000);
-    assert.throws(() => cluster.leader(), READ_ONLY);
+    await assert.rejects(clock.advance(1_000), READ_ONLY);
   });
 
   test(`a write to ${name} fails the scheduler simulator`, (t) => {

@@ -1,14 +1,16 @@
+import assert from 'node:assert/strict';
+import { systemClock } from '../../src/lib/base/clock.ts';
 import { startMemoryCluster } from '../harness/memory-cluster.ts';
 import { deepFreeze, isFreezeViolation } from '../support/deep-freeze.ts';
 import { freezeNodeEvents } from './frozen-events.ts';
 
 /**
- * Starts a memory cluster whose events and entities are frozen. After a write to one, looking up a node throws that
- * error. The write halts nodes, so a simulation could otherwise wait for a leader forever.
+ * Starts a memory cluster whose events and entities are frozen. After a write to one, advancing the clock throws that
+ * error. The write halts nodes, so a simulation could otherwise wait for them forever.
  */
 export const startSimulatedCluster: typeof startMemoryCluster = (
   names,
-  clock,
+  clock = systemClock,
   lookAheadMs,
   featureLevel,
   knownLevel,
@@ -16,14 +18,9 @@ export const startSimulatedCluster: typeof startMemoryCluster = (
   latencyMs,
 ) => {
   freezeNodeEvents();
-  const freezing = { ...options, freeze: deepFreeze };
-  const cluster = startMemoryCluster(names, clock, lookAheadMs, featureLevel, knownLevel, freezing, latencyMs);
-
-  function unlessViolated<T>(value: T): T {
-    const violation = cluster.failures.find(({ message }) => isFreezeViolation(message));
-    if (violation !== undefined) throw violation;
-    return value;
-  }
-
-  return { ...cluster, nodes: () => unlessViolated(cluster.nodes()), leader: () => unlessViolated(cluster.leader()) };
+  const onFailure = (error: Error): void => {
+    if (isFreezeViolation(error.message)) clock.setTimer(0, () => assert.fail(error));
+  };
+  const freezing = { ...options, freeze: deepFreeze, onFailure };
+  return startMemoryCluster(names, clock, lookAheadMs, featureLevel, knownLevel, freezing, latencyMs);
 };

@@ -27,8 +27,14 @@ export const IGNORED_EVENTS: Omit<NodeEvents, 'messageDropped' | 'failed'> = {
 };
 
 /** Returns event handlers that record failures and ignore all other events. */
-export const collectFailures = (failures: Error[]): NodeEvents => ({
-  ...IGNORED_EVENTS,
-  messageDropped: (from, cause) => failures.push(new Error(`${from}: ${cause}`)),
-  failed: (_kind, error) => failures.push(error),
-});
+export function collectFailures(failures: Error[], onFailure?: (error: Error) => void): NodeEvents {
+  const record = (error: Error): void => {
+    failures.push(error);
+    onFailure?.(error);
+  };
+  return {
+    ...IGNORED_EVENTS,
+    messageDropped: (from, cause) => record(new Error(`${from}: ${cause}`)),
+    failed: (_kind, error) => record(error),
+  };
+}
