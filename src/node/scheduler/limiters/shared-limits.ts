@@ -29,7 +29,7 @@ export class SharedLimits {
     return this.nextTokenAtMs(key) === null ? 'limit_concurrency' : 'rate_limit';
   }
 
-  /** `replaced` claims end with the new one, so they do not count. */
+  /** How many more claims the named limit admits. `replaced` claims end with the new one (`overlap: replace`). */
   freeInLimit({ limit, lane }: LimitKey, replaced: number): number {
     if (limit === null) return Number.POSITIVE_INFINITY;
     const free = this.#rates.freeSlots(limit, (this.#openByLimit.get(limit) ?? 0) - replaced, this.monotonicMs);
@@ -61,7 +61,7 @@ export class SharedLimits {
     return this.#rates.hasRate(limit);
   }
 
-  /** This is separate from `countClaim`, because the claims of an earlier leader already have their tokens. */
+  /** Charges a claim to the limit's rate. Unlike `countClaim`, it does not apply to the claims of an earlier leader. */
   takeToken({ limit, lane }: LimitKey): void {
     if (limit === null) return;
     this.#rates.takeToken(limit, this.monotonicMs);
@@ -72,7 +72,7 @@ export class SharedLimits {
     for (const rates of [this.#rates, this.#failingRates]) rates.returnToken(limit);
   }
 
-  /** By the monotonic clock. Null if the limit has no rate, or is at its concurrency. */
+  /** When the rate admits the next claim, by the monotonic clock. Null without a rate, or at the concurrency limit. */
   nextTokenAtMs({ limit, lane }: LimitKey): number | null {
     if (limit === null) return null;
     const atMs = this.#rates.nextAtMs(limit, this.#openByLimit.get(limit) ?? 0);

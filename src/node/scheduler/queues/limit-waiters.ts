@@ -30,7 +30,7 @@ export class LimitWaiters {
     this.#policy = policy;
   }
 
-  /** Returns the timeline of the limit. */
+  /** Adds a blocked queue. Returns the record of when and why the limit has blocked, which its queues share. */
   add(queue: Queue, blocker: WaitReason, nowMs: number): WaitTimeline {
     queue.limitId = blockerIdOf(queue.key, blocker);
     const waiters = this.#byLimit.get(queue.limitId) ?? { byNamespace: new Map(), timeline: new WaitTimeline() };

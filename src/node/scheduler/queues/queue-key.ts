@@ -14,7 +14,7 @@ export interface QueueKey {
   readonly target: string | null;
   /** The app whose workers the target stands for. Null for an HTTP target. */
   readonly app: string | null;
-  /** The job types of an endpoint take turns for its slots. Those of an app's workers follow `job-order.ts`. */
+  /** At an endpoint (an HTTP target that runs jobs), job types go round robin. Workers follow `job-order.ts`. */
   readonly jobType: string | null;
   readonly priority: number;
   /** The app of `jobType`, if the target is an endpoint. */

@@ -32,7 +32,7 @@ export interface QueuePolicy extends BlockingPolicy {
   priorityOf(key: QueueKey, isOnTime: boolean): QueuePriority;
   /** Whether the namespace may take another slot at this priority. */
   admits(namespace: string | null, priority: QueuePriority): boolean;
-  /** How many reserved slots the runs of one second may take. Further runs are treated as a backlog. */
+  /** How many reserved slots a namespace may take for runs due in the same second. The rest are a backlog. */
   reservedPerSecond(): number;
   /** Whether the head of this queue may be preclaimed. The caller must call `wake` when that changes. */
   hasPreclaimSlot(key: QueueKey): boolean;
@@ -57,7 +57,7 @@ interface LaneWaiters {
   readonly due: Set<Queue>;
   /** Sleeping queues whose head found no slot for a preclaim. */
   readonly ahead: Set<Queue>;
-  /** How many queues in `due` need a free slot. */
+  /** How many queues in `due` have runs that must not wait in a sender's local queue. */
   needingFreeSlot: number;
 }
 
@@ -103,7 +103,7 @@ export class RunQueues {
   /** The lanes whose next job has no rows in memory yet. Their other queues wait for it. */
   readonly #awaitingRows = new Set<LaneWaiters>();
   readonly shares = new JobShares();
-  /** How many runs have been queued without a list for their group. */
+  /** How many jobs had to share a list with other groups, because there were too many (`grouped-runs.ts`). */
   groupOverflows = 0;
   readonly #grouping: GroupedRunsOptions = {
     store: this.#store,
@@ -195,7 +195,7 @@ export class RunQueues {
       const isHeld = state === 'blocked' && (key.kind === 'backoff' || key.gate?.hold !== undefined);
       if (key !== except && !isHeld) return true;
     }
-    // The runs of this queue can be of any app. Its head must not wait for itself.
+    // The runs of the shared queue can be of any app. Its head must not wait for itself.
     return this.hasDue(SHARED_QUEUE_KEY) && !(except && isSameQueueKey(except, SHARED_QUEUE_KEY));
   }
 
@@ -458,7 +458,7 @@ export class RunQueues {
     const { key, runs, offered } = queue;
     if (queue.refusedInTurn === this.#turn || this.#headAtMs(queue) > this.#nowMs) return false;
     if (offered.sinceStart === runs.type.lastStart && offered.count >= UNSTARTED_RUNS_MAX) return false;
-    // Before their evaluation, the runs of a queue without a job type can be of any type, so only urgency counts.
+    // Before their evaluation, the runs of a queue without a job type can be of any type, so only priority counts.
     const isUrgent =
       key.priority < current.key.priority && (key.kind === 'unchecked' || key.kind === 'circuit_breaker');
     if (!needsSlot(key) && key.jobType === null && !isUrgent) return false;
@@ -526,7 +526,7 @@ export class RunQueues {
     );
   }
 
-  /** Whether a due run could not start now. A job queue's priority is ignored: `#chooseJobQueue` can bypass it. */
+  /** Whether a due run could not start now. Jobs ignore `node_concurrency`: `#chooseJobQueue` can bypass it. */
   #isBlocked(queue: Queue): boolean {
     if (this.#headAtMs(queue) > this.#nowMs) return false;
     return (isJobQueue(queue) ? this.policy.blockerOf(queue.key) : this.#reasonOf(queue)) !== null;
@@ -584,7 +584,7 @@ export class RunQueues {
   #leaveState(queue: Queue): void {
     const { state, waitsFor } = queue;
     queue.timer = null;
-    // Finding the oldest run of all groups would cost more than keeping the earlier waits.
+    // Waits from before the oldest run was due can be dropped. With groups, finding that run is costly, so all are kept.
     if (state === 'blocked' && queue.runs.size > 0)
       queue.waits?.unblock(this.#nowMs, isJobQueue(queue) && queue.runs.hasGroups ? 0 : this.#headAtMs(queue));
     if (state === 'ready') this.#ready.remove(queue);
@@ -643,7 +643,7 @@ export class RunQueues {
     for (const queue of toReschedule) this.#schedule(queue);
   }
 
-  /** Whether no queue of the lane has a slot if this one has none. Other job types may have other workers. */
+  /** Whether this queue's lack of a slot means that its whole lane is full. Other job types may have other workers. */
   #provesLaneFull(key: QueueKey): boolean {
     if (key.needsFreeSlot || key.lane === 'failing') return false;
     return key.jobType === null || this.policy.blockerOf({ ...key, jobType: null }) === 'target_concurrency';
