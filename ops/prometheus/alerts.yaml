@@ -100,7 +100,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "runs are {{ $value | humanizeDuration }} overdue because the cluster lacks capacity"
-          description: "Inspect the queues with `xcron target list`. Raise `--max-in-flight` or add worker nodes."
+          description: "Inspect the queues with `xcron target list`. Raise `--max-in-flight` or add sender nodes."
 
       - alert: XcronQueueBehind
         # A configured limit and a pause delay runs on purpose. XcronTargetDown covers targets that are down, and their retry budgets.

@@ -76,7 +76,7 @@ function membersAfter(members: readonly Member[], change: MembershipChange): Res
       if (existing !== undefined) return refused(`${id} is already a member, as ${existing.kind}`);
       const voter = members.find(({ nodeId, kind }) => nodeId === member.nodeId && kind === 'voter');
       if (voter !== undefined && member.kind === SENDER_NODE) {
-        return refused(`${memberIdOf(voter)} is a voter: remove it before its node rejoins as a worker node`);
+        return refused(`${memberIdOf(voter)} is a voter: remove it before its node rejoins as a sender node`);
       }
       // An older non-voting instance of the node is replaced immediately. A voter stays until the new instance has
       // caught up (invariant I8).

@@ -28,7 +28,7 @@ export function addClusterCommands(program: Command, run: ActionRunner): void {
     .argument('<NAME=HOST...>', 'the name and address of each of 3, 5 or 7 voters, such as n1=10.0.0.1')
     .option('--dir <DIR>', 'where to write the folders', '.')
     .option('--from <DIR>', 'keep the CA and secrets of this operator folder, to renew certificates or change machines')
-    .option('--worker <NAME=HOST>', 'a worker node, which sends callbacks and does not vote; repeatable', collect)
+    .option('--worker <NAME=HOST>', 'a sender node, which sends callbacks and does not vote; repeatable', collect)
     .option('--add <NAME>', 'with --from, confirm that this name is a new node; repeatable', collect)
     .option(
       '--api-name <HOST>',

@@ -35,7 +35,7 @@ export function parseMachines(
   const voters = splitLists(voterArgs);
   const senderNodes = splitLists(senderNodeArgs);
   if (senderNodes.length > SENDER_NODES_MAX)
-    return refused(`give at most ${SENDER_NODES_MAX} worker nodes, not ${senderNodes.length}`);
+    return refused(`give at most ${SENDER_NODES_MAX} sender nodes, not ${senderNodes.length}`);
   const machines: Machine[] = [];
   for (const [index, text] of [...voters, ...senderNodes].entries()) {
     const parsed = parseMachine(text, index < voters.length ? 'voter' : SENDER_NODE, machines);
@@ -45,7 +45,7 @@ export function parseMachines(
   if (CLUSTER_SIZES.includes(voters.length)) return ok(machines);
   return refused(
     `a cluster needs 3, 5 or 7 machines, not ${voters.length}: a majority must be up, so an even number survives ` +
-      'no more failures than one machine fewer. A single node needs only "xcron serve", and a worker node --worker',
+      'no more failures than one machine fewer. A single node needs only "xcron serve", and a sender node --worker',
   );
 }
 

@@ -73,7 +73,7 @@ export async function runRestore(source: string, flags: RestoreFlags, context: C
   if (settings === null) return EXIT_CODES.usage;
   const { dataDir = SETTINGS.dataDir.fallback, nodeId = SETTINGS.nodeId.fallback } = settings;
   if (settings.role === SENDER_NODE && flags.nodeId === undefined)
-    return printNothingChanged(terminal, `${nodeId} is a worker node: restore with the settings of a voter`);
+    return printNothingChanged(terminal, `${nodeId} is a sender node: restore with the settings of a voter`);
   const target = { dataDir, nodeId, isPaused: flags.paused === true };
   const code = await handleStorageErrors(terminal, undefined, () =>
     withRestoreSource(source, settings, context, (file) => restoreFile(file, target, terminal)),

@@ -307,7 +307,11 @@ export const SETTINGS = {
     false,
     'with an empty data directory: join an existing cluster, even if the file sets peers',
   ),
-  role: setting<NodeRole>(oneOf(NODE_ROLES), 'voter', 'a worker node sends callbacks and never votes'),
+  role: setting<NodeRole>(
+    oneOf(NODE_ROLES),
+    'voter',
+    'the role "worker" makes a sender node, which sends callbacks and never votes',
+  ),
   natsUser: optional(visibleAscii('NAME', 1, USER_CHARS_MAX), 'user name for the NATS server'),
   natsPassword: secret(token, 'password of the NATS user'),
   natsPasswordFile: file('file that holds the NATS password'),

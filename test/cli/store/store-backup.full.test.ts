@@ -63,7 +63,7 @@ describe('xcron store backup, restore, force-new-cluster', () => {
     const unnamed = await store('restore', at('b'), '--data-dir', at('unnamed'));
     assert.match(unnamed.out, /No node id was given, so only n1 can start there/);
     const senderNode = await store('restore', at('b'), '--config', configure('w1', 'node_id = "w1"\nrole = "worker"'));
-    assert.deepEqual([senderNode.code, /w1 is a worker node/.test(senderNode.err)], [1, true]);
+    assert.deepEqual([senderNode.code, /w1 is a sender node/.test(senderNode.err)], [1, true]);
     const mistyped = await store('restore', at('b'), '--config', configure('typo', 'node_di = "n2"'));
     assert.deepEqual([mistyped.code, /unknown key node_di/.test(mistyped.err)], [2, true]);
     assert.equal((await store('rebuild', '--config', at('missing.toml'))).code, 2);

@@ -46,7 +46,7 @@ export const MEMBER_OPERATIONS = {
     request: {
       name: 'add',
       summary:
-        'Add a waiting node to the cluster, as a learner, which is promoted to voter automatically, or as a worker node',
+        'Add a waiting node to the cluster, as a learner, which is promoted to voter automatically, or as a sender node',
       help: 'add a node that is waiting to join',
       fields: {
         node_id: NODE_FIELD,
@@ -84,7 +84,7 @@ export const MEMBER_OPERATIONS = {
       if (named.every(({ kind }) => kind === 'voter')) return NO_CHANGE;
       return named.some(({ kind }) => kind === 'learner')
         ? approve()
-        : refuse('operation_refused', `${operation.nodeId} is a worker node, and worker nodes cannot be promoted`);
+        : refuse('operation_refused', `${operation.nodeId} is a sender node, and sender nodes cannot be promoted`);
     },
     execute: ({ nodeId }, replica) => replica.changeMembers({ type: 'promote', nodeId: nodeId as NodeId }),
     audit: ({ nodeId }, inflect) => `${inflect('make', 'made')} ${nodeId} a voter`,
