@@ -125,7 +125,7 @@ function findUnfinishedTask({ committed, leader }: NodeWorld): string | null {
 function* checkNothingLeaks(world: NodeWorld, checker: LeaseChecker): Generator<void, void> {
   let timerSetAtMs = world.nowMs;
   world.onTimerSet = () => {
-    if (/src\/\w+\/poll-/.test(new Error().stack ?? '')) timerSetAtMs = world.nowMs;
+    if (/src\/node\/[\w/]+\/poll-/.test(new Error().stack ?? '')) timerSetAtMs = world.nowMs;
   };
   const findTimer = () => (world.nowMs - timerSetAtMs > IDLE_WORKER_PRESENCE_MS + 500 ? null : 'a poll timer repeats');
   const findLeak = () => checker.findOpenPoll() ?? findTimer() ?? findUnfinishedTask(world) ?? findLeakedWork(world);
