@@ -1,5 +1,7 @@
+import type { Clock } from '../../lib/base/clock.ts';
 import { invariant } from '../../lib/base/invariant.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
+import { formatReceiverUrl } from '../../tasks/callbacks/receiver.ts';
 import type { ClaimHolder } from '../../tasks/evolve/event.ts';
 import type { ApplyResult, EntryContent } from '../../tasks/log/entry.ts';
 import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
@@ -21,7 +23,6 @@ import { claimProposedJobs } from './proposed-jobs.ts';
 import { QueueStatus } from './queue-status.ts';
 import { countSendingMembers, preclaimBatchAtMs, TurnPlanner } from './turn-planner.ts';
 import { knownLeaderlessMs } from './wait-causes.ts';
-import { createWorkerListener } from './worker-listener.ts';
 
 interface SchedulerOptions extends SchedulerContext {
   /** These two decide the outcome of runs that end without a response. */
@@ -321,3 +322,40 @@ export class Scheduler {
     replica.wake();
   }
 }
+
+/** Updates the queues and counts when workers connect, poll and report. */
+const createWorkerListener = (
+  { term, queues, limiter, running, holds, health, workers }: SchedulerParts,
+  turns: TurnPlanner,
+  clock: Pick<Clock, 'nowMs'>,
+): PollQueueListener => ({
+  onConnectionChanged() {
+    if (term.phase !== 'active') return;
+    health.onWorkersChanged((app) => workers.isConnected(app), clock.nowMs());
+    holds.onWorkersChanged();
+    queues.wakeWhere(({ app }) => app !== null);
+    turns.arm();
+  },
+  /** Moves jobs into and out of holds. A pause has the same effect as a change of the declared types. */
+  onJobTypesChanged(app) {
+    const target = formatReceiverUrl(app);
+    holds.review(app);
+    queues.unblock(target);
+    queues.wakeWhere((key) => key.target === target);
+    turns.arm();
+  },
+  onSlotsFreed(app) {
+    queues.wake(formatReceiverUrl(app));
+    turns.arm();
+  },
+  /** A job that a worker has taken holds no slot, because the worker offers only its free ones. */
+  onHandedOut(attempt) {
+    if (term.phase === 'stopped') return;
+    limiter.acceptJob(attempt.taskId, attempt.run);
+    running.onHandedOut(attempt);
+    term.areSendersFull = false;
+  },
+  onReturned(attempt) {
+    if (running.onReturned(attempt)) turns.arm();
+  },
+});
