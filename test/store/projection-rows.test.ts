@@ -54,7 +54,16 @@ test('an execution with every optional field survives an encode/decode round tri
     endedAtMs: null,
     own: { body: '{}', isText: true },
     revivedAtMs: 4,
+    shiftMs: 1,
+    withheld: 2,
+    deferral: { untilMs: 5, rejectedSinceMs: 2 },
+    trace: `00-${'1'.repeat(32)}-${'2'.repeat(16)}-01`,
+    isRepeat: true,
     isReplaced: true,
+    mayBeSent: true,
+    cancelledBy: 'operator',
+    countsAs: 'failed',
+    output: '{}',
     backfill: { sinceMs: 1, left: [{ fromMs: 1, throughMs: 2 }], again: true },
   };
   assert.deepEqual(decodeExecution(execution.taskId, execution.run, encodeExecution(execution)), execution);
