@@ -15,7 +15,7 @@ test('a conditional run of a finished task has no effect if an update is applied
     const context = { nowMs, logTimeMs: nowMs, planner: schedulePlanner, by: 'test', level: given.version };
     const decided = decideChange({ type: 'RunTask', taskId, version }, given.task, [], context);
     assert.ok(decided.ok);
-    assert.equal(given.when({ type: 'UpdateTask', taskId, version: null, changes: { name: 'new' } }), null);
+    assert.equal(given.when({ type: 'UpdateTask', version: null, changes: { name: 'new' } }), null);
     given.apply(decided.value);
     assert.equal(given.task.runCount, runCount);
   }

@@ -18,7 +18,10 @@ test('during an upgrade, only cron expressions that an older member cannot compu
 
 test('during an upgrade, only a single If-Match version or a wildcard is accepted as a condition', () => {
   const downgrade = (version: PutTask['version'], type: 'PutTask' | 'PauseTask' = 'PutTask') => {
-    const command = { type, draft: { ...draft(), key: 'k' }, taskId: '1' as TaskId, version } as Command;
+    const command =
+      type === 'PutTask'
+        ? { type, draft: { ...draft(), key: 'k' }, version }
+        : ({ type, taskId: '1' as TaskId, version } as Command);
     const result = applyFeatureGates(FEATURE_LEVELS.runs, command);
     return result.ok && 'version' in result.value ? result.value.version : 'refused';
   };

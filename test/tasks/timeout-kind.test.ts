@@ -18,7 +18,7 @@ function create(fields: Partial<TaskDraft>, level = LEVEL): Scenario {
 }
 
 function update(given: Scenario, changes: TaskChanges): Scenario {
-  assert.equal(given.when({ type: 'UpdateTask', taskId: given.taskId, version: null, changes }), null);
+  assert.equal(given.when({ type: 'UpdateTask', version: null, changes }), null);
   return given;
 }
 

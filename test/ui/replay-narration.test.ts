@@ -1,5 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { historyOperation } from '../../src/api/admin/history.ts';
+import type { AdminContext } from '../../src/api/admin/operation.ts';
+import type { ClusterRecord } from '../../src/tasks/cluster/cluster-history.ts';
+import type { OperationRecord } from '../../src/tasks/cluster/operation.ts';
+import type { CommandId } from '../../src/tasks/decide/command.ts';
 import type { StepRecord, TracedMessage, TraceRecord, TransitionRecord } from '../../src/trace/format.ts';
 import { canReplay } from '../../src/ui/cluster/cluster-labels.ts';
 import { describeNodeRole } from '../../src/ui/debugger/narration/node-labels.ts';
@@ -175,11 +180,21 @@ describe('replay links', () => {
     test(`the replay link ${hash || 'no address'} selects: ${about ?? 'the debugger as usual'}`, () =>
       assert.equal(parseReplayLink(hash)?.about, about));
 
-  test('replay is offered only for history items whose trace may still be retained', () => {
-    const item = { at: '2026-07-01T08:00:00Z', first_at: '', times: 1, what: '', why: null };
+  test('replay is offered only for history items whose trace may still be retained', async () => {
+    const atMs = Date.parse('2026-07-01T08:00:00Z');
+    const history: ClusterRecord[] = [
+      { type: 'leader', atMs, nodeId: 'n3', term: 2, before: 'n1', cause: 'silent', silentMs: 500, by: null },
+    ];
+    const operations: OperationRecord[] = [
+      { requestId: 'r1' as CommandId, operation: { type: 'pause-scheduling' }, by: 'test', atMs },
+    ];
+    const node = { view: (name: string) => (name === 'history' ? history : operations) };
+    const listed = await historyOperation.run({}, { node } as unknown as AdminContext);
+    assert.ok(listed.ok);
+    const itemOf = (kind: string) => listed.result.items.find((item) => item.kind === kind) ?? assert.fail(kind);
     const nowMs = Date.parse('2026-07-08T07:00:00Z');
-    assert.ok(canReplay({ ...item, kind: 'leader_elected' }, nowMs));
-    assert.ok(!canReplay({ ...item, kind: 'leader_elected' }, nowMs + 3_600_000));
-    assert.ok(!canReplay({ ...item, kind: 'operation' }, nowMs));
+    assert.ok(canReplay(itemOf('leader_elected'), nowMs));
+    assert.ok(!canReplay(itemOf('leader_elected'), nowMs + 3_600_000));
+    assert.ok(!canReplay(itemOf('operation'), nowMs));
   });
 });

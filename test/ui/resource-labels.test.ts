@@ -20,6 +20,16 @@ test('a target is shown as up only if there is evidence for it', () => {
   } as const;
   const outage = { target, state: 'down', since: SINCE, reason: '502' } as const;
   const worker = { ...up, target: 'xcron://mail' };
+  const paused = {
+    namespace: null,
+    target: worker.target,
+    limit: null,
+    depth: 2,
+    oldest_scheduled_at: SINCE,
+    blocked_by: 'no_sender',
+    job: 'send',
+    hold: 'paused',
+  } as const;
   const cases = [
     { usage: up, shown: ['up', 'good', null] },
     { usage: { ...up, requests: 0 }, shown: ['no requests', 'idle', null] },
@@ -30,7 +40,7 @@ test('a target is shown as up only if there is evidence for it', () => {
     { usage: worker, shown: ['not connected', 'idle', null] },
     { usage: { ...worker, queued: 2 }, shown: ['disconnected', 'bad', null] },
     { usage: { ...worker, connected_since: SINCE }, shown: ['connected', 'good', null] },
-    { usage: { ...worker, queued: 2, queues: [{ hold: 'paused', depth: 2 }] }, shown: ['not connected', 'idle', null] },
+    { usage: { ...worker, queued: 2, queues: [paused] }, shown: ['not connected', 'idle', null] },
     { usage: { ...worker, in_flight: 1 }, shown: ['disconnected', 'bad', null] },
   ] as const;
   for (const { usage, shown } of cases) {

@@ -150,13 +150,15 @@ describe('manual runs and backfills', () => {
     assert.deepEqual([toDateTimeInput(atMs), parseDateTimeInput('2027-01-01T20:30')], ['2027-01-01T20:30', atMs]);
   });
   test('the backfill summary counts the matching runs and those that have already run', () => {
-    assert.match(
-      describeBackfill({ matched: 0, ran_already: 0, unknown: 2, next_from: null }),
-      /^0 runs\. 2 skipped.*--again/,
+    const dueAt = (minute: number): string => new Date(Date.UTC(2027, 0, 1, 0, minute)).toISOString();
+    const empty = { matched: 0, done: 0, ran_already: 0, first: null, last: null, next_from: null };
+    assert.match(describeBackfill({ ...empty, unknown: 2 }), /^0 runs\. 2 skipped.*--again/);
+    assert.equal(
+      describeBackfill({ ...empty, matched: 1, ran_already: 2, first: dueAt(0), last: dueAt(0) }),
+      '1 run; 2 have run already.',
     );
-    assert.equal(describeBackfill({ matched: 1, ran_already: 2, next_from: null }), '1 run; 2 have run already.');
     assert.match(
-      describeBackfill({ matched: 1_000, ran_already: 0, next_from: 'x' }),
+      describeBackfill({ ...empty, matched: 1_000, first: dueAt(0), last: dueAt(999), next_from: dueAt(1_000) }),
       /^1000 runs\. The range contains more due times/,
     );
   });

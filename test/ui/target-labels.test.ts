@@ -10,6 +10,8 @@ const DOWN: Target = {
   since: '2027-01-01T00:48:10.000Z',
   reason: '502',
   waiting: 329,
+  oldest_scheduled_at: '2027-01-01T00:48:10.000Z',
+  concurrency: null,
 };
 const RECOVERING: Target = { ...DOWN, state: 'returning' };
 

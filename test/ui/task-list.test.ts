@@ -5,27 +5,29 @@ import { toBulkFilter, toggleSelection } from '../../src/ui/tasks/bulk.ts';
 import { addSavedView, matchesNewTask, parseSavedViews } from '../../src/ui/tasks/list-filters.ts';
 
 describe('the task list reloads for a new task that matches its filter', () => {
-  const none = { name: '', state: '', tag: '' };
   const created = { id: '1', kind: 'TaskCreated', name: 'Morning Report', tags: ['billing'] };
   for (const [filter, listed] of [
-    [none, true],
-    [{ ...none, name: 'report' }, true],
-    [{ ...none, name: 'backup' }, false],
-    [{ ...none, tag: 'billing', state: 'scheduled' }, true],
-    [{ ...none, tag: 'bill' }, false],
-    [{ ...none, state: 'paused' }, false],
+    [{}, true],
+    [{ name: 'report' }, true],
+    [{ name: 'backup' }, false],
+    [{ tag: 'billing', state: 'scheduled' }, true],
+    [{ tag: 'bill' }, false],
+    [{ state: 'paused' }, false],
   ] as const) {
     test(`a new task matches the list filter ${JSON.stringify(filter)}: ${listed}`, () =>
-      assert.equal(matchesNewTask(filter, created), listed));
+      assert.equal(matchesNewTask({ ...EMPTY_TASK_FILTER, ...filter }, created), listed));
   }
   test('a notification task does not match a filter by the tags that it inherits', () => {
     const notification = { ...created, tags: ['xcron:notice', 'billing'] };
-    assert.equal(matchesNewTask({ ...none, tag: 'billing' }, notification), false);
-    assert.equal(matchesNewTask({ ...none, tag: 'xcron:notice' }, notification), true);
+    assert.equal(matchesNewTask({ ...EMPTY_TASK_FILTER, tag: 'billing' }, notification), false);
+    assert.equal(matchesNewTask({ ...EMPTY_TASK_FILTER, tag: 'xcron:notice' }, notification), true);
   });
   test('the task list’s live filter matches no unnamed task by name, and no event other than a task creation', () => {
-    assert.equal(matchesNewTask({ ...none, name: 'x' }, { id: '1', kind: 'TaskCreated', name: null }), false);
-    assert.equal(matchesNewTask(none, { id: '1', kind: 'TaskPaused' }), false);
+    assert.equal(
+      matchesNewTask({ ...EMPTY_TASK_FILTER, name: 'x' }, { id: '1', kind: 'TaskCreated', name: null }),
+      false,
+    );
+    assert.equal(matchesNewTask(EMPTY_TASK_FILTER, { id: '1', kind: 'TaskPaused' }), false);
   });
 });
 
@@ -54,8 +56,13 @@ test('a bulk action on all matching tasks sends the list’s filter', () => {
   ]) {
     assert.deepEqual(toBulkFilter({ matching: { ...EMPTY_TASK_FILTER, ...filter }, listPath: 'v1/tasks' }), expected);
   }
-  assert.deepEqual(toBulkFilter({ matching: { ...EMPTY_TASK_FILTER, jobs: 'true' } }), { all: true });
-  assert.deepEqual(toBulkFilter({ matching: { ...EMPTY_TASK_FILTER, tag: 'mail', order: 'next' } }), { tag: 'mail' });
+  assert.deepEqual(toBulkFilter({ matching: { ...EMPTY_TASK_FILTER, jobs: 'true' }, listPath: 'v1/tasks' }), {
+    all: true,
+  });
+  assert.deepEqual(
+    toBulkFilter({ matching: { ...EMPTY_TASK_FILTER, tag: 'mail', order: 'next' }, listPath: 'v1/tasks' }),
+    { tag: 'mail' },
+  );
   assert.deepEqual(toBulkFilter({ ids: ['1'] }), { ids: ['1'] });
 });
 

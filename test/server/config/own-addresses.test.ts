@@ -36,7 +36,7 @@ test('loopback replaces the first NATS URL only if that names the own server, wh
   const format = (listen: string, host: string) => `listen: "${listen}"\ncluster {\n  advertise: "${host}:6222"\n}\n`;
   const urls = ['tls://[fd00::1]:4222', 'tls://[fd00::2]:4222'];
   const own = { name: 'n1', host: 'fd00::1', role: 'voter' } as const;
-  const generated = formatNatsSettings(own, { machines: [own], scheme: 'https' }, new Map());
+  const generated = formatNatsSettings(own, { machines: [own], scheme: 'https', apiNames: [] }, new Map());
   assert.deepEqual(useLoopbackForOwnServer(urls, generated), {
     servers: ['tls://127.0.0.1:4222', urls[1]],
     ownHost: 'fd00::1',

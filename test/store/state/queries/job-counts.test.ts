@@ -23,8 +23,8 @@ test('job counts stay exact while tasks change before, during and after the scan
   async function change(round: number): Promise<void> {
     for (let at = round; at < ids.length; at += 499) {
       given.taskId = ids[at];
-      const type = ['PauseTask', 'CancelTask', 'UpdateTask'][at % 3];
-      given.when({ type, version: null, changes: job('renamed') });
+      const type = (['PauseTask', 'CancelTask', 'UpdateTask'] as const)[at % 3] ?? assert.fail();
+      given.when(type === 'UpdateTask' ? { type, version: null, changes: job('renamed') } : { type, version: null });
       if (type === 'CancelTask' && at % 2 === 0)
         given.apply({
           requires: [{ type: 'task-finished', taskId: ids[at] }],

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { parseJsonBody } from '../../../../../src/api/http/requests/json-body.ts';
 import { awaitJobsRoute } from '../../../../../src/api/http/routes/jobs/results.ts';
 import { startPolledCluster } from '../../../../node/service/polled-cluster.ts';
 
@@ -20,7 +21,10 @@ async function start(t: TestContext, count: number, names = ['n1']) {
     };
     const node = { read, watchTask: at.node.watchTask };
     const runWaiting = async (wait) => isAdmitted && wait(new AbortController().signal).then(() => true);
-    const request = { json: { value: { jobs: awaited } }, query: { wait: '20s' }, runWaiting };
+    const { isBulk, bodyLimits } = awaitJobsRoute;
+    const body = parseJsonBody(Buffer.from(JSON.stringify({ jobs: awaited })), isBulk, bodyLimits?.members);
+    assert.ok(body.ok);
+    const request = { params: {}, query: { wait: '20s' }, headers: {}, json: body.value, runWaiting };
     const pending = { response: undefined };
     void awaitJobsRoute.handle(request, { node, clock: served.clock }).then((response) => {
       pending.response = response.body === undefined ? response : JSON.parse(response.body);

@@ -5,11 +5,13 @@ import type { ResponseStream } from '../../../../../src/api/http/route.ts';
 import { EventStream } from '../../../../../src/api/http/routes/monitoring/events.ts';
 import { createServerSentEventReader, type ServerSentEvent } from '../../../../../src/lib/text/server-sent-events.ts';
 import type { SchedulerNode } from '../../../../../src/node/api.ts';
-import type { FeedEvent } from '../../../../../src/node/observability/events/feed-event.ts';
+import { toFeedEvents } from '../../../../../src/node/observability/events/feed-event.ts';
 import type { EventSubscription } from '../../../../../src/node/observability/events/subscription.ts';
+import type { ClusterId } from '../../../../../src/raft/types.ts';
 import { by, createTaskOn, withNode } from '../../../../harness/running-node.ts';
 import { until } from '../../../../harness/wait.ts';
 import { createSteppedClock } from '../../../../support/stepped-clock.ts';
+import { Scenario } from '../../../../tasks/scenario.ts';
 import { assertProblem, createTestServer, jsonBodyOf, type TestServer } from '../../test-server.ts';
 
 /** The event stream of a real node, read over real connections. */
@@ -93,7 +95,7 @@ test('/v1/events compresses the stream for browsers and flushes each event immed
   const subscriber = await subscribe('', { 'user-agent': 'Mozilla/5.0', 'accept-encoding': 'gzip' });
   assert.equal(subscriber.response.headers.get('content-encoding'), 'gzip');
   for (const count of [1, 2]) {
-    await createTaskOn(node);
+    await createTaskOn(node, {});
     assert.equal((await subscriber.waitFor(count)).length, count);
   }
   subscriber.close();
@@ -256,7 +258,8 @@ test('a slow event subscriber is paused, resumes when its socket drains, and is 
   const stream = new EventStream(clock, () => true);
   stream.start(subscription, to);
   acceptsWrites = false;
-  const batch = [{ id: 'place', kind: 'TaskCreated', text: '{}' } as FeedEvent];
+  const content = new Scenario().create().entries[0] ?? assert.fail();
+  const batch = toFeedEvents('c' as ClusterId, { index: 1, term: 1, body: { kind: 'events', content, refused: [] } });
   stream.events(batch);
   clock.pass(EVENTS_STALL_TIMEOUT_MS - 1);
   acceptsWrites = true;
