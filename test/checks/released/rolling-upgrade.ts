@@ -59,7 +59,8 @@ export const upgradeUnderLoad = ({
     const clients = await startWorkload({ ...clientOptions, sink, random, cronTasks: 12, transientTasks: 2 });
     cleanup.defer(() => clients.stop());
     const jobs = entryVersion >= FEATURE_LEVELS.polling ? startJobLoad(cleanup, cluster, directory) : null;
-    const stopClientLoad = entryVersion >= FEATURE_LEVELS.jobs ? await startClientLoad(cluster, released) : null;
+    const stopClientLoad =
+      entryVersion >= FEATURE_LEVELS.jobs ? await startClientLoad(cluster, released, directory) : null;
     cleanup.defer(async () => void (await stopClientLoad?.()));
 
     const leader = (await cluster.leader()) ?? assert.fail('there is no leader');

@@ -1,4 +1,5 @@
 import type { Logger } from 'pino';
+import { UNAVAILABLE_RETRY_AFTER_MS } from '../../../node/service/limits.ts';
 import type { WriteBatcher } from '../connections/write-batcher.ts';
 import {
   type ApiContext,
@@ -11,7 +12,7 @@ import {
   type StreamingResponse,
 } from '../route.ts';
 import { ORIGINAL_API_PREFIX, toErrorEnvelope, toOriginalApiErrorCode } from '../routes/tasks/original-api.ts';
-import { type ApiError, apiError } from './api-error.ts';
+import { type ApiError, apiError, outcomeUnknownError, unavailableError } from './api-error.ts';
 import { decryptRequestCursor, encryptCursor } from './encrypted-cursors.ts';
 import { ERROR_CATALOGUE } from './error-catalogue.ts';
 import { toProblemJson } from './problem-json.ts';
@@ -58,7 +59,7 @@ function runHandler(
   const fail = (error: unknown): void => {
     // The connection of an aborted read is closed, so there is nothing to send or to report.
     if (request.signal?.aborted === true && error instanceof Error && error.name === 'AbortError') return;
-    finish(reportInternalError(error, route.method, route.path, logger));
+    finish(toShutdownError(error, route, context) ?? reportInternalError(error, route.method, route.path, logger));
   };
   let outcome: ReturnType<ApiRoute['handle']>;
   try {
@@ -69,6 +70,17 @@ function runHandler(
   }
   if (outcome instanceof Promise) outcome.then(finish, fail);
   else finish(outcome);
+}
+
+/**
+ * A node that stops closes its state without waiting for requests. Returns the error that sends the client of such a
+ * request to another node, or null if the request failed for another reason.
+ */
+function toShutdownError(error: unknown, { method }: ApiRoute, { node }: ApiContext): ApiError | null {
+  const isStorageError = error instanceof Error && error.name === 'StorageFailed';
+  if (!isStorageError || node.health().state !== 'stopped') return null;
+  // A write may have been committed before it read the state.
+  return method === 'GET' ? unavailableError('stopping', UNAVAILABLE_RETRY_AFTER_MS) : outcomeUnknownError(null);
 }
 
 function serializePage({ page, nextCursor }: PageResponse, cursorKey: string | null): ApiResponse {
