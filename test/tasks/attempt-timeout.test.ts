@@ -15,7 +15,7 @@ function timeoutAfter(given: Scenario, errors: readonly (Failure | null)[]): num
   for (const error of errors) {
     const times = { startedAtMs: given.nowMs, endedAtMs: given.nowMs };
     if (error === null) given.outcome(1, { ...responseOutcome(503), ...times });
-    else given.outcome(1, { kind: 'error', error, detail: 'no answer', sent: error !== 'connect_timeout', ...times });
+    else given.outcome(1, { kind: 'error', error, detail: 'no response', sent: error !== 'connect_timeout', ...times });
     assert.ok(given.at(given.run(1).nextAttemptAtMs ?? 0).claimAttempt(1));
   }
   return getAttemptTimeoutMs(given.task, given.run(1), schedulePlanner);
