@@ -53,7 +53,17 @@ export class SimulatedHosts {
       return connection;
     };
     const close = (connection: Connection): void => this.#close(connection);
-    return { acquire, release: close, drop: close, openEarly() {}, idle: 0, early: 0, open: 0, async close() {} };
+    return {
+      acquire,
+      release: close,
+      drop: close,
+      openEarly() {},
+      closeUnused() {},
+      idle: 0,
+      early: 0,
+      open: 0,
+      async close() {},
+    };
   }
 
   #receive(nodeId: string, connection: Connection, path: string, handler: Dispatcher.DispatchHandler): void {

@@ -4,6 +4,7 @@ import { ConnectFailure } from './callback-error.ts';
 import type { CallbackProxy } from './callback-proxy.ts';
 import type { HttpUrl } from './callback-url.ts';
 import { createEarlyConnections } from './early-connections.ts';
+import type { OriginAddress } from './failed-addresses.ts';
 import type { GuardedConnector, PendingConnection } from './guarded-connector.ts';
 import type { SenderLimits } from './limits.ts';
 import { installHeadNormalizer, type ResponseHeadNormalizer } from './response.ts';
@@ -21,6 +22,8 @@ export interface Connection {
   readonly client: Client;
   /** Whether the socket has carried an earlier request. */
   readonly reused: boolean;
+  /** How far the latest connect has come. Absent before the first, and if a worker opened the connection. */
+  lastConnect?: Pick<PendingConnection, 'progress'>;
   /** Call this when a request is about to be written to the connection. */
   expectResponse(): void;
   /** Set if a worker opened this connection (`receivers.ts`). */
@@ -52,6 +55,8 @@ interface ConnectionPools {
   release(connection: Connection): void;
   /** Closes a connection in any state: connecting, in use or idle. */
   drop(connection: Connection): void;
+  /** Closes the idle and early connections to an address. */
+  closeUnused(peer: OriginAddress): void;
   readonly idle: number;
   readonly early: number;
   readonly open: number;
@@ -145,6 +150,7 @@ export function createConnectionPools(
           callback(...result);
         };
         pooled.connecting = fresh ? connector(target, onConnected) : early.connect(origin, target, onConnected);
+        pooled.lastConnect = pooled.connecting;
       },
     });
     const pooled: PooledConnection = {
@@ -242,6 +248,11 @@ export function createConnectionPools(
       if (idle.size + early.size > limits.idleConnectionsMax && oldest !== undefined) drop(oldest);
     },
     drop,
+    closeUnused(peer) {
+      early.closeTo(peer);
+      for (const pooled of [...(idleByOrigin.get(peer.origin) ?? [])])
+        if (pooled.lastConnect?.progress.peer?.address === peer.address) drop(pooled);
+    },
     get idle() {
       return idle.size;
     },

@@ -1,6 +1,8 @@
-import type { Clock } from '../../../lib/base/clock.ts';
+import type { Clock, Timer } from '../../../lib/base/clock.ts';
 import { ConnectFailure } from './callback-error.ts';
 import type { HttpUrl } from './callback-url.ts';
+import { type ConnectLimits, computeConnectDeadlineMs } from './connect-deadline.ts';
+import type { FailedAddresses } from './failed-addresses.ts';
 import { type GuardedConnector, toConnectorTarget } from './guarded-connector.ts';
 
 interface ConnectionProbes {
@@ -20,15 +22,30 @@ const ABORTED = new ConnectFailure('connect_failed', 'the probe was aborted');
  */
 export function createConnectionProbes(
   connector: GuardedConnector,
-  clock: Pick<Clock, 'setTimer'>,
-  timeoutMs: number,
+  clock: Pick<Clock, 'setTimer' | 'monotonicMs'>,
+  limits: ConnectLimits,
+  failedAddresses: FailedAddresses,
 ): ConnectionProbes {
   const aborts = new Set<() => void>();
   return {
     start(url, done) {
       const abort = (): void => connecting.abort(ABORTED);
+      const startedMs = clock.monotonicMs();
+      const checkDeadline = (): void => {
+        if (!aborts.has(abort)) return;
+        const { lookup, peer } = connecting.progress;
+        const nowMs = clock.monotonicMs();
+        const remainingMs = computeConnectDeadlineMs(lookup, limits, startedMs, nowMs) - nowMs;
+        if (remainingMs > 0) {
+          timer = checkAfter(remainingMs);
+          return;
+        }
+        if (peer !== null) failedAddresses.record(peer);
+        abort();
+      };
       // After the event loop was blocked, timers run before sockets. A connection that is already established counts.
-      const timer = clock.setTimer(timeoutMs, () => setImmediate(abort));
+      const checkAfter = (delayMs: number): Timer => clock.setTimer(delayMs, () => setImmediate(checkDeadline));
+      let timer = checkAfter(limits.connectMsMax);
       aborts.add(abort);
       const connecting = connector(toConnectorTarget(url), (error, socket) => {
         timer.cancel();

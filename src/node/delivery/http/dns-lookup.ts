@@ -31,7 +31,8 @@ const SLOW_NAMES_MAX = 1_000;
 /**
  * Creates a DNS lookup with request coalescing and bulkheads: concurrent callers for one name share a lookup, and
  * hanging names cannot block others. `dns.lookup` occupies a thread until the system resolver returns. With dead name
- * servers, that takes 10 s or more and cannot be cancelled.
+ * servers, that takes 10 s for each server in resolv.conf and cannot be cancelled. If only the first server is silent,
+ * every lookup succeeds after 5 s.
  *
  * Unchecked names may therefore use only half of the slots. When hanging lookups occupy all of those, a waiting name's
  * servers are probed without a thread. If they respond, the name gets a reserved slot. Names with dead servers never
@@ -56,7 +57,7 @@ export function createSharedDnsLookup(options: {
   const reserved: SlotPool = { free: reservedMax - slowPoolMax, waiting: new Set() };
   /**
    * A share of the reserved slots, for names that were slow although their servers respond. This happens with mDNS
-   * names, or after packet loss.
+   * names, after packet loss, and with every name while the first of several servers is silent.
    */
   const slowPool: SlotPool = { free: slowPoolMax, waiting: new Set() };
   const slow = new Set<string>();
@@ -135,13 +136,14 @@ export function createSharedDnsLookup(options: {
 }
 
 /**
- * Resolves to whether the name servers respond at all for a name, even with NXDOMAIN. If they do, a lookup will not
- * hang.
+ * Resolves to whether any name server responds at all for a name, even with NXDOMAIN. If one does, a lookup will get an
+ * answer, but may first wait 5 s for each silent server before it.
  */
 type NameServerProbe = (hostname: string) => Promise<boolean>;
 
 /**
- * The timeout of the first query, doubled on each retry. All four take 3.75 s, which is less than the connect timeout.
+ * The timeout of the first query, doubled on each retry. All four take up to 3.75 s for each silent server. The
+ * servers take turns, so a silent first one delays the probe by only one timeout.
  */
 const QUERY_TIMEOUT_MS = 250;
 const QUERY_TRIES_MAX = 4;

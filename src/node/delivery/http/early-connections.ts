@@ -3,6 +3,7 @@ import type { buildConnector } from 'undici';
 import type { Clock, Timer } from '../../../lib/base/clock.ts';
 import { ConnectFailure } from './callback-error.ts';
 import type { HttpUrl } from './callback-url.ts';
+import type { OriginAddress } from './failed-addresses.ts';
 import { type GuardedConnector, type PendingConnection, toConnectorTarget } from './guarded-connector.ts';
 
 /**
@@ -22,6 +23,7 @@ export interface EarlyConnections {
   connect(origin: string, target: buildConnector.Options, callback: buildConnector.Callback): PendingConnection;
   /** Closes the origin's oldest early connection, if it has one. */
   closeOne(origin: string): void;
+  closeTo(peer: OriginAddress): void;
   closeAll(): void;
   countOf(origin: string): number;
   readonly size: number;
@@ -102,6 +104,9 @@ export function createEarlyConnections(
       if (early.socket === null) early.onHandshakeEnded = handOver;
       else clock.nextTurn(handOver);
       return {
+        get progress() {
+          return (replacement ?? early.connecting).progress;
+        },
         abort(failure) {
           abortedWith = failure;
           (replacement ?? early.connecting).abort(failure);
@@ -111,6 +116,10 @@ export function createEarlyConnections(
     closeOne(origin) {
       const [early] = unusedByOrigin.get(origin) ?? [];
       if (early !== undefined) close(early);
+    },
+    closeTo({ origin, address }) {
+      for (const early of unusedByOrigin.get(origin) ?? [])
+        if (early.connecting.progress.peer?.address === address) close(early);
     },
     closeAll() {
       for (const unused of unusedByOrigin.values()) for (const early of unused) close(early);

@@ -6,13 +6,25 @@ import { type CaCertificateEnvVars, createTrustedTlsContext } from './ca-certifi
 import { ConnectFailure, mergeConnectErrors } from './callback-error.ts';
 import { type CallbackProxy, openTunnel } from './callback-proxy.ts';
 import { findHostDenyReason, type HttpUrl, isLocalhost } from './callback-url.ts';
+import type { LookupProgress } from './connect-deadline.ts';
 import { createNameServerProbe, createSharedDnsLookup, type DnsLookup, type SharedDnsLookup } from './dns-lookup.ts';
+import type { FailedAddresses, OriginAddress } from './failed-addresses.ts';
 import { type AddressRules, checkAddress, type SsrfGuard } from './ssrf-guard.ts';
 
 /** TCP sends keep-alive probes after a connection has been idle for a minute. */
 const TCP_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 };
 
+export interface ConnectProgress {
+  lookup: LookupProgress;
+  /**
+   * The address that a failure counts against. Null before TCP has connected, if the host has no other address, and
+   * after the handshake with a proxy, because a later failure may be the target's.
+   */
+  peer: OriginAddress | null;
+}
+
 export interface PendingConnection {
+  readonly progress: Readonly<ConnectProgress>;
   /** Stops connecting, at any stage. The callback is still called once, with an error. */
   abort(failure: ConnectFailure): void;
 }
@@ -47,8 +59,10 @@ export interface ConnectorOptions {
  *
  * The connector has no deadline. The attempt has one, and calls `abort`.
  */
-export function createGuardedConnector(options: ConnectorOptions & { readonly lookupsMax: number }): GuardedConnector {
-  const { clock, guard, proxy = null } = options;
+export function createGuardedConnector(
+  options: ConnectorOptions & { readonly lookupsMax: number; readonly failedAddresses: FailedAddresses },
+): GuardedConnector {
+  const { clock, guard, failedAddresses, proxy = null } = options;
   const resolve = createGuardedLookup(
     createSharedDnsLookup({
       lookup: options.lookup ?? (systemLookup as DnsLookup),
@@ -70,12 +84,23 @@ export function createGuardedConnector(options: ConnectorOptions & { readonly lo
   return (target, callback) => {
     const port = Number(target.port) || (target.protocol === 'https:' ? 443 : 80);
     const { hostname } = target;
+    const viaProxy = proxy?.appliesTo(hostname) === true ? proxy : null;
+    const [host, hostPort] = viaProxy === null ? [hostname, port] : [viaProxy.hostname, viaProxy.port];
+    const authority = `${isIP(host) === 6 ? `[${host}]` : host}:${hostPort}`;
+    const origin =
+      viaProxy === null
+        ? `${target.protocol}//${target.host}`
+        : `${viaProxy.usesTls ? 'https' : 'http'}://${authority}`;
+    const progress: ConnectProgress = { lookup: { hostname: host, endedAtMs: null }, peer: null };
     let done = false;
     const finish = (result: Socket | ConnectFailure): void => {
       const late = done;
       done = true;
       if (result instanceof ConnectFailure) {
-        if (!late) callback(result, null);
+        if (late) return;
+        // Only the caller knows whether an abort is a timeout, so it records those itself.
+        if (result.code === 'tls_failed' && progress.peer !== null) failedAddresses.record(progress.peer);
+        callback(result, null);
       } else if (late) {
         result.destroy();
       } else {
@@ -87,13 +112,11 @@ export function createGuardedConnector(options: ConnectorOptions & { readonly lo
     if (reason !== null) {
       // undici sets its own state after this call returns, so the callback must be asynchronous.
       queueMicrotask(() => finish(new ConnectFailure('blocked_address', `${hostname} port ${port}: ${reason}`)));
-      return { abort: () => {} };
+      return { progress, abort: () => {} };
     }
 
-    const viaProxy = proxy?.appliesTo(hostname) === true ? proxy : null;
     // The operator has configured the proxy, so its address is trusted.
     const rulesOf = (): AddressRules => (viaProxy === null ? guard.rules() : ANY_ADDRESS);
-    const [host, hostPort] = viaProxy === null ? [hostname, port] : [viaProxy.hostname, viaProxy.port];
     const withProxyContext = (failure: ConnectFailure): ConnectFailure =>
       viaProxy === null ? failure : new ConnectFailure(failure.code, `the proxy ${host}: ${failure.message}`, failure);
     /** Aborts the current stage. */
@@ -107,12 +130,29 @@ export function createGuardedConnector(options: ConnectorOptions & { readonly lo
       () => !done,
       (addresses) => {
         if (done) return;
-        const openSocket = (address: string): Socket => connect({ ...TCP_OPTIONS, host: address, port: hostPort });
+        progress.lookup = { hostname: host, endedAtMs: clock.monotonicMs() };
         if (addresses instanceof ConnectFailure) finish(withProxyContext(addresses));
-        else stop = raceConnections(addresses, openSocket, clock, onConnected);
+        else connectToAny(failedAddresses.order(origin, [...new Set(addresses)]));
       },
     );
-    return { abort: fail };
+    return { progress, abort: fail };
+
+    function connectToAny(addresses: readonly string[]): void {
+      const opened = new Map<Socket, OriginAddress>();
+      const openSocket = (address: string): Socket => {
+        const socket = connect({ ...TCP_OPTIONS, host: address, port: hostPort });
+        if (addresses.length > 1) opened.set(socket, { origin, address });
+        return socket;
+      };
+      stop = raceConnections(addresses, openSocket, clock, (tcp, errors) => {
+        // The addresses before the winner have refused the connection, or have not answered in time.
+        for (const [socket, peer] of opened) {
+          if (socket === tcp) progress.peer = peer;
+          else if (progress.peer === null) failedAddresses.record(peer);
+        }
+        onConnected(tcp, errors);
+      });
+    }
 
     function onConnected(tcp: Socket | null, errors: readonly Error[]): void {
       if (tcp === null) {
@@ -129,13 +169,13 @@ export function createGuardedConnector(options: ConnectorOptions & { readonly lo
         reachTarget(tcp);
         return;
       }
-      const authority = `${isIP(host) === 6 ? `[${host}]` : host}:${hostPort}`;
       const proxyPeer = { protocol: 'https:', hostname: host, host: authority, port: String(hostPort) };
       startTls(tcp, proxyPeer, reachTarget, (error) => withProxyContext(tlsFailure(error, 'it')));
     }
 
     /** Continues on a socket that is connected to the target or to the proxy. */
     function reachTarget(socket: Socket): void {
+      if (viaProxy !== null) progress.peer = null;
       const secureTarget = (): void => startTls(socket, target, finish, tlsFailure);
       if (target.protocol !== 'https:') finish(socket);
       else if (viaProxy === null) secureTarget();

@@ -26,7 +26,12 @@ export interface SenderLimits {
    * it was sent.
    */
   readonly atMostOnceWaitMsMax: number;
-  /** The connect timeout (DNS, TCP and TLS together), unless the attempt's own deadline is earlier. */
+  /**
+   * The timeout of a name lookup, including its wait for a thread, unless the attempt's own deadline is earlier. glibc
+   * waits 5 s for a silent name server before it asks the next one (`timeout` in resolv.conf(5)).
+   */
+  readonly lookupMsMax: number;
+  /** The timeout of TCP and TLS together, from the end of the lookup, unless the attempt's own deadline is earlier. */
   readonly connectMsMax: number;
   /** The number of concurrent DNS lookups that the operating system runs. */
   readonly lookupsMax: number;
@@ -77,6 +82,7 @@ export const SENDER_LIMITS: Omit<SenderLimits, 'lookupsMax'> = {
   perTargetAcceptedMax: 1_024,
   waitMsMax: 30_000,
   atMostOnceWaitMsMax: 1_000,
+  lookupMsMax: 10_000,
   connectMsMax: 5_000,
   idleConnectionsMax: 512,
   keepAliveMs: 500,

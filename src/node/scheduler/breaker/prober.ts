@@ -72,7 +72,7 @@ export class Prober {
       HEALTH_CHECK_TIMEOUT_MS,
     );
     // A new connection and a separate queue keep the health check independent of callbacks.
-    const independent = { ...request, atMostOnce: true, limit: 'health checks' };
+    const independent = { ...request, atMostOnce: true, limit: 'health checks', isTimedAfterLookup: true };
     sender.send(
       independent,
       () => true,

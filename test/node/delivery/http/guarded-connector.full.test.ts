@@ -137,12 +137,12 @@ test('concurrent requests to one host name share a single DNS lookup', async (t)
   for (const outcome of await Promise.all(outcomes)) assert.equal(outcome.kind, 'response');
 });
 
-test('a hanging DNS lookup ends at the connect timeout, and does not affect other hosts', async (t) => {
+test('a hanging DNS lookup ends at the lookup timeout, and does not affect other hosts', async (t) => {
   const target = await startHttpTarget(t);
   const lookup: DnsLookup = (hostname, options, found) => {
     if (hostname === 'fine.example') resolveTo('127.0.0.1')(hostname, options, found);
   };
-  const sender = createTestSender(t, { lookup, limits: { connectMsMax: 60, lookupsMax: 16 } });
+  const sender = createTestSender(t, { lookup, limits: { connectMsMax: 60, lookupMsMax: 120, lookupsMax: 16 } });
   const hanging = sendAndWait(sender, createCallbackRequest('http://hangs.example/'));
   assert.equal(
     (await sendAndWait(sender, createCallbackRequest(`http://fine.example:${target.port}/`))).kind,
@@ -150,7 +150,7 @@ test('a hanging DNS lookup ends at the connect timeout, and does not affect othe
   );
   const outcome = await hanging;
   assert.ok(outcome.kind === 'error');
-  assert.equal(outcome.error, 'connect_timeout');
+  assert.equal(outcome.error, 'dns_failed');
   assert.equal(outcome.sent, false);
   assert.equal(sender.counts.connections, 1);
 });
