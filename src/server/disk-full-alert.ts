@@ -3,6 +3,7 @@ import type { Logger } from 'pino';
 import { type Clock, sleep, systemClock } from '../lib/base/clock.ts';
 import type { SchedulerNode } from '../node/api.ts';
 import type { CallbackOutcome } from '../node/delivery/http/callback.ts';
+import { createFailedAddresses } from '../node/delivery/http/failed-addresses.ts';
 import { createSender, type Sender, type SenderOptions } from '../node/delivery/http/sender.ts';
 import { createProbeRequest } from '../node/scheduler/breaker/prober.ts';
 import { buildProblemNotification } from '../tasks/notifications/problem-notification.ts';
@@ -31,6 +32,8 @@ export function createDiskFullAlert(values: SettingValues, log: Logger, clock: C
   const closing = new AbortController();
   /** Each start of the node sets these. `node` is absent until the data directory has been opened. */
   const current: { outbound?: Omit<SenderOptions, 'clock'>; node?: Pick<SchedulerNode, 'health' | 'status'> } = {};
+  // Each attempt closes its sender, so a failure leaves no connection to close.
+  const failedAddresses = createFailedAddresses(clock, () => {});
   let sender: Sender | undefined;
   let isRaised = false;
   let reporting = Promise.resolve();
@@ -44,7 +47,7 @@ export function createDiskFullAlert(values: SettingValues, log: Logger, clock: C
     const request = { ...probe, ...callback, taskId: '0', executionId: probe.key, ...(signature && { signature }) };
     for (let attempt = 1; !closing.signal.aborted && current.outbound !== undefined; attempt += 1) {
       const { promise, resolve } = Promise.withResolvers<CallbackOutcome>();
-      sender = createSender({ ...current.outbound, clock: systemClock });
+      sender = createSender({ ...current.outbound, failedAddresses, clock: systemClock });
       sender.send({ ...request, attempt }, () => true, resolve);
       const outcome = await promise.finally(() => sender?.close(0));
       if (closing.signal.aborted || (outcome.kind === 'response' && outcome.status < 300)) return;

@@ -27,6 +27,11 @@ const HANG_THRESHOLD_MS = 100;
  */
 const SLOW_LOOKUP_THRESHOLD_MS = 1_000;
 const SLOW_NAMES_MAX = 1_000;
+/**
+ * How long the result of a slow lookup is reused. It covers a circuit breaker's next probe and the retry after it, which
+ * would otherwise queue for a thread again, and time out again (decision 0025).
+ */
+const SLOW_RESULT_TTL_MS = 30_000;
 
 /**
  * Creates a DNS lookup with request coalescing and bulkheads: concurrent callers for one name share a lookup, and
@@ -38,7 +43,7 @@ const SLOW_NAMES_MAX = 1_000;
  * servers are probed without a thread. If they respond, the name gets a reserved slot. Names with dead servers never
  * get one, however many there are.
  *
- * Results are not cached. Each connection resolves the name again and checks the addresses.
+ * Only the results of slow lookups are cached. Each connection checks the addresses again.
  */
 export function createSharedDnsLookup(options: {
   readonly lookup: DnsLookup;
@@ -62,7 +67,17 @@ export function createSharedDnsLookup(options: {
   const slowPool: SlotPool = { free: slowPoolMax, waiting: new Set() };
   const slow = new Set<string>();
   const pending = new Map<string, PendingLookup>();
+  /** Oldest first. Each slot adds at most one result per SLOW_LOOKUP_THRESHOLD_MS, which bounds the size. */
+  const slowResults = new Map<string, { readonly addresses: readonly LookupAddress[]; readonly atMs: number }>();
   let lastStartedAtMs = 0;
+
+  function findSlowResult(hostname: string): readonly LookupAddress[] | undefined {
+    for (const [name, { atMs }] of slowResults) {
+      if (clock.monotonicMs() - atMs < SLOW_RESULT_TTL_MS) break;
+      slowResults.delete(name);
+    }
+    return slowResults.get(hostname)?.addresses;
+  }
 
   function start(name: PendingLookup, pool: SlotPool): void {
     const { hostname } = name;
@@ -72,7 +87,10 @@ export function createSharedDnsLookup(options: {
     lookup(hostname, { all: true }, (error, addresses) => {
       pool.free += 1;
       pending.delete(hostname);
-      if (clock.monotonicMs() - startedAtMs < SLOW_LOOKUP_THRESHOLD_MS) slow.delete(hostname);
+      const atMs = clock.monotonicMs();
+      const isSlow = atMs - startedAtMs >= SLOW_LOOKUP_THRESHOLD_MS;
+      if (isSlow && error === null) slowResults.set(hostname, { addresses, atMs });
+      if (!isSlow) slow.delete(hostname);
       else if (pool !== general && slow.size < SLOW_NAMES_MAX) slow.add(hostname);
       startNext(pool);
       for (const { callback } of name.callers) callback(error, addresses ?? []);
@@ -118,6 +136,11 @@ export function createSharedDnsLookup(options: {
   }
 
   return (hostname, isAwaited, callback) => {
+    const cached = findSlowResult(hostname);
+    if (cached !== undefined) {
+      queueMicrotask(() => callback(null, cached));
+      return;
+    }
     const existing = pending.get(hostname);
     if (existing !== undefined) {
       existing.callers.push({ isAwaited, callback });
@@ -143,7 +166,7 @@ type NameServerProbe = (hostname: string) => Promise<boolean>;
 
 /**
  * The timeout of the first query, doubled on each retry. All four take up to 3.75 s for each silent server. The
- * servers take turns, so a silent first one delays the probe by only one timeout.
+ * servers take turns, so a silent first one delays the probe by only about half a second.
  */
 const QUERY_TIMEOUT_MS = 250;
 const QUERY_TRIES_MAX = 4;

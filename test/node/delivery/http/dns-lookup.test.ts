@@ -8,6 +8,7 @@ import {
   createSharedDnsLookup,
   type DnsLookup,
 } from '../../../../src/node/delivery/http/dns-lookup.ts';
+import { createSteppedClock } from '../../../support/stepped-clock.ts';
 import { until } from './sender-fixture.ts';
 
 /**
@@ -119,12 +120,45 @@ test('host names whose DNS lookups hung before get few lookup slots when request
   await until('their name servers have responded', () => hanging().length === 6);
   nowMs += 5_000;
   for (const name of numberedNames('mdns', 6)) end(name);
+  // Their cached results expire.
+  nowMs += 30_000;
   for (const name of numberedNames('mdns', 6)) request(name);
   await until('some slow names get a slot again', () => hanging().length === 8);
   for (const name of numberedNames('fine', 20)) request(name);
   await until('all others are looked up', () => resolved.length === 26);
   assert.equal(hanging().length, 8);
 });
+
+for (const [title, tookMs, error, expected] of [
+  ['the result of a slow lookup is reused for 30 seconds', 5_000, null, [1, 1, 2]],
+  ['the result of a quick lookup is not reused', 999, null, [1, 2, 3]],
+  ['the failure of a slow lookup is not reused', 5_000, new Error('EAI_AGAIN'), [1, 2, 3]],
+] as const)
+  test(title, async () => {
+    const clock = createSteppedClock(0);
+    const addresses = error === null ? [{ address: '127.0.0.1', family: 4 }] : [];
+    let lookups = 0;
+    const lookup: DnsLookup = (_hostname, _options, found) => {
+      lookups += 1;
+      clock.pass(tookMs);
+      found(error, addresses);
+    };
+    const resolveName = createSharedDnsLookup({ lookup, probeNameServers: async () => true, clock, concurrency: 2 });
+    const counts: number[] = [];
+    for (const afterMs of [0, 29_999, 1]) {
+      clock.pass(afterMs);
+      const result = await new Promise((resolve) =>
+        resolveName(
+          'app.example',
+          () => true,
+          (...found) => resolve(found),
+        ),
+      );
+      assert.deepEqual(result, [error, addresses]);
+      counts.push(lookups);
+    }
+    assert.deepEqual(counts, expected);
+  });
 
 const HEADER_BYTES = 12;
 const IPV6 = 28;

@@ -168,3 +168,11 @@ test('the failures of at most 10,000 origins are kept', () => {
     ['a', 'b'],
   );
 });
+
+test('senders can share their failures, as those of the alert about a full disk do', async (t) => {
+  const failedAddresses = createFailedAddresses(createSteppedClock(0), () => {});
+  const { send, origin } = await setUp(t, [createHttps(200), createHttps(502)], () => ({ failedAddresses }));
+  failedAddresses.record({ origin, address: '127.0.0.1' });
+  assert.equal(await send(), 502);
+  assert.deepEqual(failedAddresses.order(origin, ['127.0.0.2', '127.0.0.1']), ['127.0.0.1', '127.0.0.2']);
+});

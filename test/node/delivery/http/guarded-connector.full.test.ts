@@ -68,7 +68,11 @@ test('the connector checks a host name on every connect, which prevents DNS rebi
   let guarded = false;
   const lookup: DnsLookup = (hostname, options, found) =>
     resolveTo(guarded ? '127.0.0.9' : '127.0.0.1')(hostname, options, found);
-  const sender = createTestSender(t, { lookup, guard: createLoopbackGuard(true, [], parseCidrList('127.0.0.9')) });
+  const sender = createTestSender(t, {
+    lookup,
+    clock: createSteppedClock(0),
+    guard: createLoopbackGuard(true, [], parseCidrList('127.0.0.9')),
+  });
   const url = `http://rebound.example:${target.port}/`;
   assert.equal((await sendAndWait(sender, createCallbackRequest(url))).kind, 'response');
   assert.equal(target.received[0]?.headers.host, `rebound.example:${target.port}`);
