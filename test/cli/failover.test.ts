@@ -1,6 +1,16 @@
 import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
-import { problemResponse, runCliInProcess, sampleTaskJson, startFakeNode } from './cli-harness.ts';
+import { startNode } from '../../src/embedded/embedded.ts';
+import {
+  createTemporaryDirectory,
+  problemResponse,
+  runCliInProcess,
+  sampleTaskJson,
+  spawnCli,
+  startFakeNode,
+} from './cli-harness.ts';
 
 const UNREACHABLE_URL = 'http://127.0.0.1:1';
 const taskResponse = () => ({ status: 200, body: `{"items":[],${sampleTaskJson().slice(1)}` });
@@ -49,4 +59,51 @@ test('the CLI validates every URL in --server', async () => {
   const { code, err } = await runCliInProcess(['task', 'get', '1', '--server', `${UNREACHABLE_URL},localhost:8000`]);
   assert.equal(code, 2);
   assert.match(err, /--server is "localhost:8000"/);
+});
+
+test('commands that open further connections use the whole list', async (t) => {
+  const node = await startNode({ token: 'the-token-of-the-node' });
+  t.after(node.stop);
+  const proxy = await startFakeNode(t, () => ({ status: 502 }));
+  const stopping = await startFakeNode(t, ({ url }) =>
+    url === '/livez' ? { status: 200 } : problemResponse(503, 'stopping', 'the node is stopping'),
+  );
+  const XCRON_SERVER = [UNREACHABLE_URL, proxy.url, stopping.url, node.url].join();
+  const environment = { XCRON_SERVER, XCRON_API_TOKEN: 'the-token-of-the-node' };
+  const directory = createTemporaryDirectory(t);
+  async function run(...args: readonly string[]): Promise<string> {
+    const { code, out, err } = await runCliInProcess(args, environment);
+    assert.equal(code, 0, `${args.join(' ')}: ${err}`);
+    return out;
+  }
+  await node.client.put('report', { schedule: '@yearly', callback: { url: 'xcron://app/report' } });
+  for (const flags of [[], ['--all']]) {
+    writeFileSync(join(directory, 'tasks.yaml'), await run('export', ...flags));
+    await run('apply', join(directory, 'tasks.yaml'));
+  }
+  await run('cluster', 'backup', '--output', join(directory, 'backup'));
+  await spawnCli(t, ['events', '--oldest'], { environment }).waitForOutput('out', /TaskCreated/);
+  await spawnCli(t, ['listen', '--as', 'app'], { environment }).waitForOutput('err', /receiving callbacks/);
+});
+
+test('a write skips a proxy whose node is silent', async (t) => {
+  const proxy = await startFakeNode(t, () => ({ status: 504 }));
+  const node = await startFakeNode(t, taskResponse);
+  assert.equal((await runCliInProcess(['task', 'pause', '1', '--server', `${proxy.url},${node.url}`])).code, 0);
+});
+
+test('a request for the node that --node selects does not fail over', async (t) => {
+  const selected = await startFakeNode(t, ({ method }) =>
+    method === 'GET' ? { status: 200, body: '{"node_id":"n1"}' } : { status: 502 },
+  );
+  const other = await startFakeNode(t, taskResponse);
+  const { code } = await runCliInProcess([
+    'cluster',
+    'snapshot',
+    '--node',
+    'n1',
+    '--server',
+    `${selected.url},${other.url}`,
+  ]);
+  assert.deepEqual([code, other.requests], [3, []]);
 });

@@ -1,6 +1,6 @@
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
-import { type ApiClient, createApiClient } from '../client/api-client.ts';
+import type { ApiClient } from '../client/api-client.ts';
 import type { ReceivedFrom } from '../client/received.ts';
 import { printFailure } from '../client/server-options.ts';
 import { printDroppedRuns } from '../client/write-effects.ts';
@@ -34,7 +34,7 @@ export async function applyInstallation(
     const calendars = settings.assume.calendars.filter((one) => (one.namespace ?? namespace) === namespace);
     const assume = { ...settings.assume, calendars };
     const assumed = { ...options, assume, raisedQuota: settings.raisedQuotas.get(namespace ?? '') };
-    const plan = await planTasks(createApiClient({ ...root, namespace }), own, sets, assumed, terminal);
+    const plan = await planTasks(root.withNamespace(namespace), own, sets, assumed, terminal);
     if (!plan.ok) return printFailure(terminal, plan);
     plans.push(plan);
   }
@@ -74,7 +74,7 @@ async function writeSettings(
   terminal: Terminal,
 ): Promise<ExitCode | null> {
   for (const { namespace, request, title } of changes) {
-    const response = await createApiClient({ ...root, namespace }).send(request);
+    const response = await root.withNamespace(namespace).send(request);
     if (!response.ok) return printFailure(terminal, response, title);
     // Only the response for a calendar has these fields.
     const { warnings = [], dropped_runs }: ReceivedFrom<'setCalendar'> = response.json;

@@ -3,7 +3,6 @@ import { extractRawJson, extractRawJsonItems } from '../../lib/text/json-span.ts
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import { createApiClient } from '../client/api-client.ts';
 import type { ReceivedFrom } from '../client/received.ts';
 import { openClient, printFailure } from '../client/server-options.ts';
 import { toQueryString } from '../client/task-requests.ts';
@@ -21,7 +20,7 @@ export async function exportInstallation(options: ExportOptions, context: Comman
   const { terminal } = context;
   const selected = openClient(options, context);
   if (selected === null) return EXIT_CODES.usage;
-  const client = createApiClient({ ...selected, namespace: null });
+  const client = selected.withNamespace(null);
   const settings = await client.send({
     route: 'readInstallation',
     method: 'GET',

@@ -1,5 +1,5 @@
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
-import { type ApiClient, type ApiFailure, createApiClient, sendWithRetries } from '../client/api-client.ts';
+import { type ApiClient, type ApiFailure, sendWithRetries } from '../client/api-client.ts';
 import type { ReceivedItem } from '../client/received.ts';
 import { formatSetTag, getTaskSetNames } from '../client/sets.ts';
 import { ACTIVE_TASK_STATES, forEachTask, forEachTaskByKey } from '../client/task-requests.ts';
@@ -69,7 +69,7 @@ export async function findTasksInOtherNamespaces(
     const task = toRemoteTask(item);
     if (keys.has(task.key) && task.namespace !== (client.namespace ?? '')) tasks.push(task);
   };
-  const unscopedClient = createApiClient({ ...client, namespace: null });
+  const unscopedClient = client.withNamespace(null);
   for (const set of keys.size === 0 ? [] : sets)
     for (const state of ACTIVE_TASK_STATES) {
       const failure = await forEachTask(unscopedClient, { tag: formatSetTag(set), state }, collect, collect);

@@ -3,7 +3,7 @@ import { isRecord } from '../../lib/base/is-record.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { qualifyCalendarName } from '../../schedule/calendars.ts';
 import { CALENDAR_NAME_PATTERN } from '../../tasks/fields/field-codecs.ts';
-import { type ApiClient, type ApiFailure, type ApiRequest, createApiClient } from '../client/api-client.ts';
+import type { ApiClient, ApiFailure, ApiRequest } from '../client/api-client.ts';
 import type { ReceivedFrom } from '../client/received.ts';
 import type { FieldDiff } from './diff.ts';
 import type { OperationSectionName } from './section-names.ts';
@@ -134,7 +134,7 @@ async function planCalendar(
     return `the calendar is not in the namespace ${fileNamespace}, which was selected for the file`;
   const notList = Object.keys(content).find((field) => !Array.isArray(content[field]));
   if (notList !== undefined) return `${notList} must be a list`;
-  const client = createApiClient({ ...root, namespace });
+  const client = root.withNamespace(namespace);
   const path = `/v1/calendars/${name}`;
   const body = JSON.stringify(content);
   const request = { route: 'setCalendar', method: 'PUT', path: `${path}?keep_past=true`, body } as const;

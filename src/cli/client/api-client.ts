@@ -3,7 +3,7 @@ import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promi
 import { addNamespaceToPath } from '../../api/http/namespaces.ts';
 import type { ResponseOf, RouteId } from '../../api/http/response-types.ts';
 import { describeForeignResponse, isGatewayStatus } from '../../client/errors.ts';
-import { createNodePool, parseNodeUrls } from '../../client/requests/node-pool.ts';
+import { createNodePool, type NodeAttempt, type NodePool, parseNodeUrls } from '../../client/requests/node-pool.ts';
 import { type CopyOutcome, RequestCopies } from '../../client/requests/request-id.ts';
 import { isRecord } from '../../lib/base/is-record.ts';
 import { tryParseJson } from '../../lib/text/try-parse-json.ts';
@@ -72,6 +72,10 @@ export interface ApiRequest<Id extends RouteId = RouteId> extends HttpRequest {
 }
 
 export interface ApiClient extends ClientOptions {
+  /** The URLs of all nodes. Connect with these, because `server` is only one of them. */
+  readonly servers: readonly string[];
+  /** Returns a client for another namespace, which shares the nodes and their preferred order. */
+  withNamespace(namespace: string | null): ApiClient;
   /** A caller that may repeat a write passes the same `copies` each time. */
   send<Id extends RouteId>(
     request: ApiRequest<Id>,
@@ -115,10 +119,11 @@ const EVENT_STREAM: StreamKind = {
   headersTimeoutMs: REQUEST_TIMEOUT_MS,
 };
 
-export function createApiClient({ server: given, token, namespace }: ClientOptions): ApiClient {
+export function createApiClient(
+  { server: given, token, namespace }: ClientOptions,
+  nodes: NodePool = createNodePool(parseNodeUrls(given)),
+): ApiClient {
   const servers = parseNodeUrls(given);
-  const nodes = createNodePool(servers);
-  let current = servers[0] ?? '';
   const authorization: Readonly<Record<string, string>> = token === null ? {} : { authorization: `Bearer ${token}` };
   const toNamespacedPath = (path: string): string => (namespace === null ? path : addNamespaceToPath(namespace, path));
   const explainMissingRoute = (result: ApiResponse, path: string, server: string): ApiResponse =>
@@ -168,54 +173,70 @@ export function createApiClient({ server: given, token, namespace }: ClientOptio
     }
   }
 
+  async function openAt(
+    server: string,
+    path: string,
+    signal: AbortSignal,
+    kind: StreamKind,
+  ): Promise<OpenStreamResult> {
+    const { contentType, description, headersTimeoutMs } = kind;
+    try {
+      const { request: call } = await import('undici');
+      const headers = { accept: `${contentType}, application/problem+json`, ...authorization };
+      const timeouts = { headersTimeout: headersTimeoutMs, bodyTimeout: STREAM_IDLE_TIMEOUT_MS };
+      const response = await call(`${server}${toNamespacedPath(path)}`, { headers, signal, ...timeouts });
+      const isStream = String(response.headers['content-type']).startsWith(contentType);
+      if (response.statusCode === 200 && isStream) return { ok: true, body: response.body, headers: response.headers };
+      const result = explainMissingRoute(
+        interpretResponse(server, false, response, await readBodyWithLimit(response.body)),
+        path,
+        server,
+      );
+      return result.ok
+        ? createFailure(
+            EXIT_CODES.unavailable,
+            `the server at ${server} does not provide ${description}; ${SERVER_HINT}`,
+          )
+        : result;
+    } catch (error) {
+      return toConnectionFailure(server, false, error);
+    }
+  }
+
+  function tryNodes<Success extends { readonly ok: true }>(
+    attempt: (server: string, signal: AbortSignal) => Promise<Success | ApiFailure>,
+    isIdempotent: boolean,
+    signal?: AbortSignal,
+  ): Promise<Success | ApiFailure> {
+    let failure: ApiFailure | null = null;
+    const tryNode: NodeAttempt<Success | ApiFailure> = async (server, scope) => {
+      const result = await attempt(server, scope.signal);
+      if (result.ok || !canFailOver(result, isIdempotent)) return { result, isRetryable: false };
+      if (failure === null || failurePriority(result) >= failurePriority(failure)) failure = result;
+      return { result: failure, isRetryable: true };
+    };
+    return nodes.request(tryNode, isIdempotent, signal);
+  }
+
   return {
     get server() {
-      return current;
+      return nodes.preferred;
     },
+    servers,
     token,
     namespace,
+    withNamespace: (other) => createApiClient({ server: given, token, namespace: other }, nodes),
     async send<Id extends RouteId>(request: ApiRequest<Id>, copies = createRequestCopies()) {
-      const isIdempotent = isIdempotentRequest(request);
-      let failure: ApiFailure | null = null;
-      const response = await nodes.request<ApiResponse>(async (server, { signal }) => {
+      const response = await tryNodes((server, signal) => {
         const sendCopy = (headers: HttpRequest['headers']) =>
           sendTo(server, { ...request, headers: { ...request.headers, ...headers } }, signal);
-        const result = await (request.method === 'GET' ? sendCopy({}) : copies.send(sendCopy));
-        if (result.ok || !canFailOver(result, isIdempotent)) {
-          current = server;
-          return { result, isRetryable: false };
-        }
-        if (failure === null || failurePriority(result) >= failurePriority(failure)) failure = result;
-        return { result: failure, isRetryable: true };
-      }, isIdempotent);
+        return request.method === 'GET' ? sendCopy({}) : copies.send(sendCopy);
+      }, isIdempotentRequest(request));
       return response as ApiResponse<ReceivedFrom<Id>>;
     },
-    async open(path, signal, { contentType, description, headersTimeoutMs } = EVENT_STREAM) {
-      const server = await nodes.findResponsive(signal);
-      current = server;
-      try {
-        const { request: call } = await import('undici');
-        const headers = { accept: `${contentType}, application/problem+json`, ...authorization };
-        const timeouts = { headersTimeout: headersTimeoutMs, bodyTimeout: STREAM_IDLE_TIMEOUT_MS };
-        const response = await call(`${server}${toNamespacedPath(path)}`, { headers, signal, ...timeouts });
-        const isStream = String(response.headers['content-type']).startsWith(contentType);
-        if (response.statusCode === 200 && isStream)
-          return { ok: true, body: response.body, headers: response.headers };
-        const result = explainMissingRoute(
-          interpretResponse(server, false, response, await readBodyWithLimit(response.body)),
-          path,
-          server,
-        );
-        return result.ok
-          ? createFailure(
-              EXIT_CODES.unavailable,
-              `the server at ${server} does not provide ${description}; ${SERVER_HINT}`,
-            )
-          : result;
-      } catch (error) {
-        return toConnectionFailure(server, false, error);
-      }
-    },
+    // A stream is not hedged, because a healthy node can take minutes to prepare a backup.
+    open: (path, signal, kind = EVENT_STREAM) =>
+      tryNodes((server) => openAt(server, path, signal, kind), false, signal),
   };
 }
 

@@ -45,8 +45,8 @@ export const formatNamespaceFlag = ({ namespace }: Pick<ApiClient, 'namespace'>)
  * Prints the node and namespace in use, because an environment variable may select different ones than the user
  * expects.
  */
-export const printSelectedNode = (terminal: Terminal, { server, namespace }: ApiClient): void =>
-  terminal.err(`xcron: using node ${server}${namespace === null ? '' : `, namespace ${namespace}`}`);
+export const printSelectedNode = (terminal: Terminal, { servers, namespace }: ApiClient): void =>
+  terminal.err(`xcron: using node ${servers.join(' or ')}${namespace === null ? '' : `, namespace ${namespace}`}`);
 
 function isPlainUrl(text: string): boolean {
   const url = URL.parse(text);

@@ -6,7 +6,7 @@ import type { RequestField } from '../../node/cluster/admin/operations/definitio
 import { TRACE_PAGE_RECORDS_MAX } from '../../node/observability/limits.ts';
 import type { EndRecord } from '../../trace/format.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import { type ApiClient, createPeerClient } from '../client/api-client.ts';
+import { type ApiClient, createApiClient, createPeerClient } from '../client/api-client.ts';
 import type { ReceivedFrom } from '../client/received.ts';
 import { resolveTask } from '../client/resolve-task.ts';
 import { addServerOptions, openClient, printFailure, type ServerOptions } from '../client/server-options.ts';
@@ -202,7 +202,8 @@ async function openClientForNode(options: ClusterOptions, context: CommandContex
   const { terminal } = context;
   const status = await client.send({ route: 'readCluster', method: 'GET', path: '/v1/cluster' });
   if (!status.ok) return printFailure(terminal, status);
-  if (status.json.node_id === options.node) return client;
+  // The request is meant for this node, so it must not fail over.
+  if (status.json.node_id === options.node) return createApiClient({ ...client, server: client.server });
   const wanted = status.json.members?.find(({ node_id }) => node_id === options.node);
   const url = wanted?.http_url ?? '';
   const peerClient = createPeerClient(client, url);

@@ -50,7 +50,7 @@ export class CronProcess {
     const { terminal } = context;
     const executor = new LineExecutor(options, context);
     const isSeamless = options.seamlessRestart === true;
-    const runner = new CronRunner({ api, url: api.server, app, executor, terminal, isAlone, isSeamless });
+    const runner = new CronRunner({ api, app, executor, terminal, isAlone, isSeamless });
     void waitForStopSignal(() => runner.terminate(), STOP_SIGNALS).then(() => {
       this.#apply = null;
       if (executor.runningCount > 0)

@@ -22,8 +22,6 @@ import { ShutdownProbe } from './shutdown-probe.ts';
 
 interface CronRunnerOptions {
   readonly api: ApiClient;
-  /** The URLs of all nodes. */
-  readonly url: string;
   readonly app: string;
   readonly executor: LineExecutor;
   readonly terminal: Terminal;
@@ -77,8 +75,8 @@ export class CronRunner {
   }
 
   get #access(): ConnectOptions {
-    const { url, api } = this.#options;
-    return { url, token: api.token ?? undefined, namespace: api.namespace ?? undefined };
+    const { api } = this.#options;
+    return { url: api.servers, token: api.token ?? undefined, namespace: api.namespace ?? undefined };
   }
 
   /**

@@ -139,12 +139,12 @@ async function listenAsReceiver(
     );
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
-  const { server, token, namespace } = client;
+  const { servers, token, namespace } = client;
   const { receive } = await import('../../client/worker/receive.ts');
   const refused = Promise.withResolvers<ExitCode>();
   const receiver = receive(
     {
-      url: [server],
+      url: servers,
       name,
       token: token ?? undefined,
       namespace: namespace ?? undefined,
@@ -159,7 +159,7 @@ async function listenAsReceiver(
   );
   void receiver.ready.then(() => {
     const to = forward === undefined ? '' : `, forwarding to ${escapeControlCharacters(forward)}`;
-    terminal.err(`receiving callbacks for xcron://${name}/ from ${server}${to} · Ctrl-C to stop`);
+    terminal.err(`receiving callbacks for xcron://${name}/ from ${servers.join(' or ')}${to} · Ctrl-C to stop`);
   });
   const stopped = waitForStopOrClosedPipe(terminal, () => exitImmediately(EXIT_CODES.unknown)).then(
     () => EXIT_CODES.done,

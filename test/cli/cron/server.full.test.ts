@@ -11,14 +11,16 @@ import { isAlive, line } from './runner-fixture.ts';
 
 const GUIDE = 'docs/crontabs.md';
 
-/** Runs the guide's commands for several machines, with a proxy in place of its three nodes. */
+/** Runs the guide's commands for several machines, whose first two nodes are down. The third is behind a proxy. */
 async function followGuide(t: TestContext, crontab: string, createToken = findBlock(GUIDE, 'xcron token create')) {
   const node = await openGuideNode(t);
   const proxy = await openTcpProxy(Number(new URL(node.url).port));
   t.after(() => proxy.close());
   node.write('crontab', `HOME=${node.folder}\n${crontab}`);
   await node.runShell(NODE_TOKEN, createToken);
-  const command = findBlock(GUIDE, '--app web').replace(/http:\S+/, `http://127.0.0.1:${proxy.port}`);
+  const command = findBlock(GUIDE, '--app web')
+    .replace(/n([12]):8000/g, '127.0.0.1:$1')
+    .replace('n3:8000', `127.0.0.1:${proxy.port}`);
   const runner = node.start('', 'sh', '-c', `exec ${command}`);
   const findTask = (name: string) => waitFor(() => node.admin.get({ key: `web:${name}` }), runner.output);
   return { ...node, proxy, runner, findTask };

@@ -120,3 +120,12 @@ test('an abort signal or timeout ends a call, and the closing signal stops all r
   const late = connect({ url: frozen.url }).get('1', { timeoutMs: 20 });
   await assert.rejects(late, (error: unknown) => error instanceof XcronError && error.code === 'not_reached');
 });
+
+test('after a call that ends before its hedge, the next call starts at another node', async (t) => {
+  const frozen = await startFrozenNode(t);
+  const healthy = await startFakeNode(t, taskResponse);
+  const xcron = connect({ url: [frozen.url, healthy.url] });
+  hedgeOnce(t, new Promise(() => {}));
+  await assert.rejects(xcron.get('1', { timeoutMs: 50 }), XcronError);
+  assert.equal((await xcron.get('1'))?.id, '1');
+});
