@@ -50,6 +50,10 @@ export const MISSED_PINGS_MAX = 2;
 /** A connection is closed after this many missed pings even if messages arrive: the server sends, but does not read. */
 export const OUTSTANDING_PINGS_MAX = 15;
 export const CONNECT_TIMEOUT_MS = 2_000;
+/** A slow lookup is kept for long enough that a connection can try its 15 other servers first. */
+export const SLOW_LOOKUP_TTL_MS = 30_000;
+/** glibc waits five seconds for a silent name server before it asks the next (resolv.conf(5)). */
+export const PROBE_LOOKUP_TIMEOUT_MS = 10_000;
 /** A node that is short of CPU extends its connect timeout up to this. */
 export const CONNECT_TIMEOUT_MS_MAX = 20_000;
 /** A node may be short of CPU if its event loop was busy for this long during one attempt to connect. */

@@ -1,4 +1,3 @@
-import dns from 'node:dns';
 import { connect, type Msg, type NatsConnection, type Subscription } from 'nats';
 import { type Clock, sleep, type Timer } from '../lib/base/clock.ts';
 import {
@@ -14,6 +13,7 @@ import {
   SUBSCRIBE_RETRY_MS,
 } from './limits.ts';
 import { buildConnectionOptions, extractServerHost, type NatsConnectionConfig } from './nats-access.ts';
+import { resolveServer } from './server-lookup.ts';
 
 export interface ReconnectingOptions {
   readonly access: NatsConnectionConfig;
@@ -123,8 +123,8 @@ export class ReconnectingConnection {
     const { url, timeoutMs } = server;
     const loopAtStart = performance.eventLoopUtilization();
     try {
-      await this.#withTimeout(timeoutMs, resolveServer(extractServerHost(url)));
-      connection = await connect(buildConnectionOptions(access, url, name, timeoutMs, pingIntervalMs));
+      const { delayMs } = await this.#withTimeout(timeoutMs, resolveServer(extractServerHost(url)));
+      connection = await connect(buildConnectionOptions(access, url, name, timeoutMs + delayMs, pingIntervalMs));
       subscriptionSet = new SubscriptionSet(connection, subscriptions, clock, (subject) =>
         permitted(`subscription ${subject}`),
       );
@@ -171,7 +171,7 @@ export class ReconnectingConnection {
       if (fallback.isClosed()) return;
       const loopAtStart = performance.eventLoopUtilization();
       successes = await resolveServer(extractServerHost(url))
-        .then(() => connect(buildConnectionOptions(access, url, name, timeoutMs)))
+        .then(({ delayMs }) => connect(buildConnectionOptions(access, url, name, timeoutMs + delayMs)))
         .then((probe) => probe.close())
         .then(() => successes + 1)
         .catch(() => 0);
@@ -340,28 +340,6 @@ class SubscriptionSet {
       },
     });
   }
-}
-
-/**
- * In-flight DNS lookups by host name. They use the system resolver, including /etc/hosts and search domains. Such a
- * lookup cannot be cancelled, and blocks a thread until the name servers respond or it times out
- * (docs/decisions/0025-dns-bulkheads.md). So all connections share one lookup per name. A connection that times out
- * stops waiting, and rejoins the same lookup when it retries. A pending lookup can keep the process alive for about
- * ten seconds after an embedded node has stopped.
- */
-const serverLookups = new Map<string, Promise<void>>();
-
-export function resolveServer(hostname: string): Promise<void> {
-  const inFlight = serverLookups.get(hostname);
-  if (inFlight !== undefined) return inFlight;
-  const { promise, resolve, reject } = Promise.withResolvers<void>();
-  serverLookups.set(hostname, promise);
-  dns.lookup(hostname, (error) => {
-    serverLookups.delete(hostname);
-    if (error === null) resolve();
-    else reject(error);
-  });
-  return promise;
 }
 
 const NO_RESPONSE = 'it does not respond';

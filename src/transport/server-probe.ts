@@ -1,9 +1,10 @@
 import { once } from 'node:events';
 import net from 'node:net';
+import { setTimeout as delay } from 'node:timers/promises';
 import tls from 'node:tls';
-import { CONNECT_BUSY_MS_MIN, CONNECT_TIMEOUT_MS, CONNECT_TIMEOUT_MS_MAX } from './limits.ts';
+import { CONNECT_BUSY_MS_MIN, CONNECT_TIMEOUT_MS, CONNECT_TIMEOUT_MS_MAX, PROBE_LOOKUP_TIMEOUT_MS } from './limits.ts';
 import { extractServerHost, type NatsSecrets } from './nats-access.ts';
-import { resolveServer } from './reconnecting-connection.ts';
+import { resolveServer } from './server-lookup.ts';
 
 export type ProbeResult =
   | { readonly kind: 'unreachable' | 'noHandshake' | 'untrusted'; readonly code: string | undefined }
@@ -20,28 +21,33 @@ export async function probeServer(
   tlsFirst: boolean,
   certifiedHost = extractServerHost(url.href),
 ): Promise<ProbeResult> {
+  const host = extractServerHost(url.href);
+  const resolved = await Promise.race([
+    resolveServer(host).catch(({ code }: NodeJS.ErrnoException) => ({ code })),
+    delay(PROBE_LOOKUP_TIMEOUT_MS, { code: 'EAI_AGAIN' }, { ref: false }),
+  ]);
+  if ('code' in resolved) return { kind: 'unreachable', code: resolved.code };
+  const lookup: net.LookupFunction = (_host, _options, done) => setImmediate(done, null, [...resolved.addresses]);
+  const target = { host, port: Number(url.port), lookup, autoSelectFamily: true };
   const loopAtStart = performance.eventLoopUtilization();
   const signal = AbortSignal.timeout(CONNECT_TIMEOUT_MS);
-  const result = await probeOnce(url, secrets, tlsFirst, certifiedHost, signal);
+  const result = await probeOnce(target, secrets, tlsFirst, certifiedHost, signal);
   if (!signal.aborted || performance.eventLoopUtilization(loopAtStart).active < CONNECT_BUSY_MS_MIN) return result;
   // This node may be short of CPU, so the timeout says nothing about the server.
-  return probeOnce(url, secrets, tlsFirst, certifiedHost, AbortSignal.timeout(CONNECT_TIMEOUT_MS_MAX));
+  return probeOnce(target, secrets, tlsFirst, certifiedHost, AbortSignal.timeout(CONNECT_TIMEOUT_MS_MAX));
 }
 
 async function probeOnce(
-  url: URL,
+  target: net.TcpNetConnectOpts,
   secrets: NatsSecrets['tls'],
   tlsFirst: boolean,
   certifiedHost: string,
   signal: AbortSignal,
 ): Promise<ProbeResult> {
-  const host = extractServerHost(url.href);
   let kind: 'unreachable' | 'noHandshake' = 'unreachable';
   try {
-    await Promise.race([resolveServer(host), once(signal, 'abort')]);
-    if (signal.aborted) return { kind, code: 'EAI_AGAIN' };
     const socket = net
-      .connect({ host, port: Number(url.port), signal })
+      .connect({ ...target, signal })
       .on('error', () => {})
       .unref();
     await once(socket, 'connect', { signal });

@@ -8,6 +8,7 @@ import { type NatsServer, startNatsServer } from '../../ops/tools/nats-server.ts
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { MemberId } from '../../src/raft/types.ts';
 import type { NatsConnectionConfig } from '../../src/transport/nats-access.ts';
+import { probeServer } from '../../src/transport/server-probe.ts';
 import { batchOf, recordTransport, transportContract } from '../contract/transport.ts';
 import { until } from '../harness/wait.ts';
 import { openNatsNetwork, waitUntilConnected } from './nats-network.ts';
@@ -174,7 +175,7 @@ describe('a hung NATS server', () => {
 describe('NATS servers addressed by host name', () => {
   type LookupCallback = (error: Error | null, callback?: string | LookupAddress[], family?: number) => void;
   /** Mocks the system resolver: lookups of `silent.test` hang, and all other names resolve to localhost. */
-  function mockResolver(t: TestContext): { readonly hanging: () => number } {
+  function mockResolver(t: TestContext, delayMs = 0): { readonly hanging: () => number } {
     let hanging = 0;
     const lookup = (
       hostname: string,
@@ -184,11 +185,28 @@ describe('NATS servers addressed by host name', () => {
       const respond = typeof options === 'function' ? options : callback;
       const all = typeof options !== 'function' && options.all === true;
       if (hostname === 'silent.test') hanging += 1;
-      else setImmediate(() => respond?.(null, all ? [{ address: '127.0.0.1', family: 4 }] : '127.0.0.1', 4));
+      else setTimeout(() => respond?.(null, all ? [{ address: '127.0.0.1', family: 4 }] : '127.0.0.1', 4), delayMs);
     };
     t.mock.method(dns, 'lookup', lookup as typeof dns.lookup);
     return { hanging: () => hanging };
   }
+
+  test('a node and its probe connect although every lookup takes five seconds', async (t) => {
+    const server = await startNatsServer();
+    const network = await openNatsNetwork(server);
+    mockResolver(t, 5_000);
+    const named = (host: string) => server.url.replace('127.0.0.1', `${host}.test`);
+    try {
+      const probe = probeServer(new URL(named('probed')), null, false);
+      await network.join('n1', {
+        access: { servers: ['a', 'b', 'c'].map(named), credential: { kind: 'none' }, tls: null },
+      });
+      assert.equal((await probe).kind, 'open');
+    } finally {
+      await network.close();
+      await server.kill('SIGKILL');
+    }
+  });
 
   test('a server whose DNS lookup hangs is skipped, and all connections share that one lookup', async (t) => {
     const server = await startNatsServer();
