@@ -21,7 +21,7 @@ type Client struct {
 	// The timeout of a call, including all retries. The default is 30 s.
 	Timeout time.Duration
 	// The timeout of each request to a node. The default is 6 s, because a healthy node responds within 5 s, even if only to report
-	// that there is no leader.
+	// that there is no leader. A name lookup has 10 s of its own.
 	TryTimeout time.Duration
 
 	first  atomic.Int64

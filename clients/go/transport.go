@@ -11,6 +11,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptrace"
+	"net/url"
 	"os"
 	"regexp"
 	"strings"
@@ -80,6 +81,10 @@ func (c *Client) send(ctx context.Context, req request, result any) (http.Header
 		// A proxy can respond with 503 after it has forwarded the request, so the status alone proves nothing.
 		wasRejected := notExecutedCodes[apiErr.Code] || apiErr.Status == 429 || apiErr.notSent
 		isUnknown := apiErr.Status == 0 || apiErr.Status == 502 || apiErr.Status == 503 || apiErr.Status == 504
+		// Even if this call ends here, the next one starts at another node. Another goroutine may have moved on.
+		if wasRejected || isUnknown {
+			c.first.CompareAndSwap(first, first+1)
+		}
 		// A token can be revoked between two copies, so its rejection says nothing about the earlier one.
 		if unknown != nil && (apiErr.Status == 401 || apiErr.Status == 403) {
 			return nil, unknown
@@ -94,8 +99,6 @@ func (c *Client) send(ctx context.Context, req request, result any) (http.Header
 			header.Set("Xcron-Request-Retry", "true")
 			unknown = apiErr
 		}
-		// Another goroutine may have failed over already.
-		c.first.CompareAndSwap(first, first+1)
 		if attempts%len(nodes) == 0 {
 			sleep(ctx, backoff)
 			backoff = nextBackoff(backoff)
@@ -141,7 +144,8 @@ func sendOnce(
 	ctx context.Context, client *http.Client, limit time.Duration,
 	node string, req request, header http.Header, content []byte, result any,
 ) (http.Header, *Error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	parent := ctx
+	ctx, cancel := withRequestTimeout(parent, limit)
 	defer cancel()
 	var isConnected atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { isConnected.Store(true) }})
@@ -161,7 +165,8 @@ func sendOnce(
 		resp.Body.Close()
 	}
 	if err != nil {
-		if ctx.Err() == context.DeadlineExceeded {
+		if ctx.Err() != nil && parent.Err() != context.Canceled {
+			err = &url.Error{Op: req.method, URL: httpReq.URL.Redacted(), Err: context.DeadlineExceeded}
 			// The idle connections may be dead too, and each would cost another timeout.
 			client.CloseIdleConnections()
 		}

@@ -1,10 +1,14 @@
 package xcron
 
 import (
+	"context"
 	"crypto/tls"
+	"errors"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httptrace"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -69,4 +73,20 @@ func TestWriteThatMayHaveTakenEffectIsNotReportedAsRefused(t *testing.T) {
 	equal(t, []any{IsCode(err, "not_reached"), WasSent(err), count.Load()}, []any{true, true, int64(1)})
 	equal(t, IsCode(client.Call(ctx, "POST", "/tasks", nil, nil, true), "not_reached"), true)
 	equal(t, hasStatus(client.Call(ctx, "POST", "/tasks", nil, nil, true), 401), true)
+}
+
+func TestRequestTimeoutStartsAfterTheLookup(t *testing.T) {
+	const limit = time.Second
+	_, address := frozen(t)
+	dial := func(ctx context.Context, network, host string) (net.Conn, error) {
+		if trace := httptrace.ContextClientTrace(ctx); trace.DNSStart != nil {
+			trace.DNSStart(httptrace.DNSStartInfo{})
+			defer trace.DNSDone(httptrace.DNSDoneInfo{})
+		}
+		time.Sleep(2 * limit)
+		return net.Dial(network, host)
+	}
+	client := &http.Client{Transport: &http.Transport{DialContext: dial}}
+	_, err := sendOnce(ctx, client, limit, address, request{method: "GET"}, http.Header{}, nil, nil)
+	equal(t, []bool{WasSent(err), errors.Is(err, context.DeadlineExceeded)}, []bool{true, true})
 }

@@ -169,6 +169,9 @@ func TestNonIdempotentRequestIsRetriedOnlyIfUnsent(t *testing.T) {
 	_, err := client.UpdateSeen(ctx, seen, Changes{"name": "b"})
 	equal(t, IsCode(err, "not_reached"), true)
 	equal(t, must(nodes.Get(ctx, task.ID)).Name, "a")
+	// The next call starts at the other node.
+	client.TryTimeout = time.Minute
+	equal(t, must(client.UpdateSeen(ctx, seen, Changes{"name": "b"})).Name, "b")
 }
 
 func TestReceiverRunsConcurrentlyAndReleasesUnstartedCallbacks(t *testing.T) {

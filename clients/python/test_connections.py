@@ -95,6 +95,13 @@ class Connections(unittest.TestCase):
                 os._exit(3)
         self.assertEqual(os.waitpid(pid, 0)[1], 0)
 
+    def test_the_call_after_a_lost_response_starts_at_the_next_node(self) -> None:
+        client = xcron.Client([f"{self.url}/first", f"{self.url}/second"], timeout=120, try_timeout=60)
+        self.should_respond = lambda: len(self.requests) > 1
+        with self.assertRaises(xcron.XcronError):
+            client.call("POST", "/v1/a", {}, repeatable=False)
+        self.assertEqual(client.call("POST", "/v1/a", {}, repeatable=False)["path"], "/second/v1/a")
+
     def test_a_proxy_tunnels_calls_and_polls(self) -> None:
         tunnels: list[tuple[str, str]] = []
 

@@ -291,6 +291,9 @@ class Client:
                 # A proxy can respond with 503 after it has forwarded the request, so the status alone proves nothing.
                 was_rejected = error.status == 429 or error.code in _NOT_EXECUTED_CODES or not error.was_sent
                 is_unknown = error.status in (None, 502, 503, 504)
+                # Even if this call ends here, the next one starts at another node. Another thread may have moved on.
+                if (was_rejected or is_unknown) and self._first == at:
+                    self._first = (at + 1) % len(self._nodes)
                 backoff = min(0.2 * 2 ** (attempts // len(self._nodes)), 2)
                 if not (was_rejected or (is_unknown and repeatable)) or time.monotonic() + backoff >= deadline:
                     # That the last copy was not executed says nothing about an earlier one.
@@ -301,8 +304,5 @@ class Client:
                 if not was_rejected and "xcron-request-id" in sent:
                     sent["xcron-request-retry"] = "true"
                     unknown = error
-            # Another thread may have failed over already.
-            if self._first == at:
-                self._first = (at + 1) % len(self._nodes)
             if attempts % len(self._nodes) == 0:
                 time.sleep(backoff)
