@@ -18,11 +18,12 @@
  * - 15: checkpoints, the distinction between automatic and explicit timeouts, claims that count those of other nodes,
  *   failure streaks and the precondition `task-failing`, superseded runs that count as failed, and stopped runs and
  *   handlers
+ * - 16: overtime for the first attempt of a recurring task
  *
  * Task fields declare their own version (fields/task-fields.ts). The leader only writes entries that every member can
  * read, which is the feature level of the current configuration.
  */
-export const ENTRY_VERSION = 15;
+export const ENTRY_VERSION = 16;
 /** The entry version that every released xcron can read. Older versions are no longer written. */
 export const FIRST_RELEASED_ENTRY_VERSION = 7;
 
