@@ -338,8 +338,8 @@ function describeDiagnosis(runs: readonly ReceivedRun[]): string | null {
     runs.map(({ run = 0, attempts = [] }) => ({ run, attempts: attempts.map(withDefaults) })),
   );
   if (diagnosis === null) return null;
-  const { run, cause, remedy, options } = diagnosis;
-  return `Run ${run} ${cause}. ${remedy}\nFor example: xcron task update ID ${options}`;
+  const { run, cause, remedy, command } = diagnosis;
+  return `Run ${run} ${cause}. ${remedy}\nFor example: ${command}`;
 }
 
 /** Formats one row for each run and its first attempt, and one row for each further attempt. */

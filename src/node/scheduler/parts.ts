@@ -92,6 +92,7 @@ export function createSchedulerParts(context: SchedulerContext, onRead: () => vo
   });
   const running = new RunningJobs({ projection, clock, shares: queues.shares, limits, limiter, scanner });
   return {
+    meta,
     term,
     uptime,
     waits,

@@ -41,10 +41,12 @@ export function createQueuePolicy(parts: PolicyParts, clock: Pick<Clock, 'monoto
     priorityOf(key, isOnTime) {
       if (!isTargetQueueKey(key)) return isOnTime ? 'on_time' : 'below_share';
       const share = limiter.shareOf(key);
-      if (share !== 'few') return share;
+      if (share === 'backlog') return share;
+      const late = limiter.congestion.mayBypass(key, share) ? 'bypassing' : 'below_share';
+      if (share === 'below_share') return late;
       const isResponsive = key.lane === null && speeds.isResponsive(key.target, clock.monotonicMs());
       if (isResponsive) return isOnTime ? 'responsive' : 'catching_up';
-      return isOnTime ? 'on_time' : 'below_share';
+      return isOnTime ? 'on_time' : late;
     },
     admits: (namespace, priority) => usage.admits(namespace, priority),
     // A quarter of the slots that are reserved for on-time runs.

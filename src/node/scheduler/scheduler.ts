@@ -8,6 +8,7 @@ import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
 import type { NotificationAppender, OutcomeDecider } from '../delivery/outcome-deciders.ts';
 import type { PollQueueListener } from '../delivery/polling/poll-queue.ts';
 import { generateReportKey } from '../delivery/report-tokens.ts';
+import { TargetProgress } from '../delivery/target-progress.ts';
 import type { EvaluationContext } from './admission.ts';
 import { Prober } from './breaker/prober.ts';
 import { TrackedRoute } from './breaker/route.ts';
@@ -66,6 +67,7 @@ export class Scheduler {
   readonly uptime: SchedulerParts['uptime'];
   readonly retries: SchedulerParts['retries'];
   readonly limits: Pick<SchedulerParts['limits'], 'returnToken'>;
+  readonly progress = new TargetProgress();
   readonly #options: SchedulerOptions;
   readonly #parts: SchedulerParts;
   readonly #prober: Prober;
@@ -102,7 +104,7 @@ export class Scheduler {
       { ...parts, self, replica, polls },
       { projection, appendNotifications, generateKey, reports, hasTestClock },
     );
-    this.#lanes = new LaneTracker(parts, options);
+    this.#lanes = new LaneTracker({ ...parts, progress: this.progress }, options);
     const { formerHolders } = this.claims;
     this.#eventParts = { ...parts, self, clock, projection, polls, formerHolders, workerListener: this.workerListener };
     this.#prober = new Prober({

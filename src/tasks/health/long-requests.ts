@@ -1,4 +1,4 @@
-/** Why long requests occupy the slots of a target. With `slow_tasks`, each slot is free again after 30 seconds. */
+/** Why long requests occupy the slots of a target. */
 export const LONG_REQUEST_CAUSES = ['explicit_timeout', 'explicit_concurrency', 'slow_tasks'] as const;
 export type LongRequestCause = (typeof LONG_REQUEST_CAUSES)[number];
 
@@ -8,5 +8,5 @@ export const LONG_REQUEST_ADVICE: Readonly<Record<LongRequestCause, string>> = {
   explicit_concurrency:
     "Long requests keep their slots until they end, and the target's concurrency is set. Raise it, or reset it with xcron target set URL --concurrency default.",
   slow_tasks:
-    'Long requests hold the slots for up to 30 seconds each. Give their tasks a named limit, and fix or pause any that hang.',
+    'Long requests hold the slots for 30 seconds each, or longer if the target is busy or hundreds hang. Give their tasks a named limit, and fix or pause any that hang.',
 };

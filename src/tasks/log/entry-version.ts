@@ -161,8 +161,6 @@ export const FEATURE_LEVELS = {
   otherClusterProblems: 14,
   /** `createTask` marks its timeout as automatic, and a recurring HTTP task stores an explicit default timeout. */
   automaticTimeouts: 15,
-  /** A claim records how many claims of the target other nodes hold. */
-  sharedOvertime: 15,
   /** The hour before the alert of a recurring task starts at its first failure, and continues across its runs. */
   failingSchedules: 15,
   /** The ledger counts a superseded or replaced run as failed if it reached its target and failed. */
@@ -173,4 +171,6 @@ export const FEATURE_LEVELS = {
   refusedFileProblems: 15,
   /** Members compare their state hashes at checkpoints, and a difference is a cluster problem. */
   checkpoints: 15,
+  /** The first attempt of a recurring task may use overtime. An older leader would keep counting its slot. */
+  longFirstAttempts: 16,
 } as const;

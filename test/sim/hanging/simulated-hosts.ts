@@ -8,6 +8,7 @@ export type Responder = (earlierRequests: number) => { readonly status: number; 
 
 export interface HostRequest {
   readonly nodeId: string;
+  readonly runId: string;
   readonly startedAtMs: number;
   endedAtMs: number | null;
   status: number | null;
@@ -43,9 +44,9 @@ export class SimulatedHosts {
 
   createPools(nodeId: string): NonNullable<SenderOptions['pools']> {
     const acquire = (origin: string): Connection => {
-      const dispatch: Client['dispatch'] = ({ path }, handler) => {
+      const dispatch: Client['dispatch'] = (options, handler) => {
         this.#time.after(CONNECT_MS, () => handler.onRequestStart?.(CONTROLLER, undefined));
-        connection.expectResponse = () => this.#receive(nodeId, connection, path, handler);
+        connection.expectResponse = () => this.#receive(nodeId, connection, options, handler);
         return true;
       };
       const client = { dispatch } as Client;
@@ -66,12 +67,19 @@ export class SimulatedHosts {
     };
   }
 
-  #receive(nodeId: string, connection: Connection, path: string, handler: Dispatcher.DispatchHandler): void {
+  #receive(
+    nodeId: string,
+    connection: Connection,
+    { path, headers }: Dispatcher.DispatchOptions,
+    handler: Dispatcher.DispatchHandler,
+  ): void {
     const { origin } = connection;
     const served = this.#urls.get(origin + path);
     if (served === undefined) throw new Error(`nothing serves ${origin}${path}`);
     const response = served.respond(served.requests.length);
-    const request: HostRequest = { nodeId, startedAtMs: this.#time.nowMs, endedAtMs: null, status: null };
+    const wire = headers as readonly string[];
+    const runId = wire[wire.indexOf('webhook-id') + 1] ?? '';
+    const request: HostRequest = { nodeId, runId, startedAtMs: this.#time.nowMs, endedAtMs: null, status: null };
     served.requests.push(request);
     const open = this.#open.get(origin) ?? new Map<Connection, HostRequest>();
     this.#open.set(origin, open.set(connection, request));

@@ -5,9 +5,10 @@ import { first, moveToEnd } from '../../../lib/collections/ordered-set.ts';
  * - `responsive`: the head has just become due, and the target responds quickly.
  * - `on_time`: the head has just become due.
  * - `catching_up`: the target responds quickly.
+ * - `bypassing`: as `below_share`, while the long requests of other targets fill the nodes. It has a reserve too.
  * - `below_share`: the target holds less than an equal share of the slots.
  */
-const PRIORITIES = ['responsive', 'on_time', 'catching_up', 'below_share', 'backlog'] as const;
+const PRIORITIES = ['responsive', 'on_time', 'catching_up', 'bypassing', 'below_share', 'backlog'] as const;
 /** Prevents starvation: under a steady overload of on-time runs, late queues still get one in this many starts. */
 const LATE_START_INTERVAL = 8;
 export type QueuePriority = (typeof PRIORITIES)[number];
@@ -93,7 +94,7 @@ export class ReadyQueues<Queue extends ReadyQueue<Queue>> {
     if (unchecked !== undefined && prefersUnchecked) return unchecked;
     const prefersLate =
       starts % LATE_START_INTERVAL === LATE_START_INTERVAL - 1 && this.#firstOf(ready.on_time) !== undefined;
-    const late = prefersLate ? this.#firstOf(ready.below_share) : undefined;
+    const late = prefersLate ? (this.#firstOf(ready.bypassing) ?? this.#firstOf(ready.below_share)) : undefined;
     if (late !== undefined && admits(name, 'on_time')) return late;
     for (const priority of PRIORITIES) {
       const queue = this.#firstOf(ready[priority]);

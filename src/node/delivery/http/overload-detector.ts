@@ -1,0 +1,48 @@
+import { setNewest } from '../../../lib/collections/recent-map.ts';
+import { CRON_TIMEOUT_MAX_MS } from '../../../tasks/limits.ts';
+import { isResponseTimeout, OVERLOAD_DETAIL } from '../../../tasks/runs/attempt-errors.ts';
+import { QUEUED_RESPONSE_MS } from '../target-progress.ts';
+import type { CallbackOutcome } from './callback.ts';
+
+/** This many timeouts within the window count as many. */
+const OVERLOAD_TIMEOUTS = 8;
+const WINDOW_MS = 120_000;
+const TRACKED_TARGETS_MAX = 2_000;
+
+interface TargetLoad {
+  /** The last slow response, or timeout under overload: with a long queue, a target responds to nothing in time. */
+  readonly busyAtMs: number;
+  /** The latest timeouts, oldest first. */
+  readonly timeoutsAtMs: readonly number[];
+}
+
+/**
+ * Recognizes a target that gets more requests than it can work on: it responds slowly to some, and many others time
+ * out. Quick responses beside timeouts point to hanging tasks instead, which a lower concurrency would make worse.
+ */
+export class OverloadDetector {
+  readonly #targets = new Map<string, TargetLoad>();
+
+  /** Records an outcome. If it is a timeout of an overloaded target, returns it with that cause for the diagnosis. */
+  explain(target: string, outcome: CallbackOutcome, timeoutMs: number, nowMs: number): CallbackOutcome {
+    if (outcome.kind === 'response') {
+      if (outcome.endedAtMs - outcome.startedAtMs < Math.min(timeoutMs / 2, QUEUED_RESPONSE_MS)) return outcome;
+      const timeoutsAtMs = this.#targets.get(target)?.timeoutsAtMs ?? [];
+      setNewest(this.#targets, target, { busyAtMs: nowMs, timeoutsAtMs }, TRACKED_TARGETS_MAX);
+    } else if (outcome.kind === 'error' && isResponseTimeout(outcome.error) && this.#recordTimeout(target, nowMs)) {
+      return { ...outcome, detail: `${outcome.detail}, ${OVERLOAD_DETAIL}` };
+    }
+    return outcome;
+  }
+
+  /** Returns whether the target is overloaded. */
+  #recordTimeout(target: string, nowMs: number): boolean {
+    const load = this.#targets.get(target);
+    if (load === undefined || nowMs - load.busyAtMs > CRON_TIMEOUT_MAX_MS) return false;
+    const recent = [...load.timeoutsAtMs, nowMs].filter((atMs) => nowMs - atMs < WINDOW_MS);
+    const isOverloaded = recent.length >= OVERLOAD_TIMEOUTS;
+    const busyAtMs = isOverloaded ? nowMs : load.busyAtMs;
+    this.#targets.set(target, { busyAtMs, timeoutsAtMs: recent.slice(-OVERLOAD_TIMEOUTS) });
+    return isOverloaded;
+  }
+}
