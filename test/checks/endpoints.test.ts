@@ -104,10 +104,10 @@ test('callbacks to Apache and PHP', { concurrency: true }, async (t) => {
       assert.deepEqual(apache.readJournal('create-task'), ['started']);
     }),
 
-    t.test('a daily page that works for 40 seconds starts twice if /v1 made its task', async (t) => {
-      const results = await runDailyTask(t, '/v1', `${apache.url}/report.php?job=v1`, 2);
-      assert.deepEqual(results, ['failed', 'succeeded']);
-      assert.deepEqual(apache.readJournal('v1'), ['started', 'started']);
+    t.test('a daily page that works for 40 seconds starts once if /v1 made its task', async (t) => {
+      const results = await runDailyTask(t, '/v1', `${apache.url}/report.php?job=v1`, 1);
+      assert.deepEqual(results, ['succeeded']);
+      assert.deepEqual(apache.readJournal('v1'), ['started']);
     }),
 
     t.test("WordPress publishes a scheduled post with the guide's command", async (t) => {

@@ -60,7 +60,7 @@ const FAULTS_SEED = 35;
 const QUIET_FAULTS = ['lost-wal', 'damaged-task', 'wrong-clock', 'clock-steps'];
 /** Further seeds, upgrades from older releases, and slow checks of deployments. Every other check is in CI. */
 const RELEASE_CHECKS = [
-  ...['properties', 'simulated-nodes', 'simulator', 'kills', 'older-releases'],
+  ...['properties', 'simulated-nodes', 'simulator', 'host-matrix', 'kills', 'older-releases'],
   ...['workers', 'package', 'client-runtimes', 'client-integrations', 'nats-servers'],
   ...['three-machines', 'name-servers', 'systemd', 'kubernetes', 'monitoring'],
   ...['runbook', 'recipes', 'containers', 'helm', 'image', 'backups', 'vendure', 'wagtail', 'endpoints'],
@@ -173,6 +173,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     { name: 'simulated-year', lane: 'computes', command: checkTests('year') },
     { name: 'properties', lane: 'computes', command: testRunner('properties', '--thorough') },
     { name: 'simulated-nodes', lane: 'computes', command: sim('--nodes', '--seeds', '10') },
+    { name: 'host-matrix', lane: 'computes', command: checkTests('host-matrix') },
     { name: 'simulator', lane: 'computes', command: sim('--seeds', '50') },
   ];
   return checks.map((check) => ({ ...check, set: RELEASE_CHECKS.includes(check.name) ? 'release' : 'ci' }));
