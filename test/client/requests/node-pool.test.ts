@@ -4,6 +4,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { connect, XcronError } from '../../../src/client/client.ts';
+import { createNodePool } from '../../../src/client/requests/node-pool.ts';
 import { problemResponse, startFakeNode } from '../../cli/cli-harness.ts';
 
 /** Starts a server that accepts requests but never responds, like a suspended process. */
@@ -128,4 +129,27 @@ test('after a call that ends before its hedge, the next call starts at another n
   hedgeOnce(t, new Promise(() => {}));
   await assert.rejects(xcron.get('1', { timeoutMs: 50 }), XcronError);
   assert.equal((await xcron.get('1'))?.id, '1');
+});
+
+test('a write that times out does not count as a response of its node', async (t) => {
+  t.mock.method(globalThis, 'fetch', async () => new Response('ok'));
+  const nodes = createNodePool(['a', 'b']);
+  const caller = new AbortController();
+  const timeOut = async () => {
+    caller.abort();
+    return { result: null, isRetryable: false };
+  };
+  await nodes.request(timeOut, false, caller.signal);
+  assert.equal(nodes.preferred, 'b');
+  await nodes.request(timeOut, false, caller.signal);
+  assert.equal(nodes.preferred, 'b', 'a call that had already ended says nothing about a node');
+});
+
+test('a cancelled long poll leaves its node preferred', async () => {
+  const nodes = createNodePool(['a', 'b']);
+  const caller = new AbortController();
+  const poll = nodes.request(async () => ({ result: null, isRetryable: true }), true, caller.signal, 2_000);
+  caller.abort();
+  await poll;
+  assert.equal(nodes.preferred, 'a');
 });

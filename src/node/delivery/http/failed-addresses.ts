@@ -1,4 +1,5 @@
 import type { Clock } from '../../../lib/base/clock.ts';
+import { setNewest } from '../../../lib/collections/recent-map.ts';
 import { isTargetFailure } from '../../../tasks/retries/outage.ts';
 import type { CallbackOutcome } from './callback.ts';
 
@@ -45,10 +46,7 @@ export function createFailedAddresses(
       const { origin, address } = failed;
       const others = byOrigin.get(origin)?.addresses.filter((other) => other !== address) ?? [];
       const addresses = [...others, address].slice(-ADDRESSES_PER_ORIGIN_MAX);
-      byOrigin.delete(origin);
-      byOrigin.set(origin, { addresses, lastAtMs: clock.monotonicMs(), connectionsSince: 0 });
-      const [oldest] = byOrigin.keys();
-      if (byOrigin.size > ORIGINS_MAX && oldest !== undefined) byOrigin.delete(oldest);
+      setNewest(byOrigin, origin, { addresses, lastAtMs: clock.monotonicMs(), connectionsSince: 0 }, ORIGINS_MAX);
       onFailed(failed);
     },
     order(origin, addresses) {
