@@ -12,6 +12,8 @@ const TRACKED_TARGETS_MAX = 2_000;
 interface TargetLoad {
   /** The last slow response, or timeout under overload: with a long queue, a target responds to nothing in time. */
   readonly busyAtMs: number;
+  /** After a quick response, timeouts alone are no evidence of a queue. */
+  hasRespondedQuickly: boolean;
   /** The latest timeouts, oldest first. */
   readonly timeoutsAtMs: readonly number[];
 }
@@ -26,9 +28,11 @@ export class OverloadDetector {
   /** Records an outcome. If it is a timeout of an overloaded target, returns it with that cause for the diagnosis. */
   explain(target: string, outcome: CallbackOutcome, timeoutMs: number, nowMs: number): CallbackOutcome {
     if (outcome.kind === 'response') {
-      if (outcome.endedAtMs - outcome.startedAtMs < Math.min(timeoutMs / 2, QUEUED_RESPONSE_MS)) return outcome;
-      const timeoutsAtMs = this.#targets.get(target)?.timeoutsAtMs ?? [];
-      setNewest(this.#targets, target, { busyAtMs: nowMs, timeoutsAtMs }, TRACKED_TARGETS_MAX);
+      const load = this.#targets.get(target);
+      if (outcome.endedAtMs - outcome.startedAtMs >= Math.min(timeoutMs / 2, QUEUED_RESPONSE_MS)) {
+        const busy = { busyAtMs: nowMs, hasRespondedQuickly: false, timeoutsAtMs: load?.timeoutsAtMs ?? [] };
+        setNewest(this.#targets, target, busy, TRACKED_TARGETS_MAX);
+      } else if (load !== undefined) load.hasRespondedQuickly = true;
     } else if (outcome.kind === 'error' && isResponseTimeout(outcome.error) && this.#recordTimeout(target, nowMs)) {
       return { ...outcome, detail: `${outcome.detail}, ${OVERLOAD_DETAIL}` };
     }
@@ -41,8 +45,8 @@ export class OverloadDetector {
     if (load === undefined || nowMs - load.busyAtMs > CRON_TIMEOUT_MAX_MS) return false;
     const recent = [...load.timeoutsAtMs, nowMs].filter((atMs) => nowMs - atMs < WINDOW_MS);
     const isOverloaded = recent.length >= OVERLOAD_TIMEOUTS;
-    const busyAtMs = isOverloaded ? nowMs : load.busyAtMs;
-    this.#targets.set(target, { busyAtMs, timeoutsAtMs: recent.slice(-OVERLOAD_TIMEOUTS) });
+    const busyAtMs = isOverloaded && !load.hasRespondedQuickly ? nowMs : load.busyAtMs;
+    this.#targets.set(target, { ...load, busyAtMs, timeoutsAtMs: recent.slice(-OVERLOAD_TIMEOUTS) });
     return isOverloaded;
   }
 }
