@@ -66,7 +66,7 @@ export function createDispatcherHarness(
   const sending = new Dispatcher({
     projection: projection as Projection,
     replica: {
-      core: { role: { context: { term: 1 } } },
+      core: { configuration: {}, role: { context: { term: 1 } } },
       wake: () => setImmediate(() => sending.afterTurn()),
     } as unknown as Replica,
     sender: {

@@ -25,7 +25,7 @@ function createScheduler(
       load: async () => {},
       scanDue: async () => [],
     } as unknown as Projection,
-    replica: { core: { transfer: null }, wake() {} } as unknown as Replica,
+    replica: { core: { configuration: {}, transfer: null }, wake() {} } as unknown as Replica,
     planner: schedulePlanner,
     clock: { ...systemClock, monotonicMs: passedMs, nowMs },
     self: { nodeId: 'n2', instance: 'i', incarnation: 1 },

@@ -31,7 +31,10 @@ test('a slot is released if its request ended before an election and its task is
     scanDue: async () => [],
     readExecution: async (...run: Parameters<Projection['readExecution']>) => state.execution(...run),
   } as unknown as Projection;
-  const replica = { core: { transfer: null, role: { context: { term: 1 } } }, wake() {} } as unknown as Replica;
+  const replica = {
+    core: { configuration: {}, transfer: null, role: { context: { term: 1 } } },
+    wake() {},
+  } as unknown as Replica;
   const shared = { projection, replica, clock: systemClock, self, failed: (error: Error) => assert.fail(error) };
   const senders = (): SenderPool => ({}) as unknown as SenderPool;
   const scheduler = new Scheduler({
