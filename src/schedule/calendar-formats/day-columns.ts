@@ -13,6 +13,8 @@ const END =
   /\b(?:end(?:s|e|date|datum)?|last day|last date|fin)\b|^(?:date |datum )?(?:to|until|through|bis|hasta)\b|конец|оконч|结束|結束|終了/u;
 /** Names such as `fiscal_year_end` or `end_exclusive`, which do not hold the first or last day off. */
 const OTHER_BOUND = /\b(?:week|month|quarter|year|fiscal|excl|exclusive)\b/;
+/** Includes `24.12.` and `Dec 24`, so that a bound without a year is refused instead of ignored. */
+const DATE_CELL = /\d{4}[-/.]|^[ "]{0,2}(?:\d\d?(?:\.\d\d?\.|\/\d\d?|[ -][A-Z][a-z]{2})|[A-Z][a-z]{2} \d\d?)[ "]{0,2}$/;
 const DATE_NAME = whole('date|day|datum|дата|日期|日付');
 /** The headings of the column with the holiday's name, best first. `day name` and `country name` are not among them. */
 const NAME_COLUMNS = [
@@ -88,7 +90,7 @@ function parseHeading(heading: string, separator: string, table: readonly (reado
   const findDates = (pattern: RegExp): number =>
     words.findIndex(
       (name, index) =>
-        pattern.test(name) && !OTHER_BOUND.test(name) && table.some((cells) => /\d{4}[-/.]/.test(cells[index] ?? '')),
+        pattern.test(name) && !OTHER_BOUND.test(name) && table.some((cells) => DATE_CELL.test(cells[index] ?? '')),
     );
   const [start = -1] = [START, DATE_NAME].map(findDates).filter((index) => index >= 0);
   const end = findDates(END);

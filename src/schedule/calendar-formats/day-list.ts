@@ -12,6 +12,7 @@ import {
 } from './calendar-error.ts';
 import { applyFlags, describeUnknownFlag, findColumns, findNameCell, toListLine } from './day-columns.ts';
 import { findMarker, isWorkdayLabel, whole } from './event-markers.ts';
+import { describeMidnightEnd, describeUnreadDay } from './unread-days.ts';
 import { findDateOrder, normalizeMarks, rewriteDates } from './written-dates.ts';
 
 /** Parser for plain lists and CSV files with one day or range per line. */
@@ -84,6 +85,7 @@ const isHeading = (line: string): boolean => !/\d/.test(line.replace(/(?<!\d)20\
 const DATE =
   /(?<!\d)(?!\d{4}-(?:\d-|\d\d-\d(?!\d)))(?:(\d{4})([-/.])(\d{1,2})\2(\d{1,2})(?:[T\s]00:00(?::00(?:\.0+)?)?(?:Z|[+-]\d\d:\d\d)?)?|(\d{1,2})[-/.](\d{1,2})[-/.](\d{4}))(?!\d)/g;
 const TIME = /^["'T\s,;]*(?!00:00)\d{1,2}:\d\d/;
+const MIDNIGHT_CELL = /[,;|\t] ?"?(?:0?0:00|12:00(?::00)?\sAM)/i;
 /** Matches the separator between the two days of a range. */
 const RANGE_SEPARATOR = /^["'\s]*(?:\/|--?|\.\.)["'\s]*$/;
 /**
@@ -123,8 +125,16 @@ export function parseLine(rawLine: string, location: string, nameCell?: string):
     return refuseCalendar(
       `the range in ${location} runs backwards: write ${formatEpochDay(throughDay)}/${formatEpochDay(fromDay)}`,
     );
+  const [before, after] = [line.slice(0, start), line.slice(end)];
+  if (throughDay > fromDay && MIDNIGHT_CELL.test(after) && !after.includes(':59'))
+    return refuseCalendar(describeMidnightEnd(location));
+  const unread = describeUnreadDay(
+    { before, after, dates: days.map(formatEpochDay), allowsDatesInLabels: true },
+    location,
+  );
+  if (unread !== null) return refuseCalendar(unread);
   const [, comment = ''] = /\s#(.*)$/s.exec(rawLine) ?? [];
-  const labels = `${line.slice(0, start).replace(/"$/, '')}\n${line.slice(end).replace(/^"/, '')}`;
+  const labels = `${before.replace(/"$/, '')}\n${after.replace(/^"/, '')}`;
   return ok(toEntry({ fromDay, throughDay }, labels.slice(0, LABELS_CHARS_MAX), comment.trim(), nameCell));
 }
 

@@ -40,6 +40,10 @@ const SHORTENED_WORKDAY = whole(
   'сокращ[её]нный (?:рабочий )?день|предпраздничный (?:рабочий )?день|lühendatud tööpäev',
 );
 
+/** An exchange trades on such a day, unless the event is also marked as a full closure. */
+const EARLY_CLOSE = whole('early[ -]clos(?:e|ing|ure)');
+const FULL_DAY = whole('full[ -]day(?: clos(?:e|ing|ure))?');
+
 /** Listed like a holiday in the Philippines, although work continues. It does not turn a weekend day into a workday. */
 const ORDINARY_WORKDAY = whole('special working (?:day|holiday)');
 
@@ -90,10 +94,12 @@ export function findMarker(
   const [heading = ''] = description.split(/\n| [-–—] /, 1);
   const labels = [...splitLabels(heading, /[,;]/), ...categories];
   const nameParts = splitLabels(name.normalize('NFKC'), /[()[\]【】:]| [-–—] /);
-  const find = (pattern: RegExp, texts: readonly string[]) => texts.find((text) => pattern.test(normalizeLabel(text)));
+  const find = (pattern: RegExp, among: readonly string[]) => among.find((text) => pattern.test(normalizeLabel(text)));
   if (find(/^休$/, nameParts) !== undefined) return null;
   if (CHINESE_WORKDAY.test(name) || find(WORKDAY, nameParts) !== undefined) return { kind: 'workday' };
-  const shortened = find(SHORTENED_WORKDAY, [...nameParts, ...labels]);
+  const texts = [...nameParts, ...labels];
+  const earlyClose = find(FULL_DAY, texts) === undefined ? find(EARLY_CLOSE, texts) : undefined;
+  const shortened = find(SHORTENED_WORKDAY, texts) ?? earlyClose;
   // Russian production calendars list a shortened day on a weekend only if people work on it.
   if (shortened !== undefined && /день/i.test(shortened) && days.length === 1 && days.every(isWeekendDay))
     return { kind: 'workday' };
@@ -103,7 +109,7 @@ export function findMarker(
   const label =
     find(OBSERVANCE, labels) ??
     find(/^observance$/, nameParts.slice(1)) ??
-    find(ORDINARY_WORKDAY, [...nameParts, ...labels]) ??
+    find(ORDINARY_WORKDAY, texts) ??
     (stripGoogleHint(description) === description ? undefined : labels[0]);
   return label === undefined ? null : { kind: 'omitted', reason: `marked "${label}"` };
 }

@@ -1,12 +1,14 @@
 import { ok } from '../../lib/base/result.ts';
 import { formatEpochDay } from '../calendar-content.ts';
 import { type CalendarResult, refuseCalendar, toEpochDay } from './calendar-error.ts';
+import { ENGLISH_WEEKDAY } from './date-words.ts';
+import { expandShortRanges } from './short-ranges.ts';
+import { describeMidnightEnd, describeUnreadDay } from './unread-days.ts';
 
 /** Rewrites dates such as `25.12.2027` and `Dec 25, 2027` as `2027-12-25`. */
 
 const MONTHS = 'january february march april may june july august september october november december'.split(' ');
 const MONTH_NAME = `(?<month>${MONTHS.flatMap((name) => [name, name.slice(0, 3)]).join('|')}|sept)`;
-const WEEKDAY = '(?:mon|tues?|wed(?:nes)?|thu(?:rs?)?|fri|sat(?:ur)?|sun)(?:day)?';
 const DAY = String.raw`(?<day>\d\d?)(?!\d)(?:st|nd|rd|th)?`;
 const YEAR = String.raw`(?<year>(?:19|2\d)\d\d)`;
 const GAP = String.raw`[-/.,\p{Zs}]{0,3}`;
@@ -22,27 +24,21 @@ const FORMS = [
   String.raw`${YEAR}(?<month>0[1-9]|1[0-2])(?<day>[0-3]\d)`,
   // A line that ends with 2027-12-2 may have been truncated.
   String.raw`${YEAR}(?:-(?=\d-|\d\d-\d\D)|\. )(?<month>\d\d?)${MARK}${DAY}`,
-].map((form) => String.raw`(?<![a-z\d])(?:${WEEKDAY}\.?,?\p{Zs}{1,3})?${form}(?!\d|-\d\d-\d\d(?![-\d]))(?:${TIME})?`);
+].map(
+  (form) =>
+    String.raw`(?<![a-z\d])(?:${ENGLISH_WEEKDAY}\.?,?\p{Zs}{1,3})?${form}(?!\d|-\d\d-\d\d(?![-\d]))(?:${TIME})?`,
+);
 /** Node 22 allows each group name only once in a pattern. */
 const withoutGroupNames = (source: string): string => source.replace(/\(\?<\w+>/g, '(?:');
 const WRITTEN_DATE = new RegExp(withoutGroupNames(FORMS.join('|')), 'giu');
 const FORM_PATTERNS = FORMS.map((form) => new RegExp(form, 'iuy'));
-const NAMED_DAY = String.raw`(?:${WEEKDAY}\.?,? )?(?:${MONTH_NAME}${GAP}${DAY}|${DAY}${GAP}${MONTH_NAME})`;
-const RANGE_MARK = String.raw`\s{0,3}(?:--?|[/&~]|\.\.|to|till?|until|through|thru|and)\s{0,3}`;
-/** The end of a range that has no year, as in `Dec 24, 2027 - Dec 31`. */
-const PARTIAL_RANGE_END = new RegExp(
+/** Days that could pass for row numbers, as in `24, 25, 26 Dec 2027` and `24., 25.12.2027`. */
+const LISTED_DAYS = new RegExp(
   withoutGroupNames(
-    String.raw`^${RANGE_MARK}(?:${NAMED_DAY}|\d\d?${MARK}\d\d?|${DAY}(?= ?(?:[",;|\t]|$)))\b(?!${GAP}\d{4})`,
+    String.raw`^(?:${DAY}, ){1,30}${DAY} ${MONTH_NAME}[^,]*$|^(?:${DAY}\., ?|${DAY}, [0-3]?\d, ){1,30}${DAY}[. ]`,
   ),
   'iu',
 );
-/** A line whose first day borrows the month or year of a later one, as in `24, 25, 26 Dec 2027`. */
-const PARTIAL_START = new RegExp(
-  withoutGroupNames(String.raw`^(?:(?:${DAY}, ){1,30}${DAY} ${MONTH_NAME}[^,]*$|${NAMED_DAY}[,;\t] ?"?${NAMED_DAY})`),
-  'iu',
-);
-/** A range that ends as in `24 Dec 2027 - 31st of December`. With the same day, it is a name such as `4th of July`. */
-const SPELLED_RANGE_END = new RegExp(String.raw`^${RANGE_MARK}${DAY} of ${MONTH_NAME}\b(?!${GAP}\d{4})`, 'iu');
 
 /** The order of day and month in a file, and the date that shows it. */
 export interface DateOrder {
@@ -80,7 +76,9 @@ function orderOf({ 0: example, groups: { first, second } = {} }: RegExpExecArray
 
 /** The first date with a number above 12 decides. */
 export const findDateOrder = (lines: readonly string[]): DateOrder | null =>
-  lines.flatMap((line) => findDates(normalizeMarks(line)).flatMap((date) => orderOf(date) ?? []))[0] ?? null;
+  lines.flatMap((line) =>
+    findDates(expandShortRanges(normalizeMarks(line))).flatMap((date) => orderOf(date) ?? []),
+  )[0] ?? null;
 
 function parseDate(match: RegExpExecArray, order: DateOrder | null, location: string): CalendarResult<string> {
   const { year = '', month = '', day = '', first, second = '', time } = match.groups ?? {};
@@ -105,19 +103,26 @@ function parseDate(match: RegExpExecArray, order: DateOrder | null, location: st
 }
 
 export function rewriteDates(rawLine: string, order: DateOrder | null, location: string): CalendarResult<string> {
-  const line = normalizeMarks(rawLine);
-  let rewritten = '';
+  const line = expandShortRanges(normalizeMarks(rawLine));
+  const matches = findDates(line);
+  if (matches.length === 0) return ok(rawLine);
+  const dates: string[] = [];
+  const texts: string[] = [];
   let end = 0;
-  for (const match of findDates(line)) {
+  for (const match of matches) {
     const date = parseDate(match, order, location);
     if (!date.ok) return date;
-    rewritten += line.slice(end, match.index) + date.value;
+    if (dates.length === 1 && dates[0] !== date.value && match[0].includes(':'))
+      return refuseCalendar(describeMidnightEnd(location));
+    dates.push(date.value);
+    texts.push(line.slice(end, match.index));
     end = match.index + match[0].length;
-    const spelledDay = SPELLED_RANGE_END.exec(line.slice(end))?.groups?.day?.padStart(2, '0');
-    if (PARTIAL_RANGE_END.test(line.slice(end)) || (spelledDay !== undefined && !date.value.endsWith(spelledDay)))
-      return refuseCalendar(`the range in ${location} ends without a year: write both dates in full`);
   }
-  if (end > 0 && PARTIAL_START.test(line))
+  if (LISTED_DAYS.test(line))
     return refuseCalendar(`the first day in ${location} has no year: write each date in full`);
-  return ok(end === 0 ? rawLine : rewritten + line.slice(end));
+  const [before = '', ...between] = texts;
+  const after = [...line.slice(end).split(/\s#/, 1), ...between].join('\n');
+  const unread = describeUnreadDay({ before, after, dates: dates.slice(0, 2), allowsDatesInLabels: false }, location);
+  if (unread !== null) return refuseCalendar(unread);
+  return ok(texts.map((text, index) => text + dates[index]).join('') + line.slice(end));
 }
