@@ -17,7 +17,7 @@ import type { EmbeddedNode, NodeOptions } from './types.ts';
 /** The concurrency of an in-process worker, which equals the default for an HTTP target. */
 const RECEIVER_SLOTS = 64;
 
-type Registry = Pick<ReceiverRegistry, 'join' | 'hasCapacityFor' | 'slotsOf'>;
+type Registry = Pick<ReceiverRegistry, 'join' | 'hasCapacityFor' | 'slotsOf' | 'isClosed'>;
 
 interface Host {
   readonly receivers: Registry;
@@ -39,12 +39,8 @@ export function connectInProcessReceivers(
 ): void {
   HOSTS.set(handlers, { receivers: registry, node });
   for (const [name, handler] of Object.entries(handlers)) {
-    const { serve } = createCallbackServer(handler);
-    for (let slot = 0; slot < RECEIVER_SLOTS; slot += 1) {
-      const [nodeSide, handlerSide] = duplexPair();
-      void serve(handlerSide);
-      registry.join(qualifyReceiverName(namespace, name), nodeSide);
-    }
+    const worker = new InProcessWorker(registry, qualifyReceiverName(namespace, name), createCallbackServer(handler));
+    for (let slot = 0; slot < RECEIVER_SLOTS; slot += 1) worker.addSlot();
   }
 }
 
@@ -117,7 +113,7 @@ export async function startWithInProcessApps(
   return { ...node, client };
 }
 
-/** Keeps one in-memory connection per slot open, and replaces those that the node closes after a timeout. */
+/** Keeps one in-memory connection per slot open, and replaces those that the node closes after a timeout or a stop. */
 class InProcessWorker {
   readonly #registry: Registry;
   readonly #receiver: string;
@@ -133,8 +129,13 @@ class InProcessWorker {
     this.#server = server;
   }
 
+  /** The slot lasts until the worker or the node stops. */
+  addSlot(): void {
+    this.#slots.push(this.#maintainSlot());
+  }
+
   async start(concurrency: number): Promise<void> {
-    for (let slot = 0; slot < concurrency && this.#canConnect; slot += 1) this.#slots.push(this.#maintainSlot());
+    for (let slot = 0; slot < concurrency && this.#registry.hasCapacityFor(this.#receiver); slot += 1) this.addSlot();
     // The node counts a slot once its connection has responded to a ping.
     while (this.#connections.size > this.#registry.slotsOf(this.#receiver)) await setImmediate();
   }
@@ -157,12 +158,8 @@ class InProcessWorker {
     timer.abort();
   }
 
-  get #canConnect(): boolean {
-    return !this.#isStopping && this.#registry.hasCapacityFor(this.#receiver);
-  }
-
   async #maintainSlot(): Promise<void> {
-    while (this.#canConnect) {
+    while (!this.#isStopping && !this.#registry.isClosed) {
       const [nodeSide, workerSide] = duplexPair();
       nodeSide.once('close', () => workerSide.destroy());
       workerSide.once('close', () => nodeSide.destroy());

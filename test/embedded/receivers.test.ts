@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { test } from 'node:test';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 import { verifyCallback } from '../../src/webhook/webhook.ts';
@@ -67,3 +68,29 @@ test('the signature setting signs all callbacks, including those of tasks withou
   assert.deepEqual(received, [id]);
   await node.stop();
 });
+
+for (const ending of ['stop', 'timeout'] as const)
+  test(`a receiver gets its slot back after each ${ending}`, async (t) => {
+    const runs = 70;
+    const allAborted = Promise.withResolvers<void>();
+    const aborted = new Set<string>();
+    const node = await startNode({
+      log() {},
+      receivers: {
+        async hang({ taskId, signal }): Promise<void> {
+          const abort = signal.aborted || once(signal, 'abort');
+          if (ending === 'stop') await node.client.cancelRun({ task_id: taskId, run: 1 });
+          await abort;
+          if (aborted.add(taskId).size === runs) allAborted.resolve();
+        },
+      },
+    });
+    t.after(node.stop);
+    const task = { schedule: '2099-01-01T00:00:00Z', callback: { url: 'xcron://hang/' } };
+    for (let count = 0; count < runs; count += 1) {
+      const { id } = await node.client.create({ ...task, timeout: ending === 'stop' ? '5m' : '1s' });
+      await node.client.run(id);
+    }
+    await allAborted.promise;
+    assert.equal(aborted.size, runs);
+  });
