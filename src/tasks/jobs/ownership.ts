@@ -1,4 +1,6 @@
+import { callbackAtLastAttempt } from '../callbacks/callback-history.ts';
 import type { TaskDraft } from '../decide/command.ts';
+import type { Execution } from '../execution.ts';
 import type { Task } from '../task.ts';
 
 /** The calls with one key share a task. A call owns the job until the task is next updated. */
@@ -15,6 +17,15 @@ export function matchesCall({ definition }: Task, draft: TaskDraft, namesInstant
   if (schedule.kind !== 'once' || callback.body !== draft.callback.body) return false;
   return !namesInstant || schedule.format === draft.schedule || schedule.atMs === Date.parse(draft.schedule);
 }
+
+/** Whether the current run was claimed, and may predate the task's payload. */
+export const mayRunFormerPayload = ({ nextAtMs, openRuns, version }: Task): boolean =>
+  nextAtMs === null && openRuns.length > 0 && version > 1;
+
+/** A call for an instant that is running replaces the payload only for later attempts, so it does not own this one. */
+export const isRunningFormerPayload = (task: Task, run: Execution): boolean =>
+  (run.state === 'attempting' || run.state === 'running') &&
+  callbackAtLastAttempt(task, run)?.body !== task.definition.callback.body;
 
 /** Whether the task has at most been paused and resumed since this version. Each version adds one record. */
 export function isOwnedSince(task: Task, version: number): boolean {

@@ -79,6 +79,20 @@ test('a handle cancels only the job of its call', async (t) => {
     await aborted;
   });
 
+  await t.test('a call for an instant that is running', async () => {
+    const at = new Date().toISOString();
+    for (const data of [1, 2]) {
+      started = Promise.withResolvers();
+      const key = `instant-${data}`;
+      await mail.schedule(1, { key, at });
+      const aborted = once(await started.promise, 'abort');
+      const [second, repeated] = [await mail.schedule(data, { key, at }), await mail.schedule(data, { key, at })];
+      assert.deepEqual([await second.cancel(), await repeated.cancel()], [data === 1, false]);
+      if (data === 2) assert.equal(await (await mail.schedule(1, { key, at })).cancel(), true);
+      await aborted;
+    }
+  });
+
   await t.test('a follow-up', async () => {
     started = Promise.withResolvers();
     const running = await mail.enqueue(1, { key: 'f' });
@@ -111,4 +125,18 @@ test('a handler on a movable clock gets its signal', async (t) => {
     await aborted;
     await assert.rejects(job.result(), { state: 'cancelled' });
   }
+});
+
+test('a call that replaces the payload of a waiting retry can cancel it', async (t) => {
+  const clock = movableClock('2027-01-31T08:00:00Z');
+  const { client, stop } = await startNode({ log() {}, clock });
+  t.after(stop);
+  const run = t.mock.fn((_run: JobRun<number>) => Promise.reject(new Error('unavailable')));
+  const shop = client.app('shop', { fail: defineJob('fail', { run }) });
+  await shop.work({ onError() {} });
+  const options = { key: 'a', at: '2027-01-31T09:00:00Z' };
+  await shop.fail.schedule(1, options);
+  await clock.advance(options.at);
+  assert.equal(run.mock.callCount(), 1);
+  assert.equal(await (await shop.fail.schedule(2, options)).cancel(), true);
 });

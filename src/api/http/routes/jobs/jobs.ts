@@ -7,7 +7,12 @@ import { bindToRequest } from '../../../../node/service/client-request.ts';
 import { createLruMap } from '../../../../schedule/lru-map.ts';
 import type { CreateTask, JobReceipt } from '../../../../tasks/decide/command.ts';
 import type { JobCall } from '../../../../tasks/jobs/duplicates.ts';
-import { matchesCall, UNOWNED_VERSION } from '../../../../tasks/jobs/ownership.ts';
+import {
+  isRunningFormerPayload,
+  matchesCall,
+  mayRunFormerPayload,
+  UNOWNED_VERSION,
+} from '../../../../tasks/jobs/ownership.ts';
 import { COMMAND_RESULT_RETENTION_MS } from '../../../../tasks/limits.ts';
 import { getCurrentRun } from '../../../../tasks/task.ts';
 import type { TaskSummary } from '../../../../tasks/task-summary.ts';
@@ -155,6 +160,11 @@ function submitJobs(
       if (command.type === 'CreateTask' || receipt.duplicate) return ok(receipt);
       const isCurrent = receipt.run === getCurrentRun(task);
       const isOwner = isCurrent && matchesCall(task, command.draft, item.at !== undefined);
+      if (isOwner && mayRunFormerPayload(task)) {
+        const run = await node.read('execution', { taskId: task.taskId, run: getCurrentRun(task) });
+        if (!run.ok) return refused(outcomeUnknownError(task.taskId));
+        if (run.value && isRunningFormerPayload(task, run.value)) return ok({ ...receipt, version: UNOWNED_VERSION });
+      }
       return ok({ ...receipt, version: isOwner ? task.version : UNOWNED_VERSION });
     }
     const { taskId: id, receipt } = result.outcome === 'refused' ? result.refusal : {};
