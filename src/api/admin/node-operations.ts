@@ -1,5 +1,6 @@
 import { type TObject, type TProperties, Type } from 'typebox';
 import type { SchedulerNode } from '../../node/api.ts';
+import { UNAVAILABLE_RETRY_AFTER_MS } from '../../node/service/limits.ts';
 import type { AdminOperationOutcome, ClusterOperation } from '../../tasks/cluster/operation.ts';
 import type { CommandId } from '../../tasks/decide/command.ts';
 import { NODE_REQUEST_CACHE_SIZE } from './limits.ts';
@@ -10,6 +11,7 @@ import {
   type AdminOutcome,
   adminFailure,
   adminSuccess,
+  adminUnavailable,
   type CheckedOperation,
   LOG_LEVELS,
   type LogLevel,
@@ -83,6 +85,9 @@ function defineNodeOperation<Name extends string, Output extends TProperties>({
           const result = await execute(params, context);
           return { result, end: toOperationEnd(result) };
         });
+        // A node that stops ends compaction, and then closes its state without waiting for operations.
+        if (!result.ok && ['draining', 'stopped'].includes(node.health().state))
+          return adminUnavailable({ reason: 'stopping', retryAfterMs: UNAVAILABLE_RETRY_AFTER_MS });
         return result.ok ? adminSuccess({ node_id: nodeId, audited, ...result.result }) : result;
       });
     },

@@ -3,8 +3,9 @@ import { type Clock, resolveWithin } from '../../../../lib/base/clock.ts';
 import type { SchedulerNode } from '../../../../node/api.ts';
 import type { OpenBackup } from '../../../../node/recovery/backup-destination.ts';
 import { BACKUP_DOWNLOADS_MAX, BACKUP_IDLE_TIMEOUT_MS } from '../../../../node/recovery/limits.ts';
+import { UNAVAILABLE_RETRY_AFTER_MS } from '../../../../node/service/limits.ts';
 import { isCrossSiteRequest } from '../../auth/authenticate.ts';
-import { apiError } from '../../responses/api-error.ts';
+import { apiError, unavailableError } from '../../responses/api-error.ts';
 import { defineRoute, type ResponseStream } from '../../route.ts';
 
 const CONTENT_TYPE = 'application/vnd.sqlite3';
@@ -49,6 +50,7 @@ export const downloadBackupRoute = defineRoute({
       });
     if (!result.ok) {
       count(-1);
+      if (node.health().state === 'stopped') return unavailableError('stopping', UNAVAILABLE_RETRY_AFTER_MS);
       return apiError('backup_refused', result.error);
     }
     const backup = result.value;
