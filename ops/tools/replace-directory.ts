@@ -1,4 +1,5 @@
-import { mkdirSync, mkdtempSync, renameSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import { mkdirSync, renameSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { removeOwn } from './remove-own.mjs';
 
@@ -10,8 +11,9 @@ export async function buildAndReplaceDirectory(
   directory: string,
   build: (temporary: string) => Promise<void>,
 ): Promise<void> {
-  mkdirSync(dirname(directory), { recursive: true });
-  const temporary = mkdtempSync(join(dirname(directory), `${basename(directory)}-`));
+  // `mkdtemp` would set mode 700, which hides the build from other users.
+  const temporary = join(dirname(directory), `${basename(directory)}-${randomUUID()}`);
+  mkdirSync(temporary, { recursive: true });
   try {
     await build(temporary);
     const previous = `${temporary}-before`;
