@@ -1,5 +1,5 @@
 import { jobTypeUrlOf } from '../../tasks/callbacks/destination.ts';
-import type { Task } from '../../tasks/task.ts';
+import type { Task, TaskId } from '../../tasks/task.ts';
 import type { TaskTarget } from './task-target.ts';
 import { isCovered, type NamespaceCount } from './task-usage.ts';
 
@@ -20,11 +20,25 @@ export class JobCounter {
   readonly namespaces = new Map<string | undefined, NamespaceJobs>();
   through: NamespaceCount['through'] = null;
   scan: Promise<void> | null = null;
+  /** The newest stopped run of each stored task that has one. The task itself does not record a stop. */
+  readonly #stoppedRuns = new Map<TaskId, number>();
+
+  onRunStopped(taskId: TaskId, run: number): void {
+    this.#stoppedRuns.set(taskId, Math.max(run, this.#stoppedRuns.get(taskId) ?? 0));
+  }
+
+  /** A job whose last run was stopped counts as cancelled, as in the list of jobs. */
+  stateOf({ taskId, state, runCount }: Task): Task['state'] {
+    return state === 'completed' && this.#stoppedRuns.get(taskId) === runCount ? 'cancelled' : state;
+  }
 
   onTaskChanged(before: Task | undefined, after: Task | undefined): void {
-    if (this.through === null || (before?.state === after?.state && before?.definition === after?.definition)) return;
-    if (after !== undefined && isCovered(this.through, after.taskId)) this.add(after.definition, after.state, 1);
-    if (before !== undefined && isCovered(this.through, before.taskId)) this.add(before.definition, before.state, -1);
+    const from = before && this.stateOf(before);
+    const to = after && this.stateOf(after);
+    if (before !== undefined && after === undefined) this.#stoppedRuns.delete(before.taskId);
+    if (this.through === null || (from === to && before?.definition === after?.definition)) return;
+    if (after && to && isCovered(this.through, after.taskId)) this.add(after.definition, to, 1);
+    if (before && from && isCovered(this.through, before.taskId)) this.add(before.definition, from, -1);
   }
 
   add(target: TaskTarget, state: Task['state'], change: number): void {

@@ -177,6 +177,7 @@ export function createOverlay(options: OverlayOptions): Overlay {
       const { taskId, run } = execution;
       const key = formatRunKey(taskId, run);
       const taskState = tasks.has(taskId) ? tasks.get(taskId)?.state : undefined;
+      if (execution.cancelledBy !== undefined) jobs.onRunStopped(taskId, run);
       executions.put(key, execution, { taskState, isNew: isNew || executions.pending(key)?.note.isNew === true });
     },
     removeExecution(taskId, run) {

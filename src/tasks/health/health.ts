@@ -122,7 +122,7 @@ const createCause = (kind: CauseKind, fields: Partial<HealthCause> = {}): Health
 });
 
 function findOverdue(task: TaskSummary, { runs, planner }: HealthFacts): HealthProblem | null {
-  if (task.definition.expect === undefined) return null;
+  if (task.definition.expect === undefined || isAbandoned(task, runs)) return null;
   const ends = runs.map(({ state, endedAtMs }) => (state === 'succeeded' ? (endedAtMs ?? 0) : 0));
   const succeededAtMs = Math.max(task.lastSuccessMs ?? 0, ...ends);
   const { records } = task;
@@ -137,7 +137,7 @@ function findOverdue(task: TaskSummary, { runs, planner }: HealthFacts): HealthP
 }
 
 function findFailing(task: TaskSummary, blocked: HealthProblem | null, facts: HealthFacts): HealthProblem | null {
-  const failing = listFailingRuns(facts.runs).filter(({ execution }) => !isDismissed(task, execution, facts));
+  const failing = listFailingRuns(facts.runs).filter(({ execution }) => !isDismissed(task, execution, facts.runs));
   const newest = failing[0]?.execution;
   if (newest === undefined) return null;
   // A row that predates the last success describes earlier failures.
@@ -159,11 +159,22 @@ function findFailing(task: TaskSummary, blocked: HealthProblem | null, facts: He
   return { state: 'failing', sinceMs, cause, isDeadLetter: newest.state === 'failed' };
 }
 
-/** Discarding the last run of a completed task also dismisses the runs that it replaced. Nothing else could. */
-const isDismissed = (task: TaskSummary, { state }: Execution, { runs }: HealthFacts): boolean =>
+/**
+ * A completed task cannot be cancelled, and only dead letters can be discarded. Its other failures end when the run or a
+ * later one is stopped, or when the last run is discarded. `IS_DISMISSED_SQL` has the same rule.
+ */
+export const isDismissed = (task: TaskSummary, { state, run }: Execution, runs: readonly Execution[]): boolean =>
   task.state === 'completed' &&
   (state === 'skipped' || state === 'cancelled') &&
-  runs.every(({ run }) => run !== task.runCount);
+  (runs.every((other) => other.run !== task.runCount) ||
+    runs.some((other) => other.run >= run && other.cancelledBy !== undefined));
+
+/** Whether the last run of a completed task was stopped or discarded. Unlike a discard, pruning moves `prunedThroughRun`. */
+function isAbandoned({ state, runCount, prunedThroughRun }: TaskSummary, runs: readonly Execution[]): boolean {
+  if (state !== 'completed') return false;
+  const last = runs.find(({ run }) => run === runCount);
+  return last === undefined ? prunedThroughRun < runCount : last.cancelledBy !== undefined;
+}
 
 /** Interruptions use no attempt, so a job that outlasts every worker would restart for days without any failure. */
 function findInterrupted({ state, definition, openRuns }: TaskSummary, { runs }: HealthFacts): HealthProblem | null {

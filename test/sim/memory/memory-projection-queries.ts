@@ -20,6 +20,7 @@ import { isBatchFull } from '../../../src/tasks/callbacks/large-bodies.ts';
 import type { IdempotencyRecord } from '../../../src/tasks/entities.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import { listFailingRuns } from '../../../src/tasks/health/failing-run.ts';
+import { isDismissed } from '../../../src/tasks/health/health.ts';
 import { NOTIFICATION_TAG } from '../../../src/tasks/notifications/notification.ts';
 import { nextPollAtMs } from '../../../src/tasks/occurrences/due-times.ts';
 import { getJobRetentionMs } from '../../../src/tasks/retention/job-retention.ts';
@@ -183,9 +184,11 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
       const executionsOf = byTask();
       return [...tasks.values()]
         .filter(({ state }) => state !== 'cancelled')
-        .flatMap(({ taskId }) => {
-          const sinceMs = listFailingRuns(executionsOf(taskId)).map((run) => run.sinceMs);
-          return sinceMs.length === 0 ? [] : [{ taskId, sinceMs: Math.min(...sinceMs) }];
+        .flatMap((task) => {
+          const runs = executionsOf(task.taskId);
+          const failing = listFailingRuns(runs);
+          if (failing.every(({ execution }) => isDismissed(task, execution, runs))) return [];
+          return [{ taskId: task.taskId, sinceMs: Math.min(...failing.map((run) => run.sinceMs)) }];
         })
         .filter((task) => below === null || compareFailingTasks(task, below) < 0)
         .sort((a, b) => compareFailingTasks(b, a))
@@ -248,7 +251,9 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
     }),
     countJobs() {
       const counter = new JobCounter();
-      for (const task of tasks.values()) counter.add(task.definition, task.state, 1);
+      for (const { taskId, run, cancelledBy } of executions.values())
+        if (cancelledBy !== undefined) counter.onRunStopped(taskId, run);
+      for (const task of tasks.values()) counter.add(task.definition, counter.stateOf(task), 1);
       counter.through = 'all';
       return counter;
     },

@@ -42,6 +42,16 @@ export const DEAD_LETTERS = {
 export const IS_OVERDUE_SQL = `state <> 'cancelled'
   AND at > coalesce(iif(json_valid(status), status ->> 'lastSuccessMs', 0), 0)`;
 
+/** For a row of `executions`, in the full or the compact form. Quotes inside a JSON string are escaped and cannot match. */
+export const IS_STOPPED_SQL = `executions.state = 'cancelled' AND instr(${DOCUMENT_SQL}, '"cancelledBy":') > 0`;
+
+/** `isDismissed` (health.ts) for a row of `failing`. The row stays, because a completed task can be scheduled again. */
+const IS_DISMISSED_SQL = `EXISTS (
+  SELECT 1 FROM tasks WHERE tasks.id = failing.id AND tasks.state = 'completed'
+    AND NOT EXISTS (SELECT 1 FROM executions WHERE task_id = tasks.id AND state IN ('failed', 'unknown'))
+    AND (EXISTS (SELECT 1 FROM executions WHERE task_id = tasks.id AND run >= failing.run AND ${IS_STOPPED_SQL})
+      OR (SELECT max(run) FROM executions WHERE task_id = tasks.id) < iif(json_valid(status), status ->> 'runCount', 0)))`;
+
 /** The queries for failed and missed runs. None of them decodes a task. */
 export const FAILURE_QUERIES = {
   /** Lists the failed executions below a position, most recently ended first. */
@@ -78,7 +88,8 @@ export const FAILURE_QUERIES = {
    */
   newestFailing: defineFileQuery('new-flush', (database) => {
     const keys = { sinceMs: 'since', taskId: 'id' };
-    const scan = prepareKeyset<FailingTask>(database, { from: 'failing', keys, descending: true });
+    const where = `NOT ${IS_DISMISSED_SQL}`;
+    const scan = prepareKeyset<FailingTask>(database, { from: 'failing', where, keys, descending: true });
     return (below: FailingTask | null, limit: number) => scan(below, limit).rows;
   }),
 
@@ -89,7 +100,7 @@ export const FAILURE_QUERIES = {
       .pluck();
     const newest = database
       .prepare<[number, number], TaskId>(
-        'SELECT CAST(id AS TEXT) FROM failing WHERE cause = ? ORDER BY id DESC LIMIT ?',
+        `SELECT CAST(id AS TEXT) FROM failing WHERE cause = ? AND NOT ${IS_DISMISSED_SQL} ORDER BY id DESC LIMIT ?`,
       )
       .pluck();
     return (limit: number): readonly TaskId[] => {

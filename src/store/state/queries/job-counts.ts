@@ -4,6 +4,7 @@ import type { JobCounter } from '../job-counter.ts';
 import type { RunRef } from '../positions.ts';
 import { parseTaskTarget, selectTaskTarget } from '../task-target.ts';
 import { isCovered } from '../task-usage.ts';
+import { IS_STOPPED_SQL } from './failures.ts';
 import { prepareKeyset } from './keyset.ts';
 import { defineFileQuery, defineQuery, type QueryContext } from './query.ts';
 
@@ -40,19 +41,24 @@ export const JOB_COUNT_QUERIES = {
 
 /** A page has the ids of each target and state, so that the main thread does little work per task. */
 function prepareTaskPage(database: Database.Database) {
-  type Row = Pick<Task, 'taskId' | 'state'> & { readonly target: string | null };
-  const columns = { state: 'state', target: selectTaskTarget('tasks.id') };
+  type Row = Pick<Task, 'taskId' | 'state'> & { readonly target: string | null; readonly stoppedRun: number | null };
+  const stoppedRun = `(SELECT run FROM executions
+    WHERE task_id = tasks.id AND run = iif(json_valid(status), status ->> 'runCount', 0) AND ${IS_STOPPED_SQL})`;
+  const stateOf = (row: Row): Task['state'] =>
+    row.state === 'completed' && row.stoppedRun !== null ? 'cancelled' : row.state;
+  const columns = { state: 'state', stoppedRun, target: selectTaskTarget('tasks.id') };
   const scan = prepareKeyset<Row, Pick<Row, 'taskId'>>(database, { from: 'tasks', keys: { taskId: 'id' }, columns });
   return (after: TaskId | null) => {
     const { rows, through } = scan(after === null ? null : { taskId: after }, TASK_PAGE_SIZE);
     const groups = [...Map.groupBy(rows, ({ target }) => target)].flatMap(([target, ofTarget]) =>
-      [...Map.groupBy(ofTarget, ({ state }) => state)].map(([state, tasks]) => ({
+      [...Map.groupBy(ofTarget, stateOf)].map(([state, tasks]) => ({
         target: parseTaskTarget(target),
         state,
         taskIds: tasks.map(({ taskId }) => taskId),
       })),
     );
-    return { groups, through: through?.taskId ?? ('all' as const) };
+    const stopped = rows.flatMap(({ taskId, stoppedRun: run }) => (run === null ? [] : { taskId, run }));
+    return { groups, stopped, through: through?.taskId ?? ('all' as const) };
   };
 }
 
@@ -63,12 +69,13 @@ async function scanTasks(counter: JobCounter, { overlay, request }: QueryContext
   const { tasks } = overlay;
   while (counter.through !== 'all' && overlay.jobs === counter) {
     const after = counter.through;
-    await request([after], ({ groups, through }) => {
+    await request([after], ({ groups, stopped, through }) => {
+      for (const { taskId, run } of stopped) counter.onRunStopped(taskId, run);
       for (const { target, state, taskIds } of groups)
         counter.add(target, state, taskIds.filter((taskId) => tasks.unflushedChange(taskId) === undefined).length);
       tasks.forEachUnflushed((key, change) => {
         const task = isCovered(through, key as TaskId) && !isCovered(after, key as TaskId) ? change.value : undefined;
-        if (task !== undefined) counter.add(task.definition, task.state, 1);
+        if (task !== undefined) counter.add(task.definition, counter.stateOf(task), 1);
       });
       counter.through = through;
     });
