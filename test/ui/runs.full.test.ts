@@ -83,6 +83,7 @@ describe('the Runs page and the task page in a browser', () => {
     t.after(() => otherWorker.stop());
     await assert.rejects((await other.mail.enqueue({})).result());
     await page.getByRole('link', { name: 'Failures' }).click();
+    await page.getByRole('button', { name: /failed with NonRetryableError no address 3 runs/ }).waitFor();
     for (const [name, runs] of [
       ['Discard: mail bob', '1 run'],
       [/^Discard: .* failed with/, '2 runs'],
@@ -101,6 +102,21 @@ describe('the Runs page and the task page in a browser', () => {
     await page.getByRole('heading', { name: 'No stored runs' }).waitFor();
     assert.deepEqual(await page.getByRole('main').locator('.badge').allInnerTexts(), ['run not stored']);
     assert.deepEqual(pageErrors, []);
+  });
+
+  test('an unnamed task shows its URL once, and a run that is being retried has not failed', async (t) => {
+    const failing = await startCallbackTarget();
+    t.after(() => failing.close());
+    failing.respond = () => 500;
+    const url = `${failing.url}/report`;
+    const retry = { attempts: 10, backoff: '1h', backoff_max: '1h' };
+    const { id } = await client.create({ schedule: '@yearly', callback: { url }, retry });
+    t.after(() => client.cancel(id));
+    await client.run(id);
+    const { page } = await openPage(t, browser, `${node.url}/#/tasks`);
+    const row = page.getByRole('row').filter({ hasText: url });
+    await row.getByText('attempt failed').waitFor();
+    assert.equal(await row.locator('.task-cell').textContent(), `${url}${id}`);
   });
 
   test('the Runs page does not present an incomplete scan as an empty list', async (t) => {

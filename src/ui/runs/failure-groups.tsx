@@ -24,6 +24,14 @@ interface FailureGroupsProps {
   readonly onDone: () => void;
 }
 
+/** Shows the message of a cause's latest failure. The time range spares the node a scan of the other dead letters. */
+export function ExampleMessage({ client, filter, cause }: Omit<FailureGroupsProps, 'onDone'>) {
+  const path = scopePath(useSelectedNamespace(), 'v1/dead-letters/groups');
+  const range = { from: cause.last_at, to: new Date(Date.parse(cause.last_at) + 1).toISOString() };
+  const { value } = useFetch<ResponseOf<'listFailureGroups'>>(client, path, { ...filter, ...range, limit: 1 }, 0);
+  return <Excerpt text={value?.items[0]?.newest?.attempts.at(-1)?.excerpt} />;
+}
+
 /** Lists the tasks or jobs that failed for one cause, each with its latest run. */
 export function FailureGroups({ client, filter, cause, onDone }: FailureGroupsProps) {
   const [limit, setLimit] = useState(COLLAPSED_TASKS);

@@ -16,7 +16,7 @@ import { useReloadOnEvent } from '../live/live-events.ts';
 import { failuresUrl, paginatedUrl } from '../route.ts';
 import { describeFailureCause, formatCauseId, sortByFirstFailure } from './causes.ts';
 import { FailureActions } from './failure-actions.tsx';
-import { FailureGroups } from './failure-groups.tsx';
+import { ExampleMessage, FailureGroups } from './failure-groups.tsx';
 import type { RunListProps } from './run-list.tsx';
 import { toSharedQuery } from './run-query.ts';
 
@@ -129,7 +129,12 @@ function Cause({ page, cause, isOpen, toggle, apiFilter, onDone }: CauseProps) {
       <div class="cause-head">
         <button type="button" class="cause-name" aria-expanded={isOpen} onClick={toggle}>
           <ChevronRight size={14} aria-hidden="true" />
-          <strong>{description}</strong>
+          <span>
+            <strong>{description}</strong>
+            {(cause.error_type ?? cause.job) === undefined ? null : (
+              <ExampleMessage client={page.client} filter={apiFilter} cause={cause} />
+            )}
+          </span>
           <span class="number">
             {cause.job === undefined ? `${pluralize(tasks, 'task', 'tasks')}, ` : ''}
             {pluralize(runs, 'run', 'runs')}

@@ -42,7 +42,7 @@ export function NewestRun({ task, ...blockers }: RunBlockers & { readonly task: 
   );
 }
 
-const countsAsFailed = ({ state, counts_as }: RecentRun): boolean =>
+export const countsAsFailed = ({ state, counts_as }: RecentRun): boolean =>
   (counts_as ?? state) === 'failed' || state === 'unknown';
 
 const hasFailed = (run: RecentRun): boolean =>

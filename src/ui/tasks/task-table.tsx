@@ -1,5 +1,5 @@
 import type { CauseKind } from '../../tasks/health/health-states.ts';
-import type { Task, TaskWithRuns } from '../api/responses.ts';
+import type { TaskWithRuns } from '../api/responses.ts';
 import { StateBadge } from '../components/badge.tsx';
 import { HealthBadge } from '../components/health-badge.tsx';
 import { formatTaskLabel, isolateBidi } from '../components/names.ts';
@@ -8,7 +8,7 @@ import { TaskName } from '../components/task-name.tsx';
 import { limitUrl, type TaskListFilter, targetUrl, taskListUrl } from '../route.ts';
 import type { TaskSelection } from './bulk.ts';
 import { NextRun } from './next-run.tsx';
-import { NewestRun, RunMarks } from './run-marks.tsx';
+import { countsAsFailed, NewestRun, RunMarks } from './run-marks.tsx';
 import { ScheduleText } from './schedule-views.tsx';
 
 interface TaskTableProps {
@@ -65,7 +65,7 @@ const columnsOf = ({ filter, selection, menuOf }: TaskTableProps): readonly Colu
             ))}
           </div>
           <span class="small quiet task-url" title={task.callback.url}>
-            <bdi dir="ltr">{task.callback.url}</bdi>
+            <bdi dir="ltr">{(task.name ?? task.key) === null ? task.id : task.callback.url}</bdi>
           </span>
         </div>
       </div>
@@ -82,7 +82,7 @@ const columnsOf = ({ filter, selection, menuOf }: TaskTableProps): readonly Colu
         )}
         {task.health_cause === null ? null : (
           <span class="small quiet">
-            <HealthCause cause={task.health_cause} />
+            <HealthCause task={task} />
             {task.state === 'paused' ? ' while paused' : ''}
           </span>
         )}
@@ -138,10 +138,15 @@ const CAUSE_LABELS: Readonly<Record<CauseKind, string>> = {
 };
 
 /** Names the cause of a task's health state, and links to the limit or target behind it. */
-function HealthCause({ cause }: { readonly cause: Task['health_cause'] | undefined }) {
+function HealthCause({ task }: { readonly task: TaskWithRuns }) {
+  const { health_cause: cause, recent_runs: runs } = task;
   if (cause == null) return null;
   const { kind, name } = cause;
-  const label = kind === 'target_concurrency' && cause.long_requests ? 'behind long requests' : CAUSE_LABELS[kind];
+  let label = CAUSE_LABELS[kind];
+  if (kind === 'target_concurrency' && cause.long_requests) label = 'behind long requests';
+  // A run that is still being retried, or that was stopped, has not failed.
+  const lastEnded = runs.find(({ ended_at }) => ended_at !== null);
+  if (kind === 'failed_runs' && (lastEnded === undefined || !countsAsFailed(lastEnded))) label = 'attempt failed';
   if (name === null) return <>{label}</>;
   if (kind === 'scheduling_paused') return <a href="#/jobs">job type paused</a>;
   return kind === 'limit' ? <a href={limitUrl(name)}>{`${label} ${name}`}</a> : <a href={targetUrl(name)}>{label}</a>;
