@@ -9,6 +9,7 @@ import { connect, defineJob, NonRetryableError, type Xcron } from '../../src/cli
 import { type CallbackTarget, startCallbackTarget } from '../embedded/callback-target.ts';
 import { startRestartableNode } from '../embedded/restartable-node.ts';
 import { type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
+import { NEVER_DUE } from '../harness/running-node.ts';
 import { assertAccessible } from './accessibility.ts';
 import { openBrowser, openPage } from './browser.ts';
 
@@ -110,7 +111,7 @@ describe('the Runs page and the task page in a browser', () => {
     failing.respond = () => 500;
     const url = `${failing.url}/report`;
     const retry = { attempts: 10, backoff: '1h', backoff_max: '1h' };
-    const { id } = await client.create({ schedule: '@yearly', callback: { url }, retry });
+    const { id } = await client.create({ schedule: NEVER_DUE, callback: { url }, retry });
     t.after(() => client.cancel(id));
     await client.run(id);
     const { page } = await openPage(t, browser, `${node.url}/#/tasks`);

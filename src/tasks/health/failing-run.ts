@@ -1,4 +1,5 @@
 import type { Attempt, Execution } from '../execution.ts';
+import type { TaskSummary } from '../task-summary.ts';
 
 /** The times of the first and the last failure of a run. */
 export interface FailureSpan {
@@ -42,3 +43,13 @@ export function listFailingRuns(
       return span !== null && span.lastMs > succeededAtMs ? [{ ...span, execution }] : [];
     });
 }
+
+/**
+ * A completed task cannot be cancelled, and only dead letters can be discarded. Its other failures end when the run or a
+ * later one is stopped, or when the last run is discarded. `IS_DISMISSED_SQL` has the same rule.
+ */
+export const isDismissed = (task: TaskSummary, { state, run }: Execution, runs: readonly Execution[]): boolean =>
+  task.state === 'completed' &&
+  (state === 'skipped' || state === 'cancelled') &&
+  (runs.every((other) => other.run !== task.runCount) ||
+    runs.some((other) => other.run >= run && other.cancelledBy !== undefined));

@@ -14,7 +14,7 @@ import { isPathOfOrigin, isUnreachable, type Outage, parseTargetKeys } from '../
 import { listInterruptions } from '../runs/interruptions.ts';
 import type { QueuedStatus, WaitReason } from '../runs/waits.ts';
 import type { TaskSummary } from '../task-summary.ts';
-import { isFailedAttempt, listFailingRuns } from './failing-run.ts';
+import { isDismissed, isFailedAttempt, listFailingRuns } from './failing-run.ts';
 import type { CauseKind, HealthState } from './health-states.ts';
 import type { LongRequestCause } from './long-requests.ts';
 
@@ -158,16 +158,6 @@ function findFailing(task: TaskSummary, blocked: HealthProblem | null, facts: He
   const cause = createCause('failed_runs', { target, detail, job, errorType: attempt?.errorType, longRequests });
   return { state: 'failing', sinceMs, cause, isDeadLetter: newest.state === 'failed' };
 }
-
-/**
- * A completed task cannot be cancelled, and only dead letters can be discarded. Its other failures end when the run or a
- * later one is stopped, or when the last run is discarded. `IS_DISMISSED_SQL` has the same rule.
- */
-export const isDismissed = (task: TaskSummary, { state, run }: Execution, runs: readonly Execution[]): boolean =>
-  task.state === 'completed' &&
-  (state === 'skipped' || state === 'cancelled') &&
-  (runs.every((other) => other.run !== task.runCount) ||
-    runs.some((other) => other.run >= run && other.cancelledBy !== undefined));
 
 /** Whether the last run of a completed task was stopped or discarded. Unlike a discard, pruning moves `prunedThroughRun`. */
 function isAbandoned({ state, runCount, prunedThroughRun }: TaskSummary, runs: readonly Execution[]): boolean {

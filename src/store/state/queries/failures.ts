@@ -45,7 +45,7 @@ export const IS_OVERDUE_SQL = `state <> 'cancelled'
 /** For a row of `executions`, in the full or the compact form. Quotes inside a JSON string are escaped and cannot match. */
 export const IS_STOPPED_SQL = `executions.state = 'cancelled' AND instr(${DOCUMENT_SQL}, '"cancelledBy":') > 0`;
 
-/** `isDismissed` (health.ts) for a row of `failing`. The row stays, because a completed task can be scheduled again. */
+/** `isDismissed` (failing-run.ts) for a row of `failing`. The row stays, because a completed task can be scheduled again. */
 const IS_DISMISSED_SQL = `EXISTS (
   SELECT 1 FROM tasks WHERE tasks.id = failing.id AND tasks.state = 'completed'
     AND NOT EXISTS (SELECT 1 FROM executions WHERE task_id = tasks.id AND state IN ('failed', 'unknown'))

@@ -20,12 +20,14 @@ test('a stopped job counts as cancelled and is not listed as failing, also after
     removeDirectory(directory);
   });
   const given = new Scenario();
-  const record = (event: TaskEvent) => given.apply({ requires: [], events: [event], by: 'test' });
+  const record = (event: TaskEvent) =>
+    given.apply({ requires: [{ type: 'task-exists', taskId: given.taskId }], events: [event], by: 'test' });
   const stop = (run: number) =>
     record({ type: 'ExecutionsWithdrawn', taskId: given.taskId, runs: [run], takenThroughMs: null, isStopped: true });
   function failJob(status: number): void {
     given.create({ ...JOB, schedule: new Date(given.nowMs + 1_000).toISOString() });
-    given.after(1_000).claim().outcome(1, responseOutcome(status));
+    given.after(1_000).claim();
+    given.outcome(1, responseOutcome(status));
   }
   async function read() {
     for (const entry of given.entries.slice(projection.appliedIndex))
@@ -50,7 +52,8 @@ test('a stopped job counts as cancelled and is not listed as failing, also after
 
   // The dead letter of run 1 outlasts the stop of run 2.
   given.when({ type: 'RunTask', version: null });
-  given.claimAttempt(2).outcome(2, responseOutcome(500));
+  given.claimAttempt(2);
+  given.outcome(2, responseOutcome(500));
   stop(2);
   assert.deepEqual(await read(), { completed: 0, cancelled: 1, failing: 1 });
   record({ type: 'HistoryPruned', taskId: given.taskId, throughRun: 0, runs: [1] });
