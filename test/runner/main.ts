@@ -8,7 +8,7 @@ import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
-import { ensureSystemTools, localMachine } from '../../ops/tools/system-tools.ts';
+import { ensureSystemTools, localMachine, type SystemTool } from '../../ops/tools/system-tools.ts';
 import { ensureBuilt } from '../../src/cli/launch/build.mjs';
 import { runNode } from '../../src/cli/launch/child.mjs';
 import { ROOT } from '../support/project-files.ts';
@@ -89,8 +89,9 @@ async function main(args: readonly string[]): Promise<number> {
 
   // `npm test` installs nothing outside the clone, even as root.
   const machine = suite === 'quick' ? { ...localMachine, isRoot: false } : localMachine;
-  if (!(await ensureSystemTools(findNeededTools(files.filter((file) => isInFullTier(file) || isCheck(file))), machine)))
-    return EXIT_USAGE;
+  const tools = findNeededTools(files.filter((file) => isInFullTier(file) || isCheck(file)));
+  if (!(await ensureSystemTools(tools, machine))) return EXIT_USAGE;
+  removeUserSettings(tools);
   if (!(await ensureBuilt(ROOT, localMachine.print))) return EXIT_FAILED;
   if (seed.value !== 0) localMachine.print(formatSeed(seed.value));
   const run = { suite, seed: seed.value, runnerFlags };
@@ -107,6 +108,12 @@ function parseFlags(args: string[]) {
   } catch (error) {
     return error instanceof Error ? error.message : String(error);
   }
+}
+
+/** With the user's settings, a test could reach their server or data. The paths of the needed programs are kept. */
+function removeUserSettings(tools: readonly SystemTool[]): void {
+  for (const name of Object.keys(process.env))
+    if (name.startsWith('XCRON_') && !tools.some(({ variable }) => variable === name)) delete process.env[name];
 }
 
 function reject(message: string): number {

@@ -61,6 +61,15 @@ describe('npm test', () => {
     assert.match(output, /^ℹ tests 1\n.*\nℹ pass 1\nℹ fail 0\n(?:ℹ .*\n)*ℹ duration_ms [\d.]+\n$/);
   });
 
+  test('npm test hides the XCRON_* variables from the tests, except the path of a program that they need', async (t) => {
+    const print = "console.log('seen:', Object.keys(process.env).filter((name) => name.startsWith('XCRON_')));";
+    const root = createProject(t, { 'a.test.ts': print, 'b.full.test.ts': `// @needs nats-server\n${print}` });
+    const environment = { XCRON_NAMESPACE: 'shop', XCRON_NATS_SERVER: '/opt/nats-server' };
+    const outputOf = async (file: string) => (await waitForExit(startIn(t, root, [file], environment))).output;
+    assert.match(await outputOf('test/a.test.ts'), /^seen: \[\]$/m);
+    assert.match(await outputOf('test/b.full.test.ts'), /^seen: \[ 'XCRON_NATS_SERVER' \]$/m);
+  });
+
   test('npm test exits with 1 when a test fails', async (t) => {
     const files = {
       'a.test.ts': `${IMPORT_TEST}test('one', () => {});`,

@@ -12,7 +12,7 @@ import { createScheduleContext, formatIsoSeconds, NEW_YEAR_2027 } from './schedu
 /**
  * Differential test: compares fire times in ten zones with unusual clock changes against a naive reference
  * implementation, croner and cron-parser. To check other expressions, put them in a file, one per line, and set
- * `XCRON_CRON_LINES=FILE`.
+ * `TEST_CRON_LINES=FILE`.
  */
 const ZONES = [
   'Africa/Cairo', // Changes on a Thursday at 24:00.
@@ -55,7 +55,7 @@ const BUILT_IN_TEXT = `
 cron(30 1 ? * 1 *)
 `;
 const BUILT_IN_EXPRESSIONS = BUILT_IN_TEXT.split('\n').filter(Boolean);
-const FILE = process.env.XCRON_CRON_LINES;
+const FILE = process.env.TEST_CRON_LINES;
 const LINES = FILE === undefined ? BUILT_IN_EXPRESSIONS : readFileSync(FILE, 'utf8').split('\n').filter(Boolean);
 
 const HOUR_MS = 3_600_000;
