@@ -88,10 +88,7 @@ describe('the TypeScript examples in the docs', () => {
     }
     // The block's first line starts the application. Appointment 7 is finished by now, so the requests use another.
     const [, ...requests] = BLOCKS.find(({ source }) => source.includes('node reminders.ts'))?.source.split('\n') ?? [];
-    const script = requests
-      .join('\n')
-      .replaceAll('http://127.0.0.1:9000/appointments/7', `${url()}/appointments/6`)
-      .replace('2027', '2099');
+    const script = requests.join('\n').replaceAll('http://127.0.0.1:9000/appointments/7', `${url()}/appointments/6`);
     assert.match(
       spawnSync('bash', ['--norc', '-ec', script], { encoding: 'utf8' }).stdout,
       /reminder_at.*"cancelled":true/s,

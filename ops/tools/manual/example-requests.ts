@@ -153,7 +153,7 @@ async function sendBulkRequests({ record, advance }: ExampleSession): Promise<vo
 }
 
 async function sendConfigurationRequests({ record }: ExampleSession): Promise<void> {
-  await record({ route: 'setCalendar', params: ['holidays'], body: ['2027-05-01', '2027-12-24/2027-12-26'] });
+  await record({ route: 'setCalendar', params: ['holidays'], body: ['2038-05-01', '2038-12-24/2038-12-26'] });
   await record({ route: 'listCalendars' });
   await record({ route: 'readInstallation' });
   await record({ route: 'listInstallationTasks' });

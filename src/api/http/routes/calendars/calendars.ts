@@ -134,7 +134,7 @@ const setCalendar = defineRoute({
     minItems: 1,
     maxItems: 1_000,
     description:
-      'Valid dates, such as `2027-01-01`, and ranges with the earlier day first, such as `2027-12-24/2027-12-26`. At least one must be in the future. An object with `days` and `workdays`, as GET returns it, is also accepted.',
+      'Valid dates, such as `2038-01-01`, and ranges with the earlier day first, such as `2038-12-24/2038-12-26`. At least one must be in the future. An object with `days` and `workdays`, as GET returns it, is also accepted.',
   }),
   dryRunIn: 'query',
   file: {
