@@ -13,6 +13,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { commandLine, ensureBuilt } from '../../src/cli/launch/build.mjs';
 import { nodeFlags } from '../../src/cli/launch/runtime.mjs';
+import { shellQuote } from '../../src/lib/text/shell-quote.ts';
 import { prettyPrintLogLine } from '../../src/server/node-log.ts';
 import { parseClusterFlags, USAGE } from './cluster-flags.ts';
 import { type NatsServer, startNatsServer } from './nats-server.ts';
@@ -97,7 +98,7 @@ function printFirstSteps(natsUrl: string): void {
     'on another, and kill the leader before the task is due in 15 seconds. The callback comes anyway.',
     `  curl ${first}/v1/tasks -H 'content-type: application/json' -d '${task}'`,
     `  curl ${second}/v1/tasks`,
-    `  kill -9 $(cat ${DIRECTORY}/${leader}.pid)`,
+    `  kill -9 $(cat ${shellQuote(DIRECTORY)}/${leader}.pid)`,
     '',
   ])
     console.log(line);
@@ -139,7 +140,9 @@ async function run(): Promise<number> {
     rmSync(pidFileOf(node.nodeId), { force: true });
     wasKilled ||= signal !== null;
     const restartHint =
-      signal === null ? '' : `; start it again with: npx --no -- xcron ${serveArgs(node, nats.url).join(' ')}`;
+      signal === null
+        ? ''
+        : `; start it again with: npx --no -- xcron ${serveArgs(node, nats.url).map(shellQuote).join(' ')}`;
     if (!stopping) print(node.nodeId, `ended (${signal ?? `exit ${code}`})${restartHint}`);
     return code ?? 0;
   });

@@ -3,6 +3,7 @@ import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import Database from 'better-sqlite3';
 import { ok, type Result, refused } from '../lib/base/result.ts';
+import { shellQuote } from '../lib/text/shell-quote.ts';
 import { StorageRefused } from './log/log-store.ts';
 
 /** Returns the SQLite version, or an error that explains why SQLite does not run on this machine. */
@@ -37,7 +38,7 @@ export function diagnoseIncompatibleBinary(error: unknown): StorageRefused | nul
   return new StorageRefused(
     'unfit_binary',
     `better-sqlite3 ${cause}`,
-    `Use a newer system or the container image, or compile it with g++ 10, make and Python 3: npm run build-release --prefix ${folder}`,
+    `Use a newer system or the container image, or compile it with g++ 10, make and Python 3: npm run build-release --prefix ${shellQuote(folder)}`,
     error,
   );
 }

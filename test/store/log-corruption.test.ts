@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
-import { readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { Entry, HardState, MemberId } from '../../src/raft/types.ts';
@@ -175,7 +176,9 @@ describe('a corrupt log is rejected and never silently truncated', () => {
   });
 
   test('rejecting a corrupt log leaves its files unchanged and names the repair commands', () => {
-    withCopy((copy) => {
+    withCopy((parent) => {
+      const copy = join(parent, 'my data');
+      cpSync(images.killed, copy, { recursive: true });
       const { wal, log } = groupPaths(copy);
       flipBit(wal, (WAL_HEADER_BYTES + 3 * FRAME_BYTES + 500) * 8);
       const before = [readFileSync(wal), readFileSync(log)];
@@ -183,8 +186,8 @@ describe('a corrupt log is rejected and never silently truncated', () => {
         () => openLog(copy, SMALL_WAL),
         (error: unknown) =>
           error instanceof StorageRefused &&
-          error.remedy.includes(`xcron store check --data-dir ${copy}`) &&
-          error.remedy.includes(`xcron store truncate --accept-loss --data-dir ${copy}`),
+          error.remedy.includes(`xcron store check --data-dir '${copy}'`) &&
+          error.remedy.includes(`xcron store truncate --accept-loss --data-dir '${copy}'`),
       );
       assert.deepEqual([readFileSync(wal), readFileSync(log)], before);
       const inspection = inspectLog(copy);

@@ -23,7 +23,10 @@ describe('better-sqlite3 binary compatibility', () => {
     const { message = '', remedy = '' } =
       diagnoseIncompatibleBinary(errorWithCode('ERR_DLOPEN_FAILED', loaderMessage)) ?? {};
     assert.match(message, /^better-sqlite3 needs glibc 2\.34, and this machine has \S+$/);
-    assert.match(remedy, /npm run build-release --prefix \/\S+\/node_modules\/better-sqlite3$/);
+    assert.match(
+      remedy,
+      /npm run build-release --prefix (?:\/\S+\/node_modules\/better-sqlite3|'\/.+\/node_modules\/better-sqlite3')$/,
+    );
   });
 
   test('a missing better-sqlite3 binary or shared library is reported as an incompatible binary', () => {

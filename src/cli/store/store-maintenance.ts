@@ -1,5 +1,6 @@
 import { existsSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { shellQuote } from '../../lib/text/shell-quote.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import {
   checkStore,
@@ -215,7 +216,9 @@ function formatStoreReport(report: StoreReport, dataDir: string): readonly strin
         escapeControlCharacters(formatRescueAdvice(dataDir)),
       ];
     case 'unfinished-truncation':
-      return [`${path}: a truncation was interrupted; "xcron store truncate --data-dir ${path}" completes it.`];
+      return [
+        `${path}: a truncation was interrupted; "xcron store truncate --data-dir ${shellQuote(path)}" completes it.`,
+      ];
     case 'unfinished-install':
       return [`${path}: the installation of a snapshot was interrupted; the next start completes it.`];
     case 'whole': {

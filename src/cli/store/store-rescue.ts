@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { shellQuote } from '../../lib/text/shell-quote.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import type { EntryRange, SuspectTask, TaskIdAndName } from '../../node/recovery/salvage/replay.ts';
 import { type RescueReport, rescueStore } from '../../node/recovery/salvage/rescue-command.ts';
@@ -33,7 +34,7 @@ export async function runRescue(
     for (const line of losses.length === 0 ? ['No task is missing.'] : losses) terminal.out(line);
     for (const line of describeUncommittedRisk(result.value)) terminal.out(line);
     terminal.out(
-      `"xcron store restore ${escapeControlCharacters(file)} --data-dir EMPTY" creates a node with these tasks.`,
+      `"xcron store restore ${escapeControlCharacters(shellQuote(file))} --data-dir EMPTY" creates a node with these tasks.`,
     );
     return losses.length === 0 ? EXIT_CODES.done : EXIT_CODES.storage;
   });

@@ -2,6 +2,7 @@ import { existsSync, renameSync, rmSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { systemClock } from '../../lib/base/clock.ts';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
+import { shellQuote } from '../../lib/text/shell-quote.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import { type DataDirectory, openDataDirectory, readIdentity } from '../../store/data-directory.ts';
 import { syncDirectory } from '../../store/durable-file.ts';
@@ -75,7 +76,7 @@ async function replayCommitted(
     throw new StorageRefused(
       'damaged',
       `state.db contains entry ${projection.appliedIndex}, but the log ends at ${log.lastIndex}: the newest entries are lost`,
-      `Run 'xcron store check --data-dir ${dataDirectory}'.`,
+      `Run "xcron store check --data-dir ${shellQuote(dataDirectory)}".`,
     );
   projection.attachLog(log);
   const end = readLastIncludedAt(log, log.lastIndex);

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { systemClock } from '../../lib/base/clock.ts';
+import { shellQuote } from '../../lib/text/shell-quote.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import { openDataDirectory, readIdentity } from '../../store/data-directory.ts';
 import { type LogStore, StorageRefused } from '../../store/log/log-store.ts';
@@ -73,7 +74,7 @@ async function compare(
 ): Promise<VerifyReport> {
   if (index > log.lastIndex) {
     const message = `state.db contains entry ${index}, but the log ends at ${log.lastIndex}: the newest entries are lost`;
-    throw new StorageRefused('damaged', message, `Run 'xcron store check --data-dir ${dataDirectory}'.`);
+    throw new StorageRefused('damaged', message, `Run "xcron store check --data-dir ${shellQuote(dataDirectory)}".`);
   }
   return withTempDir(join(tmpdir(), 'xcron-verify-'), async (workDir) => {
     const rebuiltFrom = prepareBaseState(log, dataDirectory, workDir, index);

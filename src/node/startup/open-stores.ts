@@ -1,6 +1,7 @@
 import { rmSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { type Clock, systemClock, type Timer } from '../../lib/base/clock.ts';
+import { shellQuote } from '../../lib/text/shell-quote.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
 import type { Configuration, IndexedConfiguration } from '../../raft/types.ts';
 import type { DataDirectory } from '../../store/data-directory.ts';
@@ -122,7 +123,7 @@ function checkLogMatchesState(log: LogStore, projection: Projection, dataDirecto
     throw new StorageRefused(
       'damaged',
       `state.db contains entry ${projection.appliedIndex}, but the log ends at ${log.lastIndex}: the newest entries are lost`,
-      `Run 'xcron store check --data-dir ${dataDirectory}', then 'xcron store truncate --accept-loss --data-dir ${dataDirectory}'.`,
+      `Run "xcron store check --data-dir ${shellQuote(dataDirectory)}", then "xcron store truncate --accept-loss --data-dir ${shellQuote(dataDirectory)}".`,
     );
   }
 }

@@ -1,5 +1,6 @@
 import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { findClosestName, findPasteArtifact, suggestName } from '../../lib/text/did-you-mean.ts';
+import { shellQuote } from '../../lib/text/shell-quote.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import {
   isTaskSecretVariable,
@@ -51,7 +52,7 @@ export function checkNewNode(
     if (other !== undefined) {
       problems.push(
         `data_dir = "${escapeControlCharacters(values.dataDir)}" resolves to ${escapeControlCharacters(directory)} here, but there is a node in ${escapeControlCharacters(other)}. ` +
-          `Give the full path of the one you mean, such as --data-dir ${escapeControlCharacters(other)}`,
+          `Give the full path of the one you mean, such as --data-dir ${escapeControlCharacters(shellQuote(other))}`,
       );
     }
   }

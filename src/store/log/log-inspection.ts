@@ -1,6 +1,7 @@
 import { existsSync, rmSync } from 'node:fs';
 import { resolve } from 'node:path';
 import Database from 'better-sqlite3';
+import { shellQuote } from '../../lib/text/shell-quote.ts';
 import type { HardState, InstanceId, LogIndex } from '../../raft/types.ts';
 import { formatChecksum, parseChecksummedJson } from '../checksummed-json.ts';
 import { groupPaths } from '../store-layout.ts';
@@ -312,8 +313,8 @@ export function toLogStartupError(
 }
 
 const corruptLogRemedy = (directory: string): string =>
-  `Check what remains with \`xcron store check --data-dir ${directory}\`. Then restore a backup, or keep the intact entries and ` +
-  `lose the rest with \`xcron store truncate --accept-loss --data-dir ${directory}\`.`;
+  `Check what remains with \`xcron store check --data-dir ${shellQuote(directory)}\`. Then restore a backup, or keep the intact entries and ` +
+  `lose the rest with \`xcron store truncate --accept-loss --data-dir ${shellQuote(directory)}\`.`;
 
 export function describeLogCorruption(corruption: LogCorruption): string {
   switch (corruption.kind) {
