@@ -36,7 +36,7 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
   }
 
   const checkNamespace = (command: Command): Refusal | null =>
-    'draft' in command && namespace !== undefined && namespace !== pathNamespace
+    'draft' in command && namespace !== undefined && namespace !== (pathNamespace ?? command.draft.namespace)
       ? createMissingNamespaceRefusal(namespace)
       : null;
 
@@ -141,6 +141,7 @@ export const createMissingNamespaceRefusal = (namespace: string): Refusal =>
 /** Scopes an idempotency key to the namespace. The prefix contains line breaks, which a client's key cannot contain. */
 function scopeIdempotencyKey(namespace: string | undefined, command: Command) {
   if (namespace === undefined || !('idempotency' in command) || command.idempotency == null) return {};
+  if (command.idempotency.isRestore === true) return {};
   return { idempotency: { ...command.idempotency, key: `namespace\n${namespace}\n${command.idempotency.key}` } };
 }
 

@@ -8,7 +8,7 @@ import type { Outage } from './retries/outage.ts';
 import type { Task, TaskId } from './task.ts';
 
 /** The record of a create request with an Idempotency-Key. It is retained for one day of log time. */
-export interface IdempotencyRecord extends Omit<Idempotency, 'isGenerated'> {
+export interface IdempotencyRecord extends Omit<Idempotency, 'isGenerated' | 'isRestore'> {
   readonly taskId: TaskId;
   readonly expiresAtMs: number;
   /** Only for the call of a job. A call that has created its task needs none. Since entry version 12. */

@@ -216,6 +216,10 @@ describe('the dashboard in a browser', () => {
     await press('Cancel the task');
     await page.getByRole('dialog').getByRole('button', { name: 'Cancel the task' }).click();
     await page.getByText('cancelled', { exact: true }).waitFor();
+    const cancelledUrl = page.url();
+    await press('Restore');
+    await page.getByRole('button', { name: 'Resume' }).waitFor();
+    assert.notEqual(page.url(), cancelledUrl);
     assert.equal(sink.received.length, 1);
     assert.deepEqual(pageErrors, []);
   });

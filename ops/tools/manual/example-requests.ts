@@ -66,6 +66,7 @@ async function sendTaskRequests({ record }: ExampleSession): Promise<void> {
   const body = { schedule: '@daily', callback: { url: 'xcron://reports/cleanup' } };
   await record({ route: 'putTask', params: ['key:cleanup'], body, status: 201, show: TASK_FIELDS });
   await record({ route: 'deleteTask', params: ['key:cleanup'], show: TASK_FIELDS });
+  await record({ route: 'restoreTask', params: ['key:cleanup'], status: 201, show: TASK_FIELDS });
 
   const { data } = (await record({
     route: 'originalCreateTask',

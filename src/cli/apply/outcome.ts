@@ -1,6 +1,7 @@
 import { formatTable } from '../../lib/text/table.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
+import { printRestoreHint } from '../client/restore-hint.ts';
 import { formatNamespaceFlag } from '../client/server-options.ts';
 import { formatSetTag } from '../client/sets.ts';
 import { printDroppedRuns } from '../client/write-effects.ts';
@@ -90,6 +91,8 @@ export function printApplyOutcome(outcome: ApplyOutcome, { json }: OutputOptions
   if (taken > 0) counts.push(`${taken} taken over`);
   if (kept > 0) counts.push(`${kept} skipped (other owner)`);
   terminal.out(`${counts.join(' · ')}${isDryRun ? ' (dry run: nothing was changed)' : ''}`);
+  const restorable = cancelled.filter((task) => task.isRecurring).map(({ id }) => id);
+  if (!isDryRun) printRestoreHint(terminal, restorable, outcome.namespace);
   for (const task of past.slice(0, PRINTED_LINES_MAX))
     terminal.err(
       `xcron: warning: ${task.locate('/schedule')}: ${escapeControlCharacters(task.key)} was not applied, because ${findPastEndTime(task) ?? 'its instant'} is in the past. Correct or remove it; "if_past: run" runs a past instant now`,

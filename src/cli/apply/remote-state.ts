@@ -1,6 +1,7 @@
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { type ApiClient, type ApiFailure, sendWithRetries } from '../client/api-client.ts';
 import type { ReceivedItem } from '../client/received.ts';
+import { isRecurring } from '../client/restore-hint.ts';
 import { formatSetTag, getTaskSetNames } from '../client/sets.ts';
 import { ACTIVE_TASK_STATES, forEachTask, forEachTaskByKey } from '../client/task-requests.ts';
 import type { ReceivedTask } from '../client/task-responses.ts';
@@ -18,6 +19,7 @@ export interface RemoteTask {
   /** Empty if the task is in no namespace. */
   readonly namespace: string;
   readonly url: string;
+  readonly isRecurring: boolean;
 }
 
 interface RemoteState {
@@ -78,11 +80,12 @@ export async function findTasksInOtherNamespaces(
   return { ok: true, tasks };
 }
 
-const toRemoteTask = ({ id, key, namespace, callback }: ReceivedTask): RemoteTask => ({
+const toRemoteTask = ({ id, key, namespace, callback, ...rest }: ReceivedTask): RemoteTask => ({
   id: id ?? '',
   key: key ?? '',
   namespace: namespace ?? '',
   url: callback?.url ?? '',
+  isRecurring: isRecurring(rest),
 });
 
 /**

@@ -21,7 +21,7 @@ interface NameMatches {
  * - `read` accepts any task that the token can list.
  * - `show` does too, but prefers a unique name to the key of another task, as released versions of `task get` do.
  * - `change` stays in the selected namespace, and ignores the names of one-time jobs, which all jobs of a type share.
- * - `cancel` is a change that cannot be undone, so the id is only suggested.
+ * - `cancel` is a change that ends unfinished runs for good, so the id is only suggested.
  */
 type TaskUse = 'read' | 'show' | 'change' | 'cancel';
 
@@ -34,12 +34,13 @@ export async function resolveTask(client: ApiClient, text: string, use: TaskUse)
   const named = await findTasksByName(client, text, isChange);
   if (!named.ok) return named;
   const { isComplete } = named.value;
-  const tasks = [...named.value.tasks];
-  if (use !== 'show' || tasks.length !== 1) {
+  const matches = [...named.value.tasks];
+  if (use !== 'show' || matches.length !== 1 || matches.some(isCancelled)) {
     const keyed = await client.send({ route: 'readTask', method: 'GET', path: buildTaskPath(`key:${text}`) });
     if (!keyed.ok && keyed.code !== 'task_not_found') return refused(keyed);
-    if (keyed.ok && !tasks.some(({ id }) => id === keyed.json.id)) tasks.unshift(keyed.json);
+    if (keyed.ok && !matches.some(({ id }) => id === keyed.json.id)) matches.unshift(keyed.json);
   }
+  const tasks = dropCancelled(matches);
 
   const refuse = (problem: string) => refused(createFailure(problem, tasks, client.namespace));
   if (!isComplete) return refuse(`too many tasks match the name "${text}": give an id, or key:KEY`);
@@ -49,15 +50,21 @@ export async function resolveTask(client: ApiClient, text: string, use: TaskUse)
     const hint = isChange ? '. A task in another namespace needs --namespace, and a one-time job its id or key' : '';
     return refuse(`no tasks have the name "${text}" or that key${hint}`);
   }
-  return use === 'cancel' ? refuse(`cancelling is permanent: give the id ${id} instead of "${text}"`) : ok(id);
+  return use === 'cancel' ? refuse(`cancelling ends all runs: give the id ${id} instead of "${text}"`) : ok(id);
 }
+
+const isCancelled = ({ state }: ReceivedTask): boolean => state === 'cancelled';
+
+/** Drops the cancelled tasks, unless there are no others. A completed task stays, because it can have dead letters. */
+const dropCancelled = (tasks: readonly ReceivedTask[]): readonly ReceivedTask[] =>
+  tasks.every(isCancelled) ? tasks : tasks.filter((task) => !isCancelled(task));
 
 function createFailure(
   problem: string,
   candidates: readonly ReceivedTask[],
   selectedNamespace: string | null,
 ): ApiFailure {
-  const lines = candidates.map(({ id, state, schedule, namespace, name, key }) => {
+  const lines = candidates.slice(0, MATCHES_MAX + 1).map(({ id, state, schedule, namespace, name, key }) => {
     const label = [name, key && `key:${key}`].filter(Boolean).join('  ');
     return [id, state, schedule, qualifyName(label, namespace, selectedNamespace)].join('  ');
   });
@@ -82,9 +89,9 @@ async function findTasksByName(
     if (!response.ok) return refused(response);
     const { items = [], next_cursor = null } = response.json;
     tasks.push(...items.filter((task) => task.name === name && isInScope(task)));
-    if (tasks.length > MATCHES_MAX) break;
-    if (next_cursor === null) return ok({ tasks, isComplete: true });
+    if (tasks.filter((task) => !isCancelled(task)).length > MATCHES_MAX) break;
+    if (next_cursor === null) return ok({ tasks: dropCancelled(tasks), isComplete: true });
     cursor = next_cursor;
   }
-  return ok({ tasks: tasks.slice(0, MATCHES_MAX), isComplete: false });
+  return ok({ tasks: dropCancelled(tasks).slice(0, MATCHES_MAX), isComplete: false });
 }

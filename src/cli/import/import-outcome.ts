@@ -2,6 +2,7 @@ import { formatTable } from '../../lib/text/table.ts';
 import { escapeControlCharacters, truncateText } from '../../lib/text/untrusted-text.ts';
 import { formatRanges } from '../../schedule/format-values.ts';
 import type { ApiFailure } from '../client/api-client.ts';
+import { printRestoreHint } from '../client/restore-hint.ts';
 import { formatNamespaceFlag } from '../client/server-options.ts';
 import { formatSetTag, getTaskSetNames } from '../client/sets.ts';
 import { ACTIVE_TASK_STATES } from '../client/task-requests.ts';
@@ -87,18 +88,24 @@ export function printImportOutcome(outcome: ImportOutcome, options: ImportOutput
   for (const [reason, same] of Map.groupBy(outcome.differences, (one) => one.reason))
     terminal.err(`line${same.length > 1 ? 's' : ''} ${formatRanges(same.map(({ line }) => line))}: ${reason}`);
   printLines(outcome.unknown, (reason) => `outcome unknown: ${reason}`);
-  const ended = removedTasks.filter(({ isPruned, sharedWith }) => isPruned && sharedWith === null).length;
+  const ended = removedTasks.filter(({ isPruned, sharedWith }) => isPruned && sharedWith === null);
   const paused = outcome.paused === 0 ? '' : `, ${outcome.paused} of them paused`;
   const counts = [`${outcome.created} ${isDryRun ? 'would be created' : 'created'}${paused}`];
   const existingCount = existing + outcome.existing;
   if (existingCount > 0) counts.push(`${existingCount} already created by an earlier import`);
   if (cancelled.length > 0) counts.push(`${cancelled.length} cancelled since then`);
-  if (ended > 0) counts.push(`${ended} no longer in the file ${isDryRun ? 'would be pruned' : 'pruned'}`);
+  if (ended.length > 0) counts.push(`${ended.length} no longer in the file ${isDryRun ? 'would be pruned' : 'pruned'}`);
   counts.push(`${outcome.refused.length} rejected`);
   if (outcome.unknown.length > 0) counts.push(`${outcome.unknown.length} unknown`);
   if (outcome.notAttempted > 0) counts.push(`${outcome.notAttempted} not attempted`);
   terminal.out(counts.join(' · '));
   printRemovedTasks(outcome, options, terminal);
+  if (!isDryRun)
+    printRestoreHint(
+      terminal,
+      ended.map(({ task }) => task.id),
+      options.namespace,
+    );
   if (outcome.stopped !== null) terminal.err(`xcron: stopped: ${outcome.stopped.message}`);
   if (isDryRun && lookupFailure !== null) terminal.err(`xcron: not compared with a node: ${lookupFailure.message}`);
   if (!isDryRun) {

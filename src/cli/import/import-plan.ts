@@ -1,3 +1,4 @@
+import { LINE_REMOVED_TAG } from '../../tasks/line-removed-tag.ts';
 import type { ApiClient, ApiFailure } from '../client/api-client.ts';
 import { formatSetTag, getTaskSetNames } from '../client/sets.ts';
 import { ACTIVE_TASK_STATES, forEachTask, forEachTaskByKey } from '../client/task-requests.ts';
@@ -29,12 +30,6 @@ export interface ImportPlan {
   /** Tasks that run the command of a missing line on a different schedule, and were not imported from this crontab. */
   readonly similar: ReadonlyMap<ImportLine, ImportedTask>;
 }
-
-/**
- * The tag on tasks that an import cancelled because their line was removed. If the line is restored, its task is
- * created again, whereas a task that a user cancelled stays cancelled.
- */
-export const LINE_REMOVED_TAG = 'xcron:line-removed';
 
 /**
  * Matches lines to existing tasks in three steps: among the tasks of this crontab's set, then by key, and finally among

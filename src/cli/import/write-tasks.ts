@@ -1,3 +1,4 @@
+import { LINE_REMOVED_TAG } from '../../tasks/line-removed-tag.ts';
 import { EXIT_CODES } from '../action.ts';
 import { type ApiClient, type ApiFailure, sendWithRetries } from '../client/api-client.ts';
 import { forEachConcurrently } from '../client/in-parallel.ts';
@@ -5,7 +6,7 @@ import { formatSetTag, isSetTag } from '../client/sets.ts';
 import { buildTaskPath } from '../client/task-requests.ts';
 import { showProgress, type Terminal } from '../terminal.ts';
 import type { LineDiagnostic } from './import-entry.ts';
-import { type ImportPlan, LINE_REMOVED_TAG, type RemovedTask } from './import-plan.ts';
+import type { ImportPlan, RemovedTask } from './import-plan.ts';
 import type { ImportLine } from './import-requests.ts';
 
 export interface ImportCreateResult {

@@ -3,7 +3,13 @@ import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, createRequestCopies, sendWithRetries } from '../client/api-client.ts';
 import type { ReceivedFrom } from '../client/received.ts';
-import { openClient, printFailure, printUsageError, type ServerOptions } from '../client/server-options.ts';
+import {
+  formatNamespaceFlag,
+  openClient,
+  printFailure,
+  printUsageError,
+  type ServerOptions,
+} from '../client/server-options.ts';
 import { showProgress, type Terminal } from '../terminal.ts';
 import { type JobFilterOptions, toJobFilter } from './filter-options.ts';
 
@@ -137,6 +143,10 @@ export async function runBulkAction(
     stopProgress();
   }
   if (matched > 0 || options.isQuiet !== true) terminal.out(formatSummary());
+  if (action === 'cancel' && done > 0 && terminal.width !== undefined)
+    terminal.err(
+      `"xcron task restore ID..." restores schedules. For their ids, use "xcron task list --state cancelled${formatNamespaceFlag(client)}".`,
+    );
   if (skipped > 0) terminal.err(`xcron: ${formatCount(skipped)} skipped`);
   if (refused > 0) terminal.err(`xcron: ${formatCount(refused)} could not be ${pastTense}`);
   if (failed === 0) return refused === 0 ? EXIT_CODES.done : EXIT_CODES.refused;

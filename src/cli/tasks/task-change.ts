@@ -2,6 +2,7 @@ import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient, ApiRequest } from '../client/api-client.ts';
 import { resolveTask } from '../client/resolve-task.ts';
+import { isRecurring, printRestoreHint } from '../client/restore-hint.ts';
 import {
   formatNamespaceFlag,
   type OutputOptions,
@@ -70,6 +71,7 @@ export async function applyTaskAction(
   const body = options.body === undefined ? null : await readBodyOption(options.body);
   if (body?.ok === false) return printUsageError(terminal, body.error);
   let exit: ExitCode = EXIT_CODES.done;
+  const restorable: string[] = [];
   for (const id of ids) {
     const resolved = await resolveTask(client, id, action === 'cancel' ? 'cancel' : 'change');
     const response = resolved.ok
@@ -77,13 +79,15 @@ export async function applyTaskAction(
       : resolved.error;
     if (!response.ok) {
       exit = worseExitCode(exit, printFailure(terminal, response, ids.length > 1 ? escapeControlCharacters(id) : ''));
-      if (exit === EXIT_CODES.unavailable) return exit;
+      if (exit === EXIT_CODES.unavailable) break;
       continue;
     }
     printResponse(terminal, response, options, ({ next_at }) => [
       `task ${id} ${PAST_TENSE[action]}${action === 'resume' && next_at ? `, next at ${next_at}` : ''}`,
     ]);
+    if (action === 'cancel' && isRecurring(response.json)) restorable.push(response.json.id ?? id);
   }
+  printRestoreHint(terminal, restorable, client.namespace);
   if (action === 'run' && exit === EXIT_CODES.done) await warnIfSchedulingPaused(client, context);
   return exit;
 }
@@ -176,4 +180,4 @@ async function warnIfSchedulingPaused(client: ApiClient, { terminal }: CommandCo
  * Returns the more severe exit code. An unknown outcome is worse than a rejection, because a script must check the
  * state before it continues.
  */
-const worseExitCode = (one: ExitCode, other: ExitCode): ExitCode => (one > other ? one : other);
+export const worseExitCode = (one: ExitCode, other: ExitCode): ExitCode => (one > other ? one : other);

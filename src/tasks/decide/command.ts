@@ -65,6 +65,8 @@ export interface Idempotency {
   readonly fingerprint: string;
   /** The key serves only the retries of one call, so it lasts as long as a request id. Since entry version 12. */
   readonly isGenerated?: true;
+  /** The key names a cancelled task, so all callers share it, and it outlasts that task. Since entry version 16. */
+  readonly isRestore?: true;
 }
 
 export interface JobReceipt {

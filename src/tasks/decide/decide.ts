@@ -750,7 +750,7 @@ const TRANSITION_BY_RECORD_TYPE = {
   TaskCancelled: 'CANCEL',
 } as const;
 
-function stateAt({ records, version: newest }: Task, version: number): TaskState {
+export function stateAt({ records, version: newest }: Task, version: number): TaskState {
   const moves = records.flatMap(({ type }) =>
     type in TRANSITION_BY_RECORD_TYPE
       ? [TRANSITION_BY_RECORD_TYPE[type as keyof typeof TRANSITION_BY_RECORD_TYPE]]

@@ -27,6 +27,8 @@ export function applyFeatureGates(level: number, command: Command): Result<Comma
   }
   if ((command.type === 'DiscardRun' || command.type === 'EnqueueJob') && level < FEATURE_LEVELS.jobs)
     return COMMAND_REFUSED;
+  if (command.type === 'CreateTask' && command.idempotency?.isRestore && level < FEATURE_LEVELS.restoredTasks)
+    return COMMAND_REFUSED;
   if (command.type === 'CancelRun' && level < FEATURE_LEVELS.stoppedRuns) return COMMAND_REFUSED;
   if (level < FEATURE_LEVELS.duplicates && dropsDuplicates(command)) {
     const message =

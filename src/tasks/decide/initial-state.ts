@@ -1,3 +1,4 @@
+import { dependsOnTaskId } from '../../schedule/preview.ts';
 import type { Schedule } from '../../schedule/types.ts';
 import type { Task } from '../task.ts';
 
@@ -24,6 +25,19 @@ export function getSeed(schedule: Schedule, taskId: string): string {
 /** Returns undefined unless the schedule is an interval that counts from a time that its definition does not show. */
 export const getImplicitAnchorMs = (schedule: Schedule): number | undefined =>
   schedule.kind === 'every' && schedule.within?.startsAtMs === undefined ? schedule.anchorMs : undefined;
+
+/** Returns the state with which a new task continues this one. */
+export function captureInitialState({ taskId, state, scheduledRuns = 0, definition }: Task): InitialState {
+  const { schedule, maxRuns } = definition;
+  const anchorMs = getImplicitAnchorMs(schedule);
+  const usesSeed = dependsOnTaskId(schedule) || (schedule.kind !== 'once' && schedule.within?.jitter !== undefined);
+  return {
+    ...(state === 'paused' ? { paused: true } : {}),
+    ...(anchorMs === undefined ? {} : { anchorMs }),
+    ...(usesSeed ? { seed: getSeed(schedule, taskId) } : {}),
+    ...(maxRuns === undefined || scheduledRuns === 0 ? {} : { runs: scheduledRuns }),
+  };
+}
 
 /** Lists the pending state that affects a task's runs and that `InitialState` cannot express. */
 export function listUnexportedState(task: Task, nowMs: number): readonly string[] {

@@ -173,4 +173,6 @@ export const FEATURE_LEVELS = {
   checkpoints: 15,
   /** The first attempt of a recurring task may use overtime. An older leader would keep counting its slot. */
   longFirstAttempts: 16,
+  /** A cancelled schedule can be restored once. An older member would forget the restore after a day. */
+  restoredTasks: 16,
 } as const;

@@ -12,7 +12,7 @@ import {
 
 export const RETAINED_RUNS_MAX = 1_000;
 const RETENTION_AGE_MIN_MS = 60_000;
-const RETENTION_AGE_MAX_MS = 366 * DAY_MS;
+export const RETENTION_AGE_MAX_MS = 366 * DAY_MS;
 
 /**
  * Limits for the finished runs of a task, except dead letters. An absent limit is inherited. The age limit also deletes

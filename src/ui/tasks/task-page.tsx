@@ -106,7 +106,14 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
         }
         description={<ScheduleSummary task={task} description={isOneOff ? undefined : preview?.text} />}
       >
-        <TaskActions client={client} task={task} onlyRun={onlyRun} isFailing={isFailing} onDone={reload} />
+        <TaskActions
+          client={client}
+          task={task}
+          isOneOff={isOneOff}
+          onlyRun={onlyRun}
+          isFailing={isFailing}
+          onDone={reload}
+        />
       </PageHeader>
       <ProblemAlert problem={problem} />
       {isRunGone ? (

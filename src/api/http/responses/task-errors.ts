@@ -14,6 +14,7 @@ type TaskErrorCode =
       | 'limit_unknown'
       | 'quota_exceeded'
     >
+  | 'task_not_restorable'
   | 'execution_not_found'
   | 'notification_url_missing'
   | 'report_token_refused'
@@ -127,6 +128,13 @@ export const TASK_ERRORS: Readonly<Record<TaskErrorCode, ErrorCatalogueEntry>> =
     title: 'The task is paused',
     meaning: 'A paused task cannot be paused again, and it cannot be run.',
     remedy: 'Resume it first.',
+  },
+  task_not_restorable: {
+    number: 1007,
+    status: 409,
+    title: 'The task cannot be restored',
+    meaning: 'Only a cancelled schedule with runs left can be restored, and only once.',
+    remedy: 'Restore the task that has replaced it, or create a new one.',
   },
   task_not_paused: {
     number: 1007,

@@ -35,6 +35,7 @@ import { upcomingRunsRoute } from './runs/upcoming-runs.ts';
 import { bulkActionRoutes } from './tasks/bulk-actions.ts';
 import { bulkWriteRoutes } from './tasks/bulk-writes.ts';
 import { originalApiRoutes } from './tasks/original-api.ts';
+import { restoreTaskRoute } from './tasks/restore-task.ts';
 import { schedulePreviewRoutes } from './tasks/schedule-previews.ts';
 import { taskHealthRoute } from './tasks/task-health.ts';
 import { putTaskRoute, taskRoutes, updateTaskRoute } from './tasks/tasks.ts';
@@ -43,6 +44,7 @@ import { putTaskRoute, taskRoutes, updateTaskRoute } from './tasks/tasks.ts';
 const ROUTES = [
   ...originalApiRoutes,
   ...taskRoutes,
+  restoreTaskRoute,
   ...manualRunRoutes,
   putTaskRoute,
   ...bulkWriteRoutes,

@@ -2,6 +2,7 @@ import { type CommandId, formatCommandResultKey, type Idempotency } from '../../
 import { type IdempotencyRecord, requireTask } from '../../entities.ts';
 import { COMMAND_RESULT_RETENTION_MS, IDEMPOTENCY_KEY_RETENTION_MS } from '../../limits.ts';
 import { FEATURE_LEVELS } from '../../log/entry-version.ts';
+import { RETENTION_AGE_MAX_MS } from '../../retention/retention-policy.ts';
 import { getCurrentRun, isLaterTaskId, type TaskId } from '../../task.ts';
 import type { Handlers } from '../handler.ts';
 
@@ -36,7 +37,9 @@ export function toIdempotencyRecord(
   atMs: number,
   version: number,
 ): IdempotencyRecord {
-  const { key, fingerprint, isGenerated } = idempotency;
+  const { key, fingerprint, isGenerated, isRestore } = idempotency;
+  if (isRestore === true && version >= FEATURE_LEVELS.restoredTasks)
+    return { key, fingerprint, taskId, expiresAtMs: atMs + RETENTION_AGE_MAX_MS + IDEMPOTENCY_KEY_RETENTION_MS };
   // An older member ignores `isGenerated`, and all members must store the same expiry.
   const isBrief = isGenerated === true && version >= FEATURE_LEVELS.jobRetention;
   const retentionMs = isBrief ? COMMAND_RESULT_RETENTION_MS : IDEMPOTENCY_KEY_RETENTION_MS;

@@ -1,9 +1,8 @@
 import { Type } from 'typebox';
-import { dependsOnTaskId } from '../../../../schedule/preview.ts';
 import { isBatchFull } from '../../../../tasks/callbacks/large-bodies.ts';
 import { toLimitJson } from '../../../../tasks/cluster/named-limits.ts';
 import { toQuotaJson } from '../../../../tasks/cluster/quotas.ts';
-import { getImplicitAnchorMs, getSeed, listUnexportedState } from '../../../../tasks/decide/initial-state.ts';
+import { captureInitialState, listUnexportedState } from '../../../../tasks/decide/initial-state.ts';
 import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification.ts';
 import { toRetentionJson } from '../../../../tasks/retention/retention-policy.ts';
 import { parseTaskId, type Task } from '../../../../tasks/task.ts';
@@ -120,16 +119,10 @@ const listInstallationTasks = defineRoute({
   },
 });
 
-function toInitialStateJson({ taskId, state, scheduledRuns = 0, definition }: Task): InitialStateJson {
-  const { schedule, maxRuns } = definition;
-  const anchorMs = getImplicitAnchorMs(schedule);
-  const usesSeed = dependsOnTaskId(schedule) || (schedule.kind !== 'once' && schedule.within?.jitter !== undefined);
-  return {
-    ...(state === 'paused' ? { paused: true } : {}),
-    ...(anchorMs === undefined ? {} : { anchor: new Date(anchorMs).toISOString() }),
-    ...(usesSeed ? { seed: getSeed(schedule, taskId) } : {}),
-    ...(maxRuns === undefined || scheduledRuns === 0 ? {} : { runs: scheduledRuns }),
-  };
+function toInitialStateJson(task: Task): InitialStateJson {
+  const { paused, anchorMs, ...rest } = captureInitialState(task);
+  const anchor = anchorMs === undefined ? {} : { anchor: new Date(anchorMs).toISOString() };
+  return { ...(paused && { paused }), ...anchor, ...rest };
 }
 
 export const installationRoutes = [readInstallation, listInstallationTasks];

@@ -1,0 +1,38 @@
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { resolveTask } from '../client/resolve-task.ts';
+import { type OutputOptions, openClient, printFailure } from '../client/server-options.ts';
+import { printResponse } from '../client/show-response.ts';
+import { buildTaskPath } from '../client/task-requests.ts';
+import { printWriteEffects } from '../client/write-effects.ts';
+import { worseExitCode } from './task-change.ts';
+
+/** Restores cancelled schedules. It continues past a task that the node refuses. */
+export async function restoreTasks(
+  ids: readonly string[],
+  options: OutputOptions,
+  context: CommandContext,
+): Promise<ExitCode> {
+  const { terminal } = context;
+  const client = openClient(options, context);
+  if (client === null) return EXIT_CODES.usage;
+  let exit: ExitCode = EXIT_CODES.done;
+  for (const id of ids) {
+    const resolved = await resolveTask(client, id, 'change');
+    const response = resolved.ok
+      ? await client.send({ route: 'restoreTask', method: 'POST', path: `${buildTaskPath(resolved.value)}/restore` })
+      : resolved.error;
+    if (!response.ok) {
+      const message = 'the node does not support restoring a task: its xcron version is too old';
+      if (response.code === 'route_not_found') return printFailure(terminal, { ...response, message });
+      exit = worseExitCode(exit, printFailure(terminal, response, ids.length > 1 ? escapeControlCharacters(id) : ''));
+      if (response.exit === EXIT_CODES.unavailable) return exit;
+      continue;
+    }
+    printResponse(terminal, response, options, ({ id: newId, state, next_at }) => [
+      `task ${id} restored as ${newId}, ${state === 'scheduled' && next_at ? `next at ${next_at}` : state}`,
+    ]);
+    printWriteEffects(terminal, response.json, client.namespace);
+  }
+  return exit;
+}

@@ -1,0 +1,27 @@
+import { ok, type Result, refused } from '../../lib/base/result.ts';
+import { LINE_REMOVED_TAG } from '../line-removed-tag.ts';
+import { hasReachedMaxRuns } from '../occurrences/due-times.ts';
+import type { Task } from '../task.ts';
+import { getTaskKind } from '../task-kind.ts';
+import type { CreateTask } from './command.ts';
+import { definitionToDraft, stateAt } from './decide.ts';
+import { captureInitialState } from './initial-state.ts';
+
+/**
+ * Builds the command that creates the successor of a cancelled schedule, or returns why there can be none. Any node can
+ * do this, because the definition of a cancelled task never changes.
+ */
+export function planRestore(task: Task): Result<CreateTask, string> {
+  const { taskId, state, version, definition } = task;
+  if (state !== 'cancelled') return refused(`task ${taskId} is ${state}, not cancelled`);
+  if (getTaskKind(task) !== 'schedule') return refused(`task ${taskId} is a one-time task: create it again`);
+  if (hasReachedMaxRuns(task)) return refused(`task ${taskId} has run as often as max_runs allows`);
+  const tags = definition.tags.filter((tag) => tag !== LINE_REMOVED_TAG);
+  const initial = captureInitialState({ ...task, state: stateAt(task, version - 1) });
+  return ok({
+    type: 'CreateTask',
+    draft: { ...definitionToDraft(definition), tags, initial },
+    // A client's key cannot contain a line break.
+    idempotency: { key: `restore\n${taskId}`, fingerprint: taskId, isRestore: true },
+  });
+}
