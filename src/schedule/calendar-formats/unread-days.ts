@@ -25,7 +25,10 @@ const UNTIL = /(?:\b(?:till?|until|through|thru|bis(?: zum)?)|至) ?$/i;
 const REMARK =
   /observ|substitut|in lieu|instead|moved|falls on|reopen|updated|ersatz|statt|traslad|перен[ое]с|振替|대체|[补補]|上班/iu;
 const NAME =
-  /^(?:4th of july|july 4th|24\/7 (?:support|service)|9\/11 (?:memorial|remembrance)|(?:\d\.5 days|\d\d?-\d\d uhr)\b|1\/2 ?(?:day|tag))/iu;
+  /^(?:4th of july|july 4th|3\.1 ?절|24\/7 (?:support|service)|9\/11 (?:memorial|remembrance)|(?:\d\.5 days|\d\d?-\d\d uhr)\b|1\/2 ?(?:day|tag))/iu;
+/** A number that a unit, an event or a month of the Persian, Islamic or Hebrew calendar follows is no end of a range. */
+const NUMBERED_NAME =
+  /^\d+(?:[ -](?:hours?|years?(?![ -]end)|farvardin|khordad|bahman|esfand|muharram|safar|rajab|shawwal|tishrei|shevat|adar|av)|(?:st|nd|rd|th) (?:night|birthday|annual(?! (?:leave|holiday|vacation|break|clos|shut))))(?![\p{L}.])/iu;
 /** How many days after its original day a holiday is observed. */
 const DELAYS_DAYS = [1, 2, 3, 4, 5, 6];
 /** Text further from the dates is a description. */
@@ -76,10 +79,13 @@ function isLabel(match: RegExpExecArray, side: 'before' | 'after', line: LineRem
     if (!/\p{L}/u.test(text))
       return isSeparator && ((isRepeated && lastDay > 12) || (isName && /^ ?\p{L}/u.test(following)));
     const isMoved = (side === 'after' && isShortlyBefore(text, last)) || (isName && REMARK.test(following));
-    return isRepeated || (isSeparator && isMoved);
+    // The 4th of July is observed a day early if it is a Saturday.
+    const isEarly = isName && line.allowsDatesInLabels && last.endsWith('-07-03');
+    return isRepeated || (isSeparator && (isMoved || isEarly));
   }
   if (isRepeated) return true;
   if (side === 'before') return isSeparator && ordinal === undefined;
+  if (isSeparator && NUMBERED_NAME.test(text + following)) return true;
   // `2. Weihnachtstag` and `3 Kings` are names, but `24 Dec 2027 - 31 Closed` is a range.
   const isCount = /^[1-4]\D/.test(text) || /^(?:\p{L}| of | anniversary| day of )/iu.test(following);
   const isEarlier = Number.parseInt(text, 10) < lastDay;
