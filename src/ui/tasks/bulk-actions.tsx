@@ -34,7 +34,7 @@ interface BulkActions {
 }
 
 /**
- * Runs bulk actions on the task list. Asks for confirmation if an action cannot be undone or affects tasks that are not
+ * Runs bulk actions on the task list. Asks for confirmation if an action cancels tasks or affects tasks that are not
  * shown.
  */
 export function useBulkActions(client: ApiClient, onDone: () => void): BulkActions {
@@ -65,7 +65,9 @@ export function useBulkActions(client: ApiClient, onDone: () => void): BulkActio
         {pending === null ? null : (
           <Dialog title={`${title}?`} onClose={() => setPending(null)}>
             <p>
-              {pending.verb === 'cancel' ? 'No more callbacks are sent. This cannot be undone. ' : ''}
+              {pending.verb === 'cancel'
+                ? 'No more callbacks are sent. You can restore a schedule from its page, but not a one-time task. '
+                : ''}
               {'matching' in pending.chosen ? 'This also affects tasks that this page does not show.' : ''}
             </p>
             <div class="buttons">
