@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../../src/lib/base/time-units.ts';
 import { HOUSEKEEPING_INTERVAL_MS } from '../../../src/node/replication/limits.ts';
+import { TASK_HISTORY_RECORDS_MAX } from '../../../src/tasks/limits.ts';
 import { TASK_WITH_ALL_FIELDS } from '../../e2e/every-field.ts';
 import { serveCluster } from '../../harness/served-cluster.ts';
 import { createTemporaryDirectory, runCliInProcess, startFakeNode } from '../cli-harness.ts';
@@ -83,6 +84,20 @@ test('a restore sends no run for the time in between', async (t) => {
   await served.advanceTo(START_MS + 3 * DAY_MS);
   const { next_at, run_count } = await send('GET', `/v1/tasks/${await restore(id)}`);
   assert.deepEqual([next_at, run_count], ['2027-01-08T00:00:00.000Z', 0]);
+});
+
+test('a pause that has left the history is kept, and a task that has run since is not paused', async (t) => {
+  const { served, cli, send, create, restore } = await startCluster(t);
+  const ids = [await create({ schedule: '@every 1h' }), await create({ schedule: '@every 1h' })];
+  await send('POST', `/v1/tasks/${ids[0]}/pause`);
+  for (const id of ids)
+    for (let edit = 0; edit < TASK_HISTORY_RECORDS_MAX; edit += 1)
+      await send('PATCH', `/v1/tasks/${id}`, { name: `edit ${edit}` });
+  await served.advanceTo(START_MS + DAY_MS / 16);
+  await cli('task', 'cancel', ...ids);
+  const states = [];
+  for (const id of await restore(...ids)) states.push((await send('GET', `/v1/tasks/${id}`)).state);
+  assert.deepEqual(states, ['paused', 'scheduled']);
 });
 
 test('a restore that is repeated days later creates no second task', async (t) => {
