@@ -104,6 +104,7 @@ describe('task import', () => {
       'import',
       writeCrontab(t, 'MAILTO=x\n* * * * * a\n'),
       ...URL_FLAG,
+      '--timezone=UTC',
       '--server',
       node.url,
     ]);

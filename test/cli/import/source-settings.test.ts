@@ -101,6 +101,7 @@ test('a timer takes its time limit from a service in its directory, in the argum
   const { code, err } = await run(
     ...[write('a@x.timer', daily), write('b.timer', daily), other, write('d.timer', daily)],
     write('units.txt', `# /etc/c.service\n${service('3min')}# /etc/c.timer\n${daily}`),
+    '--timezone=UTC',
   );
   assert.equal(code, 0);
   assert.match(err, /^\S+d\.timer: The import did not find .*: d\.service$/);
