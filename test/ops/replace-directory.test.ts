@@ -15,7 +15,8 @@ for (const umask of [0o022, 0o027, 0o077])
       process.umask(previous);
       removeOwn(parent);
     });
-    const [built, plain] = [join(parent, 'built'), join(parent, 'plain')];
+    const built = join(parent, 'built');
+    const plain = join(parent, 'plain');
     mkdirSync(plain);
     mkdirSync(built, 0o700);
     await buildAndReplaceDirectory(built, (temporary) => writeFile(join(temporary, 'index.html'), ''));

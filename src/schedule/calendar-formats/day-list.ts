@@ -64,7 +64,10 @@ function parseRows(
     if (dateProblem !== undefined) problems.push(dateProblem);
     else if (!entry.ok) problems.push(entry.error.message);
     else if (entry.value !== null) entries.push(entry.value);
-    else problems.push(`${location} has no date: write it as 2027-12-24, and begin a comment with #`);
+    else
+      problems.push(
+        `${location} has no date: write it as 2027-12-24, a range as 2027-12-24/2027-12-31, and begin a comment with #`,
+      );
   }
   if (problems.length > 0) return refuseAll(problems, 'lines');
   const unknownFlag = describeUnknownFlag(entries, rows, columns);
@@ -125,7 +128,8 @@ export function parseLine(rawLine: string, location: string, nameCell?: string):
     return refuseCalendar(
       `the range in ${location} runs backwards: write ${formatEpochDay(throughDay)}/${formatEpochDay(fromDay)}`,
     );
-  const [before, after] = [line.slice(0, start), line.slice(end)];
+  const before = line.slice(0, start);
+  const after = line.slice(end);
   if (throughDay > fromDay && MIDNIGHT_CELL.test(after) && !after.includes(':59'))
     return refuseCalendar(describeMidnightEnd(location));
   const unread = describeUnreadDay(

@@ -21,6 +21,8 @@ const LINK = String.raw`${FILLER}(?:${RANGE_MARK}|[/&+、・→…ー和及と]|
 const IS_LINK = new RegExp(`^${LINK}$`, 'iu');
 const LINK_CHARS_MAX = 40;
 const UNTIL = /(?:\b(?:till?|until|through|thru|bis(?: zum)?)|至) ?$/i;
+/** A range whose end is a name, as in `24.12.2027 bis Silvester`. A time of day ends no range. */
+const NAMED_END = /^ ?(?:(?:till|until|through|thru|bis) |至)(?!noon|midday|mittag)\p{L}/iu;
 /** The label of a moved holiday can name its original day, and that of a closure the next workday. */
 const REMARK =
   /observ|substitut|in lieu|instead|moved|falls on|reopen|updated|ersatz|statt|traslad|перен[ое]с|振替|대체|[补補]|上班/iu;
@@ -102,7 +104,8 @@ export function describeUnreadDay(line: LineRemainder, location: string): string
         side === 'before' ? `the first day in ${location} has no year` : `the range in ${location} ends without a year`;
       return `${problem} ("${match[0]}"): write a range as 2027-12-24/2027-12-31, and begin a comment with #`;
     }
-  return null;
+  if (line.dates.length > 1 || !NAMED_END.test(texts.after)) return null;
+  return `the range in ${location} does not end with a date: write it as 2027-12-24/2027-12-31`;
 }
 
 /** Outlook ends an all-day event at midnight of the next day, while a database appends midnight to the last day. */

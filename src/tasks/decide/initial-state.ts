@@ -1,4 +1,3 @@
-import { dependsOnTaskId } from '../../schedule/preview.ts';
 import type { Schedule } from '../../schedule/types.ts';
 import type { Task } from '../task.ts';
 
@@ -26,11 +25,14 @@ export function getSeed(schedule: Schedule, taskId: string): string {
 export const getImplicitAnchorMs = (schedule: Schedule): number | undefined =>
   schedule.kind === 'every' && schedule.within?.startsAtMs === undefined ? schedule.anchorMs : undefined;
 
-/** Returns the state with which a new task continues this one. */
-export function captureInitialState({ taskId, state, scheduledRuns = 0, definition }: Task): InitialState {
+/** Returns the state with which a new task continues this one. `isHashed` is set if its schedule has `H` or `~`. */
+export function captureInitialState(
+  { taskId, state, scheduledRuns = 0, definition }: Task,
+  isHashed: boolean,
+): InitialState {
   const { schedule, maxRuns } = definition;
   const anchorMs = getImplicitAnchorMs(schedule);
-  const usesSeed = dependsOnTaskId(schedule) || (schedule.kind !== 'once' && schedule.within?.jitter !== undefined);
+  const usesSeed = isHashed || (schedule.kind !== 'once' && schedule.within?.jitter !== undefined);
   return {
     ...(state === 'paused' ? { paused: true } : {}),
     ...(anchorMs === undefined ? {} : { anchorMs }),

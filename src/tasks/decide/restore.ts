@@ -12,16 +12,14 @@ import { captureInitialState } from './initial-state.ts';
  * Builds the command that creates the successor of a cancelled schedule, or returns why there can be none. Any node can
  * do this, because the definition of a cancelled task never changes.
  */
-export function planRestore(task: Task): Result<CreateTask, string> {
+export function planRestore(task: Task, isHashed: boolean): Result<CreateTask, string> {
   const { taskId, state, version, definition } = task;
   if (state !== 'cancelled') return refused(`task ${taskId} is ${state}, not cancelled`);
   if (getTaskKind(task) !== 'schedule') return refused(`task ${taskId} is a one-time task: create it again`);
   if (hasReachedMaxRuns(task)) return refused(`task ${taskId} has run as often as max_runs allows`);
   const tags = definition.tags.filter((tag) => tag !== LINE_REMOVED_TAG);
-  const initial = captureInitialState({
-    ...task,
-    state: mayHaveLostPause(task) ? 'paused' : stateAt(task, version - 1),
-  });
+  const stateBefore = mayHaveLostPause(task) ? 'paused' : stateAt(task, version - 1);
+  const initial = captureInitialState({ ...task, state: stateBefore }, isHashed);
   return ok({
     type: 'CreateTask',
     draft: { ...definitionToDraft(definition), tags, initial },

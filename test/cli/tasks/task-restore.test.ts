@@ -119,7 +119,9 @@ test('a restore that is repeated days later creates no second task', async (t) =
 
 test('a restore refuses a taken key, a live task and a one-time task, and continues', async (t) => {
   const { cli, create } = await startCluster(t);
-  const [old, once, other] = [await create({ key: 'a' }), await create({ schedule: 'in 1 hour' }), await create()];
+  const old = await create({ key: 'a' });
+  const once = await create({ schedule: 'in 1 hour' });
+  const other = await create();
   assert.match((await cli('task', 'cancel', old, once, other)).err, new RegExp(`restore ${old} ${other}$`));
   const live = await create({ key: 'a' });
   const { code, out, err } = await cli('task', 'restore', old, live, once, other);

@@ -86,7 +86,8 @@ test('a handle cancels only the job of its call', async (t) => {
       const key = `instant-${data}`;
       await mail.schedule(1, { key, at });
       const aborted = once(await started.promise, 'abort');
-      const [second, repeated] = [await mail.schedule(data, { key, at }), await mail.schedule(data, { key, at })];
+      const second = await mail.schedule(data, { key, at });
+      const repeated = await mail.schedule(data, { key, at });
       assert.deepEqual([await second.cancel(), await repeated.cancel()], [data === 1, false]);
       if (data === 2) assert.equal(await (await mail.schedule(1, { key, at })).cancel(), true);
       await aborted;

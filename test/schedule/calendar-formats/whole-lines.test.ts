@@ -62,7 +62,8 @@ randomizedTest('days and ranges in an accepted form give exactly their days', ()
 });
 
 randomizedTest('a near miss of a range gives exactly its days, or is refused', () => {
-  const [full, short] = [fc.constantFrom(...FULL), fc.constantFrom(...SHORT)];
+  const full = fc.constantFrom(...FULL);
+  const short = fc.constantFrom(...SHORT);
   const forms = fc.oneof(
     fc.tuple(full, short),
     fc.tuple(short, full),

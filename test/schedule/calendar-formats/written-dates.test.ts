@@ -67,6 +67,7 @@ const REFUSED: readonly (readonly [string, RegExp])[] = [
   ['25/12/2027\n12/26/2027', /line 2 has the month first, but 25\/12\/2027 has the day first/],
   ['Dec 25, 2027\nLast updated January 5, 2027', /^line 2 has no date/],
   ['Last updated Tuesday, January 5, 2027', /has no date/],
+  ['24.12.2027 bis Silvester', /does not end with a date/],
   ['24-26 Dec 2027', /has no date/],
   ['Dec 24, 2027 - Dec 31', /ends without a year/],
   ['24.12.2027 - 31.12. Closed', /ends without a year/],

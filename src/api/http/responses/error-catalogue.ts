@@ -21,6 +21,7 @@ type RequestErrorCode =
   | 'content_encoding_refused'
   | 'validation_failed'
   | 'type_refused'
+  | 'task_not_restorable'
   | 'callback_url_refused'
   | 'callback_headers_refused'
   | 'callback_body_too_large'

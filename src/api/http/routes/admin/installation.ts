@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { dependsOnTaskId } from '../../../../schedule/preview.ts';
 import { isBatchFull } from '../../../../tasks/callbacks/large-bodies.ts';
 import { toLimitJson } from '../../../../tasks/cluster/named-limits.ts';
 import { toQuotaJson } from '../../../../tasks/cluster/quotas.ts';
@@ -120,7 +121,7 @@ const listInstallationTasks = defineRoute({
 });
 
 function toInitialStateJson(task: Task): InitialStateJson {
-  const { paused, anchorMs, ...rest } = captureInitialState(task);
+  const { paused, anchorMs, ...rest } = captureInitialState(task, dependsOnTaskId(task.definition.schedule));
   const anchor = anchorMs === undefined ? {} : { anchor: new Date(anchorMs).toISOString() };
   return { ...(paused && { paused }), ...anchor, ...rest };
 }

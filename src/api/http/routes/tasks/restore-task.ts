@@ -1,3 +1,4 @@
+import { dependsOnTaskId } from '../../../../schedule/preview.ts';
 import { planRestore } from '../../../../tasks/decide/restore.ts';
 import { findTask } from '../../requests/task-lookup.ts';
 import { emptyBodySchema } from '../../requests/task-schema.ts';
@@ -30,7 +31,7 @@ export const restoreTaskRoute = defineRoute({
     const { node, requestContext } = context;
     const cancelled = await findTask(request, node);
     if ('failed' in cancelled) return cancelled;
-    const command = planRestore(cancelled);
+    const command = planRestore(cancelled, dependsOnTaskId(cancelled.definition.schedule));
     if (!command.ok) return apiError('task_not_restorable', command.error);
     const outcome = await node.submit(command.value, requestContext);
     const restoredAs = `task ${cancelled.taskId} was already restored as`;
