@@ -330,6 +330,10 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
         .sort(compare)
         .slice(0, limit);
     },
+    readUsedBytes: () => JSON.stringify([...tasks.values(), ...executions.values(), ...keys.values()]).length,
+    countDeletableTasks(limit) {
+      return this.listFinishedJobs(null, limit).length;
+    },
     listFirstRuns(taskIds) {
       if (taskIds.length === 0) return [];
       const executionsOf = byTask();

@@ -126,6 +126,25 @@ export const RETENTION_QUERIES = {
     return (after: FinishedJob | null, limit: number): readonly FinishedJob[] => scan(after, limit).rows;
   }),
 
+  /** The size of the state without its free pages. SQLite stores both counts in the header, so this reads no table. */
+  readUsedBytes: defineFileQuery('last-flush', (database) => {
+    const usedBytes = database
+      .prepare<[], number>(
+        `SELECT (page_count - freelist_count) * page_size
+         FROM pragma_page_count, pragma_freelist_count, pragma_page_size`,
+      )
+      .pluck();
+    return (): number => usedBytes.get() ?? 0;
+  }),
+
+  /** Counts the finished tasks that the size limit may delete, up to `limit`. All others are protected. */
+  countDeletableTasks: defineFileQuery('last-flush', (database) => {
+    const count = database
+      .prepare<[number], number>('SELECT count(*) FROM (SELECT 1 FROM finished_jobs LIMIT ?)')
+      .pluck();
+    return (limit: number): number => count.get(limit) ?? 0;
+  }),
+
   /** Lists the idempotency keys that expire between `fromMs` and `beforeMs`, earliest first. */
   keysExpiredBefore: defineQuery({
     prepare: expiredKeys.prepare,
