@@ -134,8 +134,11 @@ export class Node implements SchedulerNode {
   }
 
   status(): ClusterStatus {
-    const { core, replica, meta, peerStatuses } = this.#node;
-    return buildClusterStatus({ identity: this.#deps.identity, core, replica, meta }, peerStatuses);
+    const { core, replica, meta, clock, peerStatuses } = this.#node;
+    return buildClusterStatus(
+      { identity: this.#deps.identity, core, replica, meta, nowMs: clock.nowMs() },
+      peerStatuses,
+    );
   }
 
   metrics(): NodeMetrics {

@@ -51,6 +51,7 @@ interface RequestServicesOptions extends NodeContext, Pick<NodeDeps, 'events' | 
   readonly listWorkers: () => Promise<readonly WorkerProcess[]>;
   readonly readSilentSince: (attempts: readonly AttemptRef[]) => Promise<readonly (number | null)[]>;
   readonly progress: ProgressTracker;
+  readonly diskBytesOf: (member: MemberId) => number | null;
   readonly dispatcher: Dispatcher;
   readonly leader: Leader;
   readonly resultHandler: ResultHandler;
@@ -125,6 +126,7 @@ export class RequestServices {
       commandRouter: this.commandRouter,
     });
     this.adminService = new AdminService({
+      diskBytesOf: options.diskBytesOf,
       events,
       replica,
       clock,

@@ -4,6 +4,7 @@ import type { ClusterSettings, OperationRecord } from './cluster/operation.ts';
 import type { ProblemList } from './cluster/problems.ts';
 import type { Idempotency, JobReceipt } from './decide/command.ts';
 import type { Execution } from './execution.ts';
+import type { ShortenedHistory } from './retention/size-limit.ts';
 import type { Outage } from './retries/outage.ts';
 import type { Task, TaskId } from './task.ts';
 
@@ -69,6 +70,8 @@ export interface StateMeta extends ClusterSettings {
   readonly runsConvertedThrough?: TaskId;
   /** Oldest first (stopped-handlers.ts). Absent if there are none. Since entry version 15. */
   readonly stoppedHandlers?: readonly StoppedHandler[];
+  /** Absent until the size limit deletes a task. Since entry version 16. */
+  readonly shortenedHistory?: ShortenedHistory;
 }
 
 export interface StoppedHandler {

@@ -62,7 +62,7 @@ const SPECS = {
     label: 'counters',
     isExported: false,
     tables: ['meta'],
-    fields: ['lastTaskId', 'logTimeMs', 'nodes', 'runsConvertedThrough'],
+    fields: ['lastTaskId', 'logTimeMs', 'nodes', 'runsConvertedThrough', 'shortenedHistory'],
   },
   expectations: { label: 'expectations', isExported: false, keyPrefix: 'expected\n' },
   ledgers: { label: 'ledgers', isExported: false, keyPrefix: 'ledger\n' },

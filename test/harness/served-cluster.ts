@@ -1,6 +1,6 @@
 import { createTestServer, type InjectOptions, type TestResponse, type TestServer } from '../api/http/test-server.ts';
 import { createManualClock, type ManualClock } from '../sim/year/manual-clock.ts';
-import { type ClusterNode, type MemoryCluster, startMemoryCluster } from './memory-cluster.ts';
+import { type ClusterNode, type MemberOptions, type MemoryCluster, startMemoryCluster } from './memory-cluster.ts';
 
 /** An in-memory cluster with the HTTP API in front of each node. Its clock can jump, so that weeks pass instantly. */
 export interface ServedCluster {
@@ -15,9 +15,14 @@ export interface ServedCluster {
   stop(): Promise<void>;
 }
 
-export async function serveCluster(names: readonly string[], fromMs: number, token?: string): Promise<ServedCluster> {
+export async function serveCluster(
+  names: readonly string[],
+  fromMs: number,
+  token?: string,
+  { featureLevel, ...members }: MemberOptions & { readonly featureLevel?: number | undefined } = {},
+): Promise<ServedCluster> {
   const clock = createManualClock(fromMs);
-  const cluster = startMemoryCluster(names, clock);
+  const cluster = startMemoryCluster(names, clock, undefined, featureLevel, featureLevel, members);
   const servers = new WeakMap<ClusterNode, TestServer>();
   const waitForLeader = async (): Promise<ClusterNode> => {
     for (;;) {

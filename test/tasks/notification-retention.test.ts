@@ -4,11 +4,12 @@ import { encodeTaskDefinition } from '../../src/store/state/rows.ts';
 import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
 import { addNotifications } from '../../src/tasks/notifications/notification.ts';
-import { CLUSTER_JOB_RETENTION, getJobRetentionMs } from '../../src/tasks/retention/job-retention.ts';
+import { getEarlyRetentionMs, resolveEarlyRetentionMs } from '../../src/tasks/retention/job-retention.ts';
 import { decideOutcome } from '../../src/tasks/runs/outcome.ts';
 import { nextTaskId } from '../../src/tasks/task.ts';
 import { draft, responseOutcome, Scenario } from './scenario.ts';
 
+const SETTINGS = { finishedJobsMs: 120_000, finishedHttpTasksMs: 180_000 };
 const HOOK = { url: 'https://hooks.example/' };
 const JOB = {
   name: 'mail:send',
@@ -34,32 +35,32 @@ function notify(fields: Partial<TaskDraft>, status = 200, level: number = FEATUR
   return given;
 }
 
-function deliver(given: Scenario): number | null {
-  assert.equal(getJobRetentionMs(given.task), null);
+function deliver(given: Scenario): number | undefined {
+  assert.equal(getEarlyRetentionMs(given.task), null);
   assert.ok(given.claim());
   given.outcome(1, responseOutcome(200));
-  return getJobRetentionMs(given.task);
+  return resolveEarlyRetentionMs(getEarlyRetentionMs(given.task) ?? assert.fail(), SETTINGS);
 }
 
 test("a delivered notification has its job's retention, or that of the cluster", () => {
   assert.equal(deliver(notify({ retentionMs: 60_000 })), 60_000);
-  assert.equal(deliver(notify({})), CLUSTER_JOB_RETENTION);
+  assert.equal(deliver(notify({})), SETTINGS.finishedJobsMs);
   assert.match(encodeTaskDefinition(notify({}).task), /"hasJobRetention":true/);
 });
 
-test('a notification stays like other tasks if its own task does', () => {
-  assert.equal(deliver(notify({ retentionMs: 60_000 }, 400)), null);
-  assert.equal(deliver(notify({ name: 'no job' })), null);
-  assert.equal(deliver(notify({ retentionMs: 60_000, key: 'put' })), null);
+test('any other notification has the retention of HTTP tasks', () => {
+  assert.equal(deliver(notify({ retentionMs: 60_000 }, 400)), SETTINGS.finishedHttpTasksMs);
+  assert.equal(deliver(notify({ name: 'no job' })), SETTINGS.finishedHttpTasksMs);
+  assert.equal(deliver(notify({ retentionMs: 60_000, key: 'put' })), SETTINGS.finishedHttpTasksMs);
 });
 
 test('a notification that waits for a retry or was cancelled is not deleted early', () => {
   const given = notify({ retentionMs: 60_000 });
   assert.ok(given.claim());
   given.outcome(1, responseOutcome(500));
-  assert.equal(getJobRetentionMs(given.task), null);
+  assert.equal(getEarlyRetentionMs(given.task), null);
   assert.equal(given.when({ type: 'CancelTask', version: null }), null);
-  assert.equal(getJobRetentionMs(given.task), null);
+  assert.equal(getEarlyRetentionMs(given.task), null);
 });
 
 test('a notification has no field that an older member would drop', () => {

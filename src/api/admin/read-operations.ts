@@ -8,7 +8,8 @@ import { toLimitJson } from '../../tasks/cluster/named-limits.ts';
 import type { OperationRecord } from '../../tasks/cluster/operation.ts';
 import { toProblemJson } from '../../tasks/cluster/problems.ts';
 import { toQuotaJson } from '../../tasks/cluster/quotas.ts';
-import { toRetentionJson } from '../../tasks/retention/retention-policy.ts';
+import { toExtendedRetentionJson, toRetentionJson } from '../../tasks/retention/retention-policy.ts';
+import { getLimitBytes } from '../../tasks/retention/size-limit.ts';
 import {
   type StepRecord,
   TRACE_FORMAT,
@@ -113,6 +114,14 @@ export const clusterStatusSchema = closedObject({
           description: 'How long a succeeded or cancelled job is retained. Absent if `finished_tasks` applies.',
         }),
       ),
+      finished_http_tasks: Type.Optional(
+        Type.String({ description: 'The same for a one-time HTTP task without a key.' }),
+      ),
+      size: Type.Optional(Type.String({ description: 'The size limit as it was set: a size, `auto` or `off`.' })),
+      size_bytes: Type.Optional(countSchema('The size limit of the state. Absent if there is none.')),
+      kept_ms: Type.Optional(
+        countSchema('How much finished one-time work is kept. Absent unless the size limit shortens the history.'),
+      ),
     },
     { description: 'The retention settings in effect.' },
   ),
@@ -151,7 +160,12 @@ export function toClusterStatusJson(
     paused_jobs: pausedJobs.length === 0 ? undefined : pausedJobs,
     limits: Object.fromEntries(Object.entries(status.limits ?? {}).map(([name, limit]) => [name, toLimitJson(limit)])),
     quotas: Object.fromEntries(Object.entries(status.quotas ?? {}).map(([name, quota]) => [name, toQuotaJson(quota)])),
-    retention: toRetentionJson(status.retention),
+    retention: {
+      ...toRetentionJson(status.retention),
+      ...toExtendedRetentionJson(status.retention),
+      size_bytes: getLimitBytes(status.retention?.size),
+      kept_ms: status.keptHistoryMs,
+    },
     members: status.members.map(toMemberJson),
     join_command: host.joinCommand ?? null,
   };

@@ -78,9 +78,12 @@ function addTaskState(task: ExportedTask, namespace: string, initial: JsonObject
 /** Omits empty lists, nulls (which TOML lacks) and the computed `last_day` of a calendar. */
 function toSections(installation: ReceivedFrom<'readInstallation'>): JsonObject {
   const toEntry = ({ last_day: _, ...entry }: JsonObject): JsonObject => omitNulls(entry);
+  // A new cluster computes its own automatic size limit.
+  const { size = 'auto', ...extended } = installation.extended_retention ?? {};
+  const retention = { ...installation.retention, ...extended, ...(size !== 'auto' && { size }) };
   return Object.fromEntries(
     SETTING_SECTIONS.flatMap((name): [string, unknown][] => {
-      const value = installation[name];
+      const value = name === 'retention' ? retention : installation[name];
       if (isRecord(value)) return [[name, toEntry(value)]];
       return Array.isArray(value) && value.length > 0 ? [[name, value.map(toEntry)]] : [];
     }),

@@ -4,7 +4,13 @@ import { invariant } from '../../lib/base/invariant.ts';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { parseDuration } from '../../lib/text/duration.ts';
 import { formatRate, parseRate, RATE_PERIOD_MAX_MS } from '../../tasks/cluster/named-limits.ts';
-import { mergeRetention, toRetentionJson, validateRetentionAges } from '../../tasks/retention/retention-policy.ts';
+import {
+  mergeRetention,
+  toExtendedRetentionJson,
+  toRetentionJson,
+  validateRetention,
+} from '../../tasks/retention/retention-policy.ts';
+import { parseSizeLimit } from '../../tasks/retention/size-limit.ts';
 import { parseHealthCheckPrefix, parseHealthCheckUrl } from '../../tasks/retries/health-checks.ts';
 import type { OperationSectionName } from './section-names.ts';
 import type { JsonObject } from './task-files.ts';
@@ -78,8 +84,16 @@ export const OPERATION_SECTIONS: Readonly<Record<OperationSectionName, Operation
     operation: 'set-retention',
     route: 'setRetentionCluster',
     idField: null,
-    valueFields: ['runs', 'age', 'dead_letters', 'finished_tasks', 'finished_jobs'],
-    normalize({ runs, age, dead_letters: deadLetters, finished_tasks: finishedTasks, finished_jobs: finishedJobs }) {
+    valueFields: ['runs', 'age', 'dead_letters', 'finished_tasks', 'finished_jobs', 'finished_http_tasks', 'size'],
+    normalize({
+      runs,
+      age,
+      dead_letters: deadLetters,
+      finished_tasks: finishedTasks,
+      finished_jobs: finishedJobs,
+      finished_http_tasks: finishedHttpTasks,
+      size,
+    }) {
       const toMs = (text: unknown) => (text == null ? null : (parseDuration(String(text)) ?? 0));
       const changes = {
         runs: runs == null ? null : Number(runs),
@@ -87,9 +101,13 @@ export const OPERATION_SECTIONS: Readonly<Record<OperationSectionName, Operation
         deadLettersMs: toMs(deadLetters),
         finishedTasksMs: toMs(finishedTasks),
         finishedJobsMs: toMs(finishedJobs),
+        finishedHttpTasksMs: toMs(finishedHttpTasks),
+        size: typeof size === 'string' ? parseSizeLimit(size) : null,
       };
-      const problem = validateRetentionAges(changes);
-      return problem === null ? ok(toRetentionJson(mergeRetention(undefined, changes))) : refused(problem);
+      const problem = validateRetention(changes);
+      if (problem !== null) return refused(problem);
+      const settings = mergeRetention(undefined, changes);
+      return ok({ ...toRetentionJson(settings), ...toExtendedRetentionJson(settings) });
     },
   },
 };

@@ -91,9 +91,14 @@ function planOperation(
   if (!parsed.ok) return parsed.error;
   const wanted = parsed.value;
   const id = idField === null ? '' : String(wanted[idField]);
-  const storedEntries: readonly JsonObject[] = [installation[name] ?? []].flat();
+  const storedEntries: readonly JsonObject[] =
+    name === 'retention'
+      ? [{ ...installation.retention, ...installation.extended_retention }]
+      : (installation[name] ?? []);
   const stored = storedEntries.find((one) => idField === null || one[idField] === id);
   const fields = valueFields
+    // The size limit belongs to the disks of a cluster, so a file without one leaves it unchanged.
+    .filter((field) => field !== 'size' || wanted.size !== undefined)
     .map((field) => ({ field, before: String(stored?.[field] ?? '-'), after: String(wanted[field] ?? '-') }))
     .filter(({ before, after }) => before !== after);
   if (name === 'limits') assume.limits.push(id);
@@ -102,7 +107,8 @@ function planOperation(
   if (name === 'quotas' && !followsTasks) raisedQuotas.set(id, quota);
   // An omitted setting would keep its value.
   const cleared = name === 'retention' ? Object.fromEntries(fields.map(({ field }) => [field, null])) : {};
-  const body = JSON.stringify({ ...cleared, ...wanted });
+  // Sending an unchanged `auto` would compute the limit again.
+  const body = JSON.stringify({ ...cleared, ...wanted, ...(wanted.size === stored?.size && { size: undefined }) });
   const difference = stored === undefined ? 'created' : 'changed';
   return {
     section: name,

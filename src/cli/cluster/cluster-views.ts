@@ -1,3 +1,4 @@
+import { describeKeptHistory, serializeSize } from '../../tasks/retention/size-limit.ts';
 import type { ReceivedFrom, ReceivedItem } from '../client/received.ts';
 import { formatCells, orDash } from '../client/show-response.ts';
 
@@ -38,8 +39,12 @@ function formatRetention({ retention }: ClusterStatus): readonly string[] {
   if (retention === undefined) return [];
   const age = retention.age === null ? '' : ` for up to ${orDash(retention.age)}`;
   const jobs = retention.finished_jobs === undefined ? '' : `, finished jobs ${retention.finished_jobs}`;
+  const { finished_http_tasks: httpTasks, size_bytes: limitBytes, kept_ms: keptMs } = retention;
+  const http = httpTasks === undefined ? '' : `, finished HTTP tasks ${httpTasks}`;
+  const size = limitBytes === undefined ? '' : `, size limit ${serializeSize(limitBytes)}`;
   return [
-    `retention: ${orDash(retention.runs)} runs per task${age}, dead letters ${orDash(retention.dead_letters)}, finished tasks ${orDash(retention.finished_tasks)}${jobs}`,
+    `retention: ${orDash(retention.runs)} runs per task${age}, dead letters ${orDash(retention.dead_letters)}, finished tasks ${orDash(retention.finished_tasks)}${jobs}${http}${size}`,
+    ...(limitBytes === undefined || keptMs === undefined ? [] : [describeKeptHistory(limitBytes, keptMs)]),
   ];
 }
 

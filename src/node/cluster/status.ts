@@ -11,6 +11,7 @@ import type { ClusterProblem } from '../../tasks/cluster/problems.ts';
 import type { Quotas } from '../../tasks/cluster/quotas.ts';
 import { FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../../tasks/log/entry-version.ts';
 import type { RetentionSettings } from '../../tasks/retention/retention-policy.ts';
+import { getKeptHistoryMs } from '../../tasks/retention/size-limit.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import { PEER_STATUS_INTERVAL_MS, PEER_STATUS_TTL_MS } from '../rpc/limits.ts';
 import {
@@ -43,6 +44,8 @@ export interface ClusterStatus {
   readonly targets?: Readonly<Record<string, TargetSettings>>;
   /** The retention settings that an operator has set. Absent if there are none. */
   readonly retention?: RetentionSettings;
+  /** How far back the history is complete. Absent unless the size limit shortens it. */
+  readonly keptHistoryMs?: number;
   /** Quotas by namespace. Absent if there are none. */
   readonly quotas?: Quotas;
   readonly pausedJobs?: ClusterSettings['pausedJobs'];
@@ -64,16 +67,18 @@ export interface ClusterStatus {
 
 interface StatusSource extends Pick<NodeContext, 'identity' | 'core' | 'meta'> {
   readonly replica: { readonly appliedIndex: LogIndex };
+  readonly nowMs: number;
 }
 
 /** Builds the cluster status from this node's own view and the leader's latest report. */
 export function buildClusterStatus(
-  { core, identity, replica, meta }: StatusSource,
+  { core, identity, replica, meta, nowMs }: StatusSource,
   peerStatuses: PeerStatusTracker,
 ): ClusterStatus {
   const { schedulingPaused, limits, targets, retention, quotas, pausedJobs, drained = [] } = meta();
   const { term, leader } = core.role.context;
   const role = roleOf(core.role);
+  const keptHistoryMs = getKeptHistoryMs(meta().shortenedHistory, nowMs);
   const problems = meta().problems?.items.filter(({ endedAtMs }) => endedAtMs === null) ?? [];
   return {
     clusterId: identity.clusterId,
@@ -88,6 +93,7 @@ export function buildClusterStatus(
     ...(limits === undefined ? {} : { limits }),
     ...(targets === undefined ? {} : { targets }),
     ...(retention === undefined ? {} : { retention }),
+    ...(keptHistoryMs === undefined ? {} : { keptHistoryMs }),
     ...(quotas === undefined ? {} : { quotas }),
     ...(pausedJobs === undefined ? {} : { pausedJobs }),
     ...(featureLevelOf(core.configuration) < FEATURE_LEVELS.problems ? {} : { problems }),

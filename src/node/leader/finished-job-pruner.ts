@@ -2,7 +2,7 @@ import type { Projection } from '../../store/state/projection.ts';
 import { PRUNE_SCAN_TASKS_MAX } from '../../store/state/projection-limits.ts';
 import type { FinishedJob } from '../../store/state/queries/retention.ts';
 import { ageCutoffMs } from '../../tasks/occurrences/clock-jumps.ts';
-import { CLUSTER_JOB_RETENTION } from '../../tasks/retention/job-retention.ts';
+import { resolveEarlyRetentionMs } from '../../tasks/retention/job-retention.ts';
 import { RETENTION_BATCH_SIZE } from './limits.ts';
 
 /** Cycles through the index of finished jobs. Of each retention, it reads only the expired jobs and one more page. */
@@ -17,7 +17,7 @@ export class FinishedJobPruner {
     const { logTimeMs, leaps, retention } = projection.entities.meta();
     const nowMs = Math.max(logTimeMs, clusterTimeMs);
     const isExpired = ({ retentionMs, finishedAtMs }: FinishedJob): boolean => {
-      const ageMs = retentionMs === CLUSTER_JOB_RETENTION ? retention?.finishedJobsMs : retentionMs;
+      const ageMs = resolveEarlyRetentionMs(retentionMs, retention);
       return ageMs !== undefined && finishedAtMs < ageCutoffMs(nowMs, ageMs, leaps);
     };
     const expired: FinishedJob[] = [];

@@ -25,6 +25,8 @@ export interface LeaderOptions
   readonly services: readonly LeaderService[];
   readonly planner: Pick<SchedulePlanner, 'tzdata'>;
   readonly decideResult: OutcomeDecider;
+  /** Whether this node reports the size of its disk. */
+  readonly hasDisk: boolean;
   readonly onReclaimed: (count: number) => void;
   /** Called for each attempt that was lost. */
   readonly onAttemptLost: () => void;
@@ -102,7 +104,7 @@ export class Leader {
     const { identity, clock } = this.#options;
     const { nodeId, instance, incarnation } = identity;
     while (!signal.aborted) {
-      const events = [...this.#undrainEvents(), ...this.#initialTzdataEvents()];
+      const events = [...this.#undrainEvents(), ...this.#initialTzdataEvents(), ...this.#initialSizeLimitEvents()];
       if ((await this.registerIncarnation(nodeId, instance, incarnation, events)) || signal.aborted) return;
       // A leadership transfer rejected the proposal. If the transfer fails, this node stays the leader, so retry.
       await sleep(clock, FAILOVER_GRACE_MS);
@@ -163,6 +165,15 @@ export class Leader {
     )
       return [];
     return [{ type: 'TasksLookedThrough', tzdata, setBackToMs: null }];
+  }
+
+  /** Only a new cluster starts with a size limit. An upgraded or restored one has recorded the start of a node. */
+  #initialSizeLimitEvents(): readonly TaskEvent[] {
+    const { projection, replica, hasDisk } = this.#options;
+    const { lastTaskId, nodes, retention } = projection.entities.meta();
+    const isNew = lastTaskId === '0' && Object.keys(nodes).length === 0 && retention === undefined;
+    const isSupported = featureLevelOf(replica.core.configuration) >= FEATURE_LEVELS.sizeLimit;
+    return hasDisk && isNew && isSupported ? [{ type: 'RetentionSet', changes: { size: { kind: 'auto' } } }] : [];
   }
 
   #checkForLostNodes(): NextDelayMs {

@@ -17,6 +17,7 @@ import {
   checkContact,
   checkDisk,
   checkFiles,
+  checkHistory,
   reportOtherCluster,
 } from './problem-checks.ts';
 import type { LeaderService } from './service-runner.ts';
@@ -59,10 +60,11 @@ export class ProblemMonitor implements LeaderService {
     const backups = checkBackups?.();
     if (signal.aborted || backups === null || featureLevelOf(core.configuration) < FEATURE_LEVELS.problems) return;
     const members = core.configuration.members.flatMap((member) => this.#checkMember(member));
-    const checks = [
+    const checks: readonly ProblemCheck[] = [
       ...members,
       ...this.#checkOtherClusters(),
       ...checkpointer.check(),
+      { kind: 'history_short', subject: null, ...checkHistory(meta(), clock.nowMs()) },
       ...(backups ?? []),
       ...calendars,
     ];

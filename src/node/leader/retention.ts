@@ -6,7 +6,6 @@ import { IDEMPOTENCY_KEY_RETENTION_MS } from '../../tasks/limits.ts';
 import type { EntryContent, LogDecision } from '../../tasks/log/entry.ts';
 import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
 import { ageCutoffMs } from '../../tasks/occurrences/clock-jumps.ts';
-import { getJobRetentionMs } from '../../tasks/retention/job-retention.ts';
 import { resolveRetention } from '../../tasks/retention/retention-policy.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { decodeTaskKeyRowKey, getExcessTombstoneRange } from '../../tasks/task-key.ts';
@@ -24,7 +23,8 @@ import {
 } from './limits.ts';
 import { splitByStoredBodies } from './payload-batches.ts';
 import type { LeaderService } from './service-runner.ts';
-import { removeTasks } from './task-removal.ts';
+import { enforceSizeLimit } from './size-retention.ts';
+import { removeFinishedJobs, removeTasks } from './task-removal.ts';
 
 interface RetentionOptions {
   readonly projection: Projection;
@@ -83,6 +83,7 @@ export function createRetention(options: RetentionOptions): Retention {
   const services = [
     new RetentionService('retention', options, (nowMs) => enforceRetention(projection, replica, pruners, nowMs)),
     new RetentionService('job-retention', options, (nowMs) => deleteExpiredJobs(projection, replica, jobs, nowMs)),
+    new RetentionService('size-retention', options, (nowMs) => enforceSizeLimit(projection, replica, nowMs)),
     new RetentionService('key-retention', options, () => deleteExpiredKeys(projection, replica)),
   ];
   return { services, deadLetters: pruners.deadLetters };
@@ -162,12 +163,7 @@ async function deleteExpiredJobs(
 ): Promise<boolean> {
   if (featureLevelOf(replica.core.configuration) < FEATURE_LEVELS.jobRetention) return false;
   const { expired, isFull } = await pruner.nextBatch(projection, clusterTimeMs);
-  const jobs = new Map(expired.map((job) => [job.taskId, job]));
-  const isUnchanged = (task: TaskSummary): boolean => {
-    const job = jobs.get(task.taskId);
-    return task.finishedAtMs === job?.finishedAtMs && getJobRetentionMs(task) === job.retentionMs;
-  };
-  return (await removeTasks(projection, replica, [...jobs.keys()], isUnchanged)) !== null && isFull;
+  return (await removeFinishedJobs(projection, replica, expired)) !== null && isFull;
 }
 
 async function deleteExpiredKeys(projection: Projection, replica: Replica): Promise<boolean> {

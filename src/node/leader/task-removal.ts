@@ -1,8 +1,10 @@
 import { featureLevelOf } from '../../raft/membership.ts';
 import type { Projection } from '../../store/state/projection.ts';
+import type { FinishedJob } from '../../store/state/queries/retention.ts';
 import type { LogDecision } from '../../tasks/log/entry.ts';
 import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
 import { getNamespacedKey } from '../../tasks/namespaced-key.ts';
+import { getEarlyRetentionMs } from '../../tasks/retention/job-retention.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { encodeTaskKeyRowKey } from '../../tasks/task-key.ts';
 import type { TaskSummary } from '../../tasks/task-summary.ts';
@@ -27,6 +29,19 @@ export async function removeTasks(
     count += decisions.length;
   }
   return count;
+}
+
+/** Deletes those tasks from the index of finished jobs that have not changed since it was read. */
+export function removeFinishedJobs(
+  projection: Projection,
+  replica: Replica,
+  listed: readonly FinishedJob[],
+): Promise<number | null> {
+  const jobs = new Map(listed.map((job) => [job.taskId, job]));
+  return removeTasks(projection, replica, [...jobs.keys()], (task) => {
+    const job = jobs.get(task.taskId);
+    return task.finishedAtMs === job?.finishedAtMs && getEarlyRetentionMs(task) === job.retentionMs;
+  });
 }
 
 async function decideRemovals(

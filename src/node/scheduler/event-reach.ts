@@ -16,6 +16,8 @@ export const EVENT_REACH: ReachByType = {
   CommandDone: 'none',
   ReceiptStored: 'none',
   IdempotencyKeysExpired: 'none',
+  SizeLimitComputed: 'none',
+  HistoryShortened: 'none',
 
   TaskUpdated: 'task',
   JobEnqueued: 'task',

@@ -30,7 +30,7 @@ export const RECURRING_TASKS: TaskIdTable = {
   condition: IS_RECURRING_SQL,
 };
 
-export const isTableComplete = (database: Database.Database, { marker }: TaskIdTable): boolean =>
+export const isTableComplete = (database: Database.Database, { marker }: Pick<TaskIdTable, 'marker'>): boolean =>
   database
     .prepare(`SELECT 1 FROM meta WHERE name = ? AND value = (SELECT value FROM meta WHERE name = 'applied_index')`)
     .get(marker) !== undefined;

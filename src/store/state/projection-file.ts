@@ -9,6 +9,7 @@ import { DERIVED_TABLES, rebuildStaleDerivedTables } from './derived-tables.ts';
 import { formatHash, hashRow } from './entity-hash.ts';
 import { EXECUTION_INDEX_MARKER } from './execution-index.ts';
 import { EXECUTION_PARTS_TABLE, ExecutionParts, SPLIT_RUNS_FORMAT } from './execution-parts.ts';
+import { FINISHED_JOBS_BACKFILL_MARKER } from './finished-job-index.ts';
 import { LISTED_TASKS, RECURRING_TASKS } from './listed-tasks.ts';
 import { READ_ONLY_CACHE_KIB, SQLITE_CACHE_KIB, WAL_RETAINED_BYTES_MAX } from './projection-limits.ts';
 import { updatePrunableIndex } from './queries/retention.ts';
@@ -262,13 +263,14 @@ export function writeStateFileMetadata(database: Database.Database, state: State
     .prepare('INSERT OR REPLACE INTO meta (name, value) SELECT value, ? FROM json_each(?)')
     .run(String(state.index), JSON.stringify(DERIVED_TABLES.map(({ marker }) => marker)));
   database
-    .prepare('UPDATE meta SET value = ? WHERE name IN (?, ?, ?, ?)')
+    .prepare('UPDATE meta SET value = ? WHERE name IN (?, ?, ?, ?, ?)')
     .run(
       String(state.index),
       EXECUTION_INDEX_MARKER,
       LISTED_TASKS.marker,
       RECURRING_TASKS.marker,
       TASK_SUMMARIES_MARKER,
+      FINISHED_JOBS_BACKFILL_MARKER,
     );
   write.run('state', state.meta);
   write.run('state_hash', formatHash(state.hash));

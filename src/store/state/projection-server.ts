@@ -5,6 +5,7 @@ import { StorageFailed, StorageRefused } from '../log/log-store.ts';
 import { formatHash } from './entity-hash.ts';
 import { ExecutionIndex } from './execution-index.ts';
 import { ExecutionParts } from './execution-parts.ts';
+import { FinishedJobIndex } from './finished-job-index.ts';
 import { LISTED_TASKS, ListedTaskIndex, RECURRING_TASKS } from './listed-tasks.ts';
 import { createStateCopier, enableWalInHeader, replaceStateFile } from './projection-copy.ts';
 import {
@@ -66,8 +67,11 @@ function openState(path: string): StateFile {
   const recurringTasks = new ListedTaskIndex(database, RECURRING_TASKS);
   const executionParts = new ExecutionParts(database);
   const summaries = new TaskSummaryTable(database);
+  const finishedJobs = new FinishedJobIndex(database);
   const findBackfill = () =>
-    [executionIndex, summaries, listedTasks, recurringTasks, executionParts].find(({ isComplete }) => !isComplete);
+    [executionIndex, summaries, listedTasks, recurringTasks, finishedJobs, executionParts].find(
+      ({ isComplete }) => !isComplete,
+    );
   const writes = createProjectionWrites(
     database,
     opened,
@@ -76,6 +80,7 @@ function openState(path: string): StateFile {
     recurringTasks,
     executionParts,
     summaries,
+    finishedJobs,
   );
   const copier = createStateCopier(database, path);
   let lastCopy: Promise<unknown> = Promise.resolve();

@@ -3,15 +3,11 @@ import { invariant } from '../../lib/base/invariant.ts';
 import { isOneTimeJob } from '../../tasks/jobs/job-type.ts';
 import { decodeCreatedTasks } from '../../tasks/log/entry-codec.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import {
-  createFailingTasksWriter,
-  createFinishedJobsWriter,
-  createMissedDeadlinesWriter,
-  createMissedRunsWriter,
-} from './derived-tables.ts';
+import { createFailingTasksWriter, createMissedDeadlinesWriter, createMissedRunsWriter } from './derived-tables.ts';
 import { hashRow, sumHashes } from './entity-hash.ts';
 import { type ExecutionIndex, SCHEDULED_AT_SQL } from './execution-index.ts';
 import { DOCUMENT_SQL, type ExecutionParts, IS_SPLIT_SQL } from './execution-parts.ts';
+import type { FinishedJobIndex } from './finished-job-index.ts';
 import { KeyTagWriter, REPLACES_TAG_SQL } from './key-tags.ts';
 import type { ListedTaskIndex } from './listed-tasks.ts';
 import { compareTaskIds, type RunRef } from './positions.ts';
@@ -63,13 +59,13 @@ export function createProjectionWrites(
   recurringTasks: ListedTaskIndex,
   executionParts: ExecutionParts,
   summaries: TaskSummaryTable,
+  finishedJobs: FinishedJobIndex,
 ): ProjectionWrites {
   const statements = prepareWrites(database);
   const missedRows = createMissedRunsWriter(database);
   const verifyRow = createRowVerifier(database.name);
   const failingRows = createFailingTasksWriter(database, verifyRow);
   const putMissedDeadline = createMissedDeadlinesWriter(database);
-  const finishedJobs = createFinishedJobsWriter(database);
   const keyTags = new KeyTagWriter(database, labelsInFile);
   const convertRuns = prepareRunConversion(database, executionParts);
   const newTasks = createRowBatch(
@@ -163,7 +159,7 @@ export function createProjectionWrites(
       for (const run of openRuns) (scheduled ? statements.unparkRun : statements.parkRun).run(id, run);
     }
     if (old !== undefined && old[2] !== null) finishedJobs.remove(id);
-    finishedJobs.add(id, row);
+    finishedJobs.add(row.taskId, row.jobRetentionMs, row.finishedAtMs);
     // A cancelled task needs no attention, so it is not listed as failing.
     if (row.state === 'cancelled') failingRows.remove(id);
     if (row.definitionRow !== null) putDefinition(row.taskId, id, row.definitionRow);
@@ -301,6 +297,7 @@ export function createProjectionWrites(
       for (const row of slice.tasks) putTask(row);
       listedTasks.writeAdded();
       recurringTasks.writeAdded();
+      finishedJobs.writeAdded();
       for (const taskId of slice.removedTasks) removeTask(taskId);
       for (const row of slice.keys) putKey(row);
       for (const key of slice.removedKeys) removeKey(key);

@@ -2,7 +2,7 @@ import type { Execution } from '../../tasks/execution.ts';
 import { findFailureSpan } from '../../tasks/health/failing-run.ts';
 import { isOneTimeJob } from '../../tasks/jobs/job-type.ts';
 import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
-import { getJobRetentionMs } from '../../tasks/retention/job-retention.ts';
+import { getEarlyRetentionMs } from '../../tasks/retention/job-retention.ts';
 import type { Task } from '../../tasks/task.ts';
 import type { TaskKeyRef } from '../../tasks/task-name.ts';
 import type { DefinitionSummary } from '../../tasks/task-summary.ts';
@@ -21,7 +21,7 @@ export function toTaskRow(task: Task, withDefinition: boolean): TaskRow {
     state,
     dueAtMs: state === 'scheduled' ? nextPollAtMs(task) : null,
     finishedAtMs,
-    jobRetentionMs: getJobRetentionMs(task),
+    jobRetentionMs: getEarlyRetentionMs(task),
     status: encodeTaskStatus(task),
     definitionRow: withDefinition
       ? {

@@ -5,6 +5,7 @@ export type ProblemKind =
   | 'other_cluster'
   | 'state_mismatch'
   | 'disk_nearly_full'
+  | 'history_short'
   | 'backup_failing'
   | 'backup_rotation_failing'
   | 'certificate_expiring'
@@ -13,7 +14,7 @@ export type ProblemKind =
 
 export interface ProblemKey {
   readonly kind: ProblemKind;
-  /** The node id or the calendar name. Null for backups, and for a state mismatch without a majority. */
+  /** The node id or the calendar name. Null for backups and history, and for a state mismatch without a majority. */
   readonly subject: string | null;
 }
 

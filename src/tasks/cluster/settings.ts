@@ -1,6 +1,7 @@
 import type { TokenGrant } from '../access/grant.ts';
 import type { StateMeta } from '../entities.ts';
 import type { RetentionChanges } from '../retention/retention-policy.ts';
+import type { ShortenedHistory } from '../retention/size-limit.ts';
 import type { HealthCheckChange, NamedLimit } from './operation.ts';
 import type { Quota } from './quotas.ts';
 
@@ -13,6 +14,10 @@ export type SettingEvent =
   | { readonly type: 'QuotaSet'; readonly namespace: string; readonly quota: Quota | null }
   /** Changes the cluster's retention settings. Since entry version 10. */
   | { readonly type: 'RetentionSet'; readonly changes: RetentionChanges }
+  /** Completes the size limit of a new cluster, unless an operator has set one since. Since entry version 16. */
+  | { readonly type: 'SizeLimitComputed'; readonly bytes: number }
+  /** Records what the size limit deletes, unless the limit has changed since. Since entry version 16. */
+  | (ShortenedHistory & { readonly type: 'HistoryShortened'; readonly limitBytes: number })
   /**
    * Sets a target's maximum number of concurrent requests. A null `concurrency` restores the default. Since entry version
    * 9.

@@ -7,6 +7,7 @@ import {
   JOB_RETENTION_MIN_MS,
   RETAINED_EXECUTIONS_PER_TASK,
 } from '../limits.ts';
+import { SIZE_LIMIT_BYTES_MAX, SIZE_LIMIT_BYTES_MIN, type SizeLimit, serializeSizeLimit } from './size-limit.ts';
 
 /** The configurable retention limits: the cluster's defaults, and a task's `history` field. */
 
@@ -29,13 +30,26 @@ export interface RetentionSettings extends RunRetention {
   readonly finishedTasksMs?: number;
   /** For jobs without a `retention` of their own (job-retention.ts). Since entry version 12. */
   readonly finishedJobsMs?: number;
+  /** For one-time HTTP tasks without a key. Since entry version 16, as is `size`. */
+  readonly finishedHttpTasksMs?: number;
+  readonly size?: SizeLimit;
 }
 
 /** An absent setting stays unchanged, and null restores its built-in value. */
-export type RetentionChanges = { readonly [Name in keyof RetentionSettings]?: number | null };
+export type RetentionChanges = {
+  readonly [Name in keyof RetentionSettings]?: Required<RetentionSettings>[Name] | null;
+};
 
 /** The settings in storage order. */
-const SETTING_NAMES = ['runs', 'ageMs', 'deadLettersMs', 'finishedTasksMs', 'finishedJobsMs'] as const;
+const SETTING_NAMES = [
+  'runs',
+  'ageMs',
+  'deadLettersMs',
+  'finishedTasksMs',
+  'finishedJobsMs',
+  'finishedHttpTasksMs',
+  'size',
+] as const;
 
 /** Returns the changed settings in storage order, or undefined if none is left. */
 export function mergeRetention(
@@ -70,18 +84,21 @@ export const describeAgeRange = (minMs = RETENTION_AGE_MIN_MS): string =>
 export const isRetentionAgeInRange = (ms: number, minMs = RETENTION_AGE_MIN_MS): boolean =>
   ms >= minMs && ms <= RETENTION_AGE_MAX_MS;
 
-/** Returns the reason why an age is out of range, or null if all are valid. */
-export function validateRetentionAges(changes: RetentionChanges): string | null {
-  const { ageMs, deadLettersMs, finishedTasksMs, finishedJobsMs } = changes;
-  if (finishedJobsMs != null && (finishedJobsMs < JOB_RETENTION_MIN_MS || finishedJobsMs > FINISHED_TASK_RETENTION_MS))
-    return 'finished_jobs must be from 1m to 7d';
+/** Returns the reason why a setting is out of range, or null if all are valid. */
+export function validateRetention(changes: RetentionChanges): string | null {
+  const { ageMs, deadLettersMs, finishedTasksMs, finishedJobsMs, finishedHttpTasksMs, size } = changes;
+  if (size?.kind === 'fixed' && (size.bytes < SIZE_LIMIT_BYTES_MIN || size.bytes > SIZE_LIMIT_BYTES_MAX))
+    return 'size must be from 1MB to 1000TB, auto or off';
+  for (const [name, ms] of Object.entries({ finished_jobs: finishedJobsMs, finished_http_tasks: finishedHttpTasksMs }))
+    if (ms != null && (ms < JOB_RETENTION_MIN_MS || ms > FINISHED_TASK_RETENTION_MS))
+      return `${name} must be from 1m to 7d`;
   if (ageMs != null && !isRetentionAgeInRange(ageMs)) return `age must be from ${describeAgeRange()}`;
   if (deadLettersMs != null && !isRetentionAgeInRange(deadLettersMs))
     return `dead_letters must be from ${describeAgeRange()}`;
   if (finishedTasksMs == null || isRetentionAgeInRange(finishedTasksMs, FINISHED_TASK_RETENTION_MS)) return null;
   const range = `finished_tasks must be from ${describeAgeRange(FINISHED_TASK_RETENTION_MS)}`;
   return finishedTasksMs < FINISHED_TASK_RETENTION_MS
-    ? `${range}: if a finished task were deleted earlier, a repeated PUT or "xcron apply" could start it again. For jobs, set finished_jobs (--finished-jobs)`
+    ? `${range}: if a finished task were deleted earlier, a repeated PUT or "xcron apply" could start it again. For jobs, set finished_jobs (--finished-jobs), and for one-time tasks without a key, finished_http_tasks (--finished-http-tasks)`
     : range;
 }
 
@@ -96,3 +113,9 @@ export function toRetentionJson(settings: RetentionSettings | undefined) {
     ...(settings?.finishedJobsMs !== undefined && { finished_jobs: serializeRetentionAge(settings.finishedJobsMs) }),
   };
 }
+
+/** The settings that `xcron apply` of 0.5 would reject, so that its `export --all` must not find them in `retention`. */
+export const toExtendedRetentionJson = ({ finishedHttpTasksMs, size }: RetentionSettings = {}) => ({
+  ...(finishedHttpTasksMs !== undefined && { finished_http_tasks: serializeRetentionAge(finishedHttpTasksMs) }),
+  ...(size !== undefined && { size: serializeSizeLimit(size) }),
+});

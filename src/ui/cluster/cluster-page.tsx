@@ -1,5 +1,6 @@
 import { Activity, Crown, History, Server } from 'lucide-preact';
 import { useEffect, useState } from 'preact/hooks';
+import { describeKeptHistory } from '../../tasks/retention/size-limit.ts';
 import type { ClusterHistoryResponse, ClusterResponse, MemberResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { Alert } from '../components/alert.tsx';
@@ -120,6 +121,7 @@ function ClusterAlerts({ cluster, onOperation }: ClusterAlertsProps) {
   const mayOperate = useHasRole('operator');
   const isWithoutLeader = isLeaderless(useLastKnownStatus());
   const unresponsive = listUnresponsiveNodeIds(cluster.members);
+  const { size_bytes: limitBytes, kept_ms: keptMs } = cluster.retention;
   return (
     <>
       {cluster.ready || (cluster.leader_id === null && !isWithoutLeader) ? null : (
@@ -141,6 +143,11 @@ function ClusterAlerts({ cluster, onOperation }: ClusterAlertsProps) {
         </Alert>
       ) : null}
       <ClusterProblems cluster={cluster} />
+      {limitBytes === undefined || keptMs === undefined ? null : (
+        <Alert kind="quiet" title="History is deleted early">
+          {describeKeptHistory(limitBytes, keptMs)}.
+        </Alert>
+      )}
       {cluster.scheduling === 'paused' ? (
         <Alert kind="warn" title="All scheduling is paused">
           <div class="stack-small">

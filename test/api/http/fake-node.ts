@@ -300,6 +300,7 @@ export function createFakeNode(clock = createManualClock(), history = HISTORY): 
         meta: state.meta(),
         nowMs: clock.nowMs(),
         isAlive: () => true,
+        diskBytesOf: () => null,
       });
       if (decision.kind === 'already') return { outcome: 'done', changed: false };
       if (decision.kind === 'refused') return { outcome: 'refused', code: decision.code, message: decision.message };

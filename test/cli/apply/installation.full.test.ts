@@ -13,8 +13,8 @@ const HOUR_MS = 3_600_000;
 const callback = { url: 'http://127.0.0.1:9000/run' };
 
 /** Starts an in-memory cluster behind a local port. Requests are serialized, because each one advances the clock. */
-async function startCluster(t: TestContext, nodes: readonly string[], fromMs = START_MS) {
-  const served = await serveCluster(nodes, fromMs);
+async function startCluster(t: TestContext, nodes: readonly string[], fromMs = START_MS, members = {}) {
+  const served = await serveCluster(nodes, fromMs, undefined, members);
   t.after(() => served.stop());
   let queue: Promise<unknown> = Promise.resolve();
   const { url } = await startFakeNode(t, async ({ method, url: path, body }) => {
@@ -219,4 +219,23 @@ test('export --all names what the file cannot reproduce', async (t) => {
   assert.match(err, /all scheduling is paused/);
   assert.match(err, new RegExp(`task ${id} was skipped because it has no key`));
   assert.match(err, /task skipped in namespace shop was exported without: skipped future runs/);
+});
+
+test('a file changes the size limit only if it names another one, and older commands see no new setting', async (t) => {
+  const disk = { totalBytes: 6e9, freeBytes: 6e9, stateBytes: 0 };
+  const settingsOf = () => ({ readHost: () => ({ disk, certificateExpiresAtMs: null }) });
+  const { served, cli, send, apply } = await startCluster(t, ['n1'], START_MS, { settingsOf });
+  await served.clock.advance(3_000);
+  disk.totalBytes = 3e9;
+  assert.doesNotMatch((await cli('export', '--all')).out, /size/);
+  for (const retention of [{ runs: 7 }, { runs: 8, size: 'auto' }]) {
+    await apply({ retention });
+    assert.match((await cli('cluster', 'status')).out, new RegExp(`${retention.runs} runs .*size limit 1GB`));
+  }
+  await apply({ retention: { size: '2048MiB', finished_http_tasks: '60m' } });
+  assert.match((await cli('export', '--all')).out, /finished_http_tasks\W+1h\W+size\W+2GiB/);
+  const { retention } = await send('GET', '/v1/installation');
+  assert.deepEqual(Object.keys(retention), ['runs', 'age', 'dead_letters', 'finished_tasks']);
+  await apply({ retention });
+  assert.deepEqual((await send('GET', '/v1/installation')).extended_retention, { size: '2GiB' });
 });

@@ -22,7 +22,7 @@ import type { Execution } from '../../../src/tasks/execution.ts';
 import { isDismissed, listFailingRuns } from '../../../src/tasks/health/failing-run.ts';
 import { NOTIFICATION_TAG } from '../../../src/tasks/notifications/notification.ts';
 import { nextPollAtMs } from '../../../src/tasks/occurrences/due-times.ts';
-import { getJobRetentionMs } from '../../../src/tasks/retention/job-retention.ts';
+import { getEarlyRetentionMs } from '../../../src/tasks/retention/job-retention.ts';
 import { matchesExecution, matchesExecutionTask } from '../../../src/tasks/runs/execution-filter.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
 import { getTaskKind, mapTaskKinds } from '../../../src/tasks/task-kind.ts';
@@ -316,7 +316,7 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
       const compare = (a: FinishedJob, b: FinishedJob) =>
         a.retentionMs - b.retentionMs || a.finishedAtMs - b.finishedAtMs || compareTaskIds(a.taskId, b.taskId);
       const jobs = [...tasks.values()].flatMap((task) => {
-        const retentionMs = getJobRetentionMs(task);
+        const retentionMs = getEarlyRetentionMs(task);
         return retentionMs === null ? [] : [{ retentionMs, finishedAtMs: task.finishedAtMs ?? 0, taskId: task.taskId }];
       });
       if (jobs.length === 0) return [];
@@ -331,6 +331,10 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
         .slice(0, limit);
     },
     readUsedBytes: () => JSON.stringify([...tasks.values(), ...executions.values(), ...keys.values()]).length,
+    measureTasks(taskIds) {
+      const executionsOf = byTask();
+      return taskIds.map((taskId) => JSON.stringify([tasks.get(taskId), executionsOf(taskId)]).length);
+    },
     countDeletableTasks(limit) {
       return this.listFinishedJobs(null, limit).length;
     },

@@ -13,7 +13,7 @@ import { LATE_MS_MAX, UnreliableCaller } from './unreliable-caller.ts';
  * are cut off and hand over the leadership. Checks that all copies of a request take effect once (I15).
  */
 
-const FAULTS = ['crash', 'partition', 'transfer'] as const;
+export const FAULTS = ['crash', 'partition', 'transfer'] as const;
 const CALLERS = 24;
 const JOB_CALLERS = 4;
 const DURATION_MS = 60_000;
@@ -78,7 +78,7 @@ export async function simulateRequests(seed: number, sendsIds = true): Promise<R
   return { violations, counts: caller.counts };
 }
 
-async function injectFault(
+export async function injectFault(
   fault: (typeof FAULTS)[number],
   cluster: MemoryCluster,
   clock: ManualClock,

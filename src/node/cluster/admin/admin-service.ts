@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { type Clock, sleep } from '../../../lib/base/clock.ts';
 import { featureLevelOf } from '../../../raft/membership.ts';
 import { memberIdOf } from '../../../raft/quorum.ts';
-import { extractNodeId, type LogIndex, type Member } from '../../../raft/types.ts';
+import { extractNodeId, type LogIndex, type Member, type MemberId } from '../../../raft/types.ts';
 import { stripCalendarEvents } from '../../../schedule/calendar-content.ts';
 import {
   type AdminOperationOutcome,
@@ -45,6 +45,7 @@ export interface LocalOperationOutcome<T> {
 
 export interface AdminServiceOptions extends OperationResultRecorderOptions {
   readonly clock: Clock;
+  readonly diskBytesOf: (member: MemberId) => number | null;
   /**
    * Resolves to true when no node can still send a callback that was claimed before log index `index`, or to false if
    * this node cannot determine that (invariant I6).
@@ -278,6 +279,7 @@ export class AdminService {
       level: featureLevelOf(this.#options.replica.core.configuration),
       nowMs: this.#options.clock.nowMs(),
       isAlive: (nodeId) => this.#isAlive(nodeId),
+      diskBytesOf: (member) => this.#options.diskBytesOf(memberIdOf(member)),
     };
     const operation =
       requested.type === 'transfer-leadership' && requested.to === null

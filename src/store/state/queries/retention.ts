@@ -39,7 +39,7 @@ export interface FinishedTask extends FinishedTaskPosition {
 }
 
 export interface FinishedJob extends FinishedTaskPosition {
-  /** The result of `getJobRetentionMs`. */
+  /** The result of `getEarlyRetentionMs`. */
   readonly retentionMs: number;
 }
 
@@ -117,7 +117,7 @@ export const RETENTION_QUERIES = {
       scan(below, limit).rows.map((row) => ({ ...row, target: parseTaskTarget(row.target) }));
   }),
 
-  /** Lists the jobs that retention may delete early, in the order of their index, as of the last flush. */
+  /** Lists the tasks that retention may delete early, in the order of their index, as of the last flush. */
   listFinishedJobs: defineFileQuery('last-flush', (database) => {
     const scan = prepareKeyset<FinishedJob>(database, {
       from: 'finished_jobs',
@@ -135,6 +135,19 @@ export const RETENTION_QUERIES = {
       )
       .pluck();
     return (): number => usedBytes.get() ?? 0;
+  }),
+
+  /** The size of each task with its runs, without indexes. `octet_length` does not read the text of a column. */
+  measureTasks: defineFileQuery('last-flush', (database) => {
+    const bytes = database
+      .prepare<{ readonly id: bigint }, number>(
+        `SELECT (SELECT total(octet_length(status)) FROM tasks WHERE id = @id)
+           + (SELECT total(octet_length(definition)) FROM definitions WHERE id = @id)
+           + (SELECT total(octet_length(document)) FROM executions WHERE task_id = @id)
+           + (SELECT total(octet_length(text)) FROM execution_parts WHERE task_id = @id)`,
+      )
+      .pluck();
+    return (taskIds: readonly TaskId[]): readonly number[] => taskIds.map((id) => bytes.get({ id: BigInt(id) }) ?? 0);
   }),
 
   /** Counts the finished tasks that the size limit may delete, up to `limit`. All others are protected. */

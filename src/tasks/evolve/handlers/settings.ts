@@ -2,6 +2,7 @@ import { setToken } from '../../access/tokens.ts';
 import { listJobPauses } from '../../cluster/settings.ts';
 import type { StateMeta } from '../../entities.ts';
 import { mergeRetention } from '../../retention/retention-policy.ts';
+import { getLimitBytes, isSizeLimitPending } from '../../retention/size-limit.ts';
 import { type Handlers, onMeta } from '../handler.ts';
 
 /** The cluster's settings. */
@@ -9,10 +10,18 @@ export const settingHandlers = {
   LimitSet: onMeta((meta, { name, limit }) => setEntry(meta, 'limits', name, limit)),
   LimitRemoved: onMeta((meta, { name }) => setEntry(meta, 'limits', name, null)),
   QuotaSet: onMeta((meta, { namespace, quota }) => setEntry(meta, 'quotas', namespace, quota)),
-  RetentionSet: onMeta(({ retention: before, ...rest }, { changes }) => {
+  RetentionSet: onMeta(({ retention: before, shortenedHistory: _, ...rest }, { changes }) => {
     const retention = mergeRetention(before, changes);
     return retention === undefined ? rest : { ...rest, retention };
   }),
+  SizeLimitComputed: onMeta((meta, { bytes }) =>
+    isSizeLimitPending(meta.retention?.size)
+      ? { ...meta, retention: { ...meta.retention, size: { kind: 'auto', bytes } } }
+      : meta,
+  ),
+  HistoryShortened: onMeta((meta, { limitBytes, throughMs, untilMs }) =>
+    getLimitBytes(meta.retention?.size) === limitBytes ? { ...meta, shortenedHistory: { throughMs, untilMs } } : meta,
+  ),
   TargetSet: onMeta((meta, { target, concurrency, healthCheck }) => {
     const changed = setEntry(meta, 'targets', target, concurrency === null ? null : { concurrency });
     return healthCheck === undefined ? changed : setEntry(changed, 'healthChecks', healthCheck.prefix, healthCheck.url);

@@ -13,6 +13,7 @@ function createContext(drained: readonly string[], unresponsive: readonly string
     nowMs: 0,
     members,
     meta: { ...EMPTY_META, drained },
+    diskBytesOf: () => null,
     isAlive: (nodeId) => !unresponsive.includes(nodeId),
   };
 }

@@ -5,7 +5,7 @@ import { toLimitJson } from '../../../../tasks/cluster/named-limits.ts';
 import { toQuotaJson } from '../../../../tasks/cluster/quotas.ts';
 import { captureInitialState, listUnexportedState } from '../../../../tasks/decide/initial-state.ts';
 import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification.ts';
-import { toRetentionJson } from '../../../../tasks/retention/retention-policy.ts';
+import { toExtendedRetentionJson, toRetentionJson } from '../../../../tasks/retention/retention-policy.ts';
 import { parseTaskId, type Task } from '../../../../tasks/task.ts';
 import { closedObject, nullable } from '../../../admin/schema-builders.ts';
 import { type InitialStateJson, initialStateSchema } from '../../requests/initial-state.ts';
@@ -36,6 +36,10 @@ const installationSchema = closedObject({
   }),
   quotas: Type.Array(inputOf<QuotaInput>('set-quota'), { description: 'The quotas of namespaces.' }),
   retention: inputOf<ReturnType<typeof toRetentionJson>>('set-retention'),
+  extended_retention: Type.Unsafe<ReturnType<typeof toExtendedRetentionJson>>({
+    type: 'object',
+    description: 'The retention settings `size` and `finished_http_tasks`, if they are set.',
+  }),
   scheduling_paused: Type.Boolean({ description: 'Whether all scheduling is paused.' }),
 });
 
@@ -63,6 +67,7 @@ const readInstallation = defineRoute({
       health_checks: Object.entries(node.view('healthChecks')).map(([url, check]) => ({ url, health_check: check })),
       quotas: Object.entries(quotas).map(([namespace, quota]) => ({ namespace, ...toQuotaJson(quota) })),
       retention: toRetentionJson(retention),
+      extended_retention: toExtendedRetentionJson(retention),
       scheduling_paused: schedulingPaused,
     });
   },

@@ -84,6 +84,8 @@ export interface OperationValidationContext {
   readonly level?: number;
   /** Whether the given node has responded recently. */
   readonly isAlive: (nodeId: string) => boolean;
+  /** The size of a member's disk, or null if it has not reported one recently. */
+  readonly diskBytesOf: (member: Member) => number | null;
 }
 
 export type OperationValidationResult =

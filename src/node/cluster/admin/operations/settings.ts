@@ -22,8 +22,9 @@ import {
   RETAINED_RUNS_MAX,
   type RetentionChanges,
   toRetentionJson,
-  validateRetentionAges,
+  validateRetention,
 } from '../../../../tasks/retention/retention-policy.ts';
+import { computeAutoLimitBytes, parseSizeLimit, SIZE_LIMIT_PATTERN } from '../../../../tasks/retention/size-limit.ts';
 import { HEALTH_CHECKS_MAX } from '../../../../tasks/retries/health-checks.ts';
 import {
   approve,
@@ -214,9 +215,12 @@ export const SETTING_OPERATIONS = {
   },
 
   'set-retention': {
-    level: ({ changes }) =>
-      changes.finishedJobsMs === undefined ? FEATURE_LEVELS.retention : FEATURE_LEVELS.jobRetention,
-    validate: (operation, { meta }) => validateSetRetention(operation.changes, meta),
+    level({ changes }) {
+      if (changes.size !== undefined || changes.finishedHttpTasksMs !== undefined) return FEATURE_LEVELS.sizeLimit;
+      return changes.finishedJobsMs === undefined ? FEATURE_LEVELS.retention : FEATURE_LEVELS.jobRetention;
+    },
+    validate: ({ changes }, context) =>
+      changes.size?.kind === 'auto' ? validateAutoSize(changes, context) : validateSetRetention(changes, context.meta),
     audit: (_, inflect) => `${inflect('change', 'changed')} the retention settings`,
     request: {
       name: 'set-retention',
@@ -268,8 +272,27 @@ export const SETTING_OPERATIONS = {
           help: 'how long succeeded and cancelled jobs are retained, 1m to 7d, or "default" (like finished tasks)',
           nullWord: 'default',
         },
+        finished_http_tasks: {
+          schema: ageSchema(
+            'The same for a one-time HTTP task without a key: 1m to 7d. By default, `finished_tasks` applies.',
+            '10m or 1h',
+          ),
+          usage: '--finished-http-tasks <TIME>',
+          help: 'the same for one-time HTTP tasks without a key',
+          nullWord: 'default',
+        },
+        size: {
+          schema: {
+            type: 'string',
+            pattern: SIZE_LIMIT_PATTERN,
+            description:
+              "a size such as 500MB or 2GiB, auto or off. While the state is larger, the oldest finished one-time work is deleted early. `auto` stores a sixth of the smallest voter's disk.",
+          },
+          usage: '--size <SIZE>',
+          help: 'size of the state above which finished one-time work is deleted early, such as 2GB, "auto" or "off"',
+        },
       },
-      toOperation: ({ runs, age, dead_letters, finished_tasks, finished_jobs }) => ({
+      toOperation: ({ runs, age, dead_letters, finished_tasks, finished_jobs, finished_http_tasks, size }) => ({
         type: 'set-retention',
         changes: omitUndefined({
           runs,
@@ -277,6 +300,8 @@ export const SETTING_OPERATIONS = {
           deadLettersMs: toMs(dead_letters),
           finishedTasksMs: toMs(finished_tasks),
           finishedJobsMs: toMs(finished_jobs),
+          finishedHttpTasksMs: toMs(finished_http_tasks),
+          size: typeof size === 'string' ? parseSizeLimit(size) : undefined,
         }),
       }),
     },
@@ -333,11 +358,28 @@ export const SETTING_OPERATIONS = {
   },
 } as const satisfies Partial<OperationTable>;
 
+function validateAutoSize(
+  changes: RetentionChanges,
+  { meta, members, diskBytesOf }: OperationValidationContext,
+): OperationValidationResult {
+  const disks: number[] = [];
+  for (const voter of members.filter(({ kind }) => kind === 'voter')) {
+    const diskBytes = diskBytesOf(voter);
+    if (diskBytes === null)
+      return refuse(
+        'operation_refused',
+        `${voter.nodeId} has not reported the size of its disk: try again once it has run for a few seconds, or set a size such as 2GB`,
+      );
+    disks.push(diskBytes);
+  }
+  return validateSetRetention({ ...changes, size: { kind: 'auto', bytes: computeAutoLimitBytes(disks) } }, meta);
+}
+
 function validateSetRetention(changes: RetentionChanges, { retention }: StateMeta): OperationValidationResult {
   const problem =
     Object.keys(changes).length === 0
-      ? 'set at least one of runs, age, dead_letters, finished_tasks and finished_jobs'
-      : validateRetentionAges(changes);
+      ? 'set at least one of runs, age, dead_letters, finished_tasks, finished_jobs, finished_http_tasks and size'
+      : validateRetention(changes);
   if (problem !== null) return refuse('operation_refused', problem);
   return JSON.stringify(mergeRetention(retention, changes)) === JSON.stringify(retention)
     ? NO_CHANGE
