@@ -1,6 +1,7 @@
 import { createReadStream } from 'node:fs';
-import { mkdir, open, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, open, readdir, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { assertRoom, toDiskSpace } from '../../store/disk-space.ts';
 import { type BackupDestination, parseBackupNames } from './backup-destination.ts';
 
 const PARTIAL_SUFFIX = '.partial';
@@ -34,6 +35,7 @@ export function createBackupDirectory(directory: string): BackupDestination {
     async write(name, backup, signal) {
       await mkdir(directory, { recursive: true, mode: 0o700 });
       await removePartialFiles(name);
+      assertRoom(locate(name), backup.bytes, await statfs(directory).then(toDiskSpace, () => null));
       const partial = locate(`${name}${PARTIAL_SUFFIX}`);
       try {
         await writeFile(partial, backup.read(), { flag: 'wx', mode: 0o600, flush: true, signal });

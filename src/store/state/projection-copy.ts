@@ -1,17 +1,21 @@
 import {
   closeSync,
   fdatasyncSync,
+  fstatSync,
   fsyncSync,
+  ftruncateSync,
   openSync,
   readSync,
   renameSync,
   rmSync,
+  statfsSync,
   statSync,
   writeSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises';
 import type Database from 'better-sqlite3';
+import { assertRoom, type DiskSpace, getReserveBytes, toDiskSpace } from '../disk-space.ts';
 import { syncDirectory } from '../durable-file.ts';
 import { corruptProjectionError } from './projection-file.ts';
 import {
@@ -20,6 +24,7 @@ import {
   SNAPSHOT_COPY_CHUNK_BYTES,
 } from './projection-limits.ts';
 import { verifyInBackground } from './projection-verify.ts';
+import { findUsedPages, type UsedPages } from './used-pages.ts';
 
 /**
  * Online copy of the state file while flushes continue. A checkpoint first moves the whole WAL into the main file.
@@ -28,7 +33,7 @@ import { verifyInBackground } from './projection-verify.ts';
  * the state and one flush.
  *
  * A copy replaces the previous one and allows the log to be compacted up to it, so it is fully verified before it gets
- * its final name.
+ * its final name. Free pages become holes in the copy, so deleting history makes a copy fit that did not before.
  */
 interface StateCopier {
   /**
@@ -54,7 +59,16 @@ const CLOSED_MESSAGE = 'the projection was closed while it was being copied';
 /** SQLite's default for `wal_autocheckpoint`. */
 const AUTOCHECKPOINT_PAGES = 1_000;
 
-export function createStateCopier(database: Database.Database, path: string): StateCopier {
+function readDiskSpace(file: string): DiskSpace | null {
+  try {
+    return toDiskSpace(statfsSync(file));
+  } catch {
+    // A file system that cannot be measured may still have room.
+    return null;
+  }
+}
+
+export function createStateCopier(database: Database.Database, path: string, readSpace = readDiskSpace): StateCopier {
   // This descriptor stays open as long as the database. Closing any descriptor of a file releases all of the process's
   // POSIX locks on it (fcntl(2)), including SQLite's.
   const source = openSync(path, 'r');
@@ -73,14 +87,29 @@ export function createStateCopier(database: Database.Database, path: string): St
     caughtUp = undefined;
   }
 
-  async function copyChunks(target: number): Promise<void> {
+  async function copyChunks(target: number, to: string, shouldVerify: boolean): Promise<void> {
+    const { size, dev } = fstatSync(source);
+    // An unverified copy is of a corrupt state, whose freelist may name pages that are in use.
+    const used: UsedPages = shouldVerify
+      ? findUsedPages(source, Number(database.pragma('page_size', { simple: true })))
+      : { bytes: size, listRanges: (start, end) => [{ start, end }] };
+    const space = readSpace(to);
+    // On the node's own disk, the WAL and the log grow during the copy.
+    const isShared = space !== null && fstatSync(target).dev === dev;
+    const marginBytes = isShared ? Math.min(used.bytes / SNAPSHOT_BYTES_PER_WAL_BYTE, getReserveBytes(space)) : 0;
+    assertRoom(to, used.bytes + marginBytes, space);
+    ftruncateSync(target, size);
     const buffer = Buffer.alloc(SNAPSHOT_COPY_CHUNK_BYTES);
-    for (let position = 0; ; ) {
+    for (let position = 0, remainingBytes = used.bytes; position < size; ) {
       const startedMs = performance.now();
+      // If other writes take the space meanwhile, the copy fails before they do.
+      assertRoom(to, remainingBytes + marginBytes / 2, readSpace(to));
       const bytes = readSync(source, buffer, 0, buffer.length, position);
       if (bytes === 0) return;
-      for (let written = 0; written < bytes; )
-        written += writeSync(target, buffer, written, bytes - written, position + written);
+      for (const { start, end } of used.listRanges(position, position + bytes)) {
+        for (let at = start; at < end; ) at += writeSync(target, buffer, at - position, end - at, at);
+        remainingBytes -= end - start;
+      }
       // Marks the copy as a database without a WAL, so that readers do not need to create auxiliary files.
       if (position === 0) writeSync(target, WITHOUT_WAL, 0, WITHOUT_WAL.length, FORMAT_VERSIONS_OFFSET);
       fdatasyncSync(target);
@@ -96,14 +125,14 @@ export function createStateCopier(database: Database.Database, path: string): St
   }
 
   /** Copies the main file with checkpoints disabled, so that it does not change during the copy. */
-  async function copyPages(to: string): Promise<void> {
+  async function copyPages(to: string, shouldVerify: boolean): Promise<void> {
     database.pragma('wal_autocheckpoint = 0');
     try {
       const [result] = database.pragma('wal_checkpoint(TRUNCATE)') as { readonly busy: number }[];
       if (result?.busy !== 0) throw new Error(`the WAL of ${path} could not be emptied for a copy`);
       const target = openSync(to, 'w', 0o600);
       try {
-        await copyChunks(target);
+        await copyChunks(target, to, shouldVerify);
       } finally {
         closeSync(target);
       }
@@ -124,7 +153,7 @@ export function createStateCopier(database: Database.Database, path: string): St
       if (abortController.signal.aborted) throw new Error('the projection was closed before it was copied');
       const temporary = `${file}.new`;
       try {
-        await copyPages(temporary);
+        await copyPages(temporary, shouldVerify);
         if (shouldVerify) await verify(temporary);
         renameSync(temporary, file);
         syncDirectory(dirname(file));

@@ -1,0 +1,22 @@
+import type { StatsFs } from 'node:fs';
+
+export interface DiskSpace {
+  readonly freeBytes: number;
+  readonly totalBytes: number;
+}
+
+/** Enough for the flushes of the work that has already been accepted, and for hours of frequent schedules. */
+const RESERVE_BYTES_MAX = 1e8;
+
+/** The last free space, which new one-time work must not use. It does not grow with the disk, which others may crowd. */
+export const getReserveBytes = ({ totalBytes }: DiskSpace): number => Math.min(RESERVE_BYTES_MAX, totalBytes / 10);
+
+/** Returns null if the file system reports no size, as some FUSE mounts do. */
+export const toDiskSpace = ({ bavail, blocks, bsize }: StatsFs): DiskSpace | null =>
+  blocks === 0 ? null : { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
+
+export function assertRoom(file: string, neededBytes: number, space: DiskSpace | null): void {
+  if (space === null || space.freeBytes >= neededBytes) return;
+  const sizes = `it needs ${Math.ceil(neededBytes / 1e6)} MB, and ${Math.floor(space.freeBytes / 1e6)} MB are free`;
+  throw Object.assign(new Error(`no space left for ${file}: ${sizes}`), { code: 'ENOSPC' });
+}
