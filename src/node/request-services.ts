@@ -27,6 +27,7 @@ import type { Scheduler } from './scheduler/scheduler.ts';
 import { ChangeBarrier } from './service/change-barrier.ts';
 import { CommandHandler } from './service/command-handler.ts';
 import { BulkCommandRouter, CommandRouter, findCreationOutcome } from './service/command-router.ts';
+import { DiskReserveGuard, type DiskReserveOptions } from './service/disk-reserve.ts';
 import { type AssumedSettings, assumeSettings, type DryRunResult, dryRunWrite } from './service/dry-run.ts';
 import { JobReportHandler } from './service/job-reports.ts';
 import { HEALTH_LEADER_WAIT_MS } from './service/limits.ts';
@@ -42,7 +43,10 @@ import { TaskQuotaGuard } from './service/task-quota.ts';
 import { WorkerQueries } from './service/worker-queries.ts';
 import { unchangedOutcome } from './service/writes/outcomes.ts';
 
-interface RequestServicesOptions extends NodeContext, Pick<NodeDeps, 'events' | 'group' | 'secrets' | 'signature'> {
+interface RequestServicesOptions
+  extends NodeContext,
+    DiskReserveOptions,
+    Pick<NodeDeps, 'events' | 'group' | 'secrets' | 'signature'> {
   readonly health: TargetHealthTracker;
   readonly taskIdAt: (nowMs: number) => TaskId;
   readonly leaderClient: LeaderClient;
@@ -96,6 +100,7 @@ export class RequestServices {
     const commandHandler = new CommandHandler({
       ...options,
       quotas,
+      diskReserve: new DiskReserveGuard(options),
       level,
       waitForSenders: (index, taskId) => changeBarrier.waitForSenders(index, scheduler.claims.holdersOf(taskId)),
       recallPreclaim: (execution) => options.dispatcher.recallPreclaim(execution),

@@ -41,8 +41,13 @@ export type SubmitOutcome =
       readonly receipt?: JobReceipt;
     }
   | { readonly outcome: 'refused'; readonly refusal: Refusal }
-  /** The write was definitely not applied. */
-  | { readonly outcome: 'unavailable'; readonly reason: UnavailableReason; readonly retryAfterMs: number }
+  /** The write was definitely not applied. `detail` replaces the general description of the reason. */
+  | {
+      readonly outcome: 'unavailable';
+      readonly reason: UnavailableReason;
+      readonly retryAfterMs: number;
+      readonly detail?: string;
+    }
   /** The write may have been applied: the result did not arrive in time, or the disk failed. */
   | { readonly outcome: 'unknown'; readonly taskId: TaskId | null };
 

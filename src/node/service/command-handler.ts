@@ -10,6 +10,7 @@ import { submitBatch } from './writes/bulk.ts';
 import { changeWrite, prepareChange } from './writes/change.ts';
 import { recordResponse, replayCommand, replayOtherCopy } from './writes/command-results.ts';
 import { decideCreation, keyedCreateWrite, reserveQuota } from './writes/create.ts';
+import { applyDiskReserve } from './writes/disk-refusal.ts';
 import { enqueueWrite } from './writes/enqueue.ts';
 import { toUncommittedOutcome, unavailableOutcome } from './writes/outcomes.ts';
 import { propose } from './writes/propose.ts';
@@ -116,6 +117,7 @@ export class CommandHandler {
 
       let plan = typeof write.plan === 'function' ? await write.plan(attempt) : write.plan;
       if (missingLock !== null && !dropsCall(plan, missingLock)) return null;
+      plan = applyDiskReserve(leader, submission, plan);
       if (plan.kind === 'create') {
         const { namespace } = plan.command.draft;
         if (leader.quotas.hasQuota(namespace)) plan = await reserveQuota(leader, submission, plan, namespace);

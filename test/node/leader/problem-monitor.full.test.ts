@@ -4,6 +4,7 @@ import { setImmediate } from 'node:timers/promises';
 import { type HostStatus, parseRpcMessage, RPC_KINDS } from '../../../src/node/rpc/messages.ts';
 import { startMemoryCluster } from '../../harness/memory-cluster.ts';
 import { createSteppedClock } from '../../support/stepped-clock.ts';
+import { draft } from '../../tasks/scenario.ts';
 
 const START_MS = Date.UTC(2027, 0, 1);
 const STEP_MS = 50;
@@ -124,4 +125,48 @@ test('a malformed host status is rejected', () => {
   const parse = (host: unknown) => parseRpcMessage({ kind: RPC_KINDS.nodeStatus, httpUrl: 'http://n1', host });
   assert.notEqual(parse(hostWith(1)), null);
   for (const host of [null, 1, {}, { ...hostWith(1), disk: {} }, hostWith(1, 1e300)]) assert.equal(parse(host), null);
+});
+
+const BY = { by: 'token' };
+const ONE_TIME = draft({ schedule: '2027-06-01T00:00:00Z' });
+const CREATE = { type: 'CreateTask', draft: ONE_TIME, idempotency: null } as const;
+
+async function startSubmitting(t: TestContext) {
+  const started = await startCluster(t);
+  /** Submits a batch to a follower, and returns each outcome, or the node whose disk caused its refusal. */
+  async function submit(...commands: object[]): Promise<string[]> {
+    await started.pass(5);
+    const [outcomes] = await Promise.all([started.follower.node.submitMany(commands, BY), started.pass(1)]);
+    return outcomes.map((one) =>
+      one.reason === 'overloaded' ? /disk of node (\w+)/.exec(one.detail)[1] : one.outcome,
+    );
+  }
+  return { ...started, submit };
+}
+
+test("the leader's reserve refuses new one-time work, but neither schedules nor repeated requests", async (t) => {
+  const { cluster, hosts, submit } = await startSubmitting(t);
+  const { nodeId } = cluster.leader();
+  const createKeyed = (key: string) => [
+    { ...CREATE, idempotency: { key, fingerprint: 'same' } },
+    { type: 'PutTask', draft: { ...ONE_TIME, key }, version: null },
+  ];
+  hosts.set(nodeId, hostWith(1.01));
+  assert.deepEqual(await submit(CREATE, ...createKeyed('a')), Array(3).fill('committed'));
+  hosts.set(nodeId, hostWith(0.99));
+  assert.deepEqual(await submit(CREATE, ...createKeyed('b')), Array(3).fill(nodeId));
+  assert.deepEqual(await submit({ ...CREATE, draft: draft() }, ...createKeyed('a')), Array(3).fill('committed'));
+  hosts.clear();
+  assert.deepEqual(await submit(CREATE), ['committed']);
+});
+
+test("a follower's reserve refuses work only if the quorum needs that follower", async (t) => {
+  const { cluster, hosts, follower, submit } = await startSubmitting(t);
+  const other = cluster.nodes().find((node) => node !== follower && node !== cluster.leader());
+  hosts.set(follower.nodeId, hostWith(0.5));
+  assert.deepEqual(await submit(CREATE), ['committed']);
+  hosts.set(other.nodeId, hostWith(0.5));
+  assert.deepEqual(await submit(CREATE), [follower.nodeId]);
+  other.kill();
+  assert.deepEqual(await submit(CREATE), [follower.nodeId]);
 });

@@ -35,9 +35,9 @@ export const refusalToApiError = ({ code, message, errors, taskId }: Refusal): A
   taskId: taskId ?? null,
 });
 
-export function unavailableError(reason: UnavailableReason, retryAfterMs: number): ApiError {
+export function unavailableError(reason: UnavailableReason, retryAfterMs: number, detail?: string): ApiError {
   const retryAfter = String(Math.max(1, Math.ceil(retryAfterMs / 1_000)));
-  return { ...apiError(reason, ERROR_CATALOGUE[reason].meaning), headers: { 'retry-after': retryAfter } };
+  return { ...apiError(reason, detail ?? ERROR_CATALOGUE[reason].meaning), headers: { 'retry-after': retryAfter } };
 }
 
 /** The backpressure error: too much response data is waiting for clients to read it. */
@@ -63,7 +63,7 @@ export function submitOutcomeToApiError(outcome: Exclude<SubmitOutcome, { readon
     case 'refused':
       return refusalToApiError(outcome.refusal);
     case 'unavailable':
-      return unavailableError(outcome.reason, outcome.retryAfterMs);
+      return unavailableError(outcome.reason, outcome.retryAfterMs, outcome.detail);
     case 'unknown':
       return outcomeUnknownError(outcome.taskId);
   }

@@ -260,7 +260,8 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     status: 503,
     title: 'The node is overloaded',
     meaning: 'Too many writes are queued, or clients have left too many responses unread. Nothing was done.',
-    remedy: 'Try again after Retry-After with fewer concurrent requests, and read the responses.',
+    remedy:
+      'Try again after Retry-After with fewer concurrent requests, and read the responses. If the message names a nearly full disk, `xcron cluster status` says how to free space.',
   },
   outcome_unknown: {
     number: 1005,

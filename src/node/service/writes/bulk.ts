@@ -52,9 +52,11 @@ function prepareCreation(leader: Leader, commands: readonly WriteCommand[], by: 
     void proposeWithoutDeadline(leader, { requires: [requireUnusedId(commandId)], events, by });
   }
   return (command: CreateTask): Promise<BulkItemOutcome> | null => {
-    // A task under a quota is submitted on its own. It still uses up an id, because a lookup knows no quotas.
+    // A task that may be refused is submitted on its own. It still uses up an id, because a lookup cannot know that.
     const taskId = leader.taskIdAt(context.nowMs);
-    return leader.quotas.hasQuota(command.draft.namespace) ? null : createItem(leader, command, taskId, context);
+    const mayBeRefused =
+      leader.quotas.hasQuota(command.draft.namespace) || leader.diskReserve.admit(command.draft) !== null;
+    return mayBeRefused ? null : createItem(leader, command, taskId, context);
   };
 }
 

@@ -19,6 +19,12 @@ export async function replayKey(leader: Leader, idempotency: Idempotency | null)
 
 /** A repeated request gets the same outcome as the first, even if it would now be refused because its time has passed. */
 export async function replayKeyOrRefuse(leader: Leader, idempotency: Idempotency | null, refusal: Refusal) {
-  const mayReplay = idempotency !== null && (await leader.replica.readBarrier());
-  return (mayReplay ? await replayKey(leader, idempotency) : null) ?? refusedOutcome(refusal);
+  return (await replayKeyAfterBarrier(leader, idempotency)) ?? refusedOutcome(refusal);
+}
+
+export async function replayKeyAfterBarrier(
+  leader: Leader,
+  idempotency: Idempotency | null,
+): Promise<SubmitOutcome | null> {
+  return idempotency !== null && (await leader.replica.readBarrier()) ? replayKey(leader, idempotency) : null;
 }

@@ -7,6 +7,7 @@ import type { Task, TaskId } from '../../../tasks/task.ts';
 import type { NodeContext } from '../../replication/node-context.ts';
 import type { LeadershipLossPolicy, ProposalCallback } from '../../replication/proposal-queue.ts';
 import type { PutTaskResult, SubmitOutcome } from '../../rpc/outcomes.ts';
+import type { DiskReserveGuard } from '../disk-reserve.ts';
 import type { QuotaReservation, TaskQuotaGuard } from '../task-quota.ts';
 
 /** The parts of the leader that writes use. */
@@ -14,6 +15,7 @@ export interface Leader extends Pick<NodeContext, 'projection' | 'replica' | 'le
   readonly group: number;
   readonly taskIdAt: (nowMs: number) => TaskId;
   readonly quotas: TaskQuotaGuard;
+  readonly diskReserve: DiskReserveGuard;
   readonly contextOf: (by: string) => DecisionContext;
   /**
    * Resolves to true when no node can still send the task as it was before the change at `index` (I6), or to false if

@@ -1,0 +1,22 @@
+import { parseDraftSchedule } from '../../../tasks/decide/decide.ts';
+import type { SubmitOutcome } from '../../rpc/outcomes.ts';
+import { replayKeyAfterBarrier } from './idempotency-keys.ts';
+import { unavailableOutcome } from './outcomes.ts';
+import { type Leader, type Plan, reply, type Submission } from './write.ts';
+
+/** Replaces a plan that adds one-time work by a refusal, while a disk has only its reserve left. */
+export function applyDiskReserve(leader: Leader, { command, by }: Submission, plan: Plan): Plan {
+  const addsRun = plan.kind === 'change' && (command.type === 'EnqueueJob' || plan.task?.finishedAtMs != null);
+  if ((plan.kind !== 'create' && !addsRun) || !('draft' in command)) return plan;
+  const nodeId = leader.diskReserve.admit(command.draft);
+  if (nodeId === null) return plan;
+  // The seed has no influence on the kind of a schedule.
+  const schedule = parseDraftSchedule(command.draft, '0', leader.contextOf(by));
+  if (!schedule.ok || schedule.value.kind !== 'once') return plan;
+  const refusal: SubmitOutcome = {
+    ...unavailableOutcome('overloaded'),
+    detail: `The disk of node ${nodeId} is nearly full, so new one-time work is refused until an operator frees space. Nothing was done.`,
+  };
+  const idempotency = command.type === 'PutTask' ? null : command.idempotency;
+  return reply(replayKeyAfterBarrier(leader, idempotency).then((replayed) => replayed ?? refusal));
+}
