@@ -196,6 +196,8 @@ tests:
       - { series: 'xcron_state_bytes{job="xcron",instance="tight"}', values: "9e9+0x60" }
       - { series: 'xcron_log_bytes{job="xcron",instance="tight"}', values: "5e9+0x60" }
       - { series: 'xcron_disk_free_bytes{job="xcron",instance="tight"}', values: "8e9+0x60" }
+      - { series: 'xcron_disk_nearly_full{job="xcron",instance="tight"}', values: "1+0x60" }
+      - { series: 'xcron_disk_nearly_full{job="xcron",instance="million"}', values: "0+0x60" }
     promql_expr_test:
       - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
         eval_time: 50m

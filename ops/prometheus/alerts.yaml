@@ -184,16 +184,16 @@ groups:
           description: "Check the node's log for postponed compactions. Free enough disk space for a copy of the state."
 
       - alert: XcronDiskFillsUp
-        # A compaction or a backup needs space for a copy of the state.
+        # The cluster reports a disk that will soon lack room for a snapshot. The other conditions need no leader.
         expr: |
           xcron_disk_free_bytes{job="xcron"} < 2e8
-            or xcron_disk_free_bytes{job="xcron"} < xcron_state_bytes{job="xcron"}
+            or xcron_disk_nearly_full{job="xcron"} == 1
             or predict_linear(xcron_disk_free_bytes{job="xcron"}[6h], 24 * 3600) < 0
         for: 15m
         labels: { severity: page }
         annotations:
           summary: "the disk of {{ $labels.instance }} is nearly full, or will be full within 24 hours"
-          description: "Free disk space or enlarge the volume. A full disk stops writes; acknowledged writes are safe."
+          description: "`xcron cluster status` says what takes the space of a nearly full disk. A full disk stops writes; acknowledged writes are safe."
 
       # The timestamp is 0 until a backup succeeds, so the alert also fires if none ever has.
       - alert: XcronBackupStale

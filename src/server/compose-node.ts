@@ -18,7 +18,6 @@ import {
   createSecretStore,
 } from '../node/delivery/validate-callback.ts';
 import { DEFAULT_MAX_IN_FLIGHT } from '../node/limits.ts';
-import { createDiskSampler } from '../node/startup/disk-sampler.ts';
 import type { PrewarmedResources } from '../node/startup/prewarm.ts';
 import { type PeeringOptions, ReceiverRegistry, startNode } from '../node/startup/start-node.ts';
 import { type NodeId, SENDER_NODE } from '../raft/types.ts';
@@ -154,7 +153,6 @@ async function openResources(
   const outbound = { guard, secrets, proxy, userAgent: `xcron/${manifest.version}` };
   diskAlert.current.outbound = outbound;
   prepareLegacyMigration(resolve(values.dataDir));
-  const sampleDisk = createDiskSampler(resolve(values.dataDir));
   node = await startNode({
     dataDirectory: resolve(values.dataDir),
     nodeId: values.nodeId,
@@ -177,7 +175,6 @@ async function openResources(
     // The server and the backup scheduler are created after the node, but before the port is bound.
     readHost: () =>
       bound && {
-        disk: sampleDisk(),
         certificateExpiresAtMs: server.certificateExpiresAtMs(),
         refusedFiles: options.natsServer?.warnings()[0],
       },

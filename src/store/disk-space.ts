@@ -5,6 +5,16 @@ export interface DiskSpace {
   readonly totalBytes: number;
 }
 
+export interface DiskUsage {
+  /** The state without its free pages, which is what a copy needs. */
+  readonly usedBytes: number;
+  readonly snapshotBytes: number;
+  /** The Raft log and both WALs. */
+  readonly logBytes: number;
+  /** Snapshots and backups in progress. */
+  readonly temporaryBytes: number;
+}
+
 /** Enough for the flushes of the work that has already been accepted, and for hours of frequent schedules. */
 const RESERVE_BYTES_MAX = 1e8;
 

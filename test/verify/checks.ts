@@ -62,7 +62,7 @@ const QUIET_FAULTS = ['lost-wal', 'damaged-task', 'wrong-clock', 'clock-steps'];
 const RELEASE_CHECKS = [
   ...['properties', 'simulated-nodes', 'simulator', 'host-matrix', 'kills', 'older-releases'],
   ...['workers', 'package', 'client-runtimes', 'client-integrations', 'nats-servers'],
-  ...['three-machines', 'name-servers', 'systemd', 'kubernetes', 'monitoring'],
+  ...['three-machines', 'name-servers', 'systemd', 'kubernetes', 'monitoring', 'small-disk'],
   ...['runbook', 'recipes', 'containers', 'helm', 'image', 'backups', 'vendure', 'wagtail', 'endpoints'],
 ];
 
@@ -132,6 +132,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
       usesPackage: true,
     },
     { name: 'systemd', lane: 'waits', command: checkTests('systemd'), usesPackage: true },
+    { name: 'small-disk', lane: 'waits', command: checkTests('small-disk') },
     { name: 'name-servers', lane: 'waits', command: checkTests('name-servers') },
     { name: 'kills', lane: 'waits', command: checkTests('kills') },
     {

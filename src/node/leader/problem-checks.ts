@@ -10,10 +10,6 @@ import type { HostStatus } from '../rpc/messages.ts';
 
 const UNREACHABLE_AFTER_MS = 10_000;
 export const CERTIFICATE_WARNING_MS = 7 * DAY_MS;
-/** A disk is nearly full below this, or without room for a copy of the state, as in the alert XcronDiskFillsUp. */
-const DISK_FREE_BYTES_MIN = 2e8;
-/** Hysteresis: snapshots and log compaction make the free space oscillate. */
-const DISK_RECOVERY_FACTOR = 1.5;
 
 /** `silentMs` counts from the start of the leader's term at the earliest. */
 export function checkContact(nodeId: string, isAlive: boolean, silentMs: number): CheckOutcome {
@@ -27,15 +23,6 @@ export const reportOtherCluster = (nodeId: string): CheckOutcome => ({
     `Node ${nodeId} belongs to another cluster with the same name, so tasks may run twice: ` +
     'stop the nodes of the wrong cluster, and start them with empty data directories and --join',
 });
-
-export function checkDisk(nodeId: string, host: HostStatus | null, wasFull: boolean): CheckOutcome {
-  if (host?.disk == null) return { state: 'unknown' };
-  const { freeBytes, totalBytes, stateBytes } = host.disk;
-  const minBytes = Math.max(DISK_FREE_BYTES_MIN, stateBytes);
-  if (freeBytes >= minBytes * (wasFull ? DISK_RECOVERY_FACTOR : 1)) return { state: 'ok' };
-  const percent = Math.floor(100 - (100 * freeBytes) / totalBytes);
-  return { state: 'failed', text: `The disk of node ${nodeId} is ${percent}% full` };
-}
 
 export function checkCertificate(nodeId: string, host: HostStatus | null, nowMs: number): CheckOutcome {
   if (host === null) return { state: 'unknown' };

@@ -11,18 +11,19 @@ import type { TaskId } from '../../tasks/task.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
 import type { HostStatus, PeerStatus } from '../rpc/messages.ts';
+import { checkDisk } from './disk-problem.ts';
 import {
   checkCalendar,
   checkCertificate,
   checkContact,
-  checkDisk,
   checkFiles,
   checkHistory,
   reportOtherCluster,
 } from './problem-checks.ts';
 import type { LeaderService } from './service-runner.ts';
 
-interface ProblemMonitorOptions extends Pick<NodeContext, 'identity' | 'core' | 'meta' | 'replica' | 'clock'> {
+interface ProblemMonitorOptions
+  extends Pick<NodeContext, 'identity' | 'core' | 'meta' | 'replica' | 'clock' | 'projection'> {
   readonly recipient: NotificationRecipient | null;
   readonly peerStatuses: { get(member: MemberId): PeerStatus; hostOf(member: MemberId): HostStatus | null };
   readonly membershipMonitor: { readonly foreignNodeIds: readonly string[] };
@@ -57,11 +58,11 @@ export class ProblemMonitor implements LeaderService {
   async run(signal: AbortSignal): Promise<void> {
     const { identity, core, meta, replica, clock, recipient, checkpointer, checkBackups, taskIdAt } = this.#options;
     const calendars = await this.#checkCalendars();
+    const members = await Promise.all(core.configuration.members.map((member) => this.#checkMember(member)));
     const backups = checkBackups?.();
     if (signal.aborted || backups === null || featureLevelOf(core.configuration) < FEATURE_LEVELS.problems) return;
-    const members = core.configuration.members.flatMap((member) => this.#checkMember(member));
     const checks: readonly ProblemCheck[] = [
-      ...members,
+      ...members.flat(),
       ...this.#checkOtherClusters(),
       ...checkpointer.check(),
       { kind: 'history_short', subject: null, ...checkHistory(meta(), clock.nowMs()) },
@@ -83,8 +84,8 @@ export class ProblemMonitor implements LeaderService {
     await proposeAsync(replica, { requires, events, by: `node:${identity.nodeId}` });
   }
 
-  #checkMember(member: Member): readonly ProblemCheck[] {
-    const { core, meta, clock, peerStatuses, isAlive } = this.#options;
+  async #checkMember(member: Member): Promise<readonly ProblemCheck[]> {
+    const { core, meta, clock, projection, peerStatuses, isAlive } = this.#options;
     const { nodeId: subject } = member;
     const id = memberIdOf(member);
     const host = peerStatuses.hostOf(id);
@@ -93,7 +94,11 @@ export class ProblemMonitor implements LeaderService {
     const wasFull = meta().problems?.items.some((one) => one.kind === 'disk_nearly_full' && one.subject === subject);
     return [
       { kind: 'member_unreachable', subject, ...checkContact(subject, id === core.self || isAlive(id), silentMs) },
-      { kind: 'disk_nearly_full', subject, ...checkDisk(subject, host, wasFull === true) },
+      {
+        kind: 'disk_nearly_full',
+        subject,
+        ...(await checkDisk(subject, host?.disk ?? null, wasFull === true, projection)),
+      },
       { kind: 'certificate_expiring', subject, ...checkCertificate(subject, host, clock.nowMs()) },
       { kind: 'files_refused', subject, ...checkFiles(subject, canReportFiles ? host : null) },
     ];

@@ -9,7 +9,7 @@ import type { OnlineBackupOptions } from './online-backup.ts';
 /** Takes a verified backup that is to leave the node, and opens it. On failure, the error gives the reason. */
 export type BackupStager = () => Promise<Result<OpenBackup, string>>;
 
-const STAGED_PREFIX = 'staged-backup-';
+export const STAGED_PREFIX = 'staged-backup-';
 const CHUNK_BYTES = 256 * 1_024;
 
 /** Also removes the staged files of a process that was killed during a backup. */

@@ -2,6 +2,7 @@ import { type Clock, type Timer, waitForNextTurn } from '../../lib/base/clock.ts
 import { maxCompactableIndex } from '../../raft/compaction.ts';
 import { configurationAt } from '../../raft/membership.ts';
 import type { Configuration, LogIndex, Term } from '../../raft/types.ts';
+import type { DiskUsage } from '../../store/disk-space.ts';
 import type { LogStore } from '../../store/log/log-store.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import {
@@ -11,6 +12,7 @@ import {
   LOG_BYTES_MAX,
   LOG_TO_STATE_RATIO_MAX,
   SNAPSHOT_INTERVAL_MS,
+  SNAPSHOT_SHRINK_BYTES_MIN,
 } from './limits.ts';
 import type { Replica } from './replica.ts';
 
@@ -75,6 +77,8 @@ interface CompactionOptions {
   readonly projection: Projection;
   readonly snapshotFile: string;
   readonly stateBytes: () => number;
+  /** Returns the usage of the disk while it is nearly full. */
+  readonly readUsageIfShort: () => DiskUsage | undefined;
   readonly clock: Clock;
   /** Called if the snapshot failed. The log then stays as it is, and the node continues. */
   readonly onPostponed: (error: Error) => void;
@@ -113,17 +117,26 @@ export type LogCompactor = (
  * tasks.
  */
 export function createCompaction(options: CompactionOptions): LogCompactor {
-  const { log, projection, snapshotFile, stateBytes, clock, onPostponed } = options;
+  const { log, projection, snapshotFile, stateBytes, readUsageIfShort, clock, onPostponed } = options;
   let notBeforeMs = 0;
   let nextSnapshotAtMs = 0;
   let snapshotIndex = 0;
+  /** Prevents endless snapshots on a file system without holes, where they never shrink. */
+  let copiedBytes = Number.POSITIVE_INFINITY;
   return async (bounds, isStopping, force = false) => {
     const isShort = log.sizeBytes <= Math.max(LOG_BYTES_MAX, stateBytes() * LOG_TO_STATE_RATIO_MAX);
     const nowMs = clock.monotonicMs();
     if (!force && nowMs < notBeforeMs) return null;
+    const usage = readUsageIfShort();
+    // Deleted history keeps its space in the snapshot until that is replaced.
+    const freesSpace =
+      usage !== undefined &&
+      Math.min(usage.snapshotBytes, copiedBytes) - usage.usedBytes >
+        Math.max(SNAPSHOT_SHRINK_BYTES_MIN, usage.usedBytes / 2);
     // Do not compact while a member still needs these entries: that would copy the whole state each time, and free
     // nothing.
-    const shouldCompact = (force || !isShort) && bounds.compactableThrough(projection.appliedIndex) > log.base.index;
+    const shouldCompact =
+      (force || freesSpace || !isShort) && bounds.compactableThrough(projection.appliedIndex) > log.base.index;
     // Installing another member's snapshot restarts the log, which older local snapshots no longer reach. Without a new
     // snapshot, the state would be the only copy on this disk.
     const hasSnapshot = nowMs < nextSnapshotAtMs && snapshotIndex >= log.base.index;
@@ -139,6 +152,7 @@ export function createCompaction(options: CompactionOptions): LogCompactor {
     }
     nextSnapshotAtMs = nowMs + SNAPSHOT_INTERVAL_MS;
     snapshotIndex = index;
+    copiedBytes = usage?.usedBytes ?? Number.POSITIVE_INFINITY;
     if (!shouldCompact) return null;
     const through = bounds.compactableThrough(index);
     const term = log.termAt(through);

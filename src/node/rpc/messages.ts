@@ -3,6 +3,7 @@ import { APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, READS_WAITING_MAX, SNAPSHOT_CHUNK
 import { isConfiguration } from '../../raft/membership.ts';
 import type { Message, SnapshotMetadata } from '../../raft/messages.ts';
 import type { Configuration, LogIndex, MemberId, Term } from '../../raft/types.ts';
+import type { DiskSpace, DiskUsage } from '../../store/disk-space.ts';
 import type { AdminOperationOutcome, ClusterOperation } from '../../tasks/cluster/operation.ts';
 import type { Command, CommandId } from '../../tasks/decide/command.ts';
 import type { AttemptRef } from '../../tasks/evolve/event.ts';
@@ -121,10 +122,16 @@ export type RpcResponse =
   | { readonly type: typeof RPC_COMMITTED }
   | { readonly type: 'not-leading' };
 
+export interface DiskStatus extends DiskSpace {
+  readonly stateBytes: number;
+  /** Absent on a disk with ample space, and up to version 0.5.0. */
+  readonly usage?: DiskUsage;
+}
+
 /** What a node measures on its own machine. Older versions neither send nor read it. */
 export interface HostStatus {
   /** The disk of the data directory. Null if it could not be measured. */
-  readonly disk: { readonly freeBytes: number; readonly totalBytes: number; readonly stateBytes: number } | null;
+  readonly disk: DiskStatus | null;
   /** Null without TLS. */
   readonly certificateExpiresAtMs: number | null;
   /** Why the node does not load the certificates or NATS settings on its disk. */
@@ -335,6 +342,8 @@ function hasValidCheckpoint({ checkpoint }: Fields): boolean {
 function isHostStatus(host: unknown): boolean {
   const { disk, certificateExpiresAtMs: atMs, refusedFiles = '' } = (host ?? {}) as Partial<HostStatus>;
   if (typeof refusedFiles !== 'string') return false;
+  const usageFields = ['usedBytes', 'snapshotBytes', 'logBytes', 'temporaryBytes'];
+  if (disk?.usage !== undefined && !hasIntegerFields(disk.usage, usageFields)) return false;
   // Elastic file systems report sizes above the safe integers.
   const hasDisk = disk === null || [disk?.freeBytes, disk?.totalBytes, disk?.stateBytes].every(Number.isFinite);
   return hasDisk && (atMs === null || (typeof atMs === 'number' && !Number.isNaN(new Date(atMs).getTime())));

@@ -19,6 +19,7 @@ import { createSender } from '../delivery/http/sender.ts';
 import type { SsrfGuard } from '../delivery/http/ssrf-guard.ts';
 import { FALLBACK_MAX_IN_FLIGHT } from '../delivery/limits.ts';
 import type { NodeSettings } from '../dependencies.ts';
+import { isDiskShort } from '../leader/disk-problem.ts';
 import { HOUSEKEEPING_INITIAL_DELAY_MS } from '../limits.ts';
 import { Node } from '../node.ts';
 import { JournalFile } from '../observability/journal-file.ts';
@@ -27,9 +28,11 @@ import { createStateRepairer } from '../recovery/repair-workspace.ts';
 import { createBackupStager } from '../recovery/staged-backup.ts';
 import { createCompaction } from '../replication/log-compaction.ts';
 import { createDeferredLogWriter } from '../replication/write-queue.ts';
+import type { HostStatus } from '../rpc/messages.ts';
 import { schedulePlanner } from '../scheduler/schedule-planner.ts';
 import { watchSystemTzdata } from '../system-tzdata.ts';
 import { bootstrapOrJoin, type PeeringOptions } from './bootstrap-or-join.ts';
+import { createDiskSampler } from './disk-sampler.ts';
 import { fetchStateBeforeStart, readOtherMembers } from './fetch-state-first.ts';
 import {
   bootstrapSingleNode,
@@ -46,7 +49,9 @@ export { qualifyReceiverName } from '../../tasks/callbacks/receiver.ts';
 export type { NatsConnectionConfig, NatsConnectionEvents, NatsCredential, NatsSecretFiles, PeeringOptions };
 export { ReceiverRegistry };
 
-export interface StartNodeOptions extends OpenStoresOptions, NodeSettings {
+export interface StartNodeOptions extends OpenStoresOptions, Omit<NodeSettings, 'readHost'> {
+  /** The node measures its disk itself. */
+  readonly readHost?: () => Omit<HostStatus, 'disk'> | null;
   readonly nodeId: string;
   readonly guard: SsrfGuard;
   readonly userAgent: string;
@@ -180,8 +185,13 @@ function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, tra
   const snapshots = createFileSnapshotStore({ directory, projection, log, clock, group: RAFT_GROUP_ID });
   const journal = new JournalFile(journalPath(path), identity.nodeId, (error) => events.journalFailed?.(error));
   const stateBytes = (): number => (existsSync(state) ? statSync(state).size : 0);
+  const sampleDisk = createDiskSampler(path, projection);
   const node = new Node({
     ...options,
+    readHost() {
+      const host = options.readHost?.() ?? null;
+      return host && { ...host, disk: sampleDisk() };
+    },
     identity,
     configurations: readRaftConfigurations(log),
     wants: peering?.wants ?? 'found',
@@ -202,6 +212,10 @@ function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, tra
       snapshotFile: snapshotPath(path),
       clock,
       onPostponed: (error) => events.compactionPostponed(error),
+      readUsageIfShort() {
+        const disk = sampleDisk();
+        return disk !== null && isDiskShort(disk, true) ? disk.usage : undefined;
+      },
       stateBytes,
     }),
     stateBytes,

@@ -89,7 +89,7 @@ test("a follower's problems are notified once and resolved once, across failover
   hosts.delete(nodeId);
   await pass(20);
   assert.deepEqual(cluster.leader().node.status().problems, []);
-  hosts.set(nodeId, hostWith(12, START_MS));
+  hosts.set(nodeId, hostWith(17, START_MS));
   await pass(70);
   assert.deepEqual(notifications(), [started]);
 
@@ -124,6 +124,7 @@ test('nothing is written that a released member cannot read', async (t) => {
 test('a malformed host status is rejected', () => {
   const parse = (host: unknown) => parseRpcMessage({ kind: RPC_KINDS.nodeStatus, httpUrl: 'http://n1', host });
   assert.notEqual(parse(hostWith(1)), null);
+  for (const usage of [null, {}]) assert.equal(parse({ ...hostWith(1), disk: { ...hostWith(1).disk, usage } }), null);
   for (const host of [null, 1, {}, { ...hostWith(1), disk: {} }, hostWith(1, 1e300)]) assert.equal(parse(host), null);
 });
 

@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { systemClock } from '../../../src/lib/base/clock.ts';
 import { LOG_BYTES_MAX } from '../../../src/node/replication/limits.ts';
 import { type CompactionBounds, createCompaction } from '../../../src/node/replication/log-compaction.ts';
+import type { DiskUsage } from '../../../src/store/disk-space.ts';
 import type { LogStore } from '../../../src/store/log/log-store.ts';
 import type { Projection } from '../../../src/store/state/projection.ts';
 
@@ -13,7 +14,7 @@ const bounds: CompactionBounds = {
 };
 
 /** Creates a compaction with minimal stubs for the log and the projection. */
-function setUp(sizeBytes: number, copy: () => Promise<{ index: number }>) {
+function setUp(sizeBytes: number, copy: () => Promise<{ index: number }>, usage?: DiskUsage) {
   const calls: string[] = [];
   let slices = 3;
   const log = {
@@ -39,6 +40,7 @@ function setUp(sizeBytes: number, copy: () => Promise<{ index: number }>) {
     projection,
     snapshotFile: 'snapshot.db',
     stateBytes: () => 0,
+    readUsageIfShort: () => usage,
     clock: systemClock,
     onPostponed: (error) => onPostponed.push(error),
   });
@@ -73,6 +75,18 @@ test('a failed snapshot is reported and postpones compaction, and no entries are
   await compact(bounds, () => false);
   assert.deepEqual(calls, ['copy snapshot.db']);
   assert.equal(onPostponed.length, 1);
+});
+
+test('on a nearly full disk, deleted history causes one early snapshot, even if that does not shrink', async () => {
+  const usage = { usedBytes: 3e8, snapshotBytes: 3e8, logBytes: 0, temporaryBytes: 0 };
+  const { calls, compact } = setUp(0, async () => ({ index: 7 }), usage);
+  const copies: number[] = [];
+  for (const usedBytes of [3e8, 2.5e8, 1e7, 1e7, 1e6]) {
+    usage.usedBytes = usedBytes;
+    await compact(bounds, () => false);
+    copies.push(calls.filter((call) => call.startsWith('copy')).length);
+  }
+  assert.deepEqual(copies, [1, 1, 2, 2, 2]);
 });
 
 test('a stopping node does not compact the log after the snapshot', async () => {

@@ -226,6 +226,18 @@ export function createMetricsRegistry(
   registerMetric(registry, 'xcron_state_mismatch', 'gauge', '1 if members of the cluster have different states.', () =>
     singleSample(node.status().problems?.some(({ kind }) => kind === 'state_mismatch') ? 1 : 0),
   );
+  registerMetric(
+    registry,
+    'xcron_disk_nearly_full',
+    'gauge',
+    '1 while this node has the problem disk_nearly_full.',
+    () => {
+      const { problems, nodeId } = node.status();
+      return singleSample(
+        problems?.some(({ kind, subject }) => kind === 'disk_nearly_full' && subject === nodeId) ? 1 : 0,
+      );
+    },
+  );
   if (dataDirectory !== null) {
     registerMetric(
       registry,
