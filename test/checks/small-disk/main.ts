@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict';
-import { mkdtempSync, statfsSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { startNatsServer } from '../../../ops/tools/nats-server.ts';
 import { removeOwn } from '../../../ops/tools/remove-own.mjs';
+import { recomputeStateHash } from '../../../src/store/state/projection-verify.ts';
+import { groupPaths } from '../../../src/store/store-layout.ts';
 import { sendJson } from '../../harness/client.ts';
 import { LONG_ELECTION_TIMEOUT } from '../../harness/election-timeout.ts';
 import { fetchClusterStatus } from '../../harness/nats-cluster.ts';
@@ -122,14 +124,24 @@ async function deleteHistory(): Promise<void> {
   assert.equal(totals.accepted, accepted + 1);
 }
 
+/** Reads a copy of the state file, because a backup would write to the log. Null if a flush has torn the copy. */
+async function readHash({ pid }: NodeProcess) {
+  const { state } = groupPaths(`/proc/${pid}/root${directory}/data`);
+  const copy = join(directory, `${pid}.db`);
+  for (const suffix of ['', '-wal']) copyFileSync(`${state}${suffix}`, `${copy}${suffix}`);
+  const result = await recomputeStateHash(copy).catch(() => null);
+  return result?.isIntact ? { index: result.appliedIndex, hash: result.hash } : null;
+}
+
 async function compareHashes(): Promise<void> {
   await operate('pause');
-  await sleep(70_000);
-  type Backup = { index: number; state_hash: string };
-  const backups = await Promise.all(nodes.map(({ url }) => sendJson<Backup>('POST', `${url}/v1/cluster/backup`, {})));
-  const hashes = backups.map(({ index, state_hash }) => `${state_hash} at ${index}`);
-  console.log(hashes.join(', '));
-  assert.equal(new Set(hashes).size, 1);
+  await waitUntil('all nodes have the same hash', async () => {
+    const states = await Promise.all(nodes.map(readHash));
+    console.log(JSON.stringify(states));
+    if (!states.every((state) => state !== null && state.index === states[0]?.index)) return false;
+    assert.equal(new Set(states.map((state) => state?.hash)).size, 1);
+    return true;
+  });
 }
 
 try {
@@ -142,7 +154,8 @@ try {
   if (nats !== null) await compareHashes();
   console.log('PASSED', JSON.stringify(totals));
 } catch (error) {
-  console.log(...nodes.map((node) => node.output().slice(-3_000)), 'FAILED', error);
+  for (const node of nodes) console.log(node.output().slice(-3_000));
+  console.log('FAILED', error);
   process.exitCode = 1;
 } finally {
   await workload.stop();

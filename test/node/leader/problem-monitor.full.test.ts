@@ -156,6 +156,10 @@ test("the leader's reserve refuses new one-time work, but neither schedules nor 
   assert.deepEqual(await submit(CREATE, ...createKeyed('a')), Array(3).fill('committed'));
   hosts.set(nodeId, hostWith(0.99));
   assert.deepEqual(await submit(CREATE, ...createKeyed('b')), Array(3).fill(nodeId));
+  for (const schedule of ['now', 'in 5m']) {
+    const job = { type: 'EnqueueJob', draft: draft({ schedule, key: 'job' }), idempotency: null };
+    assert.deepEqual(await submit({ ...CREATE, draft: draft({ schedule }) }, job), [nodeId, nodeId]);
+  }
   assert.deepEqual(await submit({ ...CREATE, draft: draft() }, ...createKeyed('a')), Array(3).fill('committed'));
   hosts.clear();
   assert.deepEqual(await submit(CREATE), ['committed']);

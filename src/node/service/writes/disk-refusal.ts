@@ -10,8 +10,9 @@ export function applyDiskReserve(leader: Leader, { command, by }: Submission, pl
   if ((plan.kind !== 'create' && !addsRun) || !('draft' in command)) return plan;
   const nodeId = leader.diskReserve.admit(command.draft);
   if (nodeId === null) return plan;
+  const context = leader.contextOf(by);
   // The seed has no influence on the kind of a schedule.
-  const schedule = parseDraftSchedule(command.draft, '0', leader.contextOf(by));
+  const schedule = parseDraftSchedule(command.draft, '', { ...context, relativeToMs: context.nowMs });
   if (!schedule.ok || schedule.value.kind !== 'once') return plan;
   const refusal: SubmitOutcome = {
     ...unavailableOutcome('overloaded'),
