@@ -116,6 +116,18 @@ export function showProgress(terminal: Terminal, getProgress: () => Progress): (
   };
 }
 
+/** Shows the elapsed time on an interactive terminal until `work` settles. */
+export function showElapsed<T>({ redraw }: Terminal, label: string, work: Promise<T>): Promise<T> {
+  if (redraw === undefined) return work;
+  const startedAtMs = performance.now();
+  const draw = (): void => redraw(`${label} (${Math.floor((performance.now() - startedAtMs) / 1_000)} s)`);
+  const timer = setInterval(draw, REDRAW_INTERVAL_MS);
+  return work.finally(() => {
+    clearInterval(timer);
+    redraw('');
+  });
+}
+
 export function formatProgress({ done, total, label }: Progress): string {
   const of = total === null ? '' : ` of ${total.toLocaleString('en-US')}`;
   return `${done.toLocaleString('en-US')}${of} ${label}`;

@@ -61,6 +61,7 @@ interface HttpRequest {
    * that responds with 200 to everything.
    */
   readonly expectedField?: string;
+  readonly headersTimeoutMs?: number;
 }
 
 type FieldOf<Body> = Body extends unknown ? keyof Body & string : never;
@@ -108,6 +109,8 @@ export interface StreamKind {
 export const DEFAULT_SERVER_URL = 'http://127.0.0.1:8000';
 /** Longer than the node's own write deadline, so that the node's response arrives before this timeout. */
 const REQUEST_TIMEOUT_MS = 30_000;
+/** A node responds after it has copied and verified its state, which takes about a minute per gigabyte. */
+export const STATE_COPY_TIMEOUT_MS = 6 * 3_600_000;
 /** Three heartbeat intervals of an event stream. A stream that is idle for longer is considered dead. */
 const STREAM_IDLE_TIMEOUT_MS = 30_000;
 /** Large enough for a page of 1,000 tasks with 64 KiB bodies. */
@@ -156,7 +159,7 @@ export function createApiClient(
         method: request.method,
         headers,
         body: request.body ?? null,
-        headersTimeout: REQUEST_TIMEOUT_MS,
+        headersTimeout: request.headersTimeoutMs ?? REQUEST_TIMEOUT_MS,
         bodyTimeout: REQUEST_TIMEOUT_MS,
         signal,
       });

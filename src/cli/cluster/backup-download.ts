@@ -5,15 +5,14 @@ import { dirname, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
-import type { ApiClient, StreamKind } from '../client/api-client.ts';
+import { type ApiClient, STATE_COPY_TIMEOUT_MS, type StreamKind } from '../client/api-client.ts';
 import { printFailure } from '../client/server-options.ts';
-import type { Terminal } from '../terminal.ts';
+import { showElapsed, type Terminal } from '../terminal.ts';
 
-/** The node responds after it has copied and verified its state, which takes minutes for a large one. */
 const BACKUP_STREAM: StreamKind = {
   contentType: 'application/vnd.sqlite3',
   description: 'backups',
-  headersTimeoutMs: 3_600_000,
+  headersTimeoutMs: STATE_COPY_TIMEOUT_MS,
 };
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
@@ -39,7 +38,8 @@ export async function downloadBackup(
     return fail(EXIT_CODES.refused, `the directory ${dirname(file)} does not exist`);
 
   const abort = new AbortController();
-  const response = await client.open('/v1/backup', abort.signal, BACKUP_STREAM);
+  const opened = client.open('/v1/backup', abort.signal, BACKUP_STREAM);
+  const response = await showElapsed(terminal, 'Waiting for the backup', opened);
   if (!response.ok) {
     if (response.code !== 'route_not_found') return printFailure(terminal, response);
     return fail(EXIT_CODES.refused, `the node at ${client.server} is too old for --output`);
@@ -57,8 +57,9 @@ export async function downloadBackup(
     if (hash.digest('hex') !== sha256) throw new Error('the download does not match its checksum');
   }
   try {
-    if (file === null) await pipeline(readVerified(), process.stdout, { end: false });
-    else await saveAtomically(file, readVerified());
+    const saved =
+      file === null ? pipeline(readVerified(), process.stdout, { end: false }) : saveAtomically(file, readVerified());
+    await showElapsed(terminal, 'Downloading the backup', saved);
   } catch (error) {
     const isLocal = error instanceof Error && 'syscall' in error && error.syscall !== 'read';
     const outcome = file === null ? 'the output is not a valid backup' : `${file} was not written`;

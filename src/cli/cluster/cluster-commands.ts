@@ -6,11 +6,12 @@ import type { RequestField } from '../../node/cluster/admin/operations/definitio
 import { TRACE_PAGE_RECORDS_MAX } from '../../node/observability/limits.ts';
 import type { EndRecord } from '../../trace/format.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import { type ApiClient, createApiClient, createPeerClient } from '../client/api-client.ts';
+import { type ApiClient, createApiClient, createPeerClient, STATE_COPY_TIMEOUT_MS } from '../client/api-client.ts';
 import type { ReceivedFrom } from '../client/received.ts';
 import { resolveTask } from '../client/resolve-task.ts';
 import { addServerOptions, openClient, printFailure, type ServerOptions } from '../client/server-options.ts';
 import { printResponse, showResponse } from '../client/show-response.ts';
+import { showElapsed } from '../terminal.ts';
 import { formatAudit, formatClusterStatus, formatHistory, formatMembers } from './cluster-views.ts';
 import type { InitOptions } from './init.ts';
 
@@ -171,7 +172,10 @@ export async function runAdminOperation(
   if (typeof client === 'number') return client;
   const body = JSON.stringify({ ...input, ...(options.node === undefined ? {} : { node_id: options.node }) });
   // All operations that report `changed` and `warning` share the schema of this route. Other fields are only listed.
-  const response = await client.send({ route: 'pauseCluster', method: 'POST', path: `/v1/cluster/${operation}`, body });
+  const request = { route: 'pauseCluster', method: 'POST', path: `/v1/cluster/${operation}`, body } as const;
+  const copiesState = operation === 'backup' || operation === 'snapshot';
+  const sent = client.send(copiesState ? { ...request, headersTimeoutMs: STATE_COPY_TIMEOUT_MS } : request);
+  const response = await (copiesState ? showElapsed(terminal, `Waiting for the ${operation}`, sent) : sent);
   if (!response.ok) {
     const isRestoreWithoutNode = operation === 'restore' && response.exit !== EXIT_CODES.refused;
     return printFailure(terminal, isRestoreWithoutNode ? { ...response, message: OFFLINE_RESTORE_HELP } : response);

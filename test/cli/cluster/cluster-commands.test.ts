@@ -4,7 +4,7 @@ import { Command } from 'commander';
 import { Agent, getGlobalDispatcher, setGlobalDispatcher } from 'undici';
 import { ADMIN_OPERATIONS } from '../../../src/api/admin/operations.ts';
 import { createApiClient } from '../../../src/cli/client/api-client.ts';
-import { addClusterCommands } from '../../../src/cli/cluster/cluster-commands.ts';
+import { addClusterCommands, runAdminOperation } from '../../../src/cli/cluster/cluster-commands.ts';
 import { FailoverServerList } from '../../../src/cli/cluster/events.ts';
 import { createSelfSigned } from '../../node/delivery/http/self-signed.ts';
 import { type FakeResponse, problemResponse, runCliInProcess, startFakeNode } from '../cli-harness.ts';
@@ -181,3 +181,16 @@ test('xcron status adds the reason of a node that has no leader', async (t) => {
   const { code, err } = await runCliInProcess(['status', '--server', url]);
   assert.deepEqual([code, /n2 is not ready: this node is not a member/.test(err)], [3, true], err);
 });
+
+for (const operation of ['backup', 'snapshot'])
+  test(`xcron cluster ${operation} waits for hours, and shows that on a terminal`, async (t) => {
+    const drawn = Promise.withResolvers<string>();
+    const node = await startFakeNode(t, () => drawn.promise.then(() => ok({ node_id: 'n1' })));
+    const dispatch = t.mock.method(getGlobalDispatcher(), 'dispatch');
+    const redraw = t.mock.fn(drawn.resolve);
+    const context = { terminal: { out() {}, err: assert.fail, redraw }, environment: {} };
+    assert.equal(await runAdminOperation(operation, {}, { server: node.url, json: true }, context), 0);
+    assert.ok(dispatch.mock.calls[0].arguments[0].headersTimeout > 3_600_000);
+    assert.match(await drawn.promise, new RegExp(`^Waiting for the ${operation} \\(\\d+ s\\)$`));
+    assert.deepEqual(redraw.mock.calls.at(-1).arguments, ['']);
+  });
