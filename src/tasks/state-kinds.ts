@@ -30,6 +30,7 @@ const SPECS = {
       'tags',
       'listed_tasks',
       'recurring_tasks',
+      'failed_tasks',
       'missed',
       'missed_deadlines',
       'finished_jobs',

@@ -52,6 +52,8 @@ export interface ApiRoute {
   readonly bodyOptional?: true;
   /** Where the route takes `dry_run`. A dry run is a read, so it gets `ApiRequest.signal`. */
   readonly dryRunIn?: 'query' | 'body';
+  /** A write that gets a `signal`, which it may use until its first change. */
+  readonly startsWithSearch?: true;
   readonly headers?: readonly HeaderParameter[];
   readonly success: {
     readonly status: number;

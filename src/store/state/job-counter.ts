@@ -5,6 +5,12 @@ import { isCovered, type NamespaceCount } from './task-usage.ts';
 
 const JOB_TYPES_PER_NAMESPACE_MAX = 1_000;
 
+/** The unfinished jobs are counted first, so that their numbers do not wait for the history. */
+export type CountPass = 'unfinished' | 'finished';
+
+export const getCountPass = (state: Task['state']): CountPass =>
+  state === 'scheduled' || state === 'paused' ? 'unfinished' : 'finished';
+
 interface NamespaceJobs {
   /** The number of tasks in each state, and of those with an endpoint, by the resolved URL of their job type. */
   readonly types: Map<string, Record<Task['state'] | 'withEndpoint', number>>;
@@ -18,7 +24,7 @@ interface NamespaceJobs {
  */
 export class JobCounter {
   readonly namespaces = new Map<string | undefined, NamespaceJobs>();
-  through: NamespaceCount['through'] = null;
+  readonly through: Record<CountPass, NamespaceCount['through']> = { unfinished: null, finished: null };
   scan: Promise<void> | null = null;
   /** The newest stopped run of each stored task that has one. The task itself does not record a stop. */
   readonly #stoppedRuns = new Map<TaskId, number>();
@@ -36,9 +42,10 @@ export class JobCounter {
     const from = before && this.stateOf(before);
     const to = after && this.stateOf(after);
     if (before !== undefined && after === undefined) this.#stoppedRuns.delete(before.taskId);
-    if (this.through === null || (from === to && before?.definition === after?.definition)) return;
-    if (after && to && isCovered(this.through, after.taskId)) this.add(after.definition, to, 1);
-    if (before && from && isCovered(this.through, before.taskId)) this.add(before.definition, from, -1);
+    if (this.through.unfinished === null || (from === to && before?.definition === after?.definition)) return;
+    if (after && to && isCovered(this.through[getCountPass(to)], after.taskId)) this.add(after.definition, to, 1);
+    if (before && from && isCovered(this.through[getCountPass(from)], before.taskId))
+      this.add(before.definition, from, -1);
   }
 
   add(target: TaskTarget, state: Task['state'], change: number): void {

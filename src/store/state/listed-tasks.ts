@@ -15,6 +15,8 @@ export interface TaskIdTable {
   readonly marker: string;
   /** Whether a row of `definitions` belongs in the table. */
   readonly condition: string;
+  /** Whether the added id `value` belongs in the table, if the writer does not know that. */
+  readonly insertCondition?: string;
 }
 
 export const LISTED_TASKS: TaskIdTable = {
@@ -28,6 +30,21 @@ export const RECURRING_TASKS: TaskIdTable = {
   name: 'recurring_tasks',
   marker: 'recurring_tasks_index',
   condition: IS_RECURRING_SQL,
+};
+
+/** Holds wherever `deriveJobState` can return `failed`. A job stays failed after its dead letter is deleted. */
+const mayHaveFailed = (id: string): string => `(
+  SELECT state IN ('completed', 'cancelled') AND iif(finished_at IS NULL OR NOT json_valid(status), 1, coalesce(
+    (SELECT state NOT IN ('succeeded', 'cancelled') FROM executions WHERE task_id = tasks.id AND run = status ->> 'runCount'),
+    iif(status ->> 'runCount' = 0, state = 'completed', status ->> 'prunedThroughRun' < status ->> 'runCount')))
+  FROM tasks WHERE tasks.id = ${id})`;
+
+/** The completed and cancelled tasks whose last run may have failed, or that still have an open run. */
+export const FAILED_TASKS: TaskIdTable = {
+  name: 'failed_tasks',
+  marker: 'failed_tasks_index',
+  condition: mayHaveFailed('definitions.id'),
+  insertCondition: mayHaveFailed('value'),
 };
 
 export const isTableComplete = (database: Database.Database, { marker }: Pick<TaskIdTable, 'marker'>): boolean =>
@@ -46,7 +63,7 @@ export class ListedTaskIndex {
   #backfillFrom: bigint | null = null;
 
   constructor(database: Database.Database, table: TaskIdTable) {
-    const { name, marker } = table;
+    const { name, marker, insertCondition = 'true' } = table;
     this.#table = table;
     this.#database = database;
     if (!isTableComplete(database, table)) {
@@ -56,7 +73,9 @@ export class ListedTaskIndex {
       })();
       this.#backfillFrom = 2n ** 63n - 1n;
     }
-    this.#insert = database.prepare(`INSERT OR IGNORE INTO ${name} (id) SELECT value FROM json_each(?)`);
+    this.#insert = database.prepare(
+      `INSERT OR IGNORE INTO ${name} (id) SELECT value FROM json_each(?) WHERE ${insertCondition}`,
+    );
     this.#delete = database.prepare(`DELETE FROM ${name} WHERE id = ?`);
     this.continueBackfill();
   }

@@ -10,7 +10,7 @@ import { formatHash, hashRow } from './entity-hash.ts';
 import { EXECUTION_INDEX_MARKER } from './execution-index.ts';
 import { EXECUTION_PARTS_TABLE, ExecutionParts, SPLIT_RUNS_FORMAT } from './execution-parts.ts';
 import { FINISHED_JOBS_BACKFILL_MARKER } from './finished-job-index.ts';
-import { LISTED_TASKS, RECURRING_TASKS } from './listed-tasks.ts';
+import { FAILED_TASKS, LISTED_TASKS, RECURRING_TASKS } from './listed-tasks.ts';
 import { READ_ONLY_CACHE_KIB, SQLITE_CACHE_KIB, WAL_RETAINED_BYTES_MAX } from './projection-limits.ts';
 import { updatePrunableIndex } from './queries/retention.ts';
 import { decodeMeta, EMPTY_COUNTS, encodeMeta, INITIAL_STATE_META, type ProjectionCounts } from './rows.ts';
@@ -263,12 +263,13 @@ export function writeStateFileMetadata(database: Database.Database, state: State
     .prepare('INSERT OR REPLACE INTO meta (name, value) SELECT value, ? FROM json_each(?)')
     .run(String(state.index), JSON.stringify(DERIVED_TABLES.map(({ marker }) => marker)));
   database
-    .prepare('UPDATE meta SET value = ? WHERE name IN (?, ?, ?, ?, ?)')
+    .prepare('UPDATE meta SET value = ? WHERE name IN (?, ?, ?, ?, ?, ?)')
     .run(
       String(state.index),
       EXECUTION_INDEX_MARKER,
       LISTED_TASKS.marker,
       RECURRING_TASKS.marker,
+      FAILED_TASKS.marker,
       TASK_SUMMARIES_MARKER,
       FINISHED_JOBS_BACKFILL_MARKER,
     );

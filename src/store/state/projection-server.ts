@@ -6,7 +6,7 @@ import { formatHash } from './entity-hash.ts';
 import { ExecutionIndex } from './execution-index.ts';
 import { ExecutionParts } from './execution-parts.ts';
 import { FinishedJobIndex } from './finished-job-index.ts';
-import { LISTED_TASKS, ListedTaskIndex, RECURRING_TASKS } from './listed-tasks.ts';
+import { FAILED_TASKS, LISTED_TASKS, ListedTaskIndex, RECURRING_TASKS } from './listed-tasks.ts';
 import { createStateCopier, enableWalInHeader, replaceStateFile } from './projection-copy.ts';
 import {
   corruptProjectionError,
@@ -65,11 +65,12 @@ function openState(path: string): StateFile {
   const executionIndex = new ExecutionIndex(database);
   const listedTasks = new ListedTaskIndex(database, LISTED_TASKS);
   const recurringTasks = new ListedTaskIndex(database, RECURRING_TASKS);
+  const failedTasks = new ListedTaskIndex(database, FAILED_TASKS);
   const executionParts = new ExecutionParts(database);
   const summaries = new TaskSummaryTable(database);
   const finishedJobs = new FinishedJobIndex(database);
   const findBackfill = () =>
-    [executionIndex, summaries, listedTasks, recurringTasks, finishedJobs, executionParts].find(
+    [executionIndex, summaries, listedTasks, recurringTasks, failedTasks, finishedJobs, executionParts].find(
       ({ isComplete }) => !isComplete,
     );
   const writes = createProjectionWrites(
@@ -78,6 +79,7 @@ function openState(path: string): StateFile {
     executionIndex,
     listedTasks,
     recurringTasks,
+    failedTasks,
     executionParts,
     summaries,
     finishedJobs,

@@ -57,6 +57,7 @@ export function createProjectionWrites(
   executionIndex: ExecutionIndex,
   listedTasks: ListedTaskIndex,
   recurringTasks: ListedTaskIndex,
+  failedTasks: ListedTaskIndex,
   executionParts: ExecutionParts,
   summaries: TaskSummaryTable,
   finishedJobs: FinishedJobIndex,
@@ -160,6 +161,8 @@ export function createProjectionWrites(
     }
     if (old !== undefined && old[2] !== null) finishedJobs.remove(id);
     finishedJobs.add(row.taskId, row.jobRetentionMs, row.finishedAtMs);
+    if (old?.[1] === 'completed' || old?.[1] === 'cancelled') failedTasks.remove(id);
+    if (row.state === 'completed' || row.state === 'cancelled') failedTasks.add(id);
     // A cancelled task needs no attention, so it is not listed as failing.
     if (row.state === 'cancelled') failingRows.remove(id);
     if (row.definitionRow !== null) putDefinition(row.taskId, id, row.definitionRow);
@@ -250,6 +253,7 @@ export function createProjectionWrites(
     if (listedTasks.remove(id)) recurringTasks.remove(id);
     finishedJobs.remove(id);
     missedRows.remove(id);
+    failedTasks.remove(id);
     putMissedDeadline(id, null);
     failingRows.remove(id);
     replaceHash(old[0], 0n);
@@ -298,6 +302,7 @@ export function createProjectionWrites(
       listedTasks.writeAdded();
       recurringTasks.writeAdded();
       finishedJobs.writeAdded();
+      failedTasks.writeAdded();
       for (const taskId of slice.removedTasks) removeTask(taskId);
       for (const row of slice.keys) putKey(row);
       for (const key of slice.removedKeys) removeKey(key);

@@ -9,8 +9,8 @@ import { buildIndexTags, caseFoldAscii, encodeCalendarAsTag, toTaskLabels } from
 
 export interface TaskFilter extends NameFilter {
   readonly state?: TaskState;
-  /** Scans the index of `state` rather than that of a name or a label, which also has all finished tasks. */
-  readonly usesStateIndex?: boolean;
+  /** A hint that the scan may omit the tasks outside this index (task-indexes.ts). */
+  readonly needsOnly?: 'failed' | 'unresolved';
   /** A hint that the scan may omit tasks whose last run has succeeded. */
   readonly skipsSucceeded?: boolean;
   readonly tag?: string;

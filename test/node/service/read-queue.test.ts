@@ -32,3 +32,13 @@ test('the read queue releases the slot of a read that fails', async () => {
   }
   assert.equal(await queue.read(async () => 'read'), 'read');
 });
+
+test('two long scans let a waiting read run between their steps', async () => {
+  const queue = new ReadQueue({ nextTurn: setImmediate });
+  let steps = 0;
+  async function scan(): Promise<void> {
+    for (; steps < 100; steps += 1) await queue.yieldSlot();
+  }
+  const [, , stepsBefore] = await Promise.all([queue.read(scan), queue.read(scan), queue.read(async () => steps)]);
+  assert.equal(stepsBefore, 2);
+});

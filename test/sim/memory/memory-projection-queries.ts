@@ -253,7 +253,7 @@ export function createMemoryQueries({ tasks, executions, keys }: MemoryState): M
       for (const { taskId, run, cancelledBy } of executions.values())
         if (cancelledBy !== undefined) counter.onRunStopped(taskId, run);
       for (const task of tasks.values()) counter.add(task.definition, counter.stateOf(task), 1);
-      counter.through = 'all';
+      counter.through.finished = 'all';
       return counter;
     },
     readTaskProgress: (taskIds, scope) =>

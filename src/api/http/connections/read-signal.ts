@@ -8,7 +8,7 @@ const signals = new WeakMap<Connection, AbortSignal>();
 
 /**
  * Returns the signal that cancels a read when its connection closes. A write gets no signal, because it must not stop
- * half-way.
+ * half-way, unless it starts with a search.
  */
 export function getReadSignal(
   route: ApiRoute,
@@ -16,7 +16,7 @@ export function getReadSignal(
   json: ApiRequest['json'],
   connection: Connection,
 ): AbortSignal | undefined {
-  if (route.method !== 'GET' && !isDryRun(route, query, json)) return undefined;
+  if (route.method !== 'GET' && route.startsWithSearch !== true && !isDryRun(route, query, json)) return undefined;
   if (connection.destroyed) return AbortSignal.abort();
   const existing = signals.get(connection);
   if (existing !== undefined) return existing;

@@ -58,6 +58,8 @@ export interface ReadContext extends ReadSources {
   readonly signal: AbortSignal | undefined;
   /** Runs one chunk of a list under the concurrency limit of all lists. */
   throttle<T>(readChunk: () => Promise<T>): Promise<T>;
+  /** Lets the waiting lists run first. Only a throttled read may call it. */
+  yieldSlot(): Promise<void>;
   /** Waits until this node has every acknowledged write. Resolves to false if no leader confirms that. */
   catchUp(): Promise<boolean>;
 }

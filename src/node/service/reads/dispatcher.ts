@@ -99,6 +99,7 @@ interface DispatcherOptions {
 export function createReadDispatcher(options: DispatcherOptions): Reader {
   const { sources, replica, leadership, isSingleNode, readUnavailableReason } = options;
   const queue = new ReadQueue(sources.clock);
+  const yieldSlot = (): Promise<void> => queue.yieldSlot();
 
   async function catchUp(): Promise<boolean> {
     if (readUnavailableReason('linearizable') !== null) return false;
@@ -123,7 +124,13 @@ export function createReadDispatcher(options: DispatcherOptions): Reader {
       if (!isReady) return { ...STARTING_READ, reason: readUnavailableReason(consistency) ?? leadership.timeoutReason };
       signal?.throwIfAborted();
       const { query, scope: rule, isList } = READS[name] as Read<unknown, unknown>;
-      const context: ReadContext = { ...sources, signal, catchUp, throttle: (chunk) => queue.read(chunk, signal) };
+      const context: ReadContext = {
+        ...sources,
+        signal,
+        catchUp,
+        yieldSlot,
+        throttle: (chunk) => queue.read(chunk, signal),
+      };
       const run = (wanted: unknown): Promise<unknown> =>
         isList ? context.throttle(() => query(wanted, context)) : query(wanted, context);
       return ok(await queryInScope(rule, run, params, scope));
@@ -162,6 +169,14 @@ export class ReadQueue {
       // Release in the next turn, because the caller processes the rows in this one.
       this.#clock.nextTurn(() => this.#release());
     }
+  }
+
+  /** Moves a running read to the end of the queue. */
+  yieldSlot(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#waiting.push(resolve);
+      this.#release();
+    });
   }
 
   #release(): void {

@@ -73,27 +73,37 @@ async function listJobTypes(scope: WorkerScope, status: WorkerStatus, context: R
   const pausedUrls = Object.entries(meta.pausedJobs ?? {}).flatMap(([app, jobs]) =>
     jobs.flatMap((job) => (job === null ? [] : `${formatReceiverUrl(app)}/${job}`)),
   );
-  const types = [...new Set([...stored.keys(), ...loads.keys(), ...pausedUrls])].sort().flatMap((url) => {
-    const { app = '', path = '' } = parseWorkerTarget(url) ?? {};
-    const job = path.slice(1);
-    if (job === '' || !isReceiverInScope(app, scope)) return [];
-    const { scheduled: active = 0, paused = 0, completed = 0, cancelled = 0, withEndpoint = 0 } = stored.get(url) ?? {};
-    const { queued = 0, oldestDueAtMs = null, workers = 0, drainMs } = loads.get(url) ?? {};
-    const running = open.byUrl.get(url) ?? 0;
-    const scheduled = Math.max(0, active - queued - running);
-    return {
-      url,
-      drainMs: queued === 0 ? 0 : drainMs,
-      receiver: app,
-      job,
-      counts: { scheduled, queued, running, paused, completed, cancelled, failed: failed.byUrl.get(url) ?? 0 },
-      oldestDueAtMs,
-      workers: workers + (loads.get(formatReceiverUrl(app))?.workers ?? 0),
-      hasEndpoint: withEndpoint > 0,
-      isPaused: isJobPaused(meta, app, job),
-      isAppPaused: isJobPaused(meta, app, null),
-    };
-  });
+  // The scan of the history may not have reached a type that has only failed jobs.
+  const failedUrls = counter.through.finished === 'all' ? [] : failed.byUrl.keys();
+  const types = [...new Set([...stored.keys(), ...failedUrls, ...loads.keys(), ...pausedUrls])]
+    .sort()
+    .flatMap((url) => {
+      const { app = '', path = '' } = parseWorkerTarget(url) ?? {};
+      const job = path.slice(1);
+      if (job === '' || !isReceiverInScope(app, scope)) return [];
+      const {
+        scheduled: active = 0,
+        paused = 0,
+        completed = 0,
+        cancelled = 0,
+        withEndpoint = 0,
+      } = stored.get(url) ?? {};
+      const { queued = 0, oldestDueAtMs = null, workers = 0, drainMs } = loads.get(url) ?? {};
+      const running = open.byUrl.get(url) ?? 0;
+      const scheduled = Math.max(0, active - queued - running);
+      return {
+        url,
+        drainMs: queued === 0 ? 0 : drainMs,
+        receiver: app,
+        job,
+        counts: { scheduled, queued, running, paused, completed, cancelled, failed: failed.byUrl.get(url) ?? 0 },
+        oldestDueAtMs,
+        workers: workers + (loads.get(formatReceiverUrl(app))?.workers ?? 0),
+        hasEndpoint: withEndpoint > 0,
+        isPaused: isJobPaused(meta, app, job),
+        isAppPaused: isJobPaused(meta, app, null),
+      };
+    });
   return {
     types: types.slice(0, JOB_TYPES_LISTED_MAX).map(({ url, drainMs, ...type }) => {
       const recent = context.jobs.activity.read(url, splitReceiverName(type.receiver).namespace, clock.nowMs());
@@ -101,7 +111,7 @@ async function listJobTypes(scope: WorkerScope, status: WorkerStatus, context: R
       return { ...type, activity: { ...recent, drainMs: type.isPaused && drainMs !== 0 ? null : drainMs } };
     }),
     isTruncated: types.length > JOB_TYPES_LISTED_MAX || [status, ...namespaces].some((part) => part.isTruncated),
-    isPartial: counter.through !== 'all' || Math.max(open.scanned, failed.scanned) >= RUNS_COUNTED_MAX,
+    isPartial: counter.through.finished !== 'all' || Math.max(open.scanned, failed.scanned) >= RUNS_COUNTED_MAX,
   };
 }
 

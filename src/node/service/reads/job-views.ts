@@ -12,11 +12,11 @@ interface JobPageParams extends PageParams<TaskId> {
   readonly state: JobState | undefined;
 }
 
-const SCHEDULED: TaskFilter = { state: 'scheduled', usesStateIndex: true };
-const PAUSED: TaskFilter = { state: 'paused', usesStateIndex: true };
+const SCHEDULED: TaskFilter = { state: 'scheduled' };
+const PAUSED: TaskFilter = { state: 'paused' };
 const UNSUCCESSFUL: readonly TaskFilter[] = [
   { state: 'completed', skipsSucceeded: true },
-  { state: 'cancelled', skipsSucceeded: true, usesStateIndex: true },
+  { state: 'cancelled', skipsSucceeded: true },
 ];
 
 /** The ranges of tasks that contain all jobs in a state. Those of unfinished jobs pass over no finished one. */
@@ -26,8 +26,8 @@ const TASK_RANGES: Record<JobState, readonly TaskFilter[]> = {
   retrying: [SCHEDULED],
   running: [SCHEDULED, PAUSED],
   paused: [PAUSED],
-  succeeded: [{ state: 'completed' }, { state: 'cancelled', usesStateIndex: true }],
-  failed: UNSUCCESSFUL,
+  succeeded: [{ state: 'completed' }, { state: 'cancelled' }],
+  failed: UNSUCCESSFUL.map((range) => ({ ...range, needsOnly: 'failed' })),
   cancelled: UNSUCCESSFUL,
 };
 

@@ -164,7 +164,11 @@ export class TaskHealthReader {
     const unhealthy = state === 'healthy' || state === 'paused' ? null : await cache.read(signal);
     const toPage = (tasks: readonly TaskSummary[]) => ({ tasks, through: tasks[BATCH_SIZE - 1]?.taskId ?? null });
     if (unhealthy === null || unhealthy.isTruncated) {
-      const narrowed: TaskFilter = state === 'paused' ? { state, ...filter } : filter;
+      const narrowed: TaskFilter = {
+        ...(state === 'paused' && { state }),
+        ...(unhealthy !== null && { needsOnly: 'unresolved' }),
+        ...filter,
+      };
       return async (after: TaskId | null) =>
         toPage(await projection.listTaskSummaries(narrowed, after, BATCH_SIZE, signal));
     }
@@ -188,7 +192,7 @@ export class TaskHealthReader {
       this.#totals.get(key) ??
       new ResultCache(
         clock,
-        () => projection.countTasks(scope),
+        (shared) => projection.countTasks(scope, shared),
         ({ areKindsComplete }) =>
           areKindsComplete ? (countAll(projection) - UNCACHED_TOTAL_MAX) * CACHE_MS_PER_COUNTED_TASK : 0,
       );

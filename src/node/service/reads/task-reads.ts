@@ -59,15 +59,15 @@ export const TASK_READS = {
 
   /** Whole tasks. The list ends before its limit as soon as `isBatchFull` holds. */
   tasks: defineRead({
-    query: ({ filter, after, limit }: TaskPageParams<TaskId>, { projection, signal }: ReadContext) =>
-      projection.listTasks(excludeNotifications(filter), after, limit, signal),
+    query: ({ filter, after, limit }: TaskPageParams<TaskId>, { projection, signal, yieldSlot }: ReadContext) =>
+      projection.listTasks(excludeNotifications(filter), after, limit, signal, yieldSlot),
     scope: narrowFilter,
     isList: true,
   }),
 
   taskSummaries: defineRead({
-    query: ({ filter, after, limit }: TaskPageParams<TaskId>, { projection, signal }: ReadContext) =>
-      projection.listTaskSummaries(excludeNotifications(filter), after, limit, signal),
+    query: ({ filter, after, limit }: TaskPageParams<TaskId>, { projection, signal, yieldSlot }: ReadContext) =>
+      projection.listTaskSummaries(excludeNotifications(filter), after, limit, signal, yieldSlot),
     scope: narrowFilter,
     isList: true,
   }),

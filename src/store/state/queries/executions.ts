@@ -253,6 +253,19 @@ function prepareIndexReader(database: Database.Database): (query: ExecutionQuery
   const sameTime = byTime<[number, bigint]>('= ? AND task_id < ?', 'task_id DESC, run DESC');
   const earlier = byTime<[number, number]>('< ? AND scheduled_at >= ?', 'scheduled_at DESC, task_id DESC, run DESC');
 
+  // The runs in these states have their own index. While they are few, sorting them costs no more than one step.
+  const byState = Object.entries({ failed: 'executions_failed', attempting: 'executions_open' }).map(
+    ([state, index]) => {
+      const source = `FROM executions INDEXED BY ${index} WHERE state = '${state}'`;
+      const surplus = database.prepare(`SELECT 1 ${source} LIMIT 1 OFFSET ${EXECUTION_SCAN_ROWS_MAX}`);
+      const sorted = database.prepare<[number, bigint, number], IndexRow>(
+        `SELECT ${SCHEDULED_AT_SQL} AS at, CAST(task_id AS TEXT), run, state ${source}
+         AND (at, task_id, run) < (?, ?, ?) ORDER BY at DESC, task_id DESC, run DESC`,
+      );
+      return { state, surplus, sorted: sorted.raw() };
+    },
+  );
+
   function* readRestOfInstant({ scheduledAtMs, taskId, run }: ExecutionPosition): Generator<IndexRow> {
     yield* sameTask.iterate(scheduledAtMs, BigInt(taskId), run);
     yield* sameTime.iterate(scheduledAtMs, BigInt(taskId));
@@ -262,6 +275,11 @@ function prepareIndexReader(database: Database.Database): (query: ExecutionQuery
     const { taskId, fromMs = Number.MIN_SAFE_INTEGER, toMs = Number.MAX_SAFE_INTEGER } = filter;
     if (taskId !== undefined) {
       yield* ofTask.iterate(BigInt(taskId), below?.run ?? Number.MAX_SAFE_INTEGER);
+      return;
+    }
+    const own = byState.find((one) => filter.states?.every((state) => toStateColumn({ state }) === one.state));
+    if (own !== undefined && own.surplus.get() === undefined) {
+      yield* own.sorted.iterate(below?.scheduledAtMs ?? toMs, BigInt(below?.taskId ?? 0), below?.run ?? 0);
       return;
     }
     if (below !== null) yield* readRestOfInstant(below);

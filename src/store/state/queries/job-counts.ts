@@ -1,12 +1,12 @@
 import type Database from 'better-sqlite3';
 import type { Task, TaskId } from '../../../tasks/task.ts';
-import type { JobCounter } from '../job-counter.ts';
+import { type CountPass, getCountPass, type JobCounter } from '../job-counter.ts';
 import type { RunRef } from '../positions.ts';
 import { parseTaskTarget, selectTaskTarget } from '../task-target.ts';
 import { isCovered } from '../task-usage.ts';
 import { IS_STOPPED_SQL } from './failures.ts';
-import { prepareKeyset } from './keyset.ts';
 import { defineFileQuery, defineQuery, type QueryContext } from './query.ts';
+import { selectIds, type TaskIndex } from './task-indexes.ts';
 
 const TASK_PAGE_SIZE = 1_000;
 
@@ -46,11 +46,16 @@ function prepareTaskPage(database: Database.Database) {
     WHERE task_id = tasks.id AND run = iif(json_valid(status), status ->> 'runCount', 0) AND ${IS_STOPPED_SQL})`;
   const stateOf = (row: Row): Task['state'] =>
     row.state === 'completed' && row.stoppedRun !== null ? 'cancelled' : row.state;
-  const columns = { state: 'state', stoppedRun, target: selectTaskTarget('tasks.id') };
-  const scan = prepareKeyset<Row, Pick<Row, 'taskId'>>(database, { from: 'tasks', keys: { taskId: 'id' }, columns });
-  return (after: TaskId | null) => {
-    const { rows, through } = scan(after === null ? null : { taskId: after }, TASK_PAGE_SIZE);
-    const groups = [...Map.groupBy(rows, ({ target }) => target)].flatMap(([target, ofTarget]) =>
+  const prepareScan = (index: TaskIndex) =>
+    database.prepare<[object], Row>(
+      `SELECT CAST(id AS TEXT) AS taskId, state, ${stoppedRun} AS stoppedRun, ${selectTaskTarget('tasks.id')} AS target
+       FROM (${selectIds(index)} LIMIT ${TASK_PAGE_SIZE}) CROSS JOIN tasks USING (id) ORDER BY id`,
+    );
+  const scans = { unfinished: prepareScan('unfinished'), finished: prepareScan('all') };
+  return (pass: CountPass, after: TaskId | null) => {
+    const rows = scans[pass].all({ after: BigInt(after ?? 0) });
+    const counted = rows.filter(({ state }) => getCountPass(state) === pass);
+    const groups = [...Map.groupBy(counted, ({ target }) => target)].flatMap(([target, ofTarget]) =>
       [...Map.groupBy(ofTarget, stateOf)].map(([state, tasks]) => ({
         target: parseTaskTarget(target),
         state,
@@ -58,26 +63,32 @@ function prepareTaskPage(database: Database.Database) {
       })),
     );
     const stopped = rows.flatMap(({ taskId, stoppedRun: run }) => (run === null ? [] : { taskId, run }));
-    return { groups, stopped, through: through?.taskId ?? ('all' as const) };
+    return { groups, stopped, through: rows[TASK_PAGE_SIZE - 1]?.taskId ?? ('all' as const) };
   };
 }
 
 type TaskPage = ReturnType<ReturnType<typeof prepareTaskPage>>;
 
 /** Each page merges the file with the unflushed changes. A snapshot replaces the counter, which ends the scan. */
-async function scanTasks(counter: JobCounter, { overlay, request }: QueryContext<[TaskId | null], TaskPage>) {
+async function scanTasks(
+  counter: JobCounter,
+  { overlay, request }: QueryContext<[CountPass, TaskId | null], TaskPage>,
+) {
   const { tasks } = overlay;
-  while (counter.through !== 'all' && overlay.jobs === counter) {
-    const after = counter.through;
-    await request([after], ({ groups, stopped, through }) => {
+  while (overlay.jobs === counter) {
+    const pass = counter.through.unfinished === 'all' ? 'finished' : 'unfinished';
+    const after = counter.through[pass];
+    if (after === 'all') return;
+    await request([pass, after], ({ groups, stopped, through }) => {
       for (const { taskId, run } of stopped) counter.onRunStopped(taskId, run);
       for (const { target, state, taskIds } of groups)
         counter.add(target, state, taskIds.filter((taskId) => tasks.unflushedChange(taskId) === undefined).length);
       tasks.forEachUnflushed((key, change) => {
         const task = isCovered(through, key as TaskId) && !isCovered(after, key as TaskId) ? change.value : undefined;
-        if (task !== undefined) counter.add(task.definition, counter.stateOf(task), 1);
+        if (task !== undefined && getCountPass(task.state) === pass)
+          counter.add(task.definition, counter.stateOf(task), 1);
       });
-      counter.through = through;
+      counter.through[pass] = through;
     });
   }
 }

@@ -88,17 +88,23 @@ export const readMerged = <Row, Position, Filter, Item>(
   ...args: Parameters<typeof readMergedPage<Row, Position, Filter, Item>>
 ): Promise<readonly Item[]> => readMergedPage(...args).then(({ rows }) => rows);
 
-/** Stops after `stepsMax` steps, so the page can be short. */
+interface ScanOptions {
+  readonly signal?: AbortSignal | undefined;
+  readonly betweenSteps?: (() => Promise<void>) | undefined;
+  /** The scan stops after this many steps, so the page can be short. */
+  readonly stepsMax?: number;
+}
+
 export async function readMergedPage<Row, Position, Filter, Item>(
   { request }: QueryContext<PageRequest<Position, Filter>, ProjectionPage<Row, Position>>,
   [start, limit, filter]: NoInfer<PageRequest<Position, Filter>>,
   { fromFile, inMemory, position, compare, isFull }: MergedQuery<Row, NoInfer<Position>, Item>,
-  signal?: AbortSignal,
-  stepsMax = Number.POSITIVE_INFINITY,
+  { signal, betweenSteps, stepsMax = Number.POSITIVE_INFINITY }: ScanOptions = {},
 ): Promise<ProjectionPage<Item, Position>> {
   const items: Item[] = [];
   let after = start;
   for (let steps = 0; items.length < limit && steps < stepsMax; steps += 1) {
+    if (steps > 0 && betweenSteps !== undefined) await betweenSteps();
     signal?.throwIfAborted();
     const from = after;
     const through = await request([from, limit - items.length, filter], (step) => {

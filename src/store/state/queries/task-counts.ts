@@ -2,11 +2,12 @@ import type Database from 'better-sqlite3';
 import type { ScopeTotals } from '../../../tasks/health/incidents.ts';
 import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification.ts';
 import type { Task, TaskId } from '../../../tasks/task.ts';
-import type { TaskKind } from '../../../tasks/task-kind.ts';
-import { isTableComplete, LISTED_TASKS, RECURRING_TASKS } from '../listed-tasks.ts';
+import { mapTaskKinds, type TaskKind } from '../../../tasks/task-kind.ts';
+import { FAILED_TASKS, isTableComplete, LISTED_TASKS, RECURRING_TASKS } from '../listed-tasks.ts';
 import { encodeNamespaceAsTag } from '../row-columns.ts';
 import { isCovered, type NamespaceCount } from '../task-usage.ts';
 import { defineFileQuery, defineQuery } from './query.ts';
+import { prepareIndexChoice, selectIds, type TaskIndex } from './task-indexes.ts';
 import {
   hasTag,
   IN_NAMESPACE_SQL,
@@ -24,6 +25,13 @@ interface TableCounts {
   readonly recurring: number;
 }
 
+/** `paused` excludes notifications. */
+type ScopeCounts = Record<'all' | 'notifications' | 'paused', TableCounts>;
+
+const NO_TASKS: TableCounts = { tasks: 0, listed: 0, recurring: 0 };
+/** How many tasks of an index one request to the worker examines. */
+const COUNT_PAGE_SIZE = 5_000;
+
 const countKind = ({ tasks, listed, recurring }: TableCounts, kind: TaskKind): number =>
   ({ schedule: recurring, one_time_job: tasks - listed, one_time_http: listed - recurring })[kind];
 
@@ -31,21 +39,26 @@ export const COUNT_QUERIES = {
   /** Counts the tasks in a scope from the indexes, without notification tasks. */
   countTasks: defineQuery({
     prepare: prepareTaskTotals,
-    async read({ flush, request, flushedCounts }, scope: TaskScope): Promise<ScopeTotals> {
+    async read({ flush, request, flushedCounts }, scope: TaskScope, signal?: AbortSignal): Promise<ScopeTotals> {
       await flush();
-      return request([scope], ({ all, notifications, paused, areKindsComplete }) => {
-        const tasks = all.tasks ?? Object.values(flushedCounts().tasks).reduce((sum, count) => sum + count);
-        const totalsOf = (kind: TaskKind) => ({
-          total: countKind({ ...all, tasks }, kind) - countKind(notifications, kind),
-          paused: countKind(paused, kind),
+      let counts: ScopeCounts = { all: NO_TASKS, notifications: NO_TASKS, paused: NO_TASKS };
+      let areKindsComplete = true;
+      let after: bigint | null = 0n;
+      while (after !== null) {
+        signal?.throwIfAborted();
+        after = await request<bigint | null>([scope, after, counts], (page) => {
+          const tasks = Object.values(flushedCounts().tasks).reduce((sum, count) => sum + count);
+          counts = page.tables === undefined ? page.counts : { ...page.counts, all: { ...page.tables, tasks } };
+          areKindsComplete &&= page.areKindsComplete;
+          return page.through;
         });
-        const kinds = {
-          schedule: totalsOf('schedule'),
-          one_time_job: totalsOf('one_time_job'),
-          one_time_http: totalsOf('one_time_http'),
-        };
-        return { total: tasks - notifications.tasks, paused: paused.tasks, kinds, areKindsComplete };
-      });
+      }
+      const { all, notifications, paused } = counts;
+      const kinds = mapTaskKinds((kind) => ({
+        total: countKind(all, kind) - countKind(notifications, kind),
+        paused: countKind(paused, kind),
+      }));
+      return { total: all.tasks - notifications.tasks, paused: paused.tasks, kinds, areKindsComplete };
     },
   }),
 
@@ -68,16 +81,24 @@ export const COUNT_QUERIES = {
   }),
 };
 
-/** In the response, `all.tasks` is null if the scope is not restricted, and `paused` excludes notifications. */
+/** Adds the next range of ids to the counts. Without a scope, the last page has `tables` in place of `counts.all`. */
 function prepareTaskTotals(database: Database.Database) {
   const count = (source: string, condition = 'true') =>
     database.prepare<[object]>(
-      `SELECT count(*) AS tasks, total(id IN listed_tasks) AS listed, total(id IN recurring_tasks) AS recurring
-       FROM (${source}) AS walk WHERE ${condition}`,
+      `SELECT @tasks + count(*) AS tasks, @listed + total(id IN listed_tasks) AS listed,
+       @recurring + total(id IN recurring_tasks) AS recurring
+       FROM (${source}) AS walk WHERE id > @after AND id <= coalesce(@through, ${2n ** 63n - 1n}) AND ${condition}`,
     );
-  const countTables = database.prepare<[object]>(
-    `SELECT NULL AS tasks, (SELECT count(*) FROM listed_tasks) AS listed,
-     (SELECT count(*) FROM recurring_tasks) AS recurring`,
+  const selectPageEnd = database
+    .prepare<[object], bigint | null>(
+      `SELECT min(id) FROM (
+         SELECT (${selectTagged('one.value')} AND task_id > @after ORDER BY task_id LIMIT 1 OFFSET @rows) AS id
+         FROM json_each(@tags) AS one UNION ALL SELECT (${selectIds('state')} LIMIT 1 OFFSET @rows))`,
+    )
+    .pluck()
+    .safeIntegers();
+  const countTables = database.prepare<[], Omit<TableCounts, 'tasks'>>(
+    'SELECT (SELECT count(*) FROM listed_tasks) AS listed, (SELECT count(*) FROM recurring_tasks) AS recurring',
   );
   const countNamespace = count(selectTagged('@namespace'));
   const countWithin = count(TASKS_WITHIN_SQL, IN_NAMESPACE_SQL);
@@ -87,21 +108,25 @@ function prepareTaskTotals(database: Database.Database) {
     `${IN_SCOPE_SQL} AND NOT ${hasTag('@notification')}`,
   );
 
-  return (scope: TaskScope) => {
+  return (scope: TaskScope, after: bigint, before: ScopeCounts) => {
     const { namespace, within } = scope;
-    const parameters = { ...toScopeParameters(scope), notification: NOTIFICATION_TAG };
-    const countAll = within !== undefined ? countWithin : namespace !== undefined ? countNamespace : countTables;
+    const tags = [NOTIFICATION_TAG, ...(within ?? (namespace === undefined ? [] : [encodeNamespaceAsTag(namespace)]))];
+    const rows = Math.ceil(COUNT_PAGE_SIZE / (within?.length || 1));
+    const through = selectPageEnd.get({ after, rows, tags: JSON.stringify(tags), state: 'paused' }) ?? null;
+    const parameters = { ...toScopeParameters(scope), notification: NOTIFICATION_TAG, after, through };
+    const countAll = within !== undefined ? countWithin : namespace !== undefined ? countNamespace : null;
     return {
-      all: countAll.get(parameters) as Omit<TableCounts, 'tasks'> & { readonly tasks: number | null },
-      notifications: countNotifications.get(parameters) as TableCounts,
-      paused: countPaused.get(parameters) as TableCounts,
+      counts: {
+        all: countAll?.get({ ...parameters, ...before.all }) ?? NO_TASKS,
+        notifications: countNotifications.get({ ...parameters, ...before.notifications }),
+        paused: countPaused.get({ ...parameters, ...before.paused }),
+      } as ScopeCounts,
+      tables: countAll === null && through === null ? countTables.get() : undefined,
+      through,
       areKindsComplete: isTableComplete(database, LISTED_TASKS) && isTableComplete(database, RECURRING_TASKS),
     };
   };
 }
-
-/** How many tasks of a namespace one request to the worker examines. */
-const USAGE_SCAN_PAGE_SIZE = 5_000;
 
 const isUnfinishedIn = (namespace: string, task: Task | undefined): boolean =>
   task?.finishedAtMs === null && task.definition.namespace === namespace;
@@ -109,14 +134,20 @@ const isUnfinishedIn = (namespace: string, task: Task | undefined): boolean =>
 /** Counts the unfinished tasks of a namespace into the overlay. Each page merges the file with the unflushed changes. */
 export const countUnfinishedTasks = defineQuery({
   prepare(database: Database.Database) {
-    const namespaceTasks = database
-      .prepare<[string, bigint, number], [taskId: TaskId, isUnfinished: number]>(
-        `SELECT CAST(id AS TEXT), finished_at IS NULL FROM tags CROSS JOIN tasks ON id = task_id
-       WHERE tag = ? AND task_id > ? ORDER BY task_id LIMIT ?`,
-      )
-      .raw();
+    const chooseSparsest = prepareIndexChoice(database, COUNT_PAGE_SIZE);
+    const prepareScan = (index: TaskIndex) =>
+      database
+        .prepare<[object], [taskId: TaskId, isUnfinished: number]>(
+          `SELECT CAST(id AS TEXT), iif(${hasTag('@namespace')}, (SELECT finished_at IS NULL FROM tasks WHERE id = walk.id), 0)
+         FROM (${selectIds(index)} LIMIT @limit) AS walk`,
+        )
+        .raw();
     return (namespace: string, after: TaskId | null, limit: number) => {
-      const examined = namespaceTasks.all(encodeNamespaceAsTag(namespace), BigInt(after ?? 0), limit);
+      const parameters = { namespace: encodeNamespaceAsTag(namespace), after: BigInt(after ?? 0), limit };
+      const index = isTableComplete(database, FAILED_TASKS)
+        ? chooseSparsest(['namespace', 'unresolved'], parameters)
+        : 'namespace';
+      const examined = prepareScan(index).all(parameters);
       return {
         rows: examined.flatMap(([taskId, isUnfinished]) => (isUnfinished === 1 ? [taskId] : [])),
         through: examined[limit - 1]?.[0] ?? null,
@@ -131,7 +162,7 @@ export const countUnfinishedTasks = defineQuery({
     // A snapshot or the removal of the quota discards the count.
     while (known.through !== 'all' && counts.get(namespace) === known) {
       const after = known.through;
-      await request([namespace, after, USAGE_SCAN_PAGE_SIZE], (page) => {
+      await request([namespace, after, COUNT_PAGE_SIZE], (page) => {
         const through = page.through ?? 'all';
         known.count += page.rows.filter((taskId) => tasks.unflushedChange(taskId) === undefined).length;
         tasks.forEachUnflushed((key, change) => {

@@ -4,8 +4,8 @@ import { matchesTarget } from '../../../tasks/callbacks/target-filter.ts';
 import { getRequiredName, getRequiredNamePart, NO_JOB_TYPE } from '../../../tasks/jobs/name-filter.ts';
 import type { Task, TaskId } from '../../../tasks/task.ts';
 import { summarize, type TaskSummary } from '../../../tasks/task-summary.ts';
-import { TASKS_WITH_KEY_SQL, toKeyParameters } from '../key-tags.ts';
-import { isTableComplete, LISTED_TASKS, RECURRING_TASKS, type TaskIdTable } from '../listed-tasks.ts';
+import { toKeyParameters } from '../key-tags.ts';
+import { FAILED_TASKS, isTableComplete, LISTED_TASKS, RECURRING_TASKS, type TaskIdTable } from '../listed-tasks.ts';
 import { estimateTaskBytes, type Overlay } from '../overlay.ts';
 import type { ProjectionPage } from '../positions.ts';
 import {
@@ -27,6 +27,7 @@ import {
   readMerged,
   readMergedPage,
 } from './query.ts';
+import { prepareIndexChoice, selectIds, type TaskIndex } from './task-indexes.ts';
 
 type SerializedTask = readonly [taskId: TaskId, status: string, definition: string];
 
@@ -35,21 +36,33 @@ export const TASK_QUERIES = {
   /** Lists tasks with their payloads. The list ends before its limit as soon as `isBatchFull` holds. */
   listTasks: defineQuery({
     prepare: (database: Database.Database) => createTaskSearch(database, 'task'),
-    read: (context, filter: TaskFilter, after: TaskId | null, limit: number, signal?: AbortSignal) =>
-      readMerged(context, [after, limit, filter], mergeTasks(context.overlay, filter), signal),
+    read: (
+      context,
+      filter: TaskFilter,
+      after: TaskId | null,
+      limit: number,
+      signal?: AbortSignal,
+      betweenSteps?: () => Promise<void>,
+    ) => readMerged(context, [after, limit, filter], mergeTasks(context.overlay, filter), { signal, betweenSteps }),
   }),
 
   listTaskSummaries: defineQuery({
     prepare: (database: Database.Database) => createTaskSearch(database, 'summary'),
-    read: (context, filter: TaskFilter, after: TaskId | null, limit: number, signal?: AbortSignal) =>
-      readMerged(context, [after, limit, filter], mergeSummaries(context.overlay, filter), signal),
+    read: (
+      context,
+      filter: TaskFilter,
+      after: TaskId | null,
+      limit: number,
+      signal?: AbortSignal,
+      betweenSteps?: () => Promise<void>,
+    ) => readMerged(context, [after, limit, filter], mergeSummaries(context.overlay, filter), { signal, betweenSteps }),
   }),
 
   /** One step of `listTaskSummaries`. The page may be short although it is not the last. */
   scanTaskSummaries: defineQuery({
     prepare: (database: Database.Database) => createTaskSearch(database, 'summary'),
     read: (context, filter: TaskFilter, after: TaskId | null, limit: number) =>
-      readMergedPage(context, [after, limit, filter], mergeSummaries(context.overlay, filter), undefined, 1),
+      readMergedPage(context, [after, limit, filter], mergeSummaries(context.overlay, filter), { stepsMax: 1 }),
   }),
 };
 
@@ -114,7 +127,7 @@ function changedTasks(
 
 /**
  * Creates the task search, which returns tasks from the file in id order. It scans the most selective index that
- * matches the filter (`chooseIndex`), at most `SEARCH_ROWS_MAX` rows per page, and SQLite evaluates the
+ * matches the filter (`prepareIndexChoice`), at most `SEARCH_ROWS_MAX` rows per page, and SQLite evaluates the
  * rest of the filter for each row. Filtering in JavaScript would take ten times as long for a million names.
  *
  * Names are compared as lowercase text, which needs no escaping and, unlike LIKE, works for non-ASCII letters. A
@@ -128,6 +141,7 @@ export function createTaskSearch(
   rowsMax = SEARCH_ROWS_MAX,
 ): (...request: PageRequest<TaskId, TaskFilter>) => ProjectionPage<SerializedTask, TaskId> {
   const readEntity = prepareEntityReader(database);
+  const chooseSparsest = prepareIndexChoice(database, rowsMax);
   const prepared = new Map<string, Database.Statement<[object], TaskId>>();
   database.function(
     'matches_target',
@@ -152,7 +166,6 @@ export function createTaskSearch(
   return (after, limit, filter) => {
     const exclusion = filter.excludesOneTimeJobs === true ? planLookup(LISTED_TASKS) : 'none';
     const recurrence = filter.isRecurring === undefined ? 'none' : planLookup(RECURRING_TASKS);
-    const scan = buildScan(filter, exclusion, recurrence);
     const readsDefinitions =
       (filter.search ?? filter.target ?? filter.limit ?? filter.group) !== undefined ||
       (filter.createdFromMs ?? filter.createdToMs) !== undefined ||
@@ -183,6 +196,14 @@ export function createTaskSearch(
       after: BigInt(after ?? start),
       rows: readsDefinitions ? Math.min(rowsMax, SEARCH_DEFINITIONS_MAX) : rowsMax,
     };
+    const indexes: [TaskIndex, ...TaskIndex[]] = [
+      chooseIndex(filter, exclusion, filter.isRecurring === true ? recurrence : 'none'),
+    ];
+    if (filter.state !== undefined) indexes.push('state');
+    if (filter.excludesFinished === true) indexes.push('unfinished');
+    if (filter.needsOnly !== undefined && isTableComplete(database, FAILED_TASKS)) indexes.push(filter.needsOnly);
+    const index = filter.key === undefined ? chooseSparsest(indexes, parameters, filter.newestFirst) : 'key';
+    const scan = buildScan(filter, index, exclusion, recurrence);
     const found = select(scan.matching, { ...parameters, limit });
     const rows: SerializedTask[] = [];
     let characters = 0;
@@ -215,23 +236,8 @@ type TableLookup = 'none' | 'definitions' | 'small-index' | 'large-index';
 /** The labels are ordered by selectivity, so the first one yields the fewest tasks. */
 const LABELS = ['calendar', 'tag', 'namespace'] as const;
 
-/** The table, the column with the task id, and the condition that selects the range. */
-const INDEXES = {
-  key: [`(${TASKS_WITH_KEY_SQL})`, 'task_id', 'true'],
-  calendar: ['tags', 'task_id', 'tag = @calendar'],
-  tag: ['tags', 'task_id', 'tag = @tag'],
-  namespace: ['tags', 'task_id', 'tag = @namespace'],
-  name: ['names', 'task_id', 'true'],
-  state: ['tasks', 'id', 'state = @state'],
-  listed: ['listed_tasks', 'id', 'true'],
-  recurring: ['recurring_tasks', 'id', 'true'],
-  all: ['tasks', 'id', 'true'],
-} as const;
-
-function chooseIndex(filter: TaskFilter, exclusion: TableLookup, recurrence: TableLookup): keyof typeof INDEXES {
-  if (filter.key !== undefined) return 'key';
+function chooseIndex(filter: TaskFilter, exclusion: TableLookup, recurrence: TableLookup): TaskIndex {
   if (recurrence === 'small-index') return 'recurring';
-  if (filter.usesStateIndex === true) return 'state';
   if (exclusion === 'small-index') return 'listed';
   const label = LABELS.find((one) => filter[one] !== undefined);
   if (label !== undefined) return label;
@@ -241,17 +247,14 @@ function chooseIndex(filter: TaskFilter, exclusion: TableLookup, recurrence: Tab
   return exclusion === 'large-index' ? 'listed' : 'all';
 }
 
-function buildScan(filter: TaskFilter, exclusion: TableLookup, recurrence: TableLookup): IndexScan {
+function buildScan(filter: TaskFilter, index: TaskIndex, exclusion: TableLookup, recurrence: TableLookup): IndexScan {
   const { within, without, state, name, search, newestFirst = false } = filter;
-  const [comparison, order] = newestFirst ? ['<', 'DESC'] : ['>', 'ASC'];
   const isNamed = getRequiredNamePart(filter) !== undefined;
   const nameCondition = [
     getRequiredName(filter) === undefined ? 'instr(folded, @namePart) > 0' : 'folded = @namePart',
     ...(name === undefined || filter.job === undefined ? [] : ['instr(folded, @name) > 0']),
   ].join(' AND ');
-  const index = chooseIndex(filter, exclusion, filter.isRecurring === true ? recurrence : 'none');
-  const [table, column, bound] = INDEXES[index];
-  const source = `FROM ${table} WHERE ${bound} AND ${column} ${comparison} @after ORDER BY ${column} ${order}`;
+  const source = selectIds(index, newestFirst);
   const conditions: string[] = [];
   if (exclusion === 'large-index' || exclusion === 'small-index')
     conditions.push('EXISTS (SELECT 1 FROM listed_tasks WHERE listed_tasks.id = walk.id)');
@@ -265,7 +268,7 @@ function buildScan(filter: TaskFilter, exclusion: TableLookup, recurrence: Table
     conditions.push(
       'EXISTS (SELECT 1 FROM tasks INDEXED BY tasks_by_state WHERE tasks.state = @state AND tasks.id = walk.id)',
     );
-  if (filter.excludesFinished === true)
+  if (filter.excludesFinished === true && index !== 'unfinished')
     conditions.push(
       `EXISTS (SELECT 1 FROM tasks INDEXED BY tasks_by_state
        WHERE tasks.state IN ('scheduled', 'paused') AND tasks.id = walk.id)`,
@@ -321,11 +324,10 @@ function buildScan(filter: TaskFilter, exclusion: TableLookup, recurrence: Table
         `matches_target(@target, definition ->> '$.definition.namespace', definition ->> '$.definition.callback.url')`,
       ),
     );
-  const columns = `${column} AS id${index === 'name' ? ', folded' : ''}`;
   const only = conditions.length === 0 ? '' : `WHERE ${conditions.join(' AND ')}`;
   return {
-    matching: `SELECT CAST(id AS TEXT) FROM (SELECT ${columns} ${source} LIMIT @rows) AS walk ${only} LIMIT @limit`,
-    end: `SELECT CAST(${column} AS TEXT) ${source} LIMIT 1 OFFSET @rows - 1`,
+    matching: `SELECT CAST(id AS TEXT) FROM (${source} LIMIT @rows) AS walk ${only} LIMIT @limit`,
+    end: `SELECT CAST(id AS TEXT) FROM (${source} LIMIT 1 OFFSET @rows - 1)`,
   };
 }
 

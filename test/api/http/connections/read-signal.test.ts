@@ -117,6 +117,7 @@ test('a read stops when its client disconnects', (t) => {
         body: { filter: { tag: 'many' }, dry_run: true },
         during: 'listTaskSummaries',
       },
+      { request: 'POST /v1/tasks/bulk/cancel', body: { filter: { group: 'absent' } }, during: 'listTasks' },
       { request: 'GET /v1/tasks?failing=true' },
       { request: `GET /v1/tasks/${taskId}/executions`, route: '/v1/tasks/{task_id}/executions' },
       { request: `GET /v1/executions/${taskId}-run-1`, route: '/v1/executions/{execution_id}' },

@@ -2,7 +2,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import Database from 'better-sqlite3';
 import { ExecutionIndex } from '../../../../src/store/state/execution-index.ts';
-import { LISTED_TASKS, ListedTaskIndex, RECURRING_TASKS } from '../../../../src/store/state/listed-tasks.ts';
+import {
+  FAILED_TASKS,
+  LISTED_TASKS,
+  ListedTaskIndex,
+  RECURRING_TASKS,
+} from '../../../../src/store/state/listed-tasks.ts';
 import { openStateFile } from '../../../../src/store/state/projection-file.ts';
 import { prepareQueries } from '../../../../src/store/state/queries/catalog.ts';
 import { defineList, FROM_EXECUTIONS, RUN_KEYS } from '../../../../src/store/state/queries/keyset.ts';
@@ -52,7 +57,7 @@ test('every keyset statement of the catalog searches an index, without a full sc
     removeDirectory(directory);
   });
   assert.ok(new ExecutionIndex(database).isComplete);
-  for (const table of [LISTED_TASKS, RECURRING_TASKS]) new ListedTaskIndex(database, table);
+  for (const table of [LISTED_TASKS, RECURRING_TASKS, FAILED_TASKS]) new ListedTaskIndex(database, table);
   const prepare = t.mock.method(database, 'prepare');
   prepareQueries(database);
   const paged = prepare.mock.calls.map((call) => call.arguments[0]).filter((sql) => /[<>] \?.*ORDER BY/s.test(sql));

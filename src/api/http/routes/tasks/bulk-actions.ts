@@ -165,6 +165,7 @@ const createBulkActionRoute = <Name extends string>(name: Name, bulkAction: Bulk
     isBulk: true,
     body: bulkActionBody,
     dryRunIn: 'body',
+    startsWithSearch: true,
     ...(acceptsIdempotencyKey(bulkAction) ? { headers: [RUN_KEY_HEADER] } : {}),
     success: { status: 200, description: 'The number of tasks, and where to continue.', schema: bulkActionResponse },
     errors: [
@@ -205,7 +206,9 @@ const createBulkActionRoute = <Name extends string>(name: Name, bulkAction: Bulk
       const outcomes: TaskOutcome[] = [];
       for (;;) {
         const batchSize = Math.min(BULK_ACTION_BATCH_SIZE, limit - scanned);
-        const read = await readBatch(context.node, taskFilter, { ...filter, isDryRun }, after, batchSize, signal);
+        // After its first change, the request must reach its audit record.
+        const searchSignal = outcomes.length === 0 ? signal : undefined;
+        const read = await readBatch(context.node, taskFilter, { ...filter, isDryRun }, after, batchSize, searchSignal);
         const batch = read.ok && !isDryRun ? ok(endAtLargeBodies(read.value)) : read;
         const listed =
           batch.ok && filter.queued === true ? await omitStarted(context.node, batch.value, isCancel) : batch;
