@@ -3,6 +3,7 @@ import { benchBacklog } from './backlog.ts';
 import { benchBlocking } from './blocking.ts';
 import { benchCore } from './core.ts';
 import { benchCreate } from './create.ts';
+import { benchHistory } from './history.ts';
 import { benchJobCpu } from './job-cpu.ts';
 import { benchLateness } from './lateness.ts';
 import { benchLookAhead } from './look-ahead.ts';
@@ -41,6 +42,7 @@ const benches: Readonly<Record<string, () => void | Promise<void>>> = {
   'look-ahead': benchLookAhead,
   million: () => benchMillion(),
   aging: () => benchAging(optionsOf('aging')),
+  history: benchHistory,
   backlog: () => benchBacklog(optionsOf('backlog')),
   retries: () => benchRetries(args),
   peers: () => benchPeers(process.argv.includes(ONLY_BULK_FLAG)),
