@@ -2,7 +2,7 @@ import type Database from 'better-sqlite3';
 import type { ScopeTotals } from '../../../tasks/health/incidents.ts';
 import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification.ts';
 import type { Task, TaskId } from '../../../tasks/task.ts';
-import { mapTaskKinds, type TaskKind } from '../../../tasks/task-kind.ts';
+import type { TaskKind } from '../../../tasks/task-kind.ts';
 import { FAILED_TASKS, isTableComplete, LISTED_TASKS, RECURRING_TASKS } from '../listed-tasks.ts';
 import { encodeNamespaceAsTag } from '../row-columns.ts';
 import { isCovered, type NamespaceCount } from '../task-usage.ts';
@@ -54,10 +54,15 @@ export const COUNT_QUERIES = {
         });
       }
       const { all, notifications, paused } = counts;
-      const kinds = mapTaskKinds((kind) => ({
+      const totalsOf = (kind: TaskKind) => ({
         total: countKind(all, kind) - countKind(notifications, kind),
         paused: countKind(paused, kind),
-      }));
+      });
+      const kinds = {
+        schedule: totalsOf('schedule'),
+        one_time_job: totalsOf('one_time_job'),
+        one_time_http: totalsOf('one_time_http'),
+      };
       return { total: all.tasks - notifications.tasks, paused: paused.tasks, kinds, areKindsComplete };
     },
   }),
