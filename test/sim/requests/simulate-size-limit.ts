@@ -29,7 +29,7 @@ const KINDS = {
 type Kind = keyof typeof KINDS;
 const TASKS_PER_KIND = 3;
 /** The protected tasks alone exceed the limit. */
-const BODY = { job: 'send', data: 'x'.repeat(70_000) };
+const BODY = { job: 'send', data: 'x'.repeat(90_000) };
 const FAULTS_MS = 120_000;
 const SETTLE_MS = 120_000;
 
@@ -51,7 +51,9 @@ export async function simulateSizeLimit(seed: number): Promise<readonly string[]
     const { fields, isProtected } = KINDS[kind];
     if (kind !== 'unknown') await sleep(clock, createRandom(seed, name).between(0, 40_000));
     const url = `http://${name}.test/run`;
-    const json = { schedule: new Date(clock.nowMs()).toISOString(), callback: { url, body: BODY }, ...fields };
+    // A retry of an unchanged PUT gets its response only if that is small enough to be recorded.
+    const body = kind.startsWith('keyed') ? { job: 'send' } : BODY;
+    const json = { schedule: new Date(clock.nowMs()).toISOString(), callback: { url, body }, ...fields };
     const call: Call = kind.startsWith('keyed')
       ? { method: 'PUT', path: `/v1/tasks/key:${name}`, json }
       : { method: 'POST', path: '/v1/tasks', json, headers: { 'idempotency-key': name } };
@@ -72,7 +74,7 @@ export async function simulateSizeLimit(seed: number): Promise<readonly string[]
     );
 
     const repeated = await caller.write(call);
-    if (isProtected) assert.equal(field(repeated, 'id'), field(created, 'id'));
+    if (isProtected) assert.equal(field(repeated, 'id'), field(created, 'id'), repeated.text);
     else assert.equal(repeated.status, 404);
     await sleep(clock, 20_000);
     assert.equal(listSent(url).length, sent.length, 'the work ran again');
@@ -108,6 +110,10 @@ export async function simulateSizeLimit(seed: number): Promise<readonly string[]
   }
   while (running > 0 && clock.nowMs() < calmFromMs + 3 * SETTLE_MS) await clock.advance(1_000);
   if (running > 0) violations.push(`${running} callers got no answer`);
+  const hashes = Promise.all(cluster.nodes().map(({ state }) => state.stateHash()));
+  await clock.advance(0);
+  const distinct = new Set((await hashes).map(({ hash }) => hash));
+  if (distinct.size !== 1) violations.push(`the state hashes differ: ${JSON.stringify(await hashes)}`);
   for (const node of cluster.nodes()) node.kill();
   await clock.advance(0);
   return [...violations, ...cluster.failures.map(String)];
