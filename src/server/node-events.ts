@@ -186,8 +186,7 @@ export function createNodeEventLogger(
     failed(kind, error) {
       if (kind === 'invariant') onInvariantViolation(error);
       else {
-        const storageRemedy = diagnoseStorageError(error, dataDir)?.remedy ?? 'Repair the disk, and restart the node.';
-        const remedy = isDiskFullError(error) ? 'Free some disk space.' : storageRemedy;
+        const remedy = diagnoseStorageError(error, dataDir)?.remedy ?? 'Repair the disk, and restart the node.';
         log.error(
           { error: error.message, remedy },
           isDiskFullError(error)

@@ -26,7 +26,7 @@ export function diagnoseStorageError(error: unknown, dataDir?: string): StorageD
   const { message } = error;
   const addRescueAdvice = (remedy: string): string =>
     dataDir === undefined ? remedy : `${addDataDirFlag(remedy, dataDir)} ${formatRescueAdvice(dataDir)}`;
-  if (isDiskFullError(error)) return { message, remedy: 'Free some disk space, and restart.' };
+  if (isDiskFullError(error)) return { message, remedy: formatDiskFullRemedy(dataDir) };
   if (isStorageRefused(error)) {
     const mayBeCorruption =
       error.code === 'damaged' || (error.code === 'io' && !ACCESS_ERROR_CODES.test(codeOf(error.cause)));
@@ -42,6 +42,13 @@ export function diagnoseStorageError(error: unknown, dataDir?: string): StorageD
     message,
     remedy: addRescueAdvice('Repair the disk, or give this user access to the files, and restart.'),
   };
+}
+
+function formatDiskFullRemedy(dataDir: string | undefined): string {
+  const remedy = 'Free some disk space, and restart.';
+  if (dataDir === undefined) return remedy;
+  const command = `xcron store defrag --disk-full --data-dir ${shellQuote(resolve(dataDir))}`;
+  return `${remedy} If the node's own data fills the disk, stop it and run \`${command}\`.`;
 }
 
 /** Returns the last-resort advice to run `xcron store rescue`. */

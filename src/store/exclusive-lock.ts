@@ -19,6 +19,8 @@ export function lockDirectory(directory: string): DirectoryLock {
   try {
     const database = new Database(path, { timeout: 0 });
     try {
+      // A journal file could not be written on a full disk.
+      database.pragma('journal_mode = MEMORY');
       database.pragma('locking_mode = EXCLUSIVE');
       database.exec('BEGIN EXCLUSIVE');
     } catch (error) {

@@ -27,7 +27,10 @@ test('store rescue is recommended only for storage errors that may indicate corr
   assert.match(remedyOf(refused('SQLITE_IOERR')), /^Make it writable\. .*store rescue/);
   assert.equal(remedyOf(refused('EACCES')), 'Make it writable.');
   for (const full of [refused('SQLITE_FULL'), errorWithCode('ENOSPC')])
-    assert.equal(remedyOf(full), 'Free some disk space, and restart.');
+    assert.match(
+      remedyOf(full),
+      /^Free some disk space, and restart\. [^`]*`xcron store defrag --disk-full --data-dir [^`]*`\.$/,
+    );
   assert.match(remedyOf(errorWithCode('EMFILE')), /Raise the file descriptor limit/);
 });
 

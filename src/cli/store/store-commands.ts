@@ -50,7 +50,8 @@ export function addStoreCommands(program: Command, run: ActionRunner): void {
     .description('shrink the state file by the space that deleted and converted runs have freed')
     .addOption(directory)
     .addOption(config)
-    .action((options: StoreFlags) =>
+    .option('--disk-full', 'first verify the state, and delete the snapshot and the log entries that it contains')
+    .action((options: StoreFlags & { readonly diskFull?: true }) =>
       runOnStore(options, async (dataDir, context) =>
         (await import('./store-maintenance.ts')).runDefrag({ ...options, dataDir }, context),
       ),

@@ -112,12 +112,22 @@ export async function runRebuild(
 }
 
 export async function runDefrag(
-  { dataDir }: { readonly dataDir: string },
+  { dataDir, diskFull }: { readonly dataDir: string; readonly diskFull?: true },
   { terminal }: CommandContext,
 ): Promise<ExitCode> {
   return handleStorageErrors(terminal, dataDir, async () => {
-    const result = await defragmentState(dataDir);
+    const result = await defragmentState(dataDir, diskFull);
     if (!result.ok) return printNothingChanged(terminal, result.error);
+    if (diskFull)
+      terminal.out(
+        'Verified state.db, and deleted the snapshot and the applied log entries. It is the only copy on this disk until the next snapshot.',
+      );
+    if (result.value === null) {
+      terminal.out(
+        'There is no room to shrink state.db yet. Start the node, delete history with "xcron cluster set-retention --size auto", and repeat this.',
+      );
+      return EXIT_CODES.done;
+    }
     const { bytesBefore, bytesAfter, isConversionPending } = result.value;
     const [before, after] = [bytesBefore, bytesAfter].map((bytes) => `${(bytes / 1e6).toFixed(1)} MB`);
     terminal.out(`state.db had ${before}, and now has ${after}. The next start replaces snapshot.db.`);

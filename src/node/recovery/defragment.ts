@@ -1,10 +1,11 @@
-import { chmodSync, chownSync, existsSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, chownSync, existsSync, lchownSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import Database from 'better-sqlite3';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
-import { openDataDirectory, readIdentity } from '../../store/data-directory.ts';
+import { type NodeIdentity, openDataDirectory, readIdentity } from '../../store/data-directory.ts';
 import { StorageRefused } from '../../store/log/log-store.ts';
-import { finishSnapshotInstall } from '../../store/snapshots/snapshot-install.ts';
+import { freeDiskSpace } from '../../store/repair/free-space.ts';
+import { finishSnapshotInstall, isInstallingSnapshot } from '../../store/snapshots/snapshot-install.ts';
 import { enableWalInHeader, replaceStateFile } from '../../store/state/projection-copy.ts';
 import {
   corruptProjectionError,
@@ -14,7 +15,7 @@ import {
 } from '../../store/state/projection-file.ts';
 import { recomputeStateHash } from '../../store/state/projection-verify.ts';
 import { decodeMeta } from '../../store/state/rows.ts';
-import { groupPaths } from '../../store/store-layout.ts';
+import { groupPaths, identityPaths } from '../../store/store-layout.ts';
 import { isRunConversionComplete } from '../../tasks/retention/run-conversion.ts';
 
 interface Defragmentation {
@@ -28,16 +29,47 @@ interface Defragmentation {
  * `xcron store defrag`: rewrites the state file of a stopped node without its free pages. The new file replaces the old
  * one only after it is verified, so an interruption loses nothing. It refuses a directory without a state or without
  * space for the copy (exit code 1), and throws `StorageRefused` if the node is running or its state is corrupt (74).
+ *
+ * With `isDiskFull`, it first frees space. The result is null if the copy still does not fit.
  */
-export async function defragmentState(dataDirectory: string): Promise<Result<Defragmentation, string>> {
+export async function defragmentState(
+  dataDirectory: string,
+  isDiskFull = false,
+): Promise<Result<Defragmentation | null, string>> {
   const identity = readIdentity(dataDirectory);
-  const { state } = groupPaths(dataDirectory);
+  const { state, log, guard } = groupPaths(dataDirectory);
   // SQLite would turn an empty file into a new state.
   if (identity === undefined || !existsSync(state) || statSync(state).size === 0)
     return refused(
       `${resolve(dataDirectory)} contains no state: give the node's data directory, which contains group-0, with --data-dir`,
     );
-  const directory = openDataDirectory(dataDirectory, identity.nodeId);
+  const { uid, gid } = statSync(state);
+  try {
+    if (isDiskFull) makeRoom(dataDirectory, identity);
+    const result = await rewriteState(dataDirectory, identity);
+    return isDiskFull && !result.ok ? ok(null) : result;
+  } finally {
+    // The node could not open the files that root has replaced.
+    for (const file of [...identityPaths(dataDirectory), log, guard])
+      if (process.geteuid?.() === 0 && existsSync(file)) lchownSync(file, uid, gid);
+  }
+}
+
+function makeRoom(dataDirectory: string, { nodeId, instance }: NodeIdentity): void {
+  freeDiskSpace(dataDirectory, instance);
+  if (!isInstallingSnapshot(groupPaths(dataDirectory))) return;
+  const directory = openDataDirectory(dataDirectory, nodeId);
+  try {
+    finishSnapshotInstall(directory, { walPreallocatedBytes: 0 });
+  } finally {
+    directory.close();
+  }
+  freeDiskSpace(dataDirectory, instance);
+}
+
+async function rewriteState(dataDirectory: string, { nodeId }: NodeIdentity): Promise<Result<Defragmentation, string>> {
+  const { state } = groupPaths(dataDirectory);
+  const directory = openDataDirectory(dataDirectory, nodeId);
   const temporary = `${state}.new`;
   try {
     finishSnapshotInstall(directory);
@@ -61,7 +93,7 @@ export async function defragmentState(dataDirectory: string): Promise<Result<Def
     if (!(error instanceof StorageRefused && isWriteError(error.cause))) throw error;
     const megabytes = Math.ceil(statSync(state).size / 1e6);
     return refused(
-      `cannot write ${resolve(temporary)}: ${error.cause.message}. The copy needs up to ${megabytes} MB of free disk space`,
+      `cannot write ${resolve(temporary)}: ${error.cause.message}. The copy needs up to ${megabytes} MB of free disk space. To make room, add --disk-full`,
     );
   } finally {
     rmSync(temporary, { force: true });

@@ -2,6 +2,7 @@ import { existsSync, renameSync, rmSync } from 'node:fs';
 import { resolve } from 'node:path';
 import Database from 'better-sqlite3';
 import type { Configuration, Entry, HardState, InstanceId, LogIndex, Term } from '../../raft/types.ts';
+import { formatChecksum } from '../checksummed-json.ts';
 import type { DataDirectory } from '../data-directory.ts';
 import { syncDirectory, writeFileDurably } from '../durable-file.ts';
 import type { GroupPaths } from '../store-layout.ts';
@@ -197,6 +198,16 @@ function readIntactRows(path: string, base: StoredLogBase, through: LogIndex, on
   } finally {
     database?.close();
   }
+}
+
+/** Returns the base that an intact log has after a compaction through `index`. */
+export function readBaseAt(path: string, base: StoredLogBase, index: LogIndex): StoredLogBase {
+  let moved = base;
+  readIntactRows(path, base, index, ({ idx, term, kind, data, checksum, end_bytes }) => {
+    const configuration = kind === 'configuration' ? (JSON.parse(data) as Configuration) : moved.configuration;
+    moved = { index: idx, term, checksum: formatChecksum(checksum), configuration, endBytes: end_bytes };
+  });
+  return moved;
 }
 
 function nextRow(rows: Generator<EntryRow>): EntryRow | undefined {

@@ -1,4 +1,4 @@
-import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
+import { closeSync, existsSync, fstatSync, ftruncateSync, openSync, readSync } from 'node:fs';
 import { endianness } from 'node:os';
 
 /**
@@ -44,6 +44,22 @@ export function scanWal(path: string): WalScan {
   const handle = openSync(path, 'r');
   try {
     return scanFrames(handle, fstatSync(handle).size);
+  } finally {
+    closeSync(handle);
+  }
+}
+
+/** Frees the preallocated space after the last commit. A torn or corrupt WAL is kept for its salvage. */
+export function trimWal(path: string): void {
+  if (!existsSync(path)) return;
+  const handle = openSync(path, 'r+');
+  try {
+    const scan = scanFrames(handle, fstatSync(handle).size);
+    if (scan.kind === 'empty') ftruncateSync(handle);
+    if (scan.kind !== 'whole') return;
+    const header = Buffer.alloc(HEADER_BYTES);
+    readSync(handle, header, 0, HEADER_BYTES, 0);
+    ftruncateSync(handle, HEADER_BYTES + scan.frames * (FRAME_HEADER_BYTES + header.readUInt32BE(8)));
   } finally {
     closeSync(handle);
   }

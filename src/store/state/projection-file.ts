@@ -137,11 +137,18 @@ function requiresNewerSqlite(path: string): boolean {
   }
 }
 
+/**
+ * An exclusive reader needs no shared-memory file (https://www.sqlite.org/wal.html#noshm), so it works on a full disk.
+ * It needs write permission for its lock, and attempts a checkpoint when it closes.
+ */
+export type ReadLock = 'shared' | 'exclusive';
+
 /** Opens a snapshot, or the state of a stopped node, read-only. */
-export function openStateFileReadOnly(path: string): Database.Database {
+export function openStateFileReadOnly(path: string, lock: ReadLock = 'shared'): Database.Database {
   return withStorageErrors(path, () => {
-    const database = new Database(path, { readonly: true, fileMustExist: true, timeout: 0 });
+    const database = new Database(path, { readonly: lock === 'shared', fileMustExist: true, timeout: 0 });
     try {
+      if (lock === 'exclusive') database.pragma('locking_mode = EXCLUSIVE');
       checkFormat(database, path);
       database.pragma(`cache_size = -${READ_ONLY_CACHE_KIB}`);
       readStateFileMetadata(database, path);

@@ -34,7 +34,8 @@ export function assertNoLogGap(directory: string, appliedIndex: number, logBaseI
   );
 }
 
-function snapshotIndex(directory: string): number | undefined {
+/** Returns undefined if the snapshot is missing or unreadable. */
+export function snapshotIndex(directory: string): number | undefined {
   try {
     return existsSync(snapshotPath(directory)) ? readSnapshotMetadata(snapshotPath(directory)).appliedIndex : undefined;
   } catch (error) {

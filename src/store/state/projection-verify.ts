@@ -16,7 +16,12 @@ import { DOCUMENT_SQL } from './execution-parts.ts';
 import { hasKey, prepareKeyLookupCheck } from './key-tags.ts';
 import { isTableComplete, LISTED_TASKS, RECURRING_TASKS } from './listed-tasks.ts';
 import { PROJECTION_WORKER_URL } from './projection-client.ts';
-import { corruptProjectionError, openStateFileReadOnly, readStateFileMetadata } from './projection-file.ts';
+import {
+  corruptProjectionError,
+  openStateFileReadOnly,
+  type ReadLock,
+  readStateFileMetadata,
+} from './projection-file.ts';
 import { WORKER_YOUNG_GENERATION_MIB } from './projection-limits.ts';
 import { extractScheduleJson } from './queries/due.ts';
 import {
@@ -76,8 +81,8 @@ export async function recomputeStateHash(
 }
 
 /** The synchronous form of `recomputeStateHash`, for offline commands. */
-export function verifyStateFile(file: string): StateVerification {
-  const steps = verifyIncrementally(file);
+export function verifyStateFile(file: string, lock?: ReadLock): StateVerification {
+  const steps = verifyIncrementally(file, lock);
   for (;;) {
     const step = steps.next();
     if (step.done === true) return step.value;
@@ -85,8 +90,8 @@ export function verifyStateFile(file: string): StateVerification {
 }
 
 /** Verifies the file, and periodically yields the number of rows read so far. */
-function* verifyIncrementally(file: string): Generator<number, StateVerification> {
-  const database = openStateFileReadOnly(file);
+function* verifyIncrementally(file: string, lock?: ReadLock): Generator<number, StateVerification> {
+  const database = openStateFileReadOnly(file, lock);
   try {
     const { index, meta, hash: recorded, counts } = readStateFileMetadata(database, file);
     let hash = hashRow('meta', '', meta);

@@ -1,9 +1,19 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
-import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { crc32 } from 'node:zlib';
+import { inspectLog } from '../../../src/store/log/log-inspection.ts';
 import { recomputeStateHash } from '../../../src/store/state/projection-verify.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
@@ -14,7 +24,8 @@ import { CLI_ENTRY, createTemporaryDirectory, runCliInProcess } from '../cli-har
 const TASKS = 20;
 const BODY_CHARS = 30_000;
 
-const defrag = (directory: string) => runCliInProcess(['store', 'defrag', '--data-dir', directory]);
+const defrag = (directory: string, ...flags: readonly string[]) =>
+  runCliInProcess(['store', 'defrag', '--data-dir', directory, ...flags]);
 
 /** Creates the directory of a stopped node, whose tasks have large bodies. */
 async function createStore(t: TestContext) {
@@ -104,6 +115,7 @@ describe('xcron store defrag', () => {
       const { code, err } = await defrag(directory);
       assert.equal(code, 74);
       assert.match(err, /is in use by another xcron process/);
+      assert.match((await defrag(directory, '--disk-full')).err, /is in use by another xcron process/);
       assert.deepEqual([statSync(state).ino, existsSync(`${state}.new`)], [ino, false]);
       await createTaskOn(node, { schedule: '0 0 1 1 *' });
     } finally {
@@ -150,8 +162,66 @@ describe('xcron store defrag', () => {
     assert.equal(status, 1, stderr);
     assert.match(
       stderr,
-      /nothing was changed: cannot write \S+state\.db\.new: .* needs up to 1 MB of free disk space\n$/,
+      /nothing was changed: cannot write \S+state\.db\.new: .* needs up to 1 MB of free disk space\. To make room, add --disk-full\n$/,
     );
     assert.deepEqual(checksumStore(directory), files);
   });
+});
+
+describe('xcron store defrag --disk-full', () => {
+  /** Creates a store with a snapshot, and with one more task that is in the log but not yet in the state. */
+  async function createLaggingStore(t: TestContext) {
+    const { directory, taskIds, state } = await createStore(t);
+    const paths = groupPaths(directory);
+    const backup = await runCliInProcess(['store', 'backup', paths.snapshot, '--data-dir', directory]);
+    assert.equal(backup.code, 0, backup.err);
+    const olderState = readFileSync(state);
+    const node = await startReadyNode(directory);
+    taskIds.push(await createTaskOn(node, { name: 'unapplied', schedule: '0 0 1 1 *' }));
+    await node.stop();
+    const newerState = join(directory, 'newer.db');
+    copyFileSync(state, newerState);
+    writeFileSync(state, olderState);
+    return { directory, taskIds, paths, newerState };
+  }
+
+  test('deletes the snapshot and the applied entries, and keeps the vote and the other entries', async (t) => {
+    const { directory, taskIds, paths } = await createLaggingStore(t);
+    const before = inspectLog(directory);
+    for (const round of ['first', 'repeated']) {
+      const { code, err } = await defrag(directory, '--disk-full');
+      assert.equal(code, 0, `${round}: ${err}`);
+    }
+    assert.equal(existsSync(paths.snapshot), false);
+    assert.ok(statSync(paths.log).size < BODY_CHARS);
+    const after = inspectLog(directory);
+    assert.ok(before.kind === 'whole' && after.kind === 'whole');
+    assert.deepEqual([after.hardState, after.tail.checksum], [before.hardState, before.tail.checksum]);
+
+    const node = await startReadyNode(directory);
+    const tasks = await node.read('tasks', { filter: {}, after: null, limit: TASKS + 2 }, { consistency: 'stale' });
+    await node.stop();
+    assert.deepEqual(tasks.ok && tasks.value.map(({ taskId }) => taskId), taskIds);
+  });
+
+  type LaggingStore = Awaited<ReturnType<typeof createLaggingStore>>;
+  const corrupt = (file: string, text: string): void =>
+    writeFileSync(file, readFileSync(file, 'latin1').replaceAll(text, text.toUpperCase()), 'latin1');
+  const faults: readonly (readonly [string, (store: LaggingStore) => void, RegExp])[] = [
+    ['the state is corrupt', ({ paths }) => corrupt(paths.state, 'task 7'), /is corrupt: definition/],
+    ['the log is corrupt', ({ paths }) => corrupt(paths.log, 'unapplied'), /checksum/],
+    ['the snapshot is newer', ({ paths, newerState }) => copyFileSync(newerState, paths.snapshot), /older than snap/],
+  ];
+  for (const [fault, arrange, cause] of faults)
+    test(`deletes no copy if ${fault}`, async (t) => {
+      const store = await createLaggingStore(t);
+      arrange(store);
+      const { state, snapshot, log } = store.paths;
+      const checksumCopies = () => [state, snapshot, log].map((file) => crc32(readFileSync(file)));
+      const before = checksumCopies();
+      const { code, err } = await defrag(store.directory, '--disk-full');
+      assert.equal(code, 74);
+      assert.match(err, cause);
+      assert.deepEqual(checksumCopies(), before);
+    });
 });

@@ -1,0 +1,84 @@
+import { rmSync } from 'node:fs';
+import Database from 'better-sqlite3';
+import { shellQuote } from '../../lib/text/shell-quote.ts';
+import type { InstanceId } from '../../raft/types.ts';
+import { lockDirectory } from '../exclusive-lock.ts';
+import { inspectLog, toLogStartupError } from '../log/log-inspection.ts';
+import { finishLogReplacement, readBaseAt, rewriteLog } from '../log/log-recovery.ts';
+import { StorageRefused } from '../log/log-store.ts';
+import { trimWal } from '../log/wal-scan.ts';
+import { isInstallingSnapshot } from '../snapshots/snapshot-install.ts';
+import {
+  corruptProjectionError,
+  openStateFileReadOnly,
+  readStateFileMetadata,
+  type StateFileMetadata,
+} from '../state/projection-file.ts';
+import { assertNoLogGap, snapshotIndex } from '../state/projection-repair.ts';
+import { verifyStateFile } from '../state/projection-verify.ts';
+import { groupPaths } from '../store-layout.ts';
+
+/**
+ * Frees space on the full disk of a stopped node: verifies the state, and then deletes the snapshot and the log entries
+ * that it contains. It needs no free byte to begin, and the directory is valid after every step. Throws
+ * `StorageRefused` if the node is running, or if its state or its log is corrupt.
+ *
+ * An applied entry is on a majority of the voters. They can therefore form a quorum without sending a snapshot, even
+ * after all of them have done this.
+ */
+export function freeDiskSpace(directory: string, instance: InstanceId): void {
+  const paths = groupPaths(directory);
+  const lock = lockDirectory(directory);
+  try {
+    finishLogReplacement(paths);
+    trimWal(paths.wal);
+    for (const file of [paths.state, paths.snapshot, paths.newLog]) rmSync(`${file}.new`, { force: true });
+    // The state and the log do not match until the caller has finished the installation.
+    if (isInstallingSnapshot(paths)) return;
+    const state = readVerifiedState(paths.state);
+    if ((snapshotIndex(directory) ?? 0) > state.index)
+      throw corruptProjectionError(paths.state, 'it is older than snapshot.db');
+    try {
+      inspectLogAfter(state, directory, instance);
+    } catch (error) {
+      // Reading the log takes 32 KiB for the index of its WAL. Without them, it is only inspected below.
+      if (!(error instanceof Database.SqliteError && error.code.startsWith('SQLITE_IOERR_SHM'))) throw error;
+    }
+    for (const file of [paths.partialHeader, paths.partial, paths.snapshot]) rmSync(file, { force: true });
+    const log = inspectLogAfter(state, directory, instance);
+    rewriteLog(paths, {
+      instance,
+      hardState: log.hardState,
+      base: readBaseAt(paths.log, log.base, state.index),
+      throughIndex: log.tail.index,
+      lostTail: () => log.lostTail,
+    });
+    finishLogReplacement(paths);
+  } finally {
+    lock.release();
+  }
+}
+
+function readVerifiedState(file: string): StateFileMetadata {
+  const { isIntact, examples } = verifyStateFile(file, 'exclusive');
+  if (!isIntact) throw corruptProjectionError(file, examples.join(', '));
+  const database = openStateFileReadOnly(file, 'exclusive');
+  try {
+    return readStateFileMetadata(database, file);
+  } finally {
+    database.close();
+  }
+}
+
+/** Verifies that the log continues from the state. */
+function inspectLogAfter({ index, lastIncluded }: StateFileMetadata, directory: string, instance: InstanceId) {
+  const log = inspectLog(directory, { instance, stateEnd: lastIncluded });
+  if (log.kind !== 'whole') throw toLogStartupError(log, directory);
+  assertNoLogGap(directory, index, log.base.index);
+  if (index <= log.tail.index) return log;
+  throw new StorageRefused(
+    'damaged',
+    `state.db contains entry ${index}, but the log ends at ${log.tail.index}: the newest entries are lost`,
+    `Run "xcron store check --data-dir ${shellQuote(directory)}".`,
+  );
+}
