@@ -153,6 +153,7 @@ describe('the runbook on a single node', () => {
       ['Health checks', noop],
       ['The state is damaged', removeState],
       ['The disk is full', noop],
+      ['History has filled the disk', noop],
       ['An invariant is broken', noop],
       ['Back up', noop],
       ['Test a restore', noop],
