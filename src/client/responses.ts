@@ -141,6 +141,13 @@ export interface Task {
   readonly retention: string | null;
   /** A text that notifications show beside the name of the task. */
   readonly description: string | null;
+  /** The conditions under which an HTTP response is a success. */
+  readonly success_if: {
+    readonly json?: Readonly<Record<string, unknown>>;
+    readonly contains?: readonly string[];
+    readonly not_contains?: readonly string[];
+    readonly or_status?: readonly number[];
+  } | null;
   /**
    * Only for a recurring HTTP task: `automatic` if createTask computed its timeout, and `explicit` if it was set to
    * 30s. Without this field, 30s is the default, and any other value is explicit.

@@ -58,6 +58,15 @@ const identity = (text: string): unknown => text;
 const isText = (value: unknown): boolean => typeof value === 'string';
 const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= 0;
 
+/** Returns invalid JSON as text, for the node to reject. */
+export function parseJsonOrKeep(json: string): unknown {
+  try {
+    return JSON.parse(json);
+  } catch {
+    return json;
+  }
+}
+
 /** Makes a field nullable: null in a request clears the field. */
 export const nullable = <A, K, S>(kind: FieldCodec<A, K, S>): FieldCodec<A | null, K, S> => ({
   ...kind,
@@ -334,6 +343,8 @@ export function formatFieldValue(value: unknown): string {
   if (typeof value !== 'object') return String(value);
   // The limits of `history`, such as `500,30d`.
   if ('runs' in value) return Object.values(value).join(',');
-  const [url, ...more] = Object.values(value);
-  return more.length === 0 ? (url ?? 'none') : JSON.stringify(value);
+  // A single URL or time is typed without its object.
+  const [first, ...more] = Object.values(value);
+  const text = first ?? 'none';
+  return more.length === 0 && typeof text === 'string' ? text : JSON.stringify(value);
 }

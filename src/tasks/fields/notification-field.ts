@@ -1,7 +1,7 @@
 import { ok, refused } from '../../lib/base/result.ts';
 import { parseCallbackUrl } from '../callbacks/normalize-url.ts';
 import { NOTIFICATION_FORMATS, type NotificationFormat } from './choices.ts';
-import type { FieldCodec, TypedJsonSchema } from './field-codecs.ts';
+import { type FieldCodec, parseJsonOrKeep, type TypedJsonSchema } from './field-codecs.ts';
 
 type Headers = Readonly<Record<string, string>>;
 
@@ -122,14 +122,6 @@ const notificationField = <U extends string | null>(
   parseInput: (typed) => (typed.startsWith('{') ? parseJsonOrKeep(typed) : { url: typed === 'none' ? null : typed }),
   placeholder: 'URL',
 });
-
-function parseJsonOrKeep(json: string): unknown {
-  try {
-    return JSON.parse(json);
-  } catch {
-    return json;
-  }
-}
 
 export const URL_DESCRIPTION = 'an absolute http or https URL, or xcron://NAME/ and a path for a worker';
 const URL_OPTIONAL_NOTE = 'An update may omit it if it is already set';

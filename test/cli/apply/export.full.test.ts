@@ -58,6 +58,11 @@ const VALUES: Readonly<Record<string, readonly unknown[]>> = {
   history: [null, { runs: 1 }, { age: '36h' }, { runs: 1_000, age: '30d' }],
   retention: [null, '1m', '7d'],
   description: [null, '/etc/cron.d/shop:12', 'no: #1'],
+  success_if: [
+    null,
+    { json: { code: 0, no: { '1': '0', '<<': true, url: {} } } },
+    { contains: ['no', ' a: #b\n'], not_contains: ['1.0'], or_status: [409, 404] },
+  ],
 };
 
 const INSTANTS = ['2099-12-24T09:00:00+01:00', '4102444800'];
@@ -113,8 +118,8 @@ const task = fc
     const callback = JSON.stringify({ url, method, headers });
     const callbackJson = body === null ? callback : `${callback.slice(0, -1)},"body":${body}}`;
     // An interval schedule has no days to which a run could move, and no time of day.
-    const { otherwise, workdays, expect, priority, group, ...shared } = own;
-    const any = url.startsWith('xcron:') ? { ...shared, priority, group } : shared;
+    const { otherwise, workdays, expect, priority, group, success_if, ...shared } = own;
+    const any = url.startsWith('xcron:') ? { ...shared, priority, group } : { ...shared, success_if };
     const moved = otherwise === 'next_workday' ? { otherwise, workdays } : {};
     const dayFields = others.schedule.startsWith('@every') ? {} : { ...moved, expect };
     const fields = INSTANTS.includes(others.schedule) ? others : { ...others, ...any, ...dayFields };

@@ -259,6 +259,11 @@ export function parseTaskFields(
     const message = 'applies only to the jobs of workers (an xcron:// URL), which compete for the slots of their app';
     return refused(fieldError('validation_failed', isOrdered ? '/priority' : '/group', message));
   }
+  const { successIf = before?.successIf } = draft;
+  if (successIf != null && parseWorkerTarget(url)) {
+    const message = 'applies only to HTTP callbacks: a worker (an xcron:// URL) reports its own outcome';
+    return refused(fieldError('validation_failed', '/success_if', message));
+  }
   return ok(draft);
 }
 
