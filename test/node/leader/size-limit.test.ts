@@ -121,3 +121,16 @@ test('finished_http_tasks deletes stored one-time tasks, except those with a key
   await clock.advance(6_000);
   assert.deepEqual(await listIds(), kept);
 });
+
+test('a repeated createTask returns the id of its deleted task, and creates none', async (t) => {
+  const { request, set, listIds, clock } = await start(t);
+  const json = { type: 2, format: String(START_MS / 1_000 + 30), callback: { url: URL } };
+  const create = async () =>
+    (await request('POST', '/xcron/createTask', { json, headers: { 'idempotency-key': 'order-1' } })).json;
+  const first = await create();
+  assert.equal(first.code, 0, JSON.stringify(first));
+  await set({ finished_http_tasks: '1m' });
+  await clock.advance(110_000);
+  const { code, data } = await create();
+  assert.deepEqual([code, data, await listIds()], [0, first.data, []]);
+});

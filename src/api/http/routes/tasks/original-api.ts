@@ -107,10 +107,16 @@ const createTask = defineRoute({
     // A member of release 0.1.0 cannot store a timeout, and the client has not asked for one.
     if (timed !== draft.value && outcome.outcome === 'refused' && outcome.refusal.code === 'feature_level_too_low')
       outcome = await create(draft.value);
-    if (outcome.outcome !== 'committed') return toOriginalFieldNames(submitOutcomeToApiError(outcome));
-    const data = { task_id: outcome.task.taskId };
     const warnings = json.ignoredFields?.length ? json.ignoredFields.map(describeIgnoredField) : undefined;
-    return { status: 200, body: stringifyAs(createdSchema, { uuid: randomUUID(), code: 0, data, warnings }) };
+    const respond = (taskId: TaskId) => ({
+      status: 200,
+      body: stringifyAs(createdSchema, { uuid: randomUUID(), code: 0, data: { task_id: taskId }, warnings }),
+    });
+    if (outcome.outcome === 'committed') return respond(outcome.task.taskId);
+    // Retention may have deleted the task of a repeated request. After an error, the client would create it again.
+    const { taskId, receipt } = outcome.outcome === 'refused' ? outcome.refusal : {};
+    if (taskId !== undefined && receipt !== undefined) return respond(taskId);
+    return toOriginalFieldNames(submitOutcomeToApiError(outcome));
   },
 });
 
