@@ -12,8 +12,14 @@ export type BackupStager = () => Promise<Result<OpenBackup, string>>;
 export const STAGED_PREFIX = 'staged-backup-';
 const CHUNK_BYTES = 256 * 1_024;
 
-/** Also removes the staged files of a process that was killed during a backup. */
-export function createBackupStager({ directory, log, projection, clock }: OnlineBackupOptions): BackupStager {
+/**
+ * Also removes the staged files of a process that was killed during a backup. An open backup has no name in the
+ * directory, so its handle is in `unlinkedFiles` for as long as it takes space.
+ */
+export function createBackupStager(
+  { directory, log, projection, clock }: OnlineBackupOptions,
+  unlinkedFiles: Set<FileHandle>,
+): BackupStager {
   for (const name of readdirSync(directory.path))
     if (name.startsWith(STAGED_PREFIX) && name.includes('.tmp')) rmSync(join(directory.path, name), { force: true });
   let count = 0;
@@ -23,7 +29,7 @@ export function createBackupStager({ directory, log, projection, clock }: Online
     try {
       await writeBackup(projection, log, file, directory, clock.nowMs());
       handle = await open(file, 'r');
-      return await toOpenBackup(handle);
+      return await toOpenBackup(handle, unlinkedFiles);
     } catch (error) {
       await handle?.close();
       throw error;
@@ -40,7 +46,7 @@ export function createBackupStager({ directory, log, projection, clock }: Online
   };
 }
 
-async function toOpenBackup(handle: FileHandle): Promise<OpenBackup> {
+async function toOpenBackup(handle: FileHandle, unlinkedFiles: Set<FileHandle>): Promise<OpenBackup> {
   const { size: bytes } = await handle.stat();
   async function* read(chunkBytes = CHUNK_BYTES): AsyncIterable<Buffer> {
     for (let position = 0; position < bytes; position += chunkBytes) {
@@ -50,5 +56,7 @@ async function toOpenBackup(handle: FileHandle): Promise<OpenBackup> {
       yield chunk;
     }
   }
-  return { bytes, sha256: await computeSha256(read()), read, close: () => handle.close() };
+  const sha256 = await computeSha256(read());
+  unlinkedFiles.add(handle);
+  return { bytes, sha256, read, close: () => handle.close().finally(() => unlinkedFiles.delete(handle)) };
 }

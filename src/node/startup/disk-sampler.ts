@@ -1,4 +1,4 @@
-import { readdir, stat, statfs } from 'node:fs/promises';
+import { type FileHandle, readdir, stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type DiskUsage, toDiskSpace } from '../../store/disk-space.ts';
 import { UNFINISHED_BACKUP_SUFFIX } from '../../store/repair/backup-file.ts';
@@ -17,6 +17,7 @@ const AMPLE_BYTES = 1e9;
 export function createDiskSampler(
   directory: string,
   projection: Pick<Projection, 'readUsedBytes'>,
+  unlinkedFiles: ReadonlySet<FileHandle>,
 ): () => DiskStatus | null {
   const paths = groupPaths(directory, RAFT_GROUP_ID);
   let latest: DiskStatus | null = null;
@@ -35,7 +36,7 @@ export function createDiskSampler(
     const [snapshotBytes, logBytes, temporaryBytes] = await Promise.all([
       measureFiles([paths.snapshot]),
       measureFiles([paths.log, paths.wal, `${paths.state}-wal`]),
-      measureFiles([`${paths.snapshot}.new`, paths.partial, ...staged, ...unfinished]),
+      measureFiles([`${paths.snapshot}.new`, paths.partial, ...staged, ...unfinished, ...unlinkedFiles]),
     ]);
     return { usedBytes: usedBytes ?? stateBytes, snapshotBytes, logBytes, temporaryBytes };
   }
@@ -69,7 +70,9 @@ async function listFiles(directory: string, namePart: string): Promise<readonly 
   return names.filter((name) => name.includes(namePart)).map((name) => join(directory, name));
 }
 
-async function measureFiles(files: readonly string[]): Promise<number> {
-  const stats = await Promise.all(files.map((file) => stat(file).catch(() => null)));
+async function measureFiles(files: readonly (string | FileHandle)[]): Promise<number> {
+  const stats = await Promise.all(
+    files.map((file) => (typeof file === 'string' ? stat(file) : file.stat()).catch(() => null)),
+  );
   return stats.reduce((sum, one) => sum + (one?.blocks ?? 0) * BLOCK_BYTES, 0);
 }

@@ -1,4 +1,5 @@
 import { existsSync, statSync } from 'node:fs';
+import type { FileHandle } from 'node:fs/promises';
 import { systemClock } from '../../lib/base/clock.ts';
 import type { ClusterId, NodeId } from '../../raft/types.ts';
 import { type DataDirectory, openDataDirectory } from '../../store/data-directory.ts';
@@ -185,7 +186,8 @@ function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, tra
   const snapshots = createFileSnapshotStore({ directory, projection, log, clock, group: RAFT_GROUP_ID });
   const journal = new JournalFile(journalPath(path), identity.nodeId, (error) => events.journalFailed?.(error));
   const stateBytes = (): number => (existsSync(state) ? statSync(state).size : 0);
-  const sampleDisk = createDiskSampler(path, projection);
+  const unlinkedFiles = new Set<FileHandle>();
+  const sampleDisk = createDiskSampler(path, projection, unlinkedFiles);
   const node = new Node({
     ...options,
     readHost() {
@@ -221,7 +223,7 @@ function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, tra
     stateBytes,
     firstHousekeepingMs: HOUSEKEEPING_INITIAL_DELAY_MS,
     backUp: createOnlineBackup({ directory, log, projection, clock }),
-    stageBackup: createBackupStager({ directory, log, projection, clock }),
+    stageBackup: createBackupStager({ directory, log, projection, clock }, unlinkedFiles),
     stateRepairer: createStateRepairer({ dataDirectory: path, log, projection, clock }),
     group: RAFT_GROUP_ID,
     setIncarnationFloor: (incarnation) => directory.raiseIncarnation(incarnation),
