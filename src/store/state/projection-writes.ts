@@ -12,6 +12,7 @@ import { KeyTagWriter, REPLACES_TAG_SQL } from './key-tags.ts';
 import type { ListedTaskIndex } from './listed-tasks.ts';
 import { compareTaskIds, type RunRef } from './positions.ts';
 import { raiseStateFileFormat, type StateFileMetadata, writeStateFileMetadata } from './projection-file.ts';
+import { SEARCH_ROWS_MAX } from './projection-limits.ts';
 import type {
   CreatedTasks,
   ExecutionRow,
@@ -323,7 +324,9 @@ export function createProjectionWrites(
       keyTags.writePending();
       failingRows.writePending();
       const nextMeta = decodeMeta(meta);
-      if (nextMeta.retention?.runs !== storedMeta.retention?.runs) updatePrunableIndex(database, nextMeta);
+      const changesRuns = nextMeta.retention?.runs !== storedMeta.retention?.runs;
+      if (changesRuns && Object.values(tasks).reduce((sum, count) => sum + count) <= SEARCH_ROWS_MAX)
+        updatePrunableIndex(database, nextMeta);
       for (const [taskId, delta] of historyChanges) statements.changeHistory.run(delta, BigInt(taskId));
       historyChanges.clear();
       if (meta !== state.meta) replaceHash(hashRow('meta', '', state.meta), hashRow('meta', '', meta));

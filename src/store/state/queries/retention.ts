@@ -263,33 +263,41 @@ export function selectPrunableRuns(
 /** The number of ended runs at which a task has enough surplus for one deletion. */
 const computePruneThreshold = (retainedRuns: number): number => retainedRuns + computePruneMargin(retainedRuns);
 
+const formatPrunableIndex = (retainedRuns: number): string =>
+  `CREATE INDEX tasks_prunable ON tasks (id) WHERE history >= ${computePruneThreshold(retainedRuns)}`;
+const HAS_SCHEMA_SQL = 'SELECT 1 FROM sqlite_schema WHERE sql = ?';
+
 /**
  * Makes the partial index `tasks_prunable` match the cluster's retention settings. It contains only the tasks over the
  * default count, so it is nearly empty. A rebuild reads the table `tasks` once. It takes 0.3 s or more per million
- * tasks, so callbacks are late once after `set-retention --runs`.
+ * tasks, so a large state keeps its outdated index until the file is opened again.
  */
 export function updatePrunableIndex(database: Database.Database, { retention }: StateMeta): void {
-  const threshold = computePruneThreshold(resolveRetention(retention).runs);
-  const schema = `CREATE INDEX tasks_prunable ON tasks (id) WHERE history >= ${threshold}`;
-  if (database.prepare('SELECT 1 FROM sqlite_schema WHERE sql = ?').get(schema) !== undefined) return;
+  const schema = formatPrunableIndex(resolveRetention(retention).runs);
+  if (database.prepare(HAS_SCHEMA_SQL).get(schema) !== undefined) return;
   // Older xcron versions created `tasks_with_history`, and also work without it.
   database.exec(`DROP INDEX IF EXISTS tasks_with_history; DROP INDEX IF EXISTS tasks_prunable; ${schema}`);
 }
 
 /**
  * Prepares the query for one page of prunable runs. Its candidates are the tasks with their own limits, and the tasks
- * over the default count. Only a default age makes every task a candidate.
+ * over the default count. Only a default age makes every task a candidate. While `tasks_prunable` is outdated, a page
+ * covers a bounded range of ids.
  */
 function preparePrunableQuery(database: Database.Database) {
   const ids = <P extends unknown[]>(sql: string) => database.prepare<P, TaskId>(sql).pluck();
   const allTasks = ids<[bigint, number]>('SELECT CAST(id AS TEXT) FROM tasks WHERE id > ? ORDER BY id LIMIT ?');
   // The threshold is a literal, so that SQLite matches it with the condition of `tasks_prunable`.
   const overCount = (threshold: number) =>
-    ids<[bigint, number]>(
-      `SELECT CAST(id AS TEXT) FROM tasks WHERE history >= ${threshold} AND id > ? ORDER BY id LIMIT ?`,
+    ids<[bigint, bigint, number]>(
+      `SELECT CAST(id AS TEXT) FROM tasks WHERE history >= ${threshold} AND id > ? AND id <= ? ORDER BY id LIMIT ?`,
     );
-  const tagged = ids<[string, bigint, number]>(
-    'SELECT CAST(task_id AS TEXT) FROM tags WHERE tag = ? AND task_id > ? ORDER BY task_id LIMIT ?',
+  const hasSchema = database.prepare<[string]>(HAS_SCHEMA_SQL);
+  const rangeEnd = ids<[bigint]>(
+    `SELECT CAST(id AS TEXT) FROM tasks WHERE id > ? ORDER BY id LIMIT 1 OFFSET ${SEARCH_ROWS_MAX - 1}`,
+  );
+  const tagged = ids<[string, bigint, bigint, number]>(
+    'SELECT CAST(task_id AS TEXT) FROM tags WHERE tag = ? AND task_id > ? AND task_id <= ? ORDER BY task_id LIMIT ?',
   );
   const countOf = database.prepare<[bigint], number>('SELECT history FROM tasks WHERE id = ?').pluck();
   const statusOf = database.prepare<[bigint], string>('SELECT status FROM tasks WHERE id = ?').pluck();
@@ -316,9 +324,14 @@ function preparePrunableQuery(database: Database.Database) {
 
   return (criteria: PruneCriteria, after: TaskId | null, limit: number): PrunablePage => {
     const afterId = BigInt(after ?? 0);
-    const withOwnLimits = new Set(tagged.all(OWN_RETENTION_TAG, afterId, PRUNE_SCAN_TASKS_MAX));
-    const source = criteria.ageMs === null ? overCount(computePruneThreshold(criteria.runs)) : allTasks;
-    const byDefaults = source.all(afterId, PRUNE_SCAN_TASKS_MAX);
+    const lacksIndex = criteria.ageMs === null && hasSchema.get(formatPrunableIndex(criteria.runs)) === undefined;
+    const through = lacksIndex ? (rangeEnd.get(afterId) ?? null) : null;
+    const throughId = BigInt(through ?? 2n ** 63n - 1n);
+    const withOwnLimits = new Set(tagged.all(OWN_RETENTION_TAG, afterId, throughId, PRUNE_SCAN_TASKS_MAX));
+    const byDefaults =
+      criteria.ageMs === null
+        ? overCount(computePruneThreshold(criteria.runs)).all(afterId, throughId, PRUNE_SCAN_TASKS_MAX)
+        : allTasks.all(afterId, PRUNE_SCAN_TASKS_MAX);
     const candidates = [...new Set([...byDefaults, ...withOwnLimits])].sort(compareTaskIds);
     const rows: PrunableTask[] = [];
     let scannedRuns = 0;
@@ -337,6 +350,6 @@ function preparePrunableQuery(database: Database.Database) {
       if (rows.length >= limit || scannedRuns >= SEARCH_ROWS_MAX || at + 1 >= PRUNE_SCAN_TASKS_MAX)
         return { rows, through: taskId };
     }
-    return { rows, through: null };
+    return { rows, through };
   };
 }

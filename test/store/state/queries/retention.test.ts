@@ -2,11 +2,16 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import Database from 'better-sqlite3';
 import { RunPruner } from '../../../../src/node/leader/retention.ts';
-import { PRUNE_SCAN_TASKS_MAX, RUNS_PER_RESPONSE_MAX } from '../../../../src/store/state/projection-limits.ts';
+import {
+  PRUNE_SCAN_TASKS_MAX,
+  RUNS_PER_RESPONSE_MAX,
+  SEARCH_ROWS_MAX,
+} from '../../../../src/store/state/projection-limits.ts';
 import { verifyStateFile } from '../../../../src/store/state/projection-verify.ts';
 import { groupPaths } from '../../../../src/store/store-layout.ts';
 import { applyToProjection } from '../../../contract/projection.ts';
 import { responseOutcome, Scenario, START_MS } from '../../../tasks/scenario.ts';
+import { copyFinishedTasks } from '../../copy-finished-tasks.ts';
 import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../../projection-directory.ts';
 
 const DEFAULTS = { runs: 50, ageMs: null, nowMs: START_MS, leaps: undefined };
@@ -89,4 +94,27 @@ test('verification accepts an unnamed task whose only index row comes from its h
   await projection.flush();
   await projection.close();
   assert.deepEqual(verifyStateFile(groupPaths(directory).state).examples, []);
+});
+
+test('a large state applies a new run limit page by page, and rebuilds its index when it is next opened', async (t) => {
+  const given = new Scenario().create({ schedule: 'in 60 seconds' });
+  succeed(given, 1);
+  succeed(given.create(), 3);
+  const { projection: small, directory } = await openProjectionOf(t, given);
+  await small.close();
+  copyFinishedTasks(groupPaths(directory).state, [SEARCH_ROWS_MAX]);
+  given.apply({ requires: [], events: [{ type: 'RetentionSet', changes: { runs: 1 } }], by: 'test' });
+  async function listBatches() {
+    const projection = await openManualFlushProjection(directory);
+    if (projection.appliedIndex < given.entries.length)
+      await applyToProjection(projection, given.entries.length, given.entries.at(-1));
+    const pruner = new RunPruner();
+    const next = async () => (await pruner.nextBatch(projection, { ...DEFAULTS, runs: 1 })).tasks[0]?.runs;
+    const batches = [await next(), await next()];
+    await projection.close();
+    return batches;
+  }
+  const surplus = [1, 2];
+  assert.deepEqual(await listBatches(), [undefined, surplus]);
+  assert.deepEqual(await listBatches(), [surplus, surplus]);
 });
