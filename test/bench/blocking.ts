@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
-import { normalizeResponseHead } from '../../src/node/delivery/http/response.ts';
+import { normalizeResponseHead } from '../../src/node/delivery/http/responses/response.ts';
 import { latestFireMs, nextFireMs } from '../../src/schedule/next-fire.ts';
 import { scanWal } from '../../src/store/log/wal-scan.ts';
 import { OVERSIZED_BODIES } from '../api/http/oversized-bodies.ts';

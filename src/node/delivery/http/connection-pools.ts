@@ -7,7 +7,7 @@ import { createEarlyConnections } from './early-connections.ts';
 import type { OriginAddress } from './failed-addresses.ts';
 import type { GuardedConnector, PendingConnection } from './guarded-connector.ts';
 import type { SenderLimits } from './limits.ts';
-import { installHeadNormalizer, type ResponseHeadNormalizer } from './response.ts';
+import { installHeadNormalizer, type ResponseHeadNormalizer } from './responses/response.ts';
 
 /**
  * One connection pool per origin. undici's own Pool is not used, because it binds a request to a connection only when

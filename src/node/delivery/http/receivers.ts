@@ -5,7 +5,7 @@ import { formatReceiverUrl } from '../../../tasks/callbacks/receiver.ts';
 import type { ConnectedWorkers } from '../../rpc/messages.ts';
 import type { Connection } from './connection-pools.ts';
 import { SENDER_LIMITS } from './limits.ts';
-import { installHeadNormalizer, type ResponseHeadNormalizer } from './response.ts';
+import { installHeadNormalizer, type ResponseHeadNormalizer } from './responses/response.ts';
 
 /** An idle connection is pinged after this long, because proxies close idle connections. */
 const PING_INTERVAL_MS = 20_000;

@@ -10,10 +10,10 @@ import {
   parseRetryAfterMs,
   RESPONSE_EXCERPT_BYTES_MAX,
   RETRY_AFTER_MS_MAX,
-} from '../../../../src/node/delivery/http/response.ts';
-import { randomizedTest } from '../../../support/randomized.ts';
-import { createCallbackRequest, createTestSender, sendAndWait } from './sender-fixture.ts';
-import { startRawTarget } from './test-servers.ts';
+} from '../../../../../src/node/delivery/http/responses/response.ts';
+import { randomizedTest } from '../../../../support/randomized.ts';
+import { createCallbackRequest, createTestSender, sendAndWait } from '../sender-fixture.ts';
+import { startRawTarget } from '../test-servers.ts';
 
 function readExcerpt(body: Uint8Array, complete = true, chunkBytes = 7): string | null {
   const reader = createExcerptReader();

@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { type TestContext, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
-import type { CallbackOutcome } from '../../../../src/node/delivery/http/callback.ts';
-import { SENDER_LIMITS } from '../../../../src/node/delivery/http/limits.ts';
-import { createProbeRequest } from '../../../../src/node/scheduler/breaker/prober.ts';
-import { RESULT_BYTES_MAX } from '../../../../src/tasks/limits.ts';
-import { createCallbackRequest, createTestSender, sendAndWait } from './sender-fixture.ts';
-import { startHttpTarget } from './test-servers.ts';
+import type { CallbackOutcome } from '../../../../../src/node/delivery/http/callback.ts';
+import { SENDER_LIMITS } from '../../../../../src/node/delivery/http/limits.ts';
+import { createProbeRequest } from '../../../../../src/node/scheduler/breaker/prober.ts';
+import { RESULT_BYTES_MAX } from '../../../../../src/tasks/limits.ts';
+import { createCallbackRequest, createTestSender, sendAndWait } from '../sender-fixture.ts';
+import { startHttpTarget } from '../test-servers.ts';
 
 const LOG = Buffer.from(randomBytes(1_000_000).toString('hex'));
 

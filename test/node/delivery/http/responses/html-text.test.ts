@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
-import { ok } from '../../../../src/lib/base/result.ts';
+import { ok } from '../../../../../src/lib/base/result.ts';
+import { formatSecretReference } from '../../../../../src/node/delivery/http/redact-secrets.ts';
 import {
   extractVisibleText,
   HTML_SOURCE_BYTES_MAX,
   SUCCESS_HTML_SOURCE_BYTES_MAX,
-} from '../../../../src/node/delivery/http/html-text.ts';
-import { formatSecretReference } from '../../../../src/node/delivery/http/redact-secrets.ts';
-import { createCallbackRequest, createTestSender, sendAndWait } from './sender-fixture.ts';
-import { startHttpTarget } from './test-servers.ts';
+} from '../../../../../src/node/delivery/http/responses/html-text.ts';
+import { createCallbackRequest, createTestSender, sendAndWait } from '../sender-fixture.ts';
+import { startHttpTarget } from '../test-servers.ts';
 
 const REFERENCE = formatSecretReference('token');
 const STYLE = `<style>${'p > a { color: red }\n'.repeat(150)}</style>`;

@@ -1,5 +1,5 @@
 import type { Duplex } from 'node:stream';
-import { invariant } from '../../../lib/base/invariant.ts';
+import { invariant } from '../../../../lib/base/invariant.ts';
 
 const HTTP_PREFIX = 'HTTP/1.';
 const LF = 10;

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { brotliCompressSync, constants, deflateRawSync, deflateSync, gzipSync, zstdCompressSync } from 'node:zlib';
-import { createCallbackRequest, createTestSender, sendAndWait } from './sender-fixture.ts';
-import { startHttpTarget } from './test-servers.ts';
+import { createCallbackRequest, createTestSender, sendAndWait } from '../sender-fixture.ts';
+import { startHttpTarget } from '../test-servers.ts';
 
 async function readExcerpt(t: TestContext, encoding: string, body: Buffer): Promise<string | null> {
   const target = await startHttpTarget(t, (_, response) => {
