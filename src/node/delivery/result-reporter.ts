@@ -4,6 +4,7 @@ import { findCancelledClaim, isCancelledKeyedJob } from '../../tasks/jobs/cancel
 import { buildRunEntityRefs } from '../../tasks/log/entry.ts';
 import { progressThrottleMs } from '../../tasks/runs/job.ts';
 import { findLeasedAttempt, isLeaseReport } from '../../tasks/runs/lease.ts';
+import { isSuccessResponse } from '../../tasks/runs/outcome.ts';
 import { isStoppedHandler } from '../../tasks/runs/stopped-handlers.ts';
 import { RECORDED_WAIT_MIN_MS, totalWaitMs, type WithheldCause } from '../../tasks/runs/waits.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
@@ -128,7 +129,8 @@ export function toAttemptOutcome(outcome: CallbackOutcome, isJob: boolean): Atte
   if (outcome.kind === 'leased') return { kind: 'lost' };
   if (outcome.kind === 'lease-expired') return { kind: 'silent', isHandedOut: true, isOverdue: outcome.isOverdue };
   if (outcome.kind === 'withheld') return { kind: 'withheld', changed: IMMEDIATE_RETRY_REASONS.has(outcome.reason) };
-  const isAccepted = isJob && outcome.kind === 'response' && outcome.status >= 200 && outcome.status < 300;
+  // No report follows a status of `or_status`, so it ends the run.
+  const isAccepted = isJob && outcome.kind === 'response' && isSuccessResponse(outcome) && outcome.status < 300;
   return isAccepted ? { ...outcome, isAccepted } : outcome;
 }
 

@@ -1,4 +1,5 @@
 import type { TraceContext } from '../../tasks/callbacks/trace-context.ts';
+import type { SuccessRule } from '../../tasks/fields/success-rule-field.ts';
 import type { CallbackMethod } from '../../tasks/task.ts';
 
 /** One attempt, ready to be sent. A node passes it to its own sender, or to a peer in the reply to a poll. */
@@ -29,6 +30,8 @@ export interface CallbackRequest {
   readonly signature?: string;
   /** The task's named limit, if it has one. */
   readonly limit?: string;
+  /** Absent if every 2xx response is a success, and no other. */
+  readonly successIf?: SuccessRule;
   /** Where the target reports the end of a job. Absent if the response ends the run. */
   readonly report?: { readonly url: string | null; readonly token: string } | undefined;
   /** Sent as UTF-8, byte for byte. */

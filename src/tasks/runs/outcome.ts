@@ -9,6 +9,7 @@ import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import { isTargetFailure } from '../retries/outage.ts';
 import { decideRetry, type OutcomeContext } from '../retries/retry-policy.ts';
 import type { Task } from '../task.ts';
+import { RESPONSE_REJECTED_ERROR } from './attempt-errors.ts';
 import { decideDeferral } from './deferral.ts';
 import { createJobAwaited, requireOpenJob } from './job.ts';
 import { decideLostAttempt } from './lost-attempts.ts';
@@ -31,10 +32,25 @@ export interface WorkerFailure {
   readonly thrown?: HandlerError;
 }
 
+/**
+ * How the task's success rule overrules the status. The sender decides, because only it sees the whole body.
+ * - `status_allowed`: the status is listed in `or_status`.
+ * - `mismatch`: the body fails a condition.
+ * - `unchecked`: the body is too large or cannot be decoded. The work is probably done, so it is not retried.
+ */
+export type RuleVerdict = 'status_allowed' | 'mismatch' | 'unchecked';
+
+export interface JudgedResponse {
+  readonly status: number;
+  readonly verdict?: RuleVerdict;
+}
+
+export const isSuccessResponse = ({ status, verdict }: JudgedResponse): boolean =>
+  verdict === undefined ? status >= 200 && status < 300 : verdict === 'status_allowed';
+
 type RequestOutcome =
   | ({
       readonly kind: 'response';
-      readonly status: number;
       readonly retryAfterMs: number | null;
       readonly excerpt: string | null;
       readonly startedAtMs: number;
@@ -43,7 +59,8 @@ type RequestOutcome =
       readonly isAccepted?: true;
       /** The run's result, as JSON text that has not been validated. Secrets are already redacted. */
       readonly output?: string;
-    } & WorkerFailure)
+    } & JudgedResponse &
+      WorkerFailure)
   | {
       readonly kind: 'error';
       readonly error: string;
@@ -84,7 +101,8 @@ export function decideOutcome(
     ...endAttemptOfRun(task, execution, requireOpenJob(execution), ended, context),
     by: 'dispatch',
   };
-  if (outcome.kind !== 'response' || outcome.status !== GONE || event.type === 'AttemptWithheld') return [result];
+  const isGone = outcome.kind === 'response' && outcome.status === GONE && !isSuccessResponse(outcome);
+  if (!isGone || event.type === 'AttemptWithheld') return [result];
   // A 410 means that the target is permanently gone, so the task is paused instead of calling it forever. This is a
   // separate decision, because by the time it is applied the task may have ended, been paused or been given another
   // target.
@@ -144,7 +162,13 @@ function toOutcomeEvent(
       if (outcome.isAccepted === true)
         return createJobAwaited(task, execution, nowMs, { accepted: { startedAtMs, status } });
       const measured = { ...attemptRef, startedAtMs, endedAtMs, status, error: null, excerpt };
-      if (status >= 200 && status < 300) return toSuccessEvent(measured, outcome.output, context);
+      if (isSuccessResponse(outcome)) return toSuccessEvent(measured, outcome.output, context);
+      if (outcome.verdict !== undefined) {
+        // With a status, alerts and released clients would give "200" as the reason for the failure.
+        const rejection = { ...measured, status: null, error: RESPONSE_REJECTED_ERROR };
+        const isFinal = delivery === 'at_most_once' || outcome.verdict === 'unchecked';
+        return isFinal ? { type: 'ExecutionFailed', ...rejection } : decideRetry(task, execution, rejection, context);
+      }
       const deferral =
         outcome.isDeferred || outcome.isInterrupted ? decideDeferral(task, execution, outcome, context) : null;
       if (deferral !== null) return { type: 'AttemptWithheld', ...attemptRef, ...deferral };

@@ -1,10 +1,11 @@
+import { isSuccessResponse } from '../../../tasks/runs/outcome.ts';
 import type { CallbackOutcome } from './callback.ts';
 
 /** Cumulative request statistics of one target, since its first request. */
 export interface TargetRequestStats {
   /** The origin: scheme, host and port. */
   readonly target: string;
-  /** Request counts by result: a 2xx status, another status, or no response. */
+  /** Request counts by result: a successful response, another response, or none. */
   readonly results: Readonly<Record<'succeeded' | 'failed' | 'error', number>>;
   /** The total duration of all requests. */
   readonly seconds: number;
@@ -34,8 +35,7 @@ export class TargetRequestCounter {
     if (!('endedAtMs' in outcome)) return;
     const counters = this.#byTarget.get(target) ?? this.#addTarget(target);
     const didRespond = outcome.kind === 'response';
-    counters.results[!didRespond ? 'error' : outcome.status >= 200 && outcome.status < 300 ? 'succeeded' : 'failed'] +=
-      1;
+    counters.results[!didRespond ? 'error' : isSuccessResponse(outcome) ? 'succeeded' : 'failed'] += 1;
     // The clock may have been stepped back during the request.
     counters.durationMs += Math.max(0, outcome.endedAtMs - outcome.startedAtMs);
     counters.recentCount += 1;

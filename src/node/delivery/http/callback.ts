@@ -1,4 +1,4 @@
-import type { WorkerFailure } from '../../../tasks/runs/outcome.ts';
+import type { RuleVerdict, WorkerFailure } from '../../../tasks/runs/outcome.ts';
 
 /** The types of the sender's outcomes. This folder does not depend on Raft or on task state. */
 
@@ -61,6 +61,7 @@ export type CallbackOutcome =
       readonly excerpt: string | null;
       /** The body of a 2xx response that declares it as the run's result. */
       readonly output?: string;
+      readonly verdict?: RuleVerdict;
     } & Times &
       WorkerFailure)
   | ({

@@ -67,7 +67,7 @@ export interface SenderLimits {
   /**
    * The same for a 2xx response to a callback, in bytes as received. It is far above any log, because a target may stop
    * its work when the client disconnects, as PHP does by default (`ignore_user_abort`). The attempt still succeeds, and
-   * its excerpt says that the response was cut.
+   * its excerpt says that the response was cut, unless a success rule needs the whole body.
    */
   readonly successBytesMax: number;
   /** The maximum size of the response headers. Exceeding it is the error `response_invalid`. */

@@ -14,6 +14,7 @@ import {
   type TargetRecovery,
 } from '../../../tasks/retries/outage.ts';
 import type { TargetHealthView } from '../../../tasks/retries/retry-policy.ts';
+import { RESPONSE_REJECTED_ERROR } from '../../../tasks/runs/attempt-errors.ts';
 import type { Task, TaskId } from '../../../tasks/task.ts';
 import type { DefinitionSummary } from '../../../tasks/task-summary.ts';
 import {
@@ -577,7 +578,8 @@ export function classifyAttemptEvent(event: TaskEvent): AttemptResult | null {
     case 'ExecutionFailed':
     case 'ExecutionDoubted': {
       const failure = { status: null, ...event };
-      const kind = classifyTargetFailure(failure) ?? (failure.status === null ? null : 'response');
+      const didRespond = failure.status !== null || failure.error === RESPONSE_REJECTED_ERROR;
+      const kind = classifyTargetFailure(failure) ?? (didRespond ? 'response' : null);
       return kind === null ? null : { kind, reason: String(failure.status ?? failure.error) };
     }
     default:

@@ -199,42 +199,6 @@ export const RESPONSE_EXCERPT_BYTES_MAX = 1_024;
 /** The excerpt of a successful response is shorter, because most runs succeed and every node stores all of them. */
 export const SUCCESS_EXCERPT_BYTES_MAX = 200;
 
-export interface ExcerptReader {
-  append(chunk: Uint8Array): void;
-  /**
-   * Returns the excerpt, or null if there was no body. If the body is `complete`, a partial character at its end is
-   * invalid; otherwise it comes from truncation and is dropped.
-   */
-  text(complete: boolean): string | null;
-}
-
-/**
- * Keeps the first bytes of a body and decodes them as UTF-8. Invalid bytes become U+FFFD, and a character that crosses
- * the limit is dropped. The result is again cut to `bytesMax`, because U+FFFD is longer than the byte that it replaces.
- * Control characters are kept, since JSON can express them.
- */
-export function createExcerptReader(bytesMax: number = RESPONSE_EXCERPT_BYTES_MAX): ExcerptReader {
-  const kept: Uint8Array[] = [];
-  let keptBytes = 0;
-  let isTruncated = false;
-  return {
-    append(chunk) {
-      const remaining = bytesMax - keptBytes;
-      if (chunk.length > remaining) isTruncated = true;
-      if (remaining === 0 || chunk.length === 0) return;
-      // undici reuses the memory of its chunks, so the bytes are copied.
-      kept.push(new Uint8Array(chunk.subarray(0, remaining)));
-      keptBytes += Math.min(chunk.length, remaining);
-    },
-    text(complete) {
-      if (keptBytes === 0) return null;
-      const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
-      const text = decoder.decode(Buffer.concat(kept), { stream: isTruncated || !complete });
-      return truncateToBytes(text, bytesMax);
-    },
-  };
-}
-
 /** One UTF-16 code unit takes at most this many bytes in UTF-8. */
 const BYTES_PER_CODE_UNIT_MAX = 3;
 

@@ -3,8 +3,10 @@ import type { Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { systemClock } from '../../../../../src/lib/base/clock.ts';
+import { BodyReader } from '../../../../../src/node/delivery/http/responses/body-reader.ts';
+import { CheckQueue } from '../../../../../src/node/delivery/http/responses/check-queue.ts';
 import {
-  createExcerptReader,
   installHeadNormalizer,
   normalizeResponseHead,
   parseRetryAfterMs,
@@ -15,10 +17,27 @@ import { randomizedTest } from '../../../../support/randomized.ts';
 import { createCallbackRequest, createTestSender, sendAndWait } from '../sender-fixture.ts';
 import { startRawTarget } from '../test-servers.ts';
 
+const createExcerptReader = (): BodyReader =>
+  new BodyReader({
+    headers: {},
+    hasSuccessStatus: false,
+    isResult: false,
+    rule: null,
+    exposed: null,
+    checks: new CheckQueue(systemClock),
+    readBytesMax: 65_536,
+  });
+
+function finishExcerpt(reader: BodyReader, isComplete: boolean): string | null {
+  const body = reader.finish(isComplete);
+  assert.ok(!(body instanceof Promise));
+  return body.text;
+}
+
 function readExcerpt(body: Uint8Array, complete = true, chunkBytes = 7): string | null {
   const reader = createExcerptReader();
-  for (let at = 0; at < body.length; at += chunkBytes) reader.append(body.subarray(at, at + chunkBytes));
-  return reader.text(complete);
+  for (let at = 0; at < body.length; at += chunkBytes) reader.append(Buffer.from(body.subarray(at, at + chunkBytes)));
+  return finishExcerpt(reader, complete);
 }
 
 test('the response excerpt is null for an empty body, and complete for a short one', () => {
@@ -44,7 +63,8 @@ randomizedTest('for any bytes and chunking, the excerpt is a bounded, JSON-safe 
     fc.property(fc.uint8Array({ maxLength: 3_000 }), fc.integer({ min: 1, max: 1_500 }), (body, chunkBytes) => {
       const text = readExcerpt(body, true, chunkBytes) ?? '';
       assert.ok(Buffer.byteLength(text) <= RESPONSE_EXCERPT_BYTES_MAX);
-      const whole = new TextDecoder('utf-8', { ignoreBOM: true }).decode(body);
+      const mark = Buffer.from(body).toString('hex', 0, 2);
+      const whole = new TextDecoder({ fffe: 'utf-16le', feff: 'utf-16be' }[mark] ?? 'utf-8').decode(body);
       assert.ok(whole.startsWith(text), 'a prefix');
       assert.equal(JSON.parse(JSON.stringify(text)), text);
     }),
@@ -56,7 +76,7 @@ test('the excerpt reader copies chunks, because undici reuses their memory', () 
   const chunk = Buffer.from('first');
   reader.append(chunk);
   chunk.fill(0x7a);
-  assert.equal(reader.text(true), 'first');
+  assert.equal(finishExcerpt(reader, true), 'first');
 });
 
 const NOW = Date.UTC(2026, 10, 22, 9, 0, 0);

@@ -1,0 +1,156 @@
+import { isUtf8 } from 'node:buffer';
+import type { SuccessRule } from '../../../../tasks/fields/success-rule-field.ts';
+import { RESULT_BYTES_MAX } from '../../../../tasks/limits.ts';
+import { type ExposedSecrets, redactResult, redactSecrets, SECRET_REFERENCE_PREFIX } from '../redact-secrets.ts';
+import { checkBody, type Rejection, rejectUnchecked, StreamCheck } from './body-check.ts';
+import { decodeBody } from './charset.ts';
+import type { CheckQueue } from './check-queue.ts';
+import { type BodyBytes, COMPRESSED_BYTES_MAX, decompress, parseCodings } from './decompress.ts';
+import { extractVisibleText, HTML_SOURCE_BYTES_MAX, isHtml, SUCCESS_HTML_SOURCE_BYTES_MAX } from './html-text.ts';
+import { RESPONSE_EXCERPT_BYTES_MAX, SUCCESS_EXCERPT_BYTES_MAX, truncateToBytes } from './response.ts';
+
+export const BYTES_PER_MIB = 1_024 * 1_024;
+/** The limit for a body that a rule needs in one piece, because it is compressed or must be parsed. */
+const BUFFERED_BYTES_MAX = BYTES_PER_MIB;
+/** A larger body waits in the `CheckQueue`. */
+const SMALL_BODY_BYTES_MAX = 16_384;
+/** Enough for a result that exceeds its limit, even in UTF-16 with a byte order mark. */
+const RESULT_SOURCE_BYTES_MAX = 2 * (RESULT_BYTES_MAX + 4);
+const EMPTY = Buffer.alloc(0);
+
+export type ResponseHeaders = Readonly<Record<string, string | string[] | undefined>>;
+
+interface BodyOptions {
+  readonly headers: ResponseHeaders;
+  readonly hasSuccessStatus: boolean;
+  readonly isResult: boolean;
+  /** Null unless the body has conditions to meet. */
+  readonly rule: SuccessRule | null;
+  readonly exposed: ExposedSecrets | null;
+  readonly checks: CheckQueue;
+  /** The caller stops reading above this size. */
+  readonly readBytesMax: number;
+}
+
+export interface ResponseBody {
+  /** The start of the text, for the excerpt. The caller must redact it. */
+  readonly text: string | null;
+  /** The run's result, redacted. */
+  readonly output: string | null;
+  readonly rejection: Rejection | null;
+}
+
+/** Decodes a response body for the excerpt, the result and the success rule, and keeps only what they need. */
+export class BodyReader {
+  readonly #options: BodyOptions;
+  readonly #contentType: string;
+  readonly #codings: readonly string[];
+  readonly #isHtml: boolean;
+  readonly #stream: StreamCheck | null = null;
+  readonly #decodedBytesMax: number;
+  #buffer: Buffer = EMPTY;
+  #keptBytes = 0;
+  #isTruncated = false;
+
+  constructor(options: BodyOptions) {
+    const { headers, rule, isResult, hasSuccessStatus } = options;
+    this.#options = options;
+    this.#contentType = String(headers['content-type'] ?? '');
+    this.#codings = headers['content-encoding'] === undefined ? [] : parseCodings(String(headers['content-encoding']));
+    this.#isHtml = isHtml(this.#contentType);
+    const isBuffered = rule !== null && (rule.json !== undefined || this.#codings.length > 0);
+    if (rule !== null && !isBuffered) this.#stream = new StreamCheck(rule, this.#contentType);
+    const htmlBytesMax = hasSuccessStatus && rule === null ? SUCCESS_HTML_SOURCE_BYTES_MAX : HTML_SOURCE_BYTES_MAX;
+    this.#decodedBytesMax = Math.max(
+      this.#isHtml ? htmlBytesMax : RESPONSE_EXCERPT_BYTES_MAX,
+      isResult ? RESULT_SOURCE_BYTES_MAX : 0,
+      isBuffered ? BUFFERED_BYTES_MAX : 0,
+    );
+  }
+
+  /** Copies the bytes, because undici reuses their memory. With one buffer, tiny chunks take no extra memory. */
+  append(chunk: Buffer): void {
+    this.#stream?.append(chunk);
+    const bytesMax = Math.max(this.#decodedBytesMax, this.#codings.length > 0 ? COMPRESSED_BYTES_MAX : 0);
+    const neededBytes = this.#keptBytes + chunk.length;
+    this.#isTruncated ||= neededBytes > bytesMax;
+    if (Math.min(neededBytes, bytesMax) > this.#buffer.length) {
+      const grown = Buffer.allocUnsafe(Math.min(neededBytes + this.#keptBytes, bytesMax));
+      grown.set(this.#buffer);
+      this.#buffer = grown;
+    }
+    this.#keptBytes += chunk.copy(this.#buffer, this.#keptBytes);
+  }
+
+  /** `isComplete` is false if the caller has stopped reading. Only a compressed or large body yields a promise. */
+  finish(isComplete: boolean): ResponseBody | Promise<ResponseBody> {
+    const bytes = this.#buffer.subarray(0, this.#keptBytes);
+    const received: BodyBytes = { bytes, extent: isComplete && !this.#isTruncated ? 'whole' : 'truncated' };
+    this.#buffer = EMPTY;
+    if (this.#options.rule !== null && this.#stream === null) return this.#readBuffered(received, isComplete);
+    if (this.#codings.length === 0) return this.#read(received, isComplete);
+    return decompress(received, this.#codings, this.#decodedBytesMax).then((body) => this.#read(body, isComplete));
+  }
+
+  async #readBuffered(received: BodyBytes, isComplete: boolean): Promise<ResponseBody> {
+    if (received.bytes.length <= SMALL_BODY_BYTES_MAX) {
+      const small = await decompress(received, this.#codings, SMALL_BODY_BYTES_MAX);
+      if (small.extent !== 'truncated') return this.#read(small, isComplete);
+    }
+    return this.#options.checks.run(async () =>
+      this.#read(await decompress(received, this.#codings, BUFFERED_BYTES_MAX), isComplete),
+    );
+  }
+
+  #read(body: BodyBytes, isComplete: boolean): ResponseBody {
+    const { rule, hasSuccessStatus, isResult } = this.#options;
+    const rejection = rule === null ? null : this.#check(rule, body, isComplete);
+    const isSuccess = hasSuccessStatus && rejection === null;
+    const output = isSuccess && isResult ? this.#readResult(body) : null;
+    return { text: this.#readText(body, isSuccess), output, rejection };
+  }
+
+  #check(rule: SuccessRule, { bytes, extent }: BodyBytes, isComplete: boolean): Rejection | null {
+    if (!isComplete) return rejectUnchecked(`exceeds ${this.#options.readBytesMax / BYTES_PER_MIB} MiB`);
+    if (this.#stream !== null) return this.#stream.finish();
+    if (extent === 'whole') return checkBody(rule, decodeBody(bytes, this.#contentType, true));
+    if (extent === 'damaged') return rejectUnchecked('does not decompress');
+    const cause = rule.json === undefined ? 'is compressed' : 'must be parsed as JSON';
+    return rejectUnchecked(`${cause} and exceeds ${BUFFERED_BYTES_MAX / BYTES_PER_MIB} MiB`);
+  }
+
+  #readText({ bytes, extent }: BodyBytes, isSuccess: boolean): string | null {
+    if (bytes.length === 0) return extent === 'whole' ? null : '(the compressed body cannot be decoded)';
+    const { exposed } = this.#options;
+    const htmlBytesMax = isSuccess ? SUCCESS_HTML_SOURCE_BYTES_MAX : HTML_SOURCE_BYTES_MAX;
+    const bytesMax = this.#isHtml ? htmlBytesMax : RESPONSE_EXCERPT_BYTES_MAX;
+    const start = bytes.length > bytesMax ? bytes.subarray(0, bytesMax) : bytes;
+    const decoded = decodeBody(start, this.#contentType, extent === 'whole' && start === bytes);
+    const text = exposed === null ? decoded : chooseRedactableText(decoded, start, exposed);
+    if (!this.#isHtml) return truncateToBytes(text, bytesMax);
+    return extractVisibleText(text, exposed, isSuccess ? SUCCESS_EXCERPT_BYTES_MAX : RESPONSE_EXCERPT_BYTES_MAX);
+  }
+
+  /**
+   * Returns null for an empty body. The leader rejects the empty string, which stands for a body that cannot be decoded,
+   * and a text above the limit.
+   */
+  #readResult({ bytes, extent }: BodyBytes): string | null {
+    if (bytes.length === 0 && extent === 'whole') return null;
+    const text = decodeBody(bytes, this.#contentType, extent === 'whole').slice(0, RESULT_BYTES_MAX + 1);
+    const isIntact = extent === 'whole' && (isUtf8(bytes) || !text.includes('\ufffd'));
+    if (!isIntact && Buffer.byteLength(text) <= RESULT_BYTES_MAX) return '';
+    return this.#options.exposed === null ? text : redactResult(text, this.#options.exposed);
+  }
+}
+
+/**
+ * A wrong charset garbles a secret so that redaction misses it, although a reader could restore it (I11). The bytes are
+ * then shown as UTF-8, without the zero bytes of UTF-16.
+ */
+function chooseRedactableText(decoded: string, bytes: Buffer, exposed: ExposedSecrets): string {
+  const plain = new TextDecoder().decode(bytes, { stream: true }).replaceAll('\0', '');
+  if (plain === decoded) return decoded;
+  const countSecrets = (text: string): number => redactSecrets(text, exposed).split(SECRET_REFERENCE_PREFIX).length;
+  return countSecrets(plain) > countSecrets(decoded) ? plain : decoded;
+}

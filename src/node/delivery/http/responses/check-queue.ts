@@ -1,0 +1,29 @@
+import { type Clock, waitForNextTurn } from '../../../../lib/base/clock.ts';
+
+/** A callback needs several turns of the event loop, so a check that took longer is followed by a pause this long. */
+const PAUSE_MS = 10;
+
+/** Checks large bodies one at a time, with other work in between. Parsing 1 MiB of JSON takes 20 to 60 ms. */
+export class CheckQueue {
+  readonly #clock: Clock;
+  #last: Promise<void> = Promise.resolve();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  async run<T>(check: () => Promise<T>): Promise<T> {
+    const previous = this.#last;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#last = promise;
+    await previous;
+    await waitForNextTurn(this.#clock);
+    const startedMs = this.#clock.monotonicMs();
+    try {
+      return await check();
+    } finally {
+      if (this.#clock.monotonicMs() - startedMs > PAUSE_MS) this.#clock.setTimer(PAUSE_MS, resolve);
+      else resolve();
+    }
+  }
+}

@@ -1,0 +1,160 @@
+import assert from 'node:assert/strict';
+import { Readable } from 'node:stream';
+import { type TestContext, test } from 'node:test';
+import { brotliCompressSync, deflateSync, gzipSync, zstdCompressSync } from 'node:zlib';
+import fc from 'fast-check';
+import { systemClock } from '../../../../../src/lib/base/clock.ts';
+import { ok } from '../../../../../src/lib/base/result.ts';
+import { formatSecretReference } from '../../../../../src/node/delivery/http/redact-secrets.ts';
+import { BodyReader, BYTES_PER_MIB, type ResponseBody, type ResponseHeaders } from '../../../../../src/node/delivery/http/responses/body-reader.ts';
+import { CheckQueue } from '../../../../../src/node/delivery/http/responses/check-queue.ts';
+import type { SuccessRule } from '../../../../../src/tasks/fields/success-rule-field.ts';
+import { RESULT_BYTES_MAX } from '../../../../../src/tasks/limits.ts';
+import { randomizedTest } from '../../../../support/randomized.ts';
+import { createCallbackRequest, createTestSender, sendAndWait } from '../sender-fixture.ts';
+import { startHttpTarget } from '../test-servers.ts';
+
+const checks = new CheckQueue(systemClock);
+const NO_ERROR: SuccessRule = { notContains: ['Fatal error'] };
+const SECRET = 'hunter2-token';
+const REFERENCE = formatSecretReference('key');
+
+async function read(rule: SuccessRule | null, headers: ResponseHeaders, ...chunks: Buffer[]): Promise<ResponseBody> {
+  const reader = new BodyReader({ headers, hasSuccessStatus: true, isResult: true, rule, exposed: null, checks, readBytesMax: 64 * BYTES_PER_MIB });
+  for (const chunk of chunks) reader.append(chunk);
+  return await reader.finish(true);
+}
+
+async function receive(t: TestContext, status: number, contentType: string, chunks: Iterable<Buffer>, successIf = NO_ERROR) {
+  const target = await startHttpTarget(t, (_, response) => {
+    Readable.from(chunks).pipe(response.writeHead(status, { 'content-type': contentType }));
+  });
+  const sender = createTestSender(t, { secrets: { read: () => ok([SECRET]) } });
+  const request = createCallbackRequest(target.url, { headers: { 'x-token': REFERENCE }, successIf, timeoutMs: 300_000 });
+  const outcome = await sendAndWait(sender, request);
+  assert.ok(outcome.kind === 'response', JSON.stringify(outcome));
+  return outcome;
+}
+
+/** The second byte of 乤 is an ASCII `a`, and 失 is also valid UTF-8. */
+const GBK: Readonly<Record<string, number[]>> = { 失: [0xca, 0xa7], 败: [0xb0, 0xdc], 乤: [0x81, 0x61] };
+const toGbk = (text: string): Buffer => Buffer.from([...text].flatMap((char) => GBK[char] ?? char.charCodeAt(0)));
+const toUtf8 = (text: string): Buffer => Buffer.from(text);
+const toUtf16 = (text: string): Buffer => Buffer.from(text, 'utf16le');
+
+const CHARSETS: readonly (readonly [label: string, alphabet: string, encode: (text: string) => Buffer])[] = [
+  ['utf-8', 'aü失😀', toUtf8],
+  ['unknown', 'aü失😀', (text) => toUtf8(`\ufeff${text}`)],
+  ['UTF-16LE', 'aü失😀', toUtf16],
+  ['utf-16', 'aü失😀', (text) => toUtf16(`\ufeff${text}`).swap16()],
+  ['"GBK"', 'a失败乤', toGbk],
+  ['iso-8859-1', 'abüé', (text) => Buffer.from(text, 'latin1')],
+  ['iso-8859-1', 'aü失😀', toUtf8],
+  ['gbk', 'a失败', toUtf8],
+];
+const COMPRESSIONS = Object.entries<(bytes: Buffer) => Buffer>({ gzip: gzipSync, deflate: deflateSync, br: brotliCompressSync, zstd: zstdCompressSync });
+
+randomizedTest('in any charset, compression and chunking, the verdict equals that on the whole text', async () => {
+  for (const [label, alphabet, encode] of CHARSETS) {
+    const unit = fc.constantFrom(...alphabet);
+    const texts = fc.array(fc.string({ unit, minLength: 1, maxLength: 3 }), { maxLength: 2 });
+    const cases = fc.record({
+      message: fc.string({ unit, maxLength: 60, size: 'max' }),
+      contains: texts,
+      notContains: texts,
+      code: fc.option(fc.nat(1), { freq: 2 }),
+      compression: fc.option(fc.constantFrom(...COMPRESSIONS), { freq: 2 }),
+      cuts: fc.array(fc.nat(), { maxLength: 100, size: 'max' }),
+    });
+    await fc.assert(
+      fc.asyncProperty(cases, async ({ message, contains, notContains, code, compression, cuts }) => {
+        const text = code === null ? message : JSON.stringify({ code, message });
+        const bytes = compression?.[1](encode(text)) ?? encode(text);
+        const starts = [0, ...cuts.map((cut) => cut % (bytes.length + 1))].sort((a, b) => a - b);
+        const body = await read(
+          { contains, notContains, ...(code !== null && { json: { code: 0, message } }) },
+          { 'content-type': `text/plain; charset=${label}`, 'content-encoding': compression?.[0] },
+          ...starts.map((start, at) => bytes.subarray(start, starts[at + 1])),
+        );
+        const isFound = (part: string): boolean => text.includes(part);
+        const isMet = code !== 1 && contains.every(isFound) && !notContains.some(isFound);
+        assert.equal(body.rejection?.verdict, isMet ? undefined : 'mismatch', label);
+        assert.equal(body.text ?? '', text, label);
+        assert.equal(body.output ?? '', isMet ? text : '', label);
+      }),
+    );
+  }
+});
+
+test('a json condition names the member that differs', async () => {
+  for (const [body, expected] of [
+    ['{"data":{"code":0,"more":1}}', /^met$/],
+    ['{"data":{"code":"0"}}', /"data.code" is not 0$/],
+    ['{"data":{}}', /"data.code" is missing$/],
+    ['{"data":null}', /"data" is not an object$/],
+    ['[]', /the body is not an object$/],
+    ['', /not valid JSON$/],
+    ['['.repeat(1_000), /cannot check .* nested/],
+    ['{"data":{"code":0}}'.padEnd(BYTES_PER_MIB), /^met$/],
+    ['{"data":{"code":0}}'.padEnd(BYTES_PER_MIB + 1), /cannot check .* exceeds 1 MiB$/],
+  ] as const) {
+    const { rejection } = await read({ json: { data: { code: 0 } } }, {}, toUtf8(body));
+    assert.match(rejection?.reason ?? 'met', expected);
+  }
+});
+
+test('a compressed body passes a rule, or is a result, only if all of it was decoded', async () => {
+  for (const [coding, compress] of COMPRESSIONS) {
+    const headers = { 'content-encoding': coding };
+    const whole = compress(toUtf8('12345'));
+    const large = compress(Buffer.alloc(BYTES_PER_MIB + 1, '1'));
+    assert.equal((await read(null, headers, whole)).output, '12345', coding);
+    assert.equal((await read(null, headers, large)).output?.length, RESULT_BYTES_MAX + 1, coding);
+    assert.equal((await read(NO_ERROR, headers, large)).rejection?.verdict, 'unchecked', coding);
+    for (const damaged of [whole.subarray(0, -1), Buffer.concat([whole, toUtf8('Fatal error')])]) {
+      assert.equal((await read(NO_ERROR, headers, damaged)).rejection?.verdict, 'unchecked', coding);
+      assert.equal((await read(null, headers, damaged)).output, '', coding);
+    }
+  }
+  assert.equal((await read(NO_ERROR, { 'content-encoding': 'lz4' }, gzipSync('ok'))).rejection?.verdict, 'unchecked');
+});
+
+test('large bodies are checked in separate turns, and a small one does not wait for them', async () => {
+  const order: string[] = [];
+  const check = async (name: string, bytes: number): Promise<void> => {
+    await read({ json: { code: 0 } }, {}, toUtf8('{"code":0}'.padEnd(bytes)));
+    order.push(name);
+  };
+  const first = check('first', 100_000).then(() => process.nextTick(() => order.push('end of turn')));
+  await Promise.all([first, check('second', 100_000), check('small', 10)]);
+  assert.deepEqual(order, ['small', 'first', 'end of turn', 'second']);
+});
+
+test('an error at the end of a long page is found, and an endless page is not accepted', async (t) => {
+  const page = Buffer.alloc(2_000_000, 'x');
+  const failed = await receive(t, 200, 'text/html', [page, toUtf8('<b>Fatal error</b>')]);
+  const firstLine = 'Status 200, but success_if.not_contains failed: the body contains "Fatal error"\n';
+  assert.deepEqual([failed.verdict, failed.excerpt], ['mismatch', firstLine.padEnd(1_024, 'x')]);
+  function* repeatPage(): Generator<Buffer> {
+    for (;;) yield page;
+  }
+  const endless = await receive(t, 200, 'text/html', repeatPage());
+  assert.equal(endless.verdict, 'unchecked');
+  assert.match(endless.excerpt ?? '', /exceeds 64 MiB\nx/);
+});
+
+test('body conditions apply to every 2xx response, and to no other', async (t) => {
+  const rule = { contains: ['done'], orStatus: [404] };
+  for (const [status, verdict] of [[204, 'mismatch'], [404, 'status_allowed'], [409, undefined]] as const)
+    assert.equal((await receive(t, status, 'text/plain', [], rule)).verdict, verdict);
+});
+
+test('a secret is redacted in every charset, also under a wrong label', async (t) => {
+  const text = `Fatal error: ${SECRET}.`;
+  const afterLeadByte = Buffer.from(`Fatal error: \x81${SECRET}.`, 'latin1');
+  for (const label of ['utf-8', 'utf-16le', 'utf-16be', 'gbk', 'latin1'])
+    for (const bytes of [toUtf8(text), toUtf16(text), toUtf16(text).swap16(), afterLeadByte]) {
+      const { excerpt } = await receive(t, 200, `text/plain; charset=${label}`, [bytes]);
+      assert.ok(excerpt?.endsWith(`${REFERENCE}.`), `${label}: ${excerpt}`);
+    }
+});
