@@ -60,7 +60,7 @@ const FAULTS_SEED = 35;
 const QUIET_FAULTS = ['lost-wal', 'damaged-task', 'wrong-clock', 'clock-steps'];
 /** Further seeds, upgrades from older releases, and slow checks of deployments. Every other check is in CI. */
 const RELEASE_CHECKS = [
-  ...['properties', 'simulated-nodes', 'simulator', 'host-matrix', 'kills', 'older-releases'],
+  ...['properties', 'simulated-nodes', 'simulator', 'host-matrix', 'kills', 'older-releases', 'full-volume'],
   ...['workers', 'package', 'client-runtimes', 'client-integrations', 'nats-servers'],
   ...['three-machines', 'name-servers', 'systemd', 'kubernetes', 'monitoring', 'small-disk'],
   ...['runbook', 'recipes', 'containers', 'helm', 'image', 'backups', 'vendure', 'wagtail', 'endpoints'],
@@ -92,6 +92,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     { name: 'full-tests', lane: 'alone', command: testRunner('full-tests', '--full-only') },
 
     { name: 'older-releases', lane: 'waits', command: checkTests('older-releases') },
+    { name: 'full-volume', lane: 'waits', command: checkTests('full-volume') },
     { name: 'released', lane: 'waits', command: checkTests('released') },
     { name: 'workers', lane: 'waits', command: checkTests('workers'), needs: [GO, NGINX, OPENSSL] },
     {
