@@ -58,9 +58,7 @@ async function follow(machine: Machine, commands: string): Promise<void> {
       const { port, url } = machine.node;
       const address = args[0] === 'wait' ? ['--http-port', String(port)] : ['--server', url];
       const relocated = args.map((argument) => (argument === '/var/lib/xcron' ? directory : argument));
-      const { code, output } = await runXcron(
-        args[0] === 'store' ? relocated : [...args, ...address],
-      );
+      const { code, output } = await runXcron(args[0] === 'store' ? relocated : [...args, ...address]);
       assert.equal(code, 0, `${line}\n${output}\n${machine.node.output()}`);
     }
   }

@@ -274,7 +274,7 @@ export const SETTING_OPERATIONS = {
         },
         finished_http_tasks: {
           schema: ageSchema(
-            'The same for a one-time HTTP task without a key: 1m to 7d. By default, `finished_tasks` applies.',
+            'How long a completed or cancelled one-time HTTP task without a key is retained: 1m to 7d. By default, `finished_tasks` applies.',
             '10m or 1h',
           ),
           usage: '--finished-http-tasks <TIME>',
@@ -286,7 +286,7 @@ export const SETTING_OPERATIONS = {
             type: 'string',
             pattern: SIZE_LIMIT_PATTERN,
             description:
-              "a size such as 500MB or 2GiB, auto or off. While the state is larger, the oldest finished one-time work is deleted early. `auto` stores a sixth of the smallest voter's disk.",
+              "a size from 1MB to 1000TB, such as 500MB or 2GiB, or auto or off. It has no default to restore. While the state is larger, the oldest finished one-time work is deleted early. `auto` stores a sixth of the smallest voter's disk.",
           },
           usage: '--size <SIZE>',
           help: 'size of the state above which finished one-time work is deleted early, such as 2GB, "auto" or "off"',
