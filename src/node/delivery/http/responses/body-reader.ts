@@ -16,6 +16,8 @@ const BUFFERED_BYTES_MAX = BYTES_PER_MIB;
 const SMALL_BODY_BYTES_MAX = 16_384;
 /** Enough for a result that exceeds its limit, even in UTF-16 with a byte order mark. */
 const RESULT_SOURCE_BYTES_MAX = 2 * (RESULT_BYTES_MAX + 4);
+/** Large, because each outgrown buffer is garbage, whereas pages that are never written take no memory. */
+const GROWTH_FACTOR = 16;
 const EMPTY = Buffer.alloc(0);
 
 export type ResponseHeaders = Readonly<Record<string, string | string[] | undefined>>;
@@ -75,7 +77,7 @@ export class BodyReader {
     const neededBytes = this.#keptBytes + chunk.length;
     this.#isTruncated ||= neededBytes > bytesMax;
     if (Math.min(neededBytes, bytesMax) > this.#buffer.length) {
-      const grown = Buffer.allocUnsafe(Math.min(neededBytes + this.#keptBytes, bytesMax));
+      const grown = Buffer.allocUnsafe(Math.min(GROWTH_FACTOR * this.#keptBytes + chunk.length, bytesMax));
       grown.set(this.#buffer);
       this.#buffer = grown;
     }

@@ -6,7 +6,12 @@ import fc from 'fast-check';
 import { systemClock } from '../../../../../src/lib/base/clock.ts';
 import { ok } from '../../../../../src/lib/base/result.ts';
 import { formatSecretReference } from '../../../../../src/node/delivery/http/redact-secrets.ts';
-import { BodyReader, BYTES_PER_MIB, type ResponseBody, type ResponseHeaders } from '../../../../../src/node/delivery/http/responses/body-reader.ts';
+import {
+  BodyReader,
+  BYTES_PER_MIB,
+  type ResponseBody,
+  type ResponseHeaders,
+} from '../../../../../src/node/delivery/http/responses/body-reader.ts';
 import { CheckQueue } from '../../../../../src/node/delivery/http/responses/check-queue.ts';
 import type { SuccessRule } from '../../../../../src/tasks/fields/success-rule-field.ts';
 import { RESULT_BYTES_MAX } from '../../../../../src/tasks/limits.ts';
@@ -20,17 +25,35 @@ const SECRET = 'hunter2-token';
 const REFERENCE = formatSecretReference('key');
 
 async function read(rule: SuccessRule | null, headers: ResponseHeaders, ...chunks: Buffer[]): Promise<ResponseBody> {
-  const reader = new BodyReader({ headers, hasSuccessStatus: true, isResult: true, rule, exposed: null, checks, readBytesMax: 64 * BYTES_PER_MIB });
+  const reader = new BodyReader({
+    headers,
+    hasSuccessStatus: true,
+    isResult: true,
+    rule,
+    exposed: null,
+    checks,
+    readBytesMax: 64 * BYTES_PER_MIB,
+  });
   for (const chunk of chunks) reader.append(chunk);
   return await reader.finish(true);
 }
 
-async function receive(t: TestContext, status: number, contentType: string, chunks: Iterable<Buffer>, successIf = NO_ERROR) {
+async function receive(
+  t: TestContext,
+  status: number,
+  contentType: string,
+  chunks: Iterable<Buffer>,
+  successIf = NO_ERROR,
+) {
   const target = await startHttpTarget(t, (_, response) => {
     Readable.from(chunks).pipe(response.writeHead(status, { 'content-type': contentType }));
   });
   const sender = createTestSender(t, { secrets: { read: () => ok([SECRET]) } });
-  const request = createCallbackRequest(target.url, { headers: { 'x-token': REFERENCE }, successIf, timeoutMs: 300_000 });
+  const request = createCallbackRequest(target.url, {
+    headers: { 'x-token': REFERENCE },
+    successIf,
+    timeoutMs: 300_000,
+  });
   const outcome = await sendAndWait(sender, request);
   assert.ok(outcome.kind === 'response', JSON.stringify(outcome));
   return outcome;
@@ -52,7 +75,12 @@ const CHARSETS: readonly (readonly [label: string, alphabet: string, encode: (te
   ['iso-8859-1', 'aü失😀', toUtf8],
   ['gbk', 'a失败', toUtf8],
 ];
-const COMPRESSIONS = Object.entries<(bytes: Buffer) => Buffer>({ gzip: gzipSync, deflate: deflateSync, br: brotliCompressSync, zstd: zstdCompressSync });
+const COMPRESSIONS = Object.entries<(bytes: Buffer) => Buffer>({
+  gzip: gzipSync,
+  deflate: deflateSync,
+  br: brotliCompressSync,
+  zstd: zstdCompressSync,
+});
 
 randomizedTest('in any charset, compression and chunking, the verdict equals that on the whole text', async () => {
   for (const [label, alphabet, encode] of CHARSETS) {
@@ -145,7 +173,11 @@ test('an error at the end of a long page is found, and an endless page is not ac
 
 test('body conditions apply to every 2xx response, and to no other', async (t) => {
   const rule = { contains: ['done'], orStatus: [404] };
-  for (const [status, verdict] of [[204, 'mismatch'], [404, 'status_allowed'], [409, undefined]] as const)
+  for (const [status, verdict] of [
+    [204, 'mismatch'],
+    [404, 'status_allowed'],
+    [409, undefined],
+  ] as const)
     assert.equal((await receive(t, status, 'text/plain', [], rule)).verdict, verdict);
 });
 
