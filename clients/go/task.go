@@ -46,6 +46,8 @@ type NewTask struct {
 	IfPast string `json:"if_past,omitempty"`
 	// "explicit" makes an unchanged Timeout explicit. "automatic" preserves an automatic one in a copy of a task.
 	TimeoutKind string `json:"timeout_kind,omitempty"`
+	// Conditions that the response to an HTTP callback must meet.
+	SuccessIf *SuccessRule `json:"success_if,omitempty"`
 }
 
 // At returns the schedule of a task that runs once, at the given instant.
@@ -70,6 +72,14 @@ type Retry struct {
 type History struct {
 	Runs int    `json:"runs,omitempty"`
 	Age  string `json:"age,omitempty"`
+}
+
+// SuccessRule has the conditions that the body of a 2xx response must meet. A status in OrStatus succeeds whatever its body.
+type SuccessRule struct {
+	JSON        map[string]any `json:"json,omitempty"`
+	Contains    []string       `json:"contains,omitempty"`
+	NotContains []string       `json:"not_contains,omitempty"`
+	OrStatus    []int          `json:"or_status,omitempty"`
 }
 
 // Expected is the deadline by which a run must have succeeded.

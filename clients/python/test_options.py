@@ -39,6 +39,12 @@ class Options(AppTestCase):
         updated = nodes.update(created["id"], {"timezone": timezone.utc, "jitter": None, "timeout": HOUR})
         self.assertEqual([updated["timezone"], updated["jitter"], updated["timeout"]], ["UTC", None, "1h"])
 
+    def test_a_success_rule_is_returned_unchanged(self) -> None:
+        rule: xcron.SuccessRule = {"json": {"next": "none", "failed_at": ""}, "or_status": [404]}
+        task = nodes.create({"schedule": "@yearly", "callback": {"url": "http://127.0.0.1:9/"}, "success_if": rule})
+        self.addCleanup(nodes.cancel, task["id"])
+        self.assertEqual(task["success_if"], rule)
+
     def test_python_values_in_a_call(self) -> None:
         job = self.app.job(retention=HOUR, limit=None)(echo)
         for key in (0, uuid4()):
@@ -92,7 +98,7 @@ class Options(AppTestCase):
             xcron.XcronError, "backoff_max", nodes.create, task | {"retry": {"backoff": "1200001ms"}}
         )
         known = {*_DURATIONS, *_COUNTS, *_CHOICES, *_TYPES}
-        self.assertEqual(xcron.NewTask.__annotations__.keys() - known, {"name"})
+        self.assertEqual(xcron.NewTask.__annotations__.keys() - known, {"name", "success_if"})
 
 
 if __name__ == "__main__":

@@ -21,6 +21,7 @@ import { DEFAULT_MAX_IN_FLIGHT } from '../node/limits.ts';
 import type { PrewarmedResources } from '../node/startup/prewarm.ts';
 import { type PeeringOptions, ReceiverRegistry, startNode } from '../node/startup/start-node.ts';
 import { type NodeId, SENDER_NODE } from '../raft/types.ts';
+import { parseSuccessRuleText } from '../tasks/fields/success-rule-field.ts';
 import type { PeeringSettings } from './config/configuration.ts';
 import { extractUrlHost, getCertificateFiles, hasNatsLogin, isLoopbackHost } from './config/configuration-rules.ts';
 import { formatHttpUrl, isWildcardHost, listenWithFallback } from './config/listen-address.ts';
@@ -207,6 +208,7 @@ async function openResources(
     },
   };
   const backups = createScheduledBackups(node, values, process.env, log);
+  const rule = values.createTaskSuccessIf === null ? null : parseSuccessRuleText(values.createTaskSuccessIf);
   const server = createHttpServer({
     node,
     callbackRules: rules,
@@ -226,6 +228,7 @@ async function openResources(
     clock: { ...systemClock, nowMs: () => clock.nowMs() },
     defaults: {
       timezone: values.defaultTimezone,
+      ...(rule?.ok && { createTaskSuccessIf: rule.value }),
       notifications: {
         failureUrl: values.onFailureUrl,
         targetUrl: values.onTargetUrl,

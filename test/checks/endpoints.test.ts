@@ -1,9 +1,12 @@
 /** Calls WordPress and PHP pages under Apache, with xcron's default settings. */
 import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { findProgram } from '../../ops/tools/system-tools.ts';
 import { findBlock, NODE_TOKEN, openGuideNode } from '../e2e/guide-tokens.ts';
 import { sendJson } from '../harness/client.ts';
+import { openSink } from '../harness/sink.ts';
 import { until, waitFor } from '../harness/wait.ts';
 import { type Apache, startApache } from './endpoints/apache.ts';
 import { unpackPackages } from './endpoints/debian-packages.ts';
@@ -17,9 +20,11 @@ type Api = 'createTask' | '/v1';
 /** A run that takes this long is hanging. The longest one needs 70 seconds. */
 const RUN_MS_MAX = 240_000;
 
-/** Creates a daily task whose next run is about twelve hours away. */
+/** Returns a daily schedule whose next run is about twelve hours away. */
+const formatDistantDailySchedule = (): string => `0 ${(new Date().getUTCHours() + 12) % 24} * * *`;
+
 async function createDailyTask(node: GuideNode, api: Api, url: string): Promise<string> {
-  const schedule = `0 ${(new Date().getUTCHours() + 12) % 24} * * *`;
+  const schedule = formatDistantDailySchedule();
   if (api === '/v1') return (await node.admin.create({ schedule, callback: { url } })).id;
   const { data } = await sendJson<{ readonly data: { readonly task_id: string } }>(
     'POST',
@@ -86,6 +91,45 @@ async function checkLongOutput(t: TestContext, apache: Apache, encoding: 'gzip' 
   assert.deepEqual(results, ['succeeded']);
 }
 
+async function checkLateFatalError(t: TestContext, apache: Apache): Promise<void> {
+  const node = await openGuideNode(t);
+  const alerts = await openSink();
+  t.after(() => alerts.close());
+  const command = findBlock(CALLBACKS_PAGE, 'import.php').replace('@daily', `'${formatDistantDailySchedule()}'`);
+  await node.runShell(NODE_TOKEN, command.replace('http://127.0.0.1:9000', apache.url));
+  const { id } = await node.admin.update('key:import', { retry: { attempts: 2 }, on_failure: { url: alerts.url } });
+  const sample = await readPage(`${apache.url}/import.php`);
+  assert.ok(sample.indexOf('Fatal error') > 2_000_000);
+
+  await node.admin.run(id);
+  for (const { result, error, excerpt } of await waitForAttempts(node, id, 2)) {
+    assert.deepEqual([result, error], ['failed', 'response_rejected']);
+    assert.match(excerpt ?? '', /^.*200.*contains.*Import finished.*\nimported/);
+  }
+  const alert = await waitFor(
+    () => alerts.received[0],
+    () => 'no alert has arrived',
+  );
+  assert.match(alert.body, /response_rejected/);
+
+  await node.admin.update(id, {
+    success_if: { not_contains: ['Fatal error'], contains: null },
+    retry: { attempts: 1 },
+  });
+  await node.admin.run(id);
+  const second = await waitFor(
+    async () =>
+      (await Array.fromAsync(node.admin.executions(id))).find(({ run, state }) => run === 2 && state === 'failed'),
+    () => 'the second run has not failed',
+  );
+  assert.match(second.attempts[0]?.excerpt ?? '', /^.*not_contains.*Fatal error/);
+
+  writeFileSync(join(apache.documentRoot, 'import-library.php'), '<?php');
+  await node.admin.update(id, { success_if: { contains: ['Import finished'] } });
+  await node.admin.run(id);
+  await node.waitForSuccess(id);
+}
+
 test('callbacks to Apache and PHP', { concurrency: true }, async (t) => {
   if (findProgram('apt-get') === null) return t.skip("Debian's packages need apt-get");
   await using cleanup = new AsyncDisposableStack();
@@ -97,6 +141,10 @@ test('callbacks to Apache and PHP', { concurrency: true }, async (t) => {
     t.test('a page that prints 2 MB finishes its work', (t) => checkLongOutput(t, apache, 'identity')),
 
     t.test('a page that prints 2 MB finishes its work if it is compressed', (t) => checkLongOutput(t, apache, 'gzip')),
+
+    t.test('a fatal error after 2 MB of output fails and alerts until the page is repaired', (t) =>
+      checkLateFatalError(t, apache),
+    ),
 
     t.test('a daily page that works for 40 seconds starts once if createTask made its task', async (t) => {
       const results = await runDailyTask(t, 'createTask', `${apache.url}/report.php?job=create-task`, 1);

@@ -295,10 +295,13 @@ describe('the recipes in the docs', () => {
     reader.save('from-dkron.mjs', { 8080: (dkron.address() as AddressInfo).port });
     const output = await reader.run('node from-dkron.mjs');
     assert.match(output, /2 created/);
-    assert.match(output, /dkron-call loses these settings: expectCode\n/);
+    assert.match(output, /dkron-call loses these settings: expectCode 200, expectCode 503\n/);
+    assert.match(output, /dkron-once loses these settings: expectBody\n/);
     for (const name of ['by-hand', 'off', 'expired', 'past', 'too-late', 'kafka', 'shell'])
       assert.match(output, new RegExp(`dkron-${name} is skipped`));
     const call = await taskOf('dkron-call');
+    assert.deepEqual(call.success_if, { contains: ['all done'], or_status: [404] });
+    assert.equal((await taskOf('dkron-once')).success_if, null);
     assert.deepEqual(
       [call.schedule, call.timezone, call.overlap, call.retry.attempts],
       ['0 30 4 * * *', 'Asia/Tokyo', 'skip', 3],
@@ -342,7 +345,8 @@ const DKRON_JOBS = [
     expires_at: '2098-01-01T00:00:00Z',
     executor: 'http',
     executor_config: {
-      ...{ method: 'POST', url: 'http://127.0.0.1:9/', timeout: '20', expectCode: '200' },
+      ...{ method: 'POST', url: 'http://127.0.0.1:9/', timeout: '20', expectCode: '200, 404,503' },
+      expectBody: 'all done',
       headers: '["X-Team: a: b"]',
       body: '{"a":1}',
     },
@@ -357,7 +361,7 @@ const DKRON_JOBS = [
   {
     ...DKRON_JOB,
     ...{ name: 'dkron-once', schedule: '@at 2099-01-01T00:00:00Z', executor: 'http' },
-    executor_config: { method: 'GET', url: 'http://127.0.0.1:9/' },
+    executor_config: { method: 'GET', url: 'http://127.0.0.1:9/', expectBody: 'ok|done' },
   },
   { ...DKRON_JOB, name: 'dkron-by-hand', schedule: '@manually', executor: 'shell', executor_config: { command: 'a' } },
   { ...DKRON_JOB, name: 'dkron-off', schedule: '@daily', disabled: true, executor: 'shell', executor_config: {} },

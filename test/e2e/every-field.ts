@@ -46,5 +46,6 @@ export const TASK_WITH_ALL_FIELDS = {
   on_success: { url: 'http://127.0.0.1:9/done', headers: { 'x-team': 'shop' }, format: 'chat' },
   completion: 'report',
   deadline: '3h',
+  success_if: { json: { code: 0, data: { ok: true } }, contains: ['done'], not_contains: ['Fatal'], or_status: [409] },
   group: undefined,
 };

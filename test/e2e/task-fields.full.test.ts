@@ -1,16 +1,17 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { createTemporaryDirectory, runCliInProcess } from '../cli/cli-harness.ts';
 import { sendJson, YEARLY_TASK } from '../harness/client.ts';
 import { openInProcessCluster } from '../harness/nats-cluster.ts';
 import { TASK_WITH_ALL_FIELDS as HTTP_TASK } from './every-field.ts';
 
-/** Only the task of a worker can have a priority and a group. */
-const TASK_WITH_ALL_FIELDS = {
+/** Only the task of a worker can have a priority and a group, and it cannot have a success rule. */
+const WORKER_TASK = {
   ...HTTP_TASK,
+  success_if: undefined,
   priority: 2,
   group: 'customer-42',
   callback: { ...HTTP_TASK.callback, url: 'xcron://shop/close' },
@@ -49,15 +50,21 @@ async function fieldsOfApi(url: string): Promise<readonly string[]> {
 const valueAt = (task: unknown, path: string): unknown =>
   path.split('.').reduce((value, name) => (value as Record<string, unknown> | null | undefined)?.[name], task);
 
-test('every task field survives an update, a restart, replication, and export followed by apply', async (t) => {
+async function checkFieldsSurvive(
+  t: TestContext,
+  fullTask: typeof HTTP_TASK | typeof WORKER_TASK,
+  inapplicable: RegExp,
+): Promise<void> {
   const cluster = await openInProcessCluster(['n1']);
   t.after(() => cluster.close());
   const { url } = cluster.node('n1');
-  // `if_past` applies to one request, and is not stored. Only an HTTP task has a `timeout_kind`: see the next test.
-  const paths = (await fieldsOfApi(url)).filter((path) => path !== 'if_past' && path !== 'timeout_kind');
+  // `if_past` applies to one request, and is not stored. Only an HTTP task has a `timeout_kind`: see its own test.
+  const paths = (await fieldsOfApi(url)).filter(
+    (path) => path !== 'if_past' && path !== 'timeout_kind' && !inapplicable.test(path),
+  );
   for (const path of paths)
     assert.notEqual(
-      valueAt(TASK_WITH_ALL_FIELDS, path),
+      valueAt(fullTask, path),
       undefined,
       `the API has a new field ${path}: add it to TASK_WITH_ALL_FIELDS, with a value that is not its default`,
     );
@@ -65,7 +72,7 @@ test('every task field survives an update, a restart, replication, and export fo
   const compare = (stage: string, task: unknown, key: string): void => {
     for (const path of paths) {
       const actual = valueAt(task, path);
-      const expected = valueAt({ ...TASK_WITH_ALL_FIELDS, key }, path);
+      const expected = valueAt({ ...fullTask, key }, path);
       const message = `${stage}: ${path} of "${key}" was ${JSON.stringify(expected)} and is now ${JSON.stringify(actual)}`;
       assert.ok(isDeepStrictEqual(actual, expected), message);
     }
@@ -74,22 +81,14 @@ test('every task field survives an update, a restart, replication, and export fo
     for (const key of keys) compare(stage, await sendJson('GET', `${cluster.node('n2').url}/v1/tasks/key:${key}`), key);
   };
 
-  await sendJson('POST', `${url}/v1/cluster/set-limit`, { name: TASK_WITH_ALL_FIELDS.limit, rate: '10/s' });
-  compare(
-    'created by POST',
-    await sendJson('POST', `${url}/v1/tasks`, { ...TASK_WITH_ALL_FIELDS, key: 'posted' }),
-    'posted',
-  );
-  compare(
-    'created by PUT',
-    await sendJson('PUT', `${url}/v1/tasks/key:put`, { ...TASK_WITH_ALL_FIELDS, key: 'put' }),
-    'put',
-  );
+  await sendJson('POST', `${url}/v1/cluster/set-limit`, { name: fullTask.limit, rate: '10/s' });
+  compare('created by POST', await sendJson('POST', `${url}/v1/tasks`, { ...fullTask, key: 'posted' }), 'posted');
+  compare('created by PUT', await sendJson('PUT', `${url}/v1/tasks/key:put`, { ...fullTask, key: 'put' }), 'put');
   const defaultTask = await sendJson('POST', `${url}/v1/tasks`, { ...YEARLY_TASK, key: 'plain' });
   for (const path of paths)
     assert.notDeepEqual(
       valueAt(defaultTask, path),
-      valueAt(TASK_WITH_ALL_FIELDS, path),
+      valueAt(fullTask, path),
       `${path} in TASK_WITH_ALL_FIELDS must not be the default`,
     );
 
@@ -99,13 +98,13 @@ test('every task field survives an update, a restart, replication, and export fo
   await compareOnSecondNode('joined by snapshot', ['posted', 'put']);
 
   // Tasks without a key have a shorter encoding in the log.
-  const { key: _, ...unkeyed } = TASK_WITH_ALL_FIELDS;
+  const { key: _, ...unkeyed } = fullTask;
   const { id } = (await sendJson('POST', `${url}/v1/tasks`, unkeyed)) as { readonly id: string };
   const read = await sendJson<object>('GET', `${cluster.node('n2').url}/v1/tasks/${id}`);
-  compare('created without a key', { ...read, key: TASK_WITH_ALL_FIELDS.key }, TASK_WITH_ALL_FIELDS.key);
+  compare('created without a key', { ...read, key: fullTask.key }, fullTask.key);
 
   // The second update must preserve what the first one set.
-  const { name, ...others } = { ...TASK_WITH_ALL_FIELDS, key: 'patched' };
+  const { name, ...others } = { ...fullTask, key: 'patched' };
   await sendJson('PATCH', `${url}/v1/tasks/key:plain`, others);
   compare('changed by PATCH', await sendJson('PATCH', `${url}/v1/tasks/key:patched`, { name }), 'patched');
   const keys = ['posted', 'put', 'patched'];
@@ -121,7 +120,13 @@ test('every task field survives an update, a restart, replication, and export fo
   const applied = await runCliInProcess(['apply', file, '--server', url]);
   assert.match(applied.out, /^3 created/m, exported.err + applied.err);
   await compareOnSecondNode('exported and applied', keys);
-});
+}
+
+test('every field of a worker’s task survives an update, a restart, replication, and export followed by apply', (t) =>
+  checkFieldsSurvive(t, WORKER_TASK, /^success_if\./));
+
+test('every field of an HTTP task survives an update, a restart, replication, and export followed by apply', (t) =>
+  checkFieldsSurvive(t, HTTP_TASK, /^(?:priority|group)$/));
 
 test('the kind of a timeout survives an update, a snapshot and a restart', async (t) => {
   const cluster = await openInProcessCluster(['n1']);

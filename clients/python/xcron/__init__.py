@@ -42,6 +42,7 @@ from ._types import (
     NewTask,
     Notice,
     Retry,
+    SuccessRule,
     Task,
     TaskInShort,
     _Id,  # noqa: F401
@@ -87,6 +88,7 @@ __all__ = [
     "RetryAfterError",
     "Run",
     "SnoozeError",
+    "SuccessRule",
     "Task",
     "TaskInShort",
     "XcronError",

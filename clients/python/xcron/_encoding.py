@@ -31,14 +31,14 @@ def _encode_datetime(value: object) -> str:
 
 
 def _parse_times(value: Any) -> Any:
-    """Converts the timestamps in a response to datetimes. Bodies, headers and results are user data and stay as is."""
+    """Converts the timestamps in a response to datetimes. User data, such as a body or a rule, stays as is."""
     if isinstance(value, list):
         return [_parse_times(one) for one in value]
     if not isinstance(value, dict):
         return value
     return {
         name: one
-        if name in ("body", "headers", "result")
+        if name in ("body", "headers", "result", "success_if")
         else _parse_time(one)
         if isinstance(one, str) and (name in ("at", "next", "through") or name.endswith("_at"))
         else _parse_times(one)

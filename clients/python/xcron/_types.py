@@ -42,6 +42,13 @@ class History(TypedDict, total=False):
     age: _MemberDuration
 
 
+class SuccessRule(TypedDict, total=False):
+    json: Mapping[str, Any] | None
+    contains: Sequence[str] | None
+    not_contains: Sequence[str] | None
+    or_status: Sequence[int] | None
+
+
 class Expected(TypedDict, total=False):
     succeeded_by: str
     within: _MemberDuration
@@ -74,6 +81,7 @@ class _Settings(_Except, total=False):
     on_failure: Notice | None
     on_success: Notice | None
     history: History | None
+    success_if: SuccessRule | None
 
 
 class NewTask(_Settings, total=False):

@@ -315,6 +315,7 @@ function describeLatestFailure(runs: readonly ReceivedRun[]): string | null {
   for (const { run = '', attempts } of runs) {
     const { error_stack, status, excerpt, deferred, error } = attempts?.at(-1) ?? {};
     if (error_stack) return indentLines(`Run ${run}, ${error_stack}`);
+    if (error === 'response_rejected' && excerpt) return indentLines(`Run ${run}, ${error}: ${excerpt}`);
     if (status == null && excerpt) return escapeControlCharacters(`Run ${run}, ${deferred ?? error ?? ''}: ${excerpt}`);
   }
   return null;

@@ -43,7 +43,16 @@ export type JobSettings = Pick<NewTask, (typeof SETTINGS)[number]>;
 /** The task settings that apply only to the recurring schedule of a job. */
 export type JobScheduleSettings = Omit<
   NewTask,
-  keyof JobSettings | 'schedule' | 'callback' | 'key' | 'name' | 'signature' | 'completion' | 'if_past' | 'timeout_kind'
+  | keyof JobSettings
+  | 'schedule'
+  | 'callback'
+  | 'key'
+  | 'name'
+  | 'signature'
+  | 'completion'
+  | 'if_past'
+  | 'timeout_kind'
+  | 'success_if'
 >;
 
 /** A recurring job that takes a payload must provide it as `data`. */

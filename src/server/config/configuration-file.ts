@@ -186,7 +186,9 @@ function suggestKey(key: string): string {
 function flattenTable(table: object, prefix = ''): (readonly [string, unknown])[] {
   return Object.entries(table).flatMap(([key, value]: readonly [string, unknown]) => {
     const isTable = typeof value === 'object' && value !== null && !Array.isArray(value);
-    const inner = isTable ? flattenTable(value, `${prefix}${key}.`) : [];
+    // A rule that is written as a table must be reported as one value of the wrong type.
+    const isRule = SETTINGS_BY_NORMALIZED_KEY.get(normalizeKey(key)) === 'createTaskSuccessIf';
+    const inner = isTable && !isRule ? flattenTable(value, `${prefix}${key}.`) : [];
     return inner.length > 0 ? inner : [[`${prefix}${key}`, value] as const];
   });
 }

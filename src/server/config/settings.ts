@@ -22,6 +22,7 @@ import { SENDER_NODE } from '../../raft/types.ts';
 import { findZone } from '../../schedule/time-zone.ts';
 import { normalizeUrl } from '../../tasks/callbacks/normalize-url.ts';
 import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../tasks/fields/choices.ts';
+import { parseSuccessRuleText } from '../../tasks/fields/success-rule-field.ts';
 import { ENTRY_VERSION } from '../../tasks/log/entry-version.ts';
 import { isWildcardHost } from './listen-address.ts';
 
@@ -106,6 +107,20 @@ const nodeName = stringType(
   '1 to 32 of a-z, 0-9 and "-", but not "all"',
   (input) => /^[a-z0-9-]{1,32}$/.test(input) && input !== 'all',
 );
+
+const successRule: SettingType<string> = {
+  ...stringType(
+    'JSON',
+    'a success rule as a string of JSON, such as {"json":{"code":0}}',
+    (input) => parseSuccessRuleText(input).ok,
+  ),
+  explainError(input) {
+    const rule = parseSuccessRuleText(input);
+    if (rule.ok) return null;
+    const { at, message } = rule.error;
+    return `${at === '' ? 'It' : JSON.stringify(at.slice(1))} ${message}`;
+  },
+};
 
 /** The cluster name must be valid as one token of a NATS subject. */
 const clusterName = stringType('NAME', '1 to 32 of a-z, 0-9 and "-"', (input) => /^[a-z0-9-]{1,32}$/.test(input));
@@ -426,6 +441,10 @@ export const SETTINGS = {
     'payload format for --on-failure-url, --on-target-url and --on-problem-url: json, chat for Slack and Mattermost, or discord',
   ),
   defaultTimezone: setting(timeZone, 'UTC', 'time zone of tasks that do not specify one'),
+  createTaskSuccessIf: optional(
+    successRule,
+    'success_if of each new HTTP task of the createTask API; set the same on every node',
+  ),
   logLevel: setting<LogLevel>(oneOf(LOG_LEVELS), 'info', 'lowest level that is logged'),
 } as const;
 

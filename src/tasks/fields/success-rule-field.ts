@@ -98,6 +98,9 @@ function parseSuccessRule(value: unknown): Result<SuccessRule, FieldError> {
   });
 }
 
+export const parseSuccessRuleText = (text: string): Result<SuccessRule, FieldError> =>
+  parseSuccessRule(parseJsonOrKeep(text));
+
 const toRuleJson = ({ json, contains, notContains, orStatus }: SuccessRule): SuccessRuleJson => ({
   ...(json !== undefined && { json }),
   ...(contains !== undefined && { contains }),

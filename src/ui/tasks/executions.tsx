@@ -11,6 +11,7 @@ import {
   formatElapsed,
   formatExcerptTitle,
   getRetryAdvice,
+  splitExcerpt,
 } from './run-labels.ts';
 
 interface NextAttemptProps {
@@ -83,7 +84,8 @@ interface AttemptItemProps {
 function AttemptItem({ attempt, previous, isJob }: AttemptItemProps) {
   // A stack often includes the message. The result of a job has its own panel.
   const isError = attempt.result !== 'succeeded' && attempt.deferred !== 'snoozed' && !attempt.interrupted;
-  const { excerpt, error_stack: stack = '' } = attempt;
+  const { error_stack: stack = '' } = attempt;
+  const { condition, excerpt } = splitExcerpt(attempt);
   const parts = stack.includes(excerpt?.split('\n', 1)[0] ?? '') && stack !== '' ? [stack] : [excerpt, stack];
   const text = isJob && !isError ? '' : parts.filter(Boolean).join('\n\n');
   const took = attemptDurationMs(attempt);
@@ -106,6 +108,11 @@ function AttemptItem({ attempt, previous, isJob }: AttemptItemProps) {
           {took === null ? '' : ` · took ${formatElapsed(took)}`}
           {attempt.started_at === null ? '' : ` · ${describeSendTime(attempt.started_at, previous)}`}
         </span>
+        {condition === null ? null : (
+          <p class="small">
+            <bdi>{condition}</bdi>
+          </p>
+        )}
         {remedy === null ? null : (
           <p class="small">
             {remedy} <a href="#/failed">Failures</a>.

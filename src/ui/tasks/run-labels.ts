@@ -116,11 +116,24 @@ const failedAtTarget = ({ status, error }: Pick<LastRun, 'status' | 'error'>): b
   isTargetFailure(error === null ? { status: status ?? 0, retryAfterMs: null } : { error });
 
 /**
- * Returns the title of a response excerpt. Without a status, the text does not come from the target. After a success,
- * it is a response body or a job report.
+ * Returns the title of a response excerpt. Without a status, the text usually does not come from the target. After a
+ * success, it is a response body or a job report.
  */
-export const formatExcerptTitle = ({ status, error }: Pick<Attempt, 'status' | 'error'>): string =>
-  error === 'job_failed' ? 'Failure report' : status === null ? 'Details' : status < 300 ? 'Output' : 'Response body';
+export function formatExcerptTitle({ status, error }: Pick<Attempt, 'status' | 'error'>): string {
+  if (error === 'job_failed') return 'Failure report';
+  if (error === 'response_rejected') return 'Response body';
+  return status === null ? 'Details' : status < 300 ? 'Output' : 'Response body';
+}
+
+/** The excerpt of a rejected response starts with a line that names the failed condition. */
+export function splitExcerpt({ error, excerpt }: Attempt): {
+  readonly condition: string | null;
+  readonly excerpt: string | null;
+} {
+  if (error !== 'response_rejected' || !excerpt) return { condition: null, excerpt };
+  const [condition = '', ...body] = excerpt.split('\n');
+  return { condition: escapeBidiOverrides(condition), excerpt: body.join('\n') };
+}
 
 /**
  * Returns the time from the start of the request to the end of the response, or null if the attempt is in flight or was

@@ -56,7 +56,7 @@ export function TaskDetails({ client, task }: TaskDetailsProps) {
           </Fact>
         )}
         {listChangedSettings(task).map(({ name, label, text }) => (
-          <Fact key={name} label={label}>
+          <Fact key={name} label={label} isCode={name === 'success_if'}>
             {name === 'limit' ? (
               <a href={limitUrl(text)}>{text}</a>
             ) : name === 'except' ? (
@@ -139,7 +139,11 @@ interface Setting {
 }
 
 /** The labels of the fields that have a dedicated control in the task form, and so no label of their own. */
-const LABELS: Readonly<Record<string, string>> = { timeout: 'Timeout', delivery: 'Delivery' };
+const LABELS: Readonly<Record<string, string>> = {
+  timeout: 'Timeout',
+  delivery: 'Delivery',
+  success_if: 'Success rule',
+};
 
 const describeRetry = ({ attempts, backoff, backoff_max }: Task['retry']): string =>
   attempts === 1 ? 'one attempt' : `${attempts} attempts, ${backoff} doubling up to ${backoff_max}`;

@@ -173,6 +173,8 @@ function validateForm(form: TaskForm): Readonly<Record<string, string>> {
   // A body that starts with a bracket or brace is meant to be JSON.
   const problem = /^\s*[[{]/.test(form.body) ? jsonErrorOf(form.body) : null;
   if (problem !== null) problems['/callback/body'] = `is not valid JSON: ${problem}`;
+  const ruleProblem = form.success_if.trim() === '' ? null : jsonErrorOf(form.success_if);
+  if (ruleProblem !== null) problems['/success_if'] = `is not valid JSON: ${ruleProblem}`;
   return problems;
 }
 

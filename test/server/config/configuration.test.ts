@@ -112,6 +112,7 @@ describe('configuration sources', () => {
       notificationFormat: ['chat', 'json', 'chat'],
       secretsDir: ['s1', './s2', '/s3'],
       defaultTimezone: ['Asia/Tokyo', 'Europe/Berlin', 'UTC'],
+      createTaskSuccessIf: ['{"json":{"code":0}}', '{"contains":["a"]}', '{"or_status":[404]}'],
       logLevel: ['error', 'warn', 'debug'],
     };
     // These settings are only valid in combination, and have their own tests.

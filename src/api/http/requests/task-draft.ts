@@ -12,6 +12,7 @@ import { getScheduleTimeZone } from '../../../tasks/decide/decide.ts';
 import type { NotificationFormat, TimeoutKind } from '../../../tasks/fields/choices.ts';
 import type { DraftFields, RequestFields } from '../../../tasks/fields/field-types.ts';
 import { mergeHeaders } from '../../../tasks/fields/notification-field.ts';
+import type { SuccessRule } from '../../../tasks/fields/success-rule-field.ts';
 import { TASK_FIELD_ENTRIES } from '../../../tasks/fields/task-fields.ts';
 import {
   DEFAULT_ATTEMPT_TIMEOUT_MS,
@@ -32,6 +33,8 @@ import { restoreOffsetPlus } from './time-bound.ts';
 
 export interface TaskDefaults {
   readonly timezone: string;
+  /** The rule that createTask copies into each new HTTP task. */
+  readonly createTaskSuccessIf?: SuccessRule;
   /** The node's notification settings. `failureUrl` applies to tasks without `on_failure`. */
   readonly notifications?: {
     readonly failureUrl: string | null;

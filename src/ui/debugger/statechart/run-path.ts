@@ -94,7 +94,7 @@ export const RESPONSE_STARTED = { event: 'answered', from: 'requesting', to: 're
 export function deriveAttemptPath({ result, status, error }: Attempt): ActorPath | null {
   const fail = (event: string, from: string) => ({ event, from, to: 'failed' });
   if (result === 'withheld') return { current: 'withheld', path: [{ event: '', from: 'waiting', to: 'withheld' }] };
-  if (status !== null || error === 'result_invalid')
+  if (status !== null || error === 'result_invalid' || error === 'response_rejected')
     return {
       current: 'responded',
       path: [RELEASED, RESPONSE_STARTED, { event: 'ended', from: 'reading', to: 'responded' }],

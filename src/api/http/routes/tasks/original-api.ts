@@ -63,12 +63,17 @@ const taskIdEnvelopeSchema = envelopeSchema({ task_id: TASK_ID });
 const createdSchema = Type.Object({
   ...taskIdEnvelopeSchema.properties,
   warnings: Type.Optional(
-    Type.Array(Type.String(), { description: 'One for each `/v1` field that was ignored. Absent if there is none.' }),
+    Type.Array(Type.String(), {
+      description: 'One for each `/v1` field or node setting that was ignored. Absent if there is none.',
+    }),
   ),
 });
 
 const describeIgnoredField = (field: string): string =>
   `${field} was ignored: createTask reads only type, format, callback.url and callback.body; use POST /v1/tasks`;
+
+const RULE_OMITTED_WARNING =
+  '--create-task-success-if was ignored: a member of the cluster still runs a version without success rules; set success_if on this task after the upgrade';
 
 const createTask = defineRoute({
   id: 'originalCreateTask',
@@ -103,11 +108,16 @@ const createTask = defineRoute({
         requestContext,
       );
     const timed = addCronTimeout(draft.value, context);
-    let outcome = await create(timed);
+    const { createTaskSuccessIf: successIf } = defaults;
+    const hasRule = successIf !== undefined && destinationOf({ callback: timed.callback }).kind === 'http';
+    let outcome = await create(hasRule ? { ...timed, successIf } : timed);
+    const isRuleOmitted = hasRule && outcome.outcome === 'refused' && outcome.refusal.code === 'feature_level_too_low';
+    if (isRuleOmitted) outcome = await create(timed);
     // A member of release 0.1.0 cannot store a timeout, and the client has not asked for one.
     if (timed !== draft.value && outcome.outcome === 'refused' && outcome.refusal.code === 'feature_level_too_low')
       outcome = await create(draft.value);
-    const warnings = json.ignoredFields?.length ? json.ignoredFields.map(describeIgnoredField) : undefined;
+    const ignored = json.ignoredFields?.length ? json.ignoredFields.map(describeIgnoredField) : undefined;
+    const warnings = isRuleOmitted ? [...(ignored ?? []), RULE_OMITTED_WARNING] : ignored;
     const respond = (taskId: TaskId) => ({
       status: 200,
       body: stringifyAs(createdSchema, { uuid: randomUUID(), code: 0, data: { task_id: taskId }, warnings }),
