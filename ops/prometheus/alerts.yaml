@@ -156,7 +156,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $value | humanizePercentage }} of callbacks are failing"
-          description: "Find the targets in `xcron_target_requests_total` and check their logs. The result `failed` is a non-2xx response; `error` is no response."
+          description: "Find the targets in `xcron_target_requests_total` and check their logs. The result `failed` is a non-2xx or rejected response; `error` is no response."
 
       - alert: XcronDeadLetters
         # Every node counts the dead letters of the whole cluster.

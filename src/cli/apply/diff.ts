@@ -41,6 +41,8 @@ function flattenFields(json: string, changed: readonly string[]): ReadonlyMap<st
   const values = new Map<string, string>();
   const add = (path: string, value: unknown): void => {
     if (isRecord(value)) for (const [name, inner] of Object.entries(value)) add(`${path}.${name}`, inner);
+    // In a success rule, "0" differs from 0.
+    else if (path.startsWith('success_if.') && value !== null) values.set(path, JSON.stringify(value));
     else if (Array.isArray(value)) values.set(path, value.toSorted().join(', ') || NONE);
     else if (value !== null) values.set(path, String(value));
   };

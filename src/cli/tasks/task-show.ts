@@ -5,6 +5,7 @@ import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { LONG_REQUEST_ADVICE } from '../../tasks/health/long-requests.ts';
 import { formatCommandResult } from '../../tasks/jobs/command-result.ts';
 import { isPathOfOrigin, maskUrl, parseTargetKeys, targetCoversUrl } from '../../tasks/retries/outage.ts';
+import { RESPONSE_REJECTED_ERROR } from '../../tasks/runs/attempt-errors.ts';
 import { diagnoseRuns } from '../../tasks/runs/diagnosis.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
@@ -315,7 +316,7 @@ function describeLatestFailure(runs: readonly ReceivedRun[]): string | null {
   for (const { run = '', attempts } of runs) {
     const { error_stack, status, excerpt, deferred, error } = attempts?.at(-1) ?? {};
     if (error_stack) return indentLines(`Run ${run}, ${error_stack}`);
-    if (error === 'response_rejected' && excerpt) return indentLines(`Run ${run}, ${error}: ${excerpt}`);
+    if (error === RESPONSE_REJECTED_ERROR && excerpt) return indentLines(`Run ${run}, ${error}: ${excerpt}`);
     if (status == null && excerpt) return escapeControlCharacters(`Run ${run}, ${deferred ?? error ?? ''}: ${excerpt}`);
   }
   return null;

@@ -31,7 +31,9 @@ const STATUS_MIN = 300;
 const STATUS_MAX = 499;
 const STATUSES_MAX = STATUS_MAX - STATUS_MIN + 1;
 const CONDITION_NAMES = 'json, contains, not_contains or or_status';
+const NO_CONDITIONS = refused({ at: '', message: `must be a JSON object with ${CONDITION_NAMES}` });
 
+const isEmptyObject = (value: unknown): boolean => isRecord(value) && Object.keys(value).length === 0;
 const isText = (value: unknown): boolean =>
   typeof value === 'string' && value !== '' && value.isWellFormed() && [...value].length <= TEXT_CHARS_MAX;
 const isStatus = (value: unknown): boolean =>
@@ -47,7 +49,7 @@ function isPattern(value: unknown, depth = 1): boolean {
 function findConditionError(name: string, value: unknown): string | null {
   switch (name) {
     case 'json':
-      return isRecord(value) && Object.keys(value).length > 0 && isPattern(value)
+      return isRecord(value) && !isEmptyObject(value) && isPattern(value)
         ? null
         : `must be a non-empty object of strings, booleans, safe integers and objects, at most ${PATTERN_DEPTH_MAX} levels deep`;
     case 'contains':
@@ -78,8 +80,7 @@ function mergeSorted(target: unknown, patch: unknown): unknown {
 
 /** Validates a whole rule in its request form. It relies on no schema, so it also serves settings and stored data. */
 function parseSuccessRule(value: unknown): Result<SuccessRule, FieldError> {
-  if (!isRecord(value) || Object.keys(value).length === 0)
-    return refused({ at: '', message: `must be a JSON object with ${CONDITION_NAMES}` });
+  if (!isRecord(value) || isEmptyObject(value)) return NO_CONDITIONS;
   for (const [name, condition] of Object.entries(value)) {
     const message = findConditionError(name, condition);
     if (message !== null) return refused({ at: `/${name}`, message });
@@ -122,9 +123,8 @@ export const successRuleField: FieldCodec<SuccessRuleJson, SuccessRule, SuccessR
     properties: {
       json: {
         type: ['object', 'null'],
-        minProperties: 1,
         additionalProperties: { type: ['string', 'integer', 'boolean', 'object', 'null'] },
-        description: 'Members that the JSON body must have.',
+        description: 'One or more members that the JSON body must have: strings, booleans, safe integers or objects.',
       },
       contains: { ...TEXTS_SCHEMA, description: 'Texts that must all be in the body.' },
       not_contains: { ...TEXTS_SCHEMA, description: 'Texts that must not be in the body.' },
@@ -150,9 +150,10 @@ export const successRuleField: FieldCodec<SuccessRuleJson, SuccessRule, SuccessR
     additionalProperties: false,
   },
   read(patch, _checks, stored) {
+    if (isEmptyObject(patch)) return NO_CONDITIONS;
     const merged = mergeSorted(toRuleJson(stored ?? {}), patch);
     // Removing the last condition removes the rule.
-    return isRecord(merged) && Object.keys(merged).length === 0 ? ok(null) : parseSuccessRule(merged);
+    return isEmptyObject(merged) ? ok(null) : parseSuccessRule(merged);
   },
   show: (stored) => (stored === undefined ? null : toRuleJson(stored)),
   isValidStored: (value) => isRecord(value) && parseSuccessRule(toRuleJson(value)).ok,

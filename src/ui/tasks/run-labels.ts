@@ -1,5 +1,9 @@
 import { isTargetFailure } from '../../tasks/retries/outage.ts';
-import { describeAttemptError, describeHandlerError } from '../../tasks/runs/attempt-errors.ts';
+import {
+  describeAttemptError,
+  describeHandlerError,
+  RESPONSE_REJECTED_ERROR,
+} from '../../tasks/runs/attempt-errors.ts';
 import { describeDeferral, describeWithheld, formatWaitDuration } from '../../tasks/runs/waits.ts';
 import type { Attempt, LastRun } from '../api/responses.ts';
 import { escapeBidiOverrides } from '../components/names.ts';
@@ -121,7 +125,7 @@ const failedAtTarget = ({ status, error }: Pick<LastRun, 'status' | 'error'>): b
  */
 export function formatExcerptTitle({ status, error }: Pick<Attempt, 'status' | 'error'>): string {
   if (error === 'job_failed') return 'Failure report';
-  if (error === 'response_rejected') return 'Response body';
+  if (error === RESPONSE_REJECTED_ERROR) return 'Response body';
   return status === null ? 'Details' : status < 300 ? 'Output' : 'Response body';
 }
 
@@ -130,7 +134,7 @@ export function splitExcerpt({ error, excerpt }: Attempt): {
   readonly condition: string | null;
   readonly excerpt: string | null;
 } {
-  if (error !== 'response_rejected' || !excerpt) return { condition: null, excerpt };
+  if (error !== RESPONSE_REJECTED_ERROR || !excerpt) return { condition: null, excerpt };
   const [condition = '', ...body] = excerpt.split('\n');
   return { condition: escapeBidiOverrides(condition), excerpt: body.join('\n') };
 }

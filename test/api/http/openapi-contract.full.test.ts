@@ -74,6 +74,11 @@ const RULES: Readonly<Record<string, readonly [error: RegExp, description: RegEx
   'backoff is not above backoff_max': [/\/backoff_max must not be less than backoff/, /up to `backoff_max`/],
   'a task with a deadline reports': [/\/deadline applies only to/, /With `completion: report`/],
   'a priority or a group needs a worker': [/\/(priority|group) applies only to/, /Which task of a worker name/],
+  'a success rule needs an HTTP callback': [/\/success_if applies only to/, /response to an HTTP callback/],
+  'a merged JSON condition has members, and none is null': [
+    /\/success_if\/json must be a non-empty object/,
+    /One or more members/,
+  ],
   'a new notification needs a URL': [
     /\/on_(failure|success)\/url is required/,
     /An update may omit it if it is already set/,

@@ -125,7 +125,7 @@ describe('configuration sources', () => {
         const { values, sources } = loadValidConfiguration({
           ...(byFlag ? { flags: { [name]: flag } } : {}),
           ...(byEnvironment ? { environment: { [toEnvVarName(name)]: variable } } : {}),
-          ...(byFile ? tomlSource(`# first line\n${toTomlKey(name)} = "${inFile}"\n`) : {}),
+          ...(byFile ? tomlSource(`# first line\n${toTomlKey(name)} = ${JSON.stringify(inFile)}\n`) : {}),
         });
         const winner = byFlag ? flag : byEnvironment ? variable : byFile ? inFile : undefined;
         const from = byFlag

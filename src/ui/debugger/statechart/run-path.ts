@@ -1,3 +1,4 @@
+import { RESPONSE_REJECTED_ERROR } from '../../../tasks/runs/attempt-errors.ts';
 import type { Attempt, Execution } from '../../api/responses.ts';
 import type { ActorPath, Transition } from './transition.ts';
 
@@ -94,7 +95,7 @@ export const RESPONSE_STARTED = { event: 'answered', from: 'requesting', to: 're
 export function deriveAttemptPath({ result, status, error }: Attempt): ActorPath | null {
   const fail = (event: string, from: string) => ({ event, from, to: 'failed' });
   if (result === 'withheld') return { current: 'withheld', path: [{ event: '', from: 'waiting', to: 'withheld' }] };
-  if (status !== null || error === 'result_invalid' || error === 'response_rejected')
+  if (status !== null || error === 'result_invalid' || error === RESPONSE_REJECTED_ERROR)
     return {
       current: 'responded',
       path: [RELEASED, RESPONSE_STARTED, { event: 'ended', from: 'reading', to: 'responded' }],
