@@ -123,7 +123,7 @@ export const successRuleField: FieldCodec<SuccessRuleJson, SuccessRule, SuccessR
     properties: {
       json: {
         type: ['object', 'null'],
-        additionalProperties: { type: ['string', 'integer', 'boolean', 'object', 'null'] },
+        additionalProperties: {},
         description: 'One or more members that the JSON body must have: strings, booleans, safe integers or objects.',
       },
       contains: { ...TEXTS_SCHEMA, description: 'Texts that must all be in the body.' },

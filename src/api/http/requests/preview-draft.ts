@@ -18,7 +18,9 @@ import { restoreOffsetPlus } from './time-bound.ts';
 export const previewBodySchema = closedObject({
   ...taskCreateBodySchema.properties,
   callback: Type.Optional(Type.Unknown({ description: 'Ignored in a preview.' })),
-  success_if: Type.Optional(Type.Unknown({ description: 'Ignored in a preview.' })),
+  success_if: Type.Optional(
+    Type.Unsafe({ ...TASK_FIELDS.success_if.requestSchema, minProperties: 0, description: 'Ignored in a preview.' }),
+  ),
   expect: Type.Optional(
     Type.Unsafe({ ...TASK_FIELDS.expect.requestSchema, minProperties: 0, description: 'Ignored in a preview.' }),
   ),
