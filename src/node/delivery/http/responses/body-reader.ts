@@ -58,7 +58,7 @@ export class BodyReader {
     const { headers, rule, isResult, hasSuccessStatus } = options;
     this.#options = options;
     this.#contentType = String(headers['content-type'] ?? '');
-    this.#codings = headers['content-encoding'] === undefined ? [] : parseCodings(String(headers['content-encoding']));
+    this.#codings = listCodings(headers);
     this.#isHtml = isHtml(this.#contentType);
     const isBuffered = rule !== null && (rule.json !== undefined || this.#codings.length > 0);
     if (rule !== null && !isBuffered) this.#stream = new StreamCheck(rule, this.#contentType);
@@ -139,11 +139,23 @@ export class BodyReader {
    */
   #readResult({ bytes, extent }: BodyBytes): string | null {
     if (bytes.length === 0 && extent === 'whole') return null;
-    const text = decodeBody(bytes, this.#contentType, extent === 'whole').slice(0, RESULT_BYTES_MAX + 1);
-    const isIntact = extent === 'whole' && (isUtf8(bytes) || !text.includes('\ufffd'));
+    const { exposed } = this.#options;
+    const source = bytes.subarray(0, RESULT_SOURCE_BYTES_MAX);
+    const isWhole = extent === 'whole' && source.length === bytes.length;
+    const decoded = decodeBody(source, this.#contentType, isWhole);
+    const redactable = exposed === null ? decoded : chooseRedactableText(decoded, source, exposed);
+    const text = redactable.slice(0, RESULT_BYTES_MAX + 1);
+    const isIntact = isWhole && (isUtf8(bytes) || !text.includes('\ufffd'));
     if (!isIntact && Buffer.byteLength(text) <= RESULT_BYTES_MAX) return '';
-    return this.#options.exposed === null ? text : redactResult(text, this.#options.exposed);
+    return exposed === null ? text : redactResult(text, exposed);
   }
+}
+
+/** Transfer codings are applied after content codings (RFC 9112 §6.1), and undici decodes only `chunked`. */
+function listCodings(headers: ResponseHeaders): readonly string[] {
+  const { 'content-encoding': content = '', 'transfer-encoding': transfer = 'chunked' } = headers;
+  if (content === '' && transfer === 'chunked') return [];
+  return parseCodings(`${content},${transfer}`).filter((coding) => coding !== 'chunked');
 }
 
 /**
@@ -153,6 +165,11 @@ export class BodyReader {
 function chooseRedactableText(decoded: string, bytes: Buffer, exposed: ExposedSecrets): string {
   const plain = new TextDecoder().decode(bytes, { stream: true }).replaceAll('\0', '');
   if (plain === decoded) return decoded;
-  const countSecrets = (text: string): number => redactSecrets(text, exposed).split(SECRET_REFERENCE_PREFIX).length;
+  const countSecrets = (text: string): number => {
+    const redacted = redactSecrets(text, exposed);
+    // A secret that is cut off leaves no reference.
+    const endsInSecret = redacted !== text && redacted !== redactResult(text, exposed);
+    return redacted.split(SECRET_REFERENCE_PREFIX).length + Number(endsInSecret);
+  };
   return countSecrets(plain) > countSecrets(decoded) ? plain : decoded;
 }

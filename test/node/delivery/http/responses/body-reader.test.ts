@@ -44,9 +44,10 @@ async function receive(
   contentType: string,
   chunks: Iterable<Buffer>,
   successIf = NO_ERROR,
+  headers: ResponseHeaders = {},
 ) {
   const target = await startHttpTarget(t, (_, response) => {
-    Readable.from(chunks).pipe(response.writeHead(status, { 'content-type': contentType }));
+    Readable.from(chunks).pipe(response.writeHead(status, { 'content-type': contentType, ...headers }));
   });
   const sender = createTestSender(t, { secrets: { read: () => ok([SECRET]) } });
   const request = createCallbackRequest(target.url, {
@@ -189,4 +190,31 @@ test('a secret is redacted in every charset, also under a wrong label', async (t
       const { excerpt } = await receive(t, 200, `text/plain; charset=${label}`, [bytes]);
       assert.ok(excerpt?.endsWith(`${REFERENCE}.`), `${label}: ${excerpt}`);
     }
+});
+
+test('under a wrong label, a secret that the excerpt cuts off is removed', async (t) => {
+  const start = 'x'.repeat(500);
+  const { excerpt } = await receive(t, 500, 'text/plain', [toUtf16(start + SECRET)]);
+  assert.equal(excerpt, start);
+});
+
+test('a result is redacted in its charset, and is invalid if that charset garbles a secret', async (t) => {
+  for (const [label, bytes, expected] of [
+    ['utf-16le', toUtf16(`"失败${SECRET}"`), `"失败${REFERENCE}"`],
+    ['gbk', toGbk(`"失败${SECRET}"`), `"失败${REFERENCE}"`],
+    ['gbk', Buffer.from(`"é${SECRET}"`, 'latin1'), ''],
+  ] as const) {
+    const contentType = `application/json; charset=${label}`;
+    const { output } = await receive(t, 200, contentType, [bytes], NO_ERROR, { 'xcron-result': 'json' });
+    assert.equal(output, expected);
+  }
+});
+
+test('a body that is compressed by a transfer coding is checked too', async (t) => {
+  const headers = { 'transfer-encoding': 'gzip, chunked' };
+  for (const [text, verdict] of [
+    ['Fatal error', 'mismatch'],
+    ['done', undefined],
+  ] as const)
+    assert.equal((await receive(t, 200, 'text/plain', [gzipSync(text)], NO_ERROR, headers)).verdict, verdict);
 });
