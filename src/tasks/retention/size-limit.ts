@@ -17,7 +17,7 @@ export interface ShortenedHistory {
 
 const UNIT_BYTES = { TB: 1e12, TiB: 2 ** 40, GB: 1e9, GiB: 2 ** 30, MB: 1e6, MiB: 2 ** 20 };
 /** The unit is required, because a forgotten one would delete all history. `30m` is probably a duration. */
-export const SIZE_LIMIT_PATTERN = '^(?:auto|off|([0-9]{1,10}(?:\\.[0-9]{1,6})?) ?([MGTgt]|m(?=.))([iI]?)[bB]?)$';
+export const SIZE_LIMIT_PATTERN = '^(?:auto|off|([0-9]{1,10}(?:\\.[0-9]{1,6})?) ?([MGTgt]i?[bB]?|mi?b))$';
 export const SIZE_LIMIT_BYTES_MIN = UNIT_BYTES.MB;
 export const SIZE_LIMIT_BYTES_MAX = 1_000 * UNIT_BYTES.TB;
 /** The disk also holds the log, a snapshot, its successor and a backup. */
@@ -26,8 +26,8 @@ const DISK_BYTES_PER_STATE_BYTE = 6;
 /** Text that does not match `SIZE_LIMIT_PATTERN` gives a size of zero, which is out of range. */
 export function parseSizeLimit(text: string): SizeLimit {
   if (text === 'auto' || text === 'off') return { kind: text };
-  const [, count = 0, prefix = 'M', binary = ''] = new RegExp(SIZE_LIMIT_PATTERN).exec(text) ?? [];
-  const unit = `${prefix.toUpperCase()}${binary.toLowerCase()}B`;
+  const [, count = 0, written = 'MB'] = new RegExp(SIZE_LIMIT_PATTERN).exec(text) ?? [];
+  const unit = `${written.charAt(0).toUpperCase()}${written.includes('i') ? 'iB' : 'B'}`;
   return { kind: 'fixed', bytes: Math.round(Number(count) * UNIT_BYTES[unit as keyof typeof UNIT_BYTES]) };
 }
 
