@@ -443,7 +443,7 @@ export const SETTINGS = {
   defaultTimezone: setting(timeZone, 'UTC', 'time zone of tasks that do not specify one'),
   createTaskSuccessIf: optional(
     successRule,
-    'success_if of each new HTTP task of the createTask API; set the same on every node',
+    'success rule (success_if) of each new HTTP task of the createTask API; set the same on every node',
   ),
   logLevel: setting<LogLevel>(oneOf(LOG_LEVELS), 'info', 'lowest level that is logged'),
 } as const;

@@ -23,6 +23,7 @@ const EMPTY = Buffer.alloc(0);
 export type ResponseHeaders = Readonly<Record<string, string | string[] | undefined>>;
 
 interface BodyOptions {
+  readonly origin: string;
   readonly headers: ResponseHeaders;
   readonly hasSuccessStatus: boolean;
   readonly isResult: boolean;
@@ -99,7 +100,7 @@ export class BodyReader {
       const small = await decompress(received, this.#codings, SMALL_BODY_BYTES_MAX);
       if (small.extent !== 'truncated') return this.#read(small, isComplete);
     }
-    return this.#options.checks.run(async () =>
+    return this.#options.checks.run(this.#options.origin, async () =>
       this.#read(await decompress(received, this.#codings, BUFFERED_BYTES_MAX), isComplete),
     );
   }

@@ -26,6 +26,7 @@ const REFERENCE = formatSecretReference('key');
 
 async function read(rule: SuccessRule | null, headers: ResponseHeaders, ...chunks: Buffer[]): Promise<ResponseBody> {
   const reader = new BodyReader({
+    origin: 'http://app.test',
     headers,
     hasSuccessStatus: true,
     isResult: true,

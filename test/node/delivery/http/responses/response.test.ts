@@ -19,6 +19,7 @@ import { startRawTarget } from '../test-servers.ts';
 
 const createExcerptReader = (): BodyReader =>
   new BodyReader({
+    origin: 'http://app.test',
     headers: {},
     hasSuccessStatus: false,
     isResult: false,
