@@ -69,7 +69,7 @@ export function mayUseOvertime(
   // Under a hard limit, a hanging request would keep its slot for minutes.
   return (
     limit === undefined &&
-    findQuota(quotas, namespace)?.inFlight === undefined &&
+    (namespace === undefined || findQuota(quotas, namespace)?.inFlight === undefined) &&
     targets?.[destinationOf(definition).target] === undefined
   );
 }
@@ -104,4 +104,4 @@ export function extendTimeoutMs(
 }
 
 /** More time would not help a connection that cannot be made. */
-const hasTimedOut = ({ error }: Attempt): boolean => isResponseTimeout(error);
+const hasTimedOut = ({ error }: Attempt): boolean => error !== null && isResponseTimeout(error);
