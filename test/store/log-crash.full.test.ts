@@ -68,11 +68,12 @@ describe('log store crash safety', () => {
     const holder = startWriter(directory);
     assert.ok(holder.stdout !== null);
     await once(createInterface(holder.stdout), 'line');
-    const { exec } = Database.prototype;
+    const { close } = Database.prototype;
     const busyTimeoutsMs: unknown[] = [];
-    t.mock.method(Database.prototype, 'exec', function (this: Database.Database, sql: string) {
-      if (sql === 'BEGIN EXCLUSIVE') busyTimeoutsMs.push(this.pragma('busy_timeout', { simple: true }));
-      return exec.call(this, sql);
+    // Each failed attempt closes its connection.
+    t.mock.method(Database.prototype, 'close', function (this: Database.Database) {
+      busyTimeoutsMs.push(this.pragma('busy_timeout', { simple: true }));
+      return close.call(this);
     });
     assert.throws(
       () => openLog(directory),

@@ -47,7 +47,7 @@ test('idempotency keys expire after one day and can be reused, and finished task
       );
 
       clock.pass(IDEMPOTENCY_KEY_RETENTION_MS + HOUR_MS);
-      const kept = await createTaskOn(node, { schedule: '@yearly', callback });
+      const kept = await createTaskOn(node, { schedule: '@every 8760h', callback });
       await until(
         async () => {
           const again = await node.submit(
@@ -65,7 +65,7 @@ test('idempotency keys expire after one day and can be reused, and finished task
       assert.ok(await readTask(node, first), 'the finished task is still there');
 
       clock.pass(FINISHED_TASK_RETENTION_MS);
-      await createTaskOn(node, { schedule: '@yearly', callback });
+      await createTaskOn(node, { schedule: '@every 8760h', callback });
       await until(
         async () => (await readTask(node, first)) === undefined,
         () => 'the finished task is still there',
@@ -89,7 +89,7 @@ test('retention keeps the last fifty executions of a task', async () => {
   try {
     await withNode(async (node) => {
       const callback = { url: sink.url, method: 'POST', headers: {}, body: null } as const;
-      const taskId = await createTaskOn(node, { schedule: '@yearly', callback });
+      const taskId = await createTaskOn(node, { schedule: '@every 8760h', callback });
       const runs = RETAINED_EXECUTIONS_PER_TASK + EXECUTIONS_PRUNE_MARGIN + 5;
       for (let run = 0; run < runs; run += 1) await node.submit({ type: 'RunTask', taskId, version: null }, by);
       await until(
@@ -134,7 +134,10 @@ test('a lowered default applies to existing tasks, and a paused task in an idle 
   const sink = await openSink();
   t.after(() => sink.close());
   await withNode(async (node) => {
-    const task = { schedule: '@yearly', callback: { url: sink.url, method: 'POST', headers: {}, body: null } } as const;
+    const task = {
+      schedule: '@every 8760h',
+      callback: { url: sink.url, method: 'POST', headers: {}, body: null },
+    } as const;
     const own = await createTaskOn(node, { ...task, history: { runs: 3, ageMs: HOUR_MS } });
     const inheriting = await createTaskOn(node, task);
     for (const taskId of [own, inheriting]) await runManually(node, taskId, 5);
@@ -183,7 +186,7 @@ test('raised defaults retain existing dead letters and finished tasks, until the
       async () => (await readTask(node, cancelled)) === undefined,
       () => 'the cancelled task is still there',
     );
-    assert.equal(node.status().retention, undefined);
+    assert.deepEqual(Object.keys(node.status().retention), ['size']);
   }, clock);
 });
 
