@@ -153,7 +153,6 @@ describe('the runbook on a single node', () => {
       ['Health checks', noop],
       ['The state is damaged', removeState],
       ['The disk is full', noop],
-      ['History has filled the disk', noop],
       ['An invariant is broken', noop],
       ['Back up', noop],
       ['Test a restore', noop],
@@ -169,6 +168,8 @@ describe('the runbook on a single node', () => {
           log.close();
         },
       ],
+      // It deletes the snapshot, which `verify-state` needs in an earlier section.
+      ['History has filled the disk', noop],
       [
         'From one node to three',
         noop,
