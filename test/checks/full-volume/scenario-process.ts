@@ -1,5 +1,6 @@
 // Runs in a mount namespace of its own.
 // @needs strace
+
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, readFileSync, statfsSync } from 'node:fs';
@@ -53,6 +54,7 @@ async function follow(machine: Machine, commands: string): Promise<void> {
     if (line === 'systemctl stop xcron') await machine.node.kill('SIGTERM');
     else if (line === 'systemctl start xcron')
       machine.node = await startNodeProcess(directory, { flags, until: 'listening' });
+    else if (line.startsWith('sleep ')) await sleep(1_000 * Number(line.slice('sleep '.length)));
     else if (line !== 'systemctl reset-failed xcron') {
       const args = line.replace(/^(?:runuser -u xcron -- )?xcron /, '').split(' ');
       const { port, url } = machine.node;
