@@ -7,7 +7,7 @@ import type { BackupDestination } from '../node/recovery/backup-destination.ts';
 import { createBackupDirectory } from '../node/recovery/backup-directory.ts';
 import { parseBackupLocation } from '../node/recovery/backup-location.ts';
 import { BackupScheduler } from '../node/recovery/backup-scheduler.ts';
-import { NOTIFICATION_TAG } from '../tasks/notifications/notification.ts';
+import { NOTIFICATION_TAG } from '../tasks/notifications/notification-tag.ts';
 import type { SettingValues } from './config/settings.ts';
 
 /** Creates the scheduler for `--backup-to`. Returns null if that setting is absent. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { startNode } from '../../src/embedded/embedded.ts';
-import { NOTIFICATION_TAG } from '../../src/tasks/notifications/notification.ts';
+import { NOTIFICATION_TAG } from '../../src/tasks/notifications/notification-tag.ts';
 
 test('a bulk cancel or pause matches a pending summary only by the tag of notifications', async (t) => {
   const { client, stop } = await startNode({ log() {} });

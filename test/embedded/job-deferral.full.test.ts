@@ -3,7 +3,7 @@ import { type TestContext, test } from 'node:test';
 import { z } from 'zod';
 import { defineJob, type JobRun, type NewTask, SnoozeError } from '../../src/client/client.ts';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
-import { NOTIFICATION_TAG } from '../../src/tasks/notifications/notification.ts';
+import { NOTIFICATION_TAG } from '../../src/tasks/notifications/notification-tag.ts';
 
 async function start(t: TestContext) {
   const clock = movableClock('2027-03-10T12:00:00Z');

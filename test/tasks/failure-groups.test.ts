@@ -8,7 +8,8 @@ import {
   FAILURE_SUMMARY_DELAY_MS,
   FailureGroups,
 } from '../../src/tasks/notifications/failure-groups.ts';
-import { addNotifications, NOTIFICATION_TAG } from '../../src/tasks/notifications/notification.ts';
+import { addNotifications } from '../../src/tasks/notifications/notification.ts';
+import { NOTIFICATION_TAG } from '../../src/tasks/notifications/notification-tag.ts';
 import { type AttemptOutcome, decideOutcome } from '../../src/tasks/runs/outcome.ts';
 import { isLaterTaskId, nextTaskId, type TaskId } from '../../src/tasks/task.ts';
 import { responseOutcome, Scenario } from './scenario.ts';

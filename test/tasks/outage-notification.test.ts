@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { NOTIFICATION_TAG } from '../../src/tasks/notifications/notification.ts';
+import { NOTIFICATION_TAG } from '../../src/tasks/notifications/notification-tag.ts';
 import {
   buildBacklogNotification,
   buildOutageNotification,

@@ -5,7 +5,7 @@ import { type ProblemCheck, reconcileProblems } from '../../tasks/cluster/proble
 import type { TaskEvent } from '../../tasks/evolve/event.ts';
 import type { Precondition } from '../../tasks/log/entry.ts';
 import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
-import type { NotificationRecipient } from '../../tasks/notifications/notification.ts';
+import type { NotificationRecipient } from '../../tasks/notifications/notification-task.ts';
 import { buildProblemNotification } from '../../tasks/notifications/problem-notification.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import type { NodeContext } from '../replication/node-context.ts';

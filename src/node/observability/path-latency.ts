@@ -2,7 +2,7 @@ import { resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
 import type { EntityStore } from '../../tasks/entities.ts';
 import type { TaskEvent } from '../../tasks/evolve/event.ts';
 import type { ApplyResult, EntryContent } from '../../tasks/log/entry.ts';
-import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
+import { NOTIFICATION_TAG } from '../../tasks/notifications/notification-tag.ts';
 import { parseTargetKeys } from '../../tasks/retries/outage.ts';
 import { RESPONSE_REJECTED_ERROR } from '../../tasks/runs/attempt-errors.ts';
 import { RequestHistogram } from './request-histogram.ts';

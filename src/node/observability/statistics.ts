@@ -2,7 +2,7 @@ import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import type { EntityStore } from '../../tasks/entities.ts';
 import type { TaskEvent } from '../../tasks/evolve/event.ts';
 import type { ApplyResult, EntryContent } from '../../tasks/log/entry.ts';
-import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
+import { NOTIFICATION_TAG } from '../../tasks/notifications/notification-tag.ts';
 import { RESPONSE_REJECTED_ERROR } from '../../tasks/runs/attempt-errors.ts';
 import type { TaskDefinition } from '../../tasks/task.ts';
 import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';

@@ -2,7 +2,7 @@ import { isInScope } from '../access/access-scope.ts';
 import { originOf } from '../callbacks/destination.ts';
 import type { AccessScope } from '../decide/command.ts';
 import { INCIDENT_TASKS_MAX } from '../limits.ts';
-import { NOTIFICATION_TAG } from '../notifications/notification.ts';
+import { NOTIFICATION_TAG } from '../notifications/notification-tag.ts';
 import { getTaskKind, mapTaskKinds, type TaskKind } from '../task-kind.ts';
 import type { TaskSummary } from '../task-summary.ts';
 import type { HealthCause, HealthProblem, TaskHealth } from './health.ts';

@@ -1,5 +1,5 @@
 import { destinationOf } from '../callbacks/destination.ts';
-import { NOTIFICATION_TAG } from '../notifications/notification.ts';
+import { NOTIFICATION_TAG } from '../notifications/notification-tag.ts';
 import type { TaskDefinition } from '../task.ts';
 import { getJobType, type NamespacedJob } from './job-type.ts';
 

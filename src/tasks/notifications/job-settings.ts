@@ -2,7 +2,7 @@ import { type DeclaredJobs, getClaimJobType } from '../jobs/claim-job-type.ts';
 import { DEFAULT_RETRY_POLICY } from '../limits.ts';
 import type { LogDecision } from '../log/entry.ts';
 import type { Task, TaskDefinition } from '../task.ts';
-import { NOTIFICATION_TAG } from './notification.ts';
+import { NOTIFICATION_TAG } from './notification-tag.ts';
 
 /** The settings of a job's definition, as its workers declare them in their polls. */
 export type JobSettings = Pick<TaskDefinition, 'retry' | 'timeoutMs'> & { readonly job: string };

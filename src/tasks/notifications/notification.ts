@@ -1,30 +1,16 @@
-import { destinationOf, originOf } from '../callbacks/destination.ts';
-import type { AccessScope } from '../decide/command.ts';
-import type {
-  ExecutionDoubted,
-  ExecutionFailed,
-  ExecutionSucceeded,
-  RunStalled,
-  SuccessMissed,
-  TaskCreated,
-  TaskEvent,
-  TaskUpdated,
-} from '../evolve/event.ts';
-import type { NotificationFormat } from '../fields/choices.ts';
+import type { TaskCreated, TaskEvent, TaskUpdated } from '../evolve/event.ts';
 import type { NotificationConfig } from '../fields/notification-field.ts';
-import { TASK_FIELDS } from '../fields/task-fields.ts';
 import { getJobType } from '../jobs/job-type.ts';
-import { DEFAULT_RETRY_POLICY } from '../limits.ts';
 import type { LogDecision, Precondition } from '../log/entry.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import { inheritJobRetention } from '../retention/job-retention.ts';
-import { maskUrl } from '../retries/outage.ts';
-import { findRedirectUrl, formatErrorMessage } from '../runs/attempt-errors.ts';
 import type { EndedRun } from '../runs/unsent-runs.ts';
-import type { Callback, TaskDefinition, TaskId } from '../task.ts';
+import type { TaskDefinition, TaskId } from '../task.ts';
 import type { DefinitionSummary, TaskSummary } from '../task-summary.ts';
-import { buildDiscordMessage, buildSlackMessage } from './chat-message.ts';
 import type { FailureGroups, FailureSummary } from './failure-groups.ts';
+import { buildNotificationTask, type NotificationLabels, type NotificationRecipient } from './notification-task.ts';
+import { buildRunBody, describeFailure, formatNamespace, formatRunsUrl, formatRunText } from './run-content.ts';
+import { hasFailure, isRunEndEvent, type RunEndEvent } from './run-end.ts';
 
 /**
  * Notifications about executions that have ended. A notification is an ordinary task that is due immediately, and is
@@ -44,30 +30,6 @@ interface NotificationContext {
   /** Returns the URL that this node advertises, if any. */
   readonly httpUrl?: (() => string | null) | null | undefined;
 }
-
-type RunEndEvent = ExecutionSucceeded | ExecutionFailed | ExecutionDoubted | SuccessMissed | RunStalled;
-
-/** The tag that every notification task has, so that notifications can be listed. */
-export const NOTIFICATION_TAG = 'xcron:notice';
-/**
- * Whether a tag filter matches a task. A notification inherits its task's tags, so that any caller who can see the task
- * can see the notification. However, a filter by such a tag means the tasks themselves, for example to pause or cancel
- * them, so it does not match notifications.
- */
-export const matchesTagFilter = (tag: string, tags: readonly string[]): boolean =>
-  tags.includes(tag) && (tag === NOTIFICATION_TAG || !tags.includes(NOTIFICATION_TAG));
-/** Extends a list filter by tags or namespace so that it excludes notification tasks. */
-export const excludeNotifications = <F extends AccessScope & { readonly tag?: string }>(filter: F) =>
-  (filter.tag ?? filter.within ?? filter.namespace) === undefined || filter.tag === NOTIFICATION_TAG
-    ? filter
-    : { ...filter, without: NOTIFICATION_TAG };
-const STATE_BY_EVENT = {
-  ExecutionSucceeded: 'succeeded',
-  ExecutionFailed: 'failed',
-  ExecutionDoubted: 'unknown',
-  SuccessMissed: 'failed',
-  RunStalled: 'failed',
-} as const;
 
 export function addNotifications(
   decision: LogDecision,
@@ -127,11 +89,6 @@ function groupMessage(
   const key = JSON.stringify([namespace, url, format, headers, signature, isDefault, name, end.type, error]);
   return groups.add(key, end, nowMs, nextTaskId);
 }
-
-const isRunEndEvent = (event: TaskEvent): event is RunEndEvent => event.type in STATE_BY_EVENT;
-
-const hasFailure = (end: RunEndEvent): end is ExecutionFailed | RunStalled =>
-  end.type === 'ExecutionFailed' || end.type === 'RunStalled';
 
 interface NotificationRequest extends NotificationRecipient {
   readonly isRecovery?: true;
@@ -216,8 +173,8 @@ function buildRunNotification(
   const content = {
     name: `${what} of ${nameOf(task)}`,
     ...labels,
-    body: bodyOf(task, execution, end, call),
-    text: textOf(task, execution, end, call),
+    body: buildRunBody(task, execution, end, call.isRecovery === true),
+    text: formatRunText(task, execution, end, call.isRecovery === true),
     link: nodeUrl ? formatRunsUrl(nodeUrl, task, end) : undefined,
     atMs: nowMs,
   };
@@ -247,12 +204,6 @@ function buildRunNotification(
   });
 }
 
-/** Links to the runs of a job type in the dashboard (ui/route.ts). A run with an unknown outcome is no dead letter. */
-function formatRunsUrl(httpUrl: string, { definition }: TaskSummary, { type }: RunEndEvent): string {
-  const filter = `target=${encodeURIComponent(originOf(definition) ?? '')}&job=${getJobType(definition)}`;
-  return `${httpUrl.replace(/\/$/, '')}/#/${type === 'ExecutionFailed' ? 'failed' : 'runs'}?${filter}`;
-}
-
 /**
  * The node's default URL can be a credential. Its notification inherits neither the namespace nor the tags, so no scoped
  * token can read, change or rerun it. Outside the namespace, only a shared secret can sign it. If the task's secret
@@ -273,146 +224,5 @@ const TASK_NAME_CHARS_MAX = 180;
 const nameOf = ({ taskId, definition: { name, key } }: TaskSummary): string =>
   (name ?? key ?? `task ${taskId}`).slice(0, TASK_NAME_CHARS_MAX).toWellFormed();
 
-/** Where and how a notification is sent. */
-export interface NotificationRecipient {
-  readonly url: string;
-  readonly headers?: Callback['headers'];
-  readonly format?: NotificationFormat;
-  /** The name of the secret that signs the notification. */
-  readonly signature?: string;
-}
-
-/**
- * A notification to a task's own URL inherits the task's namespace and tags, so that any caller who can see the task can
- * see the notification.
- */
-export type NotificationLabels = Pick<TaskDefinition, 'namespace' | 'tags'>;
-
 const labelsOf = ({ namespace, tags }: DefinitionSummary): NotificationLabels =>
   namespace === undefined ? { tags } : { namespace, tags };
-
-interface NotificationContent extends NotificationLabels {
-  readonly name: string;
-  readonly body: object;
-  /** A human-readable version of the body. */
-  readonly text: string;
-  readonly link?: string | undefined;
-  readonly atMs: number;
-}
-
-/** The leader stores the body in the notification's task, so applying the log does not depend on these formats. */
-export function serializeNotificationBody(
-  format: NotificationFormat | undefined,
-  body: object,
-  text: string,
-  link?: string,
-): string {
-  if (format === 'chat') return JSON.stringify(buildSlackMessage(text, link));
-  return JSON.stringify(format === 'discord' ? buildDiscordMessage(text, link) : body);
-}
-
-export function buildNotificationTask(
-  receiver: NotificationRecipient,
-  { namespace, name, tags, body, text, link, atMs }: NotificationContent,
-): TaskDefinition {
-  const { url, headers = {}, format, signature } = receiver;
-  return {
-    ...(namespace === undefined ? {} : { namespace }),
-    name,
-    tags: [NOTIFICATION_TAG, ...tags],
-    schedule: { kind: 'once', format: new Date(atMs).toISOString(), atMs },
-    callback: { url, method: 'POST', headers, body: serializeNotificationBody(format, body, text, link) },
-    retry: DEFAULT_RETRY_POLICY,
-    misfire: 'latest',
-    overlap: 'allow',
-    delivery: 'at_least_once',
-    ...(signature === undefined ? {} : { signature }),
-    // A failed notification creates no further notification, which could loop forever.
-    onFailure: { url: null },
-  };
-}
-
-/** Returned claims and deferrals are numbered like attempts, but do not count as such. */
-const attemptsOf = ({ withheld = 0 }: EndedRun, { attempt }: RunEndEvent): number => attempt - withheld;
-
-function bodyOf(
-  { taskId, definition }: TaskSummary,
-  execution: EndedRun,
-  end: RunEndEvent,
-  { isRecovery }: NotificationRequest,
-): object {
-  const state = STATE_BY_EVENT[end.type];
-  const { namespace, key = null, name, tags, description } = definition;
-  const { executionId, run, scheduledAtMs } = execution;
-  const scheduled = new Date(scheduledAtMs).toISOString();
-  return {
-    type: `execution.${isRecovery === true ? 'recovered' : state}`,
-    task: { id: taskId, namespace, key, name, tags, description },
-    execution: { id: executionId, run, state, scheduled_at: scheduled, attempts: attemptsOf(execution, end) },
-    ...(end.type === 'RunStalled' ? { retrying: true } : {}),
-    reason: reasonOf(end),
-    error: thrownErrorOf(end),
-    response: !('status' in end) || end.status === null ? null : { status: end.status, excerpt: end.excerpt },
-  };
-}
-
-const thrownErrorOf = (end: RunEndEvent) =>
-  hasFailure(end) && end.errorType ? { type: end.errorType, message: end.excerpt ?? '' } : null;
-
-function describeFailure(end: RunEndEvent): string | null {
-  const thrown = thrownErrorOf(end);
-  if (thrown !== null) return formatErrorMessage(thrown.type, thrown.message);
-  const redirectUrl = hasFailure(end) ? findRedirectUrl(end) : null;
-  const destination = redirectUrl === null ? null : formatMaskedRoute(redirectUrl);
-  return destination === null ? reasonOf(end) : `${reasonOf(end)}, a redirect to ${destination}`;
-}
-
-const formatNamespace = ({ namespace }: DefinitionSummary): string =>
-  namespace === undefined ? '' : ` in namespace ${namespace}`;
-
-/** The schedules of a job share their name, which their keys extend. */
-function formatTaskLabel({ taskId, definition }: TaskSummary): string {
-  const { name, key, schedule } = definition;
-  const label = schedule.kind !== 'once' && key?.startsWith(`${name}:`) ? key : (name ?? key ?? taskId);
-  return `${label}${formatNamespace(definition)}`;
-}
-
-/** The name of a job or a crontab line already says where it runs. */
-function formatTarget(definition: DefinitionSummary): string | null {
-  const { kind, job } = destinationOf(definition);
-  return kind === 'http' && job === null ? formatMaskedRoute(definition.callback.url) : null;
-}
-
-/**
- * Omits the scheme, as alerts about targets do. A message names the task's target and the destination of a redirect in
- * this form: without the query, and with `*` for the ids in the path, because both can hold tokens.
- */
-const formatMaskedRoute = (url: string): string | null => maskUrl(url)?.replace(/^https?:\/\//, '') ?? null;
-
-function textOf(subject: TaskSummary, run: EndedRun, end: RunEndEvent, { isRecovery }: NotificationRequest): string {
-  const { definition, state } = subject;
-  const details = [definition.description, formatTarget(definition)].filter(Boolean).join(', ');
-  const task = `Task ${formatTaskLabel(subject)}${details === '' ? '' : ` (${details})`}`;
-  if (end.type === 'ExecutionSucceeded') return `${task} ${isRecovery === true ? 'has recovered' : 'has succeeded'}`;
-  if (end.type === 'SuccessMissed')
-    return `${task} has not succeeded ${formatSuccessDeadline(definition.expect)}${state === 'paused' ? ': it is paused' : ''}`;
-  if (end.type === 'RunStalled')
-    return `${task} has been failing for an hour, and is still being retried: ${describeFailure(end)}`;
-  const ended = end.type === 'ExecutionFailed' ? 'has failed' : 'may have failed';
-  const attempts = attemptsOf(run, end);
-  return `${task} ${ended}${attempts > 1 ? ` after ${attempts} attempts` : ''}: ${describeFailure(end)}`;
-}
-
-function formatSuccessDeadline(expected: TaskDefinition['expect']): string {
-  const { succeeded_by: by, within } = TASK_FIELDS.expect.show(expected) ?? {};
-  return by === undefined ? `within ${within} of its due time` : `by ${by}`;
-}
-
-function reasonOf(end: RunEndEvent): string | null {
-  if (end.type === 'ExecutionSucceeded') return null;
-  if (end.type === 'SuccessMissed') return 'not_in_time';
-  if (end.type === 'ExecutionDoubted' && end.worker?.host)
-    return `the result of the worker on ${end.worker.host} is unknown: ${end.error}`;
-  if (end.type === 'ExecutionDoubted') return `it is unknown whether the target received the request: ${end.error}`;
-  return end.status === null ? `${end.error}: ${end.excerpt}` : `the target responded with ${end.status}`;
-}

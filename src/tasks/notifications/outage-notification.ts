@@ -2,7 +2,7 @@ import { serializeDuration } from '../../lib/text/duration.ts';
 import { formatTimestamp } from '../../lib/text/timestamp.ts';
 import type { Outage, TargetChanges, TargetRecovery } from '../retries/outage.ts';
 import type { TaskDefinition } from '../task.ts';
-import { buildNotificationTask, type NotificationLabels, type NotificationRecipient } from './notification.ts';
+import { buildNotificationTask, type NotificationLabels, type NotificationRecipient } from './notification-task.ts';
 
 /** The maximum number of targets of each kind in a notification's lists, and in its text. */
 const TARGETS_LISTED_MAX = 100;

@@ -1,6 +1,6 @@
 import { type ProblemChanges, toProblemJson } from '../cluster/problems.ts';
 import type { TaskDefinition } from '../task.ts';
-import { buildNotificationTask, type NotificationRecipient } from './notification.ts';
+import { buildNotificationTask, type NotificationRecipient } from './notification-task.ts';
 import { formatLines } from './outage-notification.ts';
 
 /** Builds one notification for all cluster problems that have started or ended. */

@@ -3,7 +3,7 @@ import { matchesTarget } from '../callbacks/target-filter.ts';
 import type { AccessScope } from '../decide/command.ts';
 import type { Execution, ExecutionState } from '../execution.ts';
 import { matchesNameFilter, type NameFilter } from '../jobs/name-filter.ts';
-import { matchesTagFilter, NOTIFICATION_TAG } from '../notifications/notification.ts';
+import { matchesTagFilter, NOTIFICATION_TAG } from '../notifications/notification-tag.ts';
 import type { TaskId } from '../task.ts';
 import type { TaskSummary } from '../task-summary.ts';
 import { isVisibleToClients } from './preclaim.ts';

@@ -1,5 +1,5 @@
 import { getTargetOrigin } from '../../tasks/callbacks/target-filter.ts';
-import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
+import { NOTIFICATION_TAG } from '../../tasks/notifications/notification-tag.ts';
 import type { Incident } from '../api/responses.ts';
 import { failuresUrl, limitUrl, runsUrl, targetUrl, taskListUrl } from '../route.ts';
 

@@ -1,6 +1,6 @@
 import { parseDuration } from '../../lib/text/duration.ts';
 import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
-import { NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
+import { NOTIFICATION_TAG } from '../../tasks/notifications/notification-tag.ts';
 import type { QueryParams } from '../api/client.ts';
 import { getDisplayZone } from '../components/time-zone.ts';
 import type { RunListFilter } from '../route.ts';

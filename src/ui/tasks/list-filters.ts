@@ -1,5 +1,5 @@
 import { tryParseJson } from '../../lib/text/try-parse-json.ts';
-import { matchesTagFilter, NOTIFICATION_TAG } from '../../tasks/notifications/notification.ts';
+import { matchesTagFilter, NOTIFICATION_TAG } from '../../tasks/notifications/notification-tag.ts';
 import type { QueryParams } from '../api/client.ts';
 import type { LiveEvent } from '../live/live-events.ts';
 import { type TaskListFilter, taskListUrl } from '../route.ts';

@@ -7,7 +7,7 @@ import type { SchedulerNode } from '../../../src/node/api.ts';
 import type { SettingValues } from '../../../src/server/config/settings.ts';
 import { createScheduledBackups } from '../../../src/server/scheduled-backups.ts';
 import { forceNewCluster } from '../../../src/store/repair/force-new-cluster.ts';
-import { NOTIFICATION_TAG } from '../../../src/tasks/notifications/notification.ts';
+import { NOTIFICATION_TAG } from '../../../src/tasks/notifications/notification-tag.ts';
 import { createTemporaryDirectory, runCliInProcess } from '../../cli/cli-harness.ts';
 import { createTaskOn, startReadyNode } from '../../harness/running-node.ts';
 import { until } from '../../harness/wait.ts';

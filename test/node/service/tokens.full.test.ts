@@ -6,7 +6,7 @@ import { READS } from '../../../src/node/service/reads/dispatcher.ts';
 import type { TokenCheckResult } from '../../../src/node/service/token-authenticator.ts';
 import type { DeadLetter } from '../../../src/store/state/queries/failures.ts';
 import type { TaskFilter } from '../../../src/store/state/task-filter.ts';
-import { NOTIFICATION_TAG } from '../../../src/tasks/notifications/notification.ts';
+import { NOTIFICATION_TAG } from '../../../src/tasks/notifications/notification-tag.ts';
 import { by, committedTaskIdOf, followerOf, leaderOf, withCluster } from '../../harness/cluster-actions.ts';
 import type { ClusterNode, MemoryCluster } from '../../harness/memory-cluster.ts';
 import { createTaskOn as createTask, withNode } from '../../harness/running-node.ts';

@@ -20,7 +20,7 @@ import { isBatchFull } from '../../../src/tasks/callbacks/large-bodies.ts';
 import type { IdempotencyRecord } from '../../../src/tasks/entities.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import { isDismissed, listFailingRuns } from '../../../src/tasks/health/failing-run.ts';
-import { NOTIFICATION_TAG } from '../../../src/tasks/notifications/notification.ts';
+import { NOTIFICATION_TAG } from '../../../src/tasks/notifications/notification-tag.ts';
 import { nextPollAtMs } from '../../../src/tasks/occurrences/due-times.ts';
 import { getEarlyRetentionMs } from '../../../src/tasks/retention/job-retention.ts';
 import { matchesExecution, matchesExecutionTask } from '../../../src/tasks/runs/execution-filter.ts';

@@ -3,7 +3,7 @@ import { NOT_CONNECTED_REASON, resolveCallbackUrl } from '../../../tasks/callbac
 import type { RecordedOutage, StateMeta } from '../../../tasks/entities.ts';
 import type { TaskEvent } from '../../../tasks/evolve/event.ts';
 import type { Execution } from '../../../tasks/execution.ts';
-import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification.ts';
+import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification-tag.ts';
 import {
   classifyTargetFailure,
   type FailureKind,

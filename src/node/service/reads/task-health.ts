@@ -20,7 +20,7 @@ import {
   summarizeHealth,
 } from '../../../tasks/health/incidents.ts';
 import { BLOCKED_AFTER_MS, NO_FREE_SLOT_RETRY_MS } from '../../../tasks/limits.ts';
-import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification.ts';
+import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification-tag.ts';
 import type { Outage } from '../../../tasks/retries/outage.ts';
 import type { TaskId } from '../../../tasks/task.ts';
 import { getTaskKind, mapTaskKinds, type TaskKind } from '../../../tasks/task-kind.ts';

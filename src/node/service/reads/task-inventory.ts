@@ -3,7 +3,7 @@ import type { Projection } from '../../../store/state/projection.ts';
 import { toTaskLabels } from '../../../store/state/row-columns.ts';
 import type { TaskFilter } from '../../../store/state/task-filter.ts';
 import { resolveCallbackUrl } from '../../../tasks/callbacks/receiver.ts';
-import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification.ts';
+import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification-tag.ts';
 import { parseTargetKeys } from '../../../tasks/retries/outage.ts';
 import type { TaskId } from '../../../tasks/task.ts';
 import type { DefinitionSummary, TaskSummary } from '../../../tasks/task-summary.ts';

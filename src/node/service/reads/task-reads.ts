@@ -6,7 +6,7 @@ import { findQuota } from '../../../tasks/cluster/quotas.ts';
 import { type AccessScope, type CommandId, formatCommandResultKey } from '../../../tasks/decide/command.ts';
 import { toCommandResult } from '../../../tasks/decide/request-record.ts';
 import { toNamespacedKey } from '../../../tasks/namespaced-key.ts';
-import { excludeNotifications } from '../../../tasks/notifications/notification.ts';
+import { excludeNotifications } from '../../../tasks/notifications/notification-tag.ts';
 import { nextPollAtMs } from '../../../tasks/occurrences/due-times.ts';
 import type { Task, TaskId } from '../../../tasks/task.ts';
 import { encodeTaskKeyRowKey } from '../../../tasks/task-key.ts';

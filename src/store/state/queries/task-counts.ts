@@ -1,6 +1,6 @@
 import type Database from 'better-sqlite3';
 import type { ScopeTotals } from '../../../tasks/health/incidents.ts';
-import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification.ts';
+import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification-tag.ts';
 import type { Task, TaskId } from '../../../tasks/task.ts';
 import type { TaskKind } from '../../../tasks/task-kind.ts';
 import { FAILED_TASKS, isTableComplete, LISTED_TASKS, RECURRING_TASKS } from '../listed-tasks.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TargetHealthTracker } from '../../../../src/node/scheduler/breaker/target-health.ts';
-import { NOTIFICATION_TAG } from '../../../../src/tasks/notifications/notification.ts';
+import { NOTIFICATION_TAG } from '../../../../src/tasks/notifications/notification-tag.ts';
 import type { TaskId } from '../../../../src/tasks/task.ts';
 import { SchedulerSimulator, type SimulatedRequest, taskCalling } from '../../../support/scheduler-simulator.ts';
 import { START_MS } from '../../../tasks/scenario.ts';

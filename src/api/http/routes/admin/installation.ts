@@ -4,7 +4,7 @@ import { isBatchFull } from '../../../../tasks/callbacks/large-bodies.ts';
 import { toLimitJson } from '../../../../tasks/cluster/named-limits.ts';
 import { toQuotaJson } from '../../../../tasks/cluster/quotas.ts';
 import { captureInitialState, listUnexportedState } from '../../../../tasks/decide/initial-state.ts';
-import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification.ts';
+import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification-tag.ts';
 import { toExtendedRetentionJson, toRetentionJson } from '../../../../tasks/retention/retention-policy.ts';
 import { parseTaskId, type Task } from '../../../../tasks/task.ts';
 import { closedObject, nullable } from '../../../admin/schema-builders.ts';

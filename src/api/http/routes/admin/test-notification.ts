@@ -3,11 +3,9 @@ import { ok, type Result, refused } from '../../../../lib/base/result.ts';
 import { scopeCallbackRules } from '../../../../node/delivery/validate-callback.ts';
 import { NOTIFICATION_FORMATS } from '../../../../tasks/fields/choices.ts';
 import { URL_DESCRIPTION } from '../../../../tasks/fields/notification-field.ts';
-import {
-  NOTIFICATION_TAG,
-  type NotificationRecipient,
-  serializeNotificationBody,
-} from '../../../../tasks/notifications/notification.ts';
+import { serializeNotificationBody } from '../../../../tasks/notifications/formats.ts';
+import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification-tag.ts';
+import type { NotificationRecipient } from '../../../../tasks/notifications/notification-task.ts';
 import type { Task } from '../../../../tasks/task.ts';
 import { closedObject } from '../../../admin/schema-builders.ts';
 import { parseJsonBody } from '../../requests/json-body.ts';

@@ -9,7 +9,7 @@ import { getTargetOrigin } from '../../../../tasks/callbacks/target-filter.ts';
 import { DELIVERY_GUARANTEES } from '../../../../tasks/fields/choices.ts';
 import { matchesNameFilter } from '../../../../tasks/jobs/name-filter.ts';
 import { ERROR_TYPE_CHARS_MAX } from '../../../../tasks/limits.ts';
-import { matchesTagFilter } from '../../../../tasks/notifications/notification.ts';
+import { matchesTagFilter } from '../../../../tasks/notifications/notification-tag.ts';
 import type { TaskId } from '../../../../tasks/task.ts';
 import type { TaskSummary } from '../../../../tasks/task-summary.ts';
 import { optionalText } from '../../../admin/schema-builders.ts';

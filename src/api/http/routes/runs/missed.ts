@@ -2,7 +2,7 @@ import type { WithTask } from '../../../../node/service/reads/definition.ts';
 import type { MissedDueTimes } from '../../../../store/state/projection-protocol.ts';
 import { matchesTarget } from '../../../../tasks/callbacks/target-filter.ts';
 import { matchesNameFilter } from '../../../../tasks/jobs/name-filter.ts';
-import { matchesTagFilter } from '../../../../tasks/notifications/notification.ts';
+import { matchesTagFilter } from '../../../../tasks/notifications/notification-tag.ts';
 import type { TaskId, TaskRecord } from '../../../../tasks/task.ts';
 import { TASK_KEY_CHARS_MAX } from '../../../../tasks/task-name.ts';
 import { optionalText } from '../../../admin/schema-builders.ts';

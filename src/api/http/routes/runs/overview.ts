@@ -1,6 +1,6 @@
 import { Type } from 'typebox';
 import type { ExecutionWithTask } from '../../../../node/service/reads/run-reads.ts';
-import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification.ts';
+import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification-tag.ts';
 import type { QueuedStatus } from '../../../../tasks/runs/waits.ts';
 import { closedObject, countSchema, optionalText, timestampSchema } from '../../../admin/schema-builders.ts';
 import { buildCountParameterSchema, EXECUTION_PAGE_LIMITS } from '../../requests/pagination.ts';

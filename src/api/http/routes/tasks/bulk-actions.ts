@@ -15,7 +15,7 @@ import type {
   RunTask,
 } from '../../../../tasks/decide/command.ts';
 import { HEALTH_STATES, type HealthState } from '../../../../tasks/health/health-states.ts';
-import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification.ts';
+import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification-tag.ts';
 import { isLaterTaskId, parseTaskId, type TaskId, type TaskState } from '../../../../tasks/task.ts';
 import type { TaskSummary } from '../../../../tasks/task-summary.ts';
 import { closedObject, countSchema, nullable } from '../../../admin/schema-builders.ts';

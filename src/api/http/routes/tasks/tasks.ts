@@ -15,7 +15,7 @@ import type { Execution } from '../../../../tasks/execution.ts';
 import { assessTaskAlone, HEALTHY } from '../../../../tasks/health/health.ts';
 import { HEALTH_STATES, type HealthState } from '../../../../tasks/health/health-states.ts';
 import { deriveJobState } from '../../../../tasks/jobs/job-state.ts';
-import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification.ts';
+import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification-tag.ts';
 import type { Task, TaskId, TaskState } from '../../../../tasks/task.ts';
 import { TASK_KEY_CHARS_MAX, TASK_KEY_REF_PATTERN } from '../../../../tasks/task-name.ts';
 import type { TaskSummary } from '../../../../tasks/task-summary.ts';
