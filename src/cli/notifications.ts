@@ -1,6 +1,7 @@
 import { type Command, Option } from 'commander';
 import { escapeControlCharacters } from '../lib/text/untrusted-text.ts';
 import { NOTIFICATION_FORMATS } from '../tasks/fields/choices.ts';
+import { RESPONSE_REJECTED_ERROR } from '../tasks/runs/attempt-errors.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from './action.ts';
 import { type ApiClient, type ApiResponse, sendWithRetries } from './client/api-client.ts';
 import type { ReceivedFrom } from './client/received.ts';
@@ -101,5 +102,8 @@ const findEndedAttempt = (run: ReceivedRun | undefined): ReceivedAttempt | undef
 
 function formatResponse(attempt: ReceivedAttempt | undefined): string {
   if (attempt === undefined) return 'no attempt has ended; the target may be down, see "xcron target list"';
+  // The first line describes the format's success rule, which the user did not write. The response follows it.
+  const response = attempt.error === RESPONSE_REJECTED_ERROR ? attempt.excerpt?.split('\n').slice(1).join(' ') : '';
+  if (response) return escapeControlCharacters(`the service refused the message: ${response}`);
   return escapeControlCharacters(`${attempt.status ?? attempt.error} ${attempt.excerpt ?? ''}`.trim());
 }

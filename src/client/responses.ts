@@ -115,7 +115,7 @@ export interface Task {
   readonly on_failure: {
     readonly url: string | null;
     readonly headers?: Readonly<Record<string, string>>;
-    readonly format?: 'json' | 'chat' | 'discord';
+    readonly format?: 'json' | 'chat' | 'discord' | 'teams' | 'telegram' | 'dingtalk' | 'wecom' | 'feishu';
     readonly waiting?: boolean;
     readonly recovered?: boolean;
   } | null;
@@ -123,7 +123,7 @@ export interface Task {
   readonly on_success: {
     readonly url: string;
     readonly headers?: Readonly<Record<string, string>>;
-    readonly format?: 'json' | 'chat' | 'discord';
+    readonly format?: 'json' | 'chat' | 'discord' | 'teams' | 'telegram' | 'dingtalk' | 'wecom' | 'feishu';
   } | null;
   readonly completion: 'response' | 'report';
   /** How long the target may work without a report, or how long an attempt on a worker (`xcron://`) may take. */

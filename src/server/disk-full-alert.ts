@@ -6,13 +6,22 @@ import type { CallbackOutcome } from '../node/delivery/http/callback.ts';
 import { createFailedAddresses } from '../node/delivery/http/failed-addresses.ts';
 import { createSender, type Sender, type SenderOptions } from '../node/delivery/http/sender.ts';
 import { createProbeRequest } from '../node/scheduler/breaker/prober.ts';
+import { isMailUrl } from '../tasks/callbacks/mail-url.ts';
 import { buildProblemNotification } from '../tasks/notifications/problem-notification.ts';
+import { isSuccessResponse } from '../tasks/runs/outcome.ts';
 import type { SettingValues } from './config/settings.ts';
 
 const REQUEST_TIMEOUT_MS = 30_000;
 const POLL_INTERVAL_MS = 5_000;
 /** The longest delay between two attempts, and how long the node must be ready before the problem counts as resolved. */
 const QUIET_MS = 60_000;
+
+/** The sender has redacted the referenced secrets. This also masks a token that is written in the URL itself. */
+function describeReply(outcome: CallbackOutcome, url: string): string {
+  const reply = outcome.kind === 'response' ? outcome.excerpt : outcome.kind === 'error' ? outcome.detail : null;
+  const tokens: readonly string[] = url.match(/[\w-]{16,}/g) ?? [];
+  return tokens.reduce((masked, token) => masked.replaceAll(token, '*'), reply ?? '');
+}
 
 /**
  * Notifies that the node cannot write, and that it has resumed. Other notifications are tasks, which need the disk. The
@@ -42,18 +51,24 @@ export function createDiskFullAlert(values: SettingValues, log: Logger, clock: C
     const text = `The disk of node ${subject} is full, so the node cannot write and starts no runs`;
     const problem = { kind: 'disk_nearly_full', subject, text, sinceMs, isNotified: true, endedAtMs: null };
     const changes = { started: [], resolved: [], [change]: [problem], writesStopped: change === 'started' };
-    const { callback } = buildProblemNotification(changes, { url, format }, current.node?.status().clusterId ?? '', 0);
+    const { callback, successIf } = buildProblemNotification(
+      changes,
+      { url, format },
+      current.node?.status().clusterId ?? '',
+      0,
+    );
     const probe = createProbeRequest(url, randomUUID(), clock.nowMs(), REQUEST_TIMEOUT_MS);
     const request = { ...probe, ...callback, taskId: '0', executionId: probe.key, ...(signature && { signature }) };
     for (let attempt = 1; !closing.signal.aborted && current.outbound !== undefined; attempt += 1) {
       const { promise, resolve } = Promise.withResolvers<CallbackOutcome>();
       sender = createSender({ ...current.outbound, failedAddresses, clock: systemClock });
-      sender.send({ ...request, attempt }, () => true, resolve);
+      sender.send({ ...request, ...(successIf && { successIf }), attempt }, () => true, resolve);
       const outcome = await promise.finally(() => sender?.close(0));
-      if (closing.signal.aborted || (outcome.kind === 'response' && outcome.status < 300)) return;
-      // Only a code is logged, because the URL and the response can contain secrets (I11).
+      if (closing.signal.aborted || (outcome.kind === 'response' && isSuccessResponse(outcome))) return;
+      // An arbitrary response can contain secrets (I11), so only the reply of a relay or a chat service is logged.
       const cause = 'status' in outcome ? outcome.status : 'error' in outcome ? outcome.error : outcome.kind;
-      log.warn({ cause, attempt }, 'the notification about the full disk was not delivered, and is retried');
+      const reply = successIf !== undefined || isMailUrl(url) ? describeReply(outcome, url) : undefined;
+      log.warn({ cause, reply, attempt }, 'the notification about the full disk was not delivered, and is retried');
       await sleep(clock, Math.min(attempt * POLL_INTERVAL_MS, QUIET_MS), closing.signal);
     }
   }

@@ -101,6 +101,11 @@ export function createNodeEventLogger(
         );
       if (back.length > 0) log.warn({ targets: back.map(targets) }, formatRecoveredTargets(back).join('; '));
     },
+    notificationUnsupported: (subject) =>
+      log.error(
+        { subject },
+        'a notification was not sent, because a member runs a version without mail or this --notification-format: finish the upgrade',
+      ),
     watchdogPingChanged(problem) {
       if (problem === null) log.info('the monitor at --heartbeat-url is responding again');
       else log.warn({ problem }, 'the monitor at --heartbeat-url did not accept the heartbeat');

@@ -13,6 +13,7 @@ test('notifications through the command line', async (t) => {
   const target = await startHttpTarget(t, (_, response) => {
     const path = target.received.at(-1)?.path ?? '';
     if (path.startsWith('/bad')) response.writeHead(400, { 'content-encoding': 'gzip' }).end(gzipSync(`no ${path}`));
+    else if (path.startsWith('/reply/')) response.end(decodeURIComponent(path.slice('/reply/'.length)));
     else response.end('ok');
   });
   const base = `http://127.0.0.1:${target.port}`;
@@ -69,6 +70,22 @@ test('notifications through the command line', async (t) => {
     }
   });
 
+  await t.test('a test is delivered only if the service has accepted it, whatever the status', async () => {
+    for (const [format, acceptance, refusal] of [
+      ['teams', '', 'Microsoft Teams endpoint returned HTTP error 429'],
+      ['telegram', '{"ok":true,"result":{}}', '{"ok":false,"description":"chat not found"}'],
+      ['dingtalk', '{"errcode":0}', '{"errcode":310000,"errmsg":"关键词不匹配"}'],
+      ['wecom', '{"errcode":0}', '{"errcode":93000,"errmsg":"invalid webhook url"}'],
+      ['feishu', '{"code":0}', '{"code":19024,"msg":"Key Words Not Found"}'],
+    ] as const) {
+      const send = (reply: string) =>
+        cli('notification', 'test', '--format', format, '--url', `${base}/reply/${encodeURIComponent(reply)}`);
+      assert.equal((await send(acceptance)).code, 0, format);
+      const { code, out } = await send(refusal);
+      assert.deepEqual([code, out.split('\n')[0]], [1, `not delivered: the service refused the message: ${refusal}`]);
+    }
+  });
+
   await t.test("a scoped token can test a URL, but not the node's URLs", async () => {
     for (const [name, prefix, ...scope] of [
       ['tagged', '/v1', '--tag', 'billing'],
@@ -106,8 +123,9 @@ test('notifications through the command line', async (t) => {
       );
       const [callback, notification] = target.received.slice(-2);
       assert.equal(callback?.headers['user-agent'], header.split(': ')[1]);
+      const { id } = JSON.parse((await cli('task', 'get', `key:${key}`, '--json')).out);
       assert.deepEqual(JSON.parse(String(notification?.body)), {
-        text: `Task ${escaped} (127.0.0.1:${target.port}/bad) has failed: the target responded with 400`,
+        text: `Task ${escaped} (127.0.0.1:${target.port}/bad) has failed: the target responded with 400: no /bad\n<${server}/#/tasks/${id}/runs/1|Show the run>`,
       });
     }
   });

@@ -106,3 +106,14 @@ test('the notification about a full disk obeys the SSRF guard', async (t) => {
   assert.match(logged.join(), /blocked_address/);
   assert.equal(requests.length, 0);
 });
+
+test("a robot's refusal with status 200 is retried, and its reason is logged without the token", async (t) => {
+  const token = '0123456789abcdef0123';
+  const reply = (): object => (requests.length < 2 ? { errcode: 1, errmsg: `too fast: ${token}` } : { errcode: 0 });
+  const { url, requests } = await startFakeNode(t, () => ({ status: 200, body: JSON.stringify(reply()) }));
+  const { alert, logged, pass } = setUp(t, { onProblemUrl: `${url}/?key=${token}`, notificationFormat: 'wecom' });
+  alert.raise();
+  await pass(60);
+  assert.equal(requests.length, 2);
+  assert.match(logged.join(), /too fast: \*/);
+});

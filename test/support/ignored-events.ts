@@ -7,6 +7,7 @@ export const IGNORED_EVENTS: Omit<NodeEvents, 'messageDropped' | 'failed'> = {
   claimsReclaimed: () => {},
   statesCompared: () => {},
   queueBehind: () => {},
+  notificationUnsupported: () => {},
   targetsChanged: () => {},
   watchdogPingChanged: () => {},
   clockJumped: () => {},

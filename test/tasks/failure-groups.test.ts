@@ -3,11 +3,8 @@ import { test } from 'node:test';
 import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import type { LogDecision } from '../../src/tasks/log/entry.ts';
 import { buildDiscordMessage } from '../../src/tasks/notifications/chat-message.ts';
-import {
-  FAILURE_GROUPS_MAX,
-  FAILURE_SUMMARY_DELAY_MS,
-  FailureGroups,
-} from '../../src/tasks/notifications/failure-groups.ts';
+import { FailureGroups } from '../../src/tasks/notifications/failure-groups.ts';
+import { FAILURE_GROUPS_MAX, FAILURE_SUMMARY_DELAY_MS } from '../../src/tasks/notifications/group-summary.ts';
 import { addNotifications } from '../../src/tasks/notifications/notification.ts';
 import { NOTIFICATION_TAG } from '../../src/tasks/notifications/notification-tag.ts';
 import { type AttemptOutcome, decideOutcome } from '../../src/tasks/runs/outcome.ts';
@@ -156,7 +153,7 @@ test('a line of xcron cron names its file and line in every message, however oft
     assert.ok(given.after(60_000).claim());
     given.commit(given.decideEnd(given.taskId, responseOutcome(status), at + 1));
   }
-  const pair = ['has failed: the target responded with 400', 'has recovered'];
+  const pair = ['has failed: the target responded with 400: no', 'has recovered'];
   assert.deepEqual(
     given.texts,
     [...pair, ...pair].map((text) => `Task shop:mail (crontab:3) ${text}`),

@@ -193,7 +193,7 @@ test('a notification uses its configured headers, and the chat format sends one 
   };
   assert.deepEqual(notificationAfter(responseOutcome(503)), [
     chat.headers,
-    { text: 'Task Report (127.0.0.1:9000/) has failed: the target responded with 503' },
+    { text: 'Task Report (127.0.0.1:9000/) has failed: the target responded with 503: no' },
   ]);
   assert.deepEqual(notificationAfter(responseOutcome(200)), [
     chat.headers,

@@ -38,7 +38,10 @@ _CHOICES = {
     "misfire": ("latest", "skip", "all"),
     "overlap": ("allow", "skip", "queue", "replace"),
     "otherwise": ("skip", "next_workday", "previous_workday"),
-    **dict.fromkeys(["on_failure.format", "on_success.format"], ("json", "chat", "discord")),
+    **dict.fromkeys(
+        ["on_failure.format", "on_success.format"],
+        ("json", "chat", "discord", "teams", "telegram", "dingtalk", "wecom", "feishu"),
+    ),
 }
 _OBJECTS = ("retry", "expect", "history", "on_failure", "on_success")
 _TYPES: dict[str, tuple[type, ...]] = {

@@ -32,7 +32,7 @@ class Retry(TypedDict, total=False):
 class Notice(TypedDict, total=False):
     url: str | None
     headers: Mapping[str, str | None]
-    format: Literal["json", "chat", "discord"]
+    format: Literal["json", "chat", "discord", "teams", "telegram", "dingtalk", "wecom", "feishu"]
     waiting: bool
     recovered: bool
 

@@ -24,3 +24,7 @@ export function truncateText(text: string, charsMax: number): string {
   const characters = [...text.slice(0, (charsMax + 1) * 2)];
   return characters.length <= charsMax ? text : `${characters.slice(0, charsMax - 1).join('')}…`;
 }
+
+/** Replaces each sequence of white space and control characters with one space, and truncates the result. */
+export const toSingleLine = (text: string, charsMax: number): string =>
+  truncateText(text.replace(/[\s\p{Cc}]+/gu, ' ').trim(), charsMax);

@@ -27,6 +27,7 @@ interface DeciderOptions extends Pick<NodeContext, 'core' | 'meta'> {
   readonly secrets?: SecretStore | undefined;
   readonly onFailureUrl?: string | null;
   readonly notificationFormat?: NotificationFormat;
+  readonly onUnsupported?: (subject: string) => void;
   readonly failureGroups?: FailureGroups;
   readonly httpUrl?: (() => string | null) | null;
   /** Returns the worker that this leader has last seen with an attempt. */
@@ -82,6 +83,7 @@ export function createNotificationAppender(
     secrets,
     failureGroups: groups,
     httpUrl,
+    onUnsupported,
   }: DeciderOptions,
   taskIdAt: (nowMs: number) => TaskId,
 ): NotificationAppender {
@@ -92,7 +94,16 @@ export function createNotificationAppender(
     if (level < FEATURE_LEVELS.runs) return decision;
     const nowMs = clock.nowMs();
     const common = { url: onFailureUrl, format: notificationFormat };
-    const context = { nowMs, level, common, isSharedSecret, nextTaskId: () => taskIdAt(nowMs), groups, httpUrl };
+    const context = {
+      nowMs,
+      level,
+      common,
+      isSharedSecret,
+      nextTaskId: () => taskIdAt(nowMs),
+      groups,
+      httpUrl,
+      onUnsupported,
+    };
     return addNotifications(decision, task, run, context);
   };
 }

@@ -29,6 +29,8 @@ export interface LeaderEvents {
   queueBehind(queue: QueueStats, ageMs: number): void;
   /** The leader has recorded which targets went down and which recovered. */
   targetsChanged(changes: TargetChanges, nowMs: number): void;
+  /** A notification to one of the node's URLs was not created, because it needs a higher feature level. */
+  notificationUnsupported(subject: string): void;
   /** The watchdog ping has started to fail, or succeeds again (`problem` is null). */
   watchdogPingChanged(problem: string | null): void;
   /**

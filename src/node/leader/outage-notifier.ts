@@ -7,6 +7,7 @@ import { RECORDED_OUTAGES_MAX } from '../../tasks/limits.ts';
 import type { Precondition } from '../../tasks/log/entry.ts';
 import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
 import { toNamespacedKey } from '../../tasks/namespaced-key.ts';
+import { formatOf } from '../../tasks/notifications/formats.ts';
 import { buildBacklogNotification, buildOutageNotification } from '../../tasks/notifications/outage-notification.ts';
 import { isPathOfOrigin, type Outage, parseTargetKeys, type TargetRecovery } from '../../tasks/retries/outage.ts';
 import type { TaskDefinition, TaskId } from '../../tasks/task.ts';
@@ -30,7 +31,7 @@ import type { LeaderService, NextDelayMs } from './service-runner.ts';
 
 interface OutageNotifierOptions {
   readonly clock: Pick<Clock, 'nowMs'>;
-  readonly events: Pick<LeaderEvents, 'targetsChanged'>;
+  readonly events: Pick<LeaderEvents, 'targetsChanged' | 'notificationUnsupported'>;
   readonly identity: { readonly nodeId: string };
   readonly meta: () => StateMeta;
   readonly notificationFormat: NotificationFormat;
@@ -89,8 +90,10 @@ export class OutageNotifier implements LeaderService {
     const changes = { down: this.#findNewlyDown(outages, nowMs), back };
     const hasChanges = changes.down.length + back.length > 0;
     if (!hasChanges && abandoned.length === 0) return this.#notifyOwners(meta().outages ?? [], nowMs);
+    const recipient = url === null || !hasChanges ? null : { url, format: notificationFormat };
+    const isUnsupported = recipient !== null && featureLevelOf(core.configuration) < formatOf(recipient).since;
     const notifications =
-      url === null || !hasChanges ? [] : [buildOutageNotification(changes, { url, format: notificationFormat, nowMs })];
+      recipient === null || isUnsupported ? [] : [buildOutageNotification(changes, { ...recipient, nowMs })];
     const requires = [
       ...changes.down.map(requireOutageKnown(false)),
       ...[...back, ...abandoned].map(requireOutageKnown(true)),
@@ -102,6 +105,7 @@ export class OutageNotifier implements LeaderService {
       this.#recordRouteNotifications('down', changes.down, nowMs);
       this.#recordRouteNotifications('back', back, nowMs);
       events.targetsChanged(changes, nowMs);
+      if (isUnsupported) events.notificationUnsupported('targets that are down or have recovered');
     });
   }
 

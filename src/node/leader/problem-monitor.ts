@@ -1,10 +1,11 @@
 import { featureLevelOf } from '../../raft/membership.ts';
 import { memberIdOf } from '../../raft/quorum.ts';
 import type { Member, MemberId } from '../../raft/types.ts';
-import { type ProblemCheck, reconcileProblems } from '../../tasks/cluster/problems.ts';
+import { type ProblemChanges, type ProblemCheck, reconcileProblems } from '../../tasks/cluster/problems.ts';
 import type { TaskEvent } from '../../tasks/evolve/event.ts';
 import type { Precondition } from '../../tasks/log/entry.ts';
 import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
+import { formatOf } from '../../tasks/notifications/formats.ts';
 import type { NotificationRecipient } from '../../tasks/notifications/notification-task.ts';
 import { buildProblemNotification } from '../../tasks/notifications/problem-notification.ts';
 import type { TaskId } from '../../tasks/task.ts';
@@ -25,6 +26,7 @@ import type { LeaderService } from './service-runner.ts';
 interface ProblemMonitorOptions
   extends Pick<NodeContext, 'identity' | 'core' | 'meta' | 'replica' | 'clock' | 'projection'> {
   readonly recipient: NotificationRecipient | null;
+  readonly onUnsupported: (subject: string) => void;
   readonly peerStatuses: { get(member: MemberId): PeerStatus; hostOf(member: MemberId): HostStatus | null };
   readonly membershipMonitor: { readonly foreignNodeIds: readonly string[] };
   readonly checkpointer: { check(): readonly ProblemCheck[] };
@@ -50,6 +52,7 @@ export class ProblemMonitor implements LeaderService {
   readonly firstDelayMs = 2_000;
   readonly #options: ProblemMonitorOptions;
   #nextSearchAtMs = 0;
+  #loggedChanges: readonly string[] = [];
 
   constructor(options: ProblemMonitorOptions) {
     this.#options = options;
@@ -71,17 +74,29 @@ export class ProblemMonitor implements LeaderService {
     ];
     const { revision = 0, items: stored = [] } = meta().problems ?? {};
     const nowMs = clock.nowMs();
-    const { items, ...changes } = reconcileProblems(stored, checks, { nowMs, canNotify: recipient !== null });
+    const canNotify = recipient !== null && featureLevelOf(core.configuration) >= formatOf(recipient).since;
+    if (recipient !== null && !canNotify)
+      this.#logUnsent(reconcileProblems(stored, checks, { nowMs, canNotify: true }));
+    const { items, ...changes } = reconcileProblems(stored, checks, { nowMs, canNotify });
     if (JSON.stringify(items) === JSON.stringify(stored)) return;
     const requires: Precondition[] = [{ type: 'problems-at-revision', revision }];
     const events: TaskEvent[] = [{ type: 'ProblemsChanged', problems: { revision: revision + 1, items } }];
-    if (recipient !== null && changes.started.length + changes.resolved.length > 0) {
+    if (canNotify && changes.started.length + changes.resolved.length > 0) {
       const taskId = taskIdAt(nowMs);
       const definition = buildProblemNotification(changes, recipient, identity.clusterId, nowMs);
       requires.push({ type: 'task-is-new', taskId });
       events.push({ type: 'TaskCreated', taskId, definition, nextAtMs: nowMs });
     }
     await proposeAsync(replica, { requires, events, by: `node:${identity.nodeId}` });
+  }
+
+  /** Logs each change once. A problem that outlasts the upgrade is notified then. */
+  #logUnsent({ started, resolved }: ProblemChanges): void {
+    const changes = Object.entries({ started, resolved }).flatMap(([change, problems]) =>
+      problems.map(({ kind, subject }) => `problem ${kind} of ${subject ?? 'the cluster'} ${change}`),
+    );
+    for (const change of changes) if (!this.#loggedChanges.includes(change)) this.#options.onUnsupported(change);
+    this.#loggedChanges = changes;
   }
 
   async #checkMember(member: Member): Promise<readonly ProblemCheck[]> {

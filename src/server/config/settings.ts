@@ -438,7 +438,7 @@ export const SETTINGS = {
   notificationFormat: setting<NotificationFormat>(
     oneOf(NOTIFICATION_FORMATS),
     'json',
-    'payload format for --on-failure-url, --on-target-url and --on-problem-url: json, chat for Slack and Mattermost, or discord',
+    'payload format for --on-failure-url, --on-target-url and --on-problem-url: json, chat for Slack and Mattermost, discord, teams, telegram, dingtalk, wecom or feishu',
   ),
   defaultTimezone: setting(timeZone, 'UTC', 'time zone of tasks that do not specify one'),
   createTaskSuccessIf: optional(

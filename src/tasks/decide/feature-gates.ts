@@ -1,9 +1,12 @@
 import { ok, type Result, refused } from '../../lib/base/result.ts';
+import { isMailUrl } from '../callbacks/mail-url.ts';
 import { parseWorkerTarget } from '../callbacks/receiver.ts';
 import { downgradeTraceContext } from '../callbacks/trace-context.ts';
 import { TASK_FIELD_ENTRIES } from '../fields/task-fields.ts';
 import { dropsDuplicates } from '../jobs/duplicates.ts';
 import { ENTRY_VERSION, FEATURE_LEVELS } from '../log/entry-version.ts';
+import { formatOf } from '../notifications/formats.ts';
+import { NOTIFICATION_TAG } from '../notifications/notification-tag.ts';
 import {
   type Command,
   createRefusal,
@@ -161,6 +164,9 @@ const hasOptionsBesidesUrl = (call: object | null | undefined): boolean => Objec
 const setsUserAgent = (request: { readonly headers?: object } | null | undefined): boolean =>
   Object.keys(request?.headers ?? {}).some((name) => name.toLowerCase() === 'user-agent');
 
+const needsAlertChannels = (call: TaskDraft['onFailure']): boolean =>
+  call != null && formatOf(call).since === FEATURE_LEVELS.alertChannels;
+
 /** Every feature that needs a minimum entry version, with its field name in the API. */
 const GATED_FEATURES: readonly (readonly [
   name: string,
@@ -188,6 +194,17 @@ const GATED_FEATURES: readonly (readonly [
   ['callback/headers', FEATURE_LEVELS.userAgent, ({ callback }) => setsUserAgent(callback)],
   ['on_failure/headers', FEATURE_LEVELS.userAgent, ({ onFailure }) => setsUserAgent(onFailure)],
   ['on_success/headers', FEATURE_LEVELS.userAgent, ({ onSuccess }) => setsUserAgent(onSuccess)],
+  ['on_failure/url', FEATURE_LEVELS.alertChannels, ({ onFailure }) => isMailUrl(onFailure?.url ?? '')],
+  ['on_success/url', FEATURE_LEVELS.alertChannels, ({ onSuccess }) => isMailUrl(onSuccess?.url ?? '')],
+  ['on_failure/format', FEATURE_LEVELS.alertChannels, ({ onFailure }) => needsAlertChannels(onFailure)],
+  ['on_success/format', FEATURE_LEVELS.alertChannels, ({ onSuccess }) => needsAlertChannels(onSuccess)],
+  // These two are the fields of a test notification.
+  ['url', FEATURE_LEVELS.alertChannels, ({ callback }) => isMailUrl(callback?.url ?? '')],
+  [
+    'format',
+    FEATURE_LEVELS.alertChannels,
+    ({ successIf, tags }) => successIf != null && tags?.[0] === NOTIFICATION_TAG,
+  ],
   ...TASK_FIELD_ENTRIES.map(([name, { member, since, defaultValue = null }]) => {
     const isUsed = (draft: Partial<TaskDraft>): boolean => (draft[member] ?? defaultValue) !== defaultValue;
     return [name, since, isUsed] as const;

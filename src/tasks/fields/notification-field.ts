@@ -48,7 +48,7 @@ const REQUEST_PROPERTIES = {
   format: {
     enum: [...NOTIFICATION_FORMATS, null],
     description:
-      '`chat` sends one sentence to a Slack or Mattermost webhook, and `discord` to a Discord webhook. The default is `json`.',
+      '`chat` sends one sentence to a Slack or Mattermost webhook, and the formats named after a service to that service. The default is `json`.',
   },
 };
 const flag = (description: string) => ({ type: ['boolean', 'null'], description });
@@ -115,7 +115,7 @@ const notificationField = <U extends string | null>(
       /^(?:https?|xcron):$/.test(URL.parse(to)?.protocol ?? '') &&
       typeof headers === 'object' &&
       Object.values(headers ?? [null]).every((one) => typeof one === 'string') &&
-      [format === 'chat' || format === 'discord', waiting, recovered].every((one) => one === true)
+      [format !== 'json' && NOTIFICATION_FORMATS.includes(format), waiting, recovered].every((one) => one === true)
     );
   },
   // The input is a URL, or JSON if it has further options. The node rejects anything else.

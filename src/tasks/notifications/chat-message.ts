@@ -17,10 +17,10 @@ const ZERO_WIDTH_SPACE = '\u200b';
  * https://developers.mattermost.com/integrate/webhooks/incoming/
  * https://developers.mattermost.com/integrate/slash-commands/slack
  */
-export const buildSlackMessage = (text: string, link?: string) => ({
+export const buildSlackMessage = (text: string, link?: string, label = 'Show the runs') => ({
   text:
     escapeEntities(text).replace(MENTION_OR_LINK, `$&${ZERO_WIDTH_SPACE}`) +
-    (link ? `\n<${escapeEntities(link)}|Show the runs>` : ''),
+    (link ? `\n<${escapeEntities(link)}|${label}>` : ''),
 });
 
 const escapeEntities = (text: string): string =>
@@ -53,4 +53,39 @@ function truncateEscaped(escaped: string, charsMax: number): string {
     kept += unit;
   }
   return `${kept}…`;
+}
+
+/** Mail filters and the keyword security of chat robots can match this prefix. */
+export const PREFIX = '[xcron] ';
+/** Fits Telegram's 4,096 characters, and Feishu's 20 KB and Teams' 28 KB even if JSON escapes every character. */
+const TEXT_BYTES_MAX = 3_000;
+
+/** Shortens the text so that the result, including the suffix, has at most `bytesMax` bytes in UTF-8. */
+function fitToBytes(text: string, suffix: string, bytesMax: number): string {
+  const encoder = new TextEncoder();
+  const { read } = encoder.encodeInto(text, new Uint8Array(bytesMax - encoder.encode(`…${suffix}`).length));
+  return `${text.slice(0, read).toWellFormed()}${read < text.length ? '…' : ''}${suffix}`;
+}
+
+/** Even in plain text, services expand `@name`, `<@id>`, `<at …>` and `<a …>`, and offer no escape sequence. */
+export function buildPlainText(text: string, link?: string, bytesMax = TEXT_BYTES_MAX): string {
+  const suffix = link && link.length < bytesMax / 4 ? `\n${link}` : '';
+  return fitToBytes(PREFIX + text.replace(/[@<]/g, `$&${ZERO_WIDTH_SPACE}`), suffix, bytesMax);
+}
+
+/** Bounds the size that the blocks add to a card. The last block has all remaining lines. */
+const TEAMS_BLOCKS_MAX = 30;
+
+/**
+ * A `TextRun` has no Markdown (microsoft/AdaptiveCards, schemas/src/elements/inlines/TextRun.json), and a mention would
+ * need an entity in the card.
+ */
+export function buildTeamsMessage(text: string, link?: string, title?: string) {
+  const lines = fitToBytes(PREFIX + text, '', TEXT_BYTES_MAX).split('\n');
+  const body = [...lines.slice(0, TEAMS_BLOCKS_MAX - 1), lines.slice(TEAMS_BLOCKS_MAX - 1).join(' ')]
+    .filter((line) => line !== '')
+    .map((line) => ({ type: 'RichTextBlock', inlines: [{ type: 'TextRun', text: line }] }));
+  const actions = link ? [{ type: 'Action.OpenUrl', title, url: link }] : [];
+  const content = { type: 'AdaptiveCard', version: '1.2', body, actions };
+  return { type: 'message', attachments: [{ contentType: 'application/vnd.microsoft.card.adaptive', content }] };
 }

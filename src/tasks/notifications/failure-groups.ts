@@ -1,21 +1,13 @@
-import type { AttemptRef } from '../evolve/event.ts';
 import type { ApplyResult, EntryContent } from '../log/entry.ts';
 import type { TaskId } from '../task.ts';
-
-/** How long a summary collects failures, and how long a group outlasts its last message. */
-export const FAILURE_SUMMARY_DELAY_MS = 300_000;
-/** Past this limit, the group that failed longest ago is forgotten. Its next failure is notified as a first one. */
-export const FAILURE_GROUPS_MAX = 1_000;
-
-/** A delayed notification task with the number of a group's failures. */
-export interface FailureSummary {
-  readonly taskId: TaskId;
-  readonly dueAtMs: number;
-  /** Whether this failure creates the task. Otherwise it updates it. */
-  readonly isNew: boolean;
-  readonly count: number;
-  readonly sinceMs: number;
-}
+import {
+  FAILURE_SUMMARY_DELAY_MS,
+  type FailureSummary,
+  formatEndKey,
+  keepRecentGroup,
+  type RunEnd,
+} from './group-summary.ts';
+import { RecipientGroups } from './recipient-groups.ts';
 
 interface Group {
   readonly sinceMs: number;
@@ -25,11 +17,6 @@ interface Group {
   summaryId: TaskId | null;
 }
 
-type RunEnd = Pick<AttemptRef, 'taskId' | 'run'> & { readonly type: string };
-
-/** Several runs of a schedule can end at once. */
-const formatEndKey = ({ type, taskId, run }: RunEnd): string => `${type} ${taskId} ${run}`;
-
 /**
  * The leader's groups of similar failures or recoveries. The first of a group is notified immediately. Each further one
  * creates or updates a summary in the decision that records it, so forgetting a group loses no notification.
@@ -38,6 +25,13 @@ export class FailureGroups {
   readonly #groups = new Map<string, Group>();
   /** The failures that are decided but not applied, by `formatEndKey`. */
   readonly #unapplied = new Map<string, { readonly group: Group; readonly isFirst: boolean }>();
+  #byRecipient: RecipientGroups | null = null;
+
+  /** The groups of the formats that summarize all tasks of a recipient. */
+  get byRecipient(): RecipientGroups {
+    this.#byRecipient ??= new RecipientGroups();
+    return this.#byRecipient;
+  }
 
   /** Counts a failure or a recovery. Returns null if it needs a notification of its own. */
   add(key: string, end: RunEnd, nowMs: number, nextTaskId: () => TaskId): FailureSummary | null {
@@ -64,16 +58,14 @@ export class FailureGroups {
     // The clock may have stepped in either direction.
     const isCurrent = known !== undefined && Math.abs(nowMs - (known.messageAtMs ?? nowMs)) <= FAILURE_SUMMARY_DELAY_MS;
     const group = isCurrent ? known : { sinceMs: nowMs, count: 0, messageAtMs: null, summaryId: null };
-    this.#groups.delete(key);
-    this.#groups.set(key, group);
-    if (this.#groups.size > FAILURE_GROUPS_MAX) this.#groups.delete(this.#groups.keys().next().value ?? key);
-    return group;
+    return keepRecentGroup(this.#groups, key, group);
   }
 
   /** Takes back the failures whose decisions were rejected. The leader decides them again. */
-  onApplied({ pairs }: EntryContent, results: readonly ApplyResult[]): void {
+  onApplied(content: EntryContent, results: readonly ApplyResult[]): void {
+    this.#byRecipient?.onApplied(content, results);
     if (this.#unapplied.size === 0) return;
-    for (const [index, { events }] of pairs.entries()) {
+    for (const [index, { events }] of content.pairs.entries()) {
       const keys = events.flatMap((event) => ('attempt' in event ? formatEndKey(event) : []));
       const key = keys.find((one) => this.#unapplied.has(one)) ?? '';
       const failure = this.#unapplied.get(key);
@@ -91,6 +83,7 @@ export class FailureGroups {
 
   /** Called when a term starts, because the decisions of an earlier term may never have been committed. */
   clear(): void {
+    this.#byRecipient = null;
     this.#groups.clear();
     this.#unapplied.clear();
   }

@@ -1,7 +1,8 @@
+import { isMailUrl } from '../callbacks/mail-url.ts';
 import type { NotificationFormat } from '../fields/choices.ts';
 import { DEFAULT_RETRY_POLICY } from '../limits.ts';
 import type { Callback, TaskDefinition } from '../task.ts';
-import { serializeNotificationBody } from './formats.ts';
+import { formatOf, type Message, successRuleOf } from './formats.ts';
 import { NOTIFICATION_TAG } from './notification-tag.ts';
 
 /** Where and how a notification is sent. */
@@ -19,31 +20,34 @@ export interface NotificationRecipient {
  */
 export type NotificationLabels = Pick<TaskDefinition, 'namespace' | 'tags'>;
 
-interface NotificationContent extends NotificationLabels {
+interface NotificationContent extends NotificationLabels, Message {
   readonly name: string;
-  readonly body: object;
-  /** A human-readable version of the body. */
-  readonly text: string;
-  readonly link?: string | undefined;
   readonly atMs: number;
 }
 
 export function buildNotificationTask(
   receiver: NotificationRecipient,
-  { namespace, name, tags, body, text, link, atMs }: NotificationContent,
+  { namespace, name, tags, atMs, ...message }: NotificationContent,
 ): TaskDefinition {
-  const { url, headers = {}, format, signature } = receiver;
+  // A mail has neither HTTP headers nor a signature, so it does not depend on their secrets.
+  const {
+    url,
+    headers = {},
+    signature,
+  }: NotificationRecipient = isMailUrl(receiver.url) ? { url: receiver.url } : receiver;
+  const successIf = successRuleOf(receiver);
   return {
     ...(namespace === undefined ? {} : { namespace }),
     name,
     tags: [NOTIFICATION_TAG, ...tags],
     schedule: { kind: 'once', format: new Date(atMs).toISOString(), atMs },
-    callback: { url, method: 'POST', headers, body: serializeNotificationBody(format, body, text, link) },
+    callback: { url, method: 'POST', headers, body: JSON.stringify(formatOf(receiver).build(message)) },
     retry: DEFAULT_RETRY_POLICY,
     misfire: 'latest',
     overlap: 'allow',
     delivery: 'at_least_once',
     ...(signature === undefined ? {} : { signature }),
+    ...(successIf === undefined ? {} : { successIf }),
     // A failed notification creates no further notification, which could loop forever.
     onFailure: { url: null },
   };

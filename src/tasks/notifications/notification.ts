@@ -1,3 +1,4 @@
+import { isMailUrl } from '../callbacks/mail-url.ts';
 import type { TaskCreated, TaskEvent, TaskUpdated } from '../evolve/event.ts';
 import type { NotificationConfig } from '../fields/notification-field.ts';
 import { getJobType } from '../jobs/job-type.ts';
@@ -7,9 +8,19 @@ import { inheritJobRetention } from '../retention/job-retention.ts';
 import type { EndedRun } from '../runs/unsent-runs.ts';
 import type { TaskDefinition, TaskId } from '../task.ts';
 import type { DefinitionSummary, TaskSummary } from '../task-summary.ts';
-import type { FailureGroups, FailureSummary } from './failure-groups.ts';
+import type { FailureGroups } from './failure-groups.ts';
+import { formatOf } from './formats.ts';
+import type { FailureSummary } from './group-summary.ts';
 import { buildNotificationTask, type NotificationLabels, type NotificationRecipient } from './notification-task.ts';
-import { buildRunBody, describeFailure, formatNamespace, formatRunsUrl, formatRunText } from './run-content.ts';
+import type { Placement } from './recipient-groups.ts';
+import {
+  buildLink,
+  buildRunMessage,
+  buildSummaryMessage,
+  formatShortLabel,
+  KIND_PLURALS,
+  type NotificationKind,
+} from './run-content.ts';
 import { hasFailure, isRunEndEvent, type RunEndEvent } from './run-end.ts';
 
 /**
@@ -27,6 +38,8 @@ interface NotificationContext {
   readonly nextTaskId: () => TaskId;
   /** If absent, each failed job gets its own chat message. */
   readonly groups?: FailureGroups | undefined;
+  /** Called instead of creating a notification that the cluster's feature level does not support. */
+  readonly onUnsupported?: ((subject: string) => void) | undefined;
   /** Returns the URL that this node advertises, if any. */
   readonly httpUrl?: (() => string | null) | null | undefined;
 }
@@ -43,9 +56,9 @@ export function addNotifications(
   const { calls, requires } = isFailure ? planFailureNotification(task, context) : planSuccessNotifications(task);
   if (calls.length + requires.length === 0) return decision;
   const notifications = calls.map((call): TaskCreated | TaskUpdated => {
-    const summary = groupMessage(task, end, call, context);
+    const { taskId, summary } = placeMessage(task, end, call, context);
     const definition = buildRunNotification(task, execution, end, call, context, summary);
-    const { taskId = context.nextTaskId(), dueAtMs: nextAtMs = context.nowMs, isNew = true } = summary ?? {};
+    const { dueAtMs: nextAtMs = context.nowMs, isNew = true } = summary ?? {};
     return { type: isNew ? 'TaskCreated' : 'TaskUpdated', taskId, definition, nextAtMs };
   });
   return {
@@ -72,22 +85,31 @@ function isGroupable({ definition }: TaskSummary, end: RunEndEvent, { isRecovery
   return getJobType(definition) !== null && !isSoleSchedule;
 }
 
-/**
- * Groups chat messages about jobs by namespace, recipient, job type and error type. Returns null if the run gets a
- * notification of its own.
- */
-function groupMessage(
+const kindOf = ({ type }: RunEndEvent, { isRecovery }: NotificationRequest): NotificationKind =>
+  isRecovery === true ? 'recovery' : type === 'ExecutionSucceeded' ? 'success' : 'failure';
+
+/** Decides whether the run gets a notification of its own, or is counted in a summary. */
+function placeMessage(
   task: TaskSummary,
   end: RunEndEvent,
   call: NotificationRequest,
   { groups, nowMs, nextTaskId }: NotificationContext,
-): FailureSummary | null {
-  const { url, format = 'json', headers, isDefault } = call;
-  if (groups === undefined || format === 'json' || !isGroupable(task, end, call)) return null;
+): Placement {
+  const { url, format, headers, isDefault } = call;
   const { namespace, name, signature } = task.definition;
+  const { groupBy } = formatOf(call);
+  if (groups !== undefined && groupBy === 'recipient') {
+    // A namespace's tokens can read the summaries to its tasks' own URLs, but not those to the node's URL.
+    const scope = isDefault === true ? null : { namespace };
+    const key = JSON.stringify([scope, url, kindOf(end, call), isMailUrl(url) ? null : [format, headers, signature]]);
+    return groups.byRecipient.add(key, end, formatShortLabel(task), nowMs, nextTaskId);
+  }
+  if (groups === undefined || groupBy === 'none' || !isGroupable(task, end, call))
+    return { taskId: nextTaskId(), summary: null };
   const error = hasFailure(end) ? end.errorType || (end.error ?? end.status) : null;
   const key = JSON.stringify([namespace, url, format, headers, signature, isDefault, name, end.type, error]);
-  return groups.add(key, end, nowMs, nextTaskId);
+  const summary = groups.add(key, end, nowMs, nextTaskId);
+  return { taskId: summary?.taskId ?? nextTaskId(), summary };
 }
 
 interface NotificationRequest extends NotificationRecipient {
@@ -106,10 +128,15 @@ const NO_NOTIFICATIONS: NotificationPlan = { calls: [], requires: [] };
 /** Only the first of consecutive failures creates a notification. */
 function planFailureNotification(
   { taskId, definition, failureTold }: TaskSummary,
-  { common }: NotificationContext,
+  { common, level = 0, onUnsupported }: NotificationContext,
 ): NotificationPlan {
   const { url, ...options } = definition.onFailure ?? common;
   if (url === null || failureTold === true) return NO_NOTIFICATIONS;
+  // The task's own settings have passed the feature gates. It is not marked as notified, so a later failure alerts.
+  if (definition.onFailure === undefined && level < formatOf(common).since) {
+    onUnsupported?.(`failure of task ${taskId}`);
+    return NO_NOTIFICATIONS;
+  }
   return {
     calls: [{ ...options, url, isDefault: definition.onFailure === undefined }],
     requires: [{ type: 'failure-untold', taskId }],
@@ -168,39 +195,26 @@ function buildRunNotification(
     call.isDefault === true
       ? addressToOperator(call, definition, isSharedSecret)
       : { recipient: toRecipient(call, definition), labels: labelsOf(definition) };
-  const what = call.isRecovery === true ? 'recovery' : end.type === 'ExecutionSucceeded' ? 'success' : 'failure';
-  const nodeUrl = isGroupable(task, end, call) ? httpUrl?.() : null;
-  const content = {
-    name: `${what} of ${nameOf(task)}`,
-    ...labels,
-    body: buildRunBody(task, execution, end, call.isRecovery === true),
-    text: formatRunText(task, execution, end, call.isRecovery === true),
-    link: nodeUrl ? formatRunsUrl(nodeUrl, task, end) : undefined,
-    atMs: nowMs,
-  };
+  const kind = kindOf(end, call);
+  const isByJob = formatOf(call).groupBy === 'job' && isGroupable(task, end, call);
+  const nodeUrl = httpUrl?.();
+  const link = nodeUrl ? buildLink(nodeUrl, isByJob ? 'job' : summary === null ? 'run' : 'all', task, end) : undefined;
+  const message = buildRunMessage(task, execution, end, kind === 'recovery');
   if (summary === null) {
-    const notification = buildNotificationTask(recipient, content);
+    const name = `${kind} of ${nameOf(task)}`;
+    const notification = buildNotificationTask(recipient, { name, ...labels, ...message, link, atMs: nowMs });
     // A failed job stays as long as other tasks.
-    const inherits = what !== 'failure' && level >= FEATURE_LEVELS.notificationRetention;
+    const inherits = kind !== 'failure' && level >= FEATURE_LEVELS.notificationRetention;
     return inherits ? inheritJobRetention(notification, task) : notification;
   }
-  const { count, sinceMs, dueAtMs } = summary;
-  const since = `${new Date(sinceMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
-  const failed =
-    end.type === 'RunStalled'
-      ? 'have been failing'
-      : end.type === 'ExecutionDoubted'
-        ? 'may have failed'
-        : 'have failed';
-  const failures = `${failed} since ${since}. The latest: ${describeFailure(end)}`;
-  const jobs = `${count} jobs of type ${definition.name}${formatNamespace(definition)}`;
-  // The jobs can have different tags, and a token for one of them must not read the error of another.
+  // The tasks can have different tags, and a token for one of them must not read the name or error of another.
   return buildNotificationTask(recipient, {
-    ...content,
-    name: `${what === 'failure' ? 'failures' : 'recoveries'} of ${nameOf(task)}`,
+    name: `${KIND_PLURALS[kind]} of ${isByJob ? nameOf(task) : 'several tasks'}`,
+    ...labels,
     tags: [],
-    text: what === 'failure' ? `${jobs} ${failures}` : `${jobs} have recovered since ${since}`,
-    atMs: dueAtMs,
+    ...buildSummaryMessage(summary, kind, task, end, message),
+    link,
+    atMs: summary.dueAtMs,
   });
 }
 

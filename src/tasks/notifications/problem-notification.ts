@@ -22,5 +22,6 @@ export function buildProblemNotification(
     resolved: resolved.map(toProblemJson),
     writes_stopped: writesStopped,
   };
-  return buildNotificationTask(recipient, { name: 'cluster problems', tags: [], body, text, atMs });
+  const subject = started[0]?.text ?? `Resolved: ${resolved[0]?.text}`;
+  return buildNotificationTask(recipient, { name: 'cluster problems', tags: [], body, text, subject, atMs });
 }

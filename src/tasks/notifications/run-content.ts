@@ -1,17 +1,25 @@
+import { toSingleLine } from '../../lib/text/untrusted-text.ts';
 import { destinationOf, originOf } from '../callbacks/destination.ts';
 import { TASK_FIELDS } from '../fields/task-fields.ts';
 import { getJobType } from '../jobs/job-type.ts';
 import { maskUrl } from '../retries/outage.ts';
-import { findRedirectUrl, formatErrorMessage } from '../runs/attempt-errors.ts';
+import {
+  findRedirectUrl,
+  formatErrorMessage,
+  formatRedirect,
+  RESPONSE_REJECTED_ERROR,
+} from '../runs/attempt-errors.ts';
 import type { EndedRun } from '../runs/unsent-runs.ts';
 import type { TaskDefinition } from '../task.ts';
 import type { DefinitionSummary, TaskSummary } from '../task-summary.ts';
+import type { Message } from './formats.ts';
+import type { FailureSummary } from './group-summary.ts';
 import { hasFailure, type RunEndEvent, STATE_BY_EVENT } from './run-end.ts';
 
 /** Returned claims and deferrals are numbered like attempts, but do not count as such. */
 const attemptsOf = ({ withheld = 0 }: EndedRun, { attempt }: RunEndEvent): number => attempt - withheld;
 
-export function buildRunBody(
+function buildRunBody(
   { taskId, definition }: TaskSummary,
   execution: EndedRun,
   end: RunEndEvent,
@@ -35,15 +43,32 @@ export function buildRunBody(
 const thrownErrorOf = (end: RunEndEvent) =>
   hasFailure(end) && end.errorType ? { type: end.errorType, message: end.excerpt ?? '' } : null;
 
-export function describeFailure(end: RunEndEvent): string | null {
+const EXCERPT_CHARS_MAX = 200;
+const LABEL_CHARS_MAX = 120;
+const LATEST_TEXT_CHARS_MAX = 500;
+
+const appendExcerpt = (cause: string | null, excerpt: string): string =>
+  [cause, toSingleLine(excerpt, EXCERPT_CHARS_MAX)].filter(Boolean).join(': ');
+
+function describeFailure(end: RunEndEvent): string | null {
   const thrown = thrownErrorOf(end);
   if (thrown !== null) return formatErrorMessage(thrown.type, thrown.message);
-  const redirectUrl = hasFailure(end) ? findRedirectUrl(end) : null;
+  if (!hasFailure(end)) return reasonOf(end);
+  const { status, error } = end;
+  const excerpt = end.excerpt ?? '';
+  if (error === RESPONSE_REJECTED_ERROR) {
+    const [verdict, ...response] = excerpt.split('\n');
+    return appendExcerpt(`the response was rejected (${verdict})`, response.join(' '));
+  }
+  // The URL of a redirect can hold a token, and the body often repeats it. Any status can have a `Location`.
+  if (status !== null && status >= 400 && !excerpt.startsWith(formatRedirect('')))
+    return appendExcerpt(reasonOf(end), excerpt);
+  const redirectUrl = findRedirectUrl(end);
   const destination = redirectUrl === null ? null : formatMaskedRoute(redirectUrl);
   return destination === null ? reasonOf(end) : `${reasonOf(end)}, a redirect to ${destination}`;
 }
 
-export const formatNamespace = ({ namespace }: DefinitionSummary): string =>
+const formatNamespace = ({ namespace }: DefinitionSummary): string =>
   namespace === undefined ? '' : ` in namespace ${namespace}`;
 
 /** The schedules of a job share their name, which their keys extend. */
@@ -52,6 +77,8 @@ function formatTaskLabel({ taskId, definition }: TaskSummary): string {
   const label = schedule.kind !== 'once' && key?.startsWith(`${name}:`) ? key : (name ?? key ?? taskId);
   return `${label}${formatNamespace(definition)}`;
 }
+
+export const formatShortLabel = (task: TaskSummary): string => toSingleLine(formatTaskLabel(task), LABEL_CHARS_MAX);
 
 /** The name of a job or a crontab line already says where it runs. */
 function formatTarget(definition: DefinitionSummary): string | null {
@@ -65,7 +92,7 @@ function formatTarget(definition: DefinitionSummary): string | null {
  */
 const formatMaskedRoute = (url: string): string | null => maskUrl(url)?.replace(/^https?:\/\//, '') ?? null;
 
-export function formatRunText(subject: TaskSummary, run: EndedRun, end: RunEndEvent, isRecovery: boolean): string {
+function formatRunText(subject: TaskSummary, run: EndedRun, end: RunEndEvent, isRecovery: boolean): string {
   const { definition, state } = subject;
   const details = [definition.description, formatTarget(definition)].filter(Boolean).join(', ');
   const task = `Task ${formatTaskLabel(subject)}${details === '' ? '' : ` (${details})`}`;
@@ -93,8 +120,70 @@ function reasonOf(end: RunEndEvent): string | null {
   return end.status === null ? `${end.error}: ${end.excerpt}` : `the target responded with ${end.status}`;
 }
 
-/** Links to the runs of a job type in the dashboard (ui/route.ts). A run with an unknown outcome is no dead letter. */
-export function formatRunsUrl(httpUrl: string, { definition }: TaskSummary, { type }: RunEndEvent): string {
-  const filter = `target=${encodeURIComponent(originOf(definition) ?? '')}&job=${getJobType(definition)}`;
-  return `${httpUrl.replace(/\/$/, '')}/#/${type === 'ExecutionFailed' ? 'failed' : 'runs'}?${filter}`;
+/** The event that a notification reports. */
+export type NotificationKind = 'failure' | 'recovery' | 'success';
+export const KIND_PLURALS = { failure: 'failures', recovery: 'recoveries', success: 'successes' } as const;
+
+const SUBJECT_BY_EVENT = {
+  ExecutionSucceeded: 'has succeeded',
+  ExecutionFailed: 'has failed',
+  ExecutionDoubted: 'may have failed',
+  SuccessMissed: 'has not succeeded in time',
+  RunStalled: 'has been failing for an hour',
+} as const;
+
+const formatMinute = (ms: number): string => `${new Date(ms).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+
+export const buildRunMessage = (task: TaskSummary, run: EndedRun, end: RunEndEvent, isRecovery: boolean): Message => ({
+  body: buildRunBody(task, run, end, isRecovery),
+  text: formatRunText(task, run, end, isRecovery),
+  subject: `Task ${formatShortLabel(task)} ${isRecovery ? 'has recovered' : SUBJECT_BY_EVENT[end.type]}`,
+  details: `Due: ${formatMinute(run.scheduledAtMs)}\nHistory: xcron task history ${task.taskId}`,
+});
+
+/** `task`, `end` and `latest` belong to the latest run that the summary counts. */
+export function buildSummaryMessage(
+  { count, sinceMs, names }: FailureSummary,
+  kind: NotificationKind,
+  { definition }: TaskSummary,
+  end: RunEndEvent,
+  latest: Message,
+): Message {
+  const { body } = latest;
+  const since = `since ${formatMinute(sinceMs)}`;
+  if (names !== undefined) {
+    const lines = [
+      `${count} more task ${count === 1 ? kind : KIND_PLURALS[kind]} ${since}`,
+      `The latest: ${toSingleLine(latest.text, LATEST_TEXT_CHARS_MAX)}`,
+      names.length < count ? 'The tasks include:' : 'The tasks:',
+      ...names.map((name) => `- ${name}`),
+    ];
+    return { body, text: lines.join('\n') };
+  }
+  const jobs = `${count} jobs of type ${definition.name}${formatNamespace(definition)}`;
+  if (kind !== 'failure') return { body, text: `${jobs} have recovered ${since}` };
+  const failed =
+    end.type === 'RunStalled'
+      ? 'have been failing'
+      : end.type === 'ExecutionDoubted'
+        ? 'may have failed'
+        : 'have failed';
+  return { body, text: `${jobs} ${failed} ${since}. The latest: ${describeFailure(end)}` };
+}
+
+/** Links to the dashboard (ui/route.ts): to one run, to the runs of its job type, or to the runs of all tasks. */
+export function buildLink(
+  httpUrl: string,
+  scope: 'run' | 'job' | 'all',
+  { taskId, definition }: TaskSummary,
+  { type, run }: RunEndEvent,
+): Message['link'] {
+  const base = `${httpUrl.replace(/\/$/, '')}/#`;
+  // A run that missed its deadline may never have started.
+  if (scope === 'run' && type === 'SuccessMissed') return { url: `${base}/tasks/${taskId}`, label: 'Show the task' };
+  if (scope === 'run') return { url: `${base}/tasks/${taskId}/runs/${run}`, label: 'Show the run' };
+  const filter =
+    scope === 'job' ? `?target=${encodeURIComponent(originOf(definition) ?? '')}&job=${getJobType(definition)}` : '';
+  // A run with an unknown outcome is no dead letter.
+  return { url: `${base}/${type === 'ExecutionFailed' ? 'failed' : 'runs'}${filter}`, label: 'Show the runs' };
 }

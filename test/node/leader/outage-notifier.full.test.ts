@@ -84,7 +84,7 @@ class NotifierSimulator extends SchedulerSimulator {
     };
     const notifier = new OutageNotifier({
       clock: { nowMs: () => this.wallMs, monotonicMs },
-      events: { targetsChanged: () => {} },
+      events: { notificationUnsupported: () => {}, targetsChanged: () => {} },
       identity: { nodeId: 'n' },
       meta,
       onTargetUrl: 'http://operator.test/',

@@ -1,15 +1,17 @@
 import { type Static, Type } from 'typebox';
 import { ok, type Result, refused } from '../../../../lib/base/result.ts';
 import { scopeCallbackRules } from '../../../../node/delivery/validate-callback.ts';
+import { isMailUrl } from '../../../../tasks/callbacks/mail-url.ts';
+import type { TaskDraft } from '../../../../tasks/decide/command.ts';
 import { NOTIFICATION_FORMATS } from '../../../../tasks/fields/choices.ts';
 import { URL_DESCRIPTION } from '../../../../tasks/fields/notification-field.ts';
-import { serializeNotificationBody } from '../../../../tasks/notifications/formats.ts';
+import { formatOf, successRuleOf } from '../../../../tasks/notifications/formats.ts';
 import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification-tag.ts';
 import type { NotificationRecipient } from '../../../../tasks/notifications/notification-task.ts';
 import type { Task } from '../../../../tasks/task.ts';
 import { closedObject } from '../../../admin/schema-builders.ts';
 import { parseJsonBody } from '../../requests/json-body.ts';
-import { draftTask } from '../../requests/task-draft.ts';
+import { draftTask, parseTaskFields, TASK_FIELD_DEFAULTS } from '../../requests/task-draft.ts';
 import { findTask } from '../../requests/task-lookup.ts';
 import { enumSchema } from '../../requests/task-schema.ts';
 import { type ApiError, apiError, fieldError, submitOutcomeToApiError } from '../../responses/api-error.ts';
@@ -43,6 +45,8 @@ const testBody = closedObject({
 type TestRequest = Static<typeof testBody>;
 
 const TEST_TEXT = 'This is a test notification from xcron';
+const TEST_MESSAGE = { body: { type: 'test', text: TEST_TEXT }, text: TEST_TEXT, subject: 'Test notification' };
+const EXPIRES_AFTER_MS = 60_000;
 
 export const testNotificationRoute = defineRoute({
   id: 'testNotification',
@@ -81,32 +85,22 @@ export const testNotificationRoute = defineRoute({
     const { node, rules } = owner;
     const recipient = selectRecipient(input, task, context);
     if (!recipient.ok) return recipient.error;
-    const { url, headers, format } = recipient.value;
+    const to = { ...recipient.value, ...(input.format && { format: input.format }) };
+    const successIf = successRuleOf(to);
     const {
       namespace,
       signature,
       tags = caller.tags ?? [],
     } = task !== null && usesNodeUrl(input, task) ? inheritForNodeUrl(task, rules) : (task?.definition ?? {});
-    const body = serializeNotificationBody(input.format ?? format, { type: 'test', text: TEST_TEXT }, TEST_TEXT);
-    // The notification passes the same validation as a task that a client creates.
-    const fields = {
-      name: 'test notification',
-      tags: [...new Set([NOTIFICATION_TAG, ...tags])],
-      schedule: 'now',
-      callback: { url, headers, body: JSON.parse(body) },
-      retry: { attempts: 1 },
-      give_up_after: '1m',
-      signature,
-      on_failure: { url: null },
-    };
-    const json = parseJsonBody(Buffer.from(JSON.stringify(fields)));
     const taskRules = namespace === undefined ? rules : scopeCallbackRules(rules, namespace);
-    const draft = json.ok ? draftTask(json.value, defaults, taskRules) : json;
+    const draft = isMailUrl(to.url)
+      ? draftMailTest(to, tags, defaults, usesNodeUrl(input, task) ? null : taskRules)
+      : draftRequestTest({ ...to, ...(signature && { signature }) }, tags, defaults, taskRules);
     if (!draft.ok) return draft.error;
     const outcome = await node.submit(
       {
         type: 'CreateTask',
-        draft: { ...draft.value, ...(namespace === undefined ? {} : { namespace }) },
+        draft: { ...draft.value, ...(successIf && { successIf }), ...(namespace === undefined ? {} : { namespace }) },
         idempotency: null,
       },
       requestContext,
@@ -116,6 +110,52 @@ export const testNotificationRoute = defineRoute({
       : submitOutcomeToApiError(outcome);
   },
 });
+
+const commonFields = (tags: readonly string[]) => ({
+  name: 'test notification',
+  tags: [...new Set([NOTIFICATION_TAG, ...tags])],
+  schedule: 'now',
+});
+
+/** The notification passes the same validation as a task that a client creates. */
+function draftRequestTest(
+  recipient: NotificationRecipient,
+  tags: readonly string[],
+  defaults: ApiContext['defaults'],
+  rules: ApiContext['rules'],
+): Result<TaskDraft, ApiError> {
+  const { url, headers, signature } = recipient;
+  const fields = {
+    ...commonFields(tags),
+    callback: { url, headers, body: formatOf(recipient).build(TEST_MESSAGE) },
+    retry: { attempts: 1 },
+    give_up_after: `${EXPIRES_AFTER_MS}ms`,
+    signature,
+    on_failure: { url: null },
+  };
+  const json = parseJsonBody(Buffer.from(JSON.stringify(fields)));
+  return json.ok ? draftTask(json.value, defaults, rules) : json;
+}
+
+/** A `mailto:` URL is no valid callback, so it is checked as a notification URL. The node's own URLs have no `rules`. */
+function draftMailTest(
+  { url }: NotificationRecipient,
+  tags: readonly string[],
+  { timezone }: ApiContext['defaults'],
+  rules: ApiContext['rules'] | null,
+): Result<TaskDraft, ApiError> {
+  const checked = rules && parseTaskFields({ on_failure: { url } }, rules);
+  if (checked?.ok === false) return checked;
+  return ok({
+    ...TASK_FIELD_DEFAULTS,
+    ...commonFields(tags),
+    timezone,
+    callback: { url, method: 'POST', headers: {}, body: JSON.stringify(formatOf({ url }).build(TEST_MESSAGE)) },
+    retry: { ...TASK_FIELD_DEFAULTS.retry, attempts: 1 },
+    giveUpAfterMs: EXPIRES_AFTER_MS,
+    onFailure: { url: null },
+  });
+}
 
 const usesNodeUrl = ({ url, on = 'failure' }: TestRequest, task: Task | null): boolean =>
   url === undefined && (task === null ? on !== 'success' : on === 'failure' && task.definition.onFailure === undefined);
