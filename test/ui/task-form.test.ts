@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { serializeDuration } from '../../src/lib/text/duration.ts';
+import { mergeHeaders } from '../../src/tasks/fields/notification-field.ts';
 import { TASK_FIELD_ENTRIES } from '../../src/tasks/fields/task-fields.ts';
 import { DEFAULT_ATTEMPT_TIMEOUT_MS, DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
 import type { TaskWithBody } from '../../src/ui/api/responses.ts';
@@ -99,7 +100,7 @@ describe('the task form’s create request', () => {
       misfire: 'all',
       misfire_max: '7',
       except: '2027-12-24, 2027-12-31',
-      on_failure: 'none',
+      alertTo: 'none',
     };
     const { text, problems } = buildCreateRequest(full);
     assert.deepEqual(problems, {});
@@ -124,8 +125,9 @@ describe('the task form’s create request', () => {
   for (const [name, { example, choiceLabels = {}, label = name }] of TASK_FIELD_ENTRIES)
     test(`the "${label}" field round-trips through the create request and back into the form`, () => {
       const typed = example ?? Object.keys(choiceLabels).at(-1) ?? '7';
-      const request = JSON.parse(buildCreateRequest({ ...FORM, [name]: typed }).text);
-      assert.equal(toTaskForm({ ...TASK, [name]: request[name] })[name], typed);
+      const input = name === 'on_failure' ? 'alertTo' : name;
+      const request = JSON.parse(buildCreateRequest({ ...FORM, [input]: typed }).text);
+      assert.equal(toTaskForm({ ...TASK, [name]: request[name] })[input], typed);
     });
 
   test('the task form’s retry and timeout defaults match the node’s defaults', () => {
@@ -203,15 +205,29 @@ describe('the task form’s update request', () => {
 
   test('editing a notification callback sets only the removed fields to null in the update request', () => {
     const url = 'https://example.com/notify';
-    const notifying = toTaskForm({ ...TASK, on_failure: { url, headers: { 'x-a': '1', 'x-b': '2' }, format: 'chat' } });
-    assert.equal(notifying.on_failure, `{"url":"${url}","headers":{"x-a":"1","x-b":"2"},"format":"chat"}`);
-    const changed = (on_failure: string) =>
-      JSON.parse(buildUpdateRequest({ ...notifying, on_failure }, notifying).text).on_failure;
-    assert.equal(changed(notifying.on_failure), undefined);
+    const notifying = toTaskForm({ ...TASK, on_success: { url, headers: { 'x-a': '1', 'x-b': '2' }, format: 'chat' } });
+    assert.equal(notifying.on_success, `{"url":"${url}","headers":{"x-a":"1","x-b":"2"},"format":"chat"}`);
+    const changed = (on_success: string) =>
+      JSON.parse(buildUpdateRequest({ ...notifying, on_success }, notifying).text).on_success;
+    assert.equal(changed(notifying.on_success), undefined);
     assert.deepEqual(changed(url), { url, headers: null, format: null });
-    assert.deepEqual(changed(`{"url":"${url}","headers":{"x-b":"2"},"recovered":true}`), {
-      ...{ url, headers: { 'x-b': '2', 'x-a': null }, recovered: true, format: null },
+    assert.deepEqual(changed(`{"url":"${url}","headers":{"x-b":"2"}}`), {
+      ...{ url, headers: { 'x-b': '2', 'x-a': null }, format: null },
     });
+  });
+
+  test('editing an alert changes only what the user changed', () => {
+    const alert = { url: 'https://example.com/a', headers: { 'x-a': '1' }, format: 'chat', waiting: true } as const;
+    const before = toTaskForm({ ...TASK, on_failure: alert });
+    const patch = (part: Partial<typeof before>) =>
+      JSON.parse(buildUpdateRequest({ ...before, ...part }, before).text).on_failure;
+    assert.equal(patch({ name: 'other' }), undefined);
+    assert.equal(patch({ alertTo: ' ' }), null);
+    assert.deepEqual(patch({ alertFormat: 'json', alertWaiting: 'off' }), { ...alert, format: null, waiting: null });
+    assert.deepEqual(mergeHeaders(alert.headers, patch({ alertHeaders: 'X-A: 1' }).headers), { 'X-A': '1' });
+    for (const alertTo of ['a@example.com, b@example.com,', 'Mailto:a@example.com; b@example.com'])
+      assert.deepEqual(patch({ alertTo }), { ...alert, url: 'mailto:a@example.com,b@example.com' });
+    assert.equal(patch({ alertTo: 'https://example.com/a@b' }).url, 'https://example.com/a@b');
   });
 
   test('the update request sets a removed header to null', () =>

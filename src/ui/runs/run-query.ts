@@ -47,4 +47,4 @@ export function toRunQuery(filter: RunListFilter, namespace: string, nowMs: numb
 }
 
 export const isValidTargetFilter = (target: string): boolean =>
-  target === '' || (/^(https?|xcron):\/\/./i.test(target) && URL.canParse(target));
+  target === '' || (/^(https?|xcron|smtp):\/\/./i.test(target) && URL.canParse(target));

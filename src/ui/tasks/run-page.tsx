@@ -1,6 +1,7 @@
 import { ChartNoAxesGantt, Reply, Send, Workflow } from 'lucide-preact';
 import { useEffect, useState } from 'preact/hooks';
 import { destinationOf } from '../../tasks/callbacks/destination.ts';
+import { isMailUrl } from '../../tasks/callbacks/mail-url.ts';
 import { diagnoseRuns } from '../../tasks/runs/diagnosis.ts';
 import type { ApiClient } from '../api/client.ts';
 import { prettyPrintJson } from '../api/json-text.ts';
@@ -26,6 +27,7 @@ import { inspectorUrl, runUrl } from '../route.ts';
 import { DiagnosisAlert } from './diagnosis-alert.tsx';
 import { AttemptList, NextAttempt, RunBadge, TriggerBadges } from './executions.tsx';
 import { getJobPayload, JobHeartbeats, JsonPanel, PriorityAndGroup } from './job-panels.tsx';
+import { MailFacts } from './mail-facts.tsx';
 import { describeRunStart } from './run-delays.ts';
 import { buildRunTimeline, getRunStartMs } from './run-timeline.ts';
 import { RunWaterfall, WithResourceLinks } from './run-waterfall.tsx';
@@ -214,6 +216,14 @@ function RunActions({ client, execution, onDone }: RunActionsProps) {
 /** Shows the request as it was sent. The task may have changed since. */
 function SentRequest({ run }: { readonly run: RunWithBody }) {
   const { sent, bodyText, attempts, ended_at, task_id } = run;
+  if (sent != null && isMailUrl(sent.url))
+    return (
+      <Panel title="Email" icon={Send} isPadded>
+        <dl class="facts">
+          <MailFacts url={sent.url} bodyText={bodyText} />
+        </dl>
+      </Panel>
+    );
   const isSent = attempts.length > 0;
   const headers = Object.entries(sent?.headers ?? {});
   return (

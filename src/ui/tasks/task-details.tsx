@@ -2,9 +2,11 @@ import { Settings2 } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
 import { serializeDuration } from '../../lib/text/duration.ts';
 import { destinationOf, originOf } from '../../tasks/callbacks/destination.ts';
+import { isMailUrl } from '../../tasks/callbacks/mail-url.ts';
 import { formatTarget } from '../../tasks/callbacks/target-filter.ts';
 import { CALENDAR_NAME_PATTERN } from '../../tasks/fields/field-codecs.ts';
 import { DEFAULT_JOB_DEADLINE_MS, DEFAULT_RETRY_POLICY } from '../../tasks/limits.ts';
+import { NOTIFICATION_TAG } from '../../tasks/notifications/notification-tag.ts';
 import type { ApiClient } from '../api/client.ts';
 import { prettyPrintJson } from '../api/json-text.ts';
 import type { CalendarListResponse, Task, TaskWithBody } from '../api/responses.ts';
@@ -13,6 +15,8 @@ import { CopyButton } from '../components/copy-button.tsx';
 import { Panel } from '../components/panel.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
 import { calendarUrl, limitUrl, runsUrl, targetUrl, taskListUrl } from '../route.ts';
+import { AlertRecipient } from './alert-recipient.tsx';
+import { MailFacts } from './mail-facts.tsx';
 import { POLICY_FIELDS, toPolicyForm } from './policy-form.ts';
 
 interface TaskDetailsProps {
@@ -24,6 +28,7 @@ interface TaskDetailsProps {
 export function TaskDetails({ client, task }: TaskDetailsProps) {
   const { callback, namespace } = task;
   const { kind, job } = destinationOf(task);
+  const isMail = isMailUrl(callback.url);
   const headers = Object.entries(callback.headers);
   const target = originOf(task) ?? callback.url;
   return (
@@ -32,7 +37,9 @@ export function TaskDetails({ client, task }: TaskDetailsProps) {
         <Fact label={kind === 'worker' ? 'App' : 'Target'}>
           <a href={targetUrl(target)}>{kind === 'worker' ? formatTarget(target) : target}</a>
         </Fact>
-        {job === null ? (
+        {isMail ? (
+          <MailFacts url={callback.url} bodyText={task.bodyText} />
+        ) : job === null ? (
           <Fact label="Callback" isCode>
             {callback.method} {callback.url} <CopyButton text={callback.url} subject="the URL" />
           </Fact>
@@ -50,9 +57,14 @@ export function TaskDetails({ client, task }: TaskDetailsProps) {
             ))}
           </Fact>
         )}
-        {task.bodyText === null || kind === 'worker' ? null : (
+        {task.bodyText === null || kind === 'worker' || isMail ? null : (
           <Fact label="Body">
             <pre class="code small">{prettyPrintJson(task.bodyText)}</pre>
+          </Fact>
+        )}
+        {task.tags.includes(NOTIFICATION_TAG) ? null : (
+          <Fact label="Alerts go to">
+            <AlertRecipient alert={task.on_failure} />
           </Fact>
         )}
         {listChangedSettings(task).map(({ name, label, text }) => (

@@ -1,11 +1,13 @@
 import { TIMING_FIELDS } from '../../tasks/fields/task-fields.ts';
 import type { QueryParams } from '../api/client.ts';
 import type { TaskWithBody } from '../api/responses.ts';
-import { DEFAULT_POLICIES, diffPolicyFields, type PolicyForm, toPolicyForm } from './policy-form.ts';
+import { type AlertForm, toAlertForm, toOnFailure } from './alert-form.ts';
+import { formatHeaderLines, parseHeaderLines, validateHeaderLines } from './header-lines.ts';
+import { DEFAULT_POLICIES, diffField, diffPolicyFields, type PolicyForm, toPolicyForm } from './policy-form.ts';
 import { validateScheduleLength } from './schedule-text.ts';
 
 /** The values of the task form, all as text. */
-export interface TaskForm extends PolicyForm {
+export interface TaskForm extends PolicyForm, AlertForm {
   /** Empty for no namespace. It is part of the request's path, and cannot be changed later. */
   readonly namespace: string;
   readonly name: string;
@@ -25,6 +27,16 @@ export interface TaskForm extends PolicyForm {
   readonly automaticTimeout: string;
 }
 
+export interface FieldsProps {
+  readonly form: TaskForm;
+  readonly change: (part: Partial<TaskForm>) => void;
+  readonly problems: Readonly<Record<string, string>>;
+}
+
+/** Returns the first error at or below a JSON Pointer. Errors for a single header or tag have their own sub-path. */
+export const findErrorUnderPath = (problems: FieldsProps['problems'], path: string): string | undefined =>
+  Object.entries(problems).find(([at]) => at === path || at.startsWith(`${path}/`))?.[1];
+
 export const keepsAutomaticTimeout = ({ timeout, automaticTimeout }: TaskForm): boolean =>
   automaticTimeout !== '' && timeout.trim() === automaticTimeout;
 
@@ -43,6 +55,7 @@ export const DEFAULT_TASK_FORM: TaskForm = {
   backoffMax: '20m',
   automaticTimeout: '',
   ...DEFAULT_POLICIES,
+  ...toAlertForm(null),
 };
 
 interface DraftRequest {
@@ -73,6 +86,7 @@ export function buildCreateRequest(form: TaskForm): DraftRequest {
     form.timezone === '' ? null : ['timezone', text(form.timezone)],
     ['callback', callbackMembers(form, headers.length === 0 ? null : headers)],
     retry.length === 0 ? null : ['retry', retry],
+    ...diffField('on_failure', null, toOnFailure(form)),
     ...diffPolicyFields(form, DEFAULT_TASK_FORM),
     keepsAutomaticTimeout(form) ? ['timeout_kind', text('automatic')] : null,
   ]);
@@ -103,6 +117,7 @@ export function buildUpdateRequest(form: TaskForm, before: TaskForm): DraftReque
     changed('timezone') && form.timezone !== '' ? ['timezone', text(form.timezone)] : null,
     callback.length === 0 ? null : ['callback', callback],
     retry.length === 0 ? null : ['retry', retry],
+    ...diffField('on_failure', toOnFailure(before), toOnFailure(form)),
     ...diffPolicyFields(form, before),
     changed('automaticTimeout') ? ['timeout_kind', text('explicit')] : null,
   ]);
@@ -146,15 +161,14 @@ export function toTaskForm(task: TaskWithBody): TaskForm {
     timezone: task.timezone ?? '',
     url: callback.url,
     method: callback.method,
-    headers: Object.entries(callback.headers)
-      .map(([name, value]) => `${name}: ${value}`)
-      .join('\n'),
+    headers: formatHeaderLines(callback.headers),
     body: task.bodyText ?? '',
     attempts: String(retry.attempts),
     backoff: retry.backoff,
     backoffMax: retry.backoff_max,
     automaticTimeout: task.timeout_kind === 'automatic' ? task.timeout : '',
     ...toPolicyForm(task),
+    ...toAlertForm(task.on_failure),
   };
 }
 
@@ -166,9 +180,10 @@ function validateForm(form: TaskForm): Readonly<Record<string, string>> {
   // A URL would resolve `.` and `..`, and the task would be created in no namespace.
   if (form.namespace.startsWith('.')) problems['/namespace'] = 'must begin with a letter or a digit';
   if (form.url.trim() === '') problems['/callback/url'] = 'enter the URL to call';
-  const badHeader = form.headers.split('\n').find((line) => line.trim() !== '' && !/^[^:]+:/.test(line));
-  if (badHeader !== undefined)
-    problems['/callback/headers'] = `"${badHeader.trim()}" does not have the form "name: value"`;
+  const headerProblem = validateHeaderLines(form.headers);
+  if (headerProblem !== null) problems['/callback/headers'] = headerProblem;
+  const alertProblem = toOnFailure(form)?.url == null ? null : validateHeaderLines(form.alertHeaders);
+  if (alertProblem !== null) problems['/on_failure/headers'] = alertProblem;
   if (!/^[0-9]+$/.test(form.attempts)) problems['/retry/attempts'] = 'must be a whole number';
   // A body that starts with a bracket or brace is meant to be JSON.
   const problem = /^\s*[[{]/.test(form.body) ? jsonErrorOf(form.body) : null;
@@ -229,13 +244,8 @@ const parseTags = (tags: string): readonly string[] => [
   ),
 ];
 
-function headerMembers(headers: string): readonly Member[] {
-  return headers
-    .split('\n')
-    .map((line) => /^\s*([^:]+?)\s*:\s*(.*?)\s*$/.exec(line))
-    .filter((match) => match !== null)
-    .map(([, name = '', value = '']): Member => [name, text(value)]);
-}
+const headerMembers = (headers: string): readonly Member[] =>
+  parseHeaderLines(headers).map(([name, value]) => [name, text(value)]);
 
 /**
  * A request to format as a curl command. The command never contains the token, because it would end up in the shell

@@ -27,6 +27,7 @@ import { useTitle } from '../components/title.ts';
 import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { inspectorUrl, taskListUrl } from '../route.ts';
+import { MissingAlertWarning } from './alert-recipient.tsx';
 import { DiagnosisAlert } from './diagnosis-alert.tsx';
 import { RunBadge } from './executions.tsx';
 import { HeatMapPanel } from './heat-map.tsx';
@@ -123,6 +124,7 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
       ) : null}
       <TaskStatus task={task} runs={latestRuns} />
       <DiagnosisAlert diagnosis={diagnosis} />
+      {isFailing || task.last_run?.state === 'failed' ? <MissingAlertWarning task={task} /> : null}
       <JobHeartbeats client={client} task={task} runs={latestRuns} />
       {isSchedulingPaused && task.health_cause?.kind !== 'scheduling_paused' ? <SchedulingPausedAlert /> : null}
       {downTarget === undefined ? null : (

@@ -37,7 +37,7 @@ export function parseActorLink(hash: string): ActorLink {
 function parseActorRef(text: string): ActorRef | 'invalid' {
   const [, kind, id = ''] = /^(\w+):(.+)$/s.exec(text) ?? [];
   if (kind === 'node' || (kind === 'task' && TASK_ID_PATTERN.test(id))) return { kind, id };
-  if (kind === 'target' && /^(?:https?|xcron):\/\/./.test(id) && URL.canParse(id)) return { kind, id };
+  if (kind === 'target' && /^(?:https?|xcron|smtp):\/\/./.test(id) && URL.canParse(id)) return { kind, id };
   const [taskId = '', run = '', ...rest] = id.split('/');
   const isRun = kind === 'run' && TASK_ID_PATTERN.test(taskId) && RUN_NUMBER_PATTERN.test(run) && rest.length === 0;
   return isRun ? { kind, id, taskId, run: Number(run) } : 'invalid';

@@ -220,6 +220,7 @@ const revokeToken = defineRoute({
 const callerSchema = closedObject({
   name: Type.String({ description: '`anonymous` if the node needs no token.' }),
   ...grantFields,
+  has_default_alert: Type.Boolean({ description: 'Whether this node has an `--on-failure-url`.' }),
 });
 
 const whoAmI = defineRoute({
@@ -234,8 +235,16 @@ const whoAmI = defineRoute({
     schema: callerSchema,
   },
   errors: [],
-  handle(_request, { caller: { by: name, role, tags, namespace, receivers, expiresAtMs } }) {
-    return jsonResponse(callerSchema, { name, role, tags, namespace, receivers, expires_at: toTimestamp(expiresAtMs) });
+  handle(_request, { caller: { by: name, role, tags, namespace, receivers, expiresAtMs }, defaults }) {
+    return jsonResponse(callerSchema, {
+      name,
+      role,
+      tags,
+      namespace,
+      receivers,
+      expires_at: toTimestamp(expiresAtMs),
+      has_default_alert: defaults.notifications?.failureUrl != null,
+    });
   },
 });
 

@@ -1,0 +1,138 @@
+import { useState } from 'preact/hooks';
+import { isMailUrl } from '../../tasks/callbacks/mail-url.ts';
+import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../tasks/fields/choices.ts';
+import type { ApiClient, ApiResult } from '../api/client.ts';
+import { Alert, ProblemAlert } from '../components/alert.tsx';
+import { Button } from '../components/button.tsx';
+import { InputField, SelectField, TextAreaField } from '../components/field.tsx';
+import { scopePath } from '../components/namespace.tsx';
+import { toOnFailure } from './alert-form.ts';
+import { useDefaultRecipientLabel } from './alert-recipient.tsx';
+import { describeAttempt } from './run-labels.ts';
+import { type AlertTest, type AlertTestOutcome, sendTestAlert } from './send-test-alert.ts';
+import { type FieldsProps, findErrorUnderPath } from './task-form.ts';
+
+interface AlertFieldsProps extends FieldsProps {
+  readonly client: ApiClient;
+  readonly namespace: string;
+  readonly taskId: string | null;
+}
+
+const OPTIONS = [
+  ['alertRecovered', 'Also when the task recovers'],
+  ['alertWaiting', 'Also when runs have waited an hour for their target'],
+] as const;
+
+/** The editor's Alerts section. It never tests the node's default, because the test's task would contain that URL. */
+export function AlertFields({ client, namespace, taskId, form, change, problems }: AlertFieldsProps) {
+  const defaultLabel = useDefaultRecipientLabel();
+  const { url = null, headers = {} } = toOnFailure(form) ?? {};
+  const path = scopePath(namespace, 'v1/notifications/test');
+  const test =
+    url === null ? null : { path, taskId, url, headers, format: form.alertFormat, signature: form.signature.trim() };
+  return (
+    <fieldset class="card form-part">
+      <legend>Alerts</legend>
+      <InputField
+        label="Send alerts to"
+        problem={problems['/on_failure/url'] ?? problems['/on_failure']}
+        hint={`A webhook URL, email addresses separated by commas, or “none”. If it is empty, failures are reported to ${defaultLabel}.`}
+        class="input mono"
+        autocomplete="off"
+        spellcheck={false}
+        placeholder="ops@example.com"
+        value={form.alertTo}
+        onValue={(value) => change({ alertTo: value })}
+      />
+      {url === null ? null : <AlertOptions isMail={isMailUrl(url)} form={form} change={change} problems={problems} />}
+      {/* The key discards the outcome when the tested values change. */}
+      <TestButton key={JSON.stringify(test)} client={client} test={test} />
+    </fieldset>
+  );
+}
+
+/** Mail uses neither a format nor headers. Headers that are set stay visible, so that they can be cleared. */
+const AlertOptions = ({ isMail, form, change, problems }: FieldsProps & { readonly isMail: boolean }) => (
+  <>
+    {isMail ? null : (
+      <SelectField
+        label="Alert format"
+        problem={problems['/on_failure/format']}
+        value={form.alertFormat}
+        onValue={(value) => change({ alertFormat: value as NotificationFormat })}
+      >
+        {NOTIFICATION_FORMATS.map((format) => (
+          <option key={format} value={format}>
+            {format === 'chat' ? 'chat (Slack, Mattermost)' : format}
+          </option>
+        ))}
+      </SelectField>
+    )}
+    {isMail && form.alertHeaders === '' ? null : (
+      <TextAreaField
+        label="Alert headers"
+        problem={findErrorUnderPath(problems, '/on_failure/headers')}
+        hint={isMail ? 'Email does not use these headers.' : 'Optional. One header on each line.'}
+        rows={2}
+        spellcheck={false}
+        value={form.alertHeaders}
+        onValue={(value) => change({ alertHeaders: value })}
+      />
+    )}
+    {OPTIONS.map(([name, label]) => (
+      <label key={name}>
+        <input
+          type="checkbox"
+          checked={form[name] === 'on'}
+          onChange={(event) => change({ [name]: event.currentTarget.checked ? 'on' : 'off' })}
+        />{' '}
+        {label}
+      </label>
+    ))}
+  </>
+);
+
+function TestButton({ client, test }: { readonly client: ApiClient; readonly test: AlertTest | null }) {
+  const [result, setResult] = useState<ApiResult<AlertTestOutcome> | 'sending' | null>(null);
+  const send = async (): Promise<void> => {
+    if (test === null) return;
+    setResult('sending');
+    setResult(await sendTestAlert(client, test));
+  };
+  return (
+    <>
+      <div class="buttons">
+        <Button disabled={test === null || result === 'sending'} onClick={() => void send()}>
+          {result === 'sending' ? 'Sending the test …' : 'Send a test'}
+        </Button>
+      </div>
+      {result === null || result === 'sending' ? null : <TestResult result={result} />}
+    </>
+  );
+}
+
+function TestResult({ result }: { readonly result: ApiResult<AlertTestOutcome> }) {
+  if (!result.ok) {
+    // The node validates the recipient as the callback of the test's task, which is not this form's callback.
+    const reason = Object.values(result.problem.fields)[0];
+    const wording = reason === undefined ? {} : { title: 'The test was not sent', detail: reason };
+    return <ProblemAlert problem={{ ...result.problem, ...wording }} />;
+  }
+  const { attempt, isPartial } = result.value;
+  if (attempt === null)
+    return (
+      <Alert kind="warn" title="The test has no result">
+        No attempt ended in time. The recipient may be down, or scheduling may be paused.
+      </Alert>
+    );
+  const isDelivered = attempt.result === 'succeeded';
+  return (
+    <Alert kind={isDelivered ? 'good' : 'bad'} title={`The test was ${isDelivered ? 'delivered' : 'not delivered'}`}>
+      <p>The attempt {describeAttempt(attempt)}.</p>
+      {attempt.excerpt ? <bdi class="mono small">{attempt.excerpt}</bdi> : null}
+      {isPartial ? (
+        <p>It was sent without the task’s alert headers and signature. Save the task to test them.</p>
+      ) : null}
+    </Alert>
+  );
+}

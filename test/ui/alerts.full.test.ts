@@ -1,0 +1,106 @@
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { mkdtempSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, describe, type TestContext, test } from 'node:test';
+import type { Browser, Page } from 'playwright-core';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
+import { sendJson } from '../harness/client.ts';
+import { type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
+import { NEVER_DUE } from '../harness/running-node.ts';
+import { assertAccessible } from './accessibility.ts';
+import { openBrowser, openPage } from './browser.ts';
+
+const TOKEN = 'correct-horse-battery-staple';
+const WARNING = 'Nobody is alerted when this task fails';
+
+describe('alerts in the dashboard', () => {
+  const folder = mkdtempSync(join(tmpdir(), 'xcron-ui-'));
+  const service = createServer(({ headers }, response) =>
+    headers['x-key'] === '1' ? response.end('ok') : response.writeHead(400).end('the key is missing'),
+  );
+  let serviceUrl: string;
+  let browser: Browser;
+  let plain: NodeProcess;
+  let withDefault: NodeProcess;
+
+  before(async () => {
+    await once(service.listen(0, '127.0.0.1'), 'listening');
+    serviceUrl = `http://127.0.0.1:${(service.address() as AddressInfo).port}`;
+    browser = await openBrowser();
+    const environment = { XCRON_API_TOKEN: TOKEN };
+    plain = await startNodeProcess(join(folder, 'plain'), { environment });
+    withDefault = await startNodeProcess(join(folder, 'default'), {
+      environment: { ...environment, XCRON_ON_FAILURE_URL: `${serviceUrl}/node-secret` },
+    });
+  });
+  after(async () => {
+    await browser?.close();
+    await Promise.all([plain?.kill('SIGTERM'), withDefault?.kill('SIGTERM')]);
+    service.close();
+    removeOwn(folder);
+  });
+
+  /** Lets a task fail, follows the link of its alert, signs in with a scoped token and opens the task. */
+  async function openFailingTask(t: TestContext, node: NodeProcess, role: string, fields: object = {}): Promise<Page> {
+    const post = (path: string, body: object) =>
+      sendJson('POST', `${node.url}/v1/${path}`, body, { authorization: `Bearer ${TOKEN}` });
+    const task = { name: 'export', schedule: NEVER_DUE, callback: { url: serviceUrl }, retry: { attempts: 1 } };
+    const { id } = await post('namespaces/shop/tasks', { ...task, ...fields });
+    await post(`tasks/${id}/run`, {});
+    const { token } = await post('tokens', { name: role, role, namespace: 'shop' });
+    const { page, pageErrors } = await openPage(t, browser, `${node.url}/#/tasks/${id}/runs/1`);
+    t.after(() => assert.deepEqual(pageErrors, []));
+    await page.getByLabel('API token').fill(String(token));
+    await page.getByRole('button', { name: 'Sign in' }).click();
+    await page.locator('.attempt').getByText('the key is missing').waitFor();
+    await page.goto(`${node.url}/#/tasks/${id}`);
+    return page;
+  }
+
+  test('a viewer is warned that nobody is alerted, unless the node is too old to tell', async (t) => {
+    const page = await openFailingTask(t, plain, 'viewer');
+    await page.getByText(WARNING).waitFor();
+    assert.equal(await page.getByRole('link', { name: 'Set up an alert' }).count(), 0);
+    await page.route('**/v1/whoami', async (route) => {
+      const caller = await (await route.fetch()).json();
+      await route.fulfill({ json: { ...caller, has_default_alert: undefined } });
+    });
+    await Promise.all([page.waitForResponse('**/v1/whoami'), page.reload()]);
+    await page.getByText('default recipient, if it has one').waitFor();
+    assert.equal(await page.getByText(WARNING).count(), 0);
+  });
+
+  test('the node’s default is named without its URL, and can be turned off', async (t) => {
+    const page = await openFailingTask(t, withDefault, 'editor');
+    await page.getByText('the node’s default recipient', { exact: true }).waitFor();
+    assert.doesNotMatch(await page.content(), /node-secret|Nobody is alerted/);
+    await page.goto(`${page.url()}/edit`);
+    assert.ok(await page.getByRole('button', { name: 'Send a test' }).isDisabled());
+    await page.getByLabel('Send alerts to').fill('none');
+    await page.getByRole('button', { name: 'Save the changes' }).click();
+    await page.getByRole('link', { name: 'Set up an alert' }).waitFor();
+  });
+
+  test('the editor tests unsaved values, and saving keeps the headers and options', async (t) => {
+    const on_failure = { url: `${serviceUrl}/old`, headers: { 'x-key': '1' }, recovered: true };
+    const page = await openFailingTask(t, plain, 'editor', { on_failure });
+    await page.goto(`${page.url()}/edit`);
+    const sendTest = async (recipient: string, outcome: string): Promise<void> => {
+      await page.getByLabel('Send alerts to').fill(recipient);
+      await page.getByRole('button', { name: 'Send a test' }).click();
+      await page.getByRole('group', { name: 'Alerts' }).getByText(outcome).waitFor();
+    };
+    await page.getByLabel('Alert format').selectOption('chat');
+    await sendTest(on_failure.url, 'The test was delivered');
+    await sendTest('ops@example.com', 'The test was not sent');
+    await sendTest(`${serviceUrl}/new`, 'the key is missing');
+    await page.getByText('Save the task to test them').waitFor();
+    await assertAccessible(page, 'alerts');
+    await page.getByRole('button', { name: 'Save the changes' }).click();
+    await page.getByText(`${serviceUrl}/newchat format · headers: x-key · also on recovery`).waitFor();
+  });
+});
