@@ -56,7 +56,7 @@ export function ResourceTasks({ page, namespace, filter, isUser = () => true }: 
   const { value, problem, current } = useFetch<TaskListWithRuns>(
     page.client,
     scopePath(namespace, 'v1/tasks'),
-    { ...filter, state, cursor, order: 'newest', notifications: 'false', limit: PAGE_SIZE, runs: RECENT_RUNS },
+    { notifications: 'false', ...filter, state, cursor, order: 'newest', limit: PAGE_SIZE, runs: RECENT_RUNS },
     REFRESH_INTERVAL_MS,
   );
   const position = {

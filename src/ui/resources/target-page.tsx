@@ -1,4 +1,5 @@
 import { Timer } from 'lucide-preact';
+import { MAIL_TARGET } from '../../tasks/callbacks/mail-url.ts';
 import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { formatTarget } from '../../tasks/callbacks/target-filter.ts';
 import type { PathLatencyResponse, TargetUsageResponse } from '../api/responses.ts';
@@ -71,7 +72,15 @@ export function TargetPage({ page, target }: { readonly page: PageContext; reado
           </Panel>
         </>
       )}
-      <ResourceTasks page={page} namespace={namespace} filter={{ target, one_time_jobs: isApp ? 'false' : null }} />
+      <ResourceTasks
+        page={page}
+        namespace={namespace}
+        filter={{
+          target,
+          one_time_jobs: isApp ? 'false' : null,
+          ...(target === MAIL_TARGET && { notifications: null }),
+        }}
+      />
     </>
   );
 }

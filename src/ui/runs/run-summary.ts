@@ -1,7 +1,7 @@
 import { describeAttemptError } from '../../tasks/runs/attempt-errors.ts';
 import type { WaitReason } from '../../tasks/runs/waits.ts';
 import type { Execution } from '../api/responses.ts';
-import { formatHandlerMessage } from '../tasks/run-labels.ts';
+import { formatHandlerMessage, formatStatus } from '../tasks/run-labels.ts';
 import { buildRunTimeline } from '../tasks/run-timeline.ts';
 
 /** The values that a table of runs shows for one run. */
@@ -63,6 +63,6 @@ export function describeResult({ attempts }: Execution, isJob = false): string |
   if (last.result === 'lost') return 'the sending node failed';
   const message = formatHandlerMessage(last, isJob);
   if (message !== null) return message;
-  const parts = [!isJob && last.status && `HTTP ${last.status}`, last.error && describeAttemptError(last.error)];
+  const parts = [!isJob && last.status && formatStatus(last.status), last.error && describeAttemptError(last.error)];
   return parts.filter(Boolean).join(': ') || null;
 }

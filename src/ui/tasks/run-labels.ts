@@ -160,3 +160,6 @@ export function formatElapsed(ms: number): string {
   if (seconds >= 3_600) return formatWaitDuration(ms);
   return `${Math.floor(seconds / 60)} min ${seconds % 60} s`;
 }
+
+/** The only status of a mail's attempt is 250 (RFC 5321 §4.2.2), which HTTP does not assign. */
+export const formatStatus = (status: number): string => `${status === 250 ? 'SMTP' : 'HTTP'} ${status}`;

@@ -6,7 +6,7 @@ import { formatDateTimeWithZone } from '../../components/relative-time.ts';
 import { limitUrl } from '../../route.ts';
 import { describeHealthCause, type Subject } from '../../tasks/health-cause.ts';
 import { describeRecordActor } from '../../tasks/history-labels.ts';
-import { formatHandlerMessage } from '../../tasks/run-labels.ts';
+import { formatHandlerMessage, formatStatus } from '../../tasks/run-labels.ts';
 import type { RunTransition } from '../statechart/run-path.ts';
 import { formatActorLink } from './actor-link.ts';
 import type { Explanation } from './actor-view.ts';
@@ -206,7 +206,7 @@ export function describeAttemptResult(attempt: Attempt, target: string | null): 
   const message = formatHandlerMessage(attempt, parseWorkerTarget(target) !== null);
   if (message !== null) return message;
   if (error !== null) return describeAttemptError(error);
-  return status === null || parseWorkerTarget(target) ? null : `HTTP ${status}`;
+  return status === null || parseWorkerTarget(target) ? null : formatStatus(status);
 }
 
 function describeOutcome(attempt: Attempt, target: string | null): string {
