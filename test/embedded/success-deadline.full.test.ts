@@ -122,7 +122,7 @@ describe('success deadlines (expect)', () => {
     const notifications: string[] = [];
     target.respond = ({ path, body }) => {
       if (path !== '/notify') return path === '/down' ? 503 : 204;
-      notifications.push(JSON.parse(body).text ?? JSON.parse(body).type);
+      notifications.push(JSON.parse(body).text?.replace(/\n<http:[^#]+#\/tasks\/\d+/, ' <') ?? JSON.parse(body).type);
       return 204;
     };
     const notifyFields = { on_failure: { url: `${target.url}/notify`, recovered: true, format: 'chat' } } as const;
@@ -131,11 +131,11 @@ describe('success deadlines (expect)', () => {
     await client().pause({ key: 'paused' });
     await clock.advance('2027-03-02T08:00:00Z');
     const route = `${new URL(target.url).host}/paused`;
-    assert.deepEqual(notifications.splice(0), [`Task paused (${route}) has not succeeded by 07:00: it is paused`]);
+    assert.deepEqual(notifications.splice(0), [`Task paused (${route}) has not succeeded by 07:00: it is paused <|Show the task>`]);
     await client().update({ key: 'paused' }, { name: 'repaired' });
     await client().resume({ key: 'paused' });
     await clock.advance('2027-03-03T08:00:00Z');
-    assert.deepEqual(notifications, [`Task repaired (${route}) has recovered`]);
+    assert.deepEqual(notifications, [`Task repaired (${route}) has recovered </runs/1|Show the run>`]);
   });
 
   test('after weeks of downtime, a missed success deadline is notified and recorded only once', async (t) => {

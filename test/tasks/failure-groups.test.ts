@@ -1,76 +1,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { TaskDraft } from '../../src/tasks/decide/command.ts';
-import type { LogDecision } from '../../src/tasks/log/entry.ts';
 import { buildDiscordMessage } from '../../src/tasks/notifications/chat-message.ts';
 import { FailureGroups } from '../../src/tasks/notifications/failure-groups.ts';
 import { FAILURE_GROUPS_MAX, FAILURE_SUMMARY_DELAY_MS } from '../../src/tasks/notifications/group-summary.ts';
-import { addNotifications } from '../../src/tasks/notifications/notification.ts';
 import { NOTIFICATION_TAG } from '../../src/tasks/notifications/notification-tag.ts';
-import { type AttemptOutcome, decideOutcome } from '../../src/tasks/runs/outcome.ts';
-import { isLaterTaskId, nextTaskId, type TaskId } from '../../src/tasks/task.ts';
-import { responseOutcome, Scenario } from './scenario.ts';
+import type { TaskId } from '../../src/tasks/task.ts';
+import { CHAT, GroupScenario, jobOf } from './group-scenario.ts';
+import { responseOutcome, type Scenario } from './scenario.ts';
 
-const CHAT = { url: 'https://chat.example/hook', format: 'chat' } as const;
 const FIRST = 'Task shop:mail has failed: TypeError: broken';
 const summaryOf = (count: number): string =>
   `${count} jobs of type shop:mail have failed since 2027-01-01 00:00 UTC. The latest: TypeError: broken`;
-const jobOf = (job: string): Partial<TaskDraft> => ({
-  name: `shop:${job}`,
-  callback: { url: `xcron://shop/${job}`, method: 'POST', headers: {}, body: '{}' },
-});
-
-class GroupScenario extends Scenario {
-  readonly groups = new FailureGroups();
-  httpUrl: string | null = null;
-  #lastId = '0' as TaskId;
-
-  start(fields: Partial<TaskDraft> = {}): TaskId {
-    this.create({ ...jobOf('mail'), schedule: new Date(this.nowMs + 1).toISOString(), onFailure: CHAT, ...fields });
-    assert.ok(this.after(fields.schedule === undefined ? 1 : 60_000).claim());
-    return this.taskId;
-  }
-
-  decideFailure(taskId: TaskId, errorType = 'TypeError', run = 1): LogDecision {
-    return this.decideEnd(taskId, { ...responseOutcome(400), excerpt: 'broken', thrown: { errorType } }, run);
-  }
-
-  decideEnd(taskId: TaskId, outcome: AttemptOutcome, run = 1): LogDecision {
-    this.taskId = taskId;
-    const { nowMs, groups, version: level } = this;
-    const [decision = assert.fail()] = decideOutcome(this.task, this.run(run), outcome, { nowMs, random: 0, level });
-    const nextId = (): TaskId => {
-      const { lastTaskId } = this.state.meta();
-      this.#lastId = nextTaskId(isLaterTaskId(lastTaskId, this.#lastId) ? lastTaskId : this.#lastId, nowMs, 0);
-      return this.#lastId;
-    };
-    const context = { nowMs, common: { url: null }, nextTaskId: nextId, groups, httpUrl: () => this.httpUrl };
-    return addNotifications(decision, this.task, this.run(run), context);
-  }
-
-  commit(...pairs: LogDecision[]): boolean[] {
-    const results = this.apply(...pairs);
-    this.groups.onApplied({ v: this.version, atMs: this.nowMs, pairs }, results);
-    return results.map(({ applied }) => applied);
-  }
-
-  fail(fields: Partial<TaskDraft> = {}, errorType?: string): this {
-    assert.deepEqual(this.commit(this.decideFailure(this.start(fields), errorType)), [true]);
-    return this;
-  }
-
-  get notifications() {
-    return [...this.state.tasks.values()].filter(({ definition }) => definition.tags.includes(NOTIFICATION_TAG));
-  }
-
-  get bodies() {
-    return this.notifications.map(({ definition }) => JSON.parse(definition.callback.body ?? ''));
-  }
-
-  get texts(): string[] {
-    return this.bodies.map(({ text }) => text);
-  }
-}
 
 test('100 failures in one entry create one message and one delayed summary, even if results are repeated', () => {
   const given = new GroupScenario();

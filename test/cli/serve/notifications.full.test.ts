@@ -171,7 +171,11 @@ test('two concurrent successes after a failure send one recovery notification, w
     () => node.output(),
   );
   assert.deepEqual(
-    notificationTarget.received.map(({ body }) => JSON.parse(body.toString()).text.replace(/:\d+\/\w*/, '')),
+    notificationTarget.received.map(({ body }) =>
+      JSON.parse(body.toString())
+        .text.split('\n')[0]
+        .replace(/:\d+\/\w*/, ''),
+    ),
     ['Task a (127.0.0.1) has failed: the target responded with 400', 'Task a (127.0.0.1) has recovered'],
   );
   const secret = Buffer.alloc(32, 7).toString('base64');
