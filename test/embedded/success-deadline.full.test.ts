@@ -131,7 +131,9 @@ describe('success deadlines (expect)', () => {
     await client().pause({ key: 'paused' });
     await clock.advance('2027-03-02T08:00:00Z');
     const route = `${new URL(target.url).host}/paused`;
-    assert.deepEqual(notifications.splice(0), [`Task paused (${route}) has not succeeded by 07:00: it is paused <|Show the task>`]);
+    assert.deepEqual(notifications.splice(0), [
+      `Task paused (${route}) has not succeeded by 07:00: it is paused <|Show the task>`,
+    ]);
     await client().update({ key: 'paused' }, { name: 'repaired' });
     await client().resume({ key: 'paused' });
     await clock.advance('2027-03-03T08:00:00Z');
