@@ -23,7 +23,13 @@ import { type PeeringOptions, ReceiverRegistry, startNode } from '../node/startu
 import { type NodeId, SENDER_NODE } from '../raft/types.ts';
 import { parseSuccessRuleText } from '../tasks/fields/success-rule-field.ts';
 import type { PeeringSettings } from './config/configuration.ts';
-import { extractUrlHost, getCertificateFiles, hasNatsLogin, isLoopbackHost } from './config/configuration-rules.ts';
+import {
+  extractUrlHost,
+  getCertificateFiles,
+  getMailSettings,
+  hasNatsLogin,
+  isLoopbackHost,
+} from './config/configuration-rules.ts';
 import { formatHttpUrl, isWildcardHost, listenWithFallback } from './config/listen-address.ts';
 import { computeDefaultMaxInFlight, readOpenFilesLimit } from './config/open-files.ts';
 import type { SettingValues } from './config/settings.ts';
@@ -133,6 +139,7 @@ async function openResources(
     environment,
     onWarning: (name, warning) => warnOnce(warning, () => log.warn({ secret: name }, warning)),
   });
+  const mail = getMailSettings(values);
   const { guard, rules } = createCallbackGuard({
     allowLoopback: isLoopbackHost(values.httpHost),
     allow: values.callbackAllow,
@@ -144,6 +151,7 @@ async function openResources(
       httpUrls: () => node.status().members.map(({ httpUrl }) => httpUrl),
     }),
     secrets,
+    mail,
   });
   const signatureProblem = values.signature === null ? null : rules.validateSignature(values.signature);
   if (signatureProblem !== null)
@@ -151,7 +159,7 @@ async function openResources(
   const receivers = new ReceiverRegistry(systemClock);
   const { callbackProxy: url, callbackProxyLogin: login, callbackProxyExcept: except } = values;
   const proxy = url === null ? null : createCallbackProxy({ url, login, except });
-  const outbound = { guard, secrets, proxy, userAgent: `xcron/${manifest.version}` };
+  const outbound = { guard, secrets, proxy, mail, userAgent: `xcron/${manifest.version}` };
   diskAlert.current.outbound = outbound;
   prepareLegacyMigration(resolve(values.dataDir));
   node = await startNode({

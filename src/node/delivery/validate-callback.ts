@@ -3,6 +3,7 @@ import type { FieldValidators } from '../../tasks/fields/field-codecs.ts';
 import { checkCallbackHeaders } from './http/callback-headers.ts';
 import { checkCallbackUrl, parseCallbackUrl } from './http/callback-url.ts';
 import { validateSecretReferences } from './http/interpolate-secrets.ts';
+import { type MailSettings, validateRecipients } from './http/mail/mail-settings.ts';
 import { SECRET_REFERENCE_PREFIX } from './http/redact-secrets.ts';
 import { EMPTY_SECRET_STORE, type SecretStore, scopeSecrets } from './http/secrets.ts';
 import { parseSigningKeys } from './http/signatures.ts';
@@ -31,6 +32,8 @@ interface CallbackGuardOptions {
   readonly ownAddresses: () => readonly ClusterHttpAddress[];
   /** Defaults to no secrets. */
   readonly secrets?: SecretStore;
+  /** Defaults to no mail relay. */
+  readonly mail?: MailSettings | null;
 }
 
 /**
@@ -43,6 +46,7 @@ export function createCallbackGuard({
   deny,
   ownAddresses,
   secrets = EMPTY_SECRET_STORE,
+  mail = null,
 }: CallbackGuardOptions): {
   readonly guard: SsrfGuard;
   readonly rules: CallbackRules;
@@ -67,6 +71,7 @@ export function createCallbackGuard({
         // All namespaces share the cache, so it does not cover secrets.
         return url.includes(SECRET_REFERENCE_PREFIX) ? validateSecretReferences(url, usable) : null;
       },
+      validateMailUrl: (url) => validateRecipients(url, mail),
       validateHeaders(headers) {
         const checked = checkCallbackHeaders(headers, (value) => validateSecretReferences(value, usable));
         return checked.ok ? [] : checked.error;

@@ -15,6 +15,7 @@ import { noopTransport, type Transport } from '../../transport/transport.ts';
 import type { SchedulerNode } from '../api.ts';
 import type { CallbackProxy } from '../delivery/http/callback-proxy.ts';
 import { scaleSenderLimits } from '../delivery/http/limits.ts';
+import type { MailSettings } from '../delivery/http/mail/mail-settings.ts';
 import { ReceiverRegistry } from '../delivery/http/receivers.ts';
 import { createSender } from '../delivery/http/sender.ts';
 import type { SsrfGuard } from '../delivery/http/ssrf-guard.ts';
@@ -61,6 +62,7 @@ export interface StartNodeOptions extends OpenStoresOptions, Omit<NodeSettings, 
   readonly receivers?: ReceiverRegistry;
   /** The proxy for callbacks. Null if they are sent directly. */
   readonly proxy?: CallbackProxy | null;
+  readonly mail?: MailSettings | null;
   /** How this node connects to its peers. Null for a standalone node. */
   readonly peering: PeeringOptions | null;
 }
@@ -161,7 +163,7 @@ async function loadNatsConnector(
 /** Creates the node's I/O dependencies, then constructs and starts the node. */
 function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, transport: Transport): SchedulerNode {
   const { directory, log, projection, clock } = opened;
-  const { events, guard, userAgent, secrets, peering, receivers, proxy = null } = options;
+  const { events, guard, userAgent, secrets, peering, receivers, proxy = null, mail = null } = options;
   const { maxInFlight = FALLBACK_MAX_IN_FLIGHT } = options;
   const { path, identity } = directory;
   const { state } = groupPaths(path, RAFT_GROUP_ID);
@@ -175,6 +177,7 @@ function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, tra
     secrets,
     ...(receivers === undefined ? {} : { receivers }),
     proxy,
+    mail,
     sharedBy: () => node.sharing,
     targets: () => projection.entities.meta().targets,
     timestampMs: options.timestampMs,

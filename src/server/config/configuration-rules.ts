@@ -1,8 +1,10 @@
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import type { CertificateFiles } from '../../api/http/connections/certificates.ts';
+import { type MailSettings, parseSmtpUrl } from '../../node/delivery/http/mail/mail-settings.ts';
 import { isLoopback } from '../../node/delivery/validate-callback.ts';
 import { SENDER_NODE } from '../../raft/types.ts';
+import { isMailUrl } from '../../tasks/callbacks/mail-url.ts';
 import { checkMaxInFlight } from './open-files.ts';
 import { type SettingName, type SettingValues, toTomlKey } from './settings.ts';
 
@@ -10,8 +12,31 @@ import { type SettingName, type SettingValues, toTomlKey } from './settings.ts';
 export const getCertificateFiles = ({ tlsCert, tlsKey }: SettingValues): CertificateFiles | null =>
   tlsCert === null || tlsKey === null ? null : { cert: resolve(tlsCert), key: resolve(tlsKey) };
 
+const NOTIFICATION_URL_SETTINGS = ['onFailureUrl', 'onTargetUrl', 'onProblemUrl'] as const;
+
+/** Returns null if the node has no mail relay. */
+export function getMailSettings(values: SettingValues): MailSettings | null {
+  const { smtpUrl, smtpLogin: login, mailFrom: from, mailAllow: allow } = values;
+  const relay = parseSmtpUrl(smtpUrl ?? '');
+  if (relay === null || from === null) return null;
+  return { relay, login, from, allow, ownUrls: NOTIFICATION_URL_SETTINGS.map((name) => values[name]) };
+}
+
+function validateMailSettings(values: SettingValues): string[] {
+  const { smtpUrl, smtpLogin, mailAllow } = values;
+  if (smtpUrl !== null) {
+    const exposesPassword = smtpLogin !== null && parseSmtpUrl(smtpUrl)?.tls === 'off';
+    return exposesPassword ? ['smtp_login is only sent over TLS: remove the login, or ?tls=off from --smtp-url'] : [];
+  }
+  const dependents: SettingName[] = NOTIFICATION_URL_SETTINGS.filter((name) => isMailUrl(values[name] ?? ''));
+  if (smtpLogin !== null) dependents.push('smtpLogin');
+  if (mailAllow.length > 0) dependents.push('mailAllow');
+  return dependents.map((name) => `${toTomlKey(name)} needs a mail relay: also give --smtp-url and --mail-from`);
+}
+
 const PAIRED_SETTINGS: readonly (readonly [SettingName, SettingName])[] = [
   ['tlsCert', 'tlsKey'],
+  ['smtpUrl', 'mailFrom'],
   ['natsUser', 'natsPassword'],
   ['natsCertFile', 'natsKeyFile'],
 ];
@@ -39,6 +64,7 @@ export function validateSettingCombinations(values: SettingValues): string[] {
   }
   if (values.callbackProxy === null && (values.callbackProxyLogin !== null || values.callbackProxyExcept.length > 0))
     problems.push('callback_proxy_login and callback_proxy_except require a proxy: also give --callback-proxy');
+  problems.push(...validateMailSettings(values));
   const tooFewFiles = values.maxInFlight === null ? null : checkMaxInFlight(values.maxInFlight);
   if (tooFewFiles !== null) problems.push(tooFewFiles);
   const logins = NATS_LOGIN_SETTINGS.filter((name) => values[name] !== null).map(toTomlKey);

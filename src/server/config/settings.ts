@@ -3,6 +3,7 @@ import { LOG_LEVELS, type LogLevel } from '../../api/admin/operation.ts';
 import { CONNECTION_LIMITS, KEEP_ALIVE_MAX_MS, KEEP_ALIVE_MIN_MS } from '../../api/http/limits.ts';
 import { findPasteArtifact } from '../../lib/text/did-you-mean.ts';
 import { parseDuration, serializeDuration } from '../../lib/text/duration.ts';
+import { parseSmtpUrl } from '../../node/delivery/http/mail/mail-settings.ts';
 import { FALLBACK_MAX_IN_FLIGHT } from '../../node/delivery/limits.ts';
 import { TRACE_CONTEXT_MODES, type TraceContextMode } from '../../node/delivery/trace-context.ts';
 import { parseCidrs, SECRET_NAME_REGEX } from '../../node/delivery/validate-callback.ts';
@@ -20,6 +21,7 @@ import { HTTP_URL_CHARS_MAX } from '../../node/rpc/limits.ts';
 import { DEFAULT_LOOK_AHEAD_MS, LOOK_AHEAD_MAX_MS } from '../../node/scheduler/limits.ts';
 import { SENDER_NODE } from '../../raft/types.ts';
 import { findZone } from '../../schedule/time-zone.ts';
+import { isMailAddress, isMailDomain, isMailUrl, parseMailUrl } from '../../tasks/callbacks/mail-url.ts';
 import { normalizeUrl } from '../../tasks/callbacks/normalize-url.ts';
 import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../tasks/fields/choices.ts';
 import { parseSuccessRuleText } from '../../tasks/fields/success-rule-field.ts';
@@ -100,6 +102,8 @@ const CIDRS_MAX = 256;
 const PATH_CHARS_MAX = 4_096;
 const TOKEN_CHARS_MAX = 512;
 const USER_CHARS_MAX = 256;
+const SMTP_LOGIN_CHARS_MAX = 1_024;
+const MAIL_ALLOW_MAX = 256;
 
 /** The name `all` is reserved, because it addresses every node in NATS subjects. */
 const nodeName = stringType(
@@ -171,6 +175,35 @@ const callbackUrl: SettingType<string> = {
     return normalized.ok ? null : normalized.error;
   },
 };
+
+const notificationUrl: SettingType<string> = {
+  ...defineType('URL', `${callbackUrl.allowed}, or mailto:ADDRESS,…`, (input) =>
+    parseMailUrl(input).ok ? input : callbackUrl.read(input),
+  ),
+  explainError(input) {
+    const recipients = parseMailUrl(input);
+    return isMailUrl(input.toLowerCase()) && !recipients.ok
+      ? recipients.error
+      : (callbackUrl.explainError?.(input) ?? null);
+  },
+};
+
+const smtpUrl = stringType(
+  'URL',
+  'smtp://HOST:PORT (STARTTLS), smtps://HOST:PORT (TLS) or smtp://HOST:PORT?tls=off; the login belongs in --smtp-login-file',
+  (input) => isUrl(input) && parseSmtpUrl(input) !== null,
+);
+const smtpLogin = stringType(
+  'USER:PASSWORD',
+  'one line with a user, a colon and a password, without spaces around the colon',
+  (input) => input.length <= SMTP_LOGIN_CHARS_MAX && /^[^\s:]+:\S/.test(input) && !/[\p{C}\ufffd]/u.test(input),
+);
+const mailAddress = stringType('ADDRESS', 'an address such as xcron@example.com, without a name', isMailAddress);
+const mailRecipient = stringType(
+  'DOMAIN',
+  'a domain such as example.com, or an address such as ops@example.com',
+  (input) => isMailDomain(input) || isMailAddress(input),
+);
 
 /**
  * A NATS server URL. Credentials in it are rejected, because they would be visible on the command line and wherever the
@@ -415,16 +448,25 @@ export const SETTINGS = {
     'name of the secret that signs the callbacks of tasks without a signature of their own; set the same on every node',
   ),
   onFailureUrl: optional(
-    callbackUrl,
+    notificationUrl,
     'URL to notify when a run has permanently failed and its task has no on_failure; set the same on every node',
   ),
   onTargetUrl: optional(
-    callbackUrl,
+    notificationUrl,
     'URL to notify when a target has been down for 30 seconds, and when it has recovered; set the same on every node',
   ),
   onProblemUrl: optional(
-    callbackUrl,
+    notificationUrl,
     'URL to notify when a cluster problem such as failing backups has lasted, and when it has ended; set the same on every node',
+  ),
+  smtpUrl: optional(smtpUrl, 'SMTP relay for notifications to mailto: URLs; set it on every node'),
+  smtpLogin: secret(smtpLogin, 'user and password for the SMTP relay'),
+  smtpLoginFile: file('file that holds the user and password for the SMTP relay'),
+  mailFrom: optional(mailAddress, 'sender address of notifications by mail'),
+  mailAllow: setting(
+    listOf(MAIL_ALLOW_MAX, mailRecipient),
+    [],
+    'domains (without their subdomains) and addresses that tasks may notify by mail; set the same on every node',
   ),
   heartbeatUrl: optional(
     callbackUrl,

@@ -1,5 +1,6 @@
 import { memoizeLast } from '../../lib/base/memoize-last.ts';
 import { getEndpointJob, getJobType, type JobType, type NamespacedJob } from '../jobs/job-type.ts';
+import { MAIL_TARGET } from './mail-url.ts';
 import { formatReceiverUrl, parseReceiverName, resolveCallbackUrl } from './receiver.ts';
 
 /**
@@ -50,7 +51,7 @@ function resolveTarget(url: string): ResolvedTarget {
   if (resolved === undefined) {
     const app = parseReceiverName(text);
     // The WHATWG URL parser returns an origin only for standard schemes.
-    resolved = { target: app === null ? (URL.parse(text)?.origin ?? text) : text, app };
+    resolved = { target: app === null && text !== MAIL_TARGET ? (URL.parse(text)?.origin ?? text) : text, app };
     if (targets.size === TARGETS_CACHED_MAX) targets.clear();
     targets.set(text, resolved);
   }

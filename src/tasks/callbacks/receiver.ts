@@ -1,3 +1,5 @@
+import { MAIL_SCHEME, MAIL_TARGET } from './mail-url.ts';
+
 /**
  * Receivers: a worker connects to a node under a receiver name, and receives its callbacks over that connection, so it
  * needs no inbound address. The callback URL is `xcron://NAME/path`. Names are scoped to a namespace.
@@ -49,7 +51,9 @@ export interface CallbackOwner {
 }
 
 /** Returns the URL that a run of the task calls. A receiver URL is qualified with the task's namespace. */
-export const resolveCallbackUrl = ({ namespace, callback: { url } }: CallbackOwner): string =>
-  namespace == null || !isReceiverUrl(url)
+export function resolveCallbackUrl({ namespace, callback: { url } }: CallbackOwner): string {
+  if (url.startsWith(MAIL_SCHEME)) return `${MAIL_TARGET}/`;
+  return namespace == null || !isReceiverUrl(url)
     ? url
     : url.replace(NAME, (_, name: string) => formatReceiverUrl(qualifyReceiverName(namespace, name)));
+}

@@ -13,6 +13,8 @@ export type TypedJsonSchema<T> = Readonly<Record<string, unknown>> & { readonly 
  */
 export interface FieldValidators {
   validateUrl(url: string): string | null;
+  /** Validates the recipients of a notification. Absent where the node's mail settings are unknown. */
+  validateMailUrl?(url: string): string | null;
   /** Paths are JSON Pointers inside the headers object. */
   validateHeaders(
     headers: Readonly<Record<string, string>>,

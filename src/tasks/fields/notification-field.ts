@@ -1,4 +1,5 @@
 import { ok, refused } from '../../lib/base/result.ts';
+import { isMailUrl } from '../callbacks/mail-url.ts';
 import { parseCallbackUrl } from '../callbacks/normalize-url.ts';
 import { NOTIFICATION_FORMATS, type NotificationFormat } from './choices.ts';
 import { type FieldCodec, parseJsonOrKeep, type TypedJsonSchema } from './field-codecs.ts';
@@ -84,7 +85,9 @@ const notificationField = <U extends string | null>(
     const requestedUrl = given.url === undefined ? stored?.url : given.url;
     if (requestedUrl === undefined) return refused({ at: '/url', message: 'is required' });
     if (requestedUrl === null) return ok({ url: requestedUrl });
-    const to = parseCallbackUrl(requestedUrl, checks, stored?.url);
+    const validateUrl = (text: string): string | null =>
+      isMailUrl(text.toLowerCase()) ? (checks.validateMailUrl?.(text) ?? null) : checks.validateUrl(text);
+    const to = parseCallbackUrl(requestedUrl, { validateUrl }, stored?.url);
     if (!to.ok) return refused({ at: '/url', message: to.error, code: 'callback_url_refused' });
     const headers = given.headers === null ? {} : mergeHeaders(stored?.headers ?? {}, given.headers ?? {});
     const [fault] = checks.validateHeaders(headers);
@@ -112,7 +115,7 @@ const notificationField = <U extends string | null>(
     if (to === null) return [url.type].flat().includes('null');
     return (
       typeof to === 'string' &&
-      /^(?:https?|xcron):$/.test(URL.parse(to)?.protocol ?? '') &&
+      /^(?:https?|xcron|mailto):$/.test(URL.parse(to)?.protocol ?? '') &&
       typeof headers === 'object' &&
       Object.values(headers ?? [null]).every((one) => typeof one === 'string') &&
       [format !== 'json' && NOTIFICATION_FORMATS.includes(format), waiting, recovered].every((one) => one === true)
@@ -123,7 +126,8 @@ const notificationField = <U extends string | null>(
   placeholder: 'URL',
 });
 
-export const URL_DESCRIPTION = 'an absolute http or https URL, or xcron://NAME/ and a path for a worker';
+export const URL_DESCRIPTION =
+  'an absolute http or https URL, mailto: and up to ten addresses, or xcron://NAME/ and a path for a worker';
 const URL_OPTIONAL_NOTE = 'An update may omit it if it is already set';
 const EXAMPLES = ['https://example.com/notify'];
 export const onSuccessField = notificationField<string>(

@@ -151,7 +151,8 @@ function findFailing(task: TaskSummary, blocked: HealthProblem | null, facts: He
   const outage = attempt?.isAway === true || attempt?.startedAtMs == null ? findOutage(task, facts) : undefined;
   if (outage !== undefined) return { state: 'failing', sinceMs, ...describeOutage(outage) };
   const reason = attempt?.error ?? attempt?.status ?? null;
-  const detail = reason === null ? null : describeFailure(String(reason));
+  const mailReply = reason === 'mail_rejected' || reason === 'mail_deferred' ? attempt?.excerpt : null;
+  const detail = mailReply ?? (reason === null ? null : describeFailure(String(reason)));
   const job = destinationOf(task.definition).job?.name;
   const target = originOf(task.definition);
   const longRequests = blocked?.cause.longRequests;

@@ -1,3 +1,4 @@
+import { MAIL_SCHEME, MAIL_TARGET } from '../callbacks/mail-url.ts';
 import { formatReceiverUrl, parseWorkerTarget } from '../callbacks/receiver.ts';
 import type { Attempt } from '../execution.ts';
 
@@ -76,12 +77,16 @@ const LONG_SEGMENT_CHARS = 24;
 export const normalizePathIds = (pathname: string): string =>
   pathname.replace(/[^/]+/g, (segment) => (isVariableSegment(segment) ? '*' : segment));
 
+const MAIL_ROUTE = `${MAIL_TARGET}/`;
+
 /** The origin of a URL, its route, and the URL without its query. */
 export function parseTargetKeys(url: string): {
   readonly origin: string;
   readonly path: string;
   readonly location: string;
 } {
+  if (url.startsWith(MAIL_SCHEME) || url === MAIL_TARGET || url === MAIL_ROUTE)
+    return { origin: MAIL_TARGET, path: MAIL_ROUTE, location: MAIL_ROUTE };
   const { origin: urlOrigin, pathname } = new URL(url);
   const app = parseWorkerTarget(url)?.app;
   // `URL.origin` is only defined for web schemes, so the origin of an app is built from its name.

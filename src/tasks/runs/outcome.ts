@@ -183,12 +183,9 @@ function toOutcomeEvent(
       const { error, detail, sent, startedAtMs, endedAtMs } = outcome;
       if (delivery === 'at_most_once' && sent)
         return { type: 'ExecutionDoubted', ...attemptRef, error, ...targetFailure };
-      return decideRetry(
-        task,
-        execution,
-        { ...attemptRef, startedAtMs, endedAtMs, status: null, error, excerpt: detail, ...targetFailure },
-        context,
-      );
+      const failure = { ...attemptRef, startedAtMs, endedAtMs, status: null, error, excerpt: detail, ...targetFailure };
+      if (error === 'mail_rejected') return { type: 'ExecutionFailed', ...failure };
+      return decideRetry(task, execution, failure, context);
     }
     default:
       return unreachable(outcome);

@@ -116,7 +116,8 @@ describe('configuration sources', () => {
       logLevel: ['error', 'warn', 'debug'],
     };
     // These settings are only valid in combination, and have their own tests.
-    const interdependent = /^(?:apiToken|metricsToken|tls|nats(?!Url)|clusterSecret|callbackProxy.|peers$|join$|role$)/;
+    const interdependent =
+      /^(?:apiToken|metricsToken|tls|nats(?!Url)|clusterSecret|callbackProxy.|smtp|mail|peers$|join$|role$)/;
     const ordinary = SETTING_NAMES.filter((name) => !interdependent.test(name));
     const choice = fc.tuple(fc.constantFrom(...ordinary), fc.boolean(), fc.boolean(), fc.boolean());
     fc.assert(

@@ -14,7 +14,7 @@ const codeOf = (error: Error): string | null => {
 };
 
 export function classifyCallbackError(error: Error, sent: boolean): CallbackErrorCode {
-  if (error instanceof ConnectFailure) return error.code;
+  if (error instanceof ConnectFailure || error instanceof MailFailure) return error.code;
   const code = codeOf(error);
   if (!sent) {
     return code === 'UND_ERR_INVALID_ARG' || code === 'UND_ERR_NOT_SUPPORTED' ? 'request_invalid' : 'connect_failed';
@@ -44,6 +44,16 @@ export class ConnectFailure extends Error {
   constructor(code: ConnectErrorCode, message: string, cause?: Error) {
     super(message, cause === undefined ? undefined : { cause });
     this.name = 'ConnectFailure';
+    this.code = code;
+  }
+}
+
+/** A mail that was not accepted. Like `ConnectFailure`, it ends up as a value in the outcome of an attempt. */
+export class MailFailure extends Error {
+  readonly code: Extract<CallbackErrorCode, `mail_${string}`>;
+
+  constructor(code: MailFailure['code'], message: string) {
+    super(message);
     this.code = code;
   }
 }

@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
 import { ok, type Result, refused } from '../../../lib/base/result.ts';
+import { MAIL_SCHEME, MAIL_TARGET } from '../../../tasks/callbacks/mail-url.ts';
 import { type AddressRules, CLUSTER_PORT_DENY_REASON, checkAddress } from './ssrf-guard.ts';
 
 /**
@@ -21,6 +22,7 @@ export interface HttpUrl {
 
 export type CallbackUrl =
   | HttpUrl
+  | { readonly kind: 'mail'; readonly origin: string; readonly path: string }
   | { readonly kind: 'worker'; readonly origin: string; readonly app: string; readonly path: string };
 
 interface CallbackUrlError {
@@ -38,6 +40,7 @@ const refuse = (code: CallbackUrlError['code'], message: string) => refused({ co
 
 /** Parses a URL without checking whether its address may be called. */
 export function parseCallbackUrl(text: string): Result<CallbackUrl, CallbackUrlError> {
+  if (text.startsWith(MAIL_SCHEME) || text === MAIL_TARGET) return ok({ kind: 'mail', origin: MAIL_TARGET, path: '/' });
   if (text.length > CALLBACK_URL_CHARS_MAX) return refuseTooLong(text.length);
   // The WHATWG parser strips tabs, line breaks and outer spaces, so the URL that is called would differ from the input.
   // Such a URL is rejected. API requests are parsed more strictly (`normalize-url.ts`).
@@ -103,6 +106,8 @@ const refuseTooLong = (chars: number) =>
 export function checkCallbackUrl(text: string, rules: AddressRules): Result<CallbackUrl, CallbackUrlError> {
   const parsed = parseCallbackUrl(text);
   if (!parsed.ok) return parsed;
+  if (parsed.value.kind === 'mail')
+    return refuse('callback_url_scheme', 'only notifications can be sent by mail; http:// and https:// are allowed');
   if (parsed.value.kind === 'worker') {
     if (!parsed.value.app.includes('.')) return parsed;
     return refuse(

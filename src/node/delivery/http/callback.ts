@@ -26,6 +26,10 @@ export const CALLBACK_ERROR_CODES = [
   'connection_closed',
   /** The response is not HTTP, or its headers are too long. */
   'response_invalid',
+  /** The mail relay replied with 4xx or not in time, TLS or the login failed, or this node may not send the mail. */
+  'mail_deferred',
+  /** The mail relay replied with 5xx. The attempt is not retried. */
+  'mail_rejected',
   'cancelled',
 ] as const;
 export type CallbackErrorCode = (typeof CALLBACK_ERROR_CODES)[number];

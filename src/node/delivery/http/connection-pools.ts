@@ -19,7 +19,7 @@ import { installHeadNormalizer, type ResponseHeadNormalizer } from './responses/
  */
 export interface Connection {
   readonly origin: string;
-  readonly client: Client;
+  readonly client: Pick<Client, 'dispatch'>;
   /** Whether the socket has carried an earlier request. */
   readonly reused: boolean;
   /** How far the latest connect has come. Absent before the first, and if a worker opened the connection. */
@@ -28,6 +28,8 @@ export interface Connection {
   expectResponse(): void;
   /** Set if a worker opened this connection (`receivers.ts`). */
   readonly isReceiver?: true;
+  /** Set once TCP has connected to the mail relay, which may delay its greeting beyond the connect timeout. */
+  hasReachedRelay?: true;
   readonly proxied?: ProxyRouting | null;
   /** Called when the worker signals that it is still running the job. */
   onHeartbeat?: (() => void) | null;
@@ -65,6 +67,7 @@ interface ConnectionPools {
 }
 
 interface PooledConnection extends Connection {
+  readonly client: Client;
   reused: boolean;
   /** True between undici's events `connect` and `disconnect`. */
   isConnected: boolean;

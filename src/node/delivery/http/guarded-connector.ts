@@ -213,19 +213,22 @@ export function createGuardedConnector(
 const tlsFailure = (error: Error, peer = 'the target'): ConnectFailure =>
   error instanceof ConnectFailure ? error : new ConnectFailure('tls_failed', describeTlsError(error, peer), error);
 
-const NO_TLS = /^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/;
-const NOT_TRUSTED = /SELF_SIGNED|UNABLE_TO_(?:VERIFY|GET_ISSUER)/;
+export const NO_TLS = /^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/;
+export const NOT_TRUSTED = /SELF_SIGNED|UNABLE_TO_(?:VERIFY|GET_ISSUER)/;
 
 /** Rewords TLS errors, because Node's messages refer to its command line and OpenSSL's to its source code. */
 function describeTlsError(error: Error & { readonly code?: string }, peer: string): string {
   const { code = '', message } = error;
   if (NO_TLS.test(code)) return `${peer} does not speak TLS on this port: use http:// in the URL`;
-  if (!NOT_TRUSTED.test(code)) return message;
+  return NOT_TRUSTED.test(code) ? describeUntrustedCertificate(message) : message;
+}
+
+export function describeUntrustedCertificate(message: string): string {
   const [summary] = message.split(';', 1);
   return `${summary}: set NODE_EXTRA_CA_CERTS on the nodes to the certificate file of the CA that signed it, and restart them`;
 }
 
-const ANY_ADDRESS: AddressRules = {
+export const ANY_ADDRESS: AddressRules = {
   ...{ allowLoopback: true, own: [], localAddresses: [] },
   ...{ allow: { includes: () => true }, deny: { includes: () => false } },
 };

@@ -70,7 +70,7 @@ type Validator = (value: unknown) => boolean;
 const isText: Validator = (value) => typeof value === 'string';
 const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
 const isUrl: Validator = (value) =>
-  typeof value === 'string' && /^(?:https?|xcron):$/.test(URL.parse(value)?.protocol ?? '');
+  typeof value === 'string' && /^(?:https?|xcron|mailto):$/.test(URL.parse(value)?.protocol ?? '');
 const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null ? (value as Readonly<Record<string, unknown>>) : {};
 

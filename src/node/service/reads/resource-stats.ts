@@ -1,4 +1,5 @@
 import { destinationOf } from '../../../tasks/callbacks/destination.ts';
+import { MAIL_CONCURRENCY, MAIL_TARGET } from '../../../tasks/callbacks/mail-url.ts';
 import { parseWorkerTarget } from '../../../tasks/callbacks/receiver.ts';
 import { getTargetOrigin, getWorkerNamespace, targetMatchesUrl } from '../../../tasks/callbacks/target-filter.ts';
 import type { NamedLimit } from '../../../tasks/cluster/operation.ts';
@@ -203,7 +204,10 @@ function buildTargetStats(snapshot: ResourceSnapshot, latency: PathLatencyReport
       tasks: tasks?.tasks ?? 0,
       backlog: usage === undefined ? null : toBacklog(queuesByTarget.get(target)),
       inFlight: usage === undefined ? null : Math.max(0, claims.length - (usage.queuedAtSenders[target] ?? 0)),
-      concurrency: isWorker ? workerSlots : (meta.targets?.[target]?.concurrency ?? DEFAULT_TARGET_CONCURRENCY),
+      concurrency: isWorker
+        ? workerSlots
+        : (meta.targets?.[target]?.concurrency ??
+          (target === MAIL_TARGET ? MAIL_CONCURRENCY : DEFAULT_TARGET_CONCURRENCY)),
       connectedSinceMs: status?.connected?.sinceMs ?? null,
       total: summarize(series),
       paths: [...Map.groupBy(series, ({ path }) => path)]

@@ -113,6 +113,10 @@ export function deriveAttemptPath({ result, status, error }: Attempt): ActorPath
     case 'response_invalid':
     case 'cancelled':
       return { current: 'failed', path: [RELEASED] };
+    // A relay can refuse both before and after the attempt is released.
+    case 'mail_deferred':
+    case 'mail_rejected':
+      return { current: 'failed', path: [] };
     default:
       return null;
   }

@@ -1,0 +1,146 @@
+import { isIPv6, type Socket } from 'node:net';
+import type { SecureContext } from 'node:tls';
+import type { Dispatcher } from 'undici';
+import { ok, type Result, refused } from '../../../../lib/base/result.ts';
+import { tryParseJson } from '../../../../lib/text/try-parse-json.ts';
+import { MAIL_TARGET, parseMailUrl } from '../../../../tasks/callbacks/mail-url.ts';
+import type { CallbackRequest } from '../../../rpc/callback-request.ts';
+import { createTrustedTlsContext } from '../ca-certificates.ts';
+import { ConnectFailure, MailFailure } from '../callback-error.ts';
+import type { HttpUrl } from '../callback-url.ts';
+import type { ConnectLimits } from '../connect-deadline.ts';
+import type { Connection } from '../connection-pools.ts';
+import { createConnectionProbes } from '../connection-probes.ts';
+import type { FailedAddresses } from '../failed-addresses.ts';
+import { ANY_ADDRESS, type ConnectorOptions, createGuardedConnector, toConnectorTarget } from '../guarded-connector.ts';
+import { type MailSettings, NO_RELAY_MESSAGE, type SmtpRelay, validateRecipients } from './mail-settings.ts';
+import type { Mail } from './smtp-client.ts';
+
+/**
+ * Connections to the SMTP relay. Each carries one mail, and reports to its attempt as undici would, so deadlines,
+ * cancellation and the send lease apply as for a callback.
+ */
+interface MailConnections {
+  acquire(request: CallbackRequest): Connection;
+  release(connection: Connection): void;
+  drop(connection: Connection): void;
+  /** Tests whether the relay accepts a TCP connection. */
+  probe(done: (isReachable: boolean) => void): void;
+  abortProbes(): void;
+}
+
+interface MailConnectionOptions extends Omit<ConnectorOptions, 'guard'> {
+  readonly settings: MailSettings | null;
+  readonly limits: ConnectLimits;
+  readonly failedAddresses: FailedAddresses;
+}
+
+/** The only SMTP reply that is stored as a status. The classes 4xx and 5xx mean the reverse in HTTP. */
+const ACCEPTED_STATUS = 250;
+const ABORTED = new ConnectFailure('connect_failed', 'the attempt has ended');
+
+export function createMailConnections(options: MailConnectionOptions): MailConnections {
+  const { settings, clock, limits, failedAddresses, environment = process.env } = options;
+  // The operator has configured the relay, so its address is trusted.
+  const guard = { rules: () => ANY_ADDRESS };
+  const connector = createGuardedConnector({ ...options, guard, proxy: null, lookupsMax: 1 });
+  const probes = createConnectionProbes(connector, clock, limits, failedAddresses);
+  const closers = new WeakMap<Connection, AbortController>();
+  const close = (connection: Connection): void => closers.get(connection)?.abort();
+  let trusted: Promise<SecureContext> | undefined;
+
+  function connect(connection: Connection, relay: SmtpRelay, signal: AbortSignal): Promise<Result<Socket, Error>> {
+    return new Promise((resolve) => {
+      const pending = connector(toConnectorTarget(toTcpUrl(relay)), (error, socket) =>
+        resolve(error === null ? ok(socket) : refused(error)),
+      );
+      connection.lastConnect = pending;
+      // This also destroys the socket once it is connected.
+      signal.addEventListener('abort', () => pending.abort(ABORTED));
+    });
+  }
+
+  async function deliver(
+    connection: Connection,
+    request: CallbackRequest,
+    signal: AbortSignal,
+    maySend: () => boolean,
+  ): Promise<Result<string, Error>> {
+    // Both refusals are retried, because the settings differ between nodes during a rolling restart.
+    if (settings === null) return refused(new MailFailure('mail_deferred', NO_RELAY_MESSAGE));
+    const refusal = settings.ownUrls.includes(request.url) ? null : validateRecipients(request.url, settings);
+    if (refusal !== null) return refused(new MailFailure('mail_deferred', refusal));
+    const mail = parseMail(request);
+    if (!mail.ok) return refused(new MailFailure('mail_rejected', mail.error));
+    const { composeMessage, sendMessage } = await import('./smtp-client.ts');
+    trusted ??= createTrustedTlsContext(environment);
+    const [secureContext, message] = await Promise.all([trusted, composeMessage(mail.value, settings.from)]);
+    const socket = signal.aborted ? refused(ABORTED) : await connect(connection, settings.relay, signal);
+    if (!socket.ok) return socket;
+    connection.hasReachedRelay = true;
+    return sendMessage({ socket: socket.value, settings, secureContext, to: mail.value.to, message, maySend });
+  }
+
+  function acquire(request: CallbackRequest): Connection {
+    const closer = new AbortController();
+    // An attempt uses no other member of the controller.
+    const controller = { abort: (reason: Error) => closer.abort(reason) } as Dispatcher.DispatchController;
+    const dispatch = (_: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean => {
+      const maySend = (): boolean => {
+        handler.onRequestStart?.(controller, null);
+        return !closer.signal.aborted;
+      };
+      void deliver(connection, request, closer.signal, maySend)
+        .catch((error: Error) => refused(new MailFailure('mail_deferred', error.message)))
+        .then((reply) => {
+          if (!reply.ok) return handler.onResponseError?.(controller, reply.error);
+          handler.onResponseStart?.(controller, ACCEPTED_STATUS, {});
+          handler.onResponseData?.(controller, Buffer.from(reply.value));
+          handler.onResponseEnd?.(controller, {});
+        });
+      return true;
+    };
+    const connection: Connection = {
+      origin: MAIL_TARGET,
+      client: { dispatch },
+      reused: false,
+      expectResponse() {},
+      onResponseHeaders() {},
+    };
+    closers.set(connection, closer);
+    return connection;
+  }
+
+  return {
+    acquire,
+    release: close,
+    drop: close,
+    probe(done) {
+      // Without a relay, the wait ends, so that the attempts report the missing setting.
+      if (settings === null) queueMicrotask(() => done(true));
+      else probes.start(toTcpUrl(settings.relay), done);
+    },
+    abortProbes: probes.abortAll,
+  };
+}
+
+/** A mail has no signature and no HTTP headers, so a missing secret must not prevent it. */
+export const omitHttpFields = ({ signature: _, ...request }: CallbackRequest): CallbackRequest => ({
+  ...request,
+  headers: {},
+});
+
+/** For an `http:` URL, the connector returns a plain TCP socket. */
+function toTcpUrl({ hostname, port }: SmtpRelay): HttpUrl {
+  const origin = `smtp://${isIPv6(hostname) ? `[${hostname}]` : hostname}:${port}`;
+  return { kind: 'http', protocol: 'http:', origin, hostname, port, path: '/' };
+}
+
+function parseMail({ url, body, executionId, scheduledAtMs }: CallbackRequest): Result<Mail, string> {
+  const to = parseMailUrl(url);
+  if (!to.ok) return to;
+  const { subject, text } = (tryParseJson(body ?? '') ?? {}) as Readonly<Record<string, unknown>>;
+  // nodemailer would treat an object as a file or a URL to read.
+  if (typeof subject !== 'string' || typeof text !== 'string') return refused('the mail has no subject or no text');
+  return ok({ id: executionId, dateMs: scheduledAtMs, to: to.value, subject, text });
+}
