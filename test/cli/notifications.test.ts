@@ -62,6 +62,7 @@ test('notifications through the command line', async (t) => {
       [['--on', 'success'], /only a task has on_success/],
       [['--task', 'key:none'], /no task/],
       [['--task', 'nightly report'], /task/],
+      [['--url', 'mailto:ops@example.com'], /--smtp-url/],
       [['--url', 'ftp://a.example/'], /http/],
     ] as const) {
       const { code, err } = await cli('notification', 'test', ...args);

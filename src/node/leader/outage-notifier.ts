@@ -1,16 +1,20 @@
 import type { Clock } from '../../lib/base/clock.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
 import type { RecordedOutage, StateMeta } from '../../tasks/entities.ts';
-import type { TargetsChanged, TaskCreated, WaitingTold } from '../../tasks/evolve/event.ts';
+import type { TargetsChanged, TaskCreated, TaskUpdated, WaitingTold } from '../../tasks/evolve/event.ts';
 import type { NotificationFormat } from '../../tasks/fields/choices.ts';
 import { RECORDED_OUTAGES_MAX } from '../../tasks/limits.ts';
 import type { Precondition } from '../../tasks/log/entry.ts';
 import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
 import { toNamespacedKey } from '../../tasks/namespaced-key.ts';
+import type { FailureGroups } from '../../tasks/notifications/failure-groups.ts';
 import { formatOf } from '../../tasks/notifications/formats.ts';
+import type { BacklogAlert } from '../../tasks/notifications/notification.ts';
+import { requireUnsent, toNotificationEvent } from '../../tasks/notifications/notification-task.ts';
 import { buildBacklogNotification, buildOutageNotification } from '../../tasks/notifications/outage-notification.ts';
+import type { Placement } from '../../tasks/notifications/recipient-groups.ts';
 import { isPathOfOrigin, type Outage, parseTargetKeys, type TargetRecovery } from '../../tasks/retries/outage.ts';
-import type { TaskDefinition, TaskId } from '../../tasks/task.ts';
+import type { TaskId } from '../../tasks/task.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
 import type { Replica } from '../replication/replica.ts';
 import type { NotifiableWaitingRun, RetryQueues } from '../scheduler/breaker/retry-queues.ts';
@@ -36,6 +40,7 @@ interface OutageNotifierOptions {
   readonly meta: () => StateMeta;
   readonly notificationFormat: NotificationFormat;
   readonly onTargetUrl: string | null;
+  readonly failureGroups: Pick<FailureGroups, 'byRecipient'>;
   readonly health: TargetHealthTracker;
   readonly replica: Replica;
   readonly taskIdAt: (nowMs: number) => TaskId;
@@ -93,7 +98,15 @@ export class OutageNotifier implements LeaderService {
     const recipient = url === null || !hasChanges ? null : { url, format: notificationFormat };
     const isUnsupported = recipient !== null && featureLevelOf(core.configuration) < formatOf(recipient).since;
     const notifications =
-      recipient === null || isUnsupported ? [] : [buildOutageNotification(changes, { ...recipient, nowMs })];
+      recipient === null || isUnsupported
+        ? []
+        : [
+            toNotificationEvent(
+              this.#placeAlone(nowMs),
+              buildOutageNotification(changes, { ...recipient, nowMs }),
+              nowMs,
+            ),
+          ];
     const requires = [
       ...changes.down.map(requireOutageKnown(false)),
       ...[...back, ...abandoned].map(requireOutageKnown(true)),
@@ -210,7 +223,8 @@ export class OutageNotifier implements LeaderService {
     for (const [target, runs] of Map.groupBy(this.#options.retries.listWatched(), (run) => run.target)) {
       const outage = stored.find((one) => one.target === target.name);
       const notified = new Set([...target.notified, ...(outage?.waitingTold ?? [])]);
-      const notifications = createBacklogNotifications(target, runs, notified, nowMs);
+      const place = (alert: BacklogAlert): Placement => this.#placeBacklogAlert(alert, target.name, nowMs);
+      const notifications = createBacklogNotifications(target, runs, notified, nowMs, place);
       if (notifications.size === 0) continue;
       const urls = [...notifications.keys()];
       const requires = outage === undefined ? [] : [requireOutageKnown(true)(outage)];
@@ -226,20 +240,32 @@ export class OutageNotifier implements LeaderService {
     return undefined;
   }
 
+  #placeAlone(nowMs: number): Placement {
+    return { taskId: this.#options.taskIdAt(nowMs), summary: null };
+  }
+
+  /** Many targets can be down at once. */
+  #placeBacklogAlert({ receiver, labels }: BacklogAlert, target: string, nowMs: number): Placement {
+    if (formatOf(receiver).groupBy !== 'recipient') return this.#placeAlone(nowMs);
+    const { failureGroups, taskIdAt } = this.#options;
+    const { url, format, headers, signature } = receiver;
+    const key = JSON.stringify(['backlog', labels.namespace, url, format, headers, signature]);
+    return failureGroups.byRecipient.add(key, { target }, target, nowMs, () => taskIdAt(nowMs));
+  }
+
   /** Proposes the event together with its notifications, which are tasks. Resolves to the delay before the next run. */
   async #propose(
     event: TargetsChanged | WaitingTold,
     requires: readonly Precondition[],
-    notifications: readonly TaskDefinition[],
+    notifications: readonly (TaskCreated | TaskUpdated)[],
     onApplied: () => void,
   ): Promise<NextDelayMs> {
-    const { clock, identity, replica, taskIdAt } = this.#options;
-    const nowMs = clock.nowMs();
-    const created = notifications.map(
-      (definition): TaskCreated => ({ type: 'TaskCreated', taskId: taskIdAt(nowMs), definition, nextAtMs: nowMs }),
-    );
-    const areNew = created.map(({ taskId }): Precondition => ({ type: 'task-is-new', taskId }));
-    const decision = { requires: [...requires, ...areNew], events: [event, ...created], by: `node:${identity.nodeId}` };
+    const { identity, replica } = this.#options;
+    const decision = {
+      requires: [...requires, ...notifications.map(requireUnsent)],
+      events: [event, ...notifications],
+      by: `node:${identity.nodeId}`,
+    };
     if ((await proposeAsync(replica, decision)).kind !== 'applied') return;
     onApplied();
     return OUTAGE_NOTIFICATION_INTERVAL_MS;
@@ -279,7 +305,8 @@ function createBacklogNotifications(
   watched: readonly NotifiableWaitingRun[],
   notified: ReadonlySet<string>,
   nowMs: number,
-): ReadonlyMap<string, TaskDefinition> {
+  place: (alert: BacklogAlert) => Placement,
+): ReadonlyMap<string, TaskCreated | TaskUpdated> {
   const hasWaitedLong = ({ waitingSinceMs }: NotifiableWaitingRun): boolean =>
     nowMs - waitingSinceMs >= BACKLOG_NOTIFY_AFTER_MS;
   const due = [
@@ -292,7 +319,9 @@ function createBacklogNotifications(
       const oldestDueAtMs = runs.reduce((oldestMs, run) => Math.min(oldestMs, run.scheduledAtMs), nowMs);
       const target = { target: name, sinceMs: state === 'down' ? sinceMs : oldestDueAtMs, reason };
       const waiting = { target, waiting: runs.length, oldestDueAtMs };
-      return [url, buildBacklogNotification(waiting, receiver, { ...labels, tags }, nowMs)];
+      const placement = place({ receiver, labels });
+      const definition = buildBacklogNotification(waiting, receiver, { ...labels, tags }, nowMs, placement.summary);
+      return [url, toNotificationEvent(placement, definition, nowMs)];
     }),
   );
 }

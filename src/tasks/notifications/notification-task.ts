@@ -1,9 +1,12 @@
 import { isMailUrl } from '../callbacks/mail-url.ts';
+import type { TaskCreated, TaskUpdated } from '../evolve/event.ts';
 import type { NotificationFormat } from '../fields/choices.ts';
 import { DEFAULT_RETRY_POLICY } from '../limits.ts';
+import type { Precondition } from '../log/entry.ts';
 import type { Callback, TaskDefinition } from '../task.ts';
 import { formatOf, type Message, successRuleOf } from './formats.ts';
 import { NOTIFICATION_TAG } from './notification-tag.ts';
+import type { Placement } from './recipient-groups.ts';
 
 /** Where and how a notification is sent. */
 export interface NotificationRecipient {
@@ -52,3 +55,15 @@ export function buildNotificationTask(
     onFailure: { url: null },
   };
 }
+
+export function toNotificationEvent(
+  { taskId, summary }: Placement,
+  definition: TaskDefinition,
+  nowMs: number,
+): TaskCreated | TaskUpdated {
+  const { dueAtMs: nextAtMs = nowMs, isNew = true } = summary ?? {};
+  return { type: isNew ? 'TaskCreated' : 'TaskUpdated', taskId, definition, nextAtMs };
+}
+
+export const requireUnsent = ({ type, taskId, nextAtMs }: TaskCreated | TaskUpdated): Precondition =>
+  type === 'TaskCreated' ? { type: 'task-is-new', taskId } : { type: 'task-due', taskId, dueAtMs: nextAtMs ?? 0 };

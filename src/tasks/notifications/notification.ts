@@ -11,7 +11,13 @@ import type { DefinitionSummary, TaskSummary } from '../task-summary.ts';
 import type { FailureGroups } from './failure-groups.ts';
 import { formatOf } from './formats.ts';
 import type { FailureSummary } from './group-summary.ts';
-import { buildNotificationTask, type NotificationLabels, type NotificationRecipient } from './notification-task.ts';
+import {
+  buildNotificationTask,
+  type NotificationLabels,
+  type NotificationRecipient,
+  requireUnsent,
+  toNotificationEvent,
+} from './notification-task.ts';
 import type { Placement } from './recipient-groups.ts';
 import {
   buildLink,
@@ -58,8 +64,7 @@ export function addNotifications(
   const notifications = calls.map((call): TaskCreated | TaskUpdated => {
     const { taskId, summary } = placeMessage(task, end, call, context);
     const definition = buildRunNotification(task, execution, end, call, context, summary);
-    const { dueAtMs: nextAtMs = context.nowMs, isNew = true } = summary ?? {};
-    return { type: isNew ? 'TaskCreated' : 'TaskUpdated', taskId, definition, nextAtMs };
+    return toNotificationEvent({ taskId, summary }, definition, context.nowMs);
   });
   return {
     ...decision,
@@ -70,9 +75,6 @@ export function addNotifications(
     ],
   };
 }
-
-const requireUnsent = ({ type, taskId, nextAtMs }: TaskCreated | TaskUpdated): Precondition =>
-  type === 'TaskCreated' ? { type: 'task-is-new', taskId } : { type: 'task-due', taskId, dueAtMs: nextAtMs ?? 0 };
 
 /**
  * Whether many tasks can cause this message at once. `on_success` reports every run. A schedule whose key is its name

@@ -2,6 +2,7 @@ import { serializeDuration } from '../../lib/text/duration.ts';
 import { formatTimestamp } from '../../lib/text/timestamp.ts';
 import type { Outage, TargetChanges, TargetRecovery } from '../retries/outage.ts';
 import type { TaskDefinition } from '../task.ts';
+import type { FailureSummary } from './group-summary.ts';
 import { buildNotificationTask, type NotificationLabels, type NotificationRecipient } from './notification-task.ts';
 
 /** The maximum number of targets of each kind in a notification's lists, and in its text. */
@@ -39,6 +40,7 @@ export function buildBacklogNotification(
   receiver: NotificationRecipient,
   labels: NotificationLabels,
   nowMs: number,
+  summary: FailureSummary | null = null,
 ): TaskDefinition {
   const longest = formatRoundedDuration(nowMs - oldestDueAtMs);
   const where = labels.namespace === undefined ? '' : ` in namespace ${labels.namespace}`;
@@ -47,7 +49,13 @@ export function buildBacklogNotification(
   const text = `${runs} for ${nameOf(target)}, which ${formatDownSince(target, nowMs)}`;
   const oldest = formatTimestamp(oldestDueAtMs);
   const body = { type: 'execution.waiting', text, ...toOutageJson(target), waiting, oldest_scheduled_at: oldest };
-  return buildNotificationTask(receiver, { name: 'runs that wait for a target', ...labels, body, text, atMs: nowMs });
+  const content = { name: 'runs that wait for a target', ...labels, body, text, atMs: nowMs };
+  if (summary === null) return buildNotificationTask(receiver, content);
+  const { count, names = [], dueAtMs } = summary;
+  const heading = `${count} more ${count === 1 ? 'target has' : 'targets have'} waiting runs${where}`;
+  const lines = [heading, `The latest: ${text}`, ...names.map((name) => `- ${name}`)];
+  // A token for one tag must not read the targets of another.
+  return buildNotificationTask(receiver, { ...content, tags: [], text: lines.join('\n'), atMs: dueAtMs });
 }
 
 interface WaitingRuns {

@@ -1,3 +1,4 @@
+import type { WaitingTold } from '../evolve/event.ts';
 import type { ApplyResult, EntryContent } from '../log/entry.ts';
 import type { TaskId } from '../task.ts';
 import {
@@ -11,6 +12,12 @@ import { isRunEndEvent } from './run-end.ts';
 
 const SINGLE_MESSAGES_MAX = 5;
 const SUMMARY_NAMES_MAX = 20;
+
+/** A backlog alert is counted like the end of a run. */
+type Reported = RunEnd | Pick<WaitingTold, 'target'>;
+
+const formatUnappliedKey = (taskId: TaskId, end: Reported): string =>
+  `${taskId} ${'run' in end ? formatEndKey(end) : end.target}`;
 
 interface Summary {
   readonly taskId: TaskId;
@@ -51,10 +58,10 @@ export interface Placement {
  */
 export class RecipientGroups {
   readonly #groups = new Map<string, Group>();
-  /** By the notification's task id and `formatEndKey`. */
+  /** By `formatUnappliedKey`. */
   readonly #unapplied = new Map<string, UnappliedEnd>();
 
-  add(key: string, end: RunEnd, name: string, nowMs: number, nextTaskId: () => TaskId): Placement {
+  add(key: string, end: Reported, name: string, nowMs: number, nextTaskId: () => TaskId): Placement {
     const group = this.#open(key, nowMs);
     if (group.singleMessages < SINGLE_MESSAGES_MAX) {
       const taskId = nextTaskId();
@@ -76,8 +83,8 @@ export class RecipientGroups {
     return keepRecentGroup(this.#groups, key, hasExpired ? { atMs: nowMs, singleMessages: 0, summary: null } : known);
   }
 
-  #track(taskId: TaskId, end: RunEnd, added: UnappliedEnd): void {
-    const key = `${taskId} ${formatEndKey(end)}`;
+  #track(taskId: TaskId, end: Reported, added: UnappliedEnd): void {
+    const key = formatUnappliedKey(taskId, end);
     const tracked = this.#unapplied.get(key) ?? added;
     if (tracked === added) changeCount(added, 1);
     tracked.decisions += 1;
@@ -88,7 +95,7 @@ export class RecipientGroups {
   onApplied({ pairs }: EntryContent, results: readonly ApplyResult[]): void {
     if (this.#unapplied.size === 0) return;
     for (const [index, { events }] of pairs.entries()) {
-      const end = events.find(isRunEndEvent);
+      const end = events.find((event) => event.type === 'WaitingTold' || isRunEndEvent(event));
       const result = results[index];
       if (end === undefined || result === undefined) continue;
       for (const event of events)
@@ -96,8 +103,8 @@ export class RecipientGroups {
     }
   }
 
-  #settle(taskId: TaskId, end: RunEnd, result: ApplyResult): void {
-    const key = `${taskId} ${formatEndKey(end)}`;
+  #settle(taskId: TaskId, end: Reported, result: ApplyResult): void {
+    const key = formatUnappliedKey(taskId, end);
     const tracked = this.#unapplied.get(key);
     if (tracked === undefined) return;
     tracked.decisions -= 1;

@@ -6,6 +6,7 @@ import type { ProposeOutcome } from '../../../src/node/replication/proposal-queu
 import type { TaskDraft } from '../../../src/tasks/decide/command.ts';
 import { applyEntry, type LogDecision } from '../../../src/tasks/log/entry.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
+import { FailureGroups } from '../../../src/tasks/notifications/failure-groups.ts';
 import { by, createShiftableClock, createTaskOn, withNode } from '../../harness/running-node.ts';
 import { openSink } from '../../harness/sink.ts';
 import { until } from '../../harness/wait.ts';
@@ -83,6 +84,7 @@ class NotifierSimulator extends SchedulerSimulator {
       },
     };
     const notifier = new OutageNotifier({
+      failureGroups: new FailureGroups(),
       clock: { nowMs: () => this.wallMs, monotonicMs },
       events: { notificationUnsupported: () => {}, targetsChanged: () => {} },
       identity: { nodeId: 'n' },
@@ -102,7 +104,8 @@ class NotifierSimulator extends SchedulerSimulator {
   }
 
   #commit(decision: LogDecision): ProposeOutcome {
-    const events = decision.events.filter(({ type }) => type !== 'TaskCreated');
+    // Only summaries are stored, because later decisions update them.
+    const events = decision.events.filter((event) => event.type !== 'TaskCreated' || event.nextAtMs !== this.wallMs);
     const [result] = applyEntry(this.state, { v: ENTRY_VERSION, atMs: this.wallMs, pairs: [{ ...decision, events }] });
     assert.ok(result?.applied, JSON.stringify(result));
     for (const event of decision.events)
@@ -261,6 +264,17 @@ test('namespaces with the same notification URL get separate backlog notificatio
   assert.deepEqual(
     sent.map(({ waiting }) => waiting),
     [1, 1],
+  );
+});
+
+test('the backlogs of 12 targets cause five mails and a summary', async () => {
+  const world = new NotifierSimulator({ respond: () => 'refused' });
+  world.createTasks(12, 'appN.test/', SECOND_MS, { onFailure: { url: 'mailto:ops@example.com', waiting: true } });
+  await world.runUntil(65 * MINUTE_MS);
+  assert.equal(world.notifications.filter((one) => 'subject' in one).length, 6);
+  assert.match(
+    [...world.state.tasks.values()].at(-1)?.definition.callback.body ?? '',
+    /7 more targets have waiting runs/,
   );
 });
 

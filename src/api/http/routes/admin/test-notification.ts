@@ -11,7 +11,7 @@ import type { NotificationRecipient } from '../../../../tasks/notifications/noti
 import type { Task } from '../../../../tasks/task.ts';
 import { closedObject } from '../../../admin/schema-builders.ts';
 import { parseJsonBody } from '../../requests/json-body.ts';
-import { draftTask, parseTaskFields, TASK_FIELD_DEFAULTS } from '../../requests/task-draft.ts';
+import { draftTask, TASK_FIELD_DEFAULTS } from '../../requests/task-draft.ts';
 import { findTask } from '../../requests/task-lookup.ts';
 import { enumSchema } from '../../requests/task-schema.ts';
 import { type ApiError, apiError, fieldError, submitOutcomeToApiError } from '../../responses/api-error.ts';
@@ -144,8 +144,8 @@ function draftMailTest(
   { timezone }: ApiContext['defaults'],
   rules: ApiContext['rules'] | null,
 ): Result<TaskDraft, ApiError> {
-  const checked = rules && parseTaskFields({ on_failure: { url } }, rules);
-  if (checked?.ok === false) return checked;
+  const refusal = rules?.validateMailUrl?.(url);
+  if (refusal) return refused(fieldError('callback_url_refused', '/url', refusal));
   return ok({
     ...TASK_FIELD_DEFAULTS,
     ...commonFields(tags),
