@@ -105,5 +105,7 @@ function formatResponse(attempt: ReceivedAttempt | undefined): string {
   // The first line describes the format's success rule, which the user did not write. The response follows it.
   const response = attempt.error === RESPONSE_REJECTED_ERROR ? attempt.excerpt?.split('\n').slice(1).join(' ') : '';
   if (response) return escapeControlCharacters(`the service refused the message: ${response}`);
+  // The reply of a mail relay begins with its status.
+  if (attempt.excerpt?.startsWith(`${attempt.status} `)) return escapeControlCharacters(attempt.excerpt);
   return escapeControlCharacters(`${attempt.status ?? attempt.error} ${attempt.excerpt ?? ''}`.trim());
 }
