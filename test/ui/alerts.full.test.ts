@@ -9,6 +9,7 @@ import { after, before, describe, type TestContext, test } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { sendJson } from '../harness/client.ts';
+import { startMockRelay } from '../harness/mock-relay.ts';
 import { type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
 import { NEVER_DUE } from '../harness/running-node.ts';
 import { assertAccessible } from './accessibility.ts';
@@ -16,6 +17,12 @@ import { openBrowser, openPage } from './browser.ts';
 
 const TOKEN = 'correct-horse-battery-staple';
 const WARNING = 'Nobody is alerted when this task fails';
+
+const sendTest = async (page: Page, recipient: string, outcome: string): Promise<void> => {
+  await page.getByLabel('Send alerts to').fill(recipient);
+  await page.getByRole('button', { name: 'Send a test' }).click();
+  await page.getByRole('group', { name: 'Alerts' }).getByText(outcome).waitFor();
+};
 
 describe('alerts in the dashboard', () => {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-ui-'));
@@ -89,18 +96,47 @@ describe('alerts in the dashboard', () => {
     const on_failure = { url: `${serviceUrl}/old`, headers: { 'x-key': '1' }, recovered: true };
     const page = await openFailingTask(t, plain, 'editor', { on_failure });
     await page.goto(`${page.url()}/edit`);
-    const sendTest = async (recipient: string, outcome: string): Promise<void> => {
-      await page.getByLabel('Send alerts to').fill(recipient);
-      await page.getByRole('button', { name: 'Send a test' }).click();
-      await page.getByRole('group', { name: 'Alerts' }).getByText(outcome).waitFor();
-    };
     await page.getByLabel('Alert format').selectOption('chat');
-    await sendTest(on_failure.url, 'The test was delivered');
-    await sendTest('ops@example.com', 'The test was not sent');
-    await sendTest(`${serviceUrl}/new`, 'the key is missing');
+    await sendTest(page, on_failure.url, 'The test was delivered');
+    await sendTest(page, 'ops@example.com', '--smtp-url');
+    await page.getByLabel('Send alerts to').fill(on_failure.url);
+    await page.getByLabel('Alert format').selectOption('wecom');
+    await sendTest(page, on_failure.url, 'The test was not delivered');
+    await page.getByLabel('Alert format').selectOption('chat');
+    await sendTest(page, `${serviceUrl}/new`, 'the key is missing');
     await page.getByText('Save the task to test them').waitFor();
     await assertAccessible(page, 'alerts');
     await page.getByRole('button', { name: 'Save the changes' }).click();
     await page.getByText(`${serviceUrl}/newchat format · headers: x-key · also on recovery`).waitFor();
+  });
+
+  test('a test mail shows the reply of the relay, whose page leads to the mails', async (t) => {
+    const relay = await startMockRelay(t, {
+      reply: (line) => (line.includes('gone@') ? '550 no such user' : undefined),
+    });
+    const environment = {
+      XCRON_API_TOKEN: TOKEN,
+      XCRON_SMTP_URL: `smtp://127.0.0.1:${relay.port}?tls=off`,
+      XCRON_MAIL_FROM: 'xcron@example.com',
+      XCRON_MAIL_ALLOW: 'example.com',
+    };
+    const node = await startNodeProcess(join(folder, 'mail'), { environment });
+    t.after(() => node.kill('SIGTERM'));
+    const page = await openFailingTask(t, node, 'editor', { on_failure: { url: 'mailto:ops@example.com' } });
+    await page.goto(`${page.url()}/edit`);
+    await sendTest(page, 'ops@example.org', '--mail-allow');
+    await sendTest(page, 'gone@example.com', '550 no such user');
+    await sendTest(page, 'ops@example.com, dev@example.com', 'The test was delivered');
+    assert.ok(relay.commands.includes('RCPT TO:<dev@example.com>'));
+    const editUrl = page.url();
+    await page.goto(`${node.url}/#/targets/${encodeURIComponent('smtp://relay')}`);
+    await page.getByRole('main').getByRole('link', { name: 'Runs', exact: true }).click();
+    await page.getByText('SMTP 250').first().waitFor();
+    await page.getByRole('link', { name: 'failure of export' }).first().click();
+    await page.locator('.mail-text').getByText('the key is missing').waitFor();
+
+    relay.server.close();
+    await page.goto(editUrl);
+    await sendTest(page, 'ops@example.com', 'The test was not delivered');
   });
 });

@@ -31,6 +31,8 @@ export function TargetPage({ page, target }: { readonly page: PageContext; reado
   const canInspect = useUser()?.namespace === null;
   const [usage] = state.value?.items ?? [];
   const isApp = parseWorkerTarget(target) !== null;
+  // The statistics of attempts omit notifications, so only the relay's queue is known.
+  const isRelay = target === MAIL_TARGET;
   const terms = isApp ? JOB_TERMS : HTTP_TERMS;
   const pathsTitle = `${terms.latency} by ${terms.path.toLowerCase()}`;
   const parent = isApp ? { label: 'Workers', href: '#/workers' } : { label: 'Targets', href: '#/targets' };
@@ -56,20 +58,28 @@ export function TargetPage({ page, target }: { readonly page: PageContext; reado
       <FetchStatus state={state} />
       {state.value !== null && usage === undefined ? (
         <div class="card">
-          <EmptyState title="No activity">
-            <p>There are no queues or recent attempts{namespace === '' ? '' : ` in the namespace ${namespace}`}.</p>
+          <EmptyState title={isRelay ? 'No mail is queued' : 'No activity'}>
+            {isRelay ? (
+              <p>
+                <a href={runsUrl({ target })}>Show the sent and failed mail</a>
+              </p>
+            ) : (
+              <p>There are no queues or recent attempts{namespace === '' ? '' : ` in the namespace ${namespace}`}.</p>
+            )}
           </EmptyState>
         </div>
       ) : null}
       {usage && (
         <>
           <Outages usage={usage} />
-          <KeyFigures label="Key figures" figures={listFigures(usage, terms)} />
+          <KeyFigures label="Key figures" figures={isRelay ? listBacklogFigures(usage) : listFigures(usage, terms)} />
           {isApp ? <WorkerProcesses page={page} target={target} /> : null}
           <QueuesPanel backlog={usage} hasNoWorker={hasNoWorker(usage)} />
-          <Panel title={pathsTitle} icon={Timer} note={note} actions={windowButtons}>
-            <PathTable label={pathsTitle} terms={terms} paths={usage.paths} />
-          </Panel>
+          {isRelay ? null : (
+            <Panel title={pathsTitle} icon={Timer} note={note} actions={windowButtons}>
+              <PathTable label={pathsTitle} terms={terms} paths={usage.paths} />
+            </Panel>
+          )}
         </>
       )}
       <ResourceTasks
@@ -78,7 +88,7 @@ export function TargetPage({ page, target }: { readonly page: PageContext; reado
         filter={{
           target,
           one_time_jobs: isApp ? 'false' : null,
-          ...(target === MAIL_TARGET && { notifications: null }),
+          ...(isRelay && { notifications: null }),
         }}
       />
     </>

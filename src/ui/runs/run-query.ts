@@ -1,4 +1,5 @@
 import { parseDuration } from '../../lib/text/duration.ts';
+import { MAIL_TARGET } from '../../tasks/callbacks/mail-url.ts';
 import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { NOTIFICATION_TAG } from '../../tasks/notifications/notification-tag.ts';
 import type { QueryParams } from '../api/client.ts';
@@ -9,8 +10,8 @@ export const IN_PROGRESS_STATES = 'attempting,running,waiting';
 /** The API has no such state, so the page requests the runs in progress and keeps those whose `queued` is set. */
 export const QUEUED_STATE = 'queued';
 
-export const showsNotifications = ({ notifications, tag }: RunListFilter): boolean =>
-  notifications === 'true' || tag === NOTIFICATION_TAG;
+export const showsNotifications = ({ notifications, tag, target }: RunListFilter): boolean =>
+  notifications === 'true' || tag === NOTIFICATION_TAG || target === MAIL_TARGET;
 
 /** Relative ranges are rounded to this step, so that the API query does not change on every render. */
 const ROUNDING_MS = 60_000;
