@@ -68,6 +68,8 @@ export function createDiskFullAlert(values: SettingValues, log: Logger, clock: C
       // An arbitrary response can contain secrets (I11), so only the reply of a relay or a chat service is logged.
       const cause = 'status' in outcome ? outcome.status : 'error' in outcome ? outcome.error : outcome.kind;
       const reply = successIf !== undefined || isMailUrl(url) ? describeReply(outcome, url) : undefined;
+      // If the relay rejects one recipient, each retry would send the others another copy.
+      if (cause === 'mail_rejected') return log.error({ reply }, 'the relay rejected the mail about the full disk');
       log.warn({ cause, reply, attempt }, 'the notification about the full disk was not delivered, and is retried');
       await sleep(clock, Math.min(attempt * POLL_INTERVAL_MS, QUIET_MS), closing.signal);
     }

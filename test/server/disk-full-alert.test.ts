@@ -7,9 +7,11 @@ import { systemClock } from '../../src/lib/base/clock.ts';
 import type { ClusterStatus } from '../../src/node/cluster/status.ts';
 import { createCallbackGuard, createSecretStore } from '../../src/node/delivery/validate-callback.ts';
 import { loadConfiguration, type NodeFlags } from '../../src/server/config/configuration.ts';
+import { getMailSettings } from '../../src/server/config/configuration-rules.ts';
 import { createDiskFullAlert } from '../../src/server/disk-full-alert.ts';
 import { verifyCallback } from '../../src/webhook/webhook.ts';
 import { startFakeNode } from '../cli/cli-harness.ts';
+import { startMockRelay } from '../harness/mock-relay.ts';
 import { until } from '../harness/wait.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
 
@@ -27,7 +29,7 @@ function setUp(t: TestContext, flags: NodeFlags, { allowLoopback = true } = {}) 
   const secrets = createSecretStore({ clock: systemClock, directory: null, environment, onWarning() {} });
   const { guard } = createCallbackGuard({ allowLoopback, allow: [], deny: [], ownAddresses: () => [], secrets });
   const node = { isReady: false };
-  alert.current.outbound = { guard, secrets, userAgent: 'xcron' };
+  alert.current.outbound = { guard, secrets, mail: getMailSettings(loaded.values), userAgent: 'xcron' };
   alert.current.node = {
     health: () => ({ state: node.isReady ? 'serving' : 'storageFailed', ready: node.isReady, reason: null }),
     status: () => ({ clusterId: 'c1' }) as ClusterStatus,
@@ -116,4 +118,17 @@ test("a robot's refusal with status 200 is retried, and its reason is logged wit
   await pass(60);
   assert.equal(requests.length, 2);
   assert.match(logged.join(), /too fast: \*/);
+});
+
+test('a mail that the relay rejects for one recipient is not sent to the others again', async (t) => {
+  const relay = await startMockRelay(t, { reply: (line) => (line.includes('<gone@') ? '550 unknown' : undefined) });
+  const { alert, logged, pass } = setUp(t, {
+    onProblemUrl: 'mailto:ops@example.com,gone@example.com',
+    smtpUrl: `smtp://127.0.0.1:${relay.port}?tls=off`,
+    mailFrom: 'xcron@example.com',
+  });
+  alert.raise();
+  await pass(30);
+  assert.equal(relay.messages.length, 1);
+  assert.match(logged.join(), /gone@example.com: 550 unknown/);
 });

@@ -195,8 +195,8 @@ const smtpUrl = stringType(
 );
 const smtpLogin = stringType(
   'USER:PASSWORD',
-  'one line with a user, a colon and a password, without spaces around the colon',
-  (input) => input.length <= SMTP_LOGIN_CHARS_MAX && /^[^\s:]+:\S/.test(input) && !/[\p{C}\ufffd]/u.test(input),
+  'one line with a user, a colon and a password, without quotation marks around it or spaces around the colon',
+  (input) => input.length <= SMTP_LOGIN_CHARS_MAX && /^[^\s:"']+:\S/.test(input) && !/[\p{C}\ufffd]/u.test(input),
 );
 const mailAddress = stringType('ADDRESS', 'an address such as xcron@example.com, without a name', isMailAddress);
 const mailRecipient = stringType(
