@@ -66,9 +66,10 @@ export function createMailConnections(options: MailConnectionOptions): MailConne
     signal: AbortSignal,
     maySend: () => boolean,
   ): Promise<Result<string, Error>> {
-    // Both refusals are retried, because the settings differ between nodes during a rolling restart.
-    if (settings === null) return refused(new MailFailure('mail_deferred', NO_RELAY_MESSAGE));
+    // A connect error makes the leader try the next node, which may have a relay.
+    if (settings === null) return refused(new ConnectFailure('connect_failed', NO_RELAY_MESSAGE));
     const refusal = settings.ownUrls.includes(request.url) ? null : validateRecipients(request.url, settings);
+    // This is retried, because the settings differ between nodes during a rolling restart.
     if (refusal !== null) return refused(new MailFailure('mail_deferred', refusal));
     const mail = parseMail(request);
     if (!mail.ok) return refused(new MailFailure('mail_rejected', mail.error));
@@ -116,8 +117,7 @@ export function createMailConnections(options: MailConnectionOptions): MailConne
     release: close,
     drop: close,
     probe(done) {
-      // Without a relay, the wait ends, so that the attempts report the missing setting.
-      if (settings === null) queueMicrotask(() => done(true));
+      if (settings === null) queueMicrotask(() => done(false));
       else probes.start(toTcpUrl(settings.relay), done);
     },
     abortProbes: probes.abortAll,

@@ -107,7 +107,7 @@ const OUTCOMES: Readonly<Record<string, readonly [Setup, RegExp]>> = {
   'mixed refusals': [replying({ 'RCPT TO:<a': '450 full', RCPT: '550 no' }), /^mail_deferred: .*450.*550/],
   'a long reply': [replying({ MAIL: `550 ${'x'.repeat(5_000)}` }), /^mail_rejected: 550 x{252}$/],
   'an endless reply': [replying({ MAIL: '250-x\r\n'.repeat(10_000) }), /^mail_deferred: .*exceeds maximum/],
-  'a node without a relay': [{ settings: null }, /^mail_deferred: .*--smtp-url/],
+  'a node without a relay': [{ settings: null }, /^connect_failed: .*--smtp-url/],
   'a node that allows less': [{ settings: { allow: ['A@example.com'] } }, /^mail_deferred: mail to b@.*--mail-allow/],
   "the node's own URL": [{ settings: { allow: [], ownUrls: ['mailto:a@example.com,b@example.com'] } }, /^sent/],
   'a refused login that the relay repeats': [
