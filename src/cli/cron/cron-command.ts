@@ -13,6 +13,7 @@ export function addCronCommand(program: Command, run: ActionRunner): void {
     .addOption(new Option('--dialect <NAME>', 'the syntax of the file').choices(CRONTAB_DIALECTS).default('cron'))
     .option('--users', 'a user name precedes each command, as in /etc/crontab')
     .option('--no-users', 'no user name precedes the commands, even if the file looks like a system crontab')
+    .option('--mailto', 'mail the failures of a line to its MAILTO, instead of notifying --on-failure-url')
     .option('--no-store-output', 'do not send the output of commands to the node')
     .option(
       '--passthrough-logs',

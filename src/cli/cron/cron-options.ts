@@ -8,6 +8,7 @@ export interface CronOptions extends ServerOptions, NodeFlags {
   readonly dialect: (typeof CRONTAB_DIALECTS)[number];
   /** Whether a user name precedes each command. Undefined if neither `--users` nor `--no-users` was given. */
   readonly users?: boolean;
+  readonly mailto?: true;
   readonly storeOutput: boolean;
   readonly passthroughLogs?: true;
   readonly seamlessRestart?: true;

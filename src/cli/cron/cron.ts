@@ -123,6 +123,7 @@ function printPreview(crontab: Crontab, terminal: Terminal): void {
       user,
       command,
       input,
+      alerts: schedule === null ? null : entry.mailUrl,
       when,
       next: next.map(({ local }) => local).join(', '),
     };

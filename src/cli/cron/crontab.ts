@@ -19,19 +19,22 @@ import {
 import type { LineDiagnostic } from '../import/import-entry.ts';
 import type { CronOptions } from './cron-options.ts';
 import { type LineSettings, parseLineSettings, SETTINGS_COMMENT } from './line-settings.ts';
+import { readMailto } from './mailto.ts';
 
 /**
  * Parses a crontab for execution. Unlike the importer, it guesses nothing. It follows crontab(5) of Debian and cronie,
  * or `crontab/crontab.go` of supercronic.
  */
 
-type Syntax = Pick<CronOptions, 'dialect' | 'users'>;
+type Syntax = Pick<CronOptions, 'dialect' | 'users' | 'mailto'>;
 
 /** What the variables of a crontab set for a line. */
 interface LineScope {
   readonly variables: Readonly<Record<string, string>>;
   readonly timezone: string | null;
   readonly delayMs: number;
+  /** The recipients in `MAILTO`. Null without `--mailto`. */
+  readonly mailUrl: string | null;
 }
 
 export interface CrontabEntry extends LineScope {
@@ -56,10 +59,11 @@ export interface ParsedCrontab {
 export const CRONTAB_ENTRIES_MAX = 1_000;
 const SUPERCRONIC_YEAR_MAX = 2099;
 const VARIABLES_MAX = 1_000;
-const NO_MAIL = 'xcron sends no mail. Output is logged and stored, and --on-failure-url reports failures';
-const IGNORED_FLAGS_MESSAGE = `-n, -q and a leading dash have no effect: ${NO_MAIL}. To store no output, set output=off`;
+const IGNORED_FLAGS_MESSAGE =
+  '-n, -q and a leading dash have no effect: only failures alert, and every run is logged. To store no output, set output=off';
 const VARIABLE_WARNINGS = new Map([
-  ...['MAILTO', 'MAILFROM'].map((name) => [name, `${name} has no effect: ${NO_MAIL}`] as const),
+  ['MAILTO', 'MAILTO has no effect without --mailto: failures go to --on-failure-url'],
+  ['MAILFROM', "MAILFROM has no effect: the sender is the node's --mail-from"],
   ['USER', 'USER does not change who runs the commands. Use --users for that'],
   ['TZ', 'TZ applies only to commands. Use CRON_TZ for the schedules'],
 ]);
@@ -68,7 +72,7 @@ export function parseCrontab(text: string, syntax: Syntax): ParsedCrontab {
   const entries: CrontabEntry[] = [];
   const errors: LineDiagnostic[] = [];
   const warnings: LineDiagnostic[] = [];
-  let scope: LineScope = { variables: {}, timezone: null, delayMs: 0 };
+  let scope: LineScope = { variables: {}, timezone: null, delayMs: 0, mailUrl: null };
   let variableCount = 0;
   let comment: { readonly line: number; readonly settings: LineSettings } | null = null;
   for (const [index, raw] of [...text.split('\n'), ''].entries()) {
@@ -76,6 +80,7 @@ export function parseCrontab(text: string, syntax: Syntax): ParsedCrontab {
     // Unlike in Debian's cron, a command loses its trailing spaces, and a quoted value keeps them.
     const content = raw.trim();
     const fail = (reason: string): void => void errors.push({ line, reason });
+    const warn = (reason: string): void => void warnings.push({ line, reason });
     const [, settingsText] = SETTINGS_COMMENT.exec(content) ?? [];
     if (settingsText !== undefined) {
       const settings = parseLineSettings(settingsText, comment?.settings ?? {});
@@ -98,9 +103,11 @@ export function parseCrontab(text: string, syntax: Syntax): ParsedCrontab {
       else fail(next.error);
       variableCount += 1;
       const reason = assignment.value === '' ? undefined : VARIABLE_WARNINGS.get(assignment.name);
-      if (reason !== undefined) warnings.push({ line, reason });
+      if (syntax.mailto && assignment.name === 'MAILTO')
+        scope = { ...scope, mailUrl: readMailto(assignment.value, warn) };
+      else if (reason !== undefined) warn(reason);
     } else if (!isBlank) {
-      const read = readEntry(content, syntax, (reason) => warnings.push({ line, reason }));
+      const read = readEntry(content, syntax, warn);
       if (read.ok) entries.push({ ...scope, ...read.value, line, settings: { ...read.value.settings, ...above } });
       else fail(read.error);
     }

@@ -4,6 +4,7 @@ import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { DESCRIPTION_CHARS_MAX, JOB_DEADLINE_MAX_MS } from '../../tasks/limits.ts';
 import { keepEnd } from './command-output.ts';
 import { type CronLine, type Crontab, toYearBounds } from './load-crontab.ts';
+import { MAILTO_FALLBACK } from './mailto.ts';
 import { KILL_GRACE_MS } from './process-groups.ts';
 
 export interface ScheduleContext {
@@ -31,9 +32,9 @@ const START_WITHIN = '5m';
 
 export const toOwnerTag = (app: string): string => `cron:${app}`;
 
-/** Everything that a node learns about a line. It includes neither the command nor a variable. */
+/** Everything that a node learns about a line. It includes neither the command nor a variable other than `MAILTO`. */
 function toTask(app: string, line: CronLine, timezone: string, isOutdated: boolean): NewTask {
-  const { name, schedule, delayMs, settings, location } = line;
+  const { name, schedule, delayMs, settings, location, mailUrl } = line;
   const { attempts = 1, overlap = 'allow', misfire, deadline = JOB_DEADLINE_MAX_MS } = settings;
   const [startsAt, endsAt] =
     toYearBounds(line, line.timezone ?? timezone)?.map((ms) => new Date(ms).toISOString()) ?? [];
@@ -51,6 +52,7 @@ function toTask(app: string, line: CronLine, timezone: string, isOutdated: boole
     ...(!isOutdated && { description: toDescription(location) }),
     deadline: serializeDuration(Math.min(deadline + DEADLINE_MARGIN_MS, JOB_DEADLINE_MAX_MS)),
     ...(delayMs > 0 && { jitter: serializeDuration(delayMs) }),
+    ...(mailUrl !== null && { on_failure: { url: mailUrl } }),
   };
 }
 
@@ -84,22 +86,36 @@ export async function syncSchedules(
     const key = `${app}:${line.name}`;
     const task = toTask(app, line, timezone, isOutdated);
     // Such a task was written before an upgrade, or by a runner that has not had it.
-    const isIncomplete = mayPrune && !isOutdated && existing?.description === null;
+    const lacksDescription = !isOutdated && existing?.description === null;
+    const lacksMail = line.mailUrl !== null && existing?.on_failure === null;
+    const isIncomplete = mayPrune && (lacksDescription || lacksMail);
     if (existing === undefined || existing.tags.includes(REMOVED_TAG)) {
       await (existing === undefined ? add : restore)(context, key, task);
       log(`${line.location} is registered as ${key}`);
     } else if ((mayChange || isIncomplete) && (await client.put(key, task)).result === 'changed') log(`changed ${key}`);
   };
+  /** Each sync tries a refused URL once, because the nodes may have been configured or upgraded since. */
+  const refusedMailUrls = new Set<string | null>();
+  const writeWithFallback = async (line: CronLine, existing: Task | undefined): Promise<void> => {
+    const mailUrl = refusedMailUrls.has(line.mailUrl) ? null : line.mailUrl;
+    try {
+      await write({ ...line, mailUrl }, existing);
+    } catch (error) {
+      if (mailUrl !== null && isRefusedField(error, /^\/on_failure\b/)) {
+        refusedMailUrls.add(mailUrl);
+        warn(`the node refuses MAILTO (${mailUrl}): ${error.message}. ${MAILTO_FALLBACK}`);
+      } else if (!isOutdated && isRefusedField(error, /^\/(?:start_within|description)$/)) {
+        isOutdated = true;
+        warn('until all nodes are upgraded, a line that is more than ten seconds late is skipped without an alert');
+      } else throw error;
+      await writeWithFallback(line, existing);
+    }
+  };
   for (const line of lines.filter(({ schedule }) => schedule !== null)) {
     const existing = stored.get(line.name);
     stored.delete(line.name);
     try {
-      await write(line, existing).catch((error: unknown) => {
-        if (isOutdated || !isUnsupportedField(error)) throw error;
-        isOutdated = true;
-        warn('until all nodes are upgraded, a line that is more than ten seconds late is skipped without an alert');
-        return write(line, existing);
-      });
+      await writeWithFallback(line, existing);
     } catch (error) {
       // One line that the node rejects, for example for its quota, must not block the others.
       if (!(error instanceof XcronError) || ![400, 409, 422].includes(error.status ?? 0)) throw error;
@@ -126,10 +142,9 @@ function isFromFile({ description }: Task, path: string): boolean {
   return escapeControlCharacters(path).endsWith(pathEnd);
 }
 
-const isUnsupportedField = (error: unknown): boolean =>
+const isRefusedField = (error: unknown, field: RegExp): error is XcronError =>
   error instanceof XcronError &&
-  (error.code === 'feature_level_too_low' ||
-    error.errors.some(({ path }) => /^\/(?:start_within|description)$/.test(path)));
+  (error.code === 'feature_level_too_low' || error.errors.some(({ path }) => field.test(path)));
 
 /** Unlike an upsert, this never replaces what a runner with another file has just created. */
 async function add({ client, app }: ScheduleContext, key: string, task: NewTask): Promise<void> {

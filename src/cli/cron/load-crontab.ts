@@ -40,7 +40,7 @@ export interface Crontab {
   readonly unusablePaths: readonly string[];
   /** For the lines without `CRON_TZ`. */
   readonly timezone: string;
-  /** Equal on runners that have the same files, syntax and time zone. */
+  /** Equal on runners that have the same files, syntax, time zone and `--mailto`. */
   readonly fingerprint: string;
 }
 
@@ -128,7 +128,7 @@ const comparePaths = (one: CheckedEntry, other: CheckedEntry): number =>
 export function toCrontab(
   files: readonly CrontabFile[],
   zone: Result<string, string>,
-  { dialect, users }: CronOptions,
+  { dialect, users, mailto }: CronOptions,
   print: (message: string) => void,
 ): Result<Crontab, string> {
   const lines = listLines(files, print);
@@ -136,6 +136,7 @@ export function toCrontab(
   const timezone = zone.ok ? zone.value : 'UTC';
   // For one file, this is the fingerprint that released runners compute.
   const hashed = [...files.map(({ text }) => text).sort(), timezone, dialect, users === true];
+  if (mailto) hashed.push('mailto');
   const fingerprint = createHash('sha256').update(JSON.stringify(hashed)).digest('hex').slice(0, FINGERPRINT_CHARS);
   const unusablePaths = files.flatMap(({ path, text }) => (text === null ? [resolve(path)] : []));
   return ok({ lines, unusablePaths, timezone, fingerprint });

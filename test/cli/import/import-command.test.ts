@@ -108,10 +108,7 @@ describe('task import', () => {
       '--server',
       node.url,
     ]);
-    assert.deepEqual(
-      [good.code, good.err],
-      [0, 'line 1: MAILTO is ignored: xcron sends no mail; use on_failure for notifications'],
-    );
+    assert.deepEqual([good.code, good.err], [0, 'line 1: MAILTO is ignored: set on_failure to a mailto: URL']);
     const bad = await runCliInProcess([
       'task',
       'import',
