@@ -39,10 +39,17 @@ const SECRETS: Secrets = {
   },
   shared: { common: 'shared-value' },
   mail: { billing: 'mail-value' },
+  relay: { 'smtp-login': `xcron:${random()}` },
   bucket: { AWS_ACCESS_KEY_ID: random(), AWS_SECRET_ACCESS_KEY: random() },
 };
 const CALLBACK_SECRETS = { shared: 'shared', namespaces: { mail: { existingSecret: 'mail', keys: ['billing'] } } };
 const S3 = { url: 's3://backups/xcron', endpoint: 'https://s3.example', region: 'eu-1', existingSecret: 'bucket' };
+const MAIL = {
+  smtpUrl: 'smtp://mail.example:587',
+  from: 'xcron@a.example',
+  allow: ['a.example', 'ops@b.example'],
+  existingSecret: 'relay',
+};
 const MONITORING = {
   podMonitor: { enabled: true },
   prometheusRule: { enabled: true, labels: { release: 'monitoring' } },
@@ -76,6 +83,7 @@ const VARIANTS = [
       },
     },
     backup: { existingClaim: 'backups' },
+    mail: MAIL,
     maintenance: true,
     join: true,
     metrics: { annotations: false },
@@ -160,6 +168,17 @@ describe('the Helm chart', { skip, concurrency: true }, () => {
     });
   });
 
+  test('a node accepts the mail settings', async (t) => {
+    const [pod] = await createRelease(t, { mail: MAIL, settings: { 'on-failure-url': 'mailto:ops@a.example' } });
+    assert.deepEqual(validateEnvironment({ ...pod?.environment }), []);
+    assert.partialDeepStrictEqual(pod?.environment, {
+      XCRON_SMTP_URL: MAIL.smtpUrl,
+      XCRON_SMTP_LOGIN: SECRETS.relay?.['smtp-login'],
+      XCRON_MAIL_FROM: MAIL.from,
+      XCRON_MAIL_ALLOW: 'a.example,ops@b.example',
+    });
+  });
+
   test('the pod options reach the pod, and Prometheus gets the metrics token', () => {
     const resources = render(POD_OPTIONS);
     const { spec } = findResource(resources, 'StatefulSet');
@@ -213,6 +232,8 @@ describe('the Helm chart', { skip, concurrency: true }, () => {
       [{ backup: { s3: S3, existingClaim: 'backups' } }, /one destination/],
       [{ metrics: { prometheusRule: { enabled: true } } }, /would match no metrics/],
       [{ settings: { 'api-token': 'x' } }, /settings\.api-token is a credential/],
+      [{ mail: { smtpUrl: MAIL.smtpUrl } }, /requires both mail\.smtpUrl and mail\.from/],
+      [{ settings: { 'smtp-login': 'a:b' } }, /settings\.smtp-login is a credential/],
       [{ settings: { 'http-port': 80 } }, /settings\.http-port conflicts/],
     ] as const)
       assert.throws(() => render(values), message);

@@ -90,6 +90,16 @@ backup:
   # The backups are in /var/backups/xcron/scheduled.
   existingClaim: ""
 
+# The SMTP relay for mailto: alerts, such as settings.on-failure-url. See docs/email.md.
+mail:
+  # Example: smtp://mail.example.com:587
+  smtpUrl: ""
+  from: ""
+  # The domains and addresses that tasks may write to.
+  allow: []
+  # An existing Secret whose key smtp-login holds USER:PASSWORD. Restart the pods after you change it.
+  existingSecret: ""
+
 # The secrets that tasks use for signatures and headers. Each key of a Secret is one secret.
 callbackSecrets:
   # An existing Secret that every xcron namespace may use.

@@ -81,6 +81,20 @@
 {{- end }}
 {{- end }}
 
+{{- with .Values.mail }}
+{{- if .smtpUrl }}
+- { name: XCRON_SMTP_URL, value: {{ quote .smtpUrl }} }
+- { name: XCRON_MAIL_FROM, value: {{ quote .from }} }
+{{- end }}
+{{- with .allow }}
+- { name: XCRON_MAIL_ALLOW, value: {{ join "," . | quote }} }
+{{- end }}
+{{- with .existingSecret }}
+- name: XCRON_SMTP_LOGIN
+  valueFrom: { secretKeyRef: { name: {{ quote . }}, key: smtp-login } }
+{{- end }}
+{{- end }}
+
 {{- range $setting, $value := .Values.settings }}
 - { name: XCRON_{{ $setting | replace "-" "_" | upper }}, value: {{ quote $value }} }
 {{- end }}

@@ -27,6 +27,11 @@
 {{- if and (not $s3.url) (or $s3.endpoint $s3.region $s3.existingSecret) }}
   {{- fail "backup.s3 has no url, so no backup would reach the bucket: set backup.s3.url" }}
 {{- end }}
+{{- with .Values.mail }}
+  {{- if and (or .smtpUrl .from .allow .existingSecret) (not (and .smtpUrl .from)) }}
+    {{- fail "mail requires both mail.smtpUrl and mail.from" }}
+  {{- end }}
+{{- end }}
 {{- if and .Values.metrics.prometheusRule.enabled (not .Values.metrics.podMonitor.enabled) (not .Values.metrics.job) }}
   {{- fail "the alerts would match no metrics: set metrics.podMonitor.enabled, or set metrics.job to the name of your scrape job" }}
 {{- end }}
@@ -39,10 +44,10 @@
   {{- end }}
 {{- end }}
 {{- range $setting, $_ := .Values.settings }}
-  {{- if regexMatch "^(api-token|metrics-token|cluster-secret|callback-proxy-login$|secret-|nats-(password|token|seed|creds))" $setting }}
+  {{- if regexMatch "^(api-token|metrics-token|cluster-secret|callback-proxy-login$|smtp-login$|secret-|nats-(password|token|seed|creds))" $setting }}
     {{- fail (printf "settings.%s is a credential: use existingSecret, callbackSecrets or extraEnv" $setting) }}
   {{- end }}
-  {{- if regexMatch "^(node-id|peers|join|role|data-dir|secrets-dir|stop-timeout|http-(host|port|url|base-path)|tls-.*|backup-.*|nats-(url|user|tls-first|.*-file))$" $setting }}
+  {{- if regexMatch "^(node-id|peers|join|role|data-dir|secrets-dir|stop-timeout|http-(host|port|url|base-path)|tls-.*|backup-.*|smtp-url|mail-(from|allow)|nats-(url|user|tls-first|.*-file))$" $setting }}
     {{- fail (printf "settings.%s conflicts with the pods that the chart defines: see values.yaml for the supported values" $setting) }}
   {{- end }}
 {{- end }}
