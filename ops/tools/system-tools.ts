@@ -57,6 +57,13 @@ export const OPENSSL: SystemTool = {
   neededFor: 'the certificate of the load balancer',
 };
 
+export const AIOSMTPD: SystemTool = {
+  command: 'aiosmtpd',
+  debianPackage: 'python3-aiosmtpd',
+  installHint: 'run the check in a Debian container',
+  neededFor: 'alerts through a real SMTP server',
+};
+
 /** The programs that the full tier needs, beyond standard ones such as bash and tar. */
 export const SYSTEM_TOOLS: readonly SystemTool[] = [
   {

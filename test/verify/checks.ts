@@ -1,7 +1,7 @@
 /** The checks of `npm run verify`. docs/contributing/checks.md says what each one verifies. */
 import { globSync } from 'node:fs';
 import { join } from 'node:path';
-import { GO, NGINX, OPENSSL, type SystemTool } from '../../ops/tools/system-tools.ts';
+import { AIOSMTPD, GO, NATS_SERVER, NGINX, OPENSSL, type SystemTool } from '../../ops/tools/system-tools.ts';
 import { FAKETIME } from '../harness/clock-shift.ts';
 import { TOOL_FOLDERS } from '../runner/tiers.ts';
 
@@ -62,7 +62,7 @@ const QUIET_FAULTS = ['lost-wal', 'damaged-task', 'wrong-clock', 'clock-steps'];
 const RELEASE_CHECKS = [
   ...['properties', 'simulated-nodes', 'simulator', 'host-matrix', 'kills', 'older-releases', 'full-volume'],
   ...['workers', 'package', 'client-runtimes', 'client-integrations', 'nats-servers'],
-  ...['three-machines', 'name-servers', 'systemd', 'kubernetes', 'monitoring', 'small-disk'],
+  ...['three-machines', 'name-servers', 'systemd', 'kubernetes', 'monitoring', 'small-disk', 'mail'],
   ...['runbook', 'recipes', 'containers', 'helm', 'image', 'backups', 'vendure', 'wagtail', 'endpoints'],
 ];
 
@@ -117,6 +117,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     { name: 'wagtail', lane: 'waits', command: checkTests('wagtail'), lock: CONDA_CACHE },
     { name: 'endpoints', lane: 'waits', command: checkTests('endpoints') },
     { name: 'recipes', lane: 'waits', command: checkTests('recipes'), usesPackage: true },
+    { name: 'mail', lane: 'waits', command: checkTests('mail'), usesPackage: true, needs: [AIOSMTPD, NATS_SERVER] },
     { name: 'manual', lane: 'waits', command: checkTests('manual') },
     { name: 'runbook', lane: 'waits', command: checkTests('runbook'), usesPackage: true },
     {
