@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
+import { sendJson } from '../harness/client.ts';
 import { until } from '../harness/wait.ts';
 import { findClosedPort, startHttpTarget } from '../node/delivery/http/test-servers.ts';
 import { createTemporaryDirectory, runCliInProcess, spawnCli } from './cli-harness.ts';
@@ -20,7 +21,7 @@ test('notifications through the command line', async (t) => {
   const flags = ['--on-failure-url', `${base}/default/${REFERENCE}`, '--notification-format', 'discord'];
   const node = spawnCli(t, ['serve', '--http-port', '0', '--data-dir', 'd', ...flags], {
     directory: createTemporaryDirectory(t),
-    environment: { XCRON_SECRET_HOOK: SECRET },
+    environment: { XCRON_SECRET_HOOK: SECRET, XCRON_SECRET_SIGN: `whsec_${Buffer.alloc(32, 1).toString('base64')}` },
   });
   const [, server = ''] = await node.waitForOutput('out', /listens on (http:\S+)/);
   await node.waitForOutput('err', /"msg":"ready"/);
@@ -74,6 +75,7 @@ test('notifications through the command line', async (t) => {
   await t.test('a test is delivered only if the service has accepted it, whatever the status', async () => {
     for (const [format, acceptance, refusal] of [
       ['teams', '', 'Microsoft Teams endpoint returned HTTP error 429'],
+      ['teams', '1', 'Webhook message delivery failed with error: no connection'],
       ['telegram', '{"ok":true,"result":{}}', '{"ok":false,"description":"chat not found"}'],
       ['dingtalk', '{"errcode":0}', '{"errcode":310000,"errmsg":"关键词不匹配"}'],
       ['wecom', '{"errcode":0}', '{"errcode":93000,"errmsg":"invalid webhook url"}'],
@@ -85,6 +87,24 @@ test('notifications through the command line', async (t) => {
       const { code, out } = await send(refusal);
       assert.deepEqual([code, out.split('\n')[0]], [1, `not delivered: the service refused the message: ${refusal}`]);
     }
+  });
+
+  await t.test('a test of a URL takes headers and a signature, which are validated as for a task', async () => {
+    const send = (body: object) => sendJson('POST', `${server}/v1/notifications/test`, body);
+    const url = `${base}/signed`;
+    await send({ url, headers: { 'x-key': REFERENCE }, signature: 'sign' });
+    await until(
+      () => target.received.at(-1)?.path === '/signed',
+      () => 'no signed notification',
+    );
+    const { headers } = target.received.at(-1) ?? assert.fail();
+    assert.equal(headers['x-key'], SECRET);
+    assert.match(String(headers['webhook-signature']), /^v1,/);
+    await assert.rejects(send({ url, headers: { 'content-length': '1' } }), /callback_headers_refused/);
+    await assert.rejects(send({ url, headers: { 'a b': '1' } }), /not a header name/);
+    for (const signature of ['missing', 'a b', '']) await assert.rejects(send({ url, signature }), /signature/);
+    for (const body of [{ headers: { a: 'b' } }, { signature: 'sign' }])
+      await assert.rejects(send(body), /is required with/);
   });
 
   await t.test("a scoped token can test a URL, but not the node's URLs", async () => {

@@ -110,6 +110,7 @@ export interface MemberOptions {
   readonly freeze?: Freeze;
   /** Called with each error that is added to `failures`. */
   readonly onFailure?: (error: Error) => void;
+  readonly events?: Partial<ReturnType<typeof collectFailures>>;
   readonly settingsOf?: (nodeId: string) => NodeSettings;
   /** The members that are sender nodes. The others are voters. */
   readonly senderNodes?: readonly string[];
@@ -141,6 +142,7 @@ export function startMemoryCluster(
     settingsOf,
     freeze,
     onFailure,
+    events,
   }: Partial<DeterminismOptions> & MemberOptions = {},
   latencyMs: (request: CallbackRequest) => number = () => 0,
 ): MemoryCluster {
@@ -253,7 +255,7 @@ export function startMemoryCluster(
       clock: killableClock,
       random: () => firstDraws.shift() ?? random(),
       httpUrl: null,
-      events: collectFailures(failures, onFailure),
+      events: Object.assign(collectFailures(failures, onFailure), events),
       compact: async (bounds) => {
         if (!compacting) return null;
         await projection.flush();

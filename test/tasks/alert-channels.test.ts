@@ -94,6 +94,20 @@ test("500 failures in all namespaces send five messages and a summary to the nod
   assert.ok(given.notifications.every(({ definition }) => definition.namespace === undefined));
 });
 
+test('a storm ends after one more round if a client pauses or cancels its summary', () => {
+  for (const type of ['PauseTask', 'CancelTask'] as const) {
+    const given = new GroupScenario();
+    for (let at = 0; at < 6; at += 1) given.fail(HTTP);
+    const { taskId } = given.notifications[5] ?? assert.fail();
+    given.taskId = taskId;
+    assert.equal(given.when({ type, taskId, version: null }), null);
+    const ids = Array.from({ length: 500 }, () => given.start(HTTP));
+    for (const isApplied of [false, true])
+      assert.deepEqual(new Set(given.commit(...ids.map((id) => given.decideFailure(id)))), new Set([isApplied]));
+    assert.deepEqual(given.texts.slice(6).map(countOf), [500]);
+  }
+});
+
 test('a flood of successes is summarized in each channel, and does not delay a failure', () => {
   for (const to of RECIPIENTS) {
     const given = new GroupScenario();

@@ -103,8 +103,7 @@ describe('alerts in the dashboard', () => {
     await page.getByLabel('Alert format').selectOption('wecom');
     await sendTest(page, on_failure.url, 'The test was not delivered');
     await page.getByLabel('Alert format').selectOption('chat');
-    await sendTest(page, `${serviceUrl}/new`, 'the key is missing');
-    await page.getByText('Save the task to test them').waitFor();
+    await sendTest(page, `${serviceUrl}/new`, 'The test was delivered');
     await assertAccessible(page, 'alerts');
     await page.getByRole('button', { name: 'Save the changes' }).click();
     await page.getByText(`${serviceUrl}/newchat format · headers: x-key · also on recovery`).waitFor();

@@ -26,5 +26,5 @@ export function truncateText(text: string, charsMax: number): string {
 }
 
 /** Replaces each sequence of white space and control characters with one space, and truncates the result. */
-export const toSingleLine = (text: string, charsMax: number): string =>
+export const toSingleLine = (text: string, charsMax = text.length): string =>
   truncateText(text.replace(/[\s\p{Cc}]+/gu, ' ').trim(), charsMax);

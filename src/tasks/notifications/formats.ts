@@ -40,10 +40,11 @@ const FORMATS: Readonly<Record<NotificationFormat, Format>> = {
   discord: { groupBy: 'job', since: 0, build: ({ text, link }) => buildDiscordMessage(text, link?.url) },
   // A workflow responds with an empty 202. A connector reports errors in the body:
   // https://learn.microsoft.com/microsoftteams/platform/webhooks-and-connectors/how-to/connectors-using
+  // Some errors name no HTTP status: https://github.com/MicrosoftDocs/msteams-docs/issues/1736
   teams: {
     ...CHANNEL_DEFAULTS,
     build: ({ text, link }) => buildTeamsMessage(text, link?.url, link?.label),
-    successIf: { notContains: ['Microsoft Teams endpoint returned HTTP error'] },
+    successIf: { notContains: ['Webhook message delivery failed', 'Microsoft Teams endpoint returned HTTP error'] },
   },
   // The URL's query has the `chat_id`: https://core.telegram.org/bots/api#sendmessage
   telegram: {

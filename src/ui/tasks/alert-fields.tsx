@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
 import { isMailUrl } from '../../tasks/callbacks/mail-url.ts';
 import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../tasks/fields/choices.ts';
-import type { ApiClient, ApiResult } from '../api/client.ts';
+import type { ApiClient } from '../api/client.ts';
 import { Alert, ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
 import { InputField, SelectField, TextAreaField } from '../components/field.tsx';
@@ -9,13 +9,12 @@ import { scopePath } from '../components/namespace.tsx';
 import { toOnFailure } from './alert-form.ts';
 import { useDefaultRecipientLabel } from './alert-recipient.tsx';
 import { describeAttempt } from './run-labels.ts';
-import { type AlertTest, type AlertTestOutcome, sendTestAlert } from './send-test-alert.ts';
+import { type AlertTest, type AlertTestResult, sendTestAlert } from './send-test-alert.ts';
 import { type FieldsProps, findErrorUnderPath } from './task-form.ts';
 
 interface AlertFieldsProps extends FieldsProps {
   readonly client: ApiClient;
   readonly namespace: string;
-  readonly taskId: string | null;
 }
 
 const OPTIONS = [
@@ -24,12 +23,11 @@ const OPTIONS = [
 ] as const;
 
 /** The editor's Alerts section. It never tests the node's default, because the test's task would contain that URL. */
-export function AlertFields({ client, namespace, taskId, form, change, problems }: AlertFieldsProps) {
+export function AlertFields({ client, namespace, form, change, problems }: AlertFieldsProps) {
   const defaultLabel = useDefaultRecipientLabel();
   const { url = null, headers = {} } = toOnFailure(form) ?? {};
   const path = scopePath(namespace, 'v1/notifications/test');
-  const test =
-    url === null ? null : { path, taskId, url, headers, format: form.alertFormat, signature: form.signature.trim() };
+  const test = url === null ? null : { path, url, headers, format: form.alertFormat, signature: form.signature.trim() };
   return (
     <fieldset class="card form-part">
       <legend>Alerts</legend>
@@ -93,7 +91,7 @@ const AlertOptions = ({ isMail, form, change, problems }: FieldsProps & { readon
 );
 
 function TestButton({ client, test }: { readonly client: ApiClient; readonly test: AlertTest | null }) {
-  const [result, setResult] = useState<ApiResult<AlertTestOutcome> | 'sending' | null>(null);
+  const [result, setResult] = useState<AlertTestResult | 'sending' | null>(null);
   const send = async (): Promise<void> => {
     if (test === null) return;
     setResult('sending');
@@ -111,14 +109,14 @@ function TestButton({ client, test }: { readonly client: ApiClient; readonly tes
   );
 }
 
-function TestResult({ result }: { readonly result: ApiResult<AlertTestOutcome> }) {
+function TestResult({ result }: { readonly result: AlertTestResult }) {
   if (!result.ok) {
     // The node validates the recipient as the callback of the test's task, which is not this form's callback.
     const reason = Object.values(result.problem.fields)[0];
     const wording = reason === undefined ? {} : { title: 'The test was not sent', detail: reason };
     return <ProblemAlert problem={{ ...result.problem, ...wording }} />;
   }
-  const { attempt, isPartial } = result.value;
+  const attempt = result.value;
   if (attempt === null)
     return (
       <Alert kind="warn" title="The test has no result">
@@ -130,9 +128,6 @@ function TestResult({ result }: { readonly result: ApiResult<AlertTestOutcome> }
     <Alert kind={isDelivered ? 'good' : 'bad'} title={`The test was ${isDelivered ? 'delivered' : 'not delivered'}`}>
       <p>The attempt {describeAttempt(attempt)}.</p>
       {attempt.excerpt ? <bdi class="mono small">{attempt.excerpt}</bdi> : null}
-      {isPartial ? (
-        <p>It was sent without the task’s alert headers and signature. Save the task to test them.</p>
-      ) : null}
     </Alert>
   );
 }

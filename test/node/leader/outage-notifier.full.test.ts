@@ -35,6 +35,9 @@ interface Notification {
 /** A `SchedulerSimulator` whose leader runs an outage notifier. Notifications are recorded instead of sent. */
 class NotifierSimulator extends SchedulerSimulator {
   readonly notifications: Notification[] = [];
+  readonly unsupported: string[] = [];
+  featureLevel: number = ENTRY_VERSION;
+  onTargetUrl = 'http://operator.test/';
   #notifier: ReturnType<typeof driveService>;
 
   constructor(options: SchedulerSimulatorOptions) {
@@ -78,7 +81,7 @@ class NotifierSimulator extends SchedulerSimulator {
     const meta = () => this.state.meta();
     const monotonicMs = () => this.passedMs;
     const core = {
-      configuration: { members: [], featureLevel: ENTRY_VERSION },
+      configuration: { members: [], featureLevel: this.featureLevel },
       get monotonicMs() {
         return monotonicMs();
       },
@@ -86,10 +89,13 @@ class NotifierSimulator extends SchedulerSimulator {
     const notifier = new OutageNotifier({
       failureGroups: new FailureGroups(),
       clock: { nowMs: () => this.wallMs, monotonicMs },
-      events: { notificationUnsupported: () => {}, targetsChanged: () => {} },
+      events: {
+        notificationUnsupported: (subject: string) => this.unsupported.push(subject),
+        targetsChanged: () => {},
+      },
       identity: { nodeId: 'n' },
       meta,
-      onTargetUrl: 'http://operator.test/',
+      onTargetUrl: this.onTargetUrl,
       health: this.leaderNode?.health,
       retries: this.leaderNode?.scheduler.retries,
       replica: {
@@ -378,4 +384,13 @@ test('an outage ends without a recovery notification once its target has no task
     clock,
     { onTargetUrl: `${sink.url}/operator` },
   );
+});
+
+test('below level 16, the mails about an outage and its end are logged instead of stored', async () => {
+  const world = new NotifierSimulator({ nodes: 2, respond: downBetween(MINUTE_MS, 4 * MINUTE_MS, 'refused') });
+  Object.assign(world, { featureLevel: 15, onTargetUrl: 'mailto:ops@example.com' }).elect(1);
+  world.createTasks(3, 'app.test/orders/N', '*/20 * * * * *');
+  await world.runUntil(20 * MINUTE_MS);
+  assert.deepEqual(world.notifications, []);
+  assert.deepEqual(world.unsupported, Array(2).fill('targets that are down or have recovered'));
 });

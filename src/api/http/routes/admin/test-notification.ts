@@ -4,7 +4,8 @@ import { scopeCallbackRules } from '../../../../node/delivery/validate-callback.
 import { isMailUrl } from '../../../../tasks/callbacks/mail-url.ts';
 import type { TaskDraft } from '../../../../tasks/decide/command.ts';
 import { NOTIFICATION_FORMATS } from '../../../../tasks/fields/choices.ts';
-import { URL_DESCRIPTION } from '../../../../tasks/fields/notification-field.ts';
+import { HEADER_NAME_SCHEMA, URL_DESCRIPTION } from '../../../../tasks/fields/notification-field.ts';
+import { TASK_FIELDS } from '../../../../tasks/fields/task-fields.ts';
 import { formatOf, successRuleOf } from '../../../../tasks/notifications/formats.ts';
 import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification-tag.ts';
 import type { NotificationRecipient } from '../../../../tasks/notifications/notification-task.ts';
@@ -23,6 +24,21 @@ const testBody = closedObject({
   url: Type.Optional(
     Type.String({
       description: `The URL to notify: ${URL_DESCRIPTION}. It excludes \`task\` and \`on\`, which select a configured URL.`,
+    }),
+  ),
+  headers: Type.Optional(
+    Type.Unsafe<Record<string, string>>({
+      type: 'object',
+      propertyNames: HEADER_NAME_SCHEMA,
+      additionalProperties: { type: 'string' },
+      description: 'Request headers for `url`. The rules for callback headers apply.',
+    }),
+  ),
+  signature: Type.Optional(
+    Type.Unsafe<string>({
+      ...TASK_FIELDS.signature.requestSchema,
+      type: 'string',
+      description: 'The name of the secret that signs the request to `url`.',
     }),
   ),
   task: Type.Optional(
@@ -89,13 +105,13 @@ export const testNotificationRoute = defineRoute({
     const successIf = successRuleOf(to);
     const {
       namespace,
-      signature,
+      signature = input.signature,
       tags = caller.tags ?? [],
     } = task !== null && usesNodeUrl(input, task) ? inheritForNodeUrl(task, rules) : (task?.definition ?? {});
     const taskRules = namespace === undefined ? rules : scopeCallbackRules(rules, namespace);
     const draft = isMailUrl(to.url)
       ? draftMailTest(to, tags, defaults, usesNodeUrl(input, task) ? null : taskRules)
-      : draftRequestTest({ ...to, ...(signature && { signature }) }, tags, defaults, taskRules);
+      : draftRequestTest({ ...to, ...(signature !== undefined && { signature }) }, tags, defaults, taskRules);
     if (!draft.ok) return draft.error;
     const outcome = await node.submit(
       {
@@ -170,13 +186,16 @@ function inheritForNodeUrl(
 }
 
 function selectRecipient(
-  { url, on }: TestRequest,
+  { url, on, headers, signature }: TestRequest,
   task: Task | null,
   { defaults }: ApiContext,
 ): Result<NotificationRecipient, ApiError> {
   const invalid = (path: string, message: string) => refused(fieldError('validation_failed', path, message));
   if (url !== undefined)
-    return task === null && on === undefined ? ok({ url }) : invalid('/url', 'cannot be combined with "task" or "on"');
+    return task === null && on === undefined
+      ? ok({ url, headers: headers ?? {} })
+      : invalid('/url', 'cannot be combined with "task" or "on"');
+  if ((headers ?? signature) !== undefined) return invalid('/url', 'is required with "headers" or "signature"');
   if (task === null && on === 'success') return invalid('/task', 'is required, because only a task has on_success');
   if (task !== null && (on === 'target' || on === 'problem'))
     return invalid('/task', `must be omitted, because only a node has --on-${on}-url`);

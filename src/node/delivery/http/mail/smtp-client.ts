@@ -3,6 +3,7 @@ import type { SecureContext } from 'node:tls';
 import MailComposer from 'nodemailer/lib/mail-composer';
 import SMTPConnection from 'nodemailer/lib/smtp-connection';
 import { ok, type Result, refused } from '../../../../lib/base/result.ts';
+import { toSingleLine } from '../../../../lib/text/untrusted-text.ts';
 import { MailFailure } from '../callback-error.ts';
 import { describeUntrustedCertificate, NO_TLS, NOT_TRUSTED } from '../guarded-connector.ts';
 import { getMailDomain, type MailSettings } from './mail-settings.ts';
@@ -22,7 +23,7 @@ export function composeMessage({ id, dateMs, to, subject, text }: Mail, from: st
   const composer = new MailComposer({
     from,
     to: [...to],
-    subject: toOneLine(subject),
+    subject: toSingleLine(subject),
     text,
     date: new Date(dateMs),
     messageId: `<${id.replace(/[^\w-]/g, '-')}@${getMailDomain(from)}>`,
@@ -122,10 +123,8 @@ function describeError({ code, originalCode = '', command, message, recipient, r
 
 /** Replies are stored, and a relay may repeat the AUTH command in one (I11). */
 function sanitizeReply(reply: string, login: string | null): string {
-  if (login === null) return toOneLine(reply);
+  if (login === null) return toSingleLine(reply);
   const { user, pass } = splitLogin(login);
   const encoded = [`\0${user}\0${pass}`, pass].map((text) => Buffer.from(text).toString('base64'));
-  return toOneLine([...encoded, pass].reduce((text, secret) => text.replaceAll(secret, '(not shown)'), reply));
+  return toSingleLine([...encoded, pass].reduce((text, secret) => text.replaceAll(secret, '(not shown)'), reply));
 }
-
-const toOneLine = (text: string): string => text.replace(/[\p{Cc}\s]+/gu, ' ').trim();
