@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import { hostname } from 'node:os';
 import type { Logger } from 'pino';
 import { type Clock, sleep, systemClock } from '../lib/base/clock.ts';
 import type { SchedulerNode } from '../node/api.ts';
@@ -15,6 +16,7 @@ const REQUEST_TIMEOUT_MS = 30_000;
 const POLL_INTERVAL_MS = 5_000;
 /** The longest delay between two attempts, and how long the node must be ready before the problem counts as resolved. */
 const QUIET_MS = 60_000;
+const REMEDY = 'Free some space there, and the node resumes. See "The disk is full" in the runbook.';
 
 /** The sender has redacted the referenced secrets. This also masks a token that is written in the URL itself. */
 function describeReply(outcome: CallbackOutcome, url: string): string {
@@ -51,11 +53,13 @@ export function createDiskFullAlert(values: SettingValues, log: Logger, clock: C
     const text = `The disk of node ${subject} is full, so the node cannot write and starts no runs`;
     const problem = { kind: 'disk_nearly_full', subject, text, sinceMs, isNotified: true, endedAtMs: null };
     const changes = { started: [], resolved: [], [change]: [problem], writesStopped: change === 'started' };
+    const location = `Host: ${hostname()}\nData directory: ${values.dataDir}`;
     const { callback, successIf } = buildProblemNotification(
       changes,
       { url, format },
       current.node?.status().clusterId ?? '',
       0,
+      { details: change === 'started' ? `${location}\n${REMEDY}` : location },
     );
     const probe = createProbeRequest(url, randomUUID(), clock.nowMs(), REQUEST_TIMEOUT_MS);
     const request = { ...probe, ...callback, taskId: '0', executionId: probe.key, ...(signature && { signature }) };

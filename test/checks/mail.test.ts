@@ -149,7 +149,10 @@ describe('mail from the installed package', { concurrency: true }, () => {
       await tryCreateTask(node.url, large).catch(() => {});
       return node.output().includes('the disk is full');
     }, node.output);
-    assert.match((await relay.read(OPERATOR, /is full.*starts no runs/)).headers.Subject, /disk/);
+    assert.match(
+      (await relay.read(OPERATOR, /is full.*starts no runs\s+Host: \S+\s+Data directory: \//)).headers.Subject,
+      /disk/,
+    );
   });
 
   test('a mail outlasts a stopped relay and a killed leader', async (t) => {

@@ -89,3 +89,15 @@ test('a backlog notification summarizes the waiting runs and uses the task’s n
   );
   assert.deepEqual(bodyOf(chat), { text: `1 run has waited 1 h ${silent}` });
 });
+
+test('an outage alert links to the targets if the node advertises a URL, and JSON stays the same', () => {
+  const build = (url: string, httpUrl: string | null) =>
+    bodyOf(buildOutageNotification({ down: [BILLING], back: [] }, { url, nowMs: SINCE_MS }, httpUrl));
+  const { text } = build('mailto:ops@example.com', null);
+  assert.match(text, /xcron target list$/);
+  assert.equal(
+    build('mailto:ops@example.com', 'https://example.com/cron/').text,
+    `${text}\n\nShow the targets: https://example.com/cron/#/targets`,
+  );
+  assert.deepEqual(build(NOTIFY_URL, 'https://example.com'), build(NOTIFY_URL, null));
+});

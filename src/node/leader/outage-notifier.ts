@@ -39,6 +39,7 @@ interface OutageNotifierOptions {
   readonly identity: { readonly nodeId: string };
   readonly meta: () => StateMeta;
   readonly notificationFormat: NotificationFormat;
+  readonly httpUrl?: (() => string | null) | null | undefined;
   readonly onTargetUrl: string | null;
   readonly failureGroups: Pick<FailureGroups, 'byRecipient'>;
   readonly health: TargetHealthTracker;
@@ -103,7 +104,7 @@ export class OutageNotifier implements LeaderService {
         : [
             toNotificationEvent(
               this.#placeAlone(nowMs),
-              buildOutageNotification(changes, { ...recipient, nowMs }),
+              buildOutageNotification(changes, { ...recipient, nowMs }, this.#options.httpUrl?.()),
               nowMs,
             ),
           ];
@@ -224,7 +225,7 @@ export class OutageNotifier implements LeaderService {
       const outage = stored.find((one) => one.target === target.name);
       const notified = new Set([...target.notified, ...(outage?.waitingTold ?? [])]);
       const place = (alert: BacklogAlert): Placement => this.#placeBacklogAlert(alert, target.name, nowMs);
-      const notifications = createBacklogNotifications(target, runs, notified, nowMs, place);
+      const notifications = createBacklogNotifications(target, runs, notified, nowMs, place, this.#options.httpUrl?.());
       if (notifications.size === 0) continue;
       const urls = [...notifications.keys()];
       const requires = outage === undefined ? [] : [requireOutageKnown(true)(outage)];
@@ -306,6 +307,7 @@ function createBacklogNotifications(
   notified: ReadonlySet<string>,
   nowMs: number,
   place: (alert: BacklogAlert) => Placement,
+  httpUrl: string | null = null,
 ): ReadonlyMap<string, TaskCreated | TaskUpdated> {
   const hasWaitedLong = ({ waitingSinceMs }: NotifiableWaitingRun): boolean =>
     nowMs - waitingSinceMs >= BACKLOG_NOTIFY_AFTER_MS;
@@ -320,7 +322,14 @@ function createBacklogNotifications(
       const target = { target: name, sinceMs: state === 'down' ? sinceMs : oldestDueAtMs, reason };
       const waiting = { target, waiting: runs.length, oldestDueAtMs };
       const placement = place({ receiver, labels });
-      const definition = buildBacklogNotification(waiting, receiver, { ...labels, tags }, nowMs, placement.summary);
+      const definition = buildBacklogNotification(
+        waiting,
+        receiver,
+        { ...labels, tags },
+        nowMs,
+        placement.summary,
+        httpUrl,
+      );
       return [url, toNotificationEvent(placement, definition, nowMs)];
     }),
   );

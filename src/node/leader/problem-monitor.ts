@@ -5,6 +5,7 @@ import { type ProblemChanges, type ProblemCheck, reconcileProblems } from '../..
 import type { TaskEvent } from '../../tasks/evolve/event.ts';
 import type { Precondition } from '../../tasks/log/entry.ts';
 import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
+import { linkToPage } from '../../tasks/notifications/dashboard-link.ts';
 import { formatOf } from '../../tasks/notifications/formats.ts';
 import type { NotificationRecipient } from '../../tasks/notifications/notification-task.ts';
 import { buildProblemNotification } from '../../tasks/notifications/problem-notification.ts';
@@ -26,6 +27,7 @@ import type { LeaderService } from './service-runner.ts';
 interface ProblemMonitorOptions
   extends Pick<NodeContext, 'identity' | 'core' | 'meta' | 'replica' | 'clock' | 'projection'> {
   readonly recipient: NotificationRecipient | null;
+  readonly httpUrl?: (() => string | null) | null | undefined;
   readonly onUnsupported: (subject: string) => void;
   readonly peerStatuses: { get(member: MemberId): PeerStatus; hostOf(member: MemberId): HostStatus | null };
   readonly membershipMonitor: { readonly foreignNodeIds: readonly string[] };
@@ -83,7 +85,10 @@ export class ProblemMonitor implements LeaderService {
     const events: TaskEvent[] = [{ type: 'ProblemsChanged', problems: { revision: revision + 1, items } }];
     if (canNotify && changes.started.length + changes.resolved.length > 0) {
       const taskId = taskIdAt(nowMs);
-      const definition = buildProblemNotification(changes, recipient, identity.clusterId, nowMs);
+      const definition = buildProblemNotification(changes, recipient, identity.clusterId, nowMs, {
+        details: 'Current problems: xcron cluster status',
+        link: linkToPage(this.#options.httpUrl?.(), 'cluster', 'Show the cluster'),
+      });
       requires.push({ type: 'task-is-new', taskId });
       events.push({ type: 'TaskCreated', taskId, definition, nextAtMs: nowMs });
     }

@@ -2,6 +2,8 @@ import { serializeDuration } from '../../lib/text/duration.ts';
 import { formatTimestamp } from '../../lib/text/timestamp.ts';
 import type { Outage, TargetChanges, TargetRecovery } from '../retries/outage.ts';
 import type { TaskDefinition } from '../task.ts';
+import { linkToPage } from './dashboard-link.ts';
+import type { Message } from './formats.ts';
 import type { FailureSummary } from './group-summary.ts';
 import { buildNotificationTask, type NotificationLabels, type NotificationRecipient } from './notification-task.ts';
 
@@ -13,6 +15,7 @@ const TARGETS_IN_TEXT_MAX = 5;
 export function buildOutageNotification(
   { down, back }: TargetChanges,
   { nowMs, ...recipient }: NotificationRecipient & { readonly nowMs: number },
+  httpUrl: string | null = null,
 ): TaskDefinition {
   const text = [...formatDownTargets(down, nowMs), ...formatRecoveredTargets(back)].join('\n');
   const body = {
@@ -28,7 +31,7 @@ export function buildOutageNotification(
     })),
   };
   const name = 'targets that are down or back';
-  return buildNotificationTask(recipient, { name, tags: [], body, text, atMs: nowMs });
+  return buildNotificationTask(recipient, { name, tags: [], body, text, ...pointToTargets(httpUrl), atMs: nowMs });
 }
 
 /**
@@ -41,6 +44,7 @@ export function buildBacklogNotification(
   labels: NotificationLabels,
   nowMs: number,
   summary: FailureSummary | null = null,
+  httpUrl: string | null = null,
 ): TaskDefinition {
   const longest = formatRoundedDuration(nowMs - oldestDueAtMs);
   const where = labels.namespace === undefined ? '' : ` in namespace ${labels.namespace}`;
@@ -49,7 +53,14 @@ export function buildBacklogNotification(
   const text = `${runs} for ${nameOf(target)}, which ${formatDownSince(target, nowMs)}`;
   const oldest = formatTimestamp(oldestDueAtMs);
   const body = { type: 'execution.waiting', text, ...toOutageJson(target), waiting, oldest_scheduled_at: oldest };
-  const content = { name: 'runs that wait for a target', ...labels, body, text, atMs: nowMs };
+  const content = {
+    name: 'runs that wait for a target',
+    ...labels,
+    body,
+    text,
+    ...pointToTargets(httpUrl),
+    atMs: nowMs,
+  };
   if (summary === null) return buildNotificationTask(receiver, content);
   const { count, names = [], dueAtMs } = summary;
   const heading = `${count} more ${count === 1 ? 'target has' : 'targets have'} waiting runs${where}`;
@@ -57,6 +68,11 @@ export function buildBacklogNotification(
   // A token for one tag must not read the targets of another.
   return buildNotificationTask(receiver, { ...content, tags: [], text: lines.join('\n'), atMs: dueAtMs });
 }
+
+const pointToTargets = (httpUrl: string | null): Pick<Message, 'details' | 'link'> => ({
+  details: 'Targets and their waiting runs: xcron target list',
+  link: linkToPage(httpUrl, 'targets', 'Show the targets'),
+});
 
 interface WaitingRuns {
   readonly target: Outage;

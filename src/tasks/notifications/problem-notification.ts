@@ -1,5 +1,6 @@
 import { type ProblemChanges, toProblemJson } from '../cluster/problems.ts';
 import type { TaskDefinition } from '../task.ts';
+import type { Message } from './formats.ts';
 import { buildNotificationTask, type NotificationRecipient } from './notification-task.ts';
 import { formatLines } from './outage-notification.ts';
 
@@ -9,6 +10,7 @@ export function buildProblemNotification(
   recipient: NotificationRecipient,
   clusterId: string,
   atMs: number,
+  pointers: Pick<Message, 'details' | 'link'> = {},
 ): TaskDefinition {
   const text = [
     ...formatLines(started, 'started', (one) => `xcron problem: ${one.text}`),
@@ -23,5 +25,13 @@ export function buildProblemNotification(
     writes_stopped: writesStopped,
   };
   const subject = started[0]?.text ?? `Resolved: ${resolved[0]?.text}`;
-  return buildNotificationTask(recipient, { name: 'cluster problems', tags: [], body, text, subject, atMs });
+  return buildNotificationTask(recipient, {
+    name: 'cluster problems',
+    tags: [],
+    body,
+    text,
+    subject,
+    ...pointers,
+    atMs,
+  });
 }

@@ -12,6 +12,7 @@ import {
 import type { EndedRun } from '../runs/unsent-runs.ts';
 import type { TaskDefinition } from '../task.ts';
 import type { DefinitionSummary, TaskSummary } from '../task-summary.ts';
+import { linkToPage } from './dashboard-link.ts';
 import type { Message } from './formats.ts';
 import type { FailureSummary } from './group-summary.ts';
 import { hasFailure, type RunEndEvent, STATE_BY_EVENT } from './run-end.ts';
@@ -178,12 +179,11 @@ export function buildLink(
   { taskId, definition }: TaskSummary,
   { type, run }: RunEndEvent,
 ): Message['link'] {
-  const base = `${httpUrl.replace(/\/$/, '')}/#`;
   // A run that missed its deadline may never have started.
-  if (scope === 'run' && type === 'SuccessMissed') return { url: `${base}/tasks/${taskId}`, label: 'Show the task' };
-  if (scope === 'run') return { url: `${base}/tasks/${taskId}/runs/${run}`, label: 'Show the run' };
+  if (scope === 'run' && type === 'SuccessMissed') return linkToPage(httpUrl, `tasks/${taskId}`, 'Show the task');
+  if (scope === 'run') return linkToPage(httpUrl, `tasks/${taskId}/runs/${run}`, 'Show the run');
   const filter =
     scope === 'job' ? `?target=${encodeURIComponent(originOf(definition) ?? '')}&job=${getJobType(definition)}` : '';
   // A run with an unknown outcome is no dead letter.
-  return { url: `${base}/${type === 'ExecutionFailed' ? 'failed' : 'runs'}${filter}`, label: 'Show the runs' };
+  return linkToPage(httpUrl, `${type === 'ExecutionFailed' ? 'failed' : 'runs'}${filter}`, 'Show the runs');
 }
