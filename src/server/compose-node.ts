@@ -10,7 +10,7 @@ import { createHttpServer } from '../api/http/server.ts';
 import { type Clock, systemClock } from '../lib/base/clock.ts';
 import { ok, type Result, refused } from '../lib/base/result.ts';
 import type { SchedulerNode } from '../node/api.ts';
-import { createCallbackProxy } from '../node/delivery/http/callback-proxy.ts';
+import { createCallbackProxy } from '../node/delivery/http/connections/callback-proxy.ts';
 import {
   type CallbackRules,
   createCallbackGuard,

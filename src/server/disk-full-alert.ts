@@ -4,7 +4,7 @@ import type { Logger } from 'pino';
 import { type Clock, sleep, systemClock } from '../lib/base/clock.ts';
 import type { SchedulerNode } from '../node/api.ts';
 import type { CallbackOutcome } from '../node/delivery/http/callback.ts';
-import { createFailedAddresses } from '../node/delivery/http/failed-addresses.ts';
+import { createFailedAddresses } from '../node/delivery/http/connections/failed-addresses.ts';
 import { createSender, type Sender, type SenderOptions } from '../node/delivery/http/sender.ts';
 import { createProbeRequest } from '../node/scheduler/breaker/prober.ts';
 import { isMailUrl } from '../tasks/callbacks/mail-url.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { systemClock } from '../../src/lib/base/clock.ts';
-import { createSecretStore } from '../../src/node/delivery/http/secrets.ts';
+import { createSecretStore } from '../../src/node/delivery/http/credentials/secrets.ts';
 import { until } from '../harness/wait.ts';
 import { createCallbackRequest, createTestSender, sendAndWait } from '../node/delivery/http/sender-fixture.ts';
 

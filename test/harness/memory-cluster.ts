@@ -1,7 +1,7 @@
 import { type Clock, systemClock } from '../../src/lib/base/clock.ts';
 import { refused } from '../../src/lib/base/result.ts';
 import type { CallbackOutcome } from '../../src/node/delivery/http/callback.ts';
-import { EMPTY_SECRET_STORE, type SecretStore } from '../../src/node/delivery/http/secrets.ts';
+import { EMPTY_SECRET_STORE, type SecretStore } from '../../src/node/delivery/http/credentials/secrets.ts';
 import type { Sender, SenderOptions } from '../../src/node/delivery/http/sender.ts';
 import type { NodeSettings } from '../../src/node/dependencies.ts';
 import { Node } from '../../src/node/node.ts';

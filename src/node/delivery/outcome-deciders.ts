@@ -17,7 +17,7 @@ import type { EndedRun } from '../../tasks/runs/unsent-runs.ts';
 import { extractTaskIdTimeMs, isLaterTaskId, nextTaskId, type Task, type TaskId } from '../../tasks/task.ts';
 import type { TaskSummary } from '../../tasks/task-summary.ts';
 import type { NodeContext } from '../replication/node-context.ts';
-import type { SecretStore } from './http/secrets.ts';
+import type { SecretStore } from './http/credentials/secrets.ts';
 
 interface DeciderOptions extends Pick<NodeContext, 'core' | 'meta'> {
   readonly clock: Pick<Clock, 'nowMs'>;

@@ -2,16 +2,21 @@ import { type Clock, systemClock } from '../../lib/base/clock.ts';
 import type { FieldValidators } from '../../tasks/fields/field-codecs.ts';
 import { checkCallbackHeaders } from './http/callback-headers.ts';
 import { checkCallbackUrl, parseCallbackUrl } from './http/callback-url.ts';
-import { validateSecretReferences } from './http/interpolate-secrets.ts';
+import { type ClusterHttpAddress, createSsrfGuard, parseCidrs, type SsrfGuard } from './http/connections/ssrf-guard.ts';
+import { validateSecretReferences } from './http/credentials/interpolate-secrets.ts';
+import { SECRET_REFERENCE_PREFIX } from './http/credentials/redact-secrets.ts';
+import { EMPTY_SECRET_STORE, type SecretStore, scopeSecrets } from './http/credentials/secrets.ts';
+import { parseSigningKeys } from './http/credentials/signatures.ts';
 import { type MailSettings, validateRecipients } from './http/mail/mail-settings.ts';
-import { SECRET_REFERENCE_PREFIX } from './http/redact-secrets.ts';
-import { EMPTY_SECRET_STORE, type SecretStore, scopeSecrets } from './http/secrets.ts';
-import { parseSigningKeys } from './http/signatures.ts';
-import { type ClusterHttpAddress, createSsrfGuard, parseCidrs, type SsrfGuard } from './http/ssrf-guard.ts';
 
-export { createSecretStore, isNamespaceDirectory, SECRET_NAME_REGEX, toSecretEnvVarName } from './http/secrets.ts';
-export { parseSigningKeys } from './http/signatures.ts';
-export { isLoopback, parseCidrs } from './http/ssrf-guard.ts';
+export { isLoopback, parseCidrs } from './http/connections/ssrf-guard.ts';
+export {
+  createSecretStore,
+  isNamespaceDirectory,
+  SECRET_NAME_REGEX,
+  toSecretEnvVarName,
+} from './http/credentials/secrets.ts';
+export { parseSigningKeys } from './http/credentials/signatures.ts';
 
 /** Validates callbacks when a task is created. */
 export interface CallbackRules extends Omit<FieldValidators, 'readInstant'> {

@@ -2,7 +2,7 @@
 import { Readable } from 'node:stream';
 import { S3, type S3ServiceException } from '@aws-sdk/client-s3';
 import { getProfileName, parseKnownFiles } from '@smithy/core/config';
-import { createTrustedTlsContext } from '../delivery/http/ca-certificates.ts';
+import { createTrustedTlsContext } from '../delivery/http/connections/ca-certificates.ts';
 import { BACKUP_IDLE_TIMEOUT_MS, S3_ATTEMPTS_MAX, S3_XML_BYTES_MAX } from './limits.ts';
 
 export interface S3Options {

@@ -13,12 +13,12 @@ import type { NatsConnectionConfig, NatsCredential } from '../../transport/nats-
 import type { NatsConnectionEvents } from '../../transport/nats-transport.ts';
 import { noopTransport, type Transport } from '../../transport/transport.ts';
 import type { SchedulerNode } from '../api.ts';
-import type { CallbackProxy } from '../delivery/http/callback-proxy.ts';
+import type { CallbackProxy } from '../delivery/http/connections/callback-proxy.ts';
+import { ReceiverRegistry } from '../delivery/http/connections/receivers.ts';
+import type { SsrfGuard } from '../delivery/http/connections/ssrf-guard.ts';
 import { scaleSenderLimits } from '../delivery/http/limits.ts';
 import type { MailSettings } from '../delivery/http/mail/mail-settings.ts';
-import { ReceiverRegistry } from '../delivery/http/receivers.ts';
 import { createSender } from '../delivery/http/sender.ts';
-import type { SsrfGuard } from '../delivery/http/ssrf-guard.ts';
 import { FALLBACK_MAX_IN_FLIGHT } from '../delivery/limits.ts';
 import type { NodeSettings } from '../dependencies.ts';
 import { isDiskShort } from '../leader/disk-problem.ts';

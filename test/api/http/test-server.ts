@@ -7,7 +7,7 @@ import { ERROR_CATALOGUE, type ErrorCode } from '../../../src/api/http/responses
 import { createHttpServer, type HttpServer, type HttpServerOptions } from '../../../src/api/http/server.ts';
 import { checkCallbackHeaders } from '../../../src/node/delivery/http/callback-headers.ts';
 import { checkCallbackUrl } from '../../../src/node/delivery/http/callback-url.ts';
-import { parseCidrs } from '../../../src/node/delivery/http/ssrf-guard.ts';
+import { parseCidrs } from '../../../src/node/delivery/http/connections/ssrf-guard.ts';
 import type { CallbackRules } from '../../../src/node/delivery/validate-callback.ts';
 import { createFakeNode, type FakeNode } from './fake-node.ts';
 import { createManualClock, type ManualClock } from './manual-clock.ts';

@@ -1,5 +1,5 @@
 import type { Client, Dispatcher } from 'undici';
-import type { Connection } from '../../../src/node/delivery/http/connection-pools.ts';
+import type { Connection } from '../../../src/node/delivery/http/connections/connection-pools.ts';
 import type { SenderOptions } from '../../../src/node/delivery/http/sender.ts';
 import type { EventQueue } from '../../../src/sim/event-queue.ts';
 

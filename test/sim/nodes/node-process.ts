@@ -1,6 +1,6 @@
 import type { Clock } from '../../../src/lib/base/clock.ts';
 import { refused } from '../../../src/lib/base/result.ts';
-import type { LocalWorkers } from '../../../src/node/delivery/http/receivers.ts';
+import type { LocalWorkers } from '../../../src/node/delivery/http/connections/receivers.ts';
 import type { Sender } from '../../../src/node/delivery/http/sender.ts';
 import { FALLBACK_MAX_IN_FLIGHT } from '../../../src/node/delivery/limits.ts';
 import type { NodeEvents } from '../../../src/node/dependencies.ts';

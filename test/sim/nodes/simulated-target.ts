@@ -1,5 +1,5 @@
 import type { CallbackOutcome } from '../../../src/node/delivery/http/callback.ts';
-import type { LocalWorkers } from '../../../src/node/delivery/http/receivers.ts';
+import type { LocalWorkers } from '../../../src/node/delivery/http/connections/receivers.ts';
 import type { Sender } from '../../../src/node/delivery/http/sender.ts';
 import type { CallbackRequest } from '../../../src/node/rpc/callback-request.ts';
 import type { Random } from '../../../src/sim/random.ts';

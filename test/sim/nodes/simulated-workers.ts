@@ -1,4 +1,4 @@
-import type { LocalWorkers } from '../../../src/node/delivery/http/receivers.ts';
+import type { LocalWorkers } from '../../../src/node/delivery/http/connections/receivers.ts';
 import type { ConnectedWorkers } from '../../../src/node/rpc/messages.ts';
 import type { Random } from '../../../src/sim/random.ts';
 

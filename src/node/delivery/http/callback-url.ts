@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { ok, type Result, refused } from '../../../lib/base/result.ts';
 import { MAIL_SCHEME, MAIL_TARGET } from '../../../tasks/callbacks/mail-url.ts';
-import { type AddressRules, CLUSTER_PORT_DENY_REASON, checkAddress } from './ssrf-guard.ts';
+import { type AddressRules, CLUSTER_PORT_DENY_REASON, checkAddress } from './connections/ssrf-guard.ts';
 
 /**
  * The maximum length of the percent-encoded URL. Proxies and servers commonly accept 8 KiB for the request line, and

@@ -1,6 +1,6 @@
 import type { LeasedRequest } from '../../rpc/poll-messages.ts';
 import { parseCallbackUrl } from '../http/callback-url.ts';
-import type { LocalWorkers } from '../http/receivers.ts';
+import type { LocalWorkers } from '../http/connections/receivers.ts';
 import type { Sender } from '../http/sender.ts';
 import type { PollQueue } from './poll-queue.ts';
 

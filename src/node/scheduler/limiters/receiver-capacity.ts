@@ -1,7 +1,7 @@
 import { featureLevelOf } from '../../../raft/membership.ts';
 import { extractNodeId, type MemberId } from '../../../raft/types.ts';
 import { FEATURE_LEVELS } from '../../../tasks/log/entry-version.ts';
-import type { LocalWorkers } from '../../delivery/http/receivers.ts';
+import type { LocalWorkers } from '../../delivery/http/connections/receivers.ts';
 import type { NodeContext } from '../../replication/node-context.ts';
 import { PEER_STATUS_INTERVAL_MS } from '../../rpc/limits.ts';
 import { type ConnectedWorkers, RPC_KINDS, type SizedRpcMessage, toSizedRpcMessage } from '../../rpc/messages.ts';

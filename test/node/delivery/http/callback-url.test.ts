@@ -6,7 +6,7 @@ import {
   createCachingUrlParser,
   parseCallbackUrl,
 } from '../../../../src/node/delivery/http/callback-url.ts';
-import type { AddressRules } from '../../../../src/node/delivery/http/ssrf-guard.ts';
+import type { AddressRules } from '../../../../src/node/delivery/http/connections/ssrf-guard.ts';
 import { parseCidrList } from './sender-fixture.ts';
 
 const strict: AddressRules = {

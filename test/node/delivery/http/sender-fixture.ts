@@ -3,13 +3,13 @@ import type { TestContext } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { systemClock } from '../../../../src/lib/base/clock.ts';
 import type { CallbackOutcome } from '../../../../src/node/delivery/http/callback.ts';
-import { createSender, type Sender, type SenderOptions } from '../../../../src/node/delivery/http/sender.ts';
 import {
   type CidrList,
   type ClusterHttpAddress,
   createSsrfGuard,
   parseCidrs,
-} from '../../../../src/node/delivery/http/ssrf-guard.ts';
+} from '../../../../src/node/delivery/http/connections/ssrf-guard.ts';
+import { createSender, type Sender, type SenderOptions } from '../../../../src/node/delivery/http/sender.ts';
 import type { CallbackRequest } from '../../../../src/node/rpc/callback-request.ts';
 
 export function parseCidrList(...texts: string[]): CidrList {

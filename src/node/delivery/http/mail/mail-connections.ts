@@ -5,14 +5,19 @@ import { ok, type Result, refused } from '../../../../lib/base/result.ts';
 import { tryParseJson } from '../../../../lib/text/try-parse-json.ts';
 import { MAIL_TARGET, parseMailUrl } from '../../../../tasks/callbacks/mail-url.ts';
 import type { CallbackRequest } from '../../../rpc/callback-request.ts';
-import { createTrustedTlsContext } from '../ca-certificates.ts';
 import { ConnectFailure, MailFailure } from '../callback-error.ts';
 import type { HttpUrl } from '../callback-url.ts';
-import type { ConnectLimits } from '../connect-deadline.ts';
-import type { Connection } from '../connection-pools.ts';
-import { createConnectionProbes } from '../connection-probes.ts';
-import type { FailedAddresses } from '../failed-addresses.ts';
-import { ANY_ADDRESS, type ConnectorOptions, createGuardedConnector, toConnectorTarget } from '../guarded-connector.ts';
+import { createTrustedTlsContext } from '../connections/ca-certificates.ts';
+import type { ConnectLimits } from '../connections/connect-deadline.ts';
+import type { Connection } from '../connections/connection-pools.ts';
+import { createConnectionProbes } from '../connections/connection-probes.ts';
+import type { FailedAddresses } from '../connections/failed-addresses.ts';
+import {
+  ANY_ADDRESS,
+  type ConnectorOptions,
+  createGuardedConnector,
+  toConnectorTarget,
+} from '../connections/guarded-connector.ts';
 import { type MailSettings, NO_RELAY_MESSAGE, type SmtpRelay, validateRecipients } from './mail-settings.ts';
 import type { Mail } from './smtp-client.ts';
 

@@ -5,7 +5,7 @@ import SMTPConnection from 'nodemailer/lib/smtp-connection';
 import { ok, type Result, refused } from '../../../../lib/base/result.ts';
 import { toSingleLine } from '../../../../lib/text/untrusted-text.ts';
 import { MailFailure } from '../callback-error.ts';
-import { describeUntrustedCertificate, NO_TLS, NOT_TRUSTED } from '../guarded-connector.ts';
+import { describeUntrustedCertificate, NO_TLS, NOT_TRUSTED } from '../connections/guarded-connector.ts';
 import { getMailDomain, type MailSettings } from './mail-settings.ts';
 
 /** The only file that imports nodemailer. It is loaded with the first mail. */

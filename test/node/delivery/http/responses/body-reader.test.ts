@@ -5,7 +5,7 @@ import { brotliCompressSync, deflateSync, gzipSync, zstdCompressSync } from 'nod
 import fc from 'fast-check';
 import { systemClock } from '../../../../../src/lib/base/clock.ts';
 import { ok } from '../../../../../src/lib/base/result.ts';
-import { formatSecretReference } from '../../../../../src/node/delivery/http/redact-secrets.ts';
+import { formatSecretReference } from '../../../../../src/node/delivery/http/credentials/redact-secrets.ts';
 import {
   BodyReader,
   BYTES_PER_MIB,

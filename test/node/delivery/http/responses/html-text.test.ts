@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { ok } from '../../../../../src/lib/base/result.ts';
-import { formatSecretReference } from '../../../../../src/node/delivery/http/redact-secrets.ts';
+import { formatSecretReference } from '../../../../../src/node/delivery/http/credentials/redact-secrets.ts';
 import {
   extractVisibleText,
   HTML_SOURCE_BYTES_MAX,

@@ -1,6 +1,6 @@
 import { type LookupAddress, Resolver } from 'node:dns';
 import { readFile } from 'node:fs/promises';
-import type { Clock } from '../../../lib/base/clock.ts';
+import type { Clock } from '../../../../lib/base/clock.ts';
 
 type LookupCallback = (error: Error | null, addresses: readonly LookupAddress[]) => void;
 /** The interface of `dns.lookup` with `all: true`. */

@@ -1,6 +1,6 @@
-import type { Clock, Timer } from '../../../lib/base/clock.ts';
-import { ConnectFailure } from './callback-error.ts';
-import type { HttpUrl } from './callback-url.ts';
+import type { Clock, Timer } from '../../../../lib/base/clock.ts';
+import { ConnectFailure } from '../callback-error.ts';
+import type { HttpUrl } from '../callback-url.ts';
 import { type ConnectLimits, computeConnectDeadlineMs } from './connect-deadline.ts';
 import type { FailedAddresses } from './failed-addresses.ts';
 import { type GuardedConnector, toConnectorTarget } from './guarded-connector.ts';

@@ -1,13 +1,13 @@
 import { type buildConnector, Client } from 'undici';
-import type { Clock } from '../../../lib/base/clock.ts';
-import { ConnectFailure } from './callback-error.ts';
+import type { Clock } from '../../../../lib/base/clock.ts';
+import { ConnectFailure } from '../callback-error.ts';
+import type { HttpUrl } from '../callback-url.ts';
+import type { SenderLimits } from '../limits.ts';
+import { installHeadNormalizer, type ResponseHeadNormalizer } from '../responses/response.ts';
 import type { CallbackProxy } from './callback-proxy.ts';
-import type { HttpUrl } from './callback-url.ts';
 import { createEarlyConnections } from './early-connections.ts';
 import type { OriginAddress } from './failed-addresses.ts';
 import type { GuardedConnector, PendingConnection } from './guarded-connector.ts';
-import type { SenderLimits } from './limits.ts';
-import { installHeadNormalizer, type ResponseHeadNormalizer } from './responses/response.ts';
 
 /**
  * One connection pool per origin. undici's own Pool is not used, because it binds a request to a connection only when

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { CallbackOutcome } from '../../../../src/node/delivery/http/callback.ts';
-import { createCallbackProxy } from '../../../../src/node/delivery/http/callback-proxy.ts';
-import type { OutgoingRequest, SenderOptions } from '../../../../src/node/delivery/http/sender.ts';
-import { CircuitBreaker } from '../../../../src/node/scheduler/breaker/circuit-breaker.ts';
-import { Prober } from '../../../../src/node/scheduler/breaker/prober.ts';
-import { createSteppedClock } from '../../../support/stepped-clock.ts';
-import { createCallbackRequest, createTestSender, probe, sendAndWait, until } from './sender-fixture.ts';
-import { startHttpTarget, startRawTarget } from './test-servers.ts';
+import type { CallbackOutcome } from '../../../../../src/node/delivery/http/callback.ts';
+import { createCallbackProxy } from '../../../../../src/node/delivery/http/connections/callback-proxy.ts';
+import type { OutgoingRequest, SenderOptions } from '../../../../../src/node/delivery/http/sender.ts';
+import { CircuitBreaker } from '../../../../../src/node/scheduler/breaker/circuit-breaker.ts';
+import { Prober } from '../../../../../src/node/scheduler/breaker/prober.ts';
+import { createSteppedClock } from '../../../../support/stepped-clock.ts';
+import { createCallbackRequest, createTestSender, probe, sendAndWait, until } from '../sender-fixture.ts';
+import { startHttpTarget, startRawTarget } from '../test-servers.ts';
 
 /** Creates a sender whose lookups hang until the test calls `answer`. */
 function setUp(t: TestContext, options: Partial<SenderOptions> = {}) {

@@ -1,7 +1,7 @@
-import type { Clock } from '../../../lib/base/clock.ts';
-import { setNewest } from '../../../lib/collections/recent-map.ts';
-import { isTargetFailure } from '../../../tasks/retries/outage.ts';
-import type { CallbackOutcome } from './callback.ts';
+import type { Clock } from '../../../../lib/base/clock.ts';
+import { setNewest } from '../../../../lib/collections/recent-map.ts';
+import { isTargetFailure } from '../../../../tasks/retries/outage.ts';
+import type { CallbackOutcome } from '../callback.ts';
 
 /** One of several addresses of a target or of the proxy. */
 export interface OriginAddress {

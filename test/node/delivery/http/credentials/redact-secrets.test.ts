@@ -1,10 +1,13 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { type ExposedSecrets, redactSecrets } from '../../../../src/node/delivery/http/redact-secrets.ts';
-import { countCharacterReads } from '../../../support/count-character-reads.ts';
-import { randomizedTest } from '../../../support/randomized.ts';
-import { isThorough } from '../../../support/thorough.ts';
+import {
+  type ExposedSecrets,
+  redactSecrets,
+} from '../../../../../src/node/delivery/http/credentials/redact-secrets.ts';
+import { countCharacterReads } from '../../../../support/count-character-reads.ts';
+import { randomizedTest } from '../../../../support/randomized.ts';
+import { isThorough } from '../../../../support/thorough.ts';
 
 const REFERENCE = '$' + '{secret:token}';
 const SECRET = 'q/7+Zk"9=<v&\'x %2f\\u0041 end';

@@ -1,8 +1,8 @@
 import { BlockList, isIP, isIPv4, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import type { Clock } from '../../../lib/base/clock.ts';
-import { invariant } from '../../../lib/base/invariant.ts';
-import { ok, type Result, refused } from '../../../lib/base/result.ts';
+import type { Clock } from '../../../../lib/base/clock.ts';
+import { invariant } from '../../../../lib/base/invariant.ts';
+import { ok, type Result, refused } from '../../../../lib/base/result.ts';
 
 /**
  * The SSRF guard decides which addresses callbacks may reach. Any client that may create tasks can make this node

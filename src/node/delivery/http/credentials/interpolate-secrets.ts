@@ -1,12 +1,12 @@
-import { ok, type Result, refused } from '../../../lib/base/result.ts';
-import type { CallbackRequest } from '../../rpc/callback-request.ts';
+import { ok, type Result, refused } from '../../../../lib/base/result.ts';
+import type { CallbackRequest } from '../../../rpc/callback-request.ts';
 import {
   buildRequestHeaders,
   checkCallbackHeaders,
   formatUnixSeconds,
   REPORT_TOKEN_HEADER,
-} from './callback-headers.ts';
-import { CALLBACK_URL_CHARS_MAX } from './callback-url.ts';
+} from '../callback-headers.ts';
+import { CALLBACK_URL_CHARS_MAX } from '../callback-url.ts';
 import {
   type ExposedSecrets,
   formatSecretReference,

@@ -1,8 +1,8 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Clock } from '../../../lib/base/clock.ts';
-import { ok, type Result, refused } from '../../../lib/base/result.ts';
-import { decodeText } from '../../../lib/text/text-encoding.ts';
+import type { Clock } from '../../../../lib/base/clock.ts';
+import { ok, type Result, refused } from '../../../../lib/base/result.ts';
+import { decodeText } from '../../../../lib/text/text-encoding.ts';
 import { describeInvalidCharacter, isQuoted, splitSecretLines } from './secret-text.ts';
 import { groupWrappedLines } from './signatures.ts';
 

@@ -1,4 +1,4 @@
-import { normalizeLineEndings, UNDECODABLE_MARKER } from '../../../lib/text/text-encoding.ts';
+import { normalizeLineEndings, UNDECODABLE_MARKER } from '../../../../lib/text/text-encoding.ts';
 
 /** Normalizes the text of a secret, tolerating the artifacts of editors and of copy and paste. */
 const PADDING = '[\\s\\p{Cc}\\p{Cf}]';

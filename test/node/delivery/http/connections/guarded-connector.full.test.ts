@@ -5,11 +5,14 @@ import { readFileSync } from 'node:fs';
 import { createServer as createTlsServer } from 'node:https';
 import { connect, createServer, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
-import type { CallbackOutcome } from '../../../../src/node/delivery/http/callback.ts';
-import type { DnsLookup } from '../../../../src/node/delivery/http/dns-lookup.ts';
-import { CONNECTION_ATTEMPT_DELAY_MS, raceConnections } from '../../../../src/node/delivery/http/guarded-connector.ts';
-import { createSteppedClock } from '../../../support/stepped-clock.ts';
-import { createSelfSigned } from './self-signed.ts';
+import type { CallbackOutcome } from '../../../../../src/node/delivery/http/callback.ts';
+import type { DnsLookup } from '../../../../../src/node/delivery/http/connections/dns-lookup.ts';
+import {
+  CONNECTION_ATTEMPT_DELAY_MS,
+  raceConnections,
+} from '../../../../../src/node/delivery/http/connections/guarded-connector.ts';
+import { createSteppedClock } from '../../../../support/stepped-clock.ts';
+import { createSelfSigned } from '../self-signed.ts';
 import {
   createCallbackRequest,
   createLoopbackGuard,
@@ -17,8 +20,8 @@ import {
   parseCidrList,
   sendAndWait,
   until,
-} from './sender-fixture.ts';
-import { listen, startHttpTarget, startRawTarget, writeCertificateFile } from './test-servers.ts';
+} from '../sender-fixture.ts';
+import { listen, startHttpTarget, startRawTarget, writeCertificateFile } from '../test-servers.ts';
 
 const resolveTo =
   (...addresses: string[]): DnsLookup =>

@@ -1,5 +1,5 @@
 import { isIP, type Socket } from 'node:net';
-import { isLocalhost } from './callback-url.ts';
+import { isLocalhost } from '../callback-url.ts';
 import { type CidrList, isLoopback, parseCidrs } from './ssrf-guard.ts';
 
 /** The egress HTTP proxy for callbacks. */

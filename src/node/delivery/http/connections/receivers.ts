@@ -1,11 +1,11 @@
 import type { Duplex } from 'node:stream';
 import { Client } from 'undici';
-import type { Clock, Timer } from '../../../lib/base/clock.ts';
-import { formatReceiverUrl } from '../../../tasks/callbacks/receiver.ts';
-import type { ConnectedWorkers } from '../../rpc/messages.ts';
+import type { Clock, Timer } from '../../../../lib/base/clock.ts';
+import { formatReceiverUrl } from '../../../../tasks/callbacks/receiver.ts';
+import type { ConnectedWorkers } from '../../../rpc/messages.ts';
+import { SENDER_LIMITS } from '../limits.ts';
+import { installHeadNormalizer, type ResponseHeadNormalizer } from '../responses/response.ts';
 import type { Connection } from './connection-pools.ts';
-import { SENDER_LIMITS } from './limits.ts';
-import { installHeadNormalizer, type ResponseHeadNormalizer } from './responses/response.ts';
 
 /** An idle connection is pinged after this long, because proxies close idle connections. */
 const PING_INTERVAL_MS = 20_000;

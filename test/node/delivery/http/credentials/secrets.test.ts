@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { Webhook } from 'standardwebhooks';
-import { removeOwn } from '../../../../ops/tools/remove-own.mjs';
-import { createSecretStore, type SecretStore } from '../../../../src/node/delivery/http/secrets.ts';
-import { verifyCallback } from '../../../../src/webhook/webhook.ts';
-import { createCallbackRequest, createTestSender, sendAndWait } from './sender-fixture.ts';
-import { startHttpTarget } from './test-servers.ts';
+import { removeOwn } from '../../../../../ops/tools/remove-own.mjs';
+import { createSecretStore, type SecretStore } from '../../../../../src/node/delivery/http/credentials/secrets.ts';
+import { verifyCallback } from '../../../../../src/webhook/webhook.ts';
+import { createCallbackRequest, createTestSender, sendAndWait } from '../sender-fixture.ts';
+import { startHttpTarget } from '../test-servers.ts';
 
 const reference = (name: string): string => `$\{secret:${name}}`;
 const KEY = Buffer.alloc(32, 7).toString('base64');

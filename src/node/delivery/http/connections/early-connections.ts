@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net';
 import type { buildConnector } from 'undici';
-import type { Clock, Timer } from '../../../lib/base/clock.ts';
-import { ConnectFailure } from './callback-error.ts';
-import type { HttpUrl } from './callback-url.ts';
+import type { Clock, Timer } from '../../../../lib/base/clock.ts';
+import { ConnectFailure } from '../callback-error.ts';
+import type { HttpUrl } from '../callback-url.ts';
 import type { OriginAddress } from './failed-addresses.ts';
 import { type GuardedConnector, type PendingConnection, toConnectorTarget } from './guarded-connector.ts';
 

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { duplexPair } from 'node:stream';
 import { test } from 'node:test';
 import { createServer as createTlsServer } from 'node:tls';
-import { createCallbackServer } from '../../../../src/client/worker/receive.ts';
-import { systemClock } from '../../../../src/lib/base/clock.ts';
-import { ReceiverRegistry } from '../../../../src/node/delivery/http/receivers.ts';
-import { createSelfSigned } from './self-signed.ts';
+import { createCallbackServer } from '../../../../../src/client/worker/receive.ts';
+import { systemClock } from '../../../../../src/lib/base/clock.ts';
+import { ReceiverRegistry } from '../../../../../src/node/delivery/http/connections/receivers.ts';
+import { createSelfSigned } from '../self-signed.ts';
 import {
   createCallbackRequest,
   createLoopbackGuard,
@@ -13,8 +13,8 @@ import {
   probe,
   sendAndWait,
   until,
-} from './sender-fixture.ts';
-import { findClosedPort, listen, startHttpTarget, startRawTarget, writeCertificateFile } from './test-servers.ts';
+} from '../sender-fixture.ts';
+import { findClosedPort, listen, startHttpTarget, startRawTarget, writeCertificateFile } from '../test-servers.ts';
 
 test('a connection probe connects, writes nothing, and closes the connection', async (t) => {
   const closed = Promise.withResolvers<void>();

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { systemClock } from '../../../../src/lib/base/clock.ts';
+import { systemClock } from '../../../../../src/lib/base/clock.ts';
 import {
   type AddressRules,
   CLUSTER_PORT_DENY_REASON,
@@ -9,9 +9,9 @@ import {
   createSsrfGuard,
   parseCidrs,
   parseIpv6Bytes,
-} from '../../../../src/node/delivery/http/ssrf-guard.ts';
-import { randomizedTest } from '../../../support/randomized.ts';
-import { parseCidrList } from './sender-fixture.ts';
+} from '../../../../../src/node/delivery/http/connections/ssrf-guard.ts';
+import { randomizedTest } from '../../../../support/randomized.ts';
+import { parseCidrList } from '../sender-fixture.ts';
 
 const rules = (change: Partial<AddressRules> = {}): AddressRules => ({
   allowLoopback: false,

@@ -3,8 +3,8 @@ import { createServer, type RequestListener, request } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import { type AddressInfo, connect } from 'node:net';
 import { type TestContext, test } from 'node:test';
-import { createCallbackProxy } from '../../../../src/node/delivery/http/callback-proxy.ts';
-import { createSelfSigned, type KeyAndCertificate } from './self-signed.ts';
+import { createCallbackProxy } from '../../../../../src/node/delivery/http/connections/callback-proxy.ts';
+import { createSelfSigned, type KeyAndCertificate } from '../self-signed.ts';
 import {
   createCallbackRequest,
   createLoopbackGuard,
@@ -12,8 +12,8 @@ import {
   probe,
   sendAndWait,
   until,
-} from './sender-fixture.ts';
-import { findClosedPort, listen, startHttpTarget, writeCertificateFile } from './test-servers.ts';
+} from '../sender-fixture.ts';
+import { findClosedPort, listen, startHttpTarget, writeCertificateFile } from '../test-servers.ts';
 
 /** Starts a proxy that resolves every host to this machine, and records its requests. */
 async function startProxy(t: TestContext, login: string | null = null, tls?: KeyAndCertificate) {

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { createServer } from 'node:https';
 import { dirname } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import type { CaCertificateEnvVars } from '../../../../src/node/delivery/http/ca-certificates.ts';
-import { createAuthority } from './self-signed.ts';
-import { createCallbackRequest, createTestSender, sendAndWait } from './sender-fixture.ts';
-import { listen, writeCertificateFile } from './test-servers.ts';
+import type { CaCertificateEnvVars } from '../../../../../src/node/delivery/http/connections/ca-certificates.ts';
+import { createAuthority } from '../self-signed.ts';
+import { createCallbackRequest, createTestSender, sendAndWait } from '../sender-fixture.ts';
+import { listen, writeCertificateFile } from '../test-servers.ts';
 
 const privateCa = createAuthority('House Authority');
 const otherCa = createAuthority('Another Authority');

@@ -1,5 +1,5 @@
 import { createHmac } from 'node:crypto';
-import { ok, type Result, refused } from '../../../lib/base/result.ts';
+import { ok, type Result, refused } from '../../../../lib/base/result.ts';
 import { describeInvalidCharacter, isQuoted } from './secret-text.ts';
 
 /** Signs callbacks according to Standard Webhooks (https://www.standardwebhooks.com). */

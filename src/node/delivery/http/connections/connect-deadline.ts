@@ -1,4 +1,4 @@
-import type { SenderLimits } from './limits.ts';
+import type { SenderLimits } from '../limits.ts';
 
 export type ConnectLimits = Pick<SenderLimits, 'lookupMsMax' | 'connectMsMax'>;
 

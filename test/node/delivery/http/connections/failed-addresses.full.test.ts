@@ -3,11 +3,11 @@ import { createServer as createHttpServer, type RequestListener } from 'node:htt
 import { createServer as createHttpsServer } from 'node:https';
 import { createServer, type Server } from 'node:net';
 import { type TestContext, test } from 'node:test';
-import { createCallbackProxy } from '../../../../src/node/delivery/http/callback-proxy.ts';
-import { createFailedAddresses } from '../../../../src/node/delivery/http/failed-addresses.ts';
-import type { SenderOptions } from '../../../../src/node/delivery/http/sender.ts';
-import { createSteppedClock } from '../../../support/stepped-clock.ts';
-import { createSelfSigned } from './self-signed.ts';
+import { createCallbackProxy } from '../../../../../src/node/delivery/http/connections/callback-proxy.ts';
+import { createFailedAddresses } from '../../../../../src/node/delivery/http/connections/failed-addresses.ts';
+import type { SenderOptions } from '../../../../../src/node/delivery/http/sender.ts';
+import { createSteppedClock } from '../../../../support/stepped-clock.ts';
+import { createSelfSigned } from '../self-signed.ts';
 import {
   createCallbackRequest,
   createLoopbackGuard,
@@ -16,8 +16,8 @@ import {
   probe,
   sendAndWait,
   until,
-} from './sender-fixture.ts';
-import { findClosedPort, listen, writeCertificateFile } from './test-servers.ts';
+} from '../sender-fixture.ts';
+import { findClosedPort, listen, writeCertificateFile } from '../test-servers.ts';
 
 const CERTIFICATE = createSelfSigned('app.example');
 const respondWith =

@@ -1,10 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ok, refused } from '../../../../src/lib/base/result.ts';
-import { parseCallbackUrl } from '../../../../src/node/delivery/http/callback-url.ts';
-import { interpolateAndSign, needsSecrets } from '../../../../src/node/delivery/http/interpolate-secrets.ts';
-import { redactSecrets } from '../../../../src/node/delivery/http/redact-secrets.ts';
-import type { SecretStore } from '../../../../src/node/delivery/http/secrets.ts';
+import { ok, refused } from '../../../../../src/lib/base/result.ts';
+import { parseCallbackUrl } from '../../../../../src/node/delivery/http/callback-url.ts';
+import {
+  interpolateAndSign,
+  needsSecrets,
+} from '../../../../../src/node/delivery/http/credentials/interpolate-secrets.ts';
+import { redactSecrets } from '../../../../../src/node/delivery/http/credentials/redact-secrets.ts';
+import type { SecretStore } from '../../../../../src/node/delivery/http/credentials/secrets.ts';
 
 const SECRET_VALUES: Readonly<Record<string, string>> = {
   slack: 'T0/B0/xyz',

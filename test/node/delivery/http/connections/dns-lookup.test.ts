@@ -2,14 +2,14 @@ import assert from 'node:assert/strict';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type TestContext, test } from 'node:test';
-import { type Clock, systemClock } from '../../../../src/lib/base/clock.ts';
+import { type Clock, systemClock } from '../../../../../src/lib/base/clock.ts';
 import {
   createNameServerProbe,
   createSharedDnsLookup,
   type DnsLookup,
-} from '../../../../src/node/delivery/http/dns-lookup.ts';
-import { createSteppedClock } from '../../../support/stepped-clock.ts';
-import { until } from './sender-fixture.ts';
+} from '../../../../../src/node/delivery/http/connections/dns-lookup.ts';
+import { createSteppedClock } from '../../../../support/stepped-clock.ts';
+import { until } from '../sender-fixture.ts';
 
 /**
  * Creates a shared lookup over a fake resolver. Lookups hang until the test ends them, except for names that start with

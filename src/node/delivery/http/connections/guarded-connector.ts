@@ -1,11 +1,11 @@
 import { type LookupAddress, lookup as systemLookup } from 'node:dns';
 import { connect, isIP, type Socket } from 'node:net';
 import { buildConnector } from 'undici';
-import type { Clock, Timer } from '../../../lib/base/clock.ts';
+import type { Clock, Timer } from '../../../../lib/base/clock.ts';
+import { ConnectFailure, mergeConnectErrors } from '../callback-error.ts';
+import { findHostDenyReason, type HttpUrl, isLocalhost } from '../callback-url.ts';
 import { type CaCertificateEnvVars, createTrustedTlsContext } from './ca-certificates.ts';
-import { ConnectFailure, mergeConnectErrors } from './callback-error.ts';
 import { type CallbackProxy, openTunnel } from './callback-proxy.ts';
-import { findHostDenyReason, type HttpUrl, isLocalhost } from './callback-url.ts';
 import type { LookupProgress } from './connect-deadline.ts';
 import { createNameServerProbe, createSharedDnsLookup, type DnsLookup, type SharedDnsLookup } from './dns-lookup.ts';
 import type { FailedAddresses, OriginAddress } from './failed-addresses.ts';

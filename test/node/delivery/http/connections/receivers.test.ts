@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { type Duplex, duplexPair } from 'node:stream';
 import { test } from 'node:test';
-import { createCallbackServer } from '../../../../src/client/worker/receive.ts';
-import { systemClock } from '../../../../src/lib/base/clock.ts';
-import { ReceiverRegistry } from '../../../../src/node/delivery/http/receivers.ts';
-import { createSteppedClock } from '../../../support/stepped-clock.ts';
-import { createCallbackRequest, createTestSender, sendAndWait } from './sender-fixture.ts';
+import { createCallbackServer } from '../../../../../src/client/worker/receive.ts';
+import { systemClock } from '../../../../../src/lib/base/clock.ts';
+import { ReceiverRegistry } from '../../../../../src/node/delivery/http/connections/receivers.ts';
+import { createSteppedClock } from '../../../../support/stepped-clock.ts';
+import { createCallbackRequest, createTestSender, sendAndWait } from '../sender-fixture.ts';
 
 const NOT_STARTED_RESPONSE =
   'HTTP/1.1 503 Leaving\r\nxcron-begun: no\r\nconnection: close\r\ncontent-length: 0\r\n\r\n';

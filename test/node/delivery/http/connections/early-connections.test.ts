@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { createServer, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
-import type { SenderOptions } from '../../../../src/node/delivery/http/sender.ts';
-import { createSteppedClock } from '../../../support/stepped-clock.ts';
-import { createSelfSigned } from './self-signed.ts';
-import { createCallbackRequest, createLoopbackGuard, createTestSender, sendAndWait, until } from './sender-fixture.ts';
-import { listen, writeCertificateFile } from './test-servers.ts';
+import type { SenderOptions } from '../../../../../src/node/delivery/http/sender.ts';
+import { createSteppedClock } from '../../../../support/stepped-clock.ts';
+import { createSelfSigned } from '../self-signed.ts';
+import { createCallbackRequest, createLoopbackGuard, createTestSender, sendAndWait, until } from '../sender-fixture.ts';
+import { listen, writeCertificateFile } from '../test-servers.ts';
 
 const certified = createSelfSigned('hook.example');
 const OK = 'HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n';
