@@ -11,6 +11,7 @@ import { type Clock, systemClock } from '../lib/base/clock.ts';
 import { ok, type Result, refused } from '../lib/base/result.ts';
 import type { SchedulerNode } from '../node/api.ts';
 import { createCallbackProxy } from '../node/delivery/http/connections/callback-proxy.ts';
+import type { CredentialStore } from '../node/delivery/http/credentials/callback-credentials.ts';
 import {
   type CallbackRules,
   createCallbackGuard,
@@ -54,6 +55,7 @@ interface ComposeNodeOptions {
   readonly peering: PeeringSettings | null;
   /** The TLS certificate, or null for plain HTTP. */
   readonly certificate: Certificate | null;
+  readonly credentials?: CredentialStore | undefined;
   /** The NATS server that this process runs, if any. */
   readonly natsServer?: SupervisedNatsServer | undefined;
   readonly log: Logger;
@@ -114,7 +116,7 @@ async function openResources(
   resources: OpenResources,
 ): Promise<Result<ComposedNode, NodeJS.ErrnoException>> {
   const { values, certificate, log, manifest, prewarmed, environment, onInvariantViolation, restart } = options;
-  const { clock = systemClock, diskAlert, diskPollIntervalMs } = options;
+  const { clock = systemClock, credentials, diskAlert, diskPollIntervalMs } = options;
   const onFenced = () => restart('a duplicate process ran as this member');
   const onDiskFull = async (mayRestart: () => boolean): Promise<void> => {
     diskAlert.raise();
@@ -159,7 +161,7 @@ async function openResources(
   const receivers = new ReceiverRegistry(systemClock);
   const { callbackProxy: url, callbackProxyLogin: login, callbackProxyExcept: except } = values;
   const proxy = url === null ? null : createCallbackProxy({ url, login, except });
-  const outbound = { guard, secrets, proxy, mail, userAgent: `xcron/${manifest.version}` };
+  const outbound = { guard, secrets, credentials, proxy, mail, userAgent: `xcron/${manifest.version}` };
   diskAlert.current.outbound = outbound;
   prepareLegacyMigration(resolve(values.dataDir));
   node = await startNode({

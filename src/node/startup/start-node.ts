@@ -16,6 +16,7 @@ import type { SchedulerNode } from '../api.ts';
 import type { CallbackProxy } from '../delivery/http/connections/callback-proxy.ts';
 import { ReceiverRegistry } from '../delivery/http/connections/receivers.ts';
 import type { SsrfGuard } from '../delivery/http/connections/ssrf-guard.ts';
+import type { CredentialStore } from '../delivery/http/credentials/callback-credentials.ts';
 import { scaleSenderLimits } from '../delivery/http/limits.ts';
 import type { MailSettings } from '../delivery/http/mail/mail-settings.ts';
 import { createSender } from '../delivery/http/sender.ts';
@@ -62,6 +63,7 @@ export interface StartNodeOptions extends OpenStoresOptions, Omit<NodeSettings, 
   readonly receivers?: ReceiverRegistry;
   /** The proxy for callbacks. Null if they are sent directly. */
   readonly proxy?: CallbackProxy | null;
+  readonly credentials?: CredentialStore | undefined;
   readonly mail?: MailSettings | null;
   /** How this node connects to its peers. Null for a standalone node. */
   readonly peering: PeeringOptions | null;
@@ -177,6 +179,7 @@ function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, tra
     secrets,
     ...(receivers === undefined ? {} : { receivers }),
     proxy,
+    credentials: options.credentials,
     mail,
     sharedBy: () => node.sharing,
     targets: () => projection.entities.meta().targets,

@@ -4,6 +4,7 @@ import { buildConnector } from 'undici';
 import type { Clock, Timer } from '../../../../lib/base/clock.ts';
 import { ConnectFailure, mergeConnectErrors } from '../callback-error.ts';
 import { findHostDenyReason, type HttpUrl, isLocalhost } from '../callback-url.ts';
+import type { CredentialStore } from '../credentials/callback-credentials.ts';
 import { type CaCertificateEnvVars, createTrustedTlsContext } from './ca-certificates.ts';
 import { type CallbackProxy, openTunnel } from './callback-proxy.ts';
 import type { LookupProgress } from './connect-deadline.ts';
@@ -44,6 +45,8 @@ export interface ConnectorOptions {
   readonly guard: SsrfGuard;
   /** Without a proxy, targets are called directly. */
   readonly proxy?: CallbackProxy | null;
+  /** Undefined without `--callback-credentials`. */
+  readonly credentials?: CredentialStore | undefined;
   /** Replaces the system's resolver. */
   readonly lookup?: DnsLookup;
   /** Replaces the environment variables of the process that name trusted certificate authorities. */
