@@ -8,6 +8,7 @@ import { createTempDir } from '../node/recovery/offline-commands.ts';
 import { type ComposedNode, composeNode } from '../server/compose-node.ts';
 import { getCertificateFiles } from '../server/config/configuration-rules.ts';
 import { describeListenError, formatLocalClientUrl } from '../server/config/listen-address.ts';
+import { CredentialsWatcher } from '../server/credentials/credentials-watcher.ts';
 import { createDiskFullAlert } from '../server/disk-full-alert.ts';
 import { prettyPrintLogLine } from '../server/node-log.ts';
 import { diagnoseStorageError } from '../server/storage-failure.ts';
@@ -55,6 +56,8 @@ async function runInDirectory(
   /** The most recent start or restart. This promise never rejects. */
   let starting: Promise<unknown> = Promise.resolve();
   const closing = new AbortController();
+  const credentials = await CredentialsWatcher.open(values, settings.secrets);
+  if (!credentials.ok) throw new TypeError(credentials.error);
   const diskAlert = createDiskFullAlert(values, log);
   const stop = (): Promise<void> => {
     diskAlert.close();
@@ -82,6 +85,7 @@ async function runInDirectory(
       isEmbedded: true,
       peering: settings.peering,
       certificate: settings.certificate,
+      credentials: credentials.value,
       log,
       manifest: readPackageManifest(),
       environment: settings.secrets,

@@ -11,7 +11,6 @@ import { type Clock, systemClock } from '../lib/base/clock.ts';
 import { ok, type Result, refused } from '../lib/base/result.ts';
 import type { SchedulerNode } from '../node/api.ts';
 import { createCallbackProxy } from '../node/delivery/http/connections/callback-proxy.ts';
-import type { CredentialStore } from '../node/delivery/http/credentials/callback-credentials.ts';
 import {
   type CallbackRules,
   createCallbackGuard,
@@ -19,6 +18,7 @@ import {
   createSecretStore,
 } from '../node/delivery/validate-callback.ts';
 import { DEFAULT_MAX_IN_FLIGHT } from '../node/limits.ts';
+import type { HostStatus } from '../node/rpc/messages.ts';
 import type { PrewarmedResources } from '../node/startup/prewarm.ts';
 import { type PeeringOptions, ReceiverRegistry, startNode } from '../node/startup/start-node.ts';
 import { type NodeId, SENDER_NODE } from '../raft/types.ts';
@@ -34,6 +34,7 @@ import {
 import { formatHttpUrl, isWildcardHost, listenWithFallback } from './config/listen-address.ts';
 import { computeDefaultMaxInFlight, readOpenFilesLimit } from './config/open-files.ts';
 import type { SettingValues } from './config/settings.ts';
+import type { CredentialsWatcher } from './credentials/credentials-watcher.ts';
 import type { createDiskFullAlert } from './disk-full-alert.ts';
 import { prepareLegacyMigration, startLegacyMigration } from './migrate-legacy.ts';
 import { enableCredentialReload } from './nats-reload.ts';
@@ -55,7 +56,7 @@ interface ComposeNodeOptions {
   readonly peering: PeeringSettings | null;
   /** The TLS certificate, or null for plain HTTP. */
   readonly certificate: Certificate | null;
-  readonly credentials?: CredentialStore | undefined;
+  readonly credentials?: CredentialsWatcher | undefined;
   /** The NATS server that this process runs, if any. */
   readonly natsServer?: SupervisedNatsServer | undefined;
   readonly log: Logger;
@@ -141,6 +142,11 @@ async function openResources(
     environment,
     onWarning: (name, warning) => warnOnce(warning, () => log.warn({ secret: name }, warning)),
   });
+  if (credentials !== undefined) resources.addService(credentials.watch(log));
+  const listFileWarnings = (): readonly string[] => [
+    ...(options.natsServer?.warnings() ?? []),
+    ...(credentials?.warnings ?? []),
+  ];
   const mail = getMailSettings(values);
   const { guard, rules } = createCallbackGuard({
     allowLoopback: isLoopbackHost(values.httpHost),
@@ -186,11 +192,11 @@ async function openResources(
     // The server and the backup scheduler are created after the node, but before the port is bound.
     readHost: () =>
       bound && {
-        certificateExpiresAtMs: server.certificateExpiresAtMs(),
-        refusedFiles: options.natsServer?.warnings()[0],
+        ...findEarliestExpiry(server.certificateExpiresAtMs(), credentials),
+        refusedFiles: listFileWarnings()[0],
       },
     checkBackups: () => (bound === null ? null : (backups?.check() ?? [])),
-    peerWarnings: () => [...peerWarnings, ...(options.natsServer?.warnings() ?? [])],
+    peerWarnings: () => [...peerWarnings, ...listFileWarnings()],
     heartbeatUrl: values.heartbeatUrl,
     notificationFormat: values.notificationFormat,
     prewarmed,
@@ -276,6 +282,16 @@ async function openResources(
   backups?.start();
   resources.addService(() => backups?.stop());
   return ok({ node, receivers, bound, stop: resources.close });
+}
+
+type CertificateExpiry = Pick<HostStatus, 'certificateExpiresAtMs' | 'clientCertificate'>;
+
+function findEarliestExpiry(serverExpiresAtMs: number | null, credentials?: CredentialsWatcher): CertificateExpiry {
+  let earliest: CertificateExpiry = { certificateExpiresAtMs: serverExpiresAtMs };
+  for (const { name, expiresAtMs } of credentials?.current.certificates.values() ?? [])
+    if (expiresAtMs < (earliest.certificateExpiresAtMs ?? Number.POSITIVE_INFINITY))
+      earliest = { certificateExpiresAtMs: expiresAtMs, clientCertificate: name };
+  return earliest;
 }
 
 function chooseMaxInFlight(log: Logger): number {

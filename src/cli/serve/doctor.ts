@@ -6,7 +6,6 @@ import {
   existsSync,
   fdatasyncSync,
   openSync,
-  readdirSync,
   rmSync,
   statSync,
   writeSync,
@@ -19,12 +18,7 @@ import { systemClock } from '../../lib/base/clock.ts';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { DAY_MS } from '../../lib/base/time-units.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
-import {
-  createSecretStore,
-  isNamespaceDirectory,
-  parseSigningKeys,
-  SECRET_NAME_REGEX,
-} from '../../node/delivery/validate-callback.ts';
+import { createSecretStore, parseSigningKeys } from '../../node/delivery/validate-callback.ts';
 import { CERTIFICATE_WARNING_MS } from '../../node/leader/problem-checks.ts';
 import { testDestination } from '../../node/recovery/backup-destination.ts';
 import { parseBackupLocation } from '../../node/recovery/backup-location.ts';
@@ -36,6 +30,8 @@ import { extractUrlHost, getCertificateFiles } from '../../server/config/configu
 import { describeListenError, formatHttpUrl, probeListenAddress } from '../../server/config/listen-address.ts';
 import { findPathMistake } from '../../server/config/new-node-checks.ts';
 import type { SettingValues } from '../../server/config/settings.ts';
+import { CredentialsWatcher } from '../../server/credentials/credentials-watcher.ts';
+import { listSecretFiles } from '../../server/credentials/secret-files.ts';
 import { readNatsServerFiles } from '../../server/nats-server-files.ts';
 import { findNatsServer } from '../../server/nats-server-program.ts';
 import { createBackupDestination } from '../../server/scheduled-backups.ts';
@@ -96,6 +92,7 @@ export async function runDoctor(flags: NodeFlags, { terminal, environment }: Com
     checkSqlite(),
     checkDirectory(dataDir),
     ...(secretsDir === null && signature === null ? [] : [checkSecrets(configuration.values, environment)]),
+    ...(await checkCredentials(configuration.values, environment)),
     await checkClock(),
     checkTimeZones(environment),
     ...(certificate === null ? [] : [checkCertificate(certificate)]),
@@ -193,12 +190,21 @@ async function checkBackups(
 const SECRETS_SHOWN_MAX = 20;
 const SECRET_WARNINGS_SHOWN_MAX = 5;
 
-/** Lists the shared secrets as `NAME`, and those of namespaces as `NAMESPACE/NAME`. */
-function listSecretFiles(directory: string): string[] {
-  const list = (path: string): string[] => readdirSync(path).filter((name) => SECRET_NAME_REGEX.test(name));
-  return list(directory).flatMap((name) =>
-    isNamespaceDirectory(directory, name) ? list(resolve(directory, name)).map((file) => `${name}/${file}`) : name,
-  );
+async function checkCredentials(
+  values: SettingValues,
+  environment: CommandContext['environment'],
+): Promise<readonly CheckResult[]> {
+  const opened = await CredentialsWatcher.open(values, environment);
+  if (!opened.ok) return [checkResult('credentials', 'failed', opened.error, EXIT_CODES.usage)];
+  if (opened.value === undefined) return [];
+  const certificates = [...new Set(opened.value.current.certificates.values())];
+  return [
+    ...[...opened.value.current.oauth2.values(), ...certificates].map(({ name, origins, namespaces }) => {
+      const tasks = namespaces === null ? 'all tasks' : `the tasks in ${namespaces.join(', ')}`;
+      return checkResult('credentials', 'ok', `${name} serves ${origins.join(', ')} for ${tasks}`);
+    }),
+    ...certificates.map(({ name, expiresAtMs }) => checkExpiry(`the client certificate ${name} `, expiresAtMs)),
+  ];
 }
 
 /** Checks the task secrets. Only their names are printed, never their values (invariant I11). */

@@ -19,6 +19,7 @@ import {
 } from '../../server/config/listen-address.ts';
 import { findOwnNodeUrl } from '../../server/config/own-node-url.ts';
 import type { SettingValues } from '../../server/config/settings.ts';
+import { CredentialsWatcher } from '../../server/credentials/credentials-watcher.ts';
 import { createDiskFullAlert } from '../../server/disk-full-alert.ts';
 import { InitFiles } from '../../server/init-files.ts';
 import type { SupervisedNatsServer } from '../../server/nats-server.ts';
@@ -91,6 +92,11 @@ async function runWithRestarts(
     terminal.err(`xcron: the TLS certificate cannot be used: ${certificate.error}`);
     return EXIT_CODES.usage;
   }
+  const credentials = await CredentialsWatcher.open(values, process.env);
+  if (!credentials.ok) {
+    terminal.err(`xcron: ${credentials.error}`);
+    return EXIT_CODES.usage;
+  }
   const exitNow = (reason: string): never => {
     log.warn(`${reason}: exiting immediately; everything acknowledged is on disk`);
     recordExit(`it ${reason}`);
@@ -142,6 +148,7 @@ async function runWithRestarts(
         values: { ...values, httpPort: port },
         peering,
         certificate: certificate?.value ?? null,
+        credentials: credentials.value,
         natsServer: natsServer.current,
         log,
         manifest,

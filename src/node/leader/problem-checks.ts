@@ -29,7 +29,9 @@ export function checkCertificate(nodeId: string, host: HostStatus | null, nowMs:
   const { certificateExpiresAtMs: atMs } = host;
   if (atMs === null || atMs - nowMs >= CERTIFICATE_WARNING_MS) return { state: 'ok' };
   const when = `${atMs <= nowMs ? 'expired' : 'expires'} at ${new Date(atMs).toISOString()}`;
-  return { state: 'failed', text: `The TLS certificate of node ${nodeId} ${when}` };
+  const what =
+    host.clientCertificate === undefined ? 'TLS certificate' : `client certificate ${host.clientCertificate}`;
+  return { state: 'failed', text: `The ${what} of node ${nodeId} ${when}` };
 }
 
 export function checkFiles(nodeId: string, host: HostStatus | null): CheckOutcome {

@@ -134,7 +134,9 @@ export interface HostStatus {
   readonly disk: DiskStatus | null;
   /** Null without TLS. */
   readonly certificateExpiresAtMs: number | null;
-  /** Why the node does not load the certificates or NATS settings on its disk. */
+  /** Set if that is the expiry of a client certificate for callbacks: its name. */
+  readonly clientCertificate?: string;
+  /** Why the node does not load the certificates, credentials or NATS settings on its disk. */
   readonly refusedFiles?: string | undefined;
 }
 
@@ -340,8 +342,13 @@ function hasValidCheckpoint({ checkpoint }: Fields): boolean {
 }
 
 function isHostStatus(host: unknown): boolean {
-  const { disk, certificateExpiresAtMs: atMs, refusedFiles = '' } = (host ?? {}) as Partial<HostStatus>;
-  if (typeof refusedFiles !== 'string') return false;
+  const {
+    disk,
+    certificateExpiresAtMs: atMs,
+    refusedFiles = '',
+    clientCertificate = '',
+  } = (host ?? {}) as Partial<HostStatus>;
+  if (typeof refusedFiles !== 'string' || typeof clientCertificate !== 'string') return false;
   const usageFields = ['usedBytes', 'snapshotBytes', 'logBytes', 'temporaryBytes'];
   if (disk?.usage !== undefined && !hasIntegerFields(disk.usage, usageFields)) return false;
   // Elastic file systems report sizes above the safe integers.

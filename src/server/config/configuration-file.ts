@@ -197,7 +197,7 @@ function flattenTable(table: object, prefix = ''): (readonly [string, unknown])[
  * Formats a TOML syntax error. The parser's message quotes the source line, which may contain a secret (invariant I11),
  * so only its first line, the description, is used.
  */
-function formatSyntaxError(error: unknown, lines: readonly string[]): string {
+export function formatSyntaxError(error: unknown, lines: readonly string[]): string {
   if (!(error instanceof TomlError)) return `: ${error instanceof Error ? error.message : String(error)}`;
   const [first = ''] = error.message.split('\n');
   return `:${error.line}:${error.column}: ${first}${suggestTomlFix(lines[error.line - 1] ?? '')}`;

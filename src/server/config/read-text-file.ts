@@ -31,7 +31,7 @@ export async function readTextFileWithLimit(
   return ok(decodeText(Buffer.concat(chunks), encoding));
 }
 
-const SMALL_FILE_BYTES_MAX = 1_024 * 1_024;
+export const SMALL_FILE_BYTES_MAX = 1_024 * 1_024;
 
 /**
  * The synchronous variant for configuration, token and secret files. It normalizes line endings, returns null if the

@@ -440,6 +440,9 @@ export const SETTINGS = {
     [],
     'hosts that are called without the proxy: host names (including their subdomains), addresses and networks',
   ),
+  callbackCredentials: file(
+    'TOML file with OAuth 2.0 clients and client certificates for callbacks; changed files are reloaded',
+  ),
   secretsDir: file(
     'directory with one file for each secret that tasks can sign callbacks with; changed files are reloaded',
   ),

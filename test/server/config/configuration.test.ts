@@ -110,6 +110,7 @@ describe('configuration sources', () => {
       onProblemUrl: ['http://a.example', 'https://b.example/x?y', 'http://c'],
       heartbeatUrl: ['http://a.example', 'https://b.example/x?y', 'http://c'],
       notificationFormat: ['chat', 'json', 'chat'],
+      callbackCredentials: ['c1', './c2', '/c3'],
       secretsDir: ['s1', './s2', '/s3'],
       defaultTimezone: ['Asia/Tokyo', 'Europe/Berlin', 'UTC'],
       createTaskSuccessIf: ['{"json":{"code":0}}', '{"contains":["a"]}', '{"or_status":[404]}'],

@@ -21,7 +21,7 @@ export interface Certificate {
   readonly files: CertificateFiles;
   /** The fingerprint of the files, taken before they were read. */
   readonly fingerprint: FilesFingerprint;
-  readonly context: SecureContextOptions;
+  readonly context: SecureContextOptions & { readonly cert: Buffer };
   readonly leaf: X509Certificate;
   readonly expiresAtMs: number;
 }
@@ -41,6 +41,7 @@ export function readCertificate(files: CertificateFiles): Result<Certificate, st
     if (!leaf.checkPrivateKey(privateKey)) return refused(describeKeyMismatch(files, chain, privateKey));
     // `minVersion` is part of the secure context, so it must be set again for each new certificate.
     const context = { cert: certificate, key: keyText, minVersion: 'TLSv1.2' } as const;
+    currentFile = cert;
     createSecureContext(context);
     return ok({ files, fingerprint, context, leaf, expiresAtMs: leaf.validToDate.getTime() });
   } catch (error) {
@@ -83,6 +84,7 @@ function describeReadError(error: unknown, file: string): string {
   if (code === 'ENOENT') return 'the file does not exist';
   if (code === 'EACCES') return 'this user has no permission to read the file';
   if (code === 'EISDIR') return 'this is a directory, not a file';
+  if (code === 'ERR_OSSL_PEM_BAD_END_LINE') return 'the file is incomplete: an END line is missing or damaged';
   if (/MISSING_PASSPHRASE|INTERRUPTED_OR_CANCELLED|BAD_DECRYPT|BAD_PASSWORD/.test(code))
     return `the key is protected by a passphrase; 'openssl pkey -in ${file} -out NEW' writes it without one`;
   return message;

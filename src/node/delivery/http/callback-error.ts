@@ -1,5 +1,6 @@
 import { errors } from 'undici';
 import type { CallbackErrorCode } from './callback.ts';
+import type { ClientCertificate } from './credentials/callback-credentials.ts';
 
 /** The maximum length of an error message, which is stored in the log. */
 const ERROR_DETAIL_CHARS_MAX = 256;
@@ -12,6 +13,31 @@ const codeOf = (error: Error): string | null => {
   const code = 'code' in error ? error.code : null;
   return typeof code === 'string' ? code : null;
 };
+
+/** The alerts for a missing or rejected certificate. TLS 1.2 uses `handshake_failure` for the former (RFC 5246 §7.4.6). */
+const CERTIFICATE_ALERT = /_ALERT_(HANDSHAKE_FAILURE|UNKNOWN_CA|\w*CERTIFICATE\w*)$/;
+
+const suggestCertificate = (certificate: ClientCertificate | null): string =>
+  certificate === null
+    ? 'the target may require a client certificate (--callback-credentials)'
+    : `the target may have rejected the client certificate "${certificate.name}"`;
+
+export function describeCertificateAlert(error: Error, certificate: ClientCertificate | null): string | null {
+  const alert = CERTIFICATE_ALERT.exec(codeOf(error) ?? '')?.[1];
+  return alert === undefined ? null : `TLS alert ${alert.toLowerCase()}: ${suggestCertificate(certificate)}`;
+}
+
+/** A target that closes the connection later than this was working on the request. */
+export const EARLY_CLOSE_MS_MAX = 10_000;
+
+/**
+ * Describes a new TLS connection that closed without a response. Under TLS 1.3, a server rejects a client only after
+ * the client has finished its handshake, and the alert is often lost. The request still counts as sent.
+ */
+export function describeEarlyClose(error: Error, certificate: ClientCertificate | null): string {
+  const hint = `${formatErrorDetail(error)}; if every attempt ends this way, ${suggestCertificate(certificate)}`;
+  return describeCertificateAlert(error, certificate) ?? hint.slice(0, ERROR_DETAIL_CHARS_MAX);
+}
 
 export function classifyCallbackError(error: Error, sent: boolean): CallbackErrorCode {
   if (error instanceof ConnectFailure || error instanceof MailFailure) return error.code;

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { createSecureContext, getCACertificates, type SecureContext } from 'node:tls';
+import { createSecureContext, getCACertificates, type SecureContext, type SecureContextOptions } from 'node:tls';
 
 /** The environment variables that OpenSSL also uses for the locations of trusted certificate authorities. */
 export interface CaCertificateEnvVars {
@@ -28,7 +28,10 @@ const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g
  * uses the system store only with a startup flag. `getCACertificates('system')` reads some 300 files synchronously, so
  * it is only the fallback when none of the bundles exists.
  */
-export async function createTrustedTlsContext(environment: CaCertificateEnvVars): Promise<SecureContext> {
+export async function createTrustedTlsContext(
+  environment: CaCertificateEnvVars,
+  identity: SecureContextOptions = {},
+): Promise<SecureContext> {
   const nodeCertificates = getCACertificates('default');
   const known = new Set(nodeCertificates.map(stripWhitespace));
   const added = (await readSystemCertificates(environment)).filter(
@@ -36,7 +39,9 @@ export async function createTrustedTlsContext(environment: CaCertificateEnvVars)
   );
   // With nothing to add, Node reuses its existing store. Unparsable certificates are skipped, because one would
   // invalidate the whole list.
-  return createSecureContext(added.length === 0 ? {} : { ca: [...nodeCertificates, ...added.filter(isParsable)] });
+  return createSecureContext(
+    added.length === 0 ? identity : { ...identity, ca: [...nodeCertificates, ...added.filter(isParsable)] },
+  );
 }
 
 const stripWhitespace = (certificate: string): string => certificate.replace(/\s+/g, '');

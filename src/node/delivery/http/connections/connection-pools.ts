@@ -22,6 +22,8 @@ export interface Connection {
   readonly client: Pick<Client, 'dispatch'>;
   /** Whether the socket has carried an earlier request. */
   readonly reused: boolean;
+  /** Whether the target has sent any response headers. */
+  hasResponded?: boolean;
   /** How far the latest connect has come. Absent before the first, and if a worker opened the connection. */
   lastConnect?: Pick<PendingConnection, 'progress'>;
   /** Call this when a request is about to be written to the connection. */
@@ -160,6 +162,7 @@ export function createConnectionPools(
       origin,
       client,
       reused: false,
+      hasResponded: false,
       isConnected: false,
       connectedAtMs: 0,
       idleSinceMs: 0,
@@ -169,6 +172,7 @@ export function createConnectionPools(
       proxied: proxy === null ? null : proxyRoutingOf(proxy, origin),
       expectResponse: () => pooled.responseReader?.expectHead(),
       onResponseHeaders(headers) {
+        pooled.hasResponded = true;
         const announcedMs = parseKeepAliveMs(headers);
         pooled.idleTimeoutMs =
           announcedMs === null
@@ -194,7 +198,11 @@ export function createConnectionPools(
    * `client-h1.js`), but after a blocked event loop a new attempt may come before undici's timer. undici also trusts
    * every Keep-Alive header.
    */
-  function isExpired({ connectedAtMs, idleSinceMs, idleTimeoutMs }: PooledConnection, atMs: number): boolean {
+  function isExpired(
+    { connectedAtMs, idleSinceMs, idleTimeoutMs, lastConnect }: PooledConnection,
+    atMs: number,
+  ): boolean {
+    if (lastConnect?.progress.hasCertificateChanged?.()) return true;
     return atMs - idleSinceMs > idleTimeoutMs || atMs - connectedAtMs > limits.connectionAgeMsMax;
   }
 

@@ -92,7 +92,7 @@ export function createEarlyConnections(
       let abortedWith: ConnectFailure | null = null;
       let replacement: PendingConnection | null = null;
       const handOver = (): void => {
-        if (abortedWith === null && isUsable(early.socket)) {
+        if (abortedWith === null && isUsable(early.socket) && !early.connecting.progress.hasCertificateChanged?.()) {
           callback(null, early.socket);
           return;
         }

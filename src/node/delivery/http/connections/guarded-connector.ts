@@ -1,10 +1,11 @@
 import { type LookupAddress, lookup as systemLookup } from 'node:dns';
 import { connect, isIP, type Socket } from 'node:net';
+import type { SecureContext } from 'node:tls';
 import { buildConnector } from 'undici';
 import type { Clock, Timer } from '../../../../lib/base/clock.ts';
-import { ConnectFailure, mergeConnectErrors } from '../callback-error.ts';
+import { ConnectFailure, describeCertificateAlert, describeEarlyClose, mergeConnectErrors } from '../callback-error.ts';
 import { findHostDenyReason, type HttpUrl, isLocalhost } from '../callback-url.ts';
-import type { CredentialStore } from '../credentials/callback-credentials.ts';
+import type { ClientCertificate, CredentialStore } from '../credentials/callback-credentials.ts';
 import { type CaCertificateEnvVars, createTrustedTlsContext } from './ca-certificates.ts';
 import { type CallbackProxy, openTunnel } from './callback-proxy.ts';
 import type { LookupProgress } from './connect-deadline.ts';
@@ -22,6 +23,10 @@ export interface ConnectProgress {
    * after the handshake with a proxy, because a later failure may be the target's.
    */
   peer: OriginAddress | null;
+  /** The client certificate for the target, or null for none. Absent until the TLS handshake with the target begins. */
+  certificate?: ClientCertificate | null;
+  /** Whether the origin's certificate has been added, renewed or removed since then. Absent without credentials. */
+  hasCertificateChanged?: () => boolean;
 }
 
 export interface PendingConnection {
@@ -65,7 +70,7 @@ export interface ConnectorOptions {
 export function createGuardedConnector(
   options: ConnectorOptions & { readonly lookupsMax: number; readonly failedAddresses: FailedAddresses },
 ): GuardedConnector {
-  const { clock, guard, failedAddresses, proxy = null } = options;
+  const { clock, guard, failedAddresses, credentials, proxy = null } = options;
   const resolve = createGuardedLookup(
     createSharedDnsLookup({
       lookup: options.lookup ?? (systemLookup as DnsLookup),
@@ -78,11 +83,15 @@ export function createGuardedConnector(
   // cache of sessions. It is created when the first HTTPS target needs it.
   let secure: Promise<buildConnector.connector> | null = null;
   const makeSecure = async (): Promise<buildConnector.connector> =>
-    buildConnector({
-      allowH2: false,
-      timeout: 0,
-      secureContext: await createTrustedTlsContext(options.environment ?? process.env),
-    });
+    buildTlsConnector(await createTrustedTlsContext(options.environment ?? process.env));
+  // undici caches TLS sessions by host name (`lib/core/connect.js`), and a resumed session keeps its client identity.
+  // Each version of a certificate therefore has its own connector.
+  const connectorsByContext = new WeakMap<SecureContext, buildConnector.connector>();
+  const getCertificateConnector = async ({ context }: ClientCertificate): Promise<buildConnector.connector> => {
+    const connector = connectorsByContext.get(context) ?? buildTlsConnector(context);
+    connectorsByContext.set(context, connector);
+    return connector;
+  };
 
   return (target, callback) => {
     const port = Number(target.port) || (target.protocol === 'https:' ? 443 : 80);
@@ -173,13 +182,26 @@ export function createGuardedConnector(
         return;
       }
       const proxyPeer = { protocol: 'https:', hostname: host, host: authority, port: String(hostPort) };
-      startTls(tcp, proxyPeer, reachTarget, (error) => withProxyContext(tlsFailure(error, 'it')));
+      startTls(tcp, proxyPeer, null, reachTarget, (error) => withProxyContext(tlsFailure(error, 'it')));
     }
 
     /** Continues on a socket that is connected to the target or to the proxy. */
     function reachTarget(socket: Socket): void {
       if (viaProxy !== null) progress.peer = null;
-      const secureTarget = (): void => startTls(socket, target, finish, tlsFailure);
+      const secureTarget = (): void => {
+        const targetOrigin = `https://${target.host}`;
+        const certificate = credentials?.current.certificates.get(targetOrigin) ?? null;
+        progress.certificate = certificate;
+        if (credentials !== undefined)
+          progress.hasCertificateChanged = () =>
+            credentials.current.certificates.get(targetOrigin)?.context !== certificate?.context;
+        startTls(socket, target, certificate, finish, (error) => {
+          // Under TLS 1.2, Node's server rejects a certificate by closing the connection, without an alert.
+          const isClosed = certificate !== null && 'code' in error && error.code === 'ECONNRESET';
+          const hint = isClosed ? describeEarlyClose(error, certificate) : describeCertificateAlert(error, certificate);
+          return hint === null ? tlsFailure(error) : new ConnectFailure('tls_failed', hint, error);
+        });
+      };
       if (target.protocol !== 'https:') finish(socket);
       else if (viaProxy === null) secureTarget();
       else {
@@ -193,13 +215,15 @@ export function createGuardedConnector(
     function startTls(
       transport: Socket,
       peer: buildConnector.Options,
+      certificate: ClientCertificate | null,
       onSecured: (socket: Socket) => void,
       toFailure: (error: Error) => ConnectFailure,
     ): void {
       transport.on('error', (error) => finish(toFailure(error)));
       transport.once('close', () => finish(toFailure(new ConnectFailure('tls_failed', 'closed while connecting'))));
-      secure ??= makeSecure();
-      secure.then(
+      const connector = certificate === null ? (secure ?? makeSecure()) : getCertificateConnector(certificate);
+      if (certificate === null) secure = connector;
+      connector.then(
         (secured) => {
           if (done) return;
           secured({ ...peer, httpSocket: transport }, (error, socket) => {
@@ -212,6 +236,9 @@ export function createGuardedConnector(
     }
   };
 }
+
+const buildTlsConnector = (secureContext: SecureContext): buildConnector.connector =>
+  buildConnector({ allowH2: false, timeout: 0, secureContext });
 
 const tlsFailure = (error: Error, peer = 'the target'): ConnectFailure =>
   error instanceof ConnectFailure ? error : new ConnectFailure('tls_failed', describeTlsError(error, peer), error);

@@ -1,0 +1,129 @@
+import assert from 'node:assert/strict';
+import { createPrivateKey } from 'node:crypto';
+import { linkSync, renameSync, symlinkSync } from 'node:fs';
+import { test } from 'node:test';
+import { DAY_MS } from '../../../src/lib/base/time-units.ts';
+import { AUTHORITY, createCredentialFiles, formatCertificateEntry } from './credentials-fixture.ts';
+
+const ORIGIN = 'https://bank.example';
+const BANK = formatCertificateEntry(ORIGIN);
+const OAUTH = `[oauth2.billing]
+origins = ["HTTPS://Billing.Example:443/", "https://[::1]:8443"]
+token_url = "https://login.example/token"
+client_id = "xcron"
+client_secret_file = "secret"
+`;
+
+test('origins are normalized, and optional keys have defaults', async (t) => {
+  const { credentials } = await createCredentialFiles(t, OAUTH).watch();
+  assert.deepEqual(credentials.current.oauth2.get('billing'), {
+    name: 'billing',
+    origins: ['https://billing.example', 'https://[::1]:8443'],
+    namespaces: null,
+    tokenUrl: 'https://login.example/token',
+    clientId: 'xcron',
+    clientSecret: 'hunter2',
+    clientAuth: 'basic',
+    params: {},
+  });
+});
+
+test('a mistake is rejected with its cause, and without the secret', async (t) => {
+  const { key, cert } = AUTHORITY.issue('client');
+  const encrypt = (type: 'pkcs8' | 'sec1'): string =>
+    String(createPrivateKey(key).export({ type, format: 'pem', cipher: 'aes-128-cbc', passphrase: 'hunter2' }));
+  const cases: readonly (readonly [Record<string, string>, RegExp])[] = [
+    [{ toml: '' }, /is empty/],
+    [{ toml: `${BANK}namespace = ["a"]` }, /did you mean namespaces/],
+    [{ toml: `${BANK}namespaces = []` }, /namespaces must be a list/],
+    [{ toml: `${BANK}namespaces = ["a, b"]` }, /each of namespaces/],
+    [{ toml: `namespaces = ["a"]\n${BANK}` }, /belongs below/],
+    [{ toml: `${OAUTH}[oauth2.billing.params]\nnamespaces = "a"` }, /namespaces is not allowed in params/],
+    [{ toml: `${OAUTH}client_secret = hunter2` }, /toml:6:/],
+    [{ toml: `${OAUTH}client_secret = "hunter2"` }, /did you mean client_secret_file/],
+    [{ toml: OAUTH.replace('"secret"', '"hunter2"') }, /client_secret_file does not exist/],
+    [{ toml: OAUTH.replace('https://login', 'http://login') }, /only on loopback/],
+    [{ toml: OAUTH.replace('//login', '//me:hunter2@login') }, /without a user/],
+    [{ toml: OAUTH.replace('.billing', '.taken') }, /same name/],
+    [{ 'secrets/finance/billing': 'hunter2' }, /same name/],
+    [{ secret: 'hunter2\nhunter3' }, /one line/],
+    [{ toml: formatCertificateEntry(`${ORIGIN}/hunter2`) }, /has a path/],
+    [{ toml: formatCertificateEntry('https://*.example') }, /wildcards/],
+    [{ toml: formatCertificateEntry('http://bank.example') }, /must begin with https/],
+    [{ toml: BANK + BANK.replace('.bank', '.other') }, /already has the certificate bank/],
+    [{ key }, /does not match/],
+    [{ cert, key: encrypt('pkcs8') }, /passphrase/],
+    [{ cert, key: encrypt('sec1') }, /passphrase/],
+    [{ key, cert: AUTHORITY.cert + cert }, /must come first/],
+    [{ key, cert: cert + AUTHORITY.cert.slice(0, 200) }, /cert: .*incomplete/],
+  ];
+  for (const [changed, cause] of cases) {
+    const { write, open } = createCredentialFiles(t, OAUTH + BANK);
+    write(changed);
+    const opened = await open();
+    assert.ok(!opened.ok, String(cause));
+    assert.match(opened.error, cause);
+    assert.doesNotMatch(opened.error, /hunter/);
+  }
+});
+
+test('a link into or out of the secrets directory is rejected', async (t) => {
+  for (const link of [symlinkSync, linkSync])
+    for (const [target, name] of [
+      ['secrets/a', 'linked'],
+      ['linked', 'secrets/a'],
+    ] as const) {
+      const { write, open, pathOf } = createCredentialFiles(t, OAUTH.replace('"secret"', '"linked"'));
+      write({ [target]: 'hunter2', 'secrets/other': 'value' });
+      link(pathOf(target), pathOf(name));
+      assert.match(JSON.stringify(await open()), /is in secrets_dir/);
+    }
+});
+
+test('a half-written renewal keeps the previous version, with one warning', async (t) => {
+  const { credentials, reload, logged } = await createCredentialFiles(t, OAUTH + BANK).watch();
+  const before = credentials.current;
+  const { key, cert } = AUTHORITY.issue('second');
+  await reload({ cert }, 4);
+  assert.match(credentials.warnings.join(), /does not match/);
+  assert.equal(logged.length, 1);
+  await reload({ key }, 1);
+  assert.equal(credentials.current, before);
+  await reload({}, 1);
+  assert.deepEqual(credentials.warnings, []);
+  assert.notEqual(credentials.current.certificates.get(ORIGIN), before.certificates.get(ORIGIN));
+  assert.equal(credentials.current.oauth2.get('billing'), before.oauth2.get('billing'));
+});
+
+test('a renewal applies only within its validity period, and an expired certificate blocks no other change', async (t) => {
+  const { credentials, reload } = await createCredentialFiles(t, BANK).watch();
+  const nowMs = Date.now();
+  await reload({ ...AUTHORITY.issue('second') }, 1);
+  let days = 0;
+  t.mock.method(Date, 'now', () => nowMs + days * DAY_MS);
+  for (const [offset, warning] of [
+    [2, /expired/],
+    [-2, /not valid yet/],
+    [0, /^$/],
+    [2, /^$/],
+  ] as const) {
+    days = offset;
+    await reload({ toml: BANK + OAUTH });
+    assert.match(credentials.warnings.join(), warning);
+  }
+});
+
+test('a Kubernetes volume is reloaded when its ..data link is replaced', async (t) => {
+  const { write, pathOf, watch } = createCredentialFiles(t, '');
+  const publish = (version: string): void => {
+    write({ [`mount/..${version}/toml`]: OAUTH, [`mount/..${version}/secret`]: version });
+    symlinkSync(`..${version}`, pathOf('mount/..next'));
+    renameSync(pathOf('mount/..next'), pathOf('mount/..data'));
+  };
+  publish('one');
+  for (const name of ['toml', 'secret']) symlinkSync(`..data/${name}`, pathOf(`mount/${name}`));
+  const { credentials, reload } = await watch('mount/toml');
+  publish('two');
+  await reload({});
+  assert.equal(credentials.current.oauth2.get('billing')?.clientSecret, 'two');
+});
