@@ -10,6 +10,7 @@ import { getNamespacedKey } from '../tasks/namespaced-key.ts';
 import type { TaskId } from '../tasks/task.ts';
 import { AdminService } from './cluster/admin/admin-service.ts';
 import type { Dispatcher } from './delivery/dispatcher.ts';
+import type { SenderTokens } from './delivery/http/sender.ts';
 import type { ProgressTracker } from './delivery/polling/progress-tracker.ts';
 import type { ResultHandler } from './delivery/result-reporter.ts';
 import type { NodeDeps } from './dependencies.ts';
@@ -47,6 +48,7 @@ interface RequestServicesOptions
   extends NodeContext,
     DiskReserveOptions,
     Pick<NodeDeps, 'events' | 'group' | 'secrets' | 'signature'> {
+  readonly tokens: SenderTokens | undefined;
   readonly health: TargetHealthTracker;
   readonly taskIdAt: (nowMs: number) => TaskId;
   readonly leaderClient: LeaderClient;

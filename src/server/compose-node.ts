@@ -159,6 +159,7 @@ async function openResources(
       httpUrls: () => node.status().members.map(({ httpUrl }) => httpUrl),
     }),
     secrets,
+    credentials,
     mail,
   });
   const signatureProblem = values.signature === null ? null : rules.validateSignature(values.signature);

@@ -5,8 +5,9 @@ import { type Clock, sleep, systemClock } from '../lib/base/clock.ts';
 import type { SchedulerNode } from '../node/api.ts';
 import type { CallbackOutcome } from '../node/delivery/http/callback.ts';
 import { createFailedAddresses } from '../node/delivery/http/connections/failed-addresses.ts';
-import { createSender, type Sender, type SenderOptions } from '../node/delivery/http/sender.ts';
-import { createProbeRequest } from '../node/scheduler/breaker/prober.ts';
+import { createCredentialSender } from '../node/delivery/http/credentials/credential-sender.ts';
+import { createProbeRequest } from '../node/delivery/http/probe-request.ts';
+import type { Sender, SenderOptions } from '../node/delivery/http/sender.ts';
 import { isMailUrl } from '../tasks/callbacks/mail-url.ts';
 import { buildProblemNotification } from '../tasks/notifications/problem-notification.ts';
 import { isSuccessResponse } from '../tasks/runs/outcome.ts';
@@ -65,7 +66,7 @@ export function createDiskFullAlert(values: SettingValues, log: Logger, clock: C
     const request = { ...probe, ...callback, taskId: '0', executionId: probe.key, ...(signature && { signature }) };
     for (let attempt = 1; !closing.signal.aborted && current.outbound !== undefined; attempt += 1) {
       const { promise, resolve } = Promise.withResolvers<CallbackOutcome>();
-      sender = createSender({ ...current.outbound, failedAddresses, clock: systemClock });
+      sender = createCredentialSender({ ...current.outbound, failedAddresses, clock: systemClock });
       sender.send({ ...request, ...(successIf && { successIf }), attempt }, () => true, resolve);
       const outcome = await promise.finally(() => sender?.close(0));
       if (closing.signal.aborted || (outcome.kind === 'response' && isSuccessResponse(outcome))) return;

@@ -124,7 +124,11 @@ test('the path is partial once the oldest attempts are dropped', () => {
 test('every result of a request has a path through the attempt machine', () => {
   const attempt = (fields: Partial<Attempt>) => ({ result: 'failed', status: null, error: null, ...fields }) as Attempt;
   assert.equal(replay(attemptMachine, 'waiting', deriveAttemptPath(attempt({ status: 500 }))?.path ?? []), 'responded');
-  for (const error of CALLBACK_ERROR_CODES) {
+  assert.deepEqual(
+    deriveAttemptPath(attempt({ error: 'token_rejected' })),
+    deriveAttemptPath(attempt({ status: 401 })),
+  );
+  for (const error of CALLBACK_ERROR_CODES.filter((code) => code !== 'token_rejected')) {
     const derived = deriveAttemptPath(attempt({ error }));
     assert.equal(derived?.current, 'failed', error);
     if (error.startsWith('mail_')) assert.deepEqual(derived.path, []);

@@ -1,8 +1,11 @@
 import { type Clock, systemClock } from '../../lib/base/clock.ts';
+import { ok, refused } from '../../lib/base/result.ts';
 import type { FieldValidators } from '../../tasks/fields/field-codecs.ts';
 import { checkCallbackHeaders } from './http/callback-headers.ts';
 import { checkCallbackUrl, parseCallbackUrl } from './http/callback-url.ts';
 import { type ClusterHttpAddress, createSsrfGuard, parseCidrs, type SsrfGuard } from './http/connections/ssrf-guard.ts';
+import type { CredentialStore } from './http/credentials/callback-credentials.ts';
+import { checkCredentialScope } from './http/credentials/credential-scope.ts';
 import { validateSecretReferences } from './http/credentials/interpolate-secrets.ts';
 import { SECRET_REFERENCE_PREFIX } from './http/credentials/redact-secrets.ts';
 import { EMPTY_SECRET_STORE, type SecretStore, scopeSecrets } from './http/credentials/secrets.ts';
@@ -37,6 +40,7 @@ interface CallbackGuardOptions {
   readonly ownAddresses: () => readonly ClusterHttpAddress[];
   /** Defaults to no secrets. */
   readonly secrets?: SecretStore;
+  readonly credentials?: CredentialStore | undefined;
   /** Defaults to no mail relay. */
   readonly mail?: MailSettings | null;
 }
@@ -51,6 +55,7 @@ export function createCallbackGuard({
   deny,
   ownAddresses,
   secrets = EMPTY_SECRET_STORE,
+  credentials,
   mail = null,
 }: CallbackGuardOptions): {
   readonly guard: SsrfGuard;
@@ -65,7 +70,9 @@ export function createCallbackGuard({
   });
   const allowed = createAllowedUrlCache(ownAddresses);
   const createRules = (namespace: string | undefined): CallbackRules => {
-    const usable = scopeSecrets(secrets, namespace);
+    const scoped = scopeSecrets(secrets, namespace);
+    const usable = credentials ? resolveTokens(scoped, credentials, refuseToken) : scoped;
+    const usableInHeaders = credentials ? resolveTokens(scoped, credentials, () => ok([])) : scoped;
     return {
       validateUrl(url) {
         if (!allowed.has(url)) {
@@ -78,7 +85,7 @@ export function createCallbackGuard({
       },
       validateMailUrl: (url) => validateRecipients(url, mail),
       validateHeaders(headers) {
-        const checked = checkCallbackHeaders(headers, (value) => validateSecretReferences(value, usable));
+        const checked = checkCallbackHeaders(headers, (value) => validateSecretReferences(value, usableInHeaders));
         return checked.ok ? [] : checked.error;
       },
       validateSignature(name) {
@@ -86,10 +93,37 @@ export function createCallbackGuard({
         const keys = found.ok ? parseSigningKeys(name, found.value) : found;
         return keys.ok ? null : keys.error;
       },
+      ...(credentials && { validateCredentials: createCredentialValidator(credentials, namespace) }),
       forNamespace: createRules,
     };
   };
   return { guard, rules: createRules(undefined) };
+}
+
+const resolveTokens = (
+  secrets: SecretStore,
+  credentials: CredentialStore,
+  readToken: SecretStore['read'],
+): SecretStore => ({
+  read: (name) => (credentials.current.oauth2.has(name) ? readToken(name) : secrets.read(name)),
+});
+
+const refuseToken: SecretStore['read'] = (name) =>
+  refused(`"${name}" is an OAuth token, which can be used only in a header`);
+
+function createCredentialValidator(
+  credentials: CredentialStore,
+  namespace: string | undefined,
+): NonNullable<CallbackRules['validateCredentials']> {
+  return (url, headers) => {
+    const parsed = parseCallbackUrl(url);
+    // `validateUrl` reports an invalid URL.
+    if (!parsed.ok) return null;
+    const scope = checkCredentialScope(credentials.current, { origin: parsed.value.origin, headers, namespace });
+    if (scope.ok) return null;
+    const { field, message } = scope.error;
+    return { at: `/${field}`, code: `callback_${field}_refused`, message };
+  };
 }
 
 /**

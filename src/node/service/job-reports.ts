@@ -6,10 +6,11 @@ import { JOB_MESSAGE_CHARS_MAX } from '../../tasks/limits.ts';
 import { classifyReport, type JobReport } from '../../tasks/runs/job.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { REPORT_TOKEN_HEADER } from '../delivery/http/callback-headers.ts';
-import { collectExposedSecrets } from '../delivery/http/credentials/interpolate-secrets.ts';
+import { collectExposedSecrets, secretNamesIn } from '../delivery/http/credentials/interpolate-secrets.ts';
 import { redactMessage, redactResult } from '../delivery/http/credentials/redact-secrets.ts';
 import { EMPTY_SECRET_STORE, type SecretStore, scopeSecrets } from '../delivery/http/credentials/secrets.ts';
 import { sanitizeHandlerError } from '../delivery/http/responses/handler-error.ts';
+import type { SenderTokens } from '../delivery/http/sender.ts';
 import { verifyReportToken } from '../delivery/report-tokens.ts';
 import type { ResultHandler } from '../delivery/result-reporter.ts';
 import type { NodeContext } from '../replication/node-context.ts';
@@ -27,6 +28,7 @@ export type ReportOutcome =
   | { readonly outcome: 'unknown'; readonly taskId: TaskId };
 
 interface JobReportHandlerOptions extends Pick<NodeContext, 'meta' | 'clock'> {
+  readonly tokens?: SenderTokens | undefined;
   readonly reader: Reader;
   readonly resultHandler: ResultHandler;
   readonly projection: Pick<Projection, 'readTaskSummary' | 'readExecution'>;
@@ -85,7 +87,7 @@ export class JobReportHandler {
    * Redacts secrets. Error reports often quote the whole request, whose headers contain the token and other secrets.
    */
   async createRedactor({ taskId, run }: AttemptRef, token: string): Promise<Redactor> {
-    const { projection, secrets = EMPTY_SECRET_STORE, signature } = this.#options;
+    const { projection, secrets = EMPTY_SECRET_STORE, signature, tokens } = this.#options;
     const [task, execution] = await Promise.all([
       projection.readTaskSummary(taskId),
       projection.readExecution(taskId, run),
@@ -98,6 +100,10 @@ export class JobReportHandler {
       { url, headers, signature: definition?.signature ?? signature ?? undefined },
       scopeSecrets(secrets, definition?.namespace),
     );
+    // Only the node that has sent the callback knows its access token.
+    if (tokens !== undefined)
+      for (const name of Object.values(headers).flatMap(secretNamesIn))
+        if (!revealed.has(name)) revealed.set(name, tokens.listRecent(name));
     revealed.set(REPORT_TOKEN_HEADER, [token]);
     const text = (original: string): string => redactResult(original, revealed);
     // A message is truncated again, because a secret's name can be longer than its value. That may split a surrogate pair.

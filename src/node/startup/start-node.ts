@@ -17,9 +17,9 @@ import type { CallbackProxy } from '../delivery/http/connections/callback-proxy.
 import { ReceiverRegistry } from '../delivery/http/connections/receivers.ts';
 import type { SsrfGuard } from '../delivery/http/connections/ssrf-guard.ts';
 import type { CredentialStore } from '../delivery/http/credentials/callback-credentials.ts';
+import { createCredentialSender } from '../delivery/http/credentials/credential-sender.ts';
 import { scaleSenderLimits } from '../delivery/http/limits.ts';
 import type { MailSettings } from '../delivery/http/mail/mail-settings.ts';
-import { createSender } from '../delivery/http/sender.ts';
 import { FALLBACK_MAX_IN_FLIGHT } from '../delivery/limits.ts';
 import type { NodeSettings } from '../dependencies.ts';
 import { isDiskShort } from '../leader/disk-problem.ts';
@@ -169,7 +169,7 @@ function createAndStartNode(options: StartNodeOptions, opened: OpenedStores, tra
   const { maxInFlight = FALLBACK_MAX_IN_FLIGHT } = options;
   const { path, identity } = directory;
   const { state } = groupPaths(path, RAFT_GROUP_ID);
-  const sender = createSender({
+  const sender = createCredentialSender({
     // Targets compare `webhook-timestamp` with their own clocks, so the sender uses cluster time: the local clock may
     // be wrong.
     clock: { ...clock, nowMs: () => node.nowMs },

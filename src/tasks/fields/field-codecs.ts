@@ -19,6 +19,8 @@ export interface FieldValidators {
   validateHeaders(
     headers: Readonly<Record<string, string>>,
   ): readonly { readonly path: string; readonly message: string }[];
+  /** Validates the use of OAuth tokens and client certificates. Absent if the node has no callback credentials. */
+  validateCredentials?(url: string, headers: Readonly<Record<string, string>>): Required<FieldError> | null;
   validateSignature(secret: string): string | null;
   /** Null if the text is not a valid instant. */
   readInstant(text: string): number | null;

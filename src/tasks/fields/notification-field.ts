@@ -93,6 +93,8 @@ const notificationField = <U extends string | null>(
     const [fault] = checks.validateHeaders(headers);
     if (fault !== undefined)
       return refused({ at: `/headers${fault.path}`, message: fault.message, code: 'callback_headers_refused' });
+    const misuse = checks.validateCredentials?.(to.value, headers);
+    if (misuse) return refused(misuse);
     const { format = stored?.format, waiting = stored?.waiting, recovered = stored?.recovered } = given;
     return ok({
       url: to.value as U & string,

@@ -16,6 +16,10 @@ export const CALLBACK_ERROR_CODES = [
    * is retried.
    */
   'secret_missing',
+  /** The token endpoint has issued no access token. Nothing is sent, and the attempt is retried. */
+  'token_unavailable',
+  /** The target responded with 401 to an access token that may have been revoked. The retry gets a new one. */
+  'token_rejected',
   /** The request cannot be written as HTTP, because its URL or a header was accepted under an older rule. */
   'request_invalid',
   /** The deadline passed before the response headers arrived. */

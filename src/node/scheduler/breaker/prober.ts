@@ -1,28 +1,9 @@
 import type { Clock } from '../../../lib/base/clock.ts';
 import type { CallbackOutcome } from '../../delivery/http/callback.ts';
+import { createProbeRequest } from '../../delivery/http/probe-request.ts';
 import type { Sender } from '../../delivery/http/sender.ts';
-import type { CallbackRequest } from '../../rpc/callback-request.ts';
 import { HEALTH_CHECK_TIMEOUT_MS, PROBES_IN_FLIGHT_MAX } from '../limits.ts';
 import type { CircuitBreaker } from './circuit-breaker.ts';
-
-/**
- * Creates a GET request without callback headers, for health checks and watchdog pings. `key` must be unique on this
- * node.
- */
-export const createProbeRequest = (url: string, key: string, nowMs: number, timeoutMs: number): CallbackRequest => ({
-  key,
-  executionId: '',
-  taskId: '',
-  scheduledAtMs: nowMs,
-  attempt: 1,
-  term: 0,
-  url,
-  method: 'GET',
-  headers: {},
-  body: null,
-  atMostOnce: false,
-  timeoutMs,
-});
 
 interface ProberOptions {
   readonly sender: Pick<Sender, 'send' | 'connect'>;

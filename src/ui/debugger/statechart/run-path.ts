@@ -81,6 +81,7 @@ const FAILED_TO_CONNECT: readonly (string | null)[] = [
   'connect_failed',
   'tls_failed',
   'secret_missing',
+  'token_unavailable',
   'request_invalid',
 ];
 
@@ -95,7 +96,7 @@ export const RESPONSE_STARTED = { event: 'answered', from: 'requesting', to: 're
 export function deriveAttemptPath({ result, status, error }: Attempt): ActorPath | null {
   const fail = (event: string, from: string) => ({ event, from, to: 'failed' });
   if (result === 'withheld') return { current: 'withheld', path: [{ event: '', from: 'waiting', to: 'withheld' }] };
-  if (status !== null || error === 'result_invalid' || error === RESPONSE_REJECTED_ERROR)
+  if (status !== null || error === 'result_invalid' || error === 'token_rejected' || error === RESPONSE_REJECTED_ERROR)
     return {
       current: 'responded',
       path: [RELEASED, RESPONSE_STARTED, { event: 'ended', from: 'reading', to: 'responded' }],

@@ -33,6 +33,16 @@ interface PreparedRequest {
   readonly exposed: ExposedSecrets;
 }
 
+/** An OAuth access token, which only headers can reference. The first value is sent, and all are redacted. */
+export interface RequestToken {
+  readonly name: string;
+  readonly values: readonly string[];
+}
+
+const addToken = (secrets: SecretStore, token: RequestToken): SecretStore => ({
+  read: (name) => (name === token.name ? ok(token.values) : secrets.read(name)),
+});
+
 /** Interpolates the secrets of a request and signs it. `path` is the path and query of its URL. */
 export function interpolateAndSign(
   request: CallbackRequest,
@@ -40,15 +50,18 @@ export function interpolateAndSign(
   startedAtMs: number,
   userAgent: string,
   store: SecretStore,
+  token?: RequestToken,
 ): Result<PreparedRequest, string> {
   const secrets = scopeSecrets(store, request.namespace);
   const exposed: ExposedSecrets = new Map();
-  const headers = interpolateHeaders(request.headers, secrets, exposed);
+  const headers = interpolateHeaders(request.headers, token ? addToken(secrets, token) : secrets, exposed);
   if (!headers.ok) return headers;
   const interpolated = interpolatePath(path, secrets, exposed);
   if (!interpolated.ok) return interpolated;
-  // A secret's value may be invalid in a header, or exceed a length limit.
-  const checked = checkCallbackHeaders(headers.value);
+  // A secret's value may be invalid in a header, or exceed a length limit. A token has a limit of its own.
+  const withoutToken =
+    token && interpolateHeaders(request.headers, addToken(secrets, { ...token, values: [] }), new Map());
+  const checked = checkCallbackHeaders(withoutToken?.ok ? withoutToken.value : headers.value);
   const errors = checked.ok ? [] : checked.error.map(({ path: at, message }) => `${at} ${message}`.trim());
   if (interpolated.value.length > CALLBACK_URL_CHARS_MAX) errors.push('the URL is too long');
   if (errors.length > 0)
@@ -68,7 +81,7 @@ export function interpolateAndSign(
 
 type Headers = CallbackRequest['headers'];
 
-const secretNamesIn = (value: string): readonly string[] =>
+export const secretNamesIn = (value: string): readonly string[] =>
   value.includes(SECRET_REFERENCE_PREFIX) ? [...value.matchAll(REFERENCE)].map(([, name = '']) => name) : [];
 
 /** Validates the secret references in a value. Returns the error, or null if all of them resolve. */

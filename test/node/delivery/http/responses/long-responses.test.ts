@@ -4,7 +4,7 @@ import { type TestContext, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import type { CallbackOutcome } from '../../../../../src/node/delivery/http/callback.ts';
 import { SENDER_LIMITS } from '../../../../../src/node/delivery/http/limits.ts';
-import { createProbeRequest } from '../../../../../src/node/scheduler/breaker/prober.ts';
+import { createProbeRequest } from '../../../../../src/node/delivery/http/probe-request.ts';
 import { RESULT_BYTES_MAX } from '../../../../../src/tasks/limits.ts';
 import { createCallbackRequest, createTestSender, sendAndWait } from '../sender-fixture.ts';
 import { startHttpTarget } from '../test-servers.ts';

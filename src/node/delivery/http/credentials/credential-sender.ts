@@ -1,0 +1,177 @@
+import { invariant } from '../../../../lib/base/invariant.ts';
+import { ok } from '../../../../lib/base/result.ts';
+import type { CallbackErrorCode, CallbackOutcome, WithheldReason } from '../callback.ts';
+import { createCachingUrlParser } from '../callback-url.ts';
+import { createSender, type OutgoingRequest, type Sender, type SenderOptions, type WaitListener } from '../sender.ts';
+import type { CredentialStore, OAuthClient } from './callback-credentials.ts';
+import { checkCredentialScope } from './credential-scope.ts';
+import { type AccessToken, TokenCache } from './token-cache.ts';
+import { requestToken } from './token-request.ts';
+
+/** How often an attempt starts over because its token has expired while it was queued or connecting. */
+const RESTARTS_MAX = 2;
+
+interface PendingAttempt {
+  readonly request: OutgoingRequest;
+  readonly mayStillSend: () => boolean;
+  readonly settled: (outcome: CallbackOutcome) => void;
+  readonly waited: WaitListener | undefined;
+  restarts: number;
+  /** Set once the attempt must not start over. */
+  stopReason: WithheldReason | null;
+}
+
+/** Creates a sender that applies `options.credentials`. Without any, it is the plain sender. */
+export function createCredentialSender(options: SenderOptions): Sender {
+  const sender = createSender(options);
+  return options.credentials === undefined ? sender : wrapSender(sender, options.credentials, options);
+}
+
+/**
+ * Enforces the scope of credentials, and provides access tokens. An attempt that waits for a token holds no slot. It is
+ * passed to the sender again only if nothing was written (I6).
+ */
+function wrapSender(sender: Sender, credentials: CredentialStore, options: SenderOptions): Sender {
+  const { clock } = options;
+  // Token requests have their own slots, and appear in no statistics or trace.
+  const { receivers, onTransition, targets, sharedBy, limits, secrets, ...connecting } = options;
+  const tokenSender = createSender(connecting);
+  const tokens = new TokenCache(clock, (client) => requestToken(tokenSender, client));
+  const parseUrl = createCachingUrlParser();
+  const pending = new Map<string, PendingAttempt>();
+  const waitingForToken = new Set<PendingAttempt>();
+  let isClosing = false;
+
+  function checkScope({ url, headers }: Pick<OutgoingRequest, 'url' | 'headers'>, namespace: string | undefined) {
+    const parsed = parseUrl(url);
+    // The sender reports an invalid URL.
+    if (!parsed.ok) return ok(null);
+    return checkCredentialScope(credentials.current, { origin: parsed.value.origin, headers, namespace });
+  }
+
+  function settle({ request, settled }: PendingAttempt, outcome: CallbackOutcome): void {
+    pending.delete(request.key);
+    settled(outcome);
+  }
+
+  function fail(attempt: PendingAttempt, error: CallbackErrorCode, detail: string): void {
+    const times = { startedAtMs: clock.nowMs(), endedAtMs: clock.nowMs() };
+    queueMicrotask(() => settle(attempt, { kind: 'error', error, detail, sent: false, ...times }));
+  }
+
+  function start(attempt: PendingAttempt): void {
+    const scope = checkScope(attempt.request, attempt.request.namespace);
+    if (!scope.ok) fail(attempt, 'secret_missing', scope.error.message);
+    else if (scope.value === null) dispatch(attempt, null);
+    else acquireToken(attempt, scope.value);
+  }
+
+  function acquireToken(attempt: PendingAttempt, client: OAuthClient): void {
+    const failWith = (cause: string): void =>
+      fail(attempt, 'token_unavailable', `OAuth client "${client.name}": ${cause}`);
+    const token = tokens.get(client);
+    if (attempt.restarts > RESTARTS_MAX) failWith('its tokens expire before the request can be sent');
+    else if (token !== null) dispatch(attempt, { client, token });
+    else {
+      waitingForToken.add(attempt);
+      const resumed = tokens.renew(client).then((result) => {
+        if (!waitingForToken.delete(attempt)) return;
+        if (result.ok) dispatch(attempt, { client, token: result.value });
+        else failWith(result.error);
+      });
+      resumed.catch(options.broken);
+    }
+  }
+
+  function dispatch(attempt: PendingAttempt, grant: { readonly client: OAuthClient; token: AccessToken } | null): void {
+    const { request } = attempt;
+    let isStale = false;
+    const readToken =
+      grant &&
+      (() => {
+        const { name } = grant.client;
+        grant.token = tokens.get(grant.client) ?? grant.token;
+        return { name, values: [grant.token.value, ...tokens.listRecent(name)] };
+      });
+    const mayBeWritten = (): boolean => {
+      // The credentials file may have changed in the meantime.
+      const scope = checkScope(request, request.namespace);
+      isStale = !scope.ok || (grant !== null && (scope.value !== grant.client || !tokens.isUsable(grant.token)));
+      return !isStale && attempt.mayStillSend();
+    };
+    const onOutcome = (outcome: CallbackOutcome): void => {
+      if (isStale && outcome.kind === 'withheld') restart(attempt);
+      else settle(attempt, grant === null ? outcome : handleRejection(request, outcome, grant.client, grant.token));
+    };
+    sender.send(readToken === null ? request : { ...request, readToken }, mayBeWritten, onOutcome, attempt.waited);
+  }
+
+  function restart(attempt: PendingAttempt): void {
+    attempt.restarts += 1;
+    if (attempt.stopReason === null) start(attempt);
+    else settle(attempt, { kind: 'withheld', reason: attempt.stopReason });
+  }
+
+  /** Replaces the token after a 401. That status fails a run, so it becomes an error if a retry may succeed. */
+  function handleRejection(
+    request: OutgoingRequest,
+    outcome: CallbackOutcome,
+    client: OAuthClient,
+    token: AccessToken,
+  ): CallbackOutcome {
+    if (outcome.kind !== 'response' || outcome.status !== 401) return outcome;
+    const isReplaced = tokens.replace(client, token);
+    const isAllowed = outcome.verdict === 'status_allowed';
+    if (!isReplaced || isAllowed || request.atMostOnce || request.wasTokenRejected) return outcome;
+    const { startedAtMs, endedAtMs } = outcome;
+    const detail = `OAuth client "${client.name}": the target responded with status 401, so the token is replaced`;
+    return { kind: 'error', error: 'token_rejected', detail, sent: true, startedAtMs, endedAtMs };
+  }
+
+  function stop(key: string, reason: WithheldReason): void {
+    const attempt = pending.get(key);
+    if (attempt === undefined) return;
+    attempt.stopReason ??= reason;
+    if (waitingForToken.delete(attempt)) queueMicrotask(() => settle(attempt, { kind: 'withheld', reason }));
+  }
+
+  return {
+    send(request, mayStillSend, settled, waited) {
+      // Only an operator can configure a probe. It has no headers, and uses the certificate of its origin.
+      if (isClosing || request.taskId === '') return sender.send(request, mayStillSend, settled, waited);
+      invariant(!pending.has(request.key), 'I6', `attempt ${request.key} is already in flight`);
+      const attempt = { request, mayStillSend, settled, waited, restarts: 0, stopReason: null };
+      pending.set(request.key, attempt);
+      start(attempt);
+    },
+    tokens: {
+      prefetch(callback, namespace) {
+        const scope = checkScope(callback, namespace);
+        if (scope.ok && scope.value !== null) tokens.get(scope.value);
+      },
+      listRecent: (name) => tokens.listRecent(name),
+    },
+    connect: (url, done) => sender.connect(url, done),
+    connectEarly: (origin, count, dueInMs) => sender.connectEarly?.(origin, count, dueInMs),
+    stateOf: (key) => sender.stateOf?.(key) ?? null,
+    get inFlight() {
+      return sender.inFlight + waitingForToken.size;
+    },
+    get busiest() {
+      return sender.busiest;
+    },
+    withhold(key) {
+      stop(key, 'may_not_send');
+      sender.withhold(key);
+    },
+    cancel(key) {
+      stop(key, 'cancelled');
+      sender.cancel(key);
+    },
+    async close(graceMs) {
+      isClosing = true;
+      for (const key of pending.keys()) stop(key, 'closed');
+      await Promise.all([sender.close(graceMs), tokenSender.close(0)]);
+    },
+  };
+}

@@ -1,0 +1,83 @@
+import { randomUUID } from 'node:crypto';
+import { isRecord } from '../../../../lib/base/is-record.ts';
+import { ok, type Result, refused } from '../../../../lib/base/result.ts';
+import { tryParseJson } from '../../../../lib/text/try-parse-json.ts';
+import type { CallbackOutcome } from '../callback.ts';
+import { SENDER_LIMITS } from '../limits.ts';
+import { createProbeRequest } from '../probe-request.ts';
+import { truncateToBytes } from '../responses/response.ts';
+import type { OutgoingRequest, Sender } from '../sender.ts';
+import type { OAuthClient } from './callback-credentials.ts';
+import { redactResult } from './redact-secrets.ts';
+
+const TOKEN_REQUEST_TIMEOUT_MS = 5_000;
+const TOKEN_CHARS_MAX = 8_192;
+const QUOTED_ERROR_BYTES_MAX = 200;
+/** `expires_in` is optional (RFC 6749 §5.1). */
+const DEFAULT_LIFETIME_SECONDS = 300;
+
+export interface IssuedToken {
+  readonly value: string;
+  readonly lifetimeMs: number;
+}
+
+/** Requests an access token with the client credentials grant (RFC 6749 §4.4). An error contains no secret (I11). */
+export async function requestToken(sender: Sender, client: OAuthClient): Promise<Result<IssuedToken, string>> {
+  const chunks: Buffer[] = [];
+  // The bytes are copied, because undici reuses their memory.
+  const request = { ...buildTokenRequest(client), onData: (chunk: Buffer) => chunks.push(Buffer.from(chunk)) };
+  const outcome = await new Promise<CallbackOutcome>((resolve) => sender.send(request, () => true, resolve));
+  if (outcome.kind === 'error') return refused(`the token request failed (${outcome.error}): ${outcome.detail}`);
+  if (outcome.kind !== 'response') return refused('too many token requests are in flight');
+  const bytes = Buffer.concat(chunks);
+  const body = tryParseJson(new TextDecoder().decode(bytes));
+  const responded = `the token endpoint responded with status ${outcome.status}`;
+  if (isRecord(body) && typeof body.error === 'string' && body.error !== '') {
+    const exposed = new Map([[client.name, [client.clientSecret, encodeBasicCredentials(client)]]]);
+    const error = redactResult(body.error, exposed).toWellFormed();
+    return refused(`${responded}: ${truncateToBytes(error, QUOTED_ERROR_BYTES_MAX)}`);
+  }
+  if (outcome.status >= 300) return refused(responded);
+  if (bytes.length > SENDER_LIMITS.responseBytesMax)
+    return refused(`${responded}, but with more than ${SENDER_LIMITS.responseBytesMax} bytes`);
+  const token = parseTokenResponse(body);
+  return token.ok ? token : refused(`${responded}, but ${token.error}`);
+}
+
+/** Both halves are form-encoded first (RFC 6749 §2.3.1). */
+function encodeBasicCredentials({ clientId, clientSecret }: OAuthClient): string {
+  const encode = (value: string): string => new URLSearchParams({ '': value }).toString().slice('='.length);
+  return Buffer.from(`${encode(clientId)}:${encode(clientSecret)}`).toString('base64');
+}
+
+function buildTokenRequest(client: OAuthClient): OutgoingRequest {
+  const isBasic = client.clientAuth === 'basic';
+  const login = isBasic ? {} : { client_id: client.clientId, client_secret: client.clientSecret };
+  return {
+    ...createProbeRequest(client.tokenUrl, randomUUID(), 0, TOKEN_REQUEST_TIMEOUT_MS),
+    method: 'POST',
+    headers: {
+      accept: 'application/json',
+      'accept-encoding': 'identity',
+      'content-type': 'application/x-www-form-urlencoded',
+      ...(isBasic && { authorization: `Basic ${encodeBasicCredentials(client)}` }),
+    },
+    body: new URLSearchParams({ ...client.params, grant_type: 'client_credentials', ...login }).toString(),
+    // This selects a new connection, because the endpoint may be closing an idle one.
+    atMostOnce: true,
+  };
+}
+
+function parseTokenResponse(body: unknown): Result<IssuedToken, string> {
+  if (!isRecord(body)) return refused('the body is not a JSON object');
+  const { access_token: value } = body;
+  if (typeof value !== 'string' || value === '') return refused('access_token is missing');
+  if (value.length > TOKEN_CHARS_MAX) return refused(`access_token has more than ${TOKEN_CHARS_MAX} characters`);
+  if (!/^[!-~]+$/.test(value)) return refused('access_token has characters other than visible ASCII');
+  const type = body.token_type ?? 'bearer';
+  if (typeof type !== 'string' || type.toLowerCase() !== 'bearer') return refused('token_type is not Bearer');
+  const given = body.expires_in ?? DEFAULT_LIFETIME_SECONDS;
+  const seconds = typeof given === 'string' && /^\d+(?:\.\d+)?$/.test(given) ? Number(given) : given;
+  if (typeof seconds !== 'number') return refused('expires_in is not a number of seconds');
+  return ok({ value, lifetimeMs: seconds * 1_000 });
+}

@@ -1,0 +1,318 @@
+import assert from 'node:assert/strict';
+import type { ServerResponse } from 'node:http';
+import { type TestContext, test } from 'node:test';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { createSecureContext } from 'node:tls';
+import fc from 'fast-check';
+import type { CallbackOutcome } from '../../../../../src/node/delivery/http/callback.ts';
+import type {
+  ClientCertificate,
+  OAuthClient,
+} from '../../../../../src/node/delivery/http/credentials/callback-credentials.ts';
+import { createCredentialSender } from '../../../../../src/node/delivery/http/credentials/credential-sender.ts';
+import { formatSecretReference } from '../../../../../src/node/delivery/http/credentials/redact-secrets.ts';
+import type { OutgoingRequest } from '../../../../../src/node/delivery/http/sender.ts';
+import { randomizedTest } from '../../../../support/randomized.ts';
+import { createSteppedClock } from '../../../../support/stepped-clock.ts';
+import { createCallbackRequest, createLoopbackGuard, sendAndWait, until } from '../sender-fixture.ts';
+import { startHttpTarget } from '../test-servers.ts';
+
+const REFERENCE = formatSecretReference('billing');
+const HEADERS = { authorization: `Bearer ${REFERENCE}` };
+const CLIENT_SECRET = 'p+ss w:rd%/';
+
+type Reply = (response: ServerResponse, nth: number) => void;
+const issue =
+  (fields: object = {}): Reply =>
+  (response, nth) =>
+    response.end(
+      JSON.stringify({ access_token: `issued-${nth}-value`, token_type: 'bEaReR', expires_in: 100, ...fields }),
+    );
+const respond =
+  (status: number, body = '', headers = {}): Reply =>
+  (response) =>
+    response.writeHead(status, headers).end(body);
+const hang: Reply = () => {};
+
+const summarize = (outcome: CallbackOutcome) =>
+  'status' in outcome ? outcome.status : 'error' in outcome ? outcome.error : outcome.kind;
+
+async function setUp(t: TestContext, overrides: Partial<OAuthClient> = {}, inFlightMax = 16) {
+  const replies = { login: issue(), target: respond(200) };
+  const counts = { login: 0, target: 0 };
+  const serve = (name: keyof typeof replies) =>
+    startHttpTarget(t, (_, response) => replies[name](response, ++counts[name]));
+  const login = await serve('login');
+  const target = await serve('target');
+  const client: OAuthClient = {
+    name: 'billing',
+    origins: [new URL(target.url).origin],
+    namespaces: ['finance'],
+    tokenUrl: login.url,
+    clientId: 'x:cron',
+    clientSecret: CLIENT_SECRET,
+    clientAuth: 'basic',
+    params: { scope: 'a b' },
+    ...overrides,
+  };
+  const current = { oauth2: new Map([['billing', client]]), certificates: new Map<string, ClientCertificate>() };
+  const clock = createSteppedClock(0);
+  const sender = createCredentialSender({
+    clock,
+    guard: createLoopbackGuard(),
+    userAgent: 'xcron/test',
+    credentials: { current },
+    limits: { inFlightMax },
+  });
+  const close = (): Promise<void> => {
+    const closed = sender.close(0);
+    clock.pass(0);
+    return closed;
+  };
+  t.after(close);
+  const send = (changes: Partial<OutgoingRequest> = {}) =>
+    sendAndWait(sender, createCallbackRequest(target.url, { namespace: 'finance', headers: HEADERS, ...changes }));
+  const run = (changes: Partial<OutgoingRequest> = {}) => send(changes).then(summarize);
+  const lastToken = () => target.received.at(-1)?.headers.authorization;
+  return { replies, counts, login, target, client, current, clock, sender, close, send, run, lastToken };
+}
+
+test('without credentials, the sender is not wrapped', async () => {
+  const sender = createCredentialSender({ clock: createSteppedClock(0), guard: createLoopbackGuard(), userAgent: 'x' });
+  assert.ok('counts' in sender && sender.tokens === undefined);
+  await sender.close(0);
+});
+
+test('a prefetch and a herd share one token request, with form-encoded Basic credentials', async (t) => {
+  const { run, login, sender, target } = await setUp(t);
+  sender.tokens?.prefetch({ url: target.url, headers: HEADERS }, 'finance');
+  await until('the prefetch arrives', () => login.received.length === 1);
+  assert.deepEqual(new Set(await Promise.all(Array.from({ length: 100 }, () => run()))), new Set([200]));
+  assert.deepEqual(
+    login.received.map(({ headers, body }) => [headers.authorization, String(body)]),
+    [[`Basic ${btoa('x%3Acron:p%2Bss+w%3Ard%25%2F')}`, 'scope=a+b&grant_type=client_credentials']],
+  );
+});
+
+test('client_auth "post" sends the credentials only in the body', async (t) => {
+  const { run, login } = await setUp(t, { clientAuth: 'post' });
+  await run();
+  assert.equal(login.received[0]?.headers.authorization, undefined);
+  assert.equal(new URLSearchParams(String(login.received[0]?.body)).get('client_secret'), CLIENT_SECRET);
+});
+
+test('a token is renewed in the background after 75% of its lifetime', async (t) => {
+  const { run, clock, counts, replies } = await setUp(t);
+  await run();
+  replies.login = hang;
+  clock.pass(74_999);
+  assert.deepEqual([await run(), counts.login], [200, 1]);
+  clock.pass(1);
+  assert.equal(await run(), 200);
+  await until('the renewal arrives', () => counts.login === 2);
+});
+
+for (const [expiresIn, usableMs] of [
+  ['20', 18_000],
+  [undefined, 270_000],
+  [0, 1_000],
+  [-5, 1_000],
+  [1e308, 77_760_000],
+] as const)
+  test(`a token with expires_in ${expiresIn} is used for ${usableMs} ms`, async (t) => {
+    const { run, clock, replies } = await setUp(t);
+    replies.login = issue({ expires_in: expiresIn });
+    await run();
+    replies.login = respond(500);
+    clock.pass(usableMs - 1);
+    assert.equal(await run(), 200);
+    clock.pass(1);
+    assert.equal(await run(), 'token_unavailable');
+  });
+
+test('a failed token request names its cause, and is remembered for five seconds', async (t) => {
+  const { send, run, clock, replies, counts, target } = await setUp(t);
+  const cases: readonly (readonly [Reply, RegExp])[] = [
+    [
+      respond(401, JSON.stringify({ error: `invalid_client ${encodeURIComponent(CLIENT_SECRET)}` })),
+      /401: invalid_client \$\{secret:billing\}$/,
+    ],
+    [respond(307, '', { location: target.url }), /status 307$/],
+    [respond(200, 'access_token=issued'), /not a JSON object$/],
+    [issue({ access_token: 7 }), /access_token is missing$/],
+    [issue({ access_token: 'a\r\nb: c' }), /visible ASCII$/],
+    [issue({ access_token: 'a'.repeat(8_193) }), /8192 characters$/],
+    [issue({ id_token: 'a'.repeat(70_000) }), /65536 bytes$/],
+    [issue({ token_type: 'DPoP' }), /not Bearer$/],
+    [issue({ expires_in: '1h' }), /not a number of seconds$/],
+    [(response) => response.destroy(), /connection_closed/],
+  ];
+  for (const [reply, cause] of cases) {
+    replies.login = reply;
+    const outcome = await send({ atMostOnce: true });
+    assert.ok(outcome.kind === 'error' && !outcome.sent);
+    assert.match(outcome.detail, cause);
+    clock.pass(4_999);
+    assert.equal(await run(), 'token_unavailable');
+    clock.pass(1);
+  }
+  assert.deepEqual(counts, { login: cases.length, target: 0 });
+});
+
+test('attempts that wait for a hanging token endpoint hold no slot, and fail after five seconds', async (t) => {
+  const { run, clock, replies, counts } = await setUp(t, {}, 1);
+  replies.login = hang;
+  const waiting = run();
+  await until('the token request arrives', () => counts.login === 1);
+  assert.equal(await run({ url: (await startHttpTarget(t)).url, headers: {} }), 200);
+  clock.pass(5_000);
+  assert.equal(await waiting, 'token_unavailable');
+});
+
+for (const change of ['expires', 'is withdrawn'])
+  test(`a token that ${change} while its attempt is queued is not sent`, async (t) => {
+    const { run, clock, replies, lastToken, current, client } = await setUp(t, {}, 1);
+    replies.login = issue({ expires_in: 10 });
+    const held = Promise.withResolvers<ServerResponse>();
+    replies.target = held.resolve;
+    const outcomes = Promise.all([run(), run()]);
+    const response = await held.promise;
+    replies.target = respond(200);
+    if (change === 'expires') clock.pass(9_000);
+    else current.oauth2.set('billing', { ...client, namespaces: ['other'] });
+    response.end();
+    assert.deepEqual(await outcomes, [200, change === 'expires' ? 200 : 'secret_missing']);
+    if (change === 'expires') assert.equal(lastToken(), 'Bearer issued-2-value');
+  });
+
+test('a 401 replaces a token that is over ten seconds old, and allows one retry', async (t) => {
+  const { run, clock, replies, counts, lastToken } = await setUp(t);
+  replies.target = respond(401);
+  assert.deepEqual([await run(), await run(), counts.login], [401, 401, 1]);
+  for (const [changes, expected] of [
+    [{}, 'token_rejected'],
+    [{ atMostOnce: true }, 401],
+    [{ wasTokenRejected: true }, 401],
+    [{ successIf: { orStatus: [401] } }, 401],
+  ] as const) {
+    const before = counts.login;
+    clock.pass(10_001);
+    assert.equal(await run(changes), expected);
+    assert.equal(await run(), 401);
+    assert.equal(lastToken(), `Bearer issued-${before + 1}-value`);
+  }
+});
+
+test('a credential serves only its origins and namespaces, and a token only a header', async (t) => {
+  const { run, target, current, replies } = await setUp(t);
+  const other = await startHttpTarget(t);
+  for (const changes of [
+    { url: other.url },
+    { url: 'xcron://app/job' },
+    { namespace: 'Finance' },
+    { url: `${target.url}?t=${REFERENCE}` },
+    { signature: 'billing' },
+    { headers: { a: REFERENCE + REFERENCE } },
+    { headers: { ...HEADERS, host: 'other.example' } },
+  ])
+    assert.equal(await run(changes), 'secret_missing', JSON.stringify(changes));
+  assert.equal(target.received.length, 0);
+  replies.target = respond(307, '', { location: other.url });
+  assert.equal(await run(), 307);
+  const origin = `https://127.0.0.1:${other.port}`;
+  current.certificates.set(origin, {
+    name: 'bank',
+    origins: [origin],
+    namespaces: ['bank'],
+    context: createSecureContext(),
+    digest: '',
+    expiresAtMs: 0,
+  });
+  assert.equal(await run({ url: origin, headers: {} }), 'secret_missing');
+  assert.equal(other.received.length, 0);
+});
+
+for (const chars of [40, 8_192])
+  test(`an echo of the current or previous token of ${chars} characters is in no outcome (I11)`, async (t) => {
+    const { send, replies, clock, lastToken } = await setUp(t);
+    const tokens = ['old', 'new'].map((start) => start.padEnd(chars, 'QZ+/'));
+    for (const token of tokens) {
+      clock.pass(100_000);
+      replies.login = issue({ access_token: token, id_token: 'a'.repeat(20_000) });
+      await send();
+      assert.equal(lastToken(), `Bearer ${token}`);
+    }
+    for (const token of tokens)
+      for (const reply of [
+        respond(200, `echo ${token}`),
+        respond(500, `echo ${encodeURIComponent(token)}`),
+        respond(200, `<p>echo ${token}</p>`, { 'content-type': 'text/html' }),
+        respond(200, JSON.stringify({ echo: token }), { 'xcron-result': 'json' }),
+        respond(302, 'moved', { location: `/echo/${token}` }),
+      ]) {
+        replies.target = reply;
+        const outcomes = JSON.stringify([await send(), await send({ successIf: { json: { echo: 1 } } })]);
+        assert.match(outcomes, /echo/);
+        assert.doesNotMatch(outcomes, /QZ/);
+      }
+  });
+
+randomizedTest(
+  'every attempt has one outcome, and is sent at most once, whatever the token endpoint does (I6)',
+  async (t) => {
+    const logins = [issue(), issue(), issue({ expires_in: 0 }), respond(503), respond(200, '{'), hang];
+    const targets: Reply[] = [respond(200), respond(401), (response) => response.destroy()];
+    const action = fc.constantFrom(
+      'send',
+      'send',
+      'send',
+      'send',
+      'run',
+      'run',
+      'pass',
+      'login',
+      'target',
+      'cancel',
+      'withhold',
+    );
+    const steps = fc.array(fc.tuple(action, fc.nat(11)), { minLength: 40, maxLength: 60 });
+    const property = fc.asyncProperty(steps, async (plan) => {
+      const { sender, replies, clock, target, close } = await setUp(t, { namespaces: null }, 4);
+      const attempts: { readonly request: OutgoingRequest; readonly outcomes: CallbackOutcome[] }[] = [];
+      const send = (atMostOnce: boolean): void => {
+        const request = createCallbackRequest(target.url, { headers: HEADERS, atMostOnce });
+        const outcomes: CallbackOutcome[] = [];
+        sender.send(
+          request,
+          () => true,
+          (outcome) => outcomes.push(outcome),
+        );
+        assert.equal(outcomes.length, 0);
+        attempts.push({ request, outcomes });
+      };
+      for (const [step, n] of plan) {
+        if (step === 'send') send(n % 3 > 0);
+        else if (step === 'run') for (let turn = 0; turn < n; turn += 1) await nextTurn();
+        else if (step === 'pass') clock.pass(n * 1_000);
+        else if (step === 'login') replies.login = logins[n % logins.length] ?? hang;
+        else if (step === 'target') replies.target = targets[n % targets.length] ?? hang;
+        else sender[step](attempts.at(-1 - (n % 3))?.request.key ?? '');
+      }
+      const closed = close();
+      send(true);
+      await closed;
+      assert.equal(sender.inFlight, 0);
+      for (const {
+        request,
+        outcomes: [outcome, ...others],
+      } of attempts) {
+        assert.ok(outcome !== undefined && others.length === 0);
+        const mayBeSent = outcome.kind === 'response' || (outcome.kind === 'error' && outcome.sent);
+        const copies = target.received.filter(({ headers }) => headers['webhook-id'] === request.executionId);
+        assert.ok(copies.length <= Number(mayBeSent));
+        if (request.atMostOnce) assert.notEqual(summarize(outcome), 'token_rejected');
+      }
+    });
+    await fc.assert(property, { numRuns: 30 });
+  },
+);
