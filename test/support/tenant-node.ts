@@ -24,7 +24,11 @@ export interface TenantRequest {
  * Starts a real node with a secrets directory and the operator's alert URLs, and a target that records its requests.
  * The target echoes the `x-key` header, and responds with 404 to paths that contain `fail`.
  */
-export async function startTenantNode(t: TestContext, secretFiles: Readonly<Record<string, string>> = {}) {
+export async function startTenantNode(
+  t: TestContext,
+  secretFiles: Readonly<Record<string, string>> = {},
+  extraSettings: Readonly<Record<string, string>> = {},
+) {
   const secretsDir = mkdtempSync(join(tmpdir(), 'xcron-tenant-secrets-'));
   for (const [name, value] of Object.entries(secretFiles)) {
     mkdirSync(dirname(join(secretsDir, name)), { recursive: true });
@@ -39,7 +43,7 @@ export async function startTenantNode(t: TestContext, secretFiles: Readonly<Reco
   const target = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const clock = movableClock('2027-01-04T00:00:00Z');
   const alertUrl = `${target}/fail/opsmarker-hook`;
-  const settings = { secrets_dir: secretsDir, on_failure_url: alertUrl, on_target_url: alertUrl };
+  const settings = { secrets_dir: secretsDir, on_failure_url: alertUrl, on_target_url: alertUrl, ...extraSettings };
   const node = await startNode({ clock, token: ROOT_TOKEN, settings, log: () => {} });
   t.after(async () => {
     await node.stop();

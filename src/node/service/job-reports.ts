@@ -6,7 +6,7 @@ import { JOB_MESSAGE_CHARS_MAX } from '../../tasks/limits.ts';
 import { classifyReport, type JobReport } from '../../tasks/runs/job.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { REPORT_TOKEN_HEADER } from '../delivery/http/callback-headers.ts';
-import { collectExposedSecrets, secretNamesIn } from '../delivery/http/credentials/interpolate-secrets.ts';
+import { collectExposedSecrets, markExposed, secretNamesIn } from '../delivery/http/credentials/interpolate-secrets.ts';
 import { redactMessage, redactResult } from '../delivery/http/credentials/redact-secrets.ts';
 import { EMPTY_SECRET_STORE, type SecretStore, scopeSecrets } from '../delivery/http/credentials/secrets.ts';
 import { sanitizeHandlerError } from '../delivery/http/responses/handler-error.ts';
@@ -103,7 +103,7 @@ export class JobReportHandler {
     // Only the node that has sent the callback knows its access token.
     if (tokens !== undefined)
       for (const name of Object.values(headers).flatMap(secretNamesIn))
-        if (!revealed.has(name)) revealed.set(name, tokens.listRecent(name));
+        markExposed(revealed, name, tokens.listRecent(name));
     revealed.set(REPORT_TOKEN_HEADER, [token]);
     const text = (original: string): string => redactResult(original, revealed);
     // A message is truncated again, because a secret's name can be longer than its value. That may split a surrogate pair.

@@ -122,7 +122,7 @@ export function collectExposedSecrets(
 }
 
 /** Merges the values of a secret, which can be referenced several times and also sign the request. */
-const markExposed = (exposed: ExposedSecrets, name: string, texts: readonly string[]): unknown =>
+export const markExposed = (exposed: ExposedSecrets, name: string, texts: readonly string[]): unknown =>
   exposed.set(name, [...new Set([...(exposed.get(name) ?? []), ...texts])]);
 
 function interpolateHeaders(headers: Headers, secrets: SecretStore, exposed: ExposedSecrets): Result<Headers, string> {

@@ -1,0 +1,160 @@
+import assert from 'node:assert/strict';
+import { mkdtempSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { removeOwn } from '../../../../../ops/tools/remove-own.mjs';
+import { formatSecretReference } from '../../../../../src/node/delivery/http/credentials/redact-secrets.ts';
+import { ROOT_TOKEN, startTenantNode } from '../../../../support/tenant-node.ts';
+import { createSelfSigned } from '../self-signed.ts';
+import { startHttpTarget } from '../test-servers.ts';
+
+const REFERENCE = formatSecretReference('billing');
+const headers = { authorization: `Bearer ${REFERENCE}` };
+const schedule = '@every 12h';
+
+async function setUp(t: TestContext) {
+  const state = { issued: 0, isLoginDown: false };
+  const login = await startHttpTarget(t, (_, response) => {
+    if (state.isLoginDown) response.writeHead(503).end('{"error":"temporarily_unavailable"}');
+    else response.end(JSON.stringify({ access_token: `issued-${++state.issued}-value`, expires_in: 3_600 }));
+  });
+  const billing = await startHttpTarget(t, (request, response) =>
+    response.writeHead(Number(request.url?.slice(1)) || 200).end(request.headers.authorization),
+  );
+  const { origin } = new URL(billing.url);
+  const bank = `https://127.0.0.1:${billing.port}`;
+  const folder = mkdtempSync(join(tmpdir(), 'xcron-credential-scope-'));
+  const { key, cert } = createSelfSigned('xcron.test');
+  const toml = `
+    [oauth2.billing]
+    origins = ["${origin}"]
+    namespaces = ["finance"]
+    token_url = "${login.url}"
+    client_id = "xcron"
+    client_secret_file = "secret"
+    [certificate.bank]
+    origins = ["${bank}"]
+    namespaces = ["finance"]
+    cert_file = "cert"
+    key_file = "key"`;
+  for (const [name, text] of Object.entries({ toml, key, cert, secret: 'client-secret' }))
+    writeFileSync(join(folder, name), text);
+  t.after(() => removeOwn(folder));
+  const node = await startTenantNode(t, {}, { callback_credentials: join(folder, 'toml') });
+  const finance = await node.createToken('finance', { namespace: 'finance' });
+  const create = (key: string, status: number, fields: object) =>
+    node.call(finance, 'POST', '/v1/namespaces/finance/tasks', {
+      key,
+      schedule: 'now',
+      callback: { url: `${origin}/${status}`, headers },
+      ...fields,
+    });
+  const readRuns = async (key: string) =>
+    JSON.stringify(await node.call(finance, 'GET', `/v1/namespaces/finance/tasks/key:${key}/executions`));
+  return { node, state, billing, origin, bank, finance, create, readRuns };
+}
+
+test('an editor cannot use a credential outside its origins and namespaces', async (t) => {
+  const { node, state, origin, bank, finance, create } = await setUp(t);
+  const sales = await node.createToken('sales', { namespace: 'sales' });
+  const assertRefused = async (token: string, method: string, path: string, body: object, cause: RegExp) => {
+    const { status, text } = await node.send(token, { method, path, body });
+    assert.ok(status >= 400, text);
+    assert.match(text, cause);
+  };
+  const prefixes = { [finance]: '/v1/namespaces/finance', [sales]: '/v1/namespaces/sales', [ROOT_TOKEN]: '/v1' };
+  const plain = { schedule, callback: { url: node.target } };
+  for (const token of [finance, sales, ROOT_TOKEN])
+    await node.call(token, 'POST', `${prefixes[token]}/tasks`, { key: 'plain', ...plain });
+  for (const [token, to, cause] of [
+    [finance, { url: node.target, headers }, /may not be sent to/],
+    [finance, { url: 'xcron://app/job', headers }, /may not be sent to/],
+    [finance, { url: `${origin}/?t=${REFERENCE}` }, /only in a header/],
+    [finance, { url: origin, headers: { ...headers, Host: 'other.example' } }, /set by xcron/],
+    [sales, { url: origin, headers }, /not available to the namespace/],
+    [sales, { url: bank.toUpperCase() }, /certificate .* not available to the namespace/],
+    [ROOT_TOKEN, { url: origin, headers }, /tasks without a namespace/],
+  ] as const) {
+    await assertRefused(token, 'POST', `${prefixes[token]}/notifications/test`, to, cause);
+    for (const field of ['callback', 'on_failure', 'on_success']) {
+      await assertRefused(token, 'POST', `${prefixes[token]}/tasks`, { ...plain, [field]: to }, cause);
+      await assertRefused(token, 'PATCH', `${prefixes[token]}/tasks/key:plain`, { [field]: to }, cause);
+    }
+  }
+  await create('own', 200, { schedule, on_failure: { url: origin, headers }, on_success: { url: bank } });
+  for (const field of ['callback', 'on_failure'])
+    await assertRefused(
+      finance,
+      'PATCH',
+      '/v1/namespaces/finance/tasks/key:own',
+      { [field]: { url: node.target } },
+      /may not be sent to/,
+    );
+  await assertRefused(
+    finance,
+    'PATCH',
+    '/v1/namespaces/finance/tasks/key:own',
+    { signature: 'billing' },
+    /only in a header/,
+  );
+  await assertRefused(
+    finance,
+    'POST',
+    '/v1/namespaces/finance/tasks/key:own/run',
+    { url: node.target },
+    /validation_failed/,
+  );
+  await assertRefused(sales, 'POST', '/v1/cluster/set-target', { url: node.target, health_check: bank }, /forbidden/);
+  await assertRefused(
+    ROOT_TOKEN,
+    'POST',
+    '/v1/cluster/set-target',
+    { url: origin, health_check: `/?t=${REFERENCE}` },
+    /secrets are not allowed/,
+  );
+  assert.equal(state.issued, 0);
+});
+
+test('an at_most_once run outlasts an outage of the token endpoint, and is sent once', async (t) => {
+  const { node, state, billing, create, readRuns } = await setUp(t);
+  state.isLoginDown = true;
+  await create('once', 200, { delivery: 'at_most_once' });
+  await node.clock.advance('1s');
+  assert.match(await readRuns('once'), /token_unavailable.*temporarily_unavailable/);
+  state.isLoginDown = false;
+  await node.clock.advance('10m');
+  assert.equal(billing.received.length, 1);
+  const runs = await readRuns('once');
+  assert.ok(runs.includes(headers.authorization) && !runs.includes('issued-'), runs);
+});
+
+test('a notification gets the token, and a job’s report does not store it (I11)', async (t) => {
+  const { node, billing, origin, create, readRuns } = await setUp(t);
+  await create('job', 202, { completion: 'report', on_success: { url: origin, headers } });
+  await node.clock.advance('1s');
+  const sent = billing.received[0]?.headers ?? {};
+  await node.call(String(sent['xcron-report-token']), 'POST', `/v1/executions/${sent['webhook-id']}/report`, {
+    status: 'succeeded',
+    message: `got ${sent.authorization}`,
+  });
+  await node.clock.advance('1m');
+  const runs = await readRuns('job');
+  assert.ok(runs.includes(`got ${headers.authorization}`) && !runs.includes('issued-'), runs);
+  assert.equal(billing.received[1]?.headers.authorization, 'Bearer issued-1-value');
+});
+
+test('a run is retried once after a 401, and never under at_most_once', async (t) => {
+  const { node, billing, create } = await setUp(t);
+  await create('first', 200, {});
+  for (const [delivery, requests] of [
+    ['at_least_once', 2],
+    ['at_most_once', 1],
+  ] as const) {
+    await node.clock.advance('1m');
+    billing.received.length = 0;
+    await create(delivery, 401, { delivery, retry: { backoff: '5m' } });
+    await node.clock.advance('20m');
+    assert.equal(billing.received.length, requests);
+  }
+});
