@@ -51,6 +51,8 @@ test('a mistake is rejected with its cause, and without the secret', async (t) =
     [{ toml: formatCertificateEntry('https://*.example') }, /wildcards/],
     [{ toml: formatCertificateEntry('http://bank.example') }, /must begin with https/],
     [{ toml: BANK + BANK.replace('.bank', '.other') }, /already has the certificate bank/],
+    [{ key, cert: cert.replaceAll('\n', '\r') }, /cert: .*line feeds/],
+    [{ cert, key: key.replaceAll('\n', ' ') }, /key: .*line feeds/],
     [{ key }, /does not match/],
     [{ cert, key: encrypt('pkcs8') }, /passphrase/],
     [{ cert, key: encrypt('sec1') }, /passphrase/],

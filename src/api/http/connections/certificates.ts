@@ -85,6 +85,8 @@ function describeReadError(error: unknown, file: string): string {
   if (code === 'EACCES') return 'this user has no permission to read the file';
   if (code === 'EISDIR') return 'this is a directory, not a file';
   if (code === 'ERR_OSSL_PEM_BAD_END_LINE') return 'the file is incomplete: an END line is missing or damaged';
+  if (code === 'ERR_OSSL_PEM_NO_START_LINE' || code === 'ERR_OSSL_UNSUPPORTED')
+    return `the PEM text is incomplete, has lost its line feeds, or is of an unsupported type (${message})`;
   if (/MISSING_PASSPHRASE|INTERRUPTED_OR_CANCELLED|BAD_DECRYPT|BAD_PASSWORD/.test(code))
     return `the key is protected by a passphrase; 'openssl pkey -in ${file} -out NEW' writes it without one`;
   return message;
