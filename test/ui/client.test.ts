@@ -26,11 +26,11 @@ function clientOf(respond: () => Response | Promise<Response>, tokens: (string |
 const json = (status: number, value: unknown) => new Response(JSON.stringify(value), { status });
 
 describe('the dashboard API client', () => {
-  test('the API client resolves paths against the base path and sends the bearer token', async () => {
+  test('the API client resolves paths against the base path and sends the token in its own header', async () => {
     const { client, requests } = clientOf(() => json(200, { items: [] }), ['secret']);
     assert.deepEqual(await client.get('v1/tasks', { limit: 5 }), { ok: true, value: { items: [] } });
     assert.equal(requests[0]?.url, 'http://node.example/scheduler/v1/tasks?limit=5');
-    assert.equal(new Headers(requests[0]?.init.headers).get('authorization'), 'Bearer secret');
+    assert.deepEqual([...new Headers(requests[0]?.init.headers)], [['xcron-token', 'secret']]);
   });
 
   test('the API client sends a request body unchanged', async () => {
@@ -88,7 +88,7 @@ describe('the dashboard API client', () => {
   });
 
   test('the API client distinguishes a missing token from a wrong token', async () => {
-    const unauthorized = () => json(401, { code: 'unauthorized', title: 'Unauthorized' });
+    const unauthorized = () => json(403, { code: 'sign_in_required' });
     const without = clientOf(unauthorized);
     await without.client.get('v1/tasks');
     assert.match(without.onUnauthorized[0]?.title ?? '', /requires a token/);
@@ -97,10 +97,32 @@ describe('the dashboard API client', () => {
     assert.match(wrong.onUnauthorized[0]?.title ?? '', /was rejected/);
   });
 
-  test('a 401 response to a dashboard request that was sent before sign-in does not sign the user out', async () => {
-    const { client, onUnauthorized } = clientOf(() => json(401, {}), [null, 'right']);
+  test('the rejection of a dashboard request that was sent before sign-in does not sign the user out', async () => {
+    const { client, onUnauthorized } = clientOf(() => json(403, { code: 'sign_in_required' }), [null, 'right']);
     await client.get('v1/tasks');
     assert.deepEqual(onUnauthorized, []);
+  });
+
+  test('a node of 0.5.0 gets the request once more, with a bearer token', async () => {
+    const body = JSON.stringify({ type: 'urn:xcron:error:unauthorized', code: 'unauthorized' });
+    const respond = () =>
+      new Headers(requests.at(-1)?.init.headers).get('authorization') === 'Bearer right'
+        ? json(200, 7)
+        : new Response(body, { status: 401, headers: { 'www-authenticate': 'Bearer realm="xcron"' } });
+    const { client, requests, onUnauthorized } = clientOf(respond, ['right', 'right', 'wrong']);
+    assert.deepEqual(await client.send('POST', 'v1/tasks', { body: '{}' }), { ok: true, value: 7 });
+    assert.ok((await client.stream('v1/events', {}, new AbortController().signal)).ok);
+    await client.get('v1/tasks');
+    assert.deepEqual([requests.length, onUnauthorized.length], [6, 1]);
+  });
+
+  test('a rejection by a login proxy is not retried, and does not sign the user out', async () => {
+    for (const response of [json(401, ''), json(401, { code: 'unauthorized' }), json(403, '')]) {
+      const { client, requests, onUnauthorized } = clientOf(() => response, ['secret']);
+      const result = await client.send('POST', 'v1/tasks/1/run');
+      assert.match(result.ok ? '' : result.problem.detail, /Reload this page/);
+      assert.deepEqual([requests.length, onUnauthorized], [1, []]);
+    }
   });
 
   test('toQueryString omits empty, null and undefined parameters', () => {

@@ -25,11 +25,11 @@ describe('the dashboard session', () => {
     assert.equal(tab.kept.size, 0);
   });
 
-  test('the session keeps a 401 error until the next sign-in, and notifies subscribers of both events', () => {
+  test('the session keeps a token error until the next sign-in, and notifies subscribers of both events', () => {
     const session = createSession(storage());
     const seen: (string | undefined)[] = [];
     const stop = session.subscribe(() => seen.push(session.refusal()?.kind));
-    session.onUnauthorized(problemFromResponse(401, null, false));
+    session.onUnauthorized(problemFromResponse(403, { code: 'sign_in_required' }, false));
     session.signIn('secret');
     stop();
     session.signOut();
@@ -65,7 +65,7 @@ describe('the dashboard session', () => {
     assert.equal(session.isSignedIn(), false);
     session.signIn('wrong');
     assert.equal(session.isSignedIn(), true);
-    session.onUnauthorized(problemFromResponse(401, null, true));
+    session.onUnauthorized(problemFromResponse(403, { code: 'sign_in_required' }, true));
     assert.equal(session.isSignedIn(), false);
   });
 
@@ -98,8 +98,8 @@ describe('the dashboard session', () => {
     const second = open(kept);
     assert.deepEqual([second.token(), kept.kept.size], ['secret', 1]);
     // A tab with a rejected token does not share it, and accepts a new token from another tab.
-    first.onUnauthorized(problemFromResponse(401, null, true));
-    second.onUnauthorized(problemFromResponse(401, null, true));
+    first.onUnauthorized(problemFromResponse(403, { code: 'sign_in_required' }, true));
+    second.onUnauthorized(problemFromResponse(403, { code: 'sign_in_required' }, true));
     assert.equal(open().token(), null);
     second.signIn('renewed');
     assert.deepEqual([first.token(), first.isSignedIn()], ['renewed', true]);

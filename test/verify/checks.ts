@@ -61,7 +61,7 @@ const QUIET_FAULTS = ['lost-wal', 'damaged-task', 'wrong-clock', 'clock-steps'];
 /** Further seeds, upgrades from older releases, and slow checks of deployments. Every other check is in CI. */
 const RELEASE_CHECKS = [
   ...['properties', 'simulated-nodes', 'simulator', 'host-matrix', 'kills', 'older-releases', 'full-volume'],
-  ...['workers', 'package', 'client-runtimes', 'client-integrations', 'nats-servers'],
+  ...['workers', 'login-proxy', 'package', 'client-runtimes', 'client-integrations', 'nats-servers'],
   ...['three-machines', 'name-servers', 'systemd', 'kubernetes', 'monitoring', 'small-disk', 'mail'],
   ...['runbook', 'recipes', 'containers', 'helm', 'image', 'backups', 'vendure', 'wagtail', 'endpoints'],
 ];
@@ -95,6 +95,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     { name: 'full-volume', lane: 'waits', command: checkTests('full-volume') },
     { name: 'released', lane: 'waits', command: checkTests('released') },
     { name: 'workers', lane: 'waits', command: checkTests('workers'), needs: [GO, NGINX, OPENSSL] },
+    { name: 'login-proxy', lane: 'waits', command: checkTests('login-proxy'), needs: [NGINX] },
     {
       name: 'pages',
       lane: 'waits',

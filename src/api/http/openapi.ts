@@ -1,6 +1,7 @@
 import { type TSchema, Type } from 'typebox';
 import { TASK_NAME_PATTERN } from '../../tasks/task-name.ts';
 import { closedObject } from '../admin/schema-builders.ts';
+import { TOKEN_HEADER } from './auth/authenticate.ts';
 import { getRequiredRole } from './auth/authorize.ts';
 import { buildNamedSchemas } from './named-schemas.ts';
 import { NAMESPACE_PATTERN } from './namespaces.ts';
@@ -23,6 +24,7 @@ const COMMON_ERRORS: readonly ErrorCode[] = [
 ];
 const AUTH_ERRORS: readonly ErrorCode[] = [
   'unauthorized',
+  'sign_in_required',
   'forbidden',
   'namespace_refused',
   'host_refused',
@@ -73,11 +75,12 @@ export function buildOpenApiDocument(routes: readonly ApiRoute[], version: strin
       license: { name: 'MIT', identifier: 'MIT' },
     },
     servers: [{ url: basePath === '' ? '/' : basePath }],
-    security: [{ token: [] }, {}],
+    security: [{ token: [] }, { tokenHeader: [] }, {}],
     paths: named.replaceWithRefs(paths),
     components: {
       securitySchemes: {
         token: { type: 'http', scheme: 'bearer' },
+        tokenHeader: { type: 'apiKey', in: 'header', name: TOKEN_HEADER },
         callback: {
           type: 'http',
           scheme: 'bearer',

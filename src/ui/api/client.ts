@@ -56,6 +56,22 @@ const NO_LEADER_CACHE_MS = 2_000;
 const STALE_READ_PATHS = /^v1\/(?:namespaces\/[^/]+\/)?(?:tasks|running|dead-letters|missed|schedule\/forecast)\b/;
 
 export function createApiClient({ base, token, onUnauthorized, fetch = globalThis.fetch }: ClientOptions): ApiClient {
+  /**
+   * Leaves `Authorization` to a login proxy. `xcron-token` is sent even when empty, so that the node never responds with
+   * a 401. Redirects are not followed, because the browser would send that header to the new location.
+   */
+  async function fetchWithToken(path: string, init: RequestInit, bearer: string | null): Promise<Response> {
+    const headers = new Headers(init.headers);
+    headers.set('xcron-token', bearer ?? '');
+    const send = () => fetch(new URL(path, base), { ...init, headers, cache: 'no-store', redirect: 'manual' });
+    const response = await send();
+    if (bearer === null || response.headers.get('www-authenticate') !== 'Bearer realm="xcron"') return response;
+    // A load balancer chose a node of 0.5.0 or older, which reads only `Authorization` and has executed nothing.
+    await response.body?.cancel();
+    headers.set('authorization', `Bearer ${bearer}`);
+    return send();
+  }
+
   async function request<T>(
     path: string,
     init: RequestInit,
@@ -63,14 +79,12 @@ export function createApiClient({ base, token, onUnauthorized, fetch = globalThi
     read: ResponseParser<T> = JSON.parse,
   ): Promise<ApiResult<T>> {
     const bearer = token();
-    const headers = new Headers(init.headers);
-    if (bearer !== null) headers.set('authorization', `Bearer ${bearer}`);
     const timeout = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
     const signal = callerSignal === undefined ? timeout : AbortSignal.any([timeout, callerSignal]);
     let response: Response;
     let text: string;
     try {
-      response = await fetch(new URL(path, base), { ...init, headers, signal, cache: 'no-store' });
+      response = await fetchWithToken(path, { ...init, signal }, bearer);
       text = await response.text();
     } catch {
       return { ok: false, problem: unreachableProblem() };
@@ -107,13 +121,12 @@ export function createApiClient({ base, token, onUnauthorized, fetch = globalThi
     signal: AbortSignal,
   ): Promise<ApiResult<ReadableStream<Uint8Array>>> {
     const bearer = token();
-    const headers = new Headers(bearer === null ? {} : { authorization: `Bearer ${bearer}` });
     // The timeout applies only until the response headers arrive.
     const timeoutController = new AbortController();
     const timer = setTimeout(() => timeoutController.abort(), REQUEST_TIMEOUT_MS);
     try {
-      const init = { headers, signal: AbortSignal.any([timeoutController.signal, signal]), cache: 'no-store' } as const;
-      const response = await fetch(new URL(path + toQueryString(query), base), init);
+      const init = { signal: AbortSignal.any([timeoutController.signal, signal]) };
+      const response = await fetchWithToken(path + toQueryString(query), init, bearer);
       if (response.ok && response.body !== null) return { ok: true, value: response.body };
       const problem = problemFromResponse(
         response.status,

@@ -2,9 +2,9 @@
 export interface RequestProblem {
   /**
    * `unreachable`: no response arrived. `signed_out`: the token is missing or wrong. `refused`: the node rejected the
-   * request.
+   * request. `proxy_login`: a proxy in front of the node requires a login.
    */
-  readonly kind: 'unreachable' | 'signed_out' | 'refused';
+  readonly kind: 'unreachable' | 'signed_out' | 'refused' | 'proxy_login';
   /** A one-line summary, shown as a heading. */
   readonly title: string;
   /** The cause, and the remedy if there is one. */
@@ -17,6 +17,7 @@ export interface RequestProblem {
 }
 
 interface ProblemDocument {
+  readonly type?: unknown;
   readonly code?: unknown;
   readonly title?: unknown;
   readonly detail?: unknown;
@@ -86,7 +87,7 @@ export function invalidTokenProblem(): RequestProblem {
 export function problemFromResponse(status: number, body: unknown, hadToken: boolean): RequestProblem {
   const details: ProblemDocument = typeof body === 'object' && body !== null ? body : {};
   const code = typeof details.code === 'string' ? details.code : null;
-  if (status === 401) {
+  if (code === 'sign_in_required' || (code === 'unauthorized' && details.type === 'urn:xcron:error:unauthorized')) {
     return {
       kind: 'signed_out',
       title: hadToken ? 'The token was rejected' : 'This node requires a token',
@@ -94,6 +95,17 @@ export function problemFromResponse(status: number, body: unknown, hadToken: boo
         ? 'The token is invalid, expired or revoked. Copy the whole token and paste it again, or use another one.'
         : 'Enter the value of XCRON_API_TOKEN that the node was started with, or a token that was created for you.',
       code,
+      status,
+      fields: {},
+    };
+  }
+  // A redirect that was not followed has status 0 (Fetch Standard, "opaque-redirect filtered response").
+  if (status === 0 || status === 401 || (status === 403 && code === null)) {
+    return {
+      kind: 'proxy_login',
+      title: 'Your proxy login may have expired',
+      detail: 'The proxy did not forward the request. Reload this page to sign in again.',
+      code: null,
       status,
       fields: {},
     };

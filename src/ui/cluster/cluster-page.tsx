@@ -342,7 +342,7 @@ function ClusterHistory({ page }: { readonly page: PageContext }) {
   return (
     <Panel title="History" icon={History}>
       <Fetched
-        state={{ value, problem: problem?.kind === 'unreachable' ? null : problem }}
+        state={{ value, problem: problem?.kind === 'unreachable' || problem?.kind === 'proxy_login' ? null : problem }}
         empty={() =>
           items.length === 0 && (
             <p class="card-body quiet">Elections, membership changes and admin operations appear here.</p>

@@ -47,7 +47,9 @@ export function HeatMapPanel({ page, task }: { readonly page: PageContext; reado
   );
   // The page already shows an alert if the node is unreachable.
   if (report === undefined || days === undefined)
-    return problem?.kind === 'unreachable' ? null : <ProblemAlert problem={problem} />;
+    return problem?.kind === 'unreachable' || problem?.kind === 'proxy_login' ? null : (
+      <ProblemAlert problem={problem} />
+    );
   if (!hasWeeksToShow(days)) return null;
   return (
     <Panel title="Scheduled runs in the last year" icon={CalendarDays} note={describeCounts(report.total)}>

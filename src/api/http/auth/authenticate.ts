@@ -11,7 +11,10 @@ import { type ApiError, apiError, unavailableError } from '../responses/api-erro
  * request is routed or its body is read.
  *
  * Cluster tokens (`POST /v1/tokens`) are recognized by their format and always verified. A node without its own token
- * ignores any other Authorization header.
+ * ignores any other token.
+ *
+ * A token in `xcron-token` takes precedence over `Authorization`, which a login proxy may use for itself. If that header
+ * is empty, `Authorization` applies, so that a proxy can insert a token.
  *
  * If the node has a token, every request that presents a valid token is allowed. Browsers never send it automatically
  * (it is not a cookie), so no other check is needed.
@@ -56,6 +59,8 @@ export interface Authenticator {
 
 export type AuthResult = Caller | ApiError;
 
+export const TOKEN_HEADER = 'xcron-token';
+
 const sha256 = (text: string): Buffer => hash('sha256', text, 'buffer');
 
 export const parseBearerToken = ({ authorization = '' }: IncomingHttpHeaders): string | undefined =>
@@ -74,9 +79,9 @@ export function createAuthenticator(options: AuthenticatorOptions): Authenticato
 
   const callers = new WeakMap<ClusterToken, Caller>();
 
-  function toAuthResult(verdict: TokenCheckResult): AuthResult {
+  function toAuthResult(verdict: TokenCheckResult, headers: IncomingHttpHeaders): AuthResult {
     if (verdict.kind === 'unsure') return unavailableError(verdict.why, TOKEN_RETRY_AFTER_MS);
-    if (verdict.kind !== 'good') return unauthorized(TOKEN_ERRORS[verdict.kind]);
+    if (verdict.kind !== 'good') return unauthorized(headers, TOKEN_ERRORS[verdict.kind]);
     const caller = callers.get(verdict.token) ?? createTokenCaller(verdict.token, tokens);
     callers.set(verdict.token, caller);
     return caller;
@@ -105,7 +110,7 @@ export function createAuthenticator(options: AuthenticatorOptions): Authenticato
     },
     isTrusted(headers) {
       if (expected === null) return true;
-      const presented = parseBearerToken(headers);
+      const presented = (headers[TOKEN_HEADER] as string | undefined) || parseBearerToken(headers);
       if (presented === undefined) return false;
       if (timingSafeEqual(sha256(presented), expected)) return true;
       return CLUSTER_TOKEN.test(presented) && tokens().isValid(hashToken(presented));
@@ -133,18 +138,25 @@ export function createAuthenticator(options: AuthenticatorOptions): Authenticato
       return null;
     },
     authenticate({ headers }, routeId) {
-      const presented = parseBearerToken(headers);
+      const ownHeader = headers[TOKEN_HEADER] as string | undefined;
+      // node:http joins the values of a repeated header with ", ".
+      if (ownHeader?.includes(' ')) return unauthorized(headers, `${TOKEN_HEADER} must be one token, without "Bearer"`);
+      const presented = ownHeader || parseBearerToken(headers);
       // Comparing digests of equal length reveals nothing about the token, not even its length.
       if (presented !== undefined && expected !== null && timingSafeEqual(sha256(presented), expected))
         return NODE_TOKEN_CALLER;
       if (presented !== undefined && metricsDigest !== null && timingSafeEqual(sha256(presented), metricsDigest))
-        return routeId === 'readMetrics' ? METRICS_CALLER : unauthorized('the metrics token can read only /metrics');
+        return routeId === 'readMetrics'
+          ? METRICS_CALLER
+          : unauthorized(headers, 'the metrics token can read only /metrics');
       if (presented !== undefined && CLUSTER_TOKEN.test(presented)) {
         const verdict = tokens().check(hashToken(presented));
-        return verdict instanceof Promise ? verdict.then(toAuthResult) : toAuthResult(verdict);
+        return verdict instanceof Promise
+          ? verdict.then((confirmed) => toAuthResult(confirmed, headers))
+          : toAuthResult(verdict, headers);
       }
       if (expected !== null)
-        return unauthorized(presented === undefined ? describeMissingToken(headers) : 'the token is wrong');
+        return unauthorized(headers, presented === undefined ? describeMissingToken(headers) : 'the token is wrong');
       return (
         validateHost(headers.host) ??
         validateOrigin(headers.origin, headers.host) ??
@@ -155,10 +167,11 @@ export function createAuthenticator(options: AuthenticatorOptions): Authenticato
   };
 }
 
-const unauthorized = (detail: string): ApiError => ({
-  ...apiError('unauthorized', detail),
-  headers: { 'www-authenticate': 'Bearer realm="xcron"' },
-});
+/** A client of `xcron-token` gets a 403, because after any 401 Chromium discards its Basic credentials for the proxy. */
+const unauthorized = (headers: IncomingHttpHeaders, detail: string): ApiError =>
+  headers[TOKEN_HEADER] === undefined
+    ? { ...apiError('unauthorized', detail), headers: { 'www-authenticate': 'Bearer realm="xcron"' } }
+    : apiError('sign_in_required', detail);
 
 const describeMissingToken = ({ authorization }: IncomingHttpHeaders): string =>
   authorization === undefined

@@ -95,7 +95,8 @@ export function handleReceiverUpgrades({
     const schedulePoll = (): Timer =>
       clock.setTimer(TOKEN_POLL_INTERVAL_MS, async () => {
         const authResult = await authenticator.authenticate(request);
-        if ('failed' in authResult && authResult.code === 'unauthorized') end();
+        if ('failed' in authResult && (authResult.code === 'unauthorized' || authResult.code === 'sign_in_required'))
+          end();
         else if (!socket.destroyed) timer = schedulePoll();
       });
     let timer = schedulePoll();

@@ -40,6 +40,7 @@ type RequestErrorCode =
   | 'route_not_found'
   | 'method_not_allowed'
   | 'unauthorized'
+  | 'sign_in_required'
   | 'forbidden'
   | 'host_refused'
   | 'origin_refused'
@@ -293,6 +294,15 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     meaning: 'The request has no bearer token, or one that is wrong, has expired or was revoked.',
     remedy:
       'Send `authorization: Bearer TOKEN` with the token that the node was started with, or with a token from `POST /v1/tokens`.',
+    wholeServer: true,
+  },
+  sign_in_required: {
+    number: 1035,
+    status: 403,
+    title: 'A valid token is needed',
+    meaning:
+      'Replaces `unauthorized` if the request has the header `xcron-token`, so that a browser keeps its proxy login.',
+    remedy: 'Send `xcron-token: TOKEN` with a valid token.',
     wholeServer: true,
   },
   forbidden: {

@@ -32,7 +32,8 @@ export function Inspector({ page }: { readonly page: PageContext }) {
   const actor = link.actor === 'invalid' ? null : (link.actor ?? defaultActor.current);
   const renderActor = () => {
     if (link.actor === 'invalid') return <ActorPlaceholder missing="This link does not name an actor" />;
-    if (actor === null) return <ActorPlaceholder problem={members.problem} />;
+    if (actor === null || members.problem?.kind === 'proxy_login')
+      return <ActorPlaceholder problem={members.problem} />;
     const props = { page, link, actor };
     const key = `${actor.kind}:${actor.id}`;
     switch (actor.kind) {

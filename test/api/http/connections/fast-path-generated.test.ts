@@ -278,6 +278,38 @@ test('a token that the leader must confirm stays on the fast path, and an unknow
   assert.match(await send(`xcron_${'a'.repeat(43)}`), /^HTTP\/1.1 401/);
 });
 
+test('each xcron-token on a shared connection has its own rights, whatever Authorization holds', async (t) => {
+  const { inject, open, openFullPath, log } = await startServer(t, 'root-secret');
+  const headers = { 'xcron-token': 'root-secret' };
+  const create = async (role: string): Promise<string> =>
+    (await inject('POST', '/v1/tokens', { headers, json: { name: role, role } })).json.token;
+  const editor = await create('editor');
+  const viewer = await create('viewer');
+  const send = (socket: Socket, tokens: readonly string[]): Promise<string> => {
+    const lines = ['Authorization: Bearer root-secret', ...tokens.map((token) => `Xcron-Token: ${token}`)];
+    return exchange(socket, [formatHead('/v1/tasks', TASK, ['Content-Type: application/json', ...lines]) + TASK]);
+  };
+  for (const [tokens, expected] of [
+    [[viewer], /"code":"forbidden"/],
+    [['wrong'], /^HTTP\/1.1 403.*"code":"sign_in_required"/s],
+    [[editor, viewer], /must be one token/],
+    [[`Bearer ${editor}`], /must be one token/],
+    [[''], /^HTTP\/1.1 201/],
+  ] as const) {
+    for (const socket of [open(), await openFullPath()]) {
+      assert.match(await send(socket, [editor]), /^HTTP\/1.1 201/);
+      assert.match(await send(socket, tokens), expected);
+    }
+  }
+  const fullPathRequests = countFullPathRequests(t);
+  const socket = open();
+  assert.match(await send(socket, [editor]), /^HTTP\/1.1 201/);
+  assert.equal(fullPathRequests(), 0);
+  await inject('DELETE', '/v1/tokens/editor', { headers });
+  assert.match(await send(socket, [editor]), /was revoked/);
+  assert.ok(!log.join('').includes(editor));
+});
+
 test('both paths reject a body that ends early', async (t) => {
   const { open, openFullPath } = await startServer(t, null);
   const truncated = `${formatHead('/v1/tasks', TASK, ['Content-Type: application/json'])}{`;
