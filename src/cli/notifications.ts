@@ -23,7 +23,12 @@ export function addNotificationCommands(program: Command, run: ActionRunner): vo
     .description(
       "send a test notification and print the response; the default recipient is the node's --on-failure-url",
     )
-    .addOption(new Option('--url <URL>', 'notify this URL, which can reference secrets').conflicts(['task', 'on']))
+    .addOption(
+      new Option('--url <URL>', 'notify this URL, which can reference secrets, or mailto:ADDRESS').conflicts([
+        'task',
+        'on',
+      ]),
+    )
     .option('--task <TASK>', 'use the notification settings of this task, given as its id, key or exact name')
     .addOption(
       new Option('--on <EVENT>', 'which configured URL to use (default: failure)').choices([
@@ -69,8 +74,13 @@ async function sendTestNotification(options: TestOptions, context: CommandContex
   const isDelivered = run?.state === 'succeeded';
   const result = `${isDelivered ? 'delivered' : 'not delivered'}: ${formatResponse(findEndedAttempt(run))}`;
   terminal.out(options.json === true ? JSON.stringify(run ?? null) : `${result}\nDetails: xcron task history ${id}`);
+  if (isDelivered && ROBOT_ERROR.test(result))
+    terminal.err('xcron: the response looks like a refusal. A chat robot needs its own format, such as --format wecom');
   return isDelivered ? EXIT_CODES.done : EXIT_CODES.refused;
 }
+
+/** How DingTalk, WeCom and Feishu refuse a message in another format. */
+const ROBOT_ERROR = /"(?:errcode|code)": ?[1-9]\d{3}/;
 
 /** Each poll takes up to a second. Together they outlast the timeout of an attempt. */
 const POLLS_MAX = 45;

@@ -87,6 +87,8 @@ test('notifications through the command line', async (t) => {
       const { code, out } = await send(refusal);
       assert.deepEqual([code, out.split('\n')[0]], [1, `not delivered: the service refused the message: ${refusal}`]);
     }
+    const robotUrl = `${base}/reply/${encodeURIComponent('{"errcode": 40008}')}`;
+    assert.match((await cli('notification', 'test', '--url', robotUrl)).err, /needs its own format/);
   });
 
   await t.test('a test of a URL takes headers and a signature, which are validated as for a task', async () => {
@@ -105,6 +107,11 @@ test('notifications through the command line', async (t) => {
     for (const signature of ['missing', 'a b', '']) await assert.rejects(send({ url, signature }), /signature/);
     for (const body of [{ headers: { a: 'b' } }, { signature: 'sign' }])
       await assert.rejects(send(body), /is required with/);
+  });
+
+  await t.test('an address without mailto: gets that advice', async () => {
+    assert.match((await cli('notification', 'test', '--url', 'ops@example.com')).err, /begin with mailto:/);
+    await assert.rejects(create('bare', '--on-failure', 'ops@example.com'), /needs mailto:/);
   });
 
   await t.test("a scoped token can test a URL, but not the node's URLs", async () => {

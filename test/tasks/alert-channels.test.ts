@@ -52,7 +52,7 @@ test('line breaks, mentions and markup stay text in each channel', () => {
     type: 'message',
     attachments: [{ contentType: 'application/vnd.microsoft.card.adaptive', content }],
   });
-  const text = '[xcron] @\u200ball <\u200bat user_id="all">\nBcc: <\u200b@\u200bb> [c](d)';
+  const text = '[xcron] @\u200ball <\u200bat user_id="all">\nBcc: <\u200b@\u200bb> [c]\u200b(d)';
   const robot = { msgtype: 'text', text: { content: text } };
   assert.deepEqual(plain, [{ text }, robot, robot, { msg_type: 'text', content: { text } }]);
 });

@@ -452,7 +452,7 @@ export const SETTINGS = {
   ),
   onFailureUrl: optional(
     notificationUrl,
-    'URL to notify when a run has permanently failed and its task has no on_failure; set the same on every node',
+    'URL or mailto:ADDRESS to notify when a run has permanently failed and its task has no on_failure; set the same on every node',
   ),
   onTargetUrl: optional(
     notificationUrl,

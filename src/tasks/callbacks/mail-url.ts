@@ -32,6 +32,6 @@ export function parseMailUrl(url: string): Result<readonly string[], string> {
   const invalid = addresses.findIndex((address) => !isMailAddress(address));
   if (invalid < 0) return ok([...new Set(addresses)]);
   return refused(
-    `address ${invalid + 1} is invalid: write mailto:ops@example.com,dev@example.com, with only ASCII letters, digits and . _ + = - in an address`,
+    `address ${invalid + 1} is invalid: write mailto:ops@example.com,dev@example.com without spaces, and with only ASCII letters, digits and . _ + = - in an address`,
   );
 }

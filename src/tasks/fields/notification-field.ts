@@ -1,5 +1,5 @@
 import { ok, refused } from '../../lib/base/result.ts';
-import { isMailUrl } from '../callbacks/mail-url.ts';
+import { isMailAddress, isMailUrl } from '../callbacks/mail-url.ts';
 import { parseCallbackUrl } from '../callbacks/normalize-url.ts';
 import { NOTIFICATION_FORMATS, type NotificationFormat } from './choices.ts';
 import { type FieldCodec, parseJsonOrKeep, type TypedJsonSchema } from './field-codecs.ts';
@@ -85,6 +85,12 @@ const notificationField = <U extends string | null>(
     const requestedUrl = given.url === undefined ? stored?.url : given.url;
     if (requestedUrl === undefined) return refused({ at: '/url', message: 'is required' });
     if (requestedUrl === null) return ok({ url: requestedUrl });
+    if (isMailAddress(requestedUrl))
+      return refused({
+        at: '/url',
+        message: 'an e-mail address needs mailto: before it',
+        code: 'callback_url_refused',
+      });
     const validateUrl = (text: string): string | null =>
       isMailUrl(text.toLowerCase()) ? (checks.validateMailUrl?.(text) ?? null) : checks.validateUrl(text);
     const to = parseCallbackUrl(requestedUrl, { validateUrl }, stored?.url);

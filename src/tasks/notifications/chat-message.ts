@@ -67,10 +67,10 @@ function fitToBytes(text: string, suffix: string, bytesMax: number): string {
   return `${text.slice(0, read).toWellFormed()}${read < text.length ? '…' : ''}${suffix}`;
 }
 
-/** Even in plain text, services expand `@name`, `<@id>`, `<at …>` and `<a …>`, and offer no escape sequence. */
+/** Even in plain text, services expand `@name`, `<@id>`, `<at …>`, `<a …>` and `[…](…)`, which have no escape. */
 export function buildPlainText(text: string, link?: string, bytesMax = TEXT_BYTES_MAX): string {
   const suffix = link && link.length < bytesMax / 4 ? `\n${link}` : '';
-  return fitToBytes(PREFIX + text.replace(/[@<]/g, `$&${ZERO_WIDTH_SPACE}`), suffix, bytesMax);
+  return fitToBytes(PREFIX + text.replace(/[@<]|\](?=\()/g, `$&${ZERO_WIDTH_SPACE}`), suffix, bytesMax);
 }
 
 /** Bounds the size that the blocks add to a card. The last block has all remaining lines. */

@@ -1,7 +1,7 @@
 import { type Static, Type } from 'typebox';
 import { ok, type Result, refused } from '../../../../lib/base/result.ts';
 import { scopeCallbackRules } from '../../../../node/delivery/validate-callback.ts';
-import { isMailUrl } from '../../../../tasks/callbacks/mail-url.ts';
+import { isMailAddress, isMailUrl } from '../../../../tasks/callbacks/mail-url.ts';
 import type { TaskDraft } from '../../../../tasks/decide/command.ts';
 import { NOTIFICATION_FORMATS } from '../../../../tasks/fields/choices.ts';
 import { HEADER_NAME_SCHEMA, URL_DESCRIPTION } from '../../../../tasks/fields/notification-field.ts';
@@ -109,9 +109,10 @@ export const testNotificationRoute = defineRoute({
       tags = caller.tags ?? [],
     } = task !== null && usesNodeUrl(input, task) ? inheritForNodeUrl(task, rules) : (task?.definition ?? {});
     const taskRules = namespace === undefined ? rules : scopeCallbackRules(rules, namespace);
-    const draft = isMailUrl(to.url)
-      ? draftMailTest(to, tags, defaults, usesNodeUrl(input, task) ? null : taskRules)
-      : draftRequestTest({ ...to, ...(signature !== undefined && { signature }) }, tags, defaults, taskRules);
+    const draft =
+      isMailUrl(to.url) || isMailAddress(to.url)
+        ? draftMailTest(to, tags, defaults, usesNodeUrl(input, task) ? null : taskRules)
+        : draftRequestTest({ ...to, ...(signature !== undefined && { signature }) }, tags, defaults, taskRules);
     if (!draft.ok) return draft.error;
     const outcome = await node.submit(
       {

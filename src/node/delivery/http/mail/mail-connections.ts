@@ -44,6 +44,9 @@ interface MailConnectionOptions extends Omit<ConnectorOptions, 'guard'> {
 const ACCEPTED_STATUS = 250;
 const ABORTED = new ConnectFailure('connect_failed', 'the attempt has ended');
 
+const attributeToRelay = (error: Error): Error =>
+  error instanceof ConnectFailure ? new ConnectFailure(error.code, `the relay of --smtp-url: ${error.message}`) : error;
+
 export function createMailConnections(options: MailConnectionOptions): MailConnections {
   const { settings, clock, limits, failedAddresses, environment = process.env } = options;
   // The operator has configured the relay, so its address is trusted.
@@ -82,7 +85,7 @@ export function createMailConnections(options: MailConnectionOptions): MailConne
     trusted ??= createTrustedTlsContext(environment);
     const [secureContext, message] = await Promise.all([trusted, composeMessage(mail.value, settings.from)]);
     const socket = signal.aborted ? refused(ABORTED) : await connect(connection, settings.relay, signal);
-    if (!socket.ok) return socket;
+    if (!socket.ok) return refused(attributeToRelay(socket.error));
     connection.hasReachedRelay = true;
     return sendMessage({ socket: socket.value, settings, secureContext, to: mail.value.to, message, maySend });
   }

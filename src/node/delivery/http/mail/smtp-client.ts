@@ -84,7 +84,7 @@ export function sendMessage(transaction: SmtpTransaction): Promise<Result<string
     smtp.send({ from, to: [...to] }, message, (error: SmtpError | null, info) => {
       if (error) fail(error.rejectedErrors?.length ? error.rejectedErrors : [error]);
       // nodemailer reports success if any recipient was accepted.
-      else if (info?.rejectedErrors?.length) fail(info.rejectedErrors, 'sent to all recipients except ');
+      else if (info?.rejectedErrors?.length) fail(info.rejectedErrors, 'the other recipients got the mail, but not ');
       else resolve(ok(sanitizeReply(info?.response ?? '', login)));
       smtp.quit();
     });
@@ -107,13 +107,18 @@ function splitLogin(login: string): { readonly user: string; readonly pass: stri
   return { user: login.slice(0, colon), pass: login.slice(colon + 1) };
 }
 
+/** RFC 4954 §6. RFC 3207 §4 uses the same reply to demand STARTTLS. */
+const LOGIN_REQUIRED = 530;
+
 /** A 5xx reply is permanent (RFC 5321 §4.2.1). TLS and the login are retried, because the operator can repair them. */
 const isPermanent = ({ code, command, responseCode = 0 }: SmtpError): boolean =>
-  responseCode >= 500 && code !== 'EAUTH' && code !== 'ETLS' && command !== 'EHLO';
+  responseCode >= 500 && responseCode !== LOGIN_REQUIRED && code !== 'EAUTH' && code !== 'ETLS' && command !== 'EHLO';
 
 /** The remedy comes before the reply, which may be truncated. */
 function describeError({ code, originalCode = '', command, message, recipient, response }: SmtpError): string {
   if (code === 'EAUTH') return `the login failed (see --smtp-login-file): ${response ?? message}`;
+  if (response?.startsWith(`${LOGIN_REQUIRED}`))
+    return `the relay requires TLS or a login (see --smtp-url and --smtp-login-file): ${response}`;
   if (command === 'STARTTLS' && response !== undefined)
     return `the relay refused STARTTLS (for a local relay without a login, add ?tls=off to --smtp-url): ${response}`;
   if (NO_TLS.test(originalCode)) return 'the relay does not start with TLS on this port: use smtp:// in --smtp-url';

@@ -102,7 +102,10 @@ const OUTCOMES: Readonly<Record<string, readonly [Setup, RegExp]>> = {
   'a relay that shuts down': [replying({ RCPT: '421 closing' }), /^mail_deferred: .*421 closing$/],
   'a deferred message': [replying({ '.': '451 later' }), /^mail_deferred: 451 later$/],
   'a rejected message': [replying({ '.': '554 spam' }), /^mail_rejected: 554 spam$/],
-  'one rejected recipient': [replying({ 'RCPT TO:<b': '550 no' }), /^mail_rejected: sent to .* b@example.com: 550 no$/],
+  'one rejected recipient': [
+    replying({ 'RCPT TO:<b': '550 no' }),
+    /^mail_rejected: the other recipients .* not b@example.com: 550 no$/,
+  ],
   'one deferred recipient': [replying({ 'RCPT TO:<b': '450 full' }), /^mail_deferred: .*450 full$/],
   'mixed refusals': [replying({ 'RCPT TO:<a': '450 full', RCPT: '550 no' }), /^mail_deferred: .*450.*550/],
   'a long reply': [replying({ MAIL: `550 ${'x'.repeat(5_000)}` }), /^mail_rejected: 550 x{252}$/],
@@ -110,6 +113,10 @@ const OUTCOMES: Readonly<Record<string, readonly [Setup, RegExp]>> = {
   'a node without a relay': [{ settings: null }, /^connect_failed: .*--smtp-url/],
   'a node that allows less': [{ settings: { allow: ['A@example.com'] } }, /^mail_deferred: mail to b@.*--mail-allow/],
   "the node's own URL": [{ settings: { allow: [], ownUrls: ['mailto:a@example.com,b@example.com'] } }, /^sent/],
+  'a missing login': [
+    { reply: (line) => (line.startsWith('MAIL') ? '530 Authentication required' : undefined) },
+    /mail_deferred.*--smtp-login-file.*530/,
+  ],
   'a refused login that the relay repeats': [
     {
       tls: 'starttls',
@@ -137,7 +144,7 @@ test('a stopped relay is a connect error, and fails the probe', async (t) => {
   const { relay, send, probe } = await setUp(t);
   assert.equal(await probe(), true);
   relay.server.close();
-  assert.match(await send(), /^connect_refused/);
+  assert.match(await send(), /^connect_refused.*--smtp-url/);
   assert.equal(await probe(), false);
 });
 
