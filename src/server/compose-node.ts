@@ -193,7 +193,7 @@ async function openResources(
     // The server and the backup scheduler are created after the node, but before the port is bound.
     readHost: () =>
       bound && {
-        ...findEarliestExpiry(server.certificateExpiresAtMs(), credentials),
+        ...findEarliestExpiry(server.certificateExpiresAtMs(), clock.nowMs(), credentials),
         refusedFiles: listFileWarnings()[0],
       },
     checkBackups: () => (bound === null ? null : (backups?.check() ?? [])),
@@ -287,10 +287,14 @@ async function openResources(
 
 type CertificateExpiry = Pick<HostStatus, 'certificateExpiresAtMs' | 'clientCertificate'>;
 
-function findEarliestExpiry(serverExpiresAtMs: number | null, credentials?: CredentialsWatcher): CertificateExpiry {
+function findEarliestExpiry(
+  serverExpiresAtMs: number | null,
+  nowMs: number,
+  credentials?: CredentialsWatcher,
+): CertificateExpiry {
   let earliest: CertificateExpiry = { certificateExpiresAtMs: serverExpiresAtMs };
-  for (const { name, expiresAtMs } of credentials?.current.certificates.values() ?? [])
-    if (expiresAtMs < (earliest.certificateExpiresAtMs ?? Number.POSITIVE_INFINITY))
+  for (const { name, expiresAtMs, warnAtMs } of credentials?.current.certificates.values() ?? [])
+    if (nowMs >= warnAtMs && expiresAtMs < (earliest.certificateExpiresAtMs ?? Number.POSITIVE_INFINITY))
       earliest = { certificateExpiresAtMs: expiresAtMs, clientCertificate: name };
   return earliest;
 }

@@ -138,13 +138,13 @@ function checkCertificatesInUse(metrics: string): readonly CheckResult[] {
   return seconds === undefined ? [] : [checkExpiry('the earliest one in use ', Number(seconds) * 1_000)];
 }
 
-function checkExpiry(prefix: string, expiresAtMs: number): CheckResult {
+function checkExpiry(
+  prefix: string,
+  expiresAtMs: number,
+  warnAtMs = expiresAtMs - CERTIFICATE_WARNING_MS,
+): CheckResult {
   const when = `${expiresAtMs <= Date.now() ? 'expired' : 'expires'} ${new Date(expiresAtMs).toISOString()}`;
-  return checkResult(
-    'certificate',
-    expiresAtMs - Date.now() < CERTIFICATE_WARNING_MS ? 'warning' : 'ok',
-    `${prefix}${when}`,
-  );
+  return checkResult('certificate', Date.now() > warnAtMs ? 'warning' : 'ok', `${prefix}${when}`);
 }
 
 function checkDirectory(dataDir: string): CheckResult {
@@ -203,7 +203,9 @@ async function checkCredentials(
       const tasks = namespaces === null ? 'all tasks' : `the tasks in ${namespaces.join(', ')}`;
       return checkResult('credentials', 'ok', `${name} serves ${origins.join(', ')} for ${tasks}`);
     }),
-    ...certificates.map(({ name, expiresAtMs }) => checkExpiry(`the client certificate ${name} `, expiresAtMs)),
+    ...certificates.map(({ name, expiresAtMs, warnAtMs }) =>
+      checkExpiry(`the client certificate ${name} `, expiresAtMs, warnAtMs),
+    ),
   ];
 }
 

@@ -1,4 +1,4 @@
-import { hash } from 'node:crypto';
+import { hash, type X509Certificate } from 'node:crypto';
 import { accessSync, constants, existsSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, resolve, sep } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -17,6 +17,7 @@ import {
   splitSecretLines,
 } from '../../node/delivery/http/credentials/secret-text.ts';
 import { toSecretEnvVarName } from '../../node/delivery/validate-callback.ts';
+import { CERTIFICATE_WARNING_MS } from '../../node/leader/problem-checks.ts';
 import { readSmallTextFile, SMALL_FILE_BYTES_MAX } from '../config/read-text-file.ts';
 import { type CredentialEntry, parseCredentialsFile } from './credentials-file.ts';
 import { listSecretFiles } from './secret-files.ts';
@@ -138,6 +139,14 @@ function readKeyPair(
   return pair.value.leaf.validFromDate.getTime() > Date.now() ? refused('the new certificate is not valid yet') : pair;
 }
 
+/** A short-lived certificate is always within days of its expiry, so only this last part of its lifetime counts. */
+const WARNING_LIFETIME_FRACTION = 0.2;
+
+function computeWarningTimeMs({ validFromDate, validToDate }: X509Certificate): number {
+  const lifetimeMs = validToDate.getTime() - validFromDate.getTime();
+  return validToDate.getTime() - Math.min(CERTIFICATE_WARNING_MS, lifetimeMs * WARNING_LIFETIME_FRACTION);
+}
+
 /** A context with all CAs blocks for 30 ms, so it is built once for each certificate, after all files are validated. */
 async function buildCertificates(
   pairs: ReadonlyMap<CredentialScope, Certificate>,
@@ -153,8 +162,10 @@ async function buildCertificates(
       old?.digest === digest
         ? old.context
         : await createTrustedTlsContext({ ...process.env, ...environment }, identity);
-    const expiresAtMs = Math.min(...parseCertificates(identity.cert).map((one) => one.validToDate.getTime()));
-    const certificate = keepIfEqual(old, { ...scope, digest, context, expiresAtMs });
+    const chain = parseCertificates(identity.cert);
+    const warnAtMs = Math.min(...chain.map(computeWarningTimeMs));
+    const expiresAtMs = Math.min(...chain.map((one) => one.validToDate.getTime()));
+    const certificate = keepIfEqual(old, { ...scope, digest, context, expiresAtMs, warnAtMs });
     for (const origin of scope.origins) byOrigin.set(origin, certificate);
   }
   return byOrigin;

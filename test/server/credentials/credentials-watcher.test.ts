@@ -2,7 +2,9 @@ import assert from 'node:assert/strict';
 import { createPrivateKey } from 'node:crypto';
 import { linkSync, renameSync, symlinkSync } from 'node:fs';
 import { test } from 'node:test';
+import { EXIT_CODES } from '../../../src/cli/action.ts';
 import { DAY_MS } from '../../../src/lib/base/time-units.ts';
+import { runCliInProcess } from '../../cli/cli-harness.ts';
 import { AUTHORITY, createCredentialFiles, formatCertificateEntry } from './credentials-fixture.ts';
 
 const ORIGIN = 'https://bank.example';
@@ -128,4 +130,31 @@ test('a Kubernetes volume is reloaded when its ..data link is replaced', async (
   publish('two');
   await reload({});
   assert.equal(credentials.current.oauth2.get('billing')?.clientSecret, 'two');
+});
+
+test('doctor lists the credentials, warns of an overdue renewal, and fails for an invalid file', async (t) => {
+  const { write, pathOf } = createCredentialFiles(t, OAUTH + BANK);
+  const doctor = () =>
+    runCliInProcess([
+      'doctor',
+      '--data-dir',
+      pathOf('data'),
+      '--http-port',
+      '0',
+      '--callback-credentials',
+      pathOf('toml'),
+    ]);
+  const { out } = await doctor();
+  assert.match(out, /^ok +credentials +billing serves/m);
+  assert.match(out, /^ok +certificate +the client certificate bank expires/m);
+  assert.doesNotMatch(out, /hunter/);
+  const issuedAtMs = Date.now() - 0.9 * DAY_MS;
+  const now = t.mock.method(Date, 'now', () => issuedAtMs);
+  write({ ...AUTHORITY.issue('old') });
+  now.mock.restore();
+  assert.match((await doctor()).out, /^warning +certificate +the client certificate bank expires/m);
+  write({ secret: '' });
+  const failed = await doctor();
+  assert.match(failed.out, /^failed +credentials .*one line/m);
+  assert.equal(failed.code, EXIT_CODES.usage);
 });

@@ -23,6 +23,8 @@ export interface ClientCertificate extends CredentialScope {
   /** The SHA-256 of the certificate file. */
   readonly digest: string;
   readonly expiresAtMs: number;
+  /** From this time on, it is reported as expiring. */
+  readonly warnAtMs: number;
 }
 
 export interface CallbackCredentials {

@@ -21,6 +21,12 @@ interface PendingAttempt {
   stopReason: WithheldReason | null;
 }
 
+const isRetryAfterRejection = ({ retryState }: OutgoingRequest): boolean => retryState?.tokenRejectedAtMs !== undefined;
+
+/** Whether a 401 would fail the run. Such an attempt waits for the replacement of a rejected token. */
+const isRejectionFinal = (request: OutgoingRequest): boolean =>
+  request.atMostOnce || isRetryAfterRejection(request) || request.retryState?.isLastAttempt === true;
+
 /** Creates a sender that applies `options.credentials`. Without any, it is the plain sender. */
 export function createCredentialSender(options: SenderOptions): Sender {
   const sender = createSender(options);
@@ -66,17 +72,27 @@ function wrapSender(sender: Sender, credentials: CredentialStore, options: Sende
     else acquireToken(attempt, scope.value);
   }
 
+  function isSuitable(token: AccessToken, request: OutgoingRequest): boolean {
+    if (token.isRejected && isRejectionFinal(request)) return false;
+    // Another node may have got the 401, and this node's token may have been revoked at the same time.
+    const rejectedAtMs = request.retryState?.tokenRejectedAtMs ?? Number.NEGATIVE_INFINITY;
+    return clock.monotonicMs() - token.receivedAtMs <= clock.nowMs() - rejectedAtMs;
+  }
+
   function acquireToken(attempt: PendingAttempt, client: OAuthClient): void {
     const failWith = (cause: string): void =>
       fail(attempt, 'token_unavailable', `OAuth client "${client.name}": ${cause}`);
     const token = tokens.get(client);
     if (attempt.restarts > RESTARTS_MAX) failWith('its tokens expire before the request can be sent');
-    else if (token !== null) dispatch(attempt, { client, token });
+    else if (token !== null && isSuitable(token, attempt.request)) dispatch(attempt, { client, token });
     else {
       waitingForToken.add(attempt);
       const resumed = tokens.renew(client).then((result) => {
         if (!waitingForToken.delete(attempt)) return;
         if (result.ok) dispatch(attempt, { client, token: result.value });
+        // The run would fail otherwise, and the old token may still work.
+        else if (attempt.request.retryState?.isLastAttempt && token !== null && tokens.isUsable(token))
+          dispatch(attempt, { client, token });
         else failWith(result.error);
       });
       resumed.catch(options.broken);
@@ -85,6 +101,7 @@ function wrapSender(sender: Sender, credentials: CredentialStore, options: Sende
 
   function dispatch(attempt: PendingAttempt, grant: { readonly client: OAuthClient; token: AccessToken } | null): void {
     const { request } = attempt;
+    const acceptsRejected = grant?.token.isRejected || !isRejectionFinal(request);
     let isStale = false;
     const readToken =
       grant &&
@@ -97,6 +114,7 @@ function wrapSender(sender: Sender, credentials: CredentialStore, options: Sende
       // The credentials file may have changed in the meantime.
       const scope = checkScope(request, request.namespace);
       isStale = !scope.ok || (grant !== null && (scope.value !== grant.client || !tokens.isUsable(grant.token)));
+      isStale ||= grant?.token.isRejected === true && !acceptsRejected;
       return !isStale && attempt.mayStillSend();
     };
     const onOutcome = (outcome: CallbackOutcome): void => {
@@ -122,7 +140,7 @@ function wrapSender(sender: Sender, credentials: CredentialStore, options: Sende
     if (outcome.kind !== 'response' || outcome.status !== 401) return outcome;
     const isReplaced = tokens.replace(client, token);
     const isAllowed = outcome.verdict === 'status_allowed';
-    if (!isReplaced || isAllowed || request.atMostOnce || request.wasTokenRejected) return outcome;
+    if (!isReplaced || isAllowed || request.atMostOnce || isRetryAfterRejection(request)) return outcome;
     const { startedAtMs, endedAtMs } = outcome;
     const detail = `OAuth client "${client.name}": the target responded with status 401, so the token is replaced`;
     return { kind: 'error', error: 'token_rejected', detail, sent: true, startedAtMs, endedAtMs };

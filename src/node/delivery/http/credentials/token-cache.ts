@@ -21,7 +21,9 @@ export interface AccessToken {
   readonly value: string;
   readonly receivedAtMs: number;
   readonly renewAtMs: number;
-  usableUntilMs: number;
+  readonly usableUntilMs: number;
+  /** Set after a 401. The token stays usable until it is replaced, because the cause may lie in a single task. */
+  isRejected: boolean;
 }
 
 type TokenResult = Result<AccessToken, string>;
@@ -41,11 +43,11 @@ export class TokenCache {
     this.#request = request;
   }
 
-  /** Returns the usable token, if there is one. A missing or ageing token is renewed in the background. */
+  /** Returns the usable token, if there is one. A missing, rejected or ageing token is renewed in the background. */
   get(client: OAuthClient): AccessToken | null {
     const cached = this.#tokens.get(client);
     const token = cached !== undefined && this.isUsable(cached) ? cached : null;
-    if (token === null || this.#clock.monotonicMs() >= token.renewAtMs) void this.renew(client);
+    if (token === null || token.isRejected || this.#clock.monotonicMs() >= token.renewAtMs) void this.renew(client);
     return token;
   }
 
@@ -71,7 +73,7 @@ export class TokenCache {
   /** Replaces a token that a target has rejected. Returns false if it is too new for that to help. */
   replace(client: OAuthClient, token: AccessToken): boolean {
     if (this.#clock.monotonicMs() - token.receivedAtMs <= REPLACEABLE_AFTER_MS) return false;
-    token.usableUntilMs = Number.NEGATIVE_INFINITY;
+    token.isRejected = true;
     if (this.#tokens.get(client) === token) void this.renew(client);
     return true;
   }
@@ -84,7 +86,13 @@ export class TokenCache {
     const receivedAtMs = this.#clock.monotonicMs();
     const timeAt = (fraction: number): number =>
       Math.max(requestedAtMs + fraction * Math.min(lifetimeMs, LIFETIME_MS_MAX), receivedAtMs + USABLE_MS_MIN);
-    const token = { value, receivedAtMs, renewAtMs: timeAt(RENEW_AFTER), usableUntilMs: timeAt(USABLE_UNTIL) };
+    const token = {
+      value,
+      receivedAtMs,
+      renewAtMs: timeAt(RENEW_AFTER),
+      usableUntilMs: timeAt(USABLE_UNTIL),
+      isRejected: false,
+    };
     this.#tokens.set(client, token);
     this.#recent.set(client.name, [...new Set([value, ...this.listRecent(client.name)])].slice(0, RECENT_TOKENS_MAX));
     return token;

@@ -65,6 +65,7 @@ function buildTokenRequest(client: OAuthClient): OutgoingRequest {
     body: new URLSearchParams({ ...client.params, grant_type: 'client_credentials', ...login }).toString(),
     // This selects a new connection, because the endpoint may be closing an idle one.
     atMostOnce: true,
+    isTimedAfterLookup: true,
   };
 }
 

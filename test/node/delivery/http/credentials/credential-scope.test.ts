@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { removeOwn } from '../../../../../ops/tools/remove-own.mjs';
 import { formatSecretReference } from '../../../../../src/node/delivery/http/credentials/redact-secrets.ts';
+import { diagnoseRuns } from '../../../../../src/tasks/runs/diagnosis.ts';
 import { ROOT_TOKEN, startTenantNode } from '../../../../support/tenant-node.ts';
 import { createSelfSigned } from '../self-signed.ts';
 import { startHttpTarget } from '../test-servers.ts';
@@ -25,7 +26,10 @@ async function setUp(t: TestContext) {
   const { origin } = new URL(billing.url);
   const bank = `https://127.0.0.1:${billing.port}`;
   const folder = mkdtempSync(join(tmpdir(), 'xcron-credential-scope-'));
+  // The certificate has half of its two days left when the node starts.
+  const now = t.mock.method(Date, 'now', () => Date.parse('2027-01-04T00:00:00Z'));
   const { key, cert } = createSelfSigned('xcron.test');
+  now.mock.restore();
   const toml = `
     [oauth2.billing]
     origins = ["${origin}"]
@@ -122,8 +126,9 @@ test('an at_most_once run outlasts an outage of the token endpoint, and is sent 
   await create('once', 200, { delivery: 'at_most_once' });
   await node.clock.advance('1s');
   assert.match(await readRuns('once'), /token_unavailable.*temporarily_unavailable/);
+  await node.clock.advance('2m');
   state.isLoginDown = false;
-  await node.clock.advance('10m');
+  await node.clock.advance('2h');
   assert.equal(billing.received.length, 1);
   const runs = await readRuns('once');
   assert.ok(runs.includes(headers.authorization) && !runs.includes('issued-'), runs);
@@ -157,4 +162,25 @@ test('a run is retried once after a 401, and never under at_most_once', async (t
     await node.clock.advance('20m');
     assert.equal(billing.received.length, requests);
   }
+});
+
+test('an at_most_once run whose connection is closed gets a diagnosis', async (t) => {
+  const { node, create, readRuns } = await setUp(t);
+  const { url } = await startHttpTarget(t, (_, response) => response.destroy());
+  await create('once', 200, { delivery: 'at_most_once', callback: { url } });
+  await node.clock.advance('1s');
+  const { items } = JSON.parse(await readRuns('once'));
+  assert.equal(items[0].state, 'unknown');
+  assert.match(diagnoseRuns(items)?.cause ?? '', /at an HTTPS target .* client certificate/);
+});
+
+test('a short-lived client certificate is reported only in the last fifth of its lifetime', async (t) => {
+  const { node } = await setUp(t);
+  const readClusterAfter = async (duration: string): Promise<string> => {
+    await node.clock.advance(duration);
+    for (let count = 0; count < 10; count += 1) await node.clock.advance('10s');
+    return JSON.stringify(await node.call(ROOT_TOKEN, 'GET', '/v1/cluster'));
+  };
+  assert.doesNotMatch(await readClusterAfter('14h'), /certificate_expiring/);
+  assert.match(await readClusterAfter('1h'), /certificate_expiring.*client certificate bank/);
 });

@@ -57,7 +57,9 @@ async function setUp(t: TestContext, overrides: Partial<OAuthClient> = {}, inFli
   };
   const current = { oauth2: new Map([['billing', client]]), certificates: new Map<string, ClientCertificate>() };
   const clock = createSteppedClock(0);
+  const lookups: (() => void)[] = [];
   const sender = createCredentialSender({
+    lookup: (_name, _options, done) => void lookups.push(() => done(null, [{ address: '127.0.0.1', family: 4 }])),
     clock,
     guard: createLoopbackGuard(),
     userAgent: 'xcron/test',
@@ -74,7 +76,7 @@ async function setUp(t: TestContext, overrides: Partial<OAuthClient> = {}, inFli
     sendAndWait(sender, createCallbackRequest(target.url, { namespace: 'finance', headers: HEADERS, ...changes }));
   const run = (changes: Partial<OutgoingRequest> = {}) => send(changes).then(summarize);
   const lastToken = () => target.received.at(-1)?.headers.authorization;
-  return { replies, counts, login, target, client, current, clock, sender, close, send, run, lastToken };
+  return { replies, counts, login, target, client, current, clock, sender, close, send, run, lastToken, lookups };
 }
 
 test('without credentials, the sender is not wrapped', async () => {
@@ -192,15 +194,54 @@ test('a 401 replaces a token that is over ten seconds old, and allows one retry'
   for (const [changes, expected] of [
     [{}, 'token_rejected'],
     [{ atMostOnce: true }, 401],
-    [{ wasTokenRejected: true }, 401],
+    [{ retryState: { tokenRejectedAtMs: 0 } }, 401],
     [{ successIf: { orStatus: [401] } }, 401],
   ] as const) {
     const before = counts.login;
     clock.pass(10_001);
     assert.equal(await run(changes), expected);
-    assert.equal(await run(), 401);
+    assert.equal(await run({ atMostOnce: true }), 401);
     assert.equal(lastToken(), `Bearer issued-${before + 1}-value`);
   }
+});
+
+for (const ageMs of [1_000, 20_000])
+  test(`retries after a 401 on another node replace a token that is ${ageMs} ms older, once`, async (t) => {
+    const { run, clock, lastToken } = await setUp(t);
+    await run();
+    clock.pass(ageMs);
+    const retryState = { tokenRejectedAtMs: clock.nowMs() };
+    for (let count = 0; count < 2; count += 1) {
+      clock.pass(500);
+      assert.deepEqual([await run({ retryState }), lastToken()], [200, 'Bearer issued-2-value']);
+    }
+  });
+
+test('a task that gets a 401 leaves the token to other tasks while the token endpoint hangs', async (t) => {
+  const { run, clock, replies, counts } = await setUp(t);
+  await run();
+  clock.pass(20_000);
+  replies.login = hang;
+  replies.target = respond(401);
+  assert.equal(await run(), 'token_rejected');
+  replies.target = respond(200);
+  const waiting = Promise.all([run({ atMostOnce: true }), run({ retryState: { isLastAttempt: true } })]);
+  assert.equal(await run(), 200);
+  await until('the renewal arrives', () => counts.login === 2);
+  assert.equal(counts.target, 3);
+  clock.pass(5_000);
+  assert.deepEqual(await waiting, ['token_unavailable', 200]);
+});
+
+test('a slow name lookup does not count toward the timeout of a token request', async (t) => {
+  const { run, clock, current, client, login, lookups } = await setUp(t);
+  current.oauth2.set('billing', { ...client, tokenUrl: `http://login.example:${login.port}` });
+  const outcome = run();
+  await until('the lookup starts', () => lookups.length === 1);
+  clock.pass(5_100);
+  await nextTurn();
+  lookups[0]?.();
+  assert.equal(await outcome, 200);
 });
 
 test('a credential serves only its origins and namespaces, and a token only a header', async (t) => {
@@ -227,6 +268,7 @@ test('a credential serves only its origins and namespaces, and a token only a he
     context: createSecureContext(),
     digest: '',
     expiresAtMs: 0,
+    warnAtMs: 0,
   });
   assert.equal(await run({ url: origin, headers: {} }), 'secret_missing');
   assert.equal(other.received.length, 0);
