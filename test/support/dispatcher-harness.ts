@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { type Clock, systemClock } from '../../src/lib/base/clock.ts';
 import { Dispatcher, type Lease } from '../../src/node/delivery/dispatcher.ts';
 import type { CallbackOutcome } from '../../src/node/delivery/http/callback.ts';
-import type { Sender, WaitListener } from '../../src/node/delivery/http/sender.ts';
+import type { OutgoingRequest, Sender, SenderTokens, WaitListener } from '../../src/node/delivery/http/sender.ts';
 import type { Replica } from '../../src/node/replication/replica.ts';
 import type { CallbackRequest } from '../../src/node/rpc/callback-request.ts';
 import type { AttemptReport } from '../../src/node/rpc/messages.ts';
@@ -13,7 +13,7 @@ import { type Scenario, START_MS } from '../tasks/scenario.ts';
 import { createHealthyTargetDeps } from './healthy-targets.ts';
 
 export interface RecordedSend {
-  readonly request: CallbackRequest;
+  readonly request: OutgoingRequest;
   readonly mayStillSend: () => boolean;
   readonly settled: (outcome: CallbackOutcome) => void;
   readonly waited: WaitListener;
@@ -46,6 +46,7 @@ export function createDispatcherHarness(
   scenario: Scenario,
   clock: Clock = systemClock,
   lease: Lease = { isHeld: true, renewIfNeeded: () => true, acquire: async () => true },
+  tokens?: SenderTokens,
 ): DispatcherHarness {
   const sends: RecordedSend[] = [];
   const reports: AttemptReport[] = [];
@@ -82,6 +83,7 @@ export function createDispatcherHarness(
     clock,
     self,
     lease,
+    tokens,
     health: createHealthyTargetDeps().health,
     planner: schedulePlanner,
     identity: { clusterId: 'c1' } as never,

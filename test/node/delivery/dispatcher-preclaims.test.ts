@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Lease } from '../../../src/node/delivery/dispatcher.ts';
+import type { SenderTokens } from '../../../src/node/delivery/http/sender.ts';
 import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
 import { replanAfterBackwardStep } from '../../../src/tasks/occurrences/replan.ts';
 import { until } from '../../harness/wait.ts';
@@ -19,10 +20,10 @@ interface PreclaimFixture extends DispatcherHarness {
 }
 
 /** Creates a node that has preclaimed the next two runs of a task that fires every second. */
-function createNodeWithTwoPreclaims(lease?: Lease): PreclaimFixture {
+function createNodeWithTwoPreclaims(lease?: Lease, tokens?: SenderTokens): PreclaimFixture {
   const scenario = new Scenario().create({ schedule: '* * * * * *' });
   const clock = createSteppedClock(START_MS);
-  const harness = createDispatcherHarness(scenario, clock, lease);
+  const harness = createDispatcherHarness(scenario, clock, lease, tokens);
   let appliedCount = 0;
   const applyNewEntries = (): void => {
     for (const entry of scenario.entries.slice(appliedCount)) harness.sending.onApplied(entry, [{ applied: true }]);
@@ -174,4 +175,16 @@ test('a stopping node also releases runs that are assigned to it in advance afte
     () => fixture.reports.length === 3,
     () => `${fixture.reports.length} are reported`,
   );
+});
+
+test('the dispatcher prefetches the access token before a claimed run is due', () => {
+  const urls: string[] = [];
+  const { clock, sends } = createNodeWithTwoPreclaims(undefined, {
+    prefetch: ({ url }) => void urls.push(url),
+    listRecent: () => [],
+  });
+  assert.deepEqual([urls.length, sends.length], [2, 0]);
+  clock.pass(1_000);
+  assert.equal(sends[0]?.request.url, urls[0]);
+  assert.deepEqual(sends[0]?.request.retryState, { tokenRejectedAtMs: undefined, isLastAttempt: false });
 });
