@@ -5,6 +5,7 @@ import { TAG_CHARS_MAX } from '../../api/http/limits.ts';
 import { escapeControlCharacters, truncateText } from '../../lib/text/untrusted-text.ts';
 import { createDstComparer, type SchedulerDialect } from '../../schedule/dialect-differences.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
+import { listPlaceholderWarnings } from '../../tasks/callbacks/literal-placeholders.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { type OutputOptions, openClient, printSelectedNode, printUsageError } from '../client/server-options.ts';
@@ -13,7 +14,7 @@ import { formatNameList, type Terminal } from '../terminal.ts';
 import type { ImportEntry, ImportFile, LineDiagnostic, RejectedEntry } from './import-entry.ts';
 import { type ImportOutcome, printImportOutcome, toImportOutcomeJson } from './import-outcome.ts';
 import { type ImportPlan, planImport, toRemovedTasks } from './import-plan.ts';
-import { buildImportLines, type ImportLine, type ImportTaskSettings } from './import-requests.ts';
+import { buildImportLines, type ImportLine, type ImportTaskSettings, serializeJob } from './import-requests.ts';
 import { type ImportSource, readImportSources } from './import-sources.ts';
 import { findSystemTimeZone } from './system-time-zone.ts';
 import { addTasksToSet, createImportedTasks, pruneRemovedTasks } from './write-tasks.ts';
@@ -169,8 +170,12 @@ async function importSource(
   const rejectedLines = new Set(refused.map(({ line }) => line));
   const created = plan.missing.filter(({ line }) => !rejectedLines.has(line));
   const differences = stopped === null ? findScheduleDifferences(created, parsed.system) : [];
+  const warnings = created.flatMap(({ line, job }) =>
+    listPlaceholderWarnings({ callback: { url, body: serializeJob(job) } }).map((reason) => ({ line, reason })),
+  );
   return {
     ...result,
+    warnings,
     stopped,
     refused,
     removedTasks: gone,

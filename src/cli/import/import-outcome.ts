@@ -20,6 +20,8 @@ export interface ImportOutcome extends ImportCreateResult {
   readonly file: ImportFile;
   /** Lines that fire at different times than in their source scheduler. */
   readonly differences: readonly LineDiagnostic[];
+  /** New lines with a placeholder that is sent literally. */
+  readonly warnings: readonly LineDiagnostic[];
   readonly plan: ImportPlan;
   readonly removedTasks: readonly RemovedTask[];
   /** Null if the time zone of this machine is unknown. */
@@ -85,7 +87,7 @@ export function printImportOutcome(outcome: ImportOutcome, options: ImportOutput
   printLines(cancelled, (reason) => reason);
   printLines(describeSimilarTasks(outcome), (reason) => reason);
   printLines(outcome.refused, (reason) => `rejected: ${reason}`);
-  for (const [reason, same] of Map.groupBy(outcome.differences, (one) => one.reason))
+  for (const [reason, same] of Map.groupBy([...outcome.differences, ...outcome.warnings], (one) => one.reason))
     terminal.err(`line${same.length > 1 ? 's' : ''} ${formatRanges(same.map(({ line }) => line))}: ${reason}`);
   printLines(outcome.unknown, (reason) => `outcome unknown: ${reason}`);
   const ended = removedTasks.filter(({ isPruned, sharedWith }) => isPruned && sharedWith === null);
@@ -241,6 +243,7 @@ export function toImportOutcomeJson(
       ...{ name, default: isDefault, handling, effect, lines },
     })),
     notes: outcome.file.notes,
+    ...(outcome.warnings.length === 0 ? {} : { warnings: outcome.warnings }),
     ...(outcome.stopped === null ? {} : { stopped: outcome.stopped.message }),
   };
 }

@@ -1,4 +1,5 @@
 import { serializeDuration } from '../../lib/text/duration.ts';
+import { listPlaceholderWarnings } from '../callbacks/literal-placeholders.ts';
 import { isOneTimeJob } from '../jobs/job-type.ts';
 import { dailyScheduleAt } from '../notifications/success-deadline.ts';
 import type { SchedulePlanner } from '../occurrences/due-times.ts';
@@ -19,6 +20,7 @@ export const listTaskWarnings = (definition: TaskDefinition, context: WarningCon
     checkJitter(definition, context),
     checkMisfire(definition),
     checkRetention(definition),
+    ...listPlaceholderWarnings(definition),
   ].filter((warning) => warning !== null);
 
 function checkFailureUrl({ expect, onFailure }: TaskDefinition, context: WarningContext): string | null {

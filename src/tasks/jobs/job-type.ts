@@ -56,6 +56,12 @@ export function classifyEndpointJob(definition: TaskDefinition, level: number): 
   return isJob ? { ...definition, jobType: named.job } : definition;
 }
 
+/** Whether a body is the envelope of the job that `name` names. It also applies to a task that is not yet classified. */
+export function isJobPayload(name: string | null, body: string): boolean {
+  const named = name === null ? null : parseJobName(name);
+  return named !== null && isEnvelope(body, named.job);
+}
+
 function isEnvelope(body: string | null, jobType: string): boolean {
   // Destructuring would enumerate the characters of a string, or the items of an array.
   if (body?.trimStart().startsWith('{') !== true) return false;

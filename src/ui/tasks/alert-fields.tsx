@@ -8,6 +8,7 @@ import { InputField, SelectField, TextAreaField } from '../components/field.tsx'
 import { scopePath } from '../components/namespace.tsx';
 import { toOnFailure } from './alert-form.ts';
 import { useDefaultRecipientLabel } from './alert-recipient.tsx';
+import { PlaceholderWarnings } from './placeholder-warnings.tsx';
 import { describeAttempt } from './run-labels.ts';
 import { type AlertTest, type AlertTestResult, sendTestAlert } from './send-test-alert.ts';
 import { type FieldsProps, findErrorUnderPath } from './task-form.ts';
@@ -42,6 +43,7 @@ export function AlertFields({ client, namespace, form, change, problems }: Alert
         value={form.alertTo}
         onValue={(value) => change({ alertTo: value })}
       />
+      <PlaceholderWarnings onFailure={{ url }} />
       {url === null ? null : <AlertOptions isMail={isMailUrl(url)} form={form} change={change} problems={problems} />}
       {/* The key discards the outcome when the tested values change. */}
       <TestButton key={JSON.stringify(test)} client={client} test={test} />

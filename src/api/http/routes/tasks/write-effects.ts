@@ -1,6 +1,7 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import type { ReadOutcome } from '../../../../node/rpc/outcomes.ts';
 import { createCalendarPlanner, schedulePlanner } from '../../../../node/scheduler/schedule-planner.ts';
+import { listPlaceholderWarnings } from '../../../../tasks/callbacks/literal-placeholders.ts';
 import type { TaskDraft } from '../../../../tasks/decide/command.ts';
 import { buildDefinition, parseDraftSchedule } from '../../../../tasks/decide/decide.ts';
 import { listTaskWarnings } from '../../../../tasks/decide/task-warnings.ts';
@@ -40,7 +41,7 @@ function findWarnings(definition: TaskDefinition, { node, clock, defaults }: Api
 /** Finds the warnings for a task of a bulk write, whose outcome does not include the task. */
 export function findDraftWarnings(draft: TaskDraft, taskId: TaskId | null, context: ApiContext): WriteEffects {
   // Most tasks cannot have a warning, so their schedules are not parsed again.
-  if (draft.expect == null && draft.misfire !== 'all') return {};
+  if (draft.expect == null && draft.misfire !== 'all' && listPlaceholderWarnings(draft).length === 0) return {};
   const parsing = { nowMs: context.clock.nowMs(), planner: context.node.planner, level: ENTRY_VERSION };
   // A dry run has no task id, which only seeds `H` and jitter.
   const schedule = parseDraftSchedule(draft, taskId ?? ('1' as TaskId), parsing);
