@@ -1,16 +1,21 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, type TestContext, test } from 'node:test';
+import type { TLSSocket } from 'node:tls';
 import { parse, parseAllDocuments, stringify } from 'yaml';
 import { startNatsServer } from '../../ops/tools/nats-server.ts';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { connect } from '../../src/client/client.ts';
+import { portOf } from '../harness/ports.ts';
 import { openSink, type Sink } from '../harness/sink.ts';
 import { until } from '../harness/wait.ts';
+import { createSelfSigned } from '../node/delivery/http/self-signed.ts';
 import { validateEnvironment } from '../ops/validate-settings.ts';
 import { ROOT } from '../support/project-files.ts';
 import { findCondaTool } from './conda-tools.ts';
@@ -43,6 +48,7 @@ const SECRETS: Secrets = {
   bucket: { AWS_ACCESS_KEY_ID: random(), AWS_SECRET_ACCESS_KEY: random() },
 };
 const CALLBACK_SECRETS = { shared: 'shared', namespaces: { mail: { existingSecret: 'mail', keys: ['billing'] } } };
+const CALLBACK_CREDENTIALS = { existingSecret: 'credentials', tlsSecrets: ['gateway'] };
 const S3 = { url: 's3://backups/xcron', endpoint: 'https://s3.example', region: 'eu-1', existingSecret: 'bucket' };
 const MAIL = {
   smtpUrl: 'smtp://mail.example:587',
@@ -70,6 +76,7 @@ const POD_OPTIONS = {
 const VARIANTS = [
   {},
   POD_OPTIONS,
+  { callbackCredentials: CALLBACK_CREDENTIALS },
   { mode: 'sidecar', metrics: MONITORING, backup: { s3: S3 }, callbackSecrets: CALLBACK_SECRETS },
   {
     mode: 'external',
@@ -225,6 +232,11 @@ describe('the Helm chart', { skip, concurrency: true }, () => {
       [{ mode: 'external' }, /requires nats\.external\.urls/],
       [{ nats: { external: { urls: ['nats://nats.example'] } } }, /requires mode external/],
       [{ nats: { external: { clientCertificate: true } } }, /requires nats\.external\.tlsSecret/],
+      [{ callbackCredentials: { tlsSecrets: ['gateway'] } }, /requires callbackCredentials\.existingSecret/],
+      [
+        { callbackCredentials: { existingSecret: 'shared' }, callbackSecrets: CALLBACK_SECRETS },
+        /cannot use the Secret/,
+      ],
       [{ join: true }, /join requires mode/],
       [{ serviceAccount: { annotations: { role: 'backups' } } }, /requires serviceAccount\.create/],
       [{ podLabels: { 'app.kubernetes.io/name': 'other' } }, /podLabels cannot change/],
@@ -256,6 +268,34 @@ describe('the Helm chart', { skip, concurrency: true }, () => {
     assert.equal(sink.received[0]?.path, '/?common=shared-value&billing=mail-value');
     assert.match(await (await request(pod, '/metrics')).text(), /^xcron_ready.* 1$/m);
     assert.equal(await pod.stop('SIGTERM'), 0);
+  });
+
+  test('a running pod presents the renewed client certificate of a TLS Secret', async (t) => {
+    const identity = createSelfSigned('localhost');
+    const clients = new Set<unknown>();
+    const target = createServer({ ...identity, requestCert: true, rejectUnauthorized: false }, (request, response) => {
+      clients.add((request.socket as TLSSocket).getPeerCertificate().subject?.CN);
+      response.end();
+    });
+    await once(target.listen(0, '127.0.0.1'), 'listening');
+    t.after(() => void target.close());
+    const url = `https://localhost:${portOf(target)}`;
+    const file = `[certificate.a]\norigins = ["${url}"]\ncert_file = "gateway/tls.crt"\nkey_file = "gateway/tls.key"`;
+    const issueSecrets = (name: string): Secrets => {
+      const { cert, key } = createSelfSigned(name);
+      const credentials = { 'credentials.toml': file, 'ca.crt': identity.cert };
+      return { ...SECRETS, credentials, gateway: { 'tls.crt': cert, 'tls.key': key } };
+    };
+    const extraEnv = [{ name: 'NODE_EXTRA_CA_CERTS', value: '/etc/xcron/credentials/ca.crt' }];
+    const resources = render({ callbackCredentials: CALLBACK_CREDENTIALS, extraEnv });
+    assert.doesNotMatch(JSON.stringify(resources), /subPath/);
+    const directory = mkdtempSync(join(folder, 'release-'));
+    const [pod = assert.fail('no pod')] = await createPods(t, resources, issueSecrets('first'), directory);
+    await pod.start();
+    await connect({ url: pod.url, token }).create({ schedule: '@every 1s', callback: { url } });
+    await until(() => clients.has('first'), pod.output);
+    pod.updateVolumes({ resources, secrets: issueSecrets('renewed') });
+    await until(() => clients.has('renewed'), pod.output);
   });
 
   test('three pods with sidecars survive the loss of the leader and a graceful shutdown', async (t) => {

@@ -107,6 +107,13 @@ callbackSecrets:
   # Secrets that belong to one xcron namespace. Example: { mail: { existingSecret: mail-callbacks, keys: [billing] } }
   namespaces: {}
 
+# OAuth clients and client certificates for callbacks. See docs/callback-credentials.md. Changed Secrets need no restart.
+callbackCredentials:
+  # An existing Secret with the key credentials.toml, and a key for each client secret that this file names.
+  existingSecret: ""
+  # Existing TLS Secrets, such as those of cert-manager. The file refers to them as NAME/tls.crt and NAME/tls.key.
+  tlsSecrets: []
+
 metrics:
   # The key of existingSecret that Prometheus sends. Any key but api-token can read only /metrics. The default is
   # metrics-token if Helm finds it in the Secret, and otherwise api-token. Set it if you use "helm template" or Argo CD.

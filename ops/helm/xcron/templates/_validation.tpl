@@ -43,11 +43,19 @@
     {{- fail (printf "podLabels cannot change %s, which the chart sets" $label) }}
   {{- end }}
 {{- end }}
+{{- with .Values.callbackCredentials }}
+  {{- if and .tlsSecrets (not .existingSecret) }}
+    {{- fail "callbackCredentials.tlsSecrets requires callbackCredentials.existingSecret" }}
+  {{- end }}
+  {{- if and .existingSecret (has $.Values.callbackSecrets.shared (append .tlsSecrets .existingSecret)) }}
+    {{- fail "callbackCredentials cannot use the Secret of callbackSecrets.shared, whose keys any task can send anywhere" }}
+  {{- end }}
+{{- end }}
 {{- range $setting, $_ := .Values.settings }}
   {{- if regexMatch "^(api-token|metrics-token|cluster-secret|callback-proxy-login$|smtp-login$|secret-|nats-(password|token|seed|creds))" $setting }}
     {{- fail (printf "settings.%s is a credential: use existingSecret, callbackSecrets or extraEnv" $setting) }}
   {{- end }}
-  {{- if regexMatch "^(node-id|peers|join|role|data-dir|secrets-dir|stop-timeout|http-(host|port|url|base-path)|tls-.*|backup-.*|smtp-url|mail-(from|allow)|nats-(url|user|tls-first|.*-file))$" $setting }}
+  {{- if regexMatch "^(node-id|peers|join|role|data-dir|secrets-dir|callback-credentials|stop-timeout|http-(host|port|url|base-path)|tls-.*|backup-.*|smtp-url|mail-(from|allow)|nats-(url|user|tls-first|.*-file))$" $setting }}
     {{- fail (printf "settings.%s conflicts with the pods that the chart defines: see values.yaml for the supported values" $setting) }}
   {{- end }}
 {{- end }}

@@ -111,6 +111,10 @@ spec:
             {{- if $hasSecrets }}
             - { name: callback-secrets, mountPath: /etc/xcron/secrets, readOnly: true }
             {{- end }}
+            {{- if .Values.callbackCredentials.existingSecret }}
+            # The whole volume is mounted, because the kubelet does not update a subPath after a renewal.
+            - { name: callback-credentials, mountPath: /etc/xcron/credentials, readOnly: true }
+            {{- end }}
             {{- if $hasNatsCredential }}
             - { name: nats-credential, mountPath: /etc/xcron/nats, readOnly: true }
             {{- end }}
@@ -126,7 +130,7 @@ spec:
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
-      {{- if or (not $isSingle) $hasSecrets .Values.backup.existingClaim .Values.maintenance .Values.extraVolumes }}
+      {{- if or (not $isSingle) $hasSecrets .Values.callbackCredentials.existingSecret .Values.backup.existingClaim .Values.maintenance .Values.extraVolumes }}
       volumes:
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
@@ -162,6 +166,17 @@ spec:
                     {{- range $source.keys }}
                     - { key: {{ quote . }}, path: "{{ $namespace }}/{{ . }}" }
                     {{- end }}
+              {{- end }}
+        {{- end }}
+        {{- if .Values.callbackCredentials.existingSecret }}
+        - name: callback-credentials
+          projected:
+            sources:
+              - secret: { name: {{ quote .Values.callbackCredentials.existingSecret }} }
+              {{- range .Values.callbackCredentials.tlsSecrets }}
+              - secret:
+                  name: {{ quote . }}
+                  items: [{ key: tls.crt, path: "{{ . }}/tls.crt" }, { key: tls.key, path: "{{ . }}/tls.key" }]
               {{- end }}
         {{- end }}
         {{- if $hasNatsCredential }}
