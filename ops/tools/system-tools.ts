@@ -42,7 +42,7 @@ export const GO: SystemTool = {
   neededFor: 'the client for Go',
 };
 
-/** The load balancer of the `workers` check. Without it or OpenSSL, that check is skipped and reports that. */
+/** The reverse proxy of several release checks. */
 export const NGINX: SystemTool = {
   command: 'nginx',
   debianPackage: 'nginx-light',

@@ -61,7 +61,7 @@ const QUIET_FAULTS = ['lost-wal', 'damaged-task', 'wrong-clock', 'clock-steps'];
 /** Further seeds, upgrades from older releases, and slow checks of deployments. Every other check is in CI. */
 const RELEASE_CHECKS = [
   ...['properties', 'simulated-nodes', 'simulator', 'host-matrix', 'kills', 'older-releases', 'full-volume'],
-  ...['workers', 'login-proxy', 'package', 'client-runtimes', 'client-integrations', 'nats-servers'],
+  ...['workers', 'login-proxy', 'package', 'client-runtimes', 'client-integrations', 'nats-servers', 'credentials'],
   ...['three-machines', 'name-servers', 'systemd', 'kubernetes', 'monitoring', 'small-disk', 'mail'],
   ...['runbook', 'recipes', 'containers', 'helm', 'image', 'backups', 'vendure', 'wagtail', 'endpoints'],
 ];
@@ -116,6 +116,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     },
     { name: 'vendure', lane: 'waits', command: checkTests('vendure') },
     { name: 'wagtail', lane: 'waits', command: checkTests('wagtail'), lock: CONDA_CACHE },
+    { name: 'credentials', lane: 'waits', command: checkTests('credentials'), needs: [NGINX, OPENSSL, NATS_SERVER] },
     { name: 'endpoints', lane: 'waits', command: checkTests('endpoints') },
     { name: 'recipes', lane: 'waits', command: checkTests('recipes'), usesPackage: true },
     { name: 'mail', lane: 'waits', command: checkTests('mail'), usesPackage: true, needs: [AIOSMTPD, NATS_SERVER] },
