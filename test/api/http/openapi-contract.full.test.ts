@@ -66,6 +66,7 @@ const RULES: Readonly<Record<string, readonly [error: RegExp, description: RegEx
     /\/url cannot be combined|\/task .*because only a (task|node) has/,
     /which select a configured URL/,
   ],
+  'the headers and signature of a test belong to its URL': [/\/url is required with/, /headers for `url`/],
   'a limit exists': [/^limit_unknown /, /limit that this task shares/],
   'a cursor comes from the previous response': [/^cursor_refused /, /of the previous (page|response)/],
   'an event id comes from the cluster': [/^event_id_refused /, /the event with this id/],
