@@ -176,6 +176,12 @@ export const taskCreateBodySchema = closedObject(
       priority: { anyOf: [{ properties: { priority: { enum: [null, DEFAULT_JOB_PRIORITY] } } }, TARGETS_RECEIVER] },
       success_if: { anyOf: [{ properties: { success_if: { const: null } } }, { not: TARGETS_RECEIVER }] },
       group: { anyOf: [{ properties: { group: { const: null } } }, TARGETS_RECEIVER] },
+      group_concurrency: {
+        anyOf: [
+          { properties: { group_concurrency: { const: null } } },
+          { ...TARGETS_RECEIVER, not: COMPLETES_BY_REPORT },
+        ],
+      },
     },
   },
 );
