@@ -245,7 +245,9 @@ export class DueScanner {
     const { projection, router, queues, clock } = this.#options;
     const task = this.#scan !== null && dueAtMs <= clock.nowMs() ? projection.entities.task(taskId) : undefined;
     const key = task?.runCount === 0 && isOneTimeJob(task) ? router.slotKey(task.definition, 'first_attempt') : null;
-    if (key !== null && queues.hasDue(key) && !queues.hasDue(toUncheckedKey(key)))
+    const isGroupFull =
+      key !== null && task?.definition.groupConcurrency !== undefined && queues.groups.free(key, task.definition) <= 0;
+    if (key !== null && !isGroupFull && queues.hasDue(key) && !queues.hasDue(toUncheckedKey(key)))
       queues.put(key, withGroup({ dueAtMs, taskId, run: null }, task?.definition));
     else this.update(taskId, null, dueAtMs);
   }
@@ -254,6 +256,8 @@ export class DueScanner {
   #waitsForFreeSlot({ taskId, dueAtMs, group }: QueuePosition, wanted: QueueKey): boolean {
     const { key, position } = this.#options.queues.find(taskId, null) ?? {};
     if (key?.kind !== 'first_attempt' || position?.dueAtMs !== dueAtMs) return false;
+    // The limit of a parked job may have changed.
+    if (key.gate !== null) return false;
     // A requeued group goes to the back, so a key that is written often would never run (J1).
     if (!key.needsFreeSlot && group === undefined) return false;
     const isSameType = key.target === wanted.target && key.jobType === wanted.jobType;

@@ -32,6 +32,7 @@ export function createQueuePolicy(parts: PolicyParts, clock: Pick<Clock, 'monoto
       const { gate, app } = key;
       const mayMoveToHold = app !== null && gate?.hold === undefined && key.kind !== 'backoff';
       if (mayMoveToHold && holds.reasonOf(app, key.jobType) !== null) return null;
+      if (gate?.parkedApp !== undefined && holds.reasonOf(gate.parkedApp, key.jobType) !== null) return null;
       if (gate !== null) return gate.opensAtMs(term.turnAtMs) <= term.turnAtMs ? null : gate.reason;
       if (key.kind === 'unchecked' || key.kind === 'released') return null;
       if (!isTargetQueueKey(key)) return limits.blockerOf(key);

@@ -184,6 +184,12 @@ export class RetryQueues {
     else this.#watch({ ...position, dueAtMs }, task, execution, breaker, Math.max(dueAtMs, sinceMs));
   }
 
+  /** Evaluates a parked job again at `untilMs`. It no longer waits for its target, so it causes no backlog alert. */
+  onGroupFull(position: QueuedRef, untilMs: number): void {
+    this.#deadlines.set(position, untilMs);
+    this.#watched.delete(formatPositionKey(position));
+  }
+
   allowTrial(position: QueuedRef): void {
     this.#trials.set(formatPositionKey(position), false);
   }

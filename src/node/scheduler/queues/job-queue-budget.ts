@@ -2,8 +2,9 @@ import { addToCount } from '../../../lib/collections/count-map.ts';
 import { JOB_QUEUES_MAX, JOB_QUEUES_PER_NAME_MAX } from '../limits.ts';
 import type { QueueKey } from './queue-key.ts';
 
-/** Each kind is counted separately, so that types on hold leave queues for the types that can run. */
-const formatScope = ({ target, kind }: QueueKey): string => `${target} ${kind}`;
+/** Each kind is counted separately, so that parked jobs and types on hold leave queues for the types that can run. */
+const formatScope = ({ target, kind, gate }: QueueKey): string =>
+  `${target} ${gate?.parkedApp === undefined ? kind : 'parked'}`;
 
 /** Limits the queues of job types, which do not count against the queues of targets (invariant Q7). */
 export class JobQueueBudget {

@@ -26,7 +26,7 @@ export interface QueueKey {
   readonly lane: LatencyLane | 'failing' | null;
   /** `backoff`: retries that wait for their scheduled time. `released`: retries that may start before it. */
   readonly kind: QueueKind | 'backoff' | 'released';
-  /** Set for the queues of a circuit breaker, a route or a job hold. */
+  /** Set for the queues of a circuit breaker, a route, a job hold or parked jobs. */
   readonly gate: QueueGate | null;
   /**
    * Whether the runs need a free slot because they must not wait in a sender's local queue. If that node is lost, the
@@ -43,6 +43,8 @@ export interface QueueGate {
   readonly id: string;
   readonly reason: WaitReason;
   readonly hold?: JobHoldReason;
+  /** Set for the gate behind which the jobs of this app's full groups are parked (`group-limiter.ts`). */
+  readonly parkedApp?: string | undefined;
   /** Returns when the gate admits the next run. If that time moves earlier, the gate's owner wakes it. */
   opensAtMs(nowMs: number): number;
   take(nowMs: number): void;
