@@ -21,6 +21,8 @@ type EnqueueOptions struct {
 	Priority       int    `json:"-"`                         // 1 to 5, most urgent first. It overrides JobOptions.Priority.
 	Retry          *Retry `json:"-"`                         // It replaces JobOptions.Retry.
 	Group          string `json:"group,omitempty"`           // Groups, such as customers, share the slots of the workers fairly.
+
+	GroupConcurrency int `json:"-"` // It overrides JobOptions.GroupConcurrency.
 }
 
 // Enqueue stores a job. With nil options, it runs as soon as a worker has a free slot.
@@ -56,6 +58,7 @@ func (j *JobType[T, R]) encodeItem(data T, options EnqueueOptions) (content []by
 		RequestID string     `json:"request_id"`
 	}{EnqueueOptions: options, App: j.app.name, Delay: formatDelay(options.Delay), MaxWait: formatDelay(options.MaxWait), Options: j.options}
 	item.Options.Priority = orDefault(options.Priority, j.options.Priority)
+	item.Options.GroupConcurrency = orDefault(options.GroupConcurrency, j.options.GroupConcurrency)
 	item.Options.Retry = orDefault(options.Retry, j.options.Retry)
 	if !options.At.IsZero() {
 		item.At = At(options.At)

@@ -40,6 +40,8 @@ type JobOptions struct {
 	OnFailure   *Notice  `json:"on_failure,omitempty"`
 	OnSuccess   *Notice  `json:"on_success,omitempty"`
 	Retention   string   `json:"retention,omitempty"` // Deletes a job this long after it has succeeded or was cancelled.
+	// How many jobs of one type and group may run at a time, across all workers: 1 to 1000. Zero sets no limit.
+	GroupConcurrency int `json:"group_concurrency,omitempty"`
 }
 
 // JobType enqueues jobs with the payload T and the result R.
@@ -51,7 +53,8 @@ type JobType[T, R any] struct {
 }
 
 // Define adds a job to the app. options may be nil, and so may handler if another program runs the job. If T has a method
-// Validate() error, it checks the payload in Enqueue and before each attempt. Define panics on a wrong name or priority.
+// Validate() error, it checks the payload in Enqueue and before each attempt. Define panics on a wrong name, priority
+// or group concurrency.
 func Define[T any](app *App, name string, handler func(context.Context, *Job[T]) error, options *JobOptions) *JobType[T, None] {
 	if handler == nil {
 		return DefineWithResult[T, None](app, name, nil, options)
@@ -67,6 +70,9 @@ func DefineWithResult[T, R any](app *App, name string, handler func(context.Cont
 	}
 	if j.options.Priority < 0 || j.options.Priority > 5 {
 		panic(fmt.Sprintf("xcron: the priority of the job %q must be from 1 (most urgent) to 5", name))
+	}
+	if j.options.GroupConcurrency < 0 || j.options.GroupConcurrency > 1000 {
+		panic(fmt.Sprintf("xcron: the group concurrency of the job %q must be from 1 to 1000", name))
 	}
 	app.executors[name] = nil
 	if handler == nil {

@@ -48,6 +48,8 @@ type NewTask struct {
 	TimeoutKind string `json:"timeout_kind,omitempty"`
 	// Conditions that the response to an HTTP callback must meet.
 	SuccessIf *SuccessRule `json:"success_if,omitempty"`
+	// How many jobs of one type and group may run at a time, across all workers: 1 to 1000. Zero sets no limit.
+	GroupConcurrency int `json:"group_concurrency,omitempty"`
 }
 
 // At returns the schedule of a task that runs once, at the given instant.

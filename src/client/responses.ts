@@ -132,6 +132,7 @@ export interface Task {
   readonly priority: number;
   /** The groups of a job type share the slots of its workers fairly. */
   readonly group: string | null;
+  /** How many jobs of one type and group may run at a time, across all workers. */
   readonly group_concurrency: number | null;
   /** How many finished runs are retained, and for how long. Null if the cluster settings apply. */
   readonly history: {

@@ -17,6 +17,7 @@ import {
 } from './workers/commands.ts';
 import { DEPLOY_SCENARIOS } from './workers/deploy-scenarios.ts';
 import { CLUSTER_FAULTS, testFault } from './workers/fault-scenarios.ts';
+import { GROUP_SCENARIOS } from './workers/group-scenarios.ts';
 import {
   JOB_SCENARIOS,
   type Scenario,
@@ -96,6 +97,7 @@ function listAppCases(directory: string): readonly Case[] {
     'the worker runs the jobs of producers in every language': testProducers([...apps.values()]),
     ...APP_SCENARIOS,
     ...BATCH_SCENARIOS,
+    ...GROUP_SCENARIOS,
     ...RESULT_SCENARIOS,
   };
   const cases: Case[] = [];

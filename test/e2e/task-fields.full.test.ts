@@ -14,6 +14,9 @@ const WORKER_TASK = {
   success_if: undefined,
   priority: 2,
   group: 'customer-42',
+  group_concurrency: 2,
+  // A report cannot be combined with `group_concurrency`.
+  completion: undefined,
   callback: { ...HTTP_TASK.callback, url: 'xcron://shop/close' },
 };
 
@@ -123,10 +126,10 @@ async function checkFieldsSurvive(
 }
 
 test('every field of a worker’s task survives an update, a restart, replication, and export followed by apply', (t) =>
-  checkFieldsSurvive(t, WORKER_TASK, /^success_if\./));
+  checkFieldsSurvive(t, WORKER_TASK, /^(?:success_if\.|completion$)/));
 
 test('every field of an HTTP task survives an update, a restart, replication, and export followed by apply', (t) =>
-  checkFieldsSurvive(t, HTTP_TASK, /^(?:priority|group)$/));
+  checkFieldsSurvive(t, HTTP_TASK, /^(?:priority|group|group_concurrency)$/));
 
 test('the kind of a timeout survives an update, a snapshot and a restart', async (t) => {
   const cluster = await openInProcessCluster(['n1']);

@@ -51,6 +51,7 @@ class _Options(TypedDict, total=False):
     priority: int | None  # 1 to 5, most urgent first. It overrides the priority of the definition.
     retry: Retry | None  # It replaces the `retry` of the definition.
     group: _Id | None  # Groups, such as customers, share the slots of the workers fairly.
+    group_concurrency: int | None  # How many jobs of this type and group may run at once. It overrides the definition.
 
 
 class _Timing(_Options, total=False):
@@ -258,7 +259,7 @@ class Job(_JobType, Generic[_Data, _Return]):
                 raise TypeError("debounce needs a key")
             job["delay"] = job.pop("debounce")
         options = {name: value for name, value in self._settings.items() if name in _RUN_FIELDS}
-        options |= {name: job.pop(name) for name in ("priority", "retry") if name in job}
+        options |= {name: job.pop(name) for name in ("priority", "retry", "group_concurrency") if name in job}
         job |= {"app": self._app.name, "options": options}
         is_keep, key = job.get("if_exists") == "keep", _order_key(job.get("key"), job.get("idempotency_key"))
         kind = _encode_json(job) if is_keep or "idempotency_key" in job else None

@@ -12,7 +12,8 @@ from ._encoding import _format_id
 
 # The settings that apply to every run of a job. The others apply only to its schedule.
 _RUN_FIELDS = set(
-    "retry timeout deadline delivery give_up_after limit priority retention tags on_failure on_success".split()
+    "retry timeout deadline delivery give_up_after limit priority group_concurrency retention tags "
+    "on_failure on_success".split()
 )
 
 # These tables repeat the rules of src/tasks/fields. A dot separates a field from its member.
@@ -28,7 +29,14 @@ _DURATIONS = {
     "expect.within": ("1s", "30d"),
     "history.age": ("1m", "366d"),
 }
-_COUNTS = {"priority": 5, "retry.attempts": 100, "misfire_max": 1000, "max_runs": 10**9, "history.runs": 1000}
+_COUNTS = {
+    "priority": 5,
+    "group_concurrency": 1000,
+    "retry.attempts": 100,
+    "misfire_max": 1000,
+    "max_runs": 10**9,
+    "history.runs": 1000,
+}
 _CHOICES = {
     "delivery": ("at_least_once", "at_most_once"),
     "completion": ("response", "report"),

@@ -74,6 +74,7 @@ class _Settings(_Except, total=False):
     max_runs: int | None
     limit: str | None
     priority: int | None
+    group_concurrency: int | None
     otherwise: Literal["skip", "next_workday", "previous_workday"]
     workdays: str | None
     signature: str | None

@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { extractRawJson, extractRawJsonItems } from '../../lib/text/json-span.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
+import { GROUP_CONCURRENCY_MAX } from '../../tasks/limits.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, sendWithRetries } from '../client/api-client.ts';
 import { type OutputOptions, openClient, printFailure, printJson, printUsageError } from '../client/server-options.ts';
@@ -10,7 +11,7 @@ import { describeOutcome } from '../tasks/terminal-views.ts';
 
 export interface EnqueueOptions
   extends OutputOptions,
-    Readonly<Partial<Record<'data' | 'key' | 'group' | 'delay' | 'url', string>>> {
+    Readonly<Partial<Record<'data' | 'key' | 'group' | 'groupConcurrency' | 'delay' | 'url', string>>> {
   readonly wait?: true;
 }
 
@@ -23,8 +24,11 @@ export async function enqueueJob(job: string, options: EnqueueOptions, context: 
   if (client === null) return EXIT_CODES.usage;
   const data = options.data === undefined ? null : await readBodyOption(options.data, '--data');
   if (data?.ok === false) return printUsageError(terminal, data.error);
-  const { key, group, url } = options;
-  const item = JSON.stringify({ ...toJobFilter({ job }), key, group, url, delay: options.delay });
+  const { key, group, groupConcurrency, url } = options;
+  if (groupConcurrency !== undefined && !/^\d{1,9}$/.test(groupConcurrency))
+    return printUsageError(terminal, `--group-concurrency must be a whole number from 1 to ${GROUP_CONCURRENCY_MAX}`);
+  const settings = groupConcurrency === undefined ? undefined : { group_concurrency: Number(groupConcurrency) };
+  const item = JSON.stringify({ ...toJobFilter({ job }), key, group, url, delay: options.delay, options: settings });
   // The payload is inserted verbatim, because parsing would lose digits of long numbers.
   const body = `{"jobs":[${data === null ? item : `${item.slice(0, -1)},"data":${data.value}}`}]}`;
   const response = await client.send({

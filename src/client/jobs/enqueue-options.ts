@@ -1,5 +1,5 @@
 import type { CallOptions, NewRetry } from '../types.ts';
-import { checkPriority } from './job-definition.ts';
+import { checkGroupConcurrency, checkPriority } from './job-definition.ts';
 import type { NewJob } from './job-task-client.ts';
 
 /** The options of `enqueue`, `schedule` and the items of `enqueueMany`, and their translation into a job's fields. */
@@ -26,6 +26,8 @@ export interface EnqueueOptions extends CallOptions {
   readonly retry?: NewRetry | undefined;
   /** Groups, such as customers, share the slots of the workers fairly. An integer equals its decimal string. */
   readonly group?: string | number | bigint | undefined;
+  /** How many jobs of this type and group may run at a time. It overrides the definition's `group_concurrency`. */
+  readonly groupConcurrency?: number | undefined;
 }
 
 /** Forbids the options of the other timings. */
@@ -62,7 +64,7 @@ export type ScheduleOptions = EnqueueOptions &
   );
 
 const TIMING_OPTIONS = ['at', 'ifPast', 'delay', 'debounce', 'maxWait', 'cron', 'timezone'] as const;
-const JOB_OPTIONS = ['key', 'ifExists', 'idempotencyKey', 'priority', 'retry', 'group'];
+const JOB_OPTIONS = ['key', 'ifExists', 'idempotencyKey', 'priority', 'retry', 'group', 'groupConcurrency'];
 export const CALL_OPTIONS = ['signal', 'timeoutMs'];
 const OPTIONS_BY_METHOD = {
   enqueue: [...JOB_OPTIONS, ...CALL_OPTIONS],
@@ -80,6 +82,7 @@ export function parseJobOptions(method: EnqueueMethod, given: EnqueueOptions): J
   const isTimed = method === 'schedule' || TIMING_OPTIONS.some((option) => options?.[option] !== undefined);
   const { key, ifExists, idempotencyKey, group } = given;
   checkPriority(given.priority, 'priority');
+  if (given.groupConcurrency != null) checkGroupConcurrency(given.groupConcurrency, 'groupConcurrency');
   if (ifExists === 'keep' && key === undefined) throw new TypeError("ifExists: 'keep' needs a key");
   if (ifExists === 'keep' && options?.debounce !== undefined)
     throw new TypeError("ifExists: 'keep' cannot be combined with debounce, which replaces the job: use delay");

@@ -167,8 +167,10 @@ function validateApp({ name, endpoint, middleware }: AppContext, jobs: AppJobs):
   }
 }
 
-function rejectWorkerOptions(app: string, options: { readonly priority?: unknown; readonly group?: unknown }): void {
-  const option = (['priority', 'group'] as const).find((one) => (options[one] ?? null) !== null);
+const WORKER_OPTIONS = ['priority', 'group', 'group_concurrency', 'groupConcurrency'] as const;
+
+function rejectWorkerOptions(app: string, options: Partial<Record<(typeof WORKER_OPTIONS)[number], unknown>>): void {
+  const option = WORKER_OPTIONS.find((one) => (options[one] ?? null) !== null);
   if (option !== undefined)
     throw new TypeError(`${option} applies only to the jobs of workers, but the app ${app} has an endpoint`);
 }
@@ -186,7 +188,7 @@ function createJobClient(context: AppContext, job: JobDefinition, inOrder: KeyQu
   async function submit(method: EnqueueMethod, data: unknown, given: EnqueueOptions = {}, batch?: JobBatch) {
     const fields = parseJobOptions(method, given);
     if (endpoint !== undefined) rejectWorkerOptions(app, given);
-    const { key, priority, retry, signal, timeoutMs } = given;
+    const { key, priority, retry, groupConcurrency, signal, timeoutMs } = given;
     const taskKey = key === undefined ? null : toTaskKey(key);
     const options = batch?.options ?? ((signal ?? timeoutMs) === undefined ? undefined : { signal, timeoutMs });
     const payload = preparePayload(job, data, batch);
@@ -198,7 +200,12 @@ function createJobClient(context: AppContext, job: JobDefinition, inOrder: KeyQu
       const { input, pinned } = await payload;
       // The runs of a schedule must not share a default such as a random id.
       const envelope = toEnvelope(job, fields.cron === undefined ? pinned : input);
-      const own = { ...settings, ...(priority != null && { priority }), ...(retry != null && { retry }) };
+      const own = {
+        ...settings,
+        ...(priority != null && { priority }),
+        ...(retry != null && { retry }),
+        ...(groupConcurrency != null && { group_concurrency: groupConcurrency }),
+      };
       const limits = restMs === undefined ? options : { ...options, timeoutMs: restMs };
       return client.enqueue({ app, ...envelope, key, ...fields, url: endpoint?.url, options: own }, limits);
     }
@@ -207,7 +214,7 @@ function createJobClient(context: AppContext, job: JobDefinition, inOrder: KeyQu
     const droppedBy = fields.if_exists === 'keep' ? 'keep' : fields.idempotency_key ? 'idempotencyKey' : undefined;
     // A call with its own limits may end early, so it must not replace another.
     const isMergeable = droppedBy || options === batch?.options;
-    const kind = isMergeable ? JSON.stringify([batch?.id, fields, priority, retry]) : undefined;
+    const kind = isMergeable ? JSON.stringify([batch?.id, fields, priority, retry, groupConcurrency]) : undefined;
     const write = { ...options, timeoutMs: options?.timeoutMs ?? defaultTimeoutMs, kind, droppedBy } as const;
     // An invalid payload rejects its call even if another call is sent instead.
     const [receipt] = await Promise.all([inOrder(taskKey, send, write), payload]);

@@ -32,14 +32,15 @@ export function JsonPanel({ title, text }: { readonly title: 'Payload' | 'Result
   );
 }
 
-/** Shows what decides a job's turn for a slot, unless it has the defaults. Older nodes omit both fields. */
+/** Shows what decides a job's turn for a slot, unless it has the defaults. Older nodes omit these fields. */
 export function PriorityAndGroup({ task }: { readonly task: Task }) {
-  const { priority = DEFAULT_JOB_PRIORITY, group = null } = task;
-  if (priority === DEFAULT_JOB_PRIORITY && group === null) return null;
+  const { priority = DEFAULT_JOB_PRIORITY, group = null, group_concurrency: limit = null } = task;
+  if (priority === DEFAULT_JOB_PRIORITY && group === null && limit === null) return null;
   return (
     <p class="quiet">
       Priority {priority}
       {group === null ? null : `, group ${isolateBidi(group)}`}
+      {limit === null ? null : `, at most ${limit} at a time per group`}
     </p>
   );
 }

@@ -75,6 +75,7 @@ const RULES: Readonly<Record<string, readonly [error: RegExp, description: RegEx
   'backoff is not above backoff_max': [/\/backoff_max must not be less than backoff/, /up to `backoff_max`/],
   'a task with a deadline reports': [/\/deadline applies only to/, /With `completion: report`/],
   'a priority or a group needs a worker': [/\/(priority|group) applies only to/, /Which task of a worker name/],
+  'a group concurrency needs a worker': [/\/group_concurrency applies only to/, /not with `completion: report`/],
   'a success rule needs an HTTP callback': [/\/success_if applies only to/, /response to an HTTP callback/],
   'a merged JSON condition has members, and none is null': [
     /\/success_if\/json must be a non-empty object/,

@@ -11,6 +11,7 @@ interface EnqueueOptions {
   readonly idempotencyKey?: string;
   readonly priority?: number;
   readonly group?: string;
+  readonly groupConcurrency?: number;
   readonly at?: string;
   readonly ifPast?: 'skip';
   readonly delay?: Seconds;

@@ -55,6 +55,7 @@ const VALUES: Readonly<Record<string, readonly unknown[]>> = {
   deadline: [null, '1h', '2h'],
   priority: [null, 1, 5],
   group: [null, 'no', '1.0', ' a #b '],
+  group_concurrency: [null, 1, 1_000],
   history: [null, { runs: 1 }, { age: '36h' }, { runs: 1_000, age: '30d' }],
   retention: [null, '1m', '7d'],
   description: [null, '/etc/cron.d/shop:12', 'no: #1'],
@@ -118,8 +119,9 @@ const task = fc
     const callback = JSON.stringify({ url, method, headers });
     const callbackJson = body === null ? callback : `${callback.slice(0, -1)},"body":${body}}`;
     // An interval schedule has no days to which a run could move, and no time of day.
-    const { otherwise, workdays, expect, priority, group, success_if, ...shared } = own;
-    const any = url.startsWith('xcron:') ? { ...shared, priority, group } : { ...shared, success_if };
+    const { otherwise, workdays, expect, priority, group, group_concurrency, success_if, ...shared } = own;
+    const limited = group_concurrency == null ? {} : { group_concurrency, completion: 'response' };
+    const any = url.startsWith('xcron:') ? { ...shared, priority, group, ...limited } : { ...shared, success_if };
     const moved = otherwise === 'next_workday' ? { otherwise, workdays } : {};
     const dayFields = others.schedule.startsWith('@every') ? {} : { ...moved, expect };
     const fields = INSTANTS.includes(others.schedule) ? others : { ...others, ...any, ...dayFields };

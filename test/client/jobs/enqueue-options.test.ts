@@ -75,6 +75,25 @@ test('options without a meaning are rejected before they are sent', async (t) =>
   assert.deepEqual(sent, []);
 });
 
+test('a call overrides the group concurrency of its definition, and both are validated', async (t) => {
+  const { xcron, sent } = await startApp(t);
+  const report = defineJob<unknown>('report', { group_concurrency: 1, run() {} });
+  const job = xcron.app('shop', { report }).report;
+  await job.enqueueMany([{ data: 1 }, { data: 2, groupConcurrency: 1_000 }]);
+  for (const limit of [0, 1.5, 1_001, Number.NaN, Infinity, '1' as never]) {
+    await assert.rejects(job.enqueue(1, { groupConcurrency: limit }), /groupConcurrency must be .* 1 to 1000/);
+    assert.throws(() => defineJob('a', { group_concurrency: limit, run() {} }), /group_concurrency of the job a/);
+  }
+  assert.throws(() => defineJob('a', { groupConcurrency: 1, run() {} } as never), /write group_concurrency/);
+  const served = { endpoint: { url: 'https://shop.example.com/jobs', signature: 'shop' } };
+  assert.throws(() => xcron.app('shop', { report }, served), /group_concurrency .* has an endpoint/);
+  await assert.rejects(xcron.app('shop', { mail }, served).mail.enqueue(1, { groupConcurrency: 1 }), /has an endpoint/);
+  assert.deepEqual(
+    sent.map(({ options }) => options),
+    [{ group_concurrency: 1 }, { group_concurrency: 1_000 }],
+  );
+});
+
 test('an id is declared as generated unless it is the caller’s own, or the retries could outlast it', async (t) => {
   const sent: unknown[] = [];
   const node = await startFakeNode(t, ({ headers }) => {

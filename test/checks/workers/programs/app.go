@@ -24,7 +24,7 @@ type call struct {
 	IfExists, IdempotencyKey, Group, ID                                string
 	Data                                                               json.RawMessage
 	At                                                                 time.Time
-	Handle, TimeoutMs, StopTimeoutMs, Priority                         int
+	Handle, TimeoutMs, StopTimeoutMs, Priority, GroupConcurrency       int
 	Items                                                              []call
 	Prune, Sync                                                        bool
 }
@@ -154,7 +154,7 @@ func toItem[T any](c call) (item xcron.EnqueueItem[T]) {
 	}
 	item.Options = xcron.EnqueueOptions{Key: c.Key, At: c.At, IfPast: c.IfPast, Cron: c.Cron, Timezone: c.Timezone}
 	item.Options.IfExists, item.Options.IdempotencyKey = c.IfExists, c.IdempotencyKey
-	item.Options.Priority, item.Options.Group = c.Priority, c.Group
+	item.Options.Priority, item.Options.Group, item.Options.GroupConcurrency = c.Priority, c.Group, c.GroupConcurrency
 	item.Options.Delay, _ = time.ParseDuration(c.Delay + c.Debounce) // At most one is set.
 	item.Options.MaxWait, _ = time.ParseDuration(c.MaxWait)
 	return item
@@ -233,9 +233,12 @@ func main() {
 		define("notified", notified, nil)
 		app.Use(printOutcome)
 	}
+	if version == 5 {
+		actOptions.GroupConcurrency = 1
+	}
 	define("act", act, actOptions)
 	report := xcron.NewTask{Schedule: fmt.Sprintf("0 %d 29 2 *", version), Timezone: "Asia/Tokyo"}
-	define("report", echo, &xcron.JobOptions{Priority: 4, Retention: "1h"}).DefineSchedule(object{"pages": 3}, report)
+	define("report", echo, &xcron.JobOptions{Priority: 4, GroupConcurrency: 3, Retention: "1h"}).DefineSchedule(object{"pages": 3}, report)
 	switch version {
 	case 1:
 		define("greet", getVersion[greeting[string]], nil)

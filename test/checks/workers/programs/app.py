@@ -113,10 +113,18 @@ if version == 4:
     act_options.update(timeout="1h", on_failure={"url": f"xcron://{name}/notified"})
     app.job(notified)
     app.middleware(print_outcome)
+if version == 5:
+    act_options.update(group_concurrency=1)
 jobs = {"echo": app.job(priority=2, retention="1h")(echo), "greet": app.job(greet)}
 jobs["act"] = app.job(**act_options)(act_async if style == "async" else act)
 app.job(
-    name="report", schedule=f"0 {version} 29 2 *", timezone="Asia/Tokyo", data={"pages": 3}, priority=4, retention="1h"
+    name="report",
+    schedule=f"0 {version} 29 2 *",
+    timezone="Asia/Tokyo",
+    data={"pages": 3},
+    priority=4,
+    group_concurrency=3,
+    retention="1h",
 )(echo)
 if version == 1:
     app.job(name="legacy", schedule="0 0 29 2 *")(echo)

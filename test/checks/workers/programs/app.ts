@@ -8,13 +8,14 @@
  * | `act` | Has two attempts. Does what its `action` says, and returns its `text` |
  * | `greet` | Returns the version. Its `name` is a string in version 1, and a list in version 2 |
  * | `added` | Only in version 2. Returns the version |
- * | `report` | Has priority 4 and a schedule that depends on the version. Returns its payload |
+ * | `report` | Has priority 4, group concurrency 3, and a schedule that depends on the version. Returns its payload |
  * | `legacy` | Only in version 1. Has a schedule |
  * | `ended` | Only in version 3. Has a schedule that has ended |
  * | `notified` | Only in version 4, as the `on_failure` of `act`. Prints a `notification` |
  *
  * The action `outlast` ignores its cancellation, and returns after another handler has been aborted.
  * In version 4, `act` has a lease of an hour, and a middleware prints the outcome of each attempt.
+ * In version 5, `act` has a group concurrency of 1.
  */
 import { existsSync, writeSync } from 'node:fs';
 import { createInterface } from 'node:readline';
@@ -87,6 +88,7 @@ const jobs = {
     input: z.object({ action: z.string(), text: z.string() }),
     retry: { attempts: 2, backoff: '100ms' },
     ...(version === 4 && { timeout: '1h', on_failure: { url: `xcron://${name}/notified` } }),
+    ...(version === 5 && { group_concurrency: 1 }),
     run: act,
   }),
   greet: defineJob('greet', {
@@ -98,6 +100,7 @@ const jobs = {
     timezone: 'Asia/Tokyo',
     data: { pages: 3 },
     priority: 4,
+    group_concurrency: 3,
     retention: '1h',
     run: echo,
   }),
