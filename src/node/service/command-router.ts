@@ -107,7 +107,7 @@ export class CommandRouter {
     for (const untilMs = clock.monotonicMs() + FEATURE_LEVEL_TIMEOUT_MS; ; ) {
       const readable = applyFeatureGates(level(), command);
       if (readable.ok && this.#mayWrite(readable.value, command)) return this.#writeNow(readable.value, context);
-      if (clock.monotonicMs() >= untilMs) {
+      if (clock.monotonicMs() >= untilMs || (context.hasFallback === true && unreadyReason() === null)) {
         const reason = unreadyReason();
         if (reason !== null) return unavailableOutcome(reason);
         if (!readable.ok) return refusedOutcome(readable.error);

@@ -105,7 +105,7 @@ const createTask = defineRoute({
     const create = (fields: TaskDraft) =>
       node.submit(
         { type: 'CreateTask', draft: { ...fields, ...parseTraceHeaders(headers) }, idempotency: idempotency.value },
-        requestContext,
+        fields.successIf == null ? requestContext : { ...requestContext, hasFallback: true },
       );
     const timed = addCronTimeout(draft.value, context);
     const { createTaskSuccessIf: successIf } = defaults;
