@@ -7,6 +7,7 @@ import { RELEASE } from '../bench/aging/fixture.ts';
 import { RELEASED_VERSIONS } from './released/checkout.ts';
 import { checkCronTimeouts, UNMARKED_TIMEOUTS_RELEASE } from './released/cron-timeouts.ts';
 import { assertDowngradeRejected, assertRestoreRejected } from './released/downgrade.ts';
+import { checkFeatureGates, LEVEL_15_RELEASE } from './released/feature-gates.ts';
 import { JOB_CLIENT_RELEASE, runReleasedJobTests } from './released/jobs.ts';
 import { checkKilledConversion } from './released/killed-conversion.ts';
 import { checkLargeResults, WHOLE_RUNS_RELEASE } from './released/large-results.ts';
@@ -40,6 +41,9 @@ describeWithReleases('compatibility with released versions', (workspace) => {
 
   test(`recurring tasks from createTask of ${UNMARKED_TIMEOUTS_RELEASE} still run, and keep their timeouts`, (t) =>
     checkCronTimeouts(t, upgradeFrom(UNMARKED_TIMEOUTS_RELEASE)));
+
+  test(`new features are refused until the last ${LEVEL_15_RELEASE} member is upgraded, and alerts are sent or logged`, (t) =>
+    checkFeatureGates(t, upgradeFrom(LEVEL_15_RELEASE)));
 
   for (const previous of RELEASED_VERSIONS.slice(-1)) testRollingUpgrade(workspace, previous);
 });

@@ -117,7 +117,7 @@ export function waitForCurrentLevel({ voters }: ChaosCluster, directory: string)
  * Stops the members, and compares their state hashes with each other and with a replay of their common log. Scheduling
  * is paused and the leader stops last, so that the members stop at nearly the same entry.
  */
-async function checkStateHashes(cluster: ChaosCluster): Promise<readonly string[]> {
+export async function checkStateHashes(cluster: ChaosCluster): Promise<readonly string[]> {
   await retryOperation(cluster, 'pause', {});
   const leader = await cluster.leader();
   const machines = cluster.voters.toSorted((a, b) => Number(a === leader) - Number(b === leader));
@@ -145,11 +145,11 @@ export async function assertLevelTooLow({ node }: Machine, operation: string, bo
   assert.equal(response.kind === 'answered' && response.value.code, 'feature_level_too_low', JSON.stringify(response));
 }
 
-export async function restartWithVersion({ node }: Machine, program: string): Promise<void> {
+export async function restartWithVersion({ node }: Machine, program: string, flags?: readonly string[]): Promise<void> {
   const { status, logTail } = await node.stop('SIGTERM');
   assert.equal(status, 0, logTail);
   node.program = program;
-  node.start();
+  node.start(flags);
   await until(
     () => isReady({ node }),
     () => `${node.nodeId} is not ready`,
