@@ -67,6 +67,8 @@ export interface NodeSettings {
   readonly peerWarnings?: () => readonly string[];
   /** The watchdog URL, which is pinged every minute while callbacks can be sent. */
   readonly heartbeatUrl?: string | null;
+  /** The base URL of the links in notifications. Defaults to the advertised URL. */
+  readonly dashboardUrl?: string | null;
   /** The format of the notifications sent to `onFailureUrl`, `onTargetUrl` and `onProblemUrl`. */
   readonly notificationFormat?: NotificationFormat;
   /** The timestamp to send to targets, if it should differ from cluster time. */

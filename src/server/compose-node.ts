@@ -199,6 +199,7 @@ async function openResources(
     checkBackups: () => (bound === null ? null : (backups?.check() ?? [])),
     peerWarnings: () => [...peerWarnings, ...listFileWarnings()],
     heartbeatUrl: values.heartbeatUrl,
+    dashboardUrl: values.dashboardUrl,
     notificationFormat: values.notificationFormat,
     prewarmed,
     clock,

@@ -48,6 +48,26 @@ test('an embedded node retries a mail after a 4xx', async (t) => {
   assert.deepEqual(replies, []);
 });
 
+test('a mail links to the advertised URL by default', async (t) => {
+  const { relay, node, failTask } = await setUp(t, {}, { http_url: 'http://n1.example' });
+  await failTask('mailto:ops@example.com');
+  await until(() => relay.messages.length === 1, node.output);
+  assert.match(String(relay.messages[0]), /http:\/\/n1\.example\/#\/tasks\//);
+});
+
+test('dashboard_url changes the link, but neither the advertised URL nor the allowed targets', async (t) => {
+  const proxy = await openSink();
+  t.after(() => proxy.close());
+  const dashboardUrl = new URL('/scheduler', proxy.url).href;
+  const { relay, node, failTask } = await setUp(t, {}, { dashboard_url: dashboardUrl });
+  await failTask('mailto:ops@example.com');
+  await createTask(node.url, { schedule: 'now', callback: { url: proxy.url } });
+  await until(() => relay.messages.length === 1 && proxy.received.length === 1, node.output);
+  assert.ok(relay.messages[0]?.includes(`${dashboardUrl}/#/tasks/`), relay.messages[0]);
+  const { members } = await sendJson<{ members: { http_url: string }[] }>('GET', `${node.url}/v1/cluster`);
+  assert.equal(members[0]?.http_url, node.url);
+});
+
 test('a 5xx is a dead letter with the reply, causes no further alert, and cannot be edited', async (t) => {
   const reply = (line: string) => (line.startsWith('RCPT') ? '550 no such user' : undefined);
   const { node, failTask, waitForText } = await setUp(t, { reply }, { on_failure_url: 'mailto:admin@example.org' });

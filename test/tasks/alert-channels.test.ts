@@ -26,7 +26,7 @@ test('a mail names the task and the event, and has the response once and a link'
     [{ verdict: 'mismatch', excerpt: `${rule}\n{"code":7}` }, `the response was rejected (${rule}): {"code":7}`],
   ] as const) {
     const given = new GroupScenario();
-    given.httpUrl = 'https://xcron.example/';
+    given.dashboardUrl = 'https://xcron.example/';
     const id = given.start({ ...HTTP, delivery: 'at_most_once' });
     given.commit(given.decideEnd(id, { ...responseOutcome(200), ...response }));
     const paragraphs = [

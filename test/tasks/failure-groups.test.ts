@@ -145,7 +145,7 @@ test('the number of groups is limited', () => {
 
 test('messages link to the failed runs, and a long error does not displace the link', () => {
   const given = new GroupScenario();
-  given.httpUrl = 'https://xcron.example/a_b';
+  given.dashboardUrl = 'https://xcron.example/a_b';
   const link = 'https://xcron.example/a_b/#/failed?target=xcron%3A%2F%2Fshop&job=mail';
   const suffix = `\n<${link.replace('&', '&amp;')}|Show the runs>`;
   assert.deepEqual(given.fail().fail().texts, [FIRST + suffix, summaryOf(2) + suffix]);

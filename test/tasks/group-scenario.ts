@@ -17,7 +17,7 @@ export const jobOf = (job: string): Partial<TaskDraft> => ({
 
 export class GroupScenario extends Scenario {
   readonly groups = new FailureGroups();
-  httpUrl: string | null = null;
+  dashboardUrl: string | null = null;
   common: NotificationConfig = { url: null };
   readonly unsupported: string[] = [];
   #lastId = '0' as TaskId;
@@ -48,7 +48,7 @@ export class GroupScenario extends Scenario {
       onUnsupported: (subject: string) => this.unsupported.push(subject),
       nextTaskId: nextId,
       groups,
-      httpUrl: () => this.httpUrl,
+      dashboardUrl: () => this.dashboardUrl,
     };
     return addNotifications(decision, this.task, this.run(run), context);
   }

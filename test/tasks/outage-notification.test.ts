@@ -91,8 +91,8 @@ test('a backlog notification summarizes the waiting runs and uses the task’s n
 });
 
 test('an outage alert links to the targets if the node advertises a URL, and JSON stays the same', () => {
-  const build = (url: string, httpUrl: string | null) =>
-    bodyOf(buildOutageNotification({ down: [BILLING], back: [] }, { url, nowMs: SINCE_MS }, httpUrl));
+  const build = (url: string, dashboardUrl: string | null) =>
+    bodyOf(buildOutageNotification({ down: [BILLING], back: [] }, { url, nowMs: SINCE_MS }, dashboardUrl));
   const { text } = build('mailto:ops@example.com', null);
   assert.match(text, /xcron target list$/);
   assert.equal(

@@ -251,7 +251,7 @@ function formatStartupBanner(
   return [
     `xcron ${manifest.version}: node ${values.nodeId} listens on ${formatHttpUrl(address.host, address.port, isSecure)}${values.httpBasePath}`,
     `data in ${resolve(values.dataDir)}`,
-    `dashboard at ${(values.natsServerConfig === null ? null : values.httpUrl) ?? url}/`,
+    `dashboard at ${values.dashboardUrl ?? (values.natsServerConfig === null ? null : values.httpUrl) ?? url}/`,
   ];
 }
 

@@ -29,7 +29,7 @@ interface DeciderOptions extends Pick<NodeContext, 'core' | 'meta'> {
   readonly notificationFormat?: NotificationFormat;
   readonly onUnsupported?: (subject: string) => void;
   readonly failureGroups?: FailureGroups;
-  readonly httpUrl?: (() => string | null) | null;
+  readonly dashboardUrl?: (() => string | null) | null;
   /** Returns the worker that this leader has last seen with an attempt. */
   readonly workerOf?: (attempt: AttemptRef) => AttemptWorker | undefined;
   readonly progressOf?: (attempt: AttemptRef) => JobProgress | undefined;
@@ -82,7 +82,7 @@ export function createNotificationAppender(
     notificationFormat = 'json',
     secrets,
     failureGroups: groups,
-    httpUrl,
+    dashboardUrl,
     onUnsupported,
   }: DeciderOptions,
   taskIdAt: (nowMs: number) => TaskId,
@@ -101,7 +101,7 @@ export function createNotificationAppender(
       isSharedSecret,
       nextTaskId: () => taskIdAt(nowMs),
       groups,
-      httpUrl,
+      dashboardUrl,
       onUnsupported,
     };
     return addNotifications(decision, task, run, context);

@@ -39,7 +39,7 @@ interface OutageNotifierOptions {
   readonly identity: { readonly nodeId: string };
   readonly meta: () => StateMeta;
   readonly notificationFormat: NotificationFormat;
-  readonly httpUrl?: (() => string | null) | null | undefined;
+  readonly dashboardUrl?: (() => string | null) | null | undefined;
   readonly onTargetUrl: string | null;
   readonly failureGroups: Pick<FailureGroups, 'byRecipient'>;
   readonly health: TargetHealthTracker;
@@ -104,7 +104,7 @@ export class OutageNotifier implements LeaderService {
         : [
             toNotificationEvent(
               this.#placeAlone(nowMs),
-              buildOutageNotification(changes, { ...recipient, nowMs }, this.#options.httpUrl?.()),
+              buildOutageNotification(changes, { ...recipient, nowMs }, this.#options.dashboardUrl?.()),
               nowMs,
             ),
           ];
@@ -225,7 +225,14 @@ export class OutageNotifier implements LeaderService {
       const outage = stored.find((one) => one.target === target.name);
       const notified = new Set([...target.notified, ...(outage?.waitingTold ?? [])]);
       const place = (alert: BacklogAlert): Placement => this.#placeBacklogAlert(alert, target.name, nowMs);
-      const notifications = createBacklogNotifications(target, runs, notified, nowMs, place, this.#options.httpUrl?.());
+      const notifications = createBacklogNotifications(
+        target,
+        runs,
+        notified,
+        nowMs,
+        place,
+        this.#options.dashboardUrl?.(),
+      );
       if (notifications.size === 0) continue;
       const urls = [...notifications.keys()];
       const requires = outage === undefined ? [] : [requireOutageKnown(true)(outage)];
@@ -307,7 +314,7 @@ function createBacklogNotifications(
   notified: ReadonlySet<string>,
   nowMs: number,
   place: (alert: BacklogAlert) => Placement,
-  httpUrl: string | null = null,
+  dashboardUrl: string | null = null,
 ): ReadonlyMap<string, TaskCreated | TaskUpdated> {
   const hasWaitedLong = ({ waitingSinceMs }: NotifiableWaitingRun): boolean =>
     nowMs - waitingSinceMs >= BACKLOG_NOTIFY_AFTER_MS;
@@ -328,7 +335,7 @@ function createBacklogNotifications(
         { ...labels, tags },
         nowMs,
         placement.summary,
-        httpUrl,
+        dashboardUrl,
       );
       return [url, toNotificationEvent(placement, definition, nowMs)];
     }),

@@ -27,7 +27,7 @@ import type { LeaderService } from './service-runner.ts';
 interface ProblemMonitorOptions
   extends Pick<NodeContext, 'identity' | 'core' | 'meta' | 'replica' | 'clock' | 'projection'> {
   readonly recipient: NotificationRecipient | null;
-  readonly httpUrl?: (() => string | null) | null | undefined;
+  readonly dashboardUrl?: (() => string | null) | null | undefined;
   readonly onUnsupported: (subject: string) => void;
   readonly peerStatuses: { get(member: MemberId): PeerStatus; hostOf(member: MemberId): HostStatus | null };
   readonly membershipMonitor: { readonly foreignNodeIds: readonly string[] };
@@ -87,7 +87,7 @@ export class ProblemMonitor implements LeaderService {
       const taskId = taskIdAt(nowMs);
       const definition = buildProblemNotification(changes, recipient, identity.clusterId, nowMs, {
         details: 'Current problems: xcron cluster status',
-        link: linkToPage(this.#options.httpUrl?.(), 'cluster', 'Show the cluster'),
+        link: linkToPage(this.#options.dashboardUrl?.(), 'cluster', 'Show the cluster'),
       });
       requires.push({ type: 'task-is-new', taskId });
       events.push({ type: 'TaskCreated', taskId, definition, nextAtMs: nowMs });

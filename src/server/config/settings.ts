@@ -330,6 +330,7 @@ export const SETTINGS = {
     httpUrl,
     'URL where other nodes reach this one, including the base path; by default the address it listens on, unless that is 0.0.0.0 or ::',
   ),
+  dashboardUrl: optional(httpUrl, 'URL where users open the dashboard, for the links in alerts; by default http_url'),
   tlsCert: file('TLS certificate for serving HTTPS, in PEM format, with its chain; reloaded when it changes'),
   tlsKey: file('private key of the TLS certificate, in PEM format'),
   natsUrl: setting(

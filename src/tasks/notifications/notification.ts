@@ -46,8 +46,8 @@ interface NotificationContext {
   readonly groups?: FailureGroups | undefined;
   /** Called instead of creating a notification that the cluster's feature level does not support. */
   readonly onUnsupported?: ((subject: string) => void) | undefined;
-  /** Returns the URL that this node advertises, if any. */
-  readonly httpUrl?: (() => string | null) | null | undefined;
+  /** Returns the base URL of links, if any. */
+  readonly dashboardUrl?: (() => string | null) | null | undefined;
 }
 
 export function addNotifications(
@@ -189,7 +189,7 @@ function buildRunNotification(
   execution: EndedRun,
   end: RunEndEvent,
   call: NotificationRequest,
-  { nowMs, level = 0, httpUrl, isSharedSecret = () => true }: NotificationContext,
+  { nowMs, level = 0, dashboardUrl, isSharedSecret = () => true }: NotificationContext,
   summary: FailureSummary | null,
 ): TaskDefinition {
   const { definition } = task;
@@ -199,8 +199,8 @@ function buildRunNotification(
       : { recipient: toRecipient(call, definition), labels: labelsOf(definition) };
   const kind = kindOf(end, call);
   const isByJob = formatOf(call).groupBy === 'job' && isGroupable(task, end, call);
-  const nodeUrl = httpUrl?.();
-  const link = nodeUrl ? buildLink(nodeUrl, isByJob ? 'job' : summary === null ? 'run' : 'all', task, end) : undefined;
+  const baseUrl = dashboardUrl?.();
+  const link = baseUrl ? buildLink(baseUrl, isByJob ? 'job' : summary === null ? 'run' : 'all', task, end) : undefined;
   const message = buildRunMessage(task, execution, end, kind === 'recovery');
   if (summary === null) {
     const name = `${kind} of ${nameOf(task)}`;

@@ -15,7 +15,7 @@ const TARGETS_IN_TEXT_MAX = 5;
 export function buildOutageNotification(
   { down, back }: TargetChanges,
   { nowMs, ...recipient }: NotificationRecipient & { readonly nowMs: number },
-  httpUrl: string | null = null,
+  dashboardUrl: string | null = null,
 ): TaskDefinition {
   const text = [...formatDownTargets(down, nowMs), ...formatRecoveredTargets(back)].join('\n');
   const body = {
@@ -31,7 +31,7 @@ export function buildOutageNotification(
     })),
   };
   const name = 'targets that are down or back';
-  return buildNotificationTask(recipient, { name, tags: [], body, text, ...pointToTargets(httpUrl), atMs: nowMs });
+  return buildNotificationTask(recipient, { name, tags: [], body, text, ...pointToTargets(dashboardUrl), atMs: nowMs });
 }
 
 /**
@@ -44,7 +44,7 @@ export function buildBacklogNotification(
   labels: NotificationLabels,
   nowMs: number,
   summary: FailureSummary | null = null,
-  httpUrl: string | null = null,
+  dashboardUrl: string | null = null,
 ): TaskDefinition {
   const longest = formatRoundedDuration(nowMs - oldestDueAtMs);
   const where = labels.namespace === undefined ? '' : ` in namespace ${labels.namespace}`;
@@ -58,7 +58,7 @@ export function buildBacklogNotification(
     ...labels,
     body,
     text,
-    ...pointToTargets(httpUrl),
+    ...pointToTargets(dashboardUrl),
     atMs: nowMs,
   };
   if (summary === null) return buildNotificationTask(receiver, content);
@@ -69,9 +69,9 @@ export function buildBacklogNotification(
   return buildNotificationTask(receiver, { ...content, tags: [], text: lines.join('\n'), atMs: dueAtMs });
 }
 
-const pointToTargets = (httpUrl: string | null): Pick<Message, 'details' | 'link'> => ({
+const pointToTargets = (dashboardUrl: string | null): Pick<Message, 'details' | 'link'> => ({
   details: 'Targets and their waiting runs: xcron target list',
-  link: linkToPage(httpUrl, 'targets', 'Show the targets'),
+  link: linkToPage(dashboardUrl, 'targets', 'Show the targets'),
 });
 
 interface WaitingRuns {

@@ -174,16 +174,16 @@ export function buildSummaryMessage(
 
 /** Links to the dashboard (ui/route.ts): to one run, to the runs of its job type, or to the runs of all tasks. */
 export function buildLink(
-  httpUrl: string,
+  dashboardUrl: string,
   scope: 'run' | 'job' | 'all',
   { taskId, definition }: TaskSummary,
   { type, run }: RunEndEvent,
 ): Message['link'] {
   // A run that missed its deadline may never have started.
-  if (scope === 'run' && type === 'SuccessMissed') return linkToPage(httpUrl, `tasks/${taskId}`, 'Show the task');
-  if (scope === 'run') return linkToPage(httpUrl, `tasks/${taskId}/runs/${run}`, 'Show the run');
+  if (scope === 'run' && type === 'SuccessMissed') return linkToPage(dashboardUrl, `tasks/${taskId}`, 'Show the task');
+  if (scope === 'run') return linkToPage(dashboardUrl, `tasks/${taskId}/runs/${run}`, 'Show the run');
   const filter =
     scope === 'job' ? `?target=${encodeURIComponent(originOf(definition) ?? '')}&job=${getJobType(definition)}` : '';
   // A run with an unknown outcome is no dead letter.
-  return linkToPage(httpUrl, `${type === 'ExecutionFailed' ? 'failed' : 'runs'}${filter}`, 'Show the runs');
+  return linkToPage(dashboardUrl, `${type === 'ExecutionFailed' ? 'failed' : 'runs'}${filter}`, 'Show the runs');
 }

@@ -59,6 +59,7 @@ describe('configuration sources', () => {
       httpPort: ['1', '2', '3'],
       httpBasePath: ['/a', '/b/c', ''],
       httpHostNames: ['a.example', 'b', 'c,d'],
+      dashboardUrl: ['https://a.example/scheduler', 'http://b.example:8080', 'https://c.example'],
       httpUrl: ['http://n1:8000', 'https://[::1]/a', 'http://c.example'],
       tlsCert: ['c1', 'c2', 'c3'],
       tlsKey: ['k1', 'k2', 'k3'],
