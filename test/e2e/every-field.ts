@@ -48,4 +48,5 @@ export const TASK_WITH_ALL_FIELDS = {
   deadline: '3h',
   success_if: { json: { code: 0, data: { ok: true } }, contains: ['done'], not_contains: ['Fatal'], or_status: [409] },
   group: undefined,
+  group_concurrency: undefined,
 };
