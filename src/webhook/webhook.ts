@@ -1,4 +1,11 @@
 import { tryParseJson } from '../lib/text/try-parse-json.ts';
+import {
+  checkSignature,
+  computeDigests,
+  decodeKey,
+  MISSING_HEADERS,
+  readSignedPrefix,
+} from '../lib/text/webhook-signature.ts';
 
 /**
  * Signature verification for callback targets: `import { verifyCallback } from 'xcron/webhook'` verifies that a request
@@ -60,8 +67,6 @@ export interface VerifyOptions {
   readonly now?: Date;
 }
 
-const DEFAULT_TOLERANCE_SECONDS = 300;
-
 /**
  * Verifies and parses a callback (https://www.standardwebhooks.com). Throws `CallbackRefused` if the request is not
  * signed with the secret, was modified, or is too old. Edge runtimes need `verifyCallbackAsync`.
@@ -79,30 +84,20 @@ export function verifyCallback(options: VerifyOptions): ReceivedCallback {
 /** Like `verifyCallback`, but uses the Web Crypto API, which every runtime has. */
 export async function verifyCallbackAsync(options: VerifyOptions): Promise<ReceivedCallback> {
   const { keys, content } = prepareVerification(options);
-  const digests = keys.map(async (bytes) => {
-    const key = await crypto.subtle.importKey('raw', bytes, { name: 'HMAC', hash: 'SHA-256' }, false, ['sign']);
-    return new Uint8Array(await crypto.subtle.sign('HMAC', key, content));
-  });
-  return completeVerification(options, await Promise.all(digests));
+  return completeVerification(options, await computeDigests(crypto.subtle, keys, content));
 }
 
 /** Returns the HMAC keys and the signed content. */
 function prepareVerification({ headers, body, secret }: VerifyOptions) {
   const header = (name: string): string => getHeader(headers, name);
-  const id = header('webhook-id');
-  const timestamp = header('webhook-timestamp');
-  const signature = header('webhook-signature');
-  if (id === '' || timestamp === '' || signature === '')
-    throw new CallbackRefused(
-      'signature_missing',
-      'the request has no webhook-id, webhook-timestamp or webhook-signature',
-    );
+  const signedPrefix = readSignedPrefix(header);
+  if (signedPrefix === null) throw new CallbackRefused('signature_missing', MISSING_HEADERS);
   const keys = (typeof secret === 'string' ? [secret] : secret).map(decodeSecret);
   // A parsed body would be copied as zero bytes, and would then match the signature of an empty body.
   if (typeof body !== 'string' && !ArrayBuffer.isView(body))
     throw new TypeError('body must be the raw request body, as a string or a Uint8Array');
   const encoder = new TextEncoder();
-  const prefix = encoder.encode(`${id}.${timestamp}.`);
+  const prefix = encoder.encode(signedPrefix);
   const bytes =
     typeof body === 'string' ? encoder.encode(body) : new Uint8Array(body.buffer, body.byteOffset, body.byteLength);
   const content = new Uint8Array(prefix.length + bytes.length);
@@ -113,20 +108,10 @@ function prepareVerification({ headers, body, secret }: VerifyOptions) {
 
 /** Compares the signatures with the expected digests, checks the age, and parses the callback. */
 function completeVerification(options: VerifyOptions, digests: readonly Uint8Array[]): ReceivedCallback {
-  const { body, toleranceSeconds = DEFAULT_TOLERANCE_SECONDS, now = new Date() } = options;
+  const { body, toleranceSeconds, now = new Date() } = options;
   const header = (name: string): string => getHeader(options.headers, name);
-  const signatures = header('webhook-signature').split(' ');
-  const isSigned = digests.some((digest) => signatures.some((signature) => matchesSignature(signature, digest)));
-  if (!isSigned) throw new CallbackRefused('signature_wrong', 'the signature does not match this request and secret');
-  // The age is checked after the signature, because an unsigned timestamp proves nothing.
-  const ageSeconds = now.getTime() / 1_000 - Number(header('webhook-timestamp'));
-  if (!(ageSeconds <= toleranceSeconds))
-    throw new CallbackRefused('too_old', `the callback was sent more than ${toleranceSeconds} s ago`);
-  if (ageSeconds < -toleranceSeconds)
-    throw new CallbackRefused(
-      'too_new',
-      `the callback was sent more than ${toleranceSeconds} s in the future: check for clock skew`,
-    );
+  const refusal = checkSignature(header, digests, now.getTime(), toleranceSeconds);
+  if (refusal !== null) throw new CallbackRefused(refusal.code, refusal.message);
   const id = header('webhook-id');
   const text = typeof body === 'string' ? body : new TextDecoder('utf-8', { ignoreBOM: true }).decode(body);
   const token = header('xcron-report-token');
@@ -152,26 +137,9 @@ function getHeader(headers: GivenHeaders, name: string): string {
   return typeof value === 'string' ? value : (value?.[0] ?? '');
 }
 
-/** Decodes base64 or base64url, with optional padding. Returns no bytes for any other text. */
-function decodeBase64(text: string): Uint8Array<ArrayBuffer> {
-  const digits = /^([\w+/-]+)={0,2}$/.exec(text)?.[1] ?? '';
-  // Like Buffer, this ignores a final digit that does not complete a byte.
-  const complete = digits.length % 4 === 1 ? digits.slice(0, -1) : digits;
-  return Uint8Array.from(atob(complete.replaceAll('-', '+').replaceAll('_', '/')), (char) => char.charCodeAt(0));
-}
-
 function decodeSecret(secret: string): Uint8Array<ArrayBuffer> {
-  const key = decodeBase64(secret.trim().replace(/^whsec_/, ''));
+  const key = decodeKey(secret);
   if (key.length === 0)
     throw new CallbackRefused('secret_malformed', 'the secret must be base64, with or without the prefix whsec_');
   return key;
-}
-
-/** A signature is `v1,` followed by the digest in base64. Other versions are ignored. */
-function matchesSignature(signature: string, expected: Uint8Array): boolean {
-  const [version, digest = ''] = signature.split(',');
-  const given = decodeBase64(digest);
-  if (version !== 'v1' || given.length !== expected.length) return false;
-  // The comparison visits every byte, so that its duration does not reveal where the digests differ.
-  return expected.reduce((difference, byte, index) => difference | (byte ^ (given[index] ?? 0)), 0) === 0;
 }

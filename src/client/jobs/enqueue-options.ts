@@ -1,5 +1,5 @@
 import type { CallOptions, NewRetry } from '../types.ts';
-import { checkGroupConcurrency, checkPriority } from './job-definition.ts';
+import { checkGroupConcurrency, checkPriority, describeValue } from './job-definition.ts';
 import type { NewJob } from './job-task-client.ts';
 
 /** The options of `enqueue`, `schedule` and the items of `enqueueMany`, and their translation into a job's fields. */
@@ -99,8 +99,7 @@ export function parseJobOptions(method: EnqueueMethod, given: EnqueueOptions): J
 function formatId(option: string, id: unknown): string | undefined {
   if (id === undefined || id === null) return undefined;
   if (typeof id === 'string' || typeof id === 'bigint' || Number.isSafeInteger(id)) return String(id);
-  const found = typeof id === 'number' ? id : `of type ${typeof id}`;
-  throw new TypeError(`${option} must be a string, a safe integer or a bigint, but is ${found}`);
+  throw new TypeError(`${option} must be a string, a safe integer or a bigint, but is ${describeValue(id)}`);
 }
 
 /** Without this check, JavaScript callers would lose a misspelt key or a delay without any error. */
