@@ -190,7 +190,7 @@ export interface Task {
       | 'node_concurrency'
       | 'namespace_quota'
       | 'queued';
-    /** The limit, the target or the worker. */
+    /** The limit, the target or the worker. Null for the limit of a group. */
     readonly name: string | null;
     /** If a run waits behind long requests of its namespace: why they hold the slots. */
     readonly long_requests?: 'explicit_timeout' | 'explicit_concurrency' | 'slow_tasks';
@@ -237,7 +237,10 @@ export interface Task {
       | 'no_leader'
       | 'no_sender'
       | null;
-    /** The limit or the target, if the reason has one. */
+    /**
+     * The limit or the target, if the reason has one. `limit_concurrency` without a name is the `group_concurrency` of
+     * the job.
+     */
     readonly name: string | null;
     /** Since when the run or its next attempt has been due. */
     readonly since: string;
@@ -305,7 +308,10 @@ export interface Wait {
     | 'paused'
     | 'no_leader'
     | 'no_sender';
-  /** The limit or the target, if the reason has one. */
+  /**
+   * The limit or the target, if the reason has one. `limit_concurrency` without a name is the `group_concurrency` of
+   * the job.
+   */
   readonly name: string | null;
   /** How long the run waited. */
   readonly duration_ms: number;
@@ -441,7 +447,10 @@ export interface Execution {
       | 'no_leader'
       | 'no_sender'
       | null;
-    /** The limit or the target, if the reason has one. */
+    /**
+     * The limit or the target, if the reason has one. `limit_concurrency` without a name is the `group_concurrency` of
+     * the job.
+     */
     readonly name: string | null;
     /** Since when the run or its next attempt has been due. */
     readonly since: string;
@@ -875,7 +884,7 @@ export interface Incident {
   readonly health: 'overdue' | 'failing' | 'blocked';
   /** The target or the worker. For a notification, only the origin of its URL. */
   readonly target: string | null;
-  /** The name of the limit. */
+  /** The name of the limit. Null for the limit of a group. */
   readonly limit: string | null;
   /** The status or the error, such as `HTTP 503` or `timeout`. */
   readonly cause: string | null;

@@ -3,6 +3,7 @@ import { parseOrPrintUsage } from './options.ts';
 import { measure as awaitedResults } from './scale/scenarios/awaited-results.ts';
 import { measure as busySlots } from './scale/scenarios/busy-slots.ts';
 import { measure as failingRestart } from './scale/scenarios/failing-restart.ts';
+import { measure as groupLimits } from './scale/scenarios/group-limits.ts';
 import { measure as largeResults } from './scale/scenarios/large-results.ts';
 import { measure as leaderChange } from './scale/scenarios/leader-change.ts';
 import { measure as openPolls } from './scale/scenarios/open-polls.ts';
@@ -16,6 +17,7 @@ const SCENARIOS = new Map<string, ScaleScenario>([
   ['awaited-results', awaitedResults],
   ['busy-slots', busySlots],
   ['failing-restart', failingRestart],
+  ['group-limits', groupLimits],
   ['large-results', largeResults],
   ['leader-change', leaderChange],
   ['open-polls', openPolls],

@@ -210,7 +210,7 @@ async function fetchOutage(url: string, client: ApiClient): Promise<string | nul
 
 function formatHealth({ health, health_since: since, health_cause }: ReceivedTask): string {
   const { kind = '', name } = health_cause ?? {};
-  const cause = `${kind.replaceAll('_', ' ')} ${name ?? ''}`.trim();
+  const cause = `${kind.replaceAll('_', ' ')} ${name ?? (kind === 'limit' ? 'of its group' : '')}`.trim();
   return `${health ?? ''}${since ? ` since ${since}` : ''}${cause ? ` (${cause})` : ''}`;
 }
 

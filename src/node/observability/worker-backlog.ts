@@ -22,10 +22,10 @@ export function sumWorkerBacklogs(
   const backlogs = new Map<string, WorkerBacklog>();
   for (const [app, { places: slots, pollers = 0 }] of Object.entries(connected))
     backlogs.set(app, { ...NO_BACKLOG, pollers, slots });
-  for (const { target, depth, oldestDueAtMs, hold } of queues) {
+  for (const { target, depth, oldestDueAtMs, hold, isGroupFull } of queues) {
     const app = parseWorkerTarget(target)?.app;
-    // Paused jobs need no worker, so they must not trigger an alert or an autoscaler.
-    if (app === undefined || hold === 'paused') continue;
+    // More workers cannot start paused or parked jobs, so they must not trigger an alert or an autoscaler.
+    if (app === undefined || hold === 'paused' || isGroupFull) continue;
     const known = backlogs.get(app) ?? NO_BACKLOG;
     backlogs.set(app, {
       ...known,

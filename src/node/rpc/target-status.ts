@@ -13,6 +13,8 @@ export interface QueueStats {
   /** The qualified app of `jobType`, if the target is an endpoint. */
   readonly app?: string;
   readonly hold?: JobHoldReason;
+  /** Set if its jobs wait for their `group_concurrency`. */
+  readonly isGroupFull?: true;
   readonly kind: QueueKind;
   /** The queue holds runs for paths whose last request was slow. */
   readonly isSlowPath: boolean;
@@ -27,8 +29,8 @@ export interface QueueStats {
 export function mergeQueueStats(queues: readonly QueueStats[]): readonly QueueStats[] {
   const merged = new Map<string, QueueStats>();
   for (const stats of queues) {
-    const { namespace, target, app, jobType, limit, kind, isSlowPath } = stats;
-    const id = JSON.stringify([namespace, target, app, jobType, limit, kind, isSlowPath]);
+    const { namespace, target, app, jobType, limit, kind, isSlowPath, isGroupFull } = stats;
+    const id = JSON.stringify([namespace, target, app, jobType, limit, kind, isSlowPath, isGroupFull]);
     const other = merged.get(id);
     const older = other !== undefined && other.oldestDueAtMs < stats.oldestDueAtMs ? other : stats;
     merged.set(id, { ...older, depth: stats.depth + (other?.depth ?? 0) });

@@ -163,6 +163,7 @@ function collectQueueStats(queues: Iterable<QueueView>, hasSender: boolean): rea
         ...(jobType === null ? {} : { jobType }),
         ...(app === undefined ? {} : { app }),
         ...(gate?.hold === undefined || blockedBy === null ? {} : { hold: gate.hold }),
+        ...(gate?.parkedApp === undefined ? {} : { isGroupFull: true as const }),
         limit,
         kind: kind === 'backoff' || kind === 'released' ? 'retry' : kind,
         isSlowPath: lane === 'slow paths',

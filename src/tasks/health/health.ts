@@ -276,7 +276,8 @@ function findBlocked(task: TaskSummary, held: readonly HeldRun[], facts: HealthF
   if (!facts.hasLeader) return blockedBy(createCause('no_leader'));
   const { reason = null, name = null, longRequests } = held.find((run) => run.reason !== null) ?? {};
   const kind = reason === null ? 'queued' : CAUSE_BY_WAIT_REASON[reason];
-  if (kind === 'limit') return blockedBy(createCause(kind, { limit: name ?? task.definition.limit ?? null }));
+  // A limit without a name is that of the job's group.
+  if (kind === 'limit') return blockedBy(createCause(kind, { limit: name }));
   if (kind === 'no_sender' || kind === 'node_concurrency' || kind === 'namespace_quota')
     return blockedBy(createCause(kind));
   const outage = findOutage(task, facts);

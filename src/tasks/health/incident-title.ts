@@ -40,7 +40,7 @@ export function formatIncident(incident: ReportedIncident): string {
     case 'notification_failed':
       return `Notification not delivered: ${name}${reason}`;
     case 'limit':
-      return limit === null ? 'Queued behind a rate limit' : `Queued behind limit ${limit}`;
+      return limit === null ? 'Queued behind the concurrency limit of a group' : `Queued behind limit ${limit}`;
     case 'target_concurrency':
       return incident.long_requests ? `Queued behind long requests: ${name}` : `Concurrency limit reached: ${name}`;
     case 'namespace_quota':

@@ -103,7 +103,7 @@ export function describeWaitCause({
     case 'task_concurrency':
       return `for the task's share of the slots at ${named('target')}`;
     case 'limit_concurrency':
-      return `behind ${named('limit')}`;
+      return name === null ? 'behind the concurrency limit of its group' : `behind ${named('limit')}`;
     case 'node_concurrency':
       return 'for a slot on a node';
     case 'namespace_quota':

@@ -85,7 +85,7 @@ const BLOCKER_LABELS: Readonly<Record<NonNullable<QueueResponse['blocked_by']>, 
 
 /** Describes what blocks a queue. `hasNoWorker` is true if its target is a worker that is not connected. */
 export function describeBlocker(
-  { blocked_by: blocker, target, job = 'the job', hold }: QueueResponse,
+  { blocked_by: blocker, target, job = 'the job', hold, limit }: QueueResponse,
   hasNoWorker = false,
 ): string {
   if (blocker === null) return 'not blocked';
@@ -94,6 +94,7 @@ export function describeBlocker(
     if (hasNoWorker) return 'no worker connected';
     if (blocker === 'target_concurrency') return 'all workers busy';
   }
+  if (blocker === 'limit_concurrency' && limit === null) return 'group concurrency';
   return BLOCKER_LABELS[blocker];
 }
 

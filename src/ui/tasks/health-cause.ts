@@ -33,7 +33,9 @@ export function describeHealthCause(cause: NonNullable<Task['health_cause']>): r
     case 'no_sender':
       return [{ kind: 'cluster', label: 'no node is available to send' }];
     case 'limit':
-      return [...named('limit', 'limit'), ' is exhausted'];
+      return name === null
+        ? ['its group has reached its concurrency limit']
+        : [...named('limit', 'limit'), ' is exhausted'];
     case 'target_concurrency':
       return [...named('target'), ' has no free slot'];
     case 'namespace_quota':

@@ -147,7 +147,7 @@ function HealthCause({ task }: { readonly task: TaskWithRuns }) {
   // A run that is still being retried, or that was stopped, has not failed.
   const lastEnded = runs.find(({ ended_at }) => ended_at !== null);
   if (kind === 'failed_runs' && (lastEnded === undefined || !countsAsFailed(lastEnded))) label = 'attempt failed';
-  if (name === null) return <>{label}</>;
+  if (name === null) return <>{kind === 'limit' ? 'group concurrency' : label}</>;
   if (kind === 'scheduling_paused') return <a href="#/jobs">job type paused</a>;
   return kind === 'limit' ? <a href={limitUrl(name)}>{`${label} ${name}`}</a> : <a href={targetUrl(name)}>{label}</a>;
 }

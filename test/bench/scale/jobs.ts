@@ -14,10 +14,17 @@ const QUIET_BYTES_MAX = 100_000;
 export const post = <T>({ port }: NodeProcess, path: string, body: object): Promise<T> =>
   sendJson<T>('POST', `http://127.0.0.1:${port}${path}`, body);
 
-export async function enqueueCopies(node: NodeProcess, job: object, count: number, path = '/v1/jobs'): Promise<void> {
-  const perRequest = Math.min(JOBS_PER_REQUEST_MAX, Math.floor(REQUEST_CHARS_MAX / JSON.stringify(job).length));
-  for (let left = count; left > 0; left -= perRequest) {
-    const response = await post(node, path, { jobs: Array(Math.min(left, perRequest)).fill(job) });
+export const enqueueCopies = (node: NodeProcess, job: object, count: number, path?: string): Promise<void> =>
+  enqueueJobs(node, Array(count).fill(job), path);
+
+/** The jobs must be of about the same size. */
+export async function enqueueJobs(node: NodeProcess, jobs: readonly object[], path = '/v1/jobs'): Promise<void> {
+  const perRequest = Math.min(
+    JOBS_PER_REQUEST_MAX,
+    Math.floor(REQUEST_CHARS_MAX / JSON.stringify(jobs[0] ?? {}).length),
+  );
+  for (let at = 0; at < jobs.length; at += perRequest) {
+    const response = await post(node, path, { jobs: jobs.slice(at, at + perRequest) });
     if (JSON.stringify(response).includes('"error"'))
       throw new Error(`a job was rejected: ${JSON.stringify(response)}`);
   }

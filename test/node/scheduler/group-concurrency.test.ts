@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { BLOCKED_AFTER_MS } from '../../../src/tasks/limits.ts';
+import { describeWaitCause } from '../../../src/tasks/runs/waits.ts';
 import { startPolledCluster } from '../service/polled-cluster.ts';
 
 /** The first letter of the payload is the job's group. */
@@ -23,7 +25,7 @@ async function start(t: TestContext, names = ['n1']) {
   /** Returns the paths of the tasks. */
   async function enqueue(...jobs: object[]): Promise<string[]> {
     const { items } = await call('POST', '/v1/jobs', { jobs });
-    return items.map((item: { task_id: string }) => `/v1/tasks/${item.task_id}`);
+    return items.map((item: { id: string }) => `/v1/tasks/${item.id}`);
   }
   /** Starts every job that can start, and returns the sorted payloads. */
   async function takeAll(waitMs = 1_000): Promise<string> {
@@ -72,4 +74,91 @@ test('Q13: a new leader counts the running jobs', async (t) => {
   assert.equal(await takeAll(), '');
   await finish('a1');
   assert.equal(await takeAll(), 'a2');
+});
+
+test('Q13: namespaces do not share a group', async (t) => {
+  const { enqueue, takeAll, call, poll } = await start(t);
+  await enqueue(job('a1'));
+  assert.equal(await takeAll(), 'a1');
+  await call('POST', '/v1/namespaces/acme/jobs', { jobs: [job('a2'), job('a3')] });
+  assert.equal((await poll({ receiver: 'mail.acme', take: 5, waitMs: 2_000 })).jobs.length, 1);
+});
+
+test('an edit of a parked job applies at once', async (t) => {
+  const { enqueue, takeAll, call } = await start(t);
+  const [, raised = '', moved = ''] = await enqueue(job('a1'), job('a2'), job('a3'), job('a4'));
+  assert.equal(await takeAll(), 'a1');
+  await call('PATCH', raised, { group_concurrency: 2 });
+  await call('PATCH', moved, { group: 'b' });
+  assert.equal(await takeAll(), 'a2 a3');
+});
+
+test('Q4: the next job takes the place of a parked or woken job that is cancelled', async (t) => {
+  const { enqueue, takeAll, finish, call } = await start(t);
+  // A job with a long lease is not prefetched, so it stays queued after it is woken.
+  const [, parked = '', woken = ''] = await enqueue(
+    ...['a1', 'a2', 'a3', 'a4'].map((id) => job(id, { timeout: '1m' })),
+  );
+  assert.equal(await takeAll(), 'a1');
+  await call('DELETE', parked);
+  await finish('a1');
+  await call('DELETE', woken);
+  assert.equal(await takeAll(), 'a4');
+});
+
+test('a parked job expires while its group is still full', async (t) => {
+  const { enqueue, takeAll, call } = await start(t);
+  const [, parked] = await enqueue(job('a1'), job('a2', { give_up_after: '2s' }));
+  assert.equal(await takeAll(3_000), 'a1');
+  assert.equal((await call('GET', `${parked}/executions`)).items[0]?.state, 'failed');
+});
+
+test('a pause holds parked jobs, and their limit still applies afterwards', async (t) => {
+  const { enqueue, takeAll, finish, call } = await start(t);
+  const [, , last = ''] = await enqueue(job('a1'), job('a2'), job('a3'));
+  assert.equal(await takeAll(), 'a1');
+  await call('POST', '/v1/cluster/pause-jobs', { app: 'mail', job: 'send' });
+  assert.equal(await takeAll(), '');
+  assert.equal((await call('GET', last)).queued.reason, 'paused');
+  await finish('a1');
+  assert.equal(await takeAll(), '');
+  await call('POST', '/v1/cluster/resume-jobs', { app: 'mail', job: 'send' });
+  assert.equal(await takeAll(), 'a2');
+});
+
+test('Q5: a run replaces the one that fills its group, and starts when that handler has returned', async (t) => {
+  const { create, take, work, toResult } = await start(t);
+  await create({ schedule: '*/2 * * * * *', overlap: 'replace', group_concurrency: 1 });
+  const first = await take();
+  assert.equal(await work(first, 4_000), true);
+  await take({ results: [toResult(first, 500)], waitMs: 500 });
+});
+
+test('a parked job names its group as the cause, not its named limit', async (t) => {
+  const { enqueue, takeAll, finish, call } = await start(t);
+  await call('POST', '/v1/cluster/set-limit', { name: 'db', concurrency: 5 });
+  const [, parked = ''] = await enqueue(job('a1', { timeout: '5m' }), job('a2', { limit: 'db' }));
+  assert.equal(await takeAll(), 'a1');
+  for (let waitedMs = 0; waitedMs < BLOCKED_AFTER_MS; waitedMs += 10_000) await takeAll(10_000);
+  const { queued, health_cause } = await call('GET', parked);
+  assert.equal(describeWaitCause(queued), 'behind the concurrency limit of its group');
+  assert.deepEqual(health_cause, { kind: 'limit', name: null });
+  await finish('a1');
+  assert.equal(await takeAll(), 'a2');
+  const [wait] = (await call('GET', `${parked}/executions`)).items[0].attempts[0].waits;
+  assert.deepEqual([wait.reason, wait.name], ['limit_concurrency', null]);
+});
+
+test('parked jobs have their own series, and do not count for an autoscaler', async (t) => {
+  const { enqueue, takeAll, cluster, clock } = await start(t);
+  await enqueue(job('a1'), job('a2'));
+  assert.equal(await takeAll(), 'a1');
+  for (const data of ['b1', 'a3']) await enqueue(job(data, { timeout: '1m' }));
+  await clock.advance(100);
+  const { node } = cluster.leader() ?? assert.fail('no leader');
+  assert.equal((await node.view('workerMetrics'))[0]?.depth, 1);
+  const queues = (await node.view('queueMetrics')).map(
+    ({ limit, depth, blockedBy }) => `${limit} ${depth} ${blockedBy}`,
+  );
+  assert.deepEqual(queues, ['(group) 2 limit_concurrency', 'null 1 target_concurrency']);
 });

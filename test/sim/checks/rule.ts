@@ -61,6 +61,7 @@ export type SimulationRule =
   | 'Ties Take Turns'
   | 'Earliest Due First'
   | 'Limit Counts Handlers'
+  | 'Group Concurrency'
   | 'Retry Waits For Handler'
   | 'Duplicates Are Dropped'
   | 'Audit As Told'

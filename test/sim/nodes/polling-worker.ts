@@ -31,6 +31,8 @@ export interface PollingWorkerOptions {
 interface WorkerApp {
   readonly jobs: readonly string[];
   accepts(job: PolledJob): boolean;
+  /** If set, a job that the app does not accept is snoozed for this long instead of being rejected. */
+  readonly snoozeMs?: number;
   onStarted(job: PolledJob): void;
   /** Chooses what the handler does. By default, that does not depend on the job. */
   planHandler?(job: PolledJob): HandlerPlan;
@@ -212,7 +214,9 @@ export class PollingWorker {
 
   #defer({ lease }: PolledJob): void {
     this.#options.checker.onDeferred(lease);
-    this.#unsent.results.push({ lease, status: 422, retryAfterMs: null, excerpt: null, tookMs: 0, isDeferred: true });
+    const retryAfterMs = this.#options.app?.snoozeMs ?? null;
+    const status = retryAfterMs === null ? 422 : 503;
+    this.#unsent.results.push({ lease, status, retryAfterMs, excerpt: null, tookMs: 0, isDeferred: true });
   }
 
   #start(job: PolledJob, polledAtMs: number): void {

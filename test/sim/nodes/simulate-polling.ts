@@ -11,6 +11,7 @@ import { NodeWorld } from './node-world.ts';
 import { type PlannedOperation, planOperations } from './operations.ts';
 import { SimulatedOperator } from './operator.ts';
 import { PollingWorkload } from './polling-workload.ts';
+import { GroupWorkload } from './queue/group-workload.ts';
 import { QueueWorkload } from './queue/queue-workload.ts';
 import { countExemptions, flushPromises, planNodeFaults } from './simulate-nodes.ts';
 
@@ -30,6 +31,8 @@ const IDLE_MS_MAX = 40_000;
 export const hasQueueApp = (seed: number): boolean => seed % 5 === 0 || seed % 5 === 3;
 /** Two of the other three have an app with keyed jobs, deploys and pauses instead. */
 export const hasJobApp = (seed: number): boolean => seed % 3 !== 2 && !hasQueueApp(seed);
+/** Two thirds of the remaining runs have an app whose groups have concurrency limits. */
+const hasGroupApp = (seed: number): boolean => seed % 15 === 2 || seed % 15 === 14;
 
 export async function simulatePolling(options: SimulationOptions): Promise<SimulationReport> {
   const { seed, steps: stepsWanted, keepFaults } = options;
@@ -46,7 +49,8 @@ export async function simulatePolling(options: SimulationOptions): Promise<Simul
   const checker = new LeaseChecker(world, disruption);
   const workload = new PollingWorkload(world, checker, seed, disruption);
   const jobs = hasJobApp(seed) ? new JobWorkload(world, checker, seed, disruption) : null;
-  const queue = hasQueueApp(seed) ? new QueueWorkload(world, checker, seed, disruption) : null;
+  const groups = hasGroupApp(seed) ? new GroupWorkload(world, checker, seed, disruption) : null;
+  const queue = hasQueueApp(seed) ? new QueueWorkload(world, checker, seed, disruption) : groups;
   let steps = 0;
   let failure: SimulationReport['failure'] = null;
   function* runPhases(): Generator<void, void> {

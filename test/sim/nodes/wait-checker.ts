@@ -19,6 +19,8 @@ interface Period {
   owners: number;
 }
 
+const formatGroupFact = ({ definition: { name, group } }: Task): string => `group ${group} of ${name}`;
+
 /**
  * Checks invariant Q8 on the committed log. The waits of a claim must fit between the due time and the claim. For each
  * reason that the log can confirm, its precondition must have held for at least as long: a run cannot have waited for
@@ -68,12 +70,17 @@ export class WaitChecker {
     const execution = this.#state.execution(taskId, run);
     if (task === undefined || execution === undefined) return;
     if (event.type === 'ExecutionClaimed' || event.type === 'AttemptClaimed') {
-      if (event.waits !== undefined) this.#check(execution, attempt, event.waits, atMs);
+      if (event.waits !== undefined) this.#check(task, execution, attempt, event.waits, atMs);
       const { definition } = task;
       this.#begin(`${taskId}/${run}`, [`task ${taskId}`], atMs);
       this.#begin(
         `${taskId}/${run}/claim`,
-        [`limit ${definition.limit}`, `namespace ${definition.namespace}`, destinationOf(definition).target],
+        [
+          `limit ${definition.limit}`,
+          `namespace ${definition.namespace}`,
+          destinationOf(definition).target,
+          formatGroupFact(task),
+        ],
         atMs,
       );
     } else if (execution.state === 'waiting' || execution.endedAtMs !== null) {
@@ -82,7 +89,7 @@ export class WaitChecker {
     }
   }
 
-  #check(execution: Execution, attempt: number, waits: readonly StoredWait[], atMs: number): void {
+  #check(task: Task, execution: Execution, attempt: number, waits: readonly StoredWait[], atMs: number): void {
     const { taskId, run, trigger, scheduledAtMs, createdAtMs, attempts } = execution;
     const previous = attempts.find(({ number }) => number === attempt - 1);
     const fromMs = previous?.endedAtMs ?? (trigger === 'schedule' ? scheduledAtMs : createdAtMs);
@@ -98,7 +105,7 @@ export class WaitChecker {
         backoff: () => previous?.result === 'failed' || previous?.deferred !== undefined,
         paused: () => ms <= heldMs('paused', ...pausable.map((subject) => `paused ${subject}`)),
         overlap: () => trigger === 'backfill' || ms <= heldMs(`task ${taskId}`) || this.#hasRequestedRun(taskId),
-        limit_concurrency: () => ms <= heldMs(`limit ${name}`),
+        limit_concurrency: () => ms <= heldMs(name === '' ? formatGroupFact(task) : `limit ${name}`),
         namespace_quota: () => ms <= heldMs(`namespace ${this.#state.task(taskId)?.definition.namespace}`),
         rate_limit: () => this.#ratedLimits.has(name),
         // A worker can be busy with jobs that have ended in the log.

@@ -46,7 +46,10 @@ const objectOrNull = <Properties extends TProperties>(description: string, prope
     additionalProperties: false,
   });
 
-const waitName = nullable('string', 'The limit or the target, if the reason has one.');
+const waitName = nullable(
+  'string',
+  'The limit or the target, if the reason has one. `limit_concurrency` without a name is the `group_concurrency` of the job.',
+);
 
 export const waitSchema = closedObject({
   reason: enumSchema(RUN_WAIT_REASONS, 'What the run waited for.'),
@@ -197,7 +200,7 @@ export const taskSchema = closedObject({
   health_cause: Type.Optional(
     objectOrNull('Why the task is overdue, failing or blocked. Null in the other states.', {
       kind: enumSchema(CAUSE_KINDS, 'The kind of cause, such as `target_down`, `limit` or `namespace_quota`.'),
-      name: nullable('string', 'The limit, the target or the worker.'),
+      name: nullable('string', 'The limit, the target or the worker. Null for the limit of a group.'),
       long_requests: longRequestsSchema,
       heartbeats_stopped: Type.Optional(
         Type.Boolean({

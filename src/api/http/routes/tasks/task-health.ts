@@ -21,7 +21,7 @@ export const incidentSchema = closedObject({
   kind: enumSchema(CAUSE_KINDS, 'The cause that the tasks have in common.'),
   health: enumSchema(['overdue', 'failing', 'blocked'], 'The worst state that the cause has led to.'),
   target: nullable('string', 'The target or the worker. For a notification, only the origin of its URL.'),
-  limit: nullable('string', 'The name of the limit.'),
+  limit: nullable('string', 'The name of the limit. Null for the limit of a group.'),
   cause: nullable('string', 'The status or the error, such as `HTTP 503` or `timeout`.'),
   job: Type.Optional(Type.String({ description: 'For `failed_runs` of jobs: the job type.' })),
   error_type: Type.Optional(Type.String({ description: 'The type of the error that the handler threw.' })),
