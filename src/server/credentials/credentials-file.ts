@@ -90,7 +90,8 @@ function parseOrigins(value: unknown): Result<readonly string[], string> {
     const item = `item ${index + 1} of origins`;
     if (!url.ok || url.value.kind !== 'http' || !/^[\w:][\w.:-]*$/.test(url.value.hostname))
       return refused(`${item} must be one origin such as https://api.example:8443, without wildcards or spaces`);
-    if (url.value.path !== '/') return refused(`${item} has a path, but a credential serves a whole origin: remove the path`);
+    if (url.value.path !== '/')
+      return refused(`${item} has a path, but a credential serves a whole origin: remove the path`);
     origins.add(url.value.origin);
   }
   return ok([...origins]);

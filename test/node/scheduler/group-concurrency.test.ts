@@ -162,3 +162,12 @@ test('parked jobs have their own series, and do not count for an autoscaler', as
   );
   assert.deepEqual(queues, ['(group) 2 limit_concurrency', 'null 1 target_concurrency']);
 });
+
+test('Q11: a cancelled handler that never returns fills its group for one lease', async (t) => {
+  const { enqueue, takeAll, call } = await start(t);
+  const [running = ''] = await enqueue(job('a1', { timeout: '5s' }), job('a2'));
+  assert.equal(await takeAll(), 'a1');
+  await call('DELETE', running);
+  assert.equal(await takeAll(), '');
+  assert.equal(await takeAll(7_000), 'a2');
+});
