@@ -77,7 +77,7 @@ export function createNodeEventLogger(
       if (areEqual) log.info({ index, hashes }, 'the state hashes match');
       else log.error({ index, hashes }, 'the state hashes differ');
     },
-    queueBehind: ({ target, namespace, limit, kind, depth, blockedBy, jobType: job, hold }, ageMs) =>
+    queueBehind: ({ target, namespace, limit, kind, depth, blockedBy, jobType: job, hold, isGroupFull }, ageMs) =>
       log.warn(
         {
           target,
@@ -89,6 +89,7 @@ export function createNodeEventLogger(
           blocked_by: blockedBy,
           job,
           hold,
+          group_full: isGroupFull,
         },
         'a queue is falling behind; "xcron target list" shows the backlogs. Logged at most once a minute',
       ),

@@ -24,7 +24,10 @@ export function addJobCommands(program: Command, run: ActionRunner): void {
     .option('--data <JSON>', 'the payload: JSON, or other text as a string; @FILE reads a file, @- standard input')
     .option('--key <KEY>', 'replace the unfinished job that has this key')
     .option('--group <GROUP>', 'the group of the job, such as a customer')
-    .option('--group-concurrency <N>', 'how many jobs of this type and group may run at a time')
+    .option(
+      '--group-concurrency <N>',
+      "how many jobs of this type and group may run at a time; the limit in the job's definition does not apply",
+    )
     .option('--delay <TIME>', 'run the job after this time, such as 10m')
     .option('--url <URL>', 'send the job to this endpoint instead of a worker')
     .option('--wait', 'wait for the job and print its result; exit with 5 if it fails')
