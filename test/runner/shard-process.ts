@@ -14,9 +14,10 @@ const EXIT_GRACE_MS = 20_000;
 /** Declares each file as a suite, so that its hooks apply only to its own tests. Appends its duration to a file. */
 export function runShard(files: Shard, durationsPath: string): void {
   let hasFinished = false;
+  let lastStartWithoutTimers = files[0];
   after(() => {
     hasFinished = true;
-    exitOnLeakedHandles();
+    exitOnLeakedHandles(lastStartWithoutTimers);
   });
   // After an early `process.exit(0)`, the runner would report success without the remaining tests.
   process.once('exit', () => {
@@ -25,6 +26,9 @@ export function runShard(files: Shard, durationsPath: string): void {
   for (const file of files)
     void describe(file, { timeout: TEST_FILE_MS_MAX }, async () => {
       recordDuration(file, durationsPath);
+      before(() => {
+        if (!process.getActiveResourcesInfo().includes('Timeout')) lastStartWithoutTimers = file;
+      });
       await import(pathToFileURL(file).href);
     });
 }
@@ -41,10 +45,11 @@ function recordDuration(file: string, path: string): void {
  * Fails the process if it keeps running after its tests, and prints the leaked handles. Node's test runner would
  * otherwise wait for as long as any handle is open, even one from a test that timed out.
  */
-function exitOnLeakedHandles(): void {
+function exitOnLeakedHandles(lastStartWithoutTimers: string | undefined): void {
   setTimeout(() => {
     const leaked = process.getActiveResourcesInfo().join(', ');
     process.stderr.write(`the tests of this process have ended, but it is kept alive by: ${leaked}\n`);
+    if (leaked.includes('Timeout')) process.stderr.write(`timers have been pending since ${lastStartWithoutTimers}\n`);
     process.exit(1);
   }, EXIT_GRACE_MS).unref();
 }
