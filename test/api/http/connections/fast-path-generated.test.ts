@@ -11,11 +11,14 @@ import { connect as connectTls } from 'node:tls';
 import { removeOwn } from '../../../../ops/tools/remove-own.mjs';
 import { type Certificate, readCertificate } from '../../../../src/api/http/connections/certificates.ts';
 import { parseFastPathHead, parseSimilarHead } from '../../../../src/api/http/connections/fast-path.ts';
+import { CONNECTION_CHECK_INTERVAL_MS } from '../../../../src/api/http/limits.ts';
+import type { Clock } from '../../../../src/lib/base/clock.ts';
 import type { Random } from '../../../../src/sim/random.ts';
 import { createSelfSigned } from '../../../node/delivery/http/self-signed.ts';
 import { randomizedTest } from '../../../support/randomized.ts';
 import { createTestRandom } from '../../../support/seeds.ts';
 import { isThorough } from '../../../support/thorough.ts';
+import { createManualClock } from '../manual-clock.ts';
 import { createTestServer } from '../test-server.ts';
 
 /**
@@ -146,8 +149,17 @@ async function exchange(socket: Socket, parts: readonly string[]): Promise<strin
   return response.replace(/"uuid":"[^"]+"|Date: [^\r]+/g, '…');
 }
 
+/** Omits the periodic connection check, which moves a waiting connection to node:http if the test stalls. */
+function createClockWithoutChecks(): Clock {
+  const clock = createManualClock();
+  return {
+    ...clock,
+    setTimer: (delayMs, run) => clock.setTimer(delayMs === CONNECTION_CHECK_INTERVAL_MS ? Infinity : delayMs, run),
+  };
+}
+
 async function startServer(t: TestContext, token: string | null, certificate: Certificate | null = null) {
-  const server = createTestServer({ token, certificate });
+  const server = createTestServer({ token, certificate, clock: createClockWithoutChecks() });
   const { port } = await server.http.listen('127.0.0.1', 0);
   const sockets: Socket[] = [];
   t.after(() => {
