@@ -104,9 +104,18 @@ test('attempts that are no longer retained are not drawn as a wait', () => {
 
 test('an attempt’s description gives the time since the previous attempt', () => {
   const first = attempt('00.000', '00.010', '01.000');
-  assert.equal(describeSendTime(first.started_at, undefined), 'sent at 03:00:00');
+  assert.equal(describeSendTime(first.started_at, undefined, null), 'sent at 03:00:00');
   assert.equal(
-    describeSendTime(attempt('03.000', '03.500', null, 2).started_at, first),
+    describeSendTime(attempt('03.000', '03.500', null, 2).started_at, first, null),
     'sent at 03:00:03, 2.5 s after the previous attempt',
   );
+});
+
+test('an attempt that failed before its request is not described as sent', () => {
+  const verbs = { token_unavailable: 'attempted', connect_timeout: 'attempted', token_rejected: 'sent' };
+  for (const [error, verb] of Object.entries(verbs)) {
+    const failed = attempt('00.001', '00.014', '00.020', 1, { status: null, error });
+    assert.equal(describe(run([failed])), `${DUE}, ${verb} 14 ms later.`);
+    assert.equal(describeSendTime(failed.started_at, undefined, error), `${verb} at 03:00:00`);
+  }
 });

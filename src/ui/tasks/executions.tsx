@@ -106,7 +106,7 @@ function AttemptItem({ attempt, previous, isJob }: AttemptItemProps) {
             </>
           )}
           {took === null ? '' : ` · took ${formatElapsed(took)}`}
-          {attempt.started_at === null ? '' : ` · ${describeSendTime(attempt.started_at, previous)}`}
+          {attempt.started_at === null ? '' : ` · ${describeSendTime(attempt.started_at, previous, attempt.error)}`}
         </span>
         {condition === null ? null : (
           <p class="small">

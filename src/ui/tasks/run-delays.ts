@@ -1,9 +1,11 @@
+import { isPreRequestError } from '../../tasks/runs/attempt-errors.ts';
 import type { Attempt, Execution } from '../api/responses.ts';
 import { formatDateTime, formatDateTimeWithZone } from '../components/relative-time.ts';
 import { formatElapsed, startDelayMs } from './run-labels.ts';
 import { buildRunTimeline, describeStartDelay, getRunStartMs } from './run-timeline.ts';
 
 const formatTime = (at: string): string => formatDateTime(Date.parse(at)).slice(11);
+const startVerbOf = (error: string | null): string => (isPreRequestError(error) ? 'attempted' : 'sent');
 
 /** Describes when a run was due, and what it waited for before its first request. */
 export function describeRunStart(run: Execution, nowMs: number): string {
@@ -14,12 +16,13 @@ export function describeRunStart(run: Execution, nowMs: number): string {
   const delay = describeStartDelay(buildRunTimeline(run, nowMs));
   if (delay !== null) return `${start}, ${delay}.`;
   const lateMs = startDelayMs(new Date(startMs).toISOString(), attempts);
-  return lateMs === null ? `${start}.` : `${start}, sent ${formatElapsed(Math.max(0, lateMs))} later.`;
+  if (lateMs === null) return `${start}.`;
+  return `${start}, ${startVerbOf(attempts[0]?.error ?? null)} ${formatElapsed(Math.max(0, lateMs))} later.`;
 }
 
 /** Describes when an attempt was sent, and how long after the previous attempt. */
-export function describeSendTime(startedAt: string, before: Attempt | undefined): string {
-  const sent = `sent at ${formatTime(startedAt)}`;
+export function describeSendTime(startedAt: string, before: Attempt | undefined, error: string | null): string {
+  const sent = `${startVerbOf(error)} at ${formatTime(startedAt)}`;
   if (before?.ended_at == null) return sent;
   return `${sent}, ${formatElapsed(Date.parse(startedAt) - Date.parse(before.ended_at))} after the previous attempt`;
 }

@@ -2,6 +2,7 @@ import { ChartNoAxesGantt, Reply, Send, Workflow } from 'lucide-preact';
 import { useEffect, useState } from 'preact/hooks';
 import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import { isMailUrl } from '../../tasks/callbacks/mail-url.ts';
+import { isPreRequestError } from '../../tasks/runs/attempt-errors.ts';
 import { diagnoseRuns } from '../../tasks/runs/diagnosis.ts';
 import type { ApiClient } from '../api/client.ts';
 import { prettyPrintJson } from '../api/json-text.ts';
@@ -224,15 +225,13 @@ function SentRequest({ run }: { readonly run: RunWithBody }) {
         </dl>
       </Panel>
     );
-  const isSent = attempts.length > 0;
+  const isAttempted = attempts.length > 0;
+  const isPending = ended_at === null && (!isAttempted || run.queued != null);
+  const isSent = attempts.some(({ error }) => !isPreRequestError(error));
   const headers = Object.entries(sent?.headers ?? {});
   return (
-    <Panel
-      title={ended_at !== null || (isSent && run.queued == null) ? 'Sent request' : 'Pending request'}
-      icon={Send}
-      isPadded
-    >
-      {!isSent && ended_at !== null ? <p>The run ended before a request was sent.</p> : null}
+    <Panel title={isPending ? 'Pending request' : isSent ? 'Sent request' : 'Request'} icon={Send} isPadded>
+      {!isAttempted && ended_at !== null ? <p>The run ended before a request was sent.</p> : null}
       {sent == null ? (
         <p class="quiet">
           {sent === null

@@ -1,4 +1,4 @@
-import { RESPONSE_REJECTED_ERROR } from '../../../tasks/runs/attempt-errors.ts';
+import { isPreRequestError, RESPONSE_REJECTED_ERROR } from '../../../tasks/runs/attempt-errors.ts';
 import type { Attempt, Execution } from '../../api/responses.ts';
 import type { ActorPath, Transition } from './transition.ts';
 
@@ -74,17 +74,6 @@ const isPermanentFailure = ({ status, error }: Attempt): boolean =>
 const wasClosedWithRun = (attempt: Attempt, run: Execution): boolean =>
   run.state === 'unknown' || (run.state === 'cancelled' && attempt.ended_at === run.ended_at);
 
-const FAILED_TO_CONNECT: readonly (string | null)[] = [
-  'blocked_address',
-  'dns_failed',
-  'connect_refused',
-  'connect_failed',
-  'tls_failed',
-  'secret_missing',
-  'token_unavailable',
-  'request_invalid',
-];
-
 export const RELEASED = { event: 'released', from: 'waiting', to: 'requesting' };
 export const RESPONSE_STARTED = { event: 'answered', from: 'requesting', to: 'reading' };
 
@@ -101,10 +90,9 @@ export function deriveAttemptPath({ result, status, error }: Attempt): ActorPath
       current: 'responded',
       path: [RELEASED, RESPONSE_STARTED, { event: 'ended', from: 'reading', to: 'responded' }],
     };
-  if (FAILED_TO_CONNECT.includes(error)) return { current: 'failed', path: [fail('failed', 'waiting')] };
+  if (isPreRequestError(error))
+    return { current: 'failed', path: [fail(error === 'connect_timeout' ? 'timedOut' : 'failed', 'waiting')] };
   switch (error) {
-    case 'connect_timeout':
-      return { current: 'failed', path: [fail('timedOut', 'waiting')] };
     case 'headers_timeout':
       return { current: 'failed', path: [RELEASED, fail('timedOut', 'requesting')] };
     case 'total_timeout':
