@@ -71,8 +71,8 @@ export function createCallbackGuard({
   const allowed = createAllowedUrlCache(ownAddresses);
   const createRules = (namespace: string | undefined): CallbackRules => {
     const scoped = scopeSecrets(secrets, namespace);
-    const usable = credentials ? resolveTokens(scoped, credentials, refuseToken) : scoped;
-    const usableInHeaders = credentials ? resolveTokens(scoped, credentials, () => ok([])) : scoped;
+    const usable = credentials ? refuseTokens(scoped, credentials) : scoped;
+    const usableInHeaders = credentials ? acceptTokens(scoped, credentials) : scoped;
     return {
       validateUrl(url) {
         if (!allowed.has(url)) {
@@ -100,16 +100,21 @@ export function createCallbackGuard({
   return { guard, rules: createRules(undefined) };
 }
 
-const resolveTokens = (
-  secrets: SecretStore,
-  credentials: CredentialStore,
-  readToken: SecretStore['read'],
-): SecretStore => ({
-  read: (name) => (credentials.current.oauth2.has(name) ? readToken(name) : secrets.read(name)),
+const acceptTokens = (secrets: SecretStore, credentials: CredentialStore): SecretStore => ({
+  read(name) {
+    const { oauth2 } = credentials.current;
+    const found = oauth2.has(name) ? ok([]) : secrets.read(name);
+    if (found.ok || oauth2.size === 0) return found;
+    return refused(`${found.error}. No OAuth client in callback_credentials has that name`);
+  },
 });
 
-const refuseToken: SecretStore['read'] = (name) =>
-  refused(`"${name}" is an OAuth token, which can be used only in a header`);
+const refuseTokens = (secrets: SecretStore, credentials: CredentialStore): SecretStore => ({
+  read: (name) =>
+    credentials.current.oauth2.has(name)
+      ? refused(`"${name}" is an OAuth token, which can be used only in a header`)
+      : secrets.read(name),
+});
 
 function createCredentialValidator(
   credentials: CredentialStore,

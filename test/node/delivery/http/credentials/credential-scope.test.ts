@@ -75,6 +75,7 @@ test('an editor cannot use a credential outside its origins and namespaces', asy
     [finance, { url: node.target, headers }, /may not be sent to/],
     [finance, { url: 'xcron://app/job', headers }, /may not be sent to/],
     [finance, { url: `${origin}/?t=${REFERENCE}` }, /only in a header/],
+    [finance, { url: origin, headers: { a: REFERENCE.replace('billing', 'biling') } }, /not exist.*No OAuth client/],
     [finance, { url: origin, headers: { ...headers, Host: 'other.example' } }, /set by xcron/],
     [sales, { url: origin, headers }, /not available to the namespace/],
     [sales, { url: bank.toUpperCase() }, /certificate .* not available to the namespace/],
