@@ -21,4 +21,4 @@ export function formatTimes(times: readonly CheckTime[]): string {
 const formatSeconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
 
 const formatRow = (name: string, set: string, wall: string, cpu: string): string =>
-  `${name.padEnd(17)}${set.padEnd(8)}${wall.padStart(9)}${cpu.padStart(10)}`;
+  `${name.padEnd(20)}${set.padEnd(8)}${wall.padStart(9)}${cpu.padStart(10)}`;
