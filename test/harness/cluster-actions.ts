@@ -23,8 +23,8 @@ export async function withCluster(
   }
 }
 
-export const waitUntilClusterReady = (cluster: MemoryCluster): Promise<void> =>
-  until(
+export const waitUntilClusterReady = (cluster: MemoryCluster, waitUntil = until): Promise<void> =>
+  waitUntil(
     () => cluster.leader() !== undefined && cluster.nodes().every(({ node }) => node.health().ready),
     () => JSON.stringify(cluster.nodes().map(({ node }) => node.health())),
   );

@@ -296,6 +296,8 @@ test('at the connection limit, a new connection evicts an idle one, or gets a 50
     { openMax: 2 },
   ));
 
+/** Never expires by itself during a test. */
+const STALL_TIMEOUT_MS = 1_800_000;
 const LIST = 'GET /v1/tasks?limit=1000 HTTP/1.1\r\nhost: localhost\r\n\r\n';
 
 async function createFullPage({ inject }: TestServer): Promise<void> {
@@ -304,17 +306,27 @@ async function createFullPage({ inject }: TestServer): Promise<void> {
     await inject('POST', '/v1/tasks', { json: { schedule: '@daily', callback } });
 }
 
-/** Requests pages without reading them, until the kernel buffers no more. Resolves to both ends of the connection. */
-async function openStalled(port: number): Promise<{ readonly client: Client; readonly serverSide: Socket }> {
+interface Connection {
+  readonly client: Client;
+  readonly serverSide: Socket;
+}
+
+async function openBothEnds(port: number): Promise<Connection> {
   const accepted: Socket[] = [];
   const onAccepted = ({ socket }): void => void accepted.push(socket);
   subscribe('net.server.socket', onAccepted);
   const client = await open(port);
-  client.socket.pause();
   const serverSide = await waitFor(
     () => accepted.find(({ remotePort }) => remotePort === client.socket.localPort) ?? false,
     () => 'the connection is not accepted',
   ).finally(() => unsubscribe('net.server.socket', onAccepted));
+  return { client, serverSide };
+}
+
+/** Requests pages without reading them, until the kernel buffers no more. */
+async function openStalled(port: number): Promise<Connection> {
+  const { client, serverSide } = await openBothEnds(port);
+  client.socket.pause();
   while (serverSide.writableLength === 0 && !serverSide.destroyed) {
     const { bytesWritten } = serverSide;
     client.send(LIST);
@@ -340,7 +352,7 @@ test('a client that stops reading causes backpressure on large reads until it is
         () => 'the backpressure does not end',
       );
     },
-    { stallTimeoutMs: 3_600_000, bufferedBytesMax: 1_000_000 },
+    { stallTimeoutMs: STALL_TIMEOUT_MS, bufferedBytesMax: 1_000_000 },
   ));
 
 test('a client that stops reading is disconnected, unlike one that waits for its next response', () =>
@@ -352,26 +364,34 @@ test('a client that stops reading is disconnected, unlike one that waits for its
       const { promise: released, resolve: release } = Promise.withResolvers<void>();
       node.submit = (...args) => released.then(() => submit(...args));
 
-      const reading = await open(port);
-      // The second request on this connection takes longer than the stall timeout.
+      const { client: reading, serverSide: readingServerSide } = await openBothEnds(port);
+      // The second request on this connection stays pending until the stalled connection is closed.
       reading.send(LIST + post(BODY));
       while (reading.socket.bytesRead < PAGE_CHARS_MAX) await once(reading.socket, 'data');
+      await waitFor(
+        () => readingServerSide.writableLength === 0,
+        () => 'the page is not read',
+      );
 
       const { client, serverSide } = await openStalled(port);
       await waitFor(
         () => {
           // The kernel may enlarge its buffers, and take the rest of the page.
           if (serverSide.writableLength === 0 && !serverSide.destroyed) client.send(LIST);
+          // Socket timers cannot be mocked, so the stall timeout is shortened once the server has set it.
+          if (serverSide.timeout === STALL_TIMEOUT_MS) serverSide.setTimeout(1);
           return serverSide.destroyed;
         },
         () => 'the stalled connection stays open',
       );
       client.socket.destroy();
 
+      const { timeout = 0 } = readingServerSide;
       release();
+      assert.equal(timeout, 0, 'a connection that waits for a response must have no timeout');
       await reading.waitFor(/"code":0,"data":\{"task_id":"\d+"\}\}$/);
     },
-    { stallTimeoutMs: 2_500, keepAliveMs: 3_600_000 },
+    { stallTimeoutMs: STALL_TIMEOUT_MS, keepAliveMs: 3_600_000 },
   ));
 
 test('concurrent clients that half-close after a GET still get their responses', () =>

@@ -8,16 +8,15 @@ import {
   leaderOf,
   submitCreateTask,
   waitUntilClusterReady,
-  withCluster,
 } from '../../../harness/cluster-actions.ts';
-import { until } from '../../../harness/wait.ts';
+import { withSteppedCluster } from '../../../harness/stepped-cluster.ts';
 
 const requestId = (id: string): CommandId => id as CommandId;
 
 test('pause-scheduling through a follower stops all callbacks, and resuming sends no due time twice', () =>
-  withCluster(async (cluster) => {
+  withSteppedCluster(async (cluster, time) => {
     committedTaskIdOf(await submitCreateTask(followerOf(cluster), '* * * * * *'));
-    await until(
+    await time.until(
       () => cluster.sent.length >= 2,
       () => 'the task does not fire',
     );
@@ -26,15 +25,11 @@ test('pause-scheduling through a follower stops all callbacks, and resuming send
     const sent = cluster.sent.length;
     assert.deepEqual(await node.operate({ type: 'pause-scheduling' }, by, null), { outcome: 'done', changed: false });
     for (const one of cluster.nodes()) assert.equal(one.node.status().schedulingPaused, true);
-    const pausedAtMs = Date.now();
     // Wait until some due times have passed. Only the clock shows that, because scheduling is paused.
-    await until(
-      () => Date.now() >= pausedAtMs + 2_100,
-      () => 'the due times have not passed',
-    );
+    await time.sleep(2_100);
     assert.equal(cluster.sent.length, sent);
     assert.deepEqual(await node.operate({ type: 'resume-scheduling' }, by, null), { outcome: 'done', changed: true });
-    await until(
+    await time.until(
       () => cluster.sent.length >= sent + 3,
       () => 'the task does not fire again',
     );
@@ -43,7 +38,7 @@ test('pause-scheduling through a follower stops all callbacks, and resuming send
   }));
 
 test('a repeated pause-scheduling request is acknowledged only after the pause is in effect on all nodes (I6)', () =>
-  withCluster(async (cluster) => {
+  withSteppedCluster(async (cluster, time) => {
     const leader = leaderOf(cluster);
     const silent = followerOf(cluster);
     cluster.network.cut(leader.self, silent.self);
@@ -56,7 +51,7 @@ test('a repeated pause-scheduling request is acknowledged only after the pause i
       });
     const first = pause('first', requestId('p'));
     const meanwhile = pause('first, repeated', requestId('p'));
-    await until(
+    await time.until(
       () => leader.node.status().schedulingPaused,
       () => 'scheduling is not paused',
     );
@@ -69,7 +64,7 @@ test('a repeated pause-scheduling request is acknowledged only after the pause i
   }));
 
 test('when all nodes are drained concurrently, one drain is rejected so that a node can still send callbacks', () =>
-  withCluster(async (cluster) => {
+  withSteppedCluster(async (cluster) => {
     const drains = cluster
       .nodes()
       .map((one) => one.node.operate({ type: 'drain-node', nodeId: one.nodeId, acceptNoSender: false }, by, null));
@@ -80,19 +75,19 @@ test('when all nodes are drained concurrently, one drain is rejected so that a n
   }));
 
 test('scheduling stays paused after a failover', () =>
-  withCluster(async (cluster) => {
+  withSteppedCluster(async (cluster, time) => {
     committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '* * * * * *'));
     await leaderOf(cluster).node.operate({ type: 'pause-scheduling' }, by, null);
     const sent = cluster.sent.length;
     leaderOf(cluster).kill();
-    await waitUntilClusterReady(cluster);
+    await waitUntilClusterReady(cluster, time.until);
     committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '0 0 1 1 *'));
     assert.equal(leaderOf(cluster).node.status().schedulingPaused, true);
     assert.equal(cluster.sent.length, sent);
   }));
 
 test('draining the last node that can send callbacks is rejected unless accept_no_sender is set', () =>
-  withCluster(async (cluster) => {
+  withSteppedCluster(async (cluster) => {
     const { node } = leaderOf(cluster);
     const drain = (nodeId: string, acceptNoSender: boolean) =>
       node.operate({ type: 'drain-node', nodeId, acceptNoSender }, by, null);
@@ -106,12 +101,12 @@ test('draining the last node that can send callbacks is rejected unless accept_n
   }));
 
 test('transfer-leadership works through a follower, and repeating it changes nothing', () =>
-  withCluster(async (cluster) => {
+  withSteppedCluster(async (cluster, time) => {
     const follower = followerOf(cluster);
     const request = { type: 'transfer-leadership', to: follower.nodeId } as const;
     // The new leader may take over before the response arrives.
     assert.equal((await follower.node.operate(request, by, null)).outcome, 'done');
-    await until(
+    await time.until(
       () => cluster.leader()?.nodeId === follower.nodeId,
       () => 'the follower is not the leader',
     );
@@ -119,7 +114,7 @@ test('transfer-leadership works through a follower, and repeating it changes not
   }));
 
 test('transfer-leadership has the outcome "done" when the node that received the request becomes the new leader', () =>
-  withCluster(async (cluster) => {
+  withSteppedCluster(async (cluster, time) => {
     // The other follower is drained, so only the requesting node can become the leader.
     const follower = followerOf(cluster);
     const other = cluster.nodes().find(({ nodeId }) => ![follower.nodeId, leaderOf(cluster).nodeId].includes(nodeId));
@@ -128,18 +123,18 @@ test('transfer-leadership has the outcome "done" when the node that received the
     assert.equal((await follower.node.operate(drained, by, null)).outcome, 'done');
     const request = { type: 'transfer-leadership', to: null } as const;
     assert.equal((await follower.node.operate(request, by, null)).outcome, 'done');
-    await until(
+    await time.until(
       () => cluster.leader()?.nodeId === follower.nodeId,
       () => 'the follower is not the leader',
     );
   }));
 
 test('transfer-leadership without a transferee does not transfer again when retried with the same request id', () =>
-  withCluster(async (cluster) => {
+  withSteppedCluster(async (cluster, time) => {
     const { nodeId, node } = leaderOf(cluster);
     const request = { type: 'transfer-leadership', to: null } as const;
     assert.equal((await node.operate(request, by, requestId('t'))).outcome, 'done');
-    await until(
+    await time.until(
       () => cluster.leader() !== undefined && cluster.leader()?.nodeId !== nodeId,
       () => 'the leader has not changed',
     );
@@ -149,14 +144,14 @@ test('transfer-leadership without a transferee does not transfer again when retr
   }));
 
 test('remove-member is refused if the remaining live voters would not be a majority', () =>
-  withCluster(async (cluster) => {
+  withSteppedCluster(async (cluster, time) => {
     const [killed, other] = cluster.nodes().filter(({ nodeId }) => nodeId !== leaderOf(cluster).nodeId);
     assert.ok(killed !== undefined && other !== undefined);
     killed.kill();
     const { node } = leaderOf(cluster);
     const remove = (nodeId: string) =>
       node.operate({ type: 'remove-member', nodeId, acceptLostMajority: false }, by, null);
-    await until(
+    await time.until(
       () => node.status().members.some(({ nodeId, alive }) => nodeId === killed.nodeId && !alive),
       () => 'the killed node still counts as alive',
     );
@@ -168,7 +163,7 @@ test('remove-member is refused if the remaining live voters would not be a major
   }));
 
 test('every node’s audit log records an operation with its caller, once per request id', () =>
-  withCluster(async (cluster) => {
+  withSteppedCluster(async (cluster, time) => {
     const { node } = followerOf(cluster);
     const context = { by: 'token' };
     assert.equal((await node.operate({ type: 'pause-scheduling' }, context, requestId('a'))).outcome, 'done');
@@ -180,7 +175,7 @@ test('every node’s audit log records an operation with its caller, once per re
     );
     assert.equal(leaderOf(cluster).node.status().schedulingPaused, false);
     for (const one of cluster.nodes()) {
-      await until(
+      await time.until(
         () => one.node.view('operations').length === 2,
         () => JSON.stringify(one.node.view('operations')),
       );
@@ -195,7 +190,7 @@ test('every node’s audit log records an operation with its caller, once per re
   }));
 
 test('RunTask runs a task once per request id, whichever nodes receive the request', () =>
-  withCluster(async (cluster) => {
+  withSteppedCluster(async (cluster, time) => {
     const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '0 0 1 1 *'));
     const run = [...cluster.nodes(), followerOf(cluster)].map(({ node }) =>
       node.submit({ type: 'RunTask', taskId, version: null }, { ...by, requestId: requestId('r') }),
@@ -210,21 +205,21 @@ test('RunTask runs a task once per request id, whichever nodes receive the reque
       const found = await node.read('task', taskId);
       return found.ok ? (found.value?.openRuns.length ?? 0) : Number.NaN;
     };
-    await until(
+    await time.until(
       async () => (await open()) === 0,
       async () => `${await open()} runs are open`,
     );
   }));
 
 test('an operation repeated with the same request id returns its first outcome promptly', () =>
-  withCluster(async (cluster) => {
+  withSteppedCluster(async (cluster, time) => {
     const { node, nodeId } = followerOf(cluster);
     const level = { type: 'set-log-level', nodeId, level: 'info' } as const;
     const transfer = { type: 'transfer-leadership', to: nodeId } as const;
     for (const operation of [level, { type: 'pause-scheduling' } as const, transfer]) {
       const id = requestId(operation.type);
       assert.equal((await node.operate(operation, by, id)).outcome, 'done');
-      await waitUntilClusterReady(cluster);
+      await waitUntilClusterReady(cluster, time.until);
       const before = leaderOf(cluster).node.status().commitIndex;
       assert.deepEqual(await node.operate(operation, by, id), { outcome: 'done', changed: true }, operation.type);
       const written = leaderOf(cluster).node.status().commitIndex - before;
@@ -233,7 +228,7 @@ test('an operation repeated with the same request id returns its first outcome p
   }));
 
 test('add-member rejects a live member’s node id with a new data directory, and operations on unknown nodes are rejected', () =>
-  withCluster(async (cluster) => {
+  withSteppedCluster(async (cluster) => {
     const { node } = leaderOf(cluster);
     const { nodeId } = followerOf(cluster);
     const added = await node.operate({ type: 'add-member', nodeId, instance: 'another', kind: 'learner' }, by, null);
