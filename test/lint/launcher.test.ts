@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, renameSync, rmSync, utimesSync } from 'node:fs';
+import { chmodSync, existsSync, mkdirSync, renameSync, rmSync, utimesSync } from 'node:fs';
 import { constants } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
@@ -169,6 +169,42 @@ describe('Node version selection', () => {
     assert.match(stderr, /^xcron: needs Node 9999.0 or newer, and this is Node .*: install Node 24 and try again\n$/);
     assert.deepEqual({ code, stdout }, { code: 2, stdout: '' });
     assert.ok(!existsSync(join(fixture.root, 'npm-ran')));
+  });
+});
+
+describe('tools on a supported Node', () => {
+  const PINNED_NODE = `node_modules/${pinnedPackage()}/bin/node`;
+  const PRINT_NODE = 'console.log(process.env.RAN_ON ?? "system");';
+  const createClone = (t: TestContext, pinnedProgram: string | null) => {
+    const fixture = createLauncherProject(t, SATISFIED_ENGINES);
+    for (const path of ['src/cli/main.ts', 'ops/script.ts', PAGES.builder]) fixture.write(path, PRINT_NODE);
+    if (pinnedProgram === null) return fixture;
+    fixture.write(PINNED_NODE, pinnedProgram);
+    chmodSync(join(fixture.root, PINNED_NODE), 0o755);
+    return fixture;
+  };
+
+  for (const [state, program, expected] of [
+    ['runs', `#!/bin/sh\nRAN_ON=pinned exec '${process.execPath}' "$@"`, 'pinned'],
+    ['is missing', null, 'system'],
+    ['lacks its loader', '#!/missing/ld-linux.so\n', 'system'],
+    ['lacks a library', '#!/bin/sh\nexit 127', 'system'],
+  ] as const) {
+    test(`if the pinned Node ${state}, the first script and the build use the ${expected} one`, async (t) => {
+      const { run } = createClone(t, program);
+      const script = await run([RUN, 'ops/script.ts'], AS_NPM_SCRIPT);
+      assert.deepEqual([script.code, script.stdout], [0, `${expected}\n`]);
+      assert.deepEqual(await run([XCRON, 'serve'], AS_NPM_SCRIPT), {
+        code: 0,
+        stdout: 'system\n',
+        stderr: `xcron: ${PAGES.doing}\n${expected}\n`,
+      });
+    });
+  }
+
+  test('a script that already runs on the pinned Node starts no second process', async (t) => {
+    const { run } = createProject(t, SATISFIED_ENGINES, 'console.log(process.ppid);');
+    assert.equal((await run([RUN, 'src/cli/main.ts'])).stdout, `${process.pid}\n`);
   });
 });
 

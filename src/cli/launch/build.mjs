@@ -4,7 +4,7 @@
 import { existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { runNode, runPreparation } from './child.mjs';
-import { isClone, pinnedNode } from './runtime.mjs';
+import { developmentNode, isClone } from './runtime.mjs';
 
 /** The dashboard build. */
 export const PAGES = {
@@ -86,7 +86,7 @@ export async function ensureBuilt(root, print, artifacts = [BUNDLE, PAGES]) {
     print(artifact.doing);
     // The build script must not write to this process's stdout, which another program may be parsing.
     const stdio = ['ignore', 2, 2, 'ipc'];
-    const node = pinnedNode(root) ?? process.execPath;
+    const node = developmentNode(root);
     const code = await runPreparation(() => runNode(node, [join(root, artifact.builder)], { cwd: root, stdio }));
     if (code === 0) continue;
     print(artifact.without);

@@ -7,7 +7,16 @@ import { pathToFileURL } from 'node:url';
 import { BUNDLE, commandLine, ensureBuilt, needsBuild, PAGES } from './build.mjs';
 import { runNode } from './child.mjs';
 import { install, isInstalled } from './install.mjs';
-import { isClone, isNewEnough, isPinned, minimumNode, nodeFlags, pinnedNode, tooOldMessage } from './runtime.mjs';
+import {
+  developmentNode,
+  isClone,
+  isNewEnough,
+  isPinned,
+  minimumNode,
+  nodeFlags,
+  pinnedNode,
+  tooOldMessage,
+} from './runtime.mjs';
 
 const EXIT_USAGE = 2;
 const CLI_ENTRY = 'src/cli/main.ts';
@@ -17,8 +26,8 @@ const NOT_BUILT_MESSAGE =
 
 /**
  * Runs the module at `entry`, a path relative to `root`. The module runs on import and reads process.argv from index 2.
- * `dev` means that it also needs the development dependencies. No package is imported before the Node version is
- * checked, because better-sqlite3 crashes an older Node with SIGSEGV.
+ * `dev` means that it also needs the development dependencies, and prefers the pinned Node. No package is imported
+ * before the Node version is checked, because better-sqlite3 crashes an older Node with SIGSEGV.
  */
 export async function launch({ root, entry, args, dev }) {
   // Only when npx runs xcron itself: other commands under npx may start nodes that are meant to outlive them.
@@ -52,16 +61,17 @@ export async function launch({ root, entry, args, dev }) {
   // Starting from the sources is dominated by type stripping and compilation: 2.0 s of CPU time without this cache, 0.9
   // s with it. The variable is set as well, because worker threads and the pinned Node read it.
   if (clone) process.env.NODE_COMPILE_CACHE ??= join(root, 'node_modules', '.cache', 'compiled');
-  if (newEnough && hasFlags) {
+  const node = selectNode(root, { newEnough, dev });
+  if (node === undefined) return failWithUsageError(tooOldMessage(root));
+  const isThisNode = node === process.execPath;
+  if (isThisNode && hasFlags) {
     if (process.env.NODE_COMPILE_CACHE !== undefined) module.enableCompileCache(process.env.NODE_COMPILE_CACHE);
     process.argv = [process.execPath, file, ...args];
     await import(pathToFileURL(file).href);
     return;
   }
-  const node = newEnough ? process.execPath : pinnedNode(root);
-  if (node === undefined) return failWithUsageError(tooOldMessage(root));
   // Puts the pinned Node on PATH, for scripts that start `node` or `npx` by name.
-  const path = newEnough ? process.env.PATH : [join(root, 'node_modules', '.bin'), process.env.PATH].join(delimiter);
+  const path = isThisNode ? process.env.PATH : [join(root, 'node_modules', '.bin'), process.env.PATH].join(delimiter);
   try {
     process.exitCode = await runNode(node, [...flags, file, ...args], { env: { PATH: path } });
   } catch (error) {
@@ -69,6 +79,11 @@ export async function launch({ root, entry, args, dev }) {
       `the Node at ${node} does not run on this machine (${error.message}): install Node 24 and try again`,
     );
   }
+}
+
+function selectNode(root, { newEnough, dev }) {
+  if (!newEnough) return pinnedNode(root);
+  return dev ? developmentNode(root) : process.execPath;
 }
 
 /**

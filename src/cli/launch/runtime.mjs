@@ -1,6 +1,7 @@
 // Selects the Node binary that runs this project. This file is plain JavaScript, because an unsupported Node version
 // must be able to run the check.
-import { existsSync, readFileSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 
 /**
@@ -41,6 +42,13 @@ export function pinnedPackage(platform = process.platform, arch = process.arch) 
 export function pinnedNode(root) {
   const path = join(root, 'node_modules', pinnedPackage(), 'bin', process.platform === 'win32' ? 'node.exe' : 'node');
   return existsSync(path) ? path : undefined;
+}
+
+/** Returns the Node for a clone's tests and tools: the pinned one, unless it is missing or cannot run, as with musl. */
+export function developmentNode(root) {
+  const pinned = pinnedNode(root);
+  if (pinned === undefined || realpathSync(pinned) === process.execPath) return process.execPath;
+  return spawnSync(pinned, ['--version'], { stdio: 'ignore' }).status === 0 ? pinned : process.execPath;
 }
 
 export function isPinned(root) {
