@@ -88,7 +88,7 @@ export class CommandHandler {
           if (released === undefined) break;
           await released;
           const dropped = await this.#decide(submission, write, key);
-          if (dropped !== null) return dropped;
+          if (typeof dropped !== 'string') return dropped;
         }
         const lock = this.#locks.request(key);
         held.push(lock);
@@ -102,21 +102,23 @@ export class CommandHandler {
 
   /**
    * Plans, decides and proposes a write. `missingLock` is a lock that the write has not taken: it can then only be
-   * dropped as a duplicate, and the result is null if it is none.
+   * dropped as a duplicate, and the result is that lock if it is none.
    *
    * Hot path: a plain creation waits only for its proposal. Each additional promise would cost a microtask and its
    * garbage for every new task.
    */
-  #decide(submission: Submission, write: Write, missingLock: null): Promise<SubmitOutcome>;
-  #decide(submission: Submission, write: Write, missingLock: string): Promise<SubmitOutcome | null>;
-  async #decide(submission: Submission, write: Write, missingLock: string | null): Promise<SubmitOutcome | null> {
+  async #decide<Lock extends string | null>(
+    submission: Submission,
+    write: Write,
+    missingLock: Lock,
+  ): Promise<SubmitOutcome | NonNullable<Lock>> {
     const leader = this.#leader;
     for (let attempt = 1; attempt <= DECISION_ATTEMPTS_MAX; attempt += 1) {
       const needsBarrier = attempt === 1 ? write.readBarrier !== 'never' : write.readBarrier === 'every-attempt';
       if (needsBarrier && !(await leader.replica.readBarrier())) return unavailableOutcome('no_leader');
 
       let plan = typeof write.plan === 'function' ? await write.plan(attempt) : write.plan;
-      if (missingLock !== null && !dropsCall(plan, missingLock)) return null;
+      if (missingLock !== null && !dropsCall(plan, missingLock)) return missingLock;
       plan = applyDiskReserve(leader, submission, plan);
       if (plan.kind === 'create') {
         const { namespace } = plan.command.draft;
