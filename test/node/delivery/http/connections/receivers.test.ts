@@ -20,6 +20,9 @@ function serveThenLeave(connection: Duplex): void {
 
 const createJoiner = (receivers: ReceiverRegistry) => (worker: (connection: Duplex) => unknown) => {
   const [nodeEnd, workerEnd] = duplexPair();
+  // Both ends of a socket close together. On Node 22, those of a pair do not.
+  nodeEnd.once('close', () => workerEnd.destroy());
+  workerEnd.once('close', () => nodeEnd.destroy());
   const ended = worker(workerEnd);
   receivers.join('shop', nodeEnd);
   return ended;
