@@ -15,6 +15,7 @@ import { ROOT } from '../support/project-files.ts';
 import { readDurations, writeDurations } from './durations.ts';
 import { chooseSeed, formatSeed, RERUN_OPTIONS, readRunRecord, writeRunRecord } from './rerun.ts';
 import { countProcesses, planShards } from './shards.ts';
+import { readRunningFiles, reportSlowFiles } from './slow-files.ts';
 import { FULL_TIER_SUFFIX, findNeededTools, isCheck, isInFullTier } from './tiers.ts';
 
 const FLAG = { type: 'boolean' } as const;
@@ -160,11 +161,12 @@ async function runInShards(run: TestRun, files: readonly string[], isRecording: 
   removeOwn(paths.shards);
   mkdirSync(paths.shards, { recursive: true });
   const measured = join(paths.shards, 'durations.tsv');
+  const journal = join(paths.shards, 'running.txt');
   const passedList = join(paths.shards, 'passed.txt');
   const durations = readDurations(paths.durations);
   const shardFiles = planShards(files, durations, PROCESSES).map((shard, at) => {
     const path = join(paths.shards, `shard-${at + 1}.test.mjs`);
-    const [module, ...args] = [import.meta.resolve('./shard-process.ts'), shard, measured].map((one) =>
+    const [module, ...args] = [import.meta.resolve('./shard-process.ts'), shard, measured, journal].map((one) =>
       JSON.stringify(one),
     );
     writeFileSync(path, `import { runShard } from ${module};\nrunShard(${args.join(', ')});\n`);
@@ -175,6 +177,7 @@ async function runInShards(run: TestRun, files: readonly string[], isRecording: 
     () => console.log(`${readDurations(measured).size} of ${files.length} files have run`),
     PROGRESS_INTERVAL_MS,
   ).unref();
+  reportSlowFiles(() => readRunningFiles(journal));
   // A run that omits tests proves nothing about their files.
   if (run.runnerFlags.length > 0) return runTests(run, shardFiles.length, shardFiles);
 

@@ -1,6 +1,7 @@
-import { relative } from 'node:path';
+import { relative, resolve } from 'node:path';
 import type { TestEvent } from 'node:test/reporters';
 import { inspect } from 'node:util';
+import { reportSlowFiles } from './slow-files.ts';
 
 type Failure = Extract<TestEvent, { type: 'test:fail' }>['data'];
 
@@ -16,7 +17,11 @@ export default async function* reportQuietly(events: AsyncIterable<TestEvent>): 
   let hasAnyFailed = false;
   /** The diagnostics of a test follow its result. */
   let hasLastFailed = false;
+  const runningFiles = new Set<string>();
+  reportSlowFiles(() => [...runningFiles]);
   for await (const { type, data } of events) {
+    if (type === 'test:dequeue' && isSelectedFile(data)) runningFiles.add(data.name);
+    if (type === 'test:complete') runningFiles.delete(data.name);
     if (type === 'test:stdout' || type === 'test:stderr') {
       if (data.file.endsWith('.test.ts')) yield data.message;
       else heldOutput.push(data.message);
@@ -30,6 +35,10 @@ export default async function* reportQuietly(events: AsyncIterable<TestEvent>): 
     if (type === 'test:diagnostic' && (data.nesting === 0 || hasLastFailed)) yield `ℹ ${data.message}\n`;
   }
 }
+
+/** Node runs the process of a file as a test with the file's name. */
+const isSelectedFile = ({ name, file }: Pick<Failure, 'name' | 'file'>): boolean =>
+  name.endsWith('.test.ts') && resolve(name) === file;
 
 const isCausedBySubtest = ({ details: { error } }: Failure): boolean =>
   'failureType' in error && error.failureType === 'subtestsFailed';

@@ -5,6 +5,7 @@ import { after, before, describe } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { formatDuration } from './durations.ts';
 import type { Shard } from './shards.ts';
+import { recordStep } from './slow-files.ts';
 
 /** The timeout of one test file. It only ends a hang: at a low priority, a file can wait long for the CPU. */
 const TEST_FILE_MS_MAX = 3_000_000;
@@ -12,7 +13,7 @@ const TEST_FILE_MS_MAX = 3_000_000;
 const EXIT_GRACE_MS = 20_000;
 
 /** Declares each file as a suite, so that its hooks apply only to its own tests. Appends its duration to a file. */
-export function runShard(files: Shard, durationsPath: string): void {
+export function runShard(files: Shard, durationsPath: string, journal: string): void {
   let hasFinished = false;
   let lastStartWithoutTimers = files[0];
   after(() => {
@@ -27,9 +28,13 @@ export function runShard(files: Shard, durationsPath: string): void {
     void describe(file, { timeout: TEST_FILE_MS_MAX }, async () => {
       recordDuration(file, durationsPath);
       before(() => {
+        recordStep(journal, 'start', file);
         if (!process.getActiveResourcesInfo().includes('Timeout')) lastStartWithoutTimers = file;
       });
-      await import(pathToFileURL(file).href);
+      recordStep(journal, 'start', file);
+      await import(pathToFileURL(file).href).finally(() => recordStep(journal, 'end', file));
+      // Declared last, so that it follows the file's own hooks.
+      after(() => recordStep(journal, 'end', file));
     });
 }
 

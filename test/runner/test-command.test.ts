@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { createInterface } from 'node:readline';
 import { describe, type TestContext, test } from 'node:test';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { ROOT } from '../support/project-files.ts';
@@ -185,6 +186,35 @@ describe('npm test', () => {
     assert.equal(code, 1);
     assert.match(output, /declare this test with `randomizedTest`/);
   });
+
+  const WAIT = 'new Promise(() => setInterval(() => {}, 1_000))';
+  for (const [where, hangs, args] of [
+    ['in a test', `test('hangs', () => ${WAIT});`, []],
+    [
+      'with a blocked event loop',
+      "test('hangs', () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0));",
+      [],
+    ],
+    ['while it loads', `await ${WAIT};`, []],
+    ['in its last hook', `test('one', () => {}); test.after(() => ${WAIT});`, []],
+    ['among selected files', `test('hangs', () => ${WAIT});`, ['test']],
+  ] as const)
+    test(`npm test names a file that hangs ${where}, and no finished one`, { timeout: 300_000 }, async (t) => {
+      const root = createProject(t, {
+        'a.test.ts': IMPORT_TEST + hangs,
+        'b.test.ts': `${IMPORT_TEST}test('one', () => {});`,
+        'fast.cjs': 'const real = setInterval; globalThis.setInterval = (run, ms) => real(run, ms / 500);',
+      });
+      const child = startIn(t, root, args, { NODE_OPTIONS: `--require "${join(root, 'test/fast.cjs')}"` });
+      const end = waitForExit(child);
+      let timesInRow = 0;
+      for await (const line of createInterface(child.stdout)) {
+        if (child.killed) continue;
+        if (line.startsWith('not finished')) timesInRow = line.endsWith(' min: test/a.test.ts') ? timesInRow + 1 : 0;
+        if (timesInRow === 5) child.kill('SIGTERM');
+      }
+      assert.ok(child.killed, (await end).output);
+    });
 
   test('SIGTERM to npm test also stops the test processes', async (t) => {
     const hangs = `${IMPORT_TEST}test('hangs', async () => {
