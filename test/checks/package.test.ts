@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
@@ -184,6 +184,7 @@ describe('the npm package', () => {
     try {
       await until(() => node.process.exitCode !== null || node.output().includes('"msg":"ready"'), node.output);
       const url = /listens on (http:\S+)/.exec(node.output())?.[1] ?? assert.fail(node.output());
+      if (process.platform === 'linux') assert.equal(realpathSync(`/proc/${node.process.pid}/exe`), process.execPath);
       assert.match(
         await (await fetch(`${url}/`)).text(),
         /<div id="page">/,

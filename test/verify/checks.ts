@@ -62,7 +62,7 @@ const QUIET_FAULTS = ['lost-wal', 'damaged-task', 'wrong-clock', 'clock-steps'];
 const RELEASE_CHECKS = [
   ...['properties', 'simulated-nodes', 'simulator', 'host-matrix', 'kills', 'older-releases', 'full-volume'],
   ...['workers', 'login-proxy', 'package', 'client-runtimes', 'client-integrations', 'nats-servers', 'credentials'],
-  ...['three-machines', 'name-servers', 'systemd', 'kubernetes', 'monitoring', 'small-disk', 'mail'],
+  ...['three-machines', 'name-servers', 'systemd', 'kubernetes', 'monitoring', 'small-disk', 'mail', 'node-versions'],
   ...['runbook', 'recipes', 'containers', 'helm', 'image', 'backups', 'vendure', 'wagtail', 'endpoints'],
 ];
 
@@ -90,6 +90,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
 
     { name: 'tests', lane: 'alone', command: testRunner('tests') },
     { name: 'full-tests', lane: 'alone', command: testRunner('full-tests', '--full-only') },
+    { name: 'node-versions', lane: 'alone', command: checkTests('node-versions'), usesPackage: true },
 
     { name: 'older-releases', lane: 'waits', command: checkTests('older-releases') },
     { name: 'full-volume', lane: 'waits', command: checkTests('full-volume') },
