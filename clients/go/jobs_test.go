@@ -185,11 +185,11 @@ func TestSyncPrunesOnlyOwnSchedules(t *testing.T) {
 		must(job.Enqueue(ctx, None{}, &EnqueueOptions{Key: "customer", Cron: cron}))
 		return must(app.Sync(ctx, &SyncOptions{Prune: true}))
 	}
-	deploy(&Client{URL: nodes.URL, Token: nodes.Token, Namespace: "staging"}, "other", "@yearly")
-	equal(t, deploy(nodes, "a", "@yearly"), map[string]string{"sync:a": "created"})
-	equal(t, deploy(nodes, "a", "@yearly"), map[string]string{"sync:a": "unchanged"})
-	equal(t, deploy(nodes, "a", "@monthly"), map[string]string{"sync:a": "changed"})
-	equal(t, deploy(nodes, "b", "@yearly"), map[string]string{"sync:a": "pruned", "sync:b": "created"})
+	deploy(&Client{URL: nodes.URL, Token: nodes.Token, Namespace: "staging"}, "other", distantCron)
+	equal(t, deploy(nodes, "a", distantCron), map[string]string{"sync:a": "created"})
+	equal(t, deploy(nodes, "a", distantCron), map[string]string{"sync:a": "unchanged"})
+	equal(t, deploy(nodes, "a", "@every 12h"), map[string]string{"sync:a": "changed"})
+	equal(t, deploy(nodes, "b", distantCron), map[string]string{"sync:a": "pruned", "sync:b": "created"})
 	equal(t, must(nodes.Get(ctx, "key:sync:b")).Timeout, "7s")
 }
 

@@ -28,8 +28,11 @@ import (
 var (
 	nodes  = &Client{URL: os.Getenv("XCRON_URL"), Token: os.Getenv("XCRON_API_TOKEN")}
 	ctx    = context.Background()
-	yearly = NewTask{Schedule: "@yearly", Callback: Callback{URL: "xcron://nobody/"}}
+	yearly = NewTask{Schedule: distantCron, Callback: Callback{URL: "xcron://nobody/"}}
 )
+
+// distantCron fires once a year, five to seven months from now, so it never comes due during a test.
+var distantCron = fmt.Sprintf("0 0 15 %d *", (time.Now().Month()+5)%12+1)
 
 func must[T any](value T, err error) T {
 	if err != nil {
@@ -191,7 +194,7 @@ func TestReceiverRunsConcurrentlyAndReleasesUnstartedCallbacks(t *testing.T) {
 		return nil
 	})
 	callback := Callback{URL: "xcron://go/a?b", Body: 1}
-	task := must(nodes.Create(ctx, NewTask{Schedule: "@yearly", Callback: callback}))
+	task := must(nodes.Create(ctx, NewTask{Schedule: distantCron, Callback: callback}))
 	must(nodes.Run(ctx, task.ID))
 	must(nodes.RunWith(ctx, task.ID, 2))
 	first, second := <-runs, <-runs
@@ -221,7 +224,7 @@ func TestHandlerErrorIsRetriedAndGiveUpAllowsManualRetry(t *testing.T) {
 		}
 		return nil
 	})
-	task := must(nodes.Create(ctx, NewTask{Schedule: "@yearly", Callback: Callback{URL: "xcron://shop/"}, Retry: &Retry{Backoff: "1ms"}}))
+	task := must(nodes.Create(ctx, NewTask{Schedule: distantCron, Callback: Callback{URL: "xcron://shop/"}, Retry: &Retry{Backoff: "1ms"}}))
 	must(nodes.Run(ctx, task.ID))
 	waitForLastRun(t, task, "failed")
 	var excerpts []string
@@ -256,7 +259,7 @@ func TestSignedCallbackIsVerifiedAndJobIsReported(t *testing.T) {
 	}))
 	defer server.Close()
 	callback := Callback{URL: server.URL, Body: "Zoë"}
-	task := must(nodes.Create(ctx, NewTask{Schedule: "@yearly", Callback: callback, Signature: "test", Completion: "report"}))
+	task := must(nodes.Create(ctx, NewTask{Schedule: distantCron, Callback: callback, Signature: "test", Completion: "report"}))
 	must(nodes.Run(ctx, task.ID))
 	run := <-runs
 	equal(t, string(run.Body), "Zoë")
@@ -296,7 +299,7 @@ func startWorker(t *testing.T, address string, worker Worker) (stop func()) {
 }
 
 func enqueue(target string, task NewTask) Task {
-	task.Schedule, task.Callback.URL = "@yearly", target
+	task.Schedule, task.Callback.URL = distantCron, target
 	return must(nodes.Run(ctx, must(nodes.Create(ctx, task)).ID))
 }
 

@@ -26,7 +26,7 @@ from django.db import connection, transaction
 from django.test import TestCase, override_settings
 
 import xcron
-from test_xcron import TOKEN, URL, nodes, until
+from test_xcron import DISTANT_CRON, TOKEN, URL, nodes, until
 from xcron._django_commit import _warn_once
 from xcron.django import exceptions, signals
 from xcron.testing import FakeQueue
@@ -38,7 +38,7 @@ default_task_backend, task = framework.default_task_backend, framework.task
 DUMMY = f"{'django.tasks' if django.VERSION >= (6, 0) else 'django_tasks'}.backends.dummy.DummyBackend"
 folder = tempfile.TemporaryDirectory(prefix="xcron-django-")
 unittest.addModuleCleanup(folder.cleanup)
-JOBS = {f"{__name__}.report": {"schedule": "0 3 1 1 *"}}
+JOBS = {f"{__name__}.report": {"schedule": DISTANT_CRON}}
 OPTIONS = {"APP": "shop", "URL": URL, "TOKEN": TOKEN, "JOB_DEFAULTS": {"retry": {"backoff": "100ms"}}, "JOBS": JOBS}
 BACKEND = {"BACKEND": "xcron.django.XcronBackend", "QUEUES": ["default", "Bulk_mail"], "OPTIONS": OPTIONS}
 DATABASES = ("default", "archive")
@@ -230,7 +230,7 @@ class Backend(unittest.TestCase):
                 others.append(add.enqueue(1).id)
                 with transaction.atomic():
                     others.append(add.enqueue(1).id)
-        plain = nodes.create({"schedule": "0 3 1 1 *", "callback": {"url": "xcron://shop/x", "body": "text"}})
+        plain = nodes.create({"schedule": DISTANT_CRON, "callback": {"url": "xcron://shop/x", "body": "text"}})
         for result_id in (
             *others,
             plain["id"],

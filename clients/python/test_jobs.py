@@ -17,7 +17,7 @@ from unittest.mock import patch
 
 import xcron
 import xcron.testing
-from test_xcron import TOKEN, URL, SilentHandler, nodes, serving, until
+from test_xcron import DISTANT_CRON, TOKEN, URL, SilentHandler, nodes, serving, until
 
 
 class Size(Enum):
@@ -71,7 +71,7 @@ class Cancellation(AppTestCase):
         job = self.app.job(echo)
         replaced, last = job.enqueue(1, key="a"), job.enqueue(2, key="a")
         keyless, dropped = job.enqueue(3, idempotency_key="b"), job.enqueue(3, idempotency_key="b")
-        schedule = job.schedule(4, key="c", cron="@yearly")
+        schedule = job.schedule(4, key="c", cron=DISTANT_CRON)
         self.assertEqual([one.cancel() for one in (replaced, dropped, schedule)], [False] * 3)
         self.assertEqual([last.cancel(), asyncio.run(keyless.acancel()), last.cancel()], [True, True, False])
 
@@ -160,7 +160,7 @@ class Calls(AppTestCase):
         self.start(self.app)
         self.assertEqual(first.result(60), 2)
         self.assertEqual(job.schedule(0, delay=0).result(60), 0)
-        yearly = job.schedule(key="b/ä", cron="@yearly", timezone="Asia/Tokyo")
+        yearly = job.schedule(key="b/ä", cron=DISTANT_CRON, timezone="Asia/Tokyo")
         self.assertEqual([job.cancel(key) for key in ("b/ä", "b/ä", "c")], [True, False, False])
         with self.assertRaisesRegex(xcron.JobFailedError, "cancelled"):
             yearly.result(60)
@@ -422,12 +422,12 @@ class Schedules(AppTestCase):
         name, key = self.app.name, f"{self.app.name}:echo"
         staging, newer = xcron.App(name, xcron.Client(URL, token=TOKEN, namespace="staging")), xcron.App(name, nodes)
         for app in (self.app, staging):
-            app.job(schedule="@yearly", data=1)(echo)
+            app.job(schedule=DISTANT_CRON, data=1)(echo)
             self.assertEqual(app.sync()["created"], [key])
-        newer.job(schedule="@monthly")(echo)
+        newer.job(schedule="@every 12h")(echo)
         with self.assertLogs("xcron") as logs:
             self.assertEqual(newer.sync(prune=True)["changed"], [key])
-        self.assertIn("@monthly", logs.output[0])
+        self.assertIn("@every 12h", logs.output[0])
         self.assertEqual(xcron.App(name, nodes).sync(prune=True)["pruned"], [key])
         self.assertEqual(staging.sync()["unchanged"], [key])
 
@@ -449,7 +449,7 @@ class Schedules(AppTestCase):
     def test_a_schedule_is_registered_once_the_quota_has_room(self) -> None:
         nodes.call("POST", "/v1/cluster/set-quota", {"namespace": "small", "tasks": 1})
         app = xcron.App("full", xcron.Client(URL, token=TOKEN, namespace="small"))
-        job = app.job(schedule="@yearly")(echo).enqueue(1)
+        job = app.job(schedule=DISTANT_CRON)(echo).enqueue(1)
         self.start(app)
         self.assertIn("full:echo is not registered", str(self.errors[0]))
         self.assertEqual(job.result(60), 1)

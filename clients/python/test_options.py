@@ -9,7 +9,7 @@ from zoneinfo import ZoneInfo
 
 import xcron
 from test_jobs import AppTestCase, echo
-from test_xcron import nodes
+from test_xcron import DISTANT_CRON, nodes
 from xcron._duration import _to_seconds
 from xcron._options import _CHOICES, _COUNTS, _DURATIONS, _TYPES
 
@@ -24,7 +24,7 @@ def nest(name: str, value: object) -> Any:
 
 class Options(AppTestCase):
     def test_python_values_in_a_definition_and_in_the_client(self) -> None:
-        options: Any = {"schedule": "@yearly", "timezone": ZoneInfo("Asia/Tokyo"), "group": 7, "timeout": 300}
+        options: Any = {"schedule": DISTANT_CRON, "timezone": ZoneInfo("Asia/Tokyo"), "group": 7, "timeout": 300}
         options |= {"deadline": HOUR, "give_up_after": 3600.0, "jitter": HOUR, "retry": {"backoff": 1.5}}
         options |= {"expect": {"within": HOUR}, "history": {"age": HOUR}, "start_within": HOUR, "description": "Yearly"}
         self.app.job(**options)(echo)
@@ -41,14 +41,14 @@ class Options(AppTestCase):
 
     def test_a_success_rule_is_returned_unchanged(self) -> None:
         rule: xcron.SuccessRule = {"json": {"next": "none", "failed_at": ""}, "or_status": [404]}
-        task = nodes.create({"schedule": "@yearly", "callback": {"url": "http://127.0.0.1:9/"}, "success_if": rule})
+        task = nodes.create({"schedule": DISTANT_CRON, "callback": {"url": "http://127.0.0.1:9/"}, "success_if": rule})
         self.addCleanup(nodes.cancel, task["id"])
         self.assertEqual(task["success_if"], rule)
 
     def test_python_values_in_a_call(self) -> None:
         job = self.app.job(retention=HOUR, limit=None)(echo)
         for key in (0, uuid4()):
-            job.schedule(key=key, cron="@yearly", timezone=ZoneInfo("Asia/Tokyo"))
+            job.schedule(key=key, cron=DISTANT_CRON, timezone=ZoneInfo("Asia/Tokyo"))
             self.assertEqual([job.cancel(key), job.cancel(str(key))], [True, False])
         self.start(self.app)
         self.assertEqual(job.schedule(1, delay=-HOUR).result(60), 1)
@@ -81,13 +81,13 @@ class Options(AppTestCase):
         ]
         for name, value in cases:
             with self.subTest(name), self.assertRaisesRegex((TypeError, ValueError), f"option {name} of the job echo"):
-                self.app.job(schedule="@yearly", **nest(name, value))(echo)
+                self.app.job(schedule=DISTANT_CRON, **nest(name, value))(echo)
 
     def test_the_rules_match_those_of_the_node(self) -> None:
         ranges: list[tuple[str, float, float, float]] = [(name, 1, most, 1) for name, most in _COUNTS.items()]
         ranges += [(name, _to_seconds(least), _to_seconds(most), 0.001) for name, (least, most) in _DURATIONS.items()]
         for name, least, most, step in ranges:
-            task: Any = {"schedule": "in 1h" if name == "retention" else "@yearly", "misfire": "all"}
+            task: Any = {"schedule": "in 1h" if name == "retention" else DISTANT_CRON, "misfire": "all"}
             task |= {"callback": {"url": "xcron://options/a"}, "on_failure": {"url": "xcron://options/b"}}
             with self.subTest(name):
                 for value in (least, most):

@@ -18,7 +18,7 @@ from typing import Any, cast
 
 import xcron
 from test_jobs import AppTestCase, echo
-from test_xcron import enqueue, nodes, until, working
+from test_xcron import DISTANT_CRON, enqueue, nodes, until, working
 from xcron._error_reporting import _error_result
 
 tenant = ContextVar("tenant", default="default")
@@ -168,7 +168,7 @@ class Failures(AppTestCase):
         self.assertEqual((own["retry"]["attempts"], own["timeout"]), (3, "2m"))
         nodes.call("POST", "/v1/notifications/test", {"url": url})
         self.assertEqual(received.get(timeout=60)["type"], "test")
-        task = nodes.create({"schedule": "@yearly", "callback": {"url": url, "body": {"type": "order"}}})
+        task = nodes.create({"schedule": DISTANT_CRON, "callback": {"url": url, "body": {"type": "order"}}})
         nodes.run(task["id"])
         until(lambda: "the body of a job must be" in str(self.errors))
 
@@ -220,7 +220,7 @@ warnings.simplefilter("ignore")  # Python warns of a fork in a program with thre
 atexit.register(print, "exit handlers ran")
 app = xcron.App(os.environ["APP"], xcron.Client(token=os.environ["XCRON_API_TOKEN"]))
 
-@app.job(schedule="@yearly")
+@app.job(schedule="@every 12h")
 def echo(action):
     if action == "fork":
         child = multiprocessing.get_context("fork").Process(target=time.sleep, args=(600,))

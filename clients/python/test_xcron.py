@@ -26,7 +26,9 @@ URL = os.environ["XCRON_URL"]
 TOKEN = os.environ["XCRON_API_TOKEN"]
 SECRET = os.environ["XCRON_SECRET"]
 nodes = xcron.Client(URL, token=TOKEN)
-YEARLY: xcron.NewTask = {"schedule": "@yearly", "callback": {"url": "xcron://nobody/"}}
+# Fires once a year, five to seven months from now, so it never comes due during a test.
+DISTANT_CRON = f"0 0 15 {(datetime.now(timezone.utc).month + 5) % 12 + 1} *"
+YEARLY: xcron.NewTask = {"schedule": DISTANT_CRON, "callback": {"url": "xcron://nobody/"}}
 
 
 def until(condition: Callable[[], object]) -> None:

@@ -2,6 +2,7 @@ import { execFile, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { captureChildOutput, type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
+import { DISTANT_CRON } from '../harness/schedules.ts';
 import { waitFor } from '../harness/wait.ts';
 import type { LoadOptions, LoadResult } from './load.ts';
 import { hasWrk, runWrk } from './wrk.ts';
@@ -37,7 +38,7 @@ export const CREATE_TASK_REQUEST = {
   path: '/xcron/createTask',
   body: JSON.stringify({
     type: 1,
-    format: '0 0 1 1 *',
+    format: DISTANT_CRON,
     callback: { url: 'http://127.0.0.1:9/run', body: { report: 'daily', n: 1 } },
   }),
   expect: '"code":0',

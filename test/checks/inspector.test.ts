@@ -9,6 +9,7 @@ import { createTask, readJson, sendJson } from '../harness/client.ts';
 import { type NatsCluster, openNatsCluster } from '../harness/nats-cluster.ts';
 import { startNodeProcess } from '../harness/node-process.ts';
 import { reservePort } from '../harness/ports.ts';
+import { DISTANT_CRON } from '../harness/schedules.ts';
 import { openSink, type Sink } from '../harness/sink.ts';
 import { until } from '../harness/wait.ts';
 import { assertAccessible } from '../ui/accessibility.ts';
@@ -17,7 +18,6 @@ import { openBrowser, openPage } from '../ui/browser.ts';
 /** Tests the inspector in a browser, on a three-node cluster. */
 
 const MEMBERS = ['n1', 'n2', 'n3'];
-const YEARLY = '0 0 1 1 *';
 
 /** Waits until the state is highlighted, and checks that it is visible without scrolling. */
 async function waitForState(page: Page, state: string): Promise<void> {
@@ -72,7 +72,7 @@ describe('the inspector', () => {
   });
 
   test('a task is found among many and followed live, and a finished run is stepped through', async (t) => {
-    const task = { schedule: YEARLY, callback: { url: `${sink.url}/flaky` }, retry: { backoff: '1s' } };
+    const task = { schedule: DISTANT_CRON, callback: { url: `${sink.url}/flaky` }, retry: { backoff: '1s' } };
     const { taskId } = await createTask(url, { ...task, name: 'Quarterly report' });
     await Promise.all(Array.from({ length: 200 }, (_, index) => createTask(url, { ...task, name: `Task ${index}` })));
     await post(`/v1/tasks/${taskId}/run`);
@@ -123,7 +123,7 @@ describe('the inspector', () => {
   });
 
   test('the events of a node or task are listed only when all of their sources have responded', async (t) => {
-    const { taskId } = await createTask(url, { schedule: YEARLY, callback: { url: sink.url } });
+    const { taskId } = await createTask(url, { schedule: DISTANT_CRON, callback: { url: sink.url } });
     const cases = [
       { hash: 'node:n1&machine=node', early: /trace\?.*machine=node/, late: /trace\?.*machine=raft-role/ },
       { hash: `task:${taskId}`, early: new RegExp(`tasks/${taskId}/events`), late: /tasks\/\w+\/executions/ },
@@ -145,7 +145,7 @@ describe('the inspector', () => {
 
   test('an attempt in flight is read from the node that sends it', async (t) => {
     const { page, pageErrors } = await open(t, '');
-    const { taskId } = await createTask(url, { schedule: YEARLY, callback: { url: `${sink.url}/slow` } });
+    const { taskId } = await createTask(url, { schedule: DISTANT_CRON, callback: { url: `${sink.url}/slow` } });
     await post(`/v1/tasks/${taskId}/run`);
     await page.goto(`${url}/debug#actor=run:${taskId}/1&machine=attempt`);
     await waitForState(page, 'requesting');
@@ -232,7 +232,7 @@ test('a namespace token inspects only its own tasks and targets, and a lost node
     sendJson('POST', node.url + path, body, { authorization: `Bearer ${rootToken}` });
   const callback = { url: `http://127.0.0.1:${await reservePort()}/hook` };
   await post('/v1/namespaces/mail/tasks', { name: 'Newsletter', schedule: '@every 1s', callback });
-  const other = await post('/v1/tasks', { name: 'Payroll', schedule: YEARLY, callback });
+  const other = await post('/v1/tasks', { name: 'Payroll', schedule: DISTANT_CRON, callback });
   const { token } = await post('/v1/tokens', { name: 'mail', role: 'viewer', namespace: 'mail' });
 
   const browser = await openBrowser();

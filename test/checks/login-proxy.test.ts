@@ -12,7 +12,7 @@ import { killOnExit, untrackChild } from '../harness/child-cleanup.ts';
 import { sendJson } from '../harness/client.ts';
 import { startNodeProcess } from '../harness/node-process.ts';
 import { reservePort } from '../harness/ports.ts';
-import { NEVER_DUE } from '../harness/running-node.ts';
+import { NEVER_DUE } from '../harness/schedules.ts';
 import { openSink, type Sink } from '../harness/sink.ts';
 import { waitFor } from '../harness/wait.ts';
 import { ROOT } from '../support/project-files.ts';

@@ -15,7 +15,7 @@ import { line } from '../cli/cron/runner-fixture.ts';
 import { sendJson, tryCreateTask, YEARLY_TASK } from '../harness/client.ts';
 import { captureChildOutput, startNodeProcess } from '../harness/node-process.ts';
 import { portOf, reservePort } from '../harness/ports.ts';
-import { NEVER_DUE } from '../harness/running-node.ts';
+import { NEVER_DUE } from '../harness/schedules.ts';
 import { openSink } from '../harness/sink.ts';
 import { waitFor } from '../harness/wait.ts';
 import { ensurePackage } from './built-package.ts';

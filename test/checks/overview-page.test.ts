@@ -8,6 +8,7 @@ import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { connect, defineJob } from '../../src/client/client.ts';
 import { sendJson } from '../harness/client.ts';
 import { type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
+import { DISTANT_CRON } from '../harness/schedules.ts';
 import { openSink, type Sink } from '../harness/sink.ts';
 import { until } from '../harness/wait.ts';
 import { assertAccessible } from '../ui/accessibility.ts';
@@ -16,7 +17,6 @@ import { openBrowser, openPage } from '../ui/browser.ts';
 /** Tests the overview page and its charts in Chromium, on a node with several planted problems. */
 
 const TOKEN = 'correct-horse-battery-staple';
-const YEARLY = '0 0 1 1 *';
 const DELAY_MS_BY_PATH: Readonly<Record<string, number>> = { '/hanging': 600_000 };
 
 const folder = mkdtempSync(join(tmpdir(), 'xcron-overview-'));
@@ -28,7 +28,7 @@ const request = <T>(path: string, body?: object): Promise<T> =>
   sendJson(body === undefined ? 'GET' : 'POST', `${node.url}/v1/${path}`, body, { authorization: `Bearer ${TOKEN}` });
 
 async function runOnce(name: string, path: string, fields: object = {}, tasks = 'tasks'): Promise<void> {
-  const { id } = await request(tasks, { name, schedule: YEARLY, callback: { url: sink.url + path }, ...fields });
+  const { id } = await request(tasks, { name, schedule: DISTANT_CRON, callback: { url: sink.url + path }, ...fields });
   await request(`tasks/${id}/run`, {});
 }
 

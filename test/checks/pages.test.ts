@@ -9,6 +9,7 @@ import { MISFIRE_AFTER_MS } from '../../src/tasks/limits.ts';
 import { createTask, sendJson, YEARLY_TASK } from '../harness/client.ts';
 import { type NatsCluster, openNatsCluster } from '../harness/nats-cluster.ts';
 import { type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
+import { DISTANT_CRON } from '../harness/schedules.ts';
 import { openSink, type Sink } from '../harness/sink.ts';
 import { until } from '../harness/wait.ts';
 import { assertAccessible } from '../ui/accessibility.ts';
@@ -91,7 +92,7 @@ describe('the dashboard, full checks', () => {
     await page.keyboard.press('Enter');
     await page.getByLabel('Schedule').waitFor();
     for (const [label, text] of [
-      ['Schedule', '0 0 1 1 *'],
+      ['Schedule', DISTANT_CRON],
       ['URL', 'http://127.0.0.1:9/'],
       ['Name', 'by keyboard'],
     ] as const) {

@@ -15,6 +15,7 @@ import { connect, type Execution, type Task, type Xcron } from '../../src/client
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 import { captureChildOutput, type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
 import { reservePort } from '../harness/ports.ts';
+import { NEVER_DUE } from '../harness/schedules.ts';
 import { until } from '../harness/wait.ts';
 import { ensurePackage } from './built-package.ts';
 import { hasVenv } from './python.ts';
@@ -133,7 +134,7 @@ describe('the recipes in the docs', () => {
   });
 
   test('the connected worker recipe writes each invoice once, even after a restart', async (t) => {
-    const invoice = { schedule: '@yearly', callback: { url: 'xcron://shop/invoice', body: { customer: 'Ada' } } };
+    const invoice = { schedule: NEVER_DUE, callback: { url: 'xcron://shop/invoice', body: { customer: 'Ada' } } };
     await xcron.put('invoice', invoice);
     for (const times of [1, 2]) {
       const { output, stop } = reader.startWithoutPort(t, 'once-without-port.mjs');

@@ -3,6 +3,7 @@ import { after, before, describe, type TestContext, test } from 'node:test';
 import type { Browser } from 'playwright-core';
 import { createTask, readJson, sendJson } from '../harness/client.ts';
 import { type NatsCluster, openNatsCluster } from '../harness/nats-cluster.ts';
+import { DISTANT_CRON } from '../harness/schedules.ts';
 import { openSink, type Sink } from '../harness/sink.ts';
 import { until } from '../harness/wait.ts';
 import { assertAccessible } from '../ui/accessibility.ts';
@@ -11,7 +12,6 @@ import { openBrowser, openPage } from '../ui/browser.ts';
 /** Tests the debugger's explanations and stored history in a browser, on a three-node cluster. */
 
 const MEMBERS = ['n1', 'n2', 'n3'];
-const YEARLY = '0 0 1 1 *';
 
 describe('the history of tasks and runs', () => {
   let browser: Browser;
@@ -47,7 +47,7 @@ describe('the history of tasks and runs', () => {
   });
 
   test('a task leads to its run, and to the worker that is not connected', async (t) => {
-    const { taskId } = await createTask(urlOf(), { schedule: YEARLY, callback: { url: 'xcron://app/send' } });
+    const { taskId } = await createTask(urlOf(), { schedule: DISTANT_CRON, callback: { url: 'xcron://app/send' } });
     await post(`/v1/tasks/${taskId}/run`);
     const { page, pageErrors } = await open(t, `task:${taskId}`);
     const status = page.locator('.actor-status');
@@ -60,7 +60,7 @@ describe('the history of tasks and runs', () => {
 
   test('a run that failed twice is stepped through after all nodes have restarted', async (t) => {
     const callback = { url: `${sink.url}/flaky`, headers: { 'x-api-key': 's3cret' } };
-    const { taskId } = await createTask(urlOf(), { schedule: YEARLY, callback, retry: { backoff: '1s' } });
+    const { taskId } = await createTask(urlOf(), { schedule: DISTANT_CRON, callback, retry: { backoff: '1s' } });
     await post(`/v1/tasks/${taskId}/run`);
     await until(
       async () =>

@@ -9,6 +9,7 @@ import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { formatActorLink, MACHINES_BY_KIND } from '../../src/ui/debugger/inspector/actor-link.ts';
 import { createTask, readJson, sendJson } from '../harness/client.ts';
 import { startNodeProcess } from '../harness/node-process.ts';
+import { DISTANT_CRON } from '../harness/schedules.ts';
 import { openSink } from '../harness/sink.ts';
 import { until } from '../harness/wait.ts';
 import { assertAccessible } from '../ui/accessibility.ts';
@@ -41,7 +42,7 @@ test('statecharts at 1280 × 720', async (t) => {
     await sink.close();
     removeOwn(folder);
   });
-  const { taskId } = await createTask(node.url, { schedule: '0 0 1 1 *', callback: { url: sink.url } });
+  const { taskId } = await createTask(node.url, { schedule: DISTANT_CRON, callback: { url: sink.url } });
   await sendJson('POST', `${node.url}/v1/tasks/${taskId}/run`);
   const readRun = () => readJson<{ state: string }>(`${node.url}/v1/tasks/${taskId}/executions/1`);
   await until(

@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { startNode } from '../../src/embedded/embedded.ts';
+import { NEVER_DUE } from '../harness/schedules.ts';
 import {
   createTemporaryDirectory,
   problemResponse,
@@ -76,7 +77,7 @@ test('commands that open further connections use the whole list', async (t) => {
     assert.equal(code, 0, `${args.join(' ')}: ${err}`);
     return out;
   }
-  await node.client.put('report', { schedule: '@yearly', callback: { url: 'xcron://app/report' } });
+  await node.client.put('report', { schedule: NEVER_DUE, callback: { url: 'xcron://app/report' } });
   for (const flags of [[], ['--all']]) {
     writeFileSync(join(directory, 'tasks.yaml'), await run('export', ...flags));
     await run('apply', join(directory, 'tasks.yaml'));

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { sendJson } from '../harness/client.ts';
+import { NEVER_DUE } from '../harness/schedules.ts';
 import { until } from '../harness/wait.ts';
 import { findClosedPort, startHttpTarget } from '../node/delivery/http/test-servers.ts';
 import { createTemporaryDirectory, runCliInProcess, spawnCli } from './cli-harness.ts';
@@ -27,7 +28,7 @@ test('notifications through the command line', async (t) => {
   await node.waitForOutput('err', /"msg":"ready"/);
   const cli = (...args: string[]) => runCliInProcess([...args, '--server', server]);
   const create = async (key: string, ...more: string[]): Promise<void> => {
-    const created = await cli('task', 'create', '--key', key, '--schedule', '@yearly', '--url', `${base}/bad`, ...more);
+    const created = await cli('task', 'create', '--key', key, '--schedule', NEVER_DUE, '--url', `${base}/bad`, ...more);
     assert.equal(created.code, 0, created.err);
   };
   const expectDelivery = async (args: readonly string[], path: string, body: object): Promise<void> => {

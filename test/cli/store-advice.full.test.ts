@@ -7,6 +7,7 @@ import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { diagnoseStorageError } from '../../src/server/storage-failure.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
 import { createTaskOn, startReadyNode } from '../harness/running-node.ts';
+import { NEVER_DUE } from '../harness/schedules.ts';
 import { runCliInProcess } from './cli-harness.ts';
 
 /**
@@ -53,7 +54,7 @@ describe('recovery advice for a corrupt data directory', () => {
     root = mkdtempSync(join(tmpdir(), 'xcron-advice-'));
     for (const name of ['whole', 'compacted']) {
       const node = await startReadyNode(join(root, name));
-      for (const task of NAMES) await createTaskOn(node, { name: task, schedule: '0 0 1 1 *' });
+      for (const task of NAMES) await createTaskOn(node, { name: task, schedule: NEVER_DUE });
       if (name === 'compacted') assert.equal(await node.compactLog(), null);
       await node.stop();
     }

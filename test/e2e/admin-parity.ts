@@ -3,6 +3,7 @@ import { after, before, test } from 'node:test';
 import { connectOperator, type OperatorClient } from '../api/admin/nats-harness.ts';
 import { runCliInProcess } from '../cli/cli-harness.ts';
 import type { NatsCluster } from '../harness/nats-cluster.ts';
+import { NEVER_DUE } from '../harness/schedules.ts';
 import { until } from '../harness/wait.ts';
 
 /**
@@ -104,7 +105,7 @@ export function adminParityTests(getCluster: () => NatsCluster): void {
     const created = await fetch(`${cluster.node('n2').url}/v1/tasks`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ schedule: '0 0 1 1 *', callback: { url: 'http://127.0.0.1:9/' } }),
+      body: JSON.stringify({ schedule: NEVER_DUE, callback: { url: 'http://127.0.0.1:9/' } }),
     });
     assert.equal(created.status, 201);
     const { id } = (await created.json()) as { readonly id: string };

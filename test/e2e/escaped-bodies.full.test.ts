@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { PAYLOAD_BYTES_MAX } from '../../src/api/http/limits.ts';
 import { sendJson } from '../harness/client.ts';
 import { openNatsCluster } from '../harness/nats-cluster.ts';
+import { NEVER_DUE } from '../harness/schedules.ts';
 
 test('a body of the maximum size that is all escapes crosses NATS to the leader, and back to a worker', async (t) => {
   const nodeIds = ['n1', 'n2', 'n3'];
@@ -25,7 +26,7 @@ test('a body of the maximum size that is all escapes crosses NATS to the leader,
   // The second round replaces a body that a run has used.
   for (const character of ['\u0001', '\u0002']) {
     const body = character.repeat(128 * 1_024);
-    await send('PUT', '/tasks/key:a', { schedule: '0 0 1 1 *', callback: { url: 'xcron://w/a', body } });
+    await send('PUT', '/tasks/key:a', { schedule: NEVER_DUE, callback: { url: 'xcron://w/a', body } });
     await send('POST', '/tasks/key:a/run', {});
     assert.ok((await takeBody()) === body);
     for (const nodeId of nodeIds) {

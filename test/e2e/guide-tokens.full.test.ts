@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { connect, defineJob } from '../../src/client/client.ts';
 import { startFakeNode } from '../cli/cli-harness.ts';
-import { NEVER_DUE } from '../harness/running-node.ts';
+import { NEVER_DUE } from '../harness/schedules.ts';
 import { until, waitFor } from '../harness/wait.ts';
 import { findBlock, METRICS_TOKEN, NODE_TOKEN, openGuideNode, quote } from './guide-tokens.ts';
 

@@ -10,6 +10,7 @@ import { InvariantBroken } from '../../src/lib/base/invariant.ts';
 import type { SchedulerNode } from '../../src/node/api.ts';
 import { CallbackRefused, verifyCallback } from '../../src/webhook/webhook.ts';
 import { sendJson } from '../harness/client.ts';
+import { NEVER_DUE } from '../harness/schedules.ts';
 import { until } from '../harness/wait.ts';
 import { type CallbackTarget, startCallbackTarget } from './callback-target.ts';
 
@@ -267,7 +268,7 @@ test('waitForDataDir lets a new node wait until the old one releases the data di
   const log = ({ message }: LogEntry): void => void messages.push(message);
   try {
     const old = await startNode({ dataDir, log });
-    await old.client.put('kept', { schedule: '@yearly', callback: { url: 'http://127.0.0.1:9/' } });
+    await old.client.put('kept', { schedule: NEVER_DUE, callback: { url: 'http://127.0.0.1:9/' } });
     await assert.rejects(startNode({ dataDir, log }), /in use by another xcron process/);
     await assert.rejects(startNode({ dataDir, waitForDataDir: '10' }), /write a duration such as 60s/);
     const starting = startNode({ dataDir, log, waitForDataDir: '10m' });

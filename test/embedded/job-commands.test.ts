@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { defineJob, NonRetryableError } from '../../src/client/client.ts';
 import { startNode } from '../../src/embedded/embedded.ts';
 import { runCliInProcess } from '../cli/cli-harness.ts';
+import { DISTANT_CRON } from '../harness/schedules.ts';
 import { until } from '../harness/wait.ts';
 
 async function start(t) {
@@ -14,7 +15,7 @@ async function start(t) {
 
 test('job cancel cancels only the jobs of its type, and task cancel --name points to it', async (t) => {
   const { client, xcron } = await start(t);
-  await client.enqueue({ app: 'shop', job: 'mail', key: 'customer-1', cron: '0 0 1 1 *' });
+  await client.enqueue({ app: 'shop', job: 'mail', key: 'customer-1', cron: DISTANT_CRON });
   for (const job of ['mail', 'mail --group a', 'mail --delay 1h', 'mail --namespace eu', 'mail-digest'])
     assert.match((await xcron(`job enqueue shop:${job}`)).out, /^job \d+ enqueued$/);
   const byName = await xcron('task cancel --name shop:mail --dry-run');

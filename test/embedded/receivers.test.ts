@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { test } from 'node:test';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 import { verifyCallback } from '../../src/webhook/webhook.ts';
+import { NEVER_DUE } from '../harness/schedules.ts';
 
 test('an in-process worker receives callbacks without listening on a port, at the due times of the manually advanced test clock', async () => {
   const clock = movableClock('2027-01-31T08:00:00Z');
@@ -30,7 +31,7 @@ test('an in-process worker receives callbacks without listening on a port, at th
 });
 
 test('during shutdown, client calls fail immediately, so that a callback cannot block the stop', async () => {
-  const task = { schedule: '@monthly', callback: { url: 'xcron://job/' } };
+  const task = { schedule: NEVER_DUE, callback: { url: 'xcron://job/' } };
   const [started, proceed, finished] = [1, 2, 3].map(() => Promise.withResolvers<unknown>());
   const node = await startNode({
     receivers: {

@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import { connect, type NewTask } from '../../src/client/client.ts';
 import { startNode } from '../../src/embedded/embedded.ts';
 import { createTemporaryDirectory, runCliInProcess } from '../cli/cli-harness.ts';
+import { DISTANT_CRON } from '../harness/schedules.ts';
 import { startRestartableNode } from './restartable-node.ts';
 
 const callback = { url: 'xcron://worker/run' };
@@ -53,7 +54,7 @@ test('every kind of write reports the warnings of a task, and a read does not', 
 test('the default failure URL of a node satisfies expect', async (t) => {
   const node = await startNode({ settings: { on_failure_url: 'https://alerts.example/hook' } });
   t.after(() => node.stop());
-  assert.equal((await node.client.create({ schedule: '0 6 1 1 *', expect, callback })).warnings, undefined);
+  assert.equal((await node.client.create({ schedule: DISTANT_CRON, expect, callback })).warnings, undefined);
 });
 
 test('misfire: all sends the oldest missed run with overlap: skip, and the latest with overlap: queue', async (t) => {

@@ -1,4 +1,5 @@
 import type { Random } from '../../src/sim/random.ts';
+import { DISTANT_CRON } from '../harness/schedules.ts';
 import { sleepUnless } from '../harness/wait.ts';
 import { type ChaosClient, type ChaosClientOptions, createChaosClient } from './client.ts';
 import { type Ledger, type LedgerEntry, taskIdOf } from './ledger.ts';
@@ -24,7 +25,6 @@ export interface Workload {
 
 const EVERY_SECOND = '* * * * * *';
 /** A schedule that does not fire during a test. */
-const YEARLY = '0 0 1 1 *';
 const ONCE_AHEAD_MS_MAX = 4_000;
 const HEALTHY_MS = 3_000;
 
@@ -69,8 +69,8 @@ export async function startWorkload(options: WorkloadOptions): Promise<Workload>
 /** Creates, reads and cancels one task from several clients concurrently. Their observations must be linearizable. */
 async function exerciseRegister(client: ChaosClient, ledger: Ledger, random: Random): Promise<void> {
   const entry = ledger.open('register');
-  const creating = client.create(entry, YEARLY);
-  if (random.chance(0.3)) await client.create(entry, YEARLY);
+  const creating = client.create(entry, DISTANT_CRON);
+  if (random.chance(0.3)) await client.create(entry, DISTANT_CRON);
   if (!(await creating)) return;
   await Promise.all(Array.from({ length: 2 }, () => client.read(entry)));
   const ends = [client.cancel(entry), client.read(entry), client.read(entry)];

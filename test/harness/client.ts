@@ -1,5 +1,6 @@
 /** HTTP requests that tests send to a node, as users do. */
 import { formatNodeLogs } from './node-logs.ts';
+import { DISTANT_CRON } from './schedules.ts';
 
 type RequestHeaders = Readonly<Record<string, string>>;
 
@@ -44,4 +45,4 @@ export async function readJson<T>(url: string): Promise<{ readonly status: numbe
 }
 
 /** A task that is due too far in the future to fire during a test. */
-export const YEARLY_TASK = { schedule: '0 0 1 1 *', callback: { url: 'http://127.0.0.1:9/' } };
+export const YEARLY_TASK = { schedule: DISTANT_CRON, callback: { url: 'http://127.0.0.1:9/' } };

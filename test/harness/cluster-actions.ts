@@ -4,6 +4,7 @@ import type { SubmitOutcome } from '../../src/node/rpc/outcomes.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { draft } from '../tasks/scenario.ts';
 import { type ClusterNode, type MemoryCluster, startMemoryCluster } from './memory-cluster.ts';
+import { NEVER_DUE } from './schedules.ts';
 import { until } from './wait.ts';
 
 /** Shared steps for tests that run an in-memory cluster. */
@@ -54,5 +55,5 @@ export function committedTaskIdOf(outcome: SubmitOutcome): TaskId {
 export async function transferLeadership(cluster: MemoryCluster, to = followerOf(cluster)): Promise<void> {
   const result = await leaderOf(cluster).node.operate({ type: 'transfer-leadership', to: to.nodeId }, by, null);
   assert.equal(result.outcome, 'done', JSON.stringify(result));
-  committedTaskIdOf(await submitCreateTask(to, '0 0 1 1 *'));
+  committedTaskIdOf(await submitCreateTask(to, NEVER_DUE));
 }

@@ -12,6 +12,7 @@ import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { collectFailures } from '../support/ignored-events.ts';
 import { draft } from '../tasks/scenario.ts';
+import { NEVER_DUE } from './schedules.ts';
 import { until } from './wait.ts';
 
 /** Starts a node in this process. Resolves when it is ready. */
@@ -67,9 +68,6 @@ export async function withNode(
 }
 
 export const by = { by: 'test' };
-
-/** A schedule that does not come due during a test, whatever the real time is: an interval counts from the creation. */
-export const NEVER_DUE = '@every 12h';
 
 export async function createTaskOn(
   node: SchedulerNode,

@@ -7,6 +7,7 @@ import type { Execution } from '../../src/tasks/execution.ts';
 import { DEFAULT_RETRY_POLICY, FINISHED_TASK_RETENTION_MS } from '../../src/tasks/limits.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';
 import { by, createShiftableClock, createTaskOn, withFastHousekeeping, withNode } from '../harness/running-node.ts';
+import { DISTANT_CRON } from '../harness/schedules.ts';
 import { openSink } from '../harness/sink.ts';
 import { until } from '../harness/wait.ts';
 
@@ -84,7 +85,7 @@ test('a finished task that is run again is retained while that run is in progres
       assert.equal((await node.submit({ type: 'CancelTask', taskId: other, version: null }, by)).outcome, 'committed');
       clock.pass(FINISHED_TASK_RETENTION_MS + MINUTE_MS);
       // Retention uses log time, which advances only with a new entry.
-      await createTaskOn(node, { schedule: '@yearly', callback });
+      await createTaskOn(node, { schedule: DISTANT_CRON, callback });
       await until(
         async () => (await read(node, other)) === undefined,
         () => 'nothing is removed',
@@ -98,7 +99,7 @@ test('a finished task that is run again is retained while that run is in progres
       );
       assert.equal((await runOf(node, taskId, 2))?.state, 'succeeded');
       clock.pass(FINISHED_TASK_RETENTION_MS + MINUTE_MS);
-      await createTaskOn(node, { schedule: '@yearly', callback });
+      await createTaskOn(node, { schedule: DISTANT_CRON, callback });
       await until(
         async () => (await read(node, taskId)) === undefined,
         () => 'the task is never purged',

@@ -11,6 +11,7 @@ import {
   withCluster,
 } from '../harness/cluster-actions.ts';
 import { startMemoryCluster } from '../harness/memory-cluster.ts';
+import { NEVER_DUE } from '../harness/schedules.ts';
 import { until } from '../harness/wait.ts';
 
 test('no due time is missed during a leadership transfer that times out (I7)', () =>
@@ -53,7 +54,7 @@ test('a follower whose disk has failed rejects reads instead of serving stale st
   const cluster = startMemoryCluster(['n1', 'n2', 'n3']);
   try {
     await waitUntilClusterReady(cluster);
-    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '0 0 1 1 *'));
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), NEVER_DUE));
     const failing = followerOf(cluster);
     failing.node.fail(new Error('no space left on device'));
     committedTaskIdOf(await leaderOf(cluster).node.submit({ type: 'PauseTask', taskId, version: null }, by));
@@ -81,7 +82,7 @@ test('a single node whose disk fails before it becomes leader again rejects read
   const cluster = startMemoryCluster(['n1']);
   try {
     await waitUntilClusterReady(cluster);
-    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '0 0 1 1 *'));
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), NEVER_DUE));
     leaderOf(cluster).kill();
     cluster.hangDisks();
     const { node } = cluster.restart('n1');
@@ -98,7 +99,7 @@ test('a single node whose disk fails while it is leader still serves acknowledge
   try {
     await waitUntilClusterReady(cluster);
     const { node } = leaderOf(cluster);
-    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '0 0 1 1 *'));
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), NEVER_DUE));
     node.fail(new Error('no space left on device'));
     const read = await node.read('task', taskId);
     assert.deepEqual(read.ok ? read.value?.state : read.reason, 'scheduled');

@@ -8,6 +8,7 @@ import { schedulePlanner } from '../../src/node/scheduler/schedule-planner.ts';
 import { findSystemTzdata, watchSystemTzdata } from '../../src/node/system-tzdata.ts';
 import { findZone, setZoneData } from '../../src/schedule/time-zone.ts';
 import { createTaskOn, startReadyNode } from '../harness/running-node.ts';
+import { DISTANT_CRON } from '../harness/schedules.ts';
 import { until } from '../harness/wait.ts';
 import { buildTzif } from '../schedule/tzif-fixture.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
@@ -69,18 +70,18 @@ test('a node restarted after a tzdata change schedules at the new local time', a
   const failures: Error[] = [];
   write('2098a', 1);
   const before = await startReadyNode(join(directory, 'data'), failures);
-  const taskId = await createTaskOn(before, { schedule: '0 9 1 1 *', timezone: 'Europe/Berlin' });
+  const taskId = await createTaskOn(before, { schedule: DISTANT_CRON, timezone: 'Europe/Berlin' });
   const hourOfNext = async (node: typeof before): Promise<number> => {
     const task = await node.read('task', taskId);
     return new Date((task.ok && task.value?.nextAtMs) || 0).getUTCHours();
   };
-  assert.equal(await hourOfNext(before), 8);
+  assert.equal(await hourOfNext(before), 23);
   await before.stop();
   write('2098b', 3);
   const after = await startReadyNode(join(directory, 'data'), failures);
   try {
     await until(
-      async () => (await hourOfNext(after)) === 6,
+      async () => (await hourOfNext(after)) === 21,
       () => 'it is due as before',
     );
     assert.deepEqual(failures, []);

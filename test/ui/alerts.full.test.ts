@@ -11,7 +11,7 @@ import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { sendJson } from '../harness/client.ts';
 import { startMockRelay } from '../harness/mock-relay.ts';
 import { type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
-import { NEVER_DUE } from '../harness/running-node.ts';
+import { NEVER_DUE } from '../harness/schedules.ts';
 import { assertAccessible } from './accessibility.ts';
 import { openBrowser, openPage } from './browser.ts';
 

@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import { connect, defineJob } from '../../src/client/client.ts';
 import { sendJson } from '../harness/client.ts';
 import { openInProcessCluster } from '../harness/nats-cluster.ts';
+import { DISTANT_CRON } from '../harness/schedules.ts';
 import { assertAccessible } from './accessibility.ts';
 import { openBrowser, openPage } from './browser.ts';
 
@@ -49,7 +50,7 @@ test('the Jobs and Workers pages on a follower', async (t) => {
 
   await t.test('Tasks hides one-time jobs until they are asked for', async () => {
     await page.getByText('No schedules.').waitFor();
-    await post('tasks', { name: 'Yearly', schedule: '0 0 2 1 *', callback: { url: 'xcron://archive/yearly' } });
+    await post('tasks', { name: 'Yearly', schedule: DISTANT_CRON, callback: { url: 'xcron://archive/yearly' } });
     await rows('Tasks', 'Yearly').waitFor();
     assert.equal(await rows('Tasks').count(), 1);
     await assertAccessible(page, 'tasks');

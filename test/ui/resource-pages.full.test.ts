@@ -7,6 +7,7 @@ import type { Browser, Page } from 'playwright-core';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { sendJson } from '../harness/client.ts';
 import { type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
+import { DISTANT_CRON } from '../harness/schedules.ts';
 import { openSink, type Sink } from '../harness/sink.ts';
 import { assertAccessible } from './accessibility.ts';
 import { openBrowser, openPage } from './browser.ts';
@@ -25,7 +26,7 @@ describe('the resource pages in a browser', () => {
 
   /** Creates a task with a yearly schedule, and runs it once. */
   async function runTask(name: string, url: string, fields: object = {}, prefix = ''): Promise<void> {
-    const task = { name, schedule: '0 0 2 1 *', callback: { url }, ...fields };
+    const task = { name, schedule: DISTANT_CRON, callback: { url }, ...fields };
     const { id } = await send<{ id: string }>('POST', `${prefix}tasks`, task);
     await send('POST', `tasks/${id}/run`, {});
   }

@@ -9,7 +9,7 @@ import { connect, defineJob, NonRetryableError, type Xcron } from '../../src/cli
 import { type CallbackTarget, startCallbackTarget } from '../embedded/callback-target.ts';
 import { startRestartableNode } from '../embedded/restartable-node.ts';
 import { type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
-import { NEVER_DUE } from '../harness/running-node.ts';
+import { DISTANT_CRON, NEVER_DUE } from '../harness/schedules.ts';
 import { assertAccessible } from './accessibility.ts';
 import { openBrowser, openPage } from './browser.ts';
 
@@ -40,8 +40,8 @@ describe('the Runs page and the task page in a browser', () => {
   test('the Runs page updates live, hides notifications, and keeps its filters in the URL', async (t) => {
     const { page, pageErrors } = await openPage(t, browser, `${node.url}/#/runs`);
     await page.getByRole('heading', { name: 'No runs' }).waitFor();
-    await client.put('good', { schedule: '@yearly', callback: callback('good') });
-    await client.put('bad', { schedule: '@yearly', callback: callback('bad'), on_failure: callback('alert') });
+    await client.put('good', { schedule: DISTANT_CRON, callback: callback('good') });
+    await client.put('bad', { schedule: DISTANT_CRON, callback: callback('bad'), on_failure: callback('alert') });
     await Promise.all([client.run({ key: 'good' }), client.run({ key: 'bad' })]);
     await page.getByLabel('Show notifications').check();
     const rows = page.locator('tbody tr');
@@ -133,7 +133,7 @@ describe('the Runs page and the task page in a browser', () => {
   test('both pages show a queued run with the limit that it waits for', async (t) => {
     await client.setLimit('warehouse-db', { concurrency: 1 });
     const { task } = await client.put('vacuum', {
-      schedule: '@yearly',
+      schedule: DISTANT_CRON,
       limit: 'warehouse-db',
       callback: callback('slow'),
     });
@@ -176,7 +176,7 @@ describe('the Runs page and the task page in a browser', () => {
 
     // The queued occurrence starts after a run with a later due time is already listed.
     await page.getByLabel('State').selectOption('All states');
-    await client.put('later', { schedule: '@yearly', tags: ['export'], callback: callback('good') });
+    await client.put('later', { schedule: DISTANT_CRON, tags: ['export'], callback: callback('good') });
     await client.run({ key: 'later' });
     await page.getByRole('row', { name: /later \S+ Run 1.* succeeded/ }).waitFor();
     response.resolve(200);
@@ -193,7 +193,7 @@ describe('the Runs page and the task page in a browser', () => {
     });
     target.respond = () => 500;
     const key = 'nightly-invoice-export-for-the-billing-team';
-    const { task } = await client.put(key, { schedule: '@yearly', callback: callback('busy') });
+    const { task } = await client.put(key, { schedule: DISTANT_CRON, callback: callback('busy') });
     await client.run({ key });
     const { page } = await openPage(t, browser, `${node.url}/#/runs?task=${task.id}`);
     await page.getByRole('cell', { name: 'waiting to retry' }).waitFor();

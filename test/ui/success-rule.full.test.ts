@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { startNode } from '../../src/embedded/embedded.ts';
-import { NEVER_DUE } from '../harness/running-node.ts';
+import { NEVER_DUE } from '../harness/schedules.ts';
 import { openBrowser, openPage } from './browser.ts';
 
 test('the editor replaces a success rule, and a rejected attempt shows the condition and the response', async (t) => {

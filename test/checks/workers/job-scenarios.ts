@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import type { Execution, Task } from '../../../src/client/types.ts';
 import { startCountingProxy } from '../../harness/counting-proxy.ts';
+import { DISTANT_CRON } from '../../harness/schedules.ts';
 import { waitFor } from '../../harness/wait.ts';
 import { type Fault, INTERCEPTED } from './interceptor.ts';
 import { type Command, LEASE_MS, type Testbed } from './testbed.ts';
@@ -12,7 +13,7 @@ export type Scenario = (t: TestContext, testbed: Testbed, command: Command) => P
 
 const DEPLOYS = 6;
 const AT_MOST_ONCE = { delivery: 'at_most_once' };
-const YEARLY = { schedule: '0 0 1 1 *', timezone: 'UTC' };
+const YEARLY = { schedule: DISTANT_CRON, timezone: 'UTC' };
 
 const listEvents = ({ events }: WorkerProcess): readonly string[] => events.slice(1).map(({ event }) => event);
 

@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import { CommandOutput } from '../../../src/cli/cron/command-output.ts';
 import { openCommandStreams } from '../../../src/cli/cron/command-streams.ts';
 import { ProcessGroups } from '../../../src/cli/cron/process-groups.ts';
+import { NEVER_DUE } from '../../harness/schedules.ts';
 import { openSink } from '../../harness/sink.ts';
 import { until } from '../../harness/wait.ts';
 import { runCliInProcess } from '../cli-harness.ts';
@@ -73,7 +74,7 @@ test('a reload keeps a good file, and prunes only its own lines once their comma
   const { runner, client, path, describe, ...lines } = await startRunner(t, waits + line('idle', 'true'));
   const foreign = await client.create({
     key: 'cron:mine',
-    schedule: '@yearly',
+    schedule: NEVER_DUE,
     callback: { url: 'xcron://cron/mine' },
   });
   const reload = (text: string): void => {

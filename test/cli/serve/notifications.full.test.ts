@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { verifyCallback } from '../../../src/webhook/webhook.ts';
 import { serveInProcess } from '../../harness/in-process-node.ts';
+import { NEVER_DUE } from '../../harness/schedules.ts';
 import { until } from '../../harness/wait.ts';
 import { startHttpTarget } from '../../node/delivery/http/test-servers.ts';
 import { createTemporaryDirectory, runCliInProcess, spawnCli } from '../cli-harness.ts';
@@ -30,7 +31,7 @@ test('a failure notification is signed, and sent only once until the task succee
   };
   const first = await startServer();
   const create = async (key: string, ...more: string[]): Promise<void> => {
-    const given = ['--key', key, '--schedule', '0 0 1 1 *', '--url', target.url];
+    const given = ['--key', key, '--schedule', NEVER_DUE, '--url', target.url];
     const created = await first.cli('task', 'create', ...given, ...more);
     assert.equal(created.code, 0, created.err);
   };
@@ -107,7 +108,7 @@ test('the internal task that sends a notification inherits its task’s tags, bu
   const file = join(directory, 'tasks.yaml');
   const task = {
     key: 'own',
-    schedule: '0 0 1 1 *',
+    schedule: NEVER_DUE,
     callback: { url: target.url },
     on_failure: { url: notificationTarget.url },
   };
@@ -155,7 +156,7 @@ test('two concurrent successes after a failure send one recovery notification, w
     const { code, err } = await runCliInProcess([...args, '--server', node.url]);
     assert.equal(code, 0, err);
   };
-  await cli('task', 'create', '--key', 'a', '--schedule', '0 0 1 1 *', '--url', target.url, '--on-failure', call);
+  await cli('task', 'create', '--key', 'a', '--schedule', NEVER_DUE, '--url', target.url, '--on-failure', call);
   const waitForNotifications = (count: number) =>
     until(
       () => notificationTarget.received.length === count,

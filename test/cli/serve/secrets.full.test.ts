@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { globSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { NEVER_DUE } from '../../harness/schedules.ts';
 import { until } from '../../harness/wait.ts';
 import { startHttpTarget } from '../../node/delivery/http/test-servers.ts';
 import { createTemporaryDirectory, runCliInProcess, runCliProcess, spawnCli } from '../cli-harness.ts';
@@ -42,7 +43,7 @@ test('a secret appears only in the callback, never in logs, state, backups, resp
   };
   const create = async (at: string, header: string): Promise<{ id: string; code?: string; detail?: string }> =>
     (await callApi('/v1/tasks', 'POST', {
-      schedule: '0 0 1 1 *',
+      schedule: NEVER_DUE,
       callback: { url: `${at}/${REFERENCE}?token=${REFERENCE}`, headers: { authorization: header } },
       retry: { attempts: 2, backoff: '1ms', backoff_max: '1ms' },
       on_failure: { url: `${target.url}/failed?token=${REFERENCE}` },
@@ -72,7 +73,7 @@ test('a secret appears only in the callback, never in logs, state, backups, resp
   );
 
   const job = (await callApi('/v1/tasks', 'POST', {
-    schedule: '0 0 1 1 *',
+    schedule: NEVER_DUE,
     callback: { url: target.url, headers: { authorization: `Bearer ${REFERENCE}` } },
     completion: 'report',
   })) as { id: string };

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { createShiftableClock, createTaskOn, startReadyNode } from '../../harness/running-node.ts';
+import { NEVER_DUE } from '../../harness/schedules.ts';
 import { until } from '../../harness/wait.ts';
 import { createTemporaryDirectory, runCliInProcess, startFakeNode } from '../cli-harness.ts';
 
@@ -106,7 +107,7 @@ describe('xcron store backup, restore, force-new-cluster', () => {
     const restoredNode = await startReadyNode(at('e'), [], clock);
     t.after(() => restoredNode.stop());
     clock.pass(60_000);
-    await createTaskOn(restoredNode, { schedule: '0 0 1 1 *' });
+    await createTaskOn(restoredNode, { schedule: NEVER_DUE });
     assert.deepEqual([restoredNode.status().schedulingPaused, requests.length], [true, 0]);
     await restoredNode.operate({ type: 'resume-scheduling' }, { by: 'test' }, null);
     await until(

@@ -18,6 +18,7 @@ import { recomputeStateHash } from '../../../src/store/state/projection-verify.t
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { by, createTaskOn, startReadyNode } from '../../harness/running-node.ts';
+import { NEVER_DUE } from '../../harness/schedules.ts';
 import { draft } from '../../tasks/scenario.ts';
 import { CLI_ENTRY, createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
 
@@ -35,7 +36,7 @@ async function createStore(t: TestContext) {
   const taskIds: TaskId[] = [];
   for (let number = 0; number < TASKS; number += 1)
     taskIds.push(
-      await createTaskOn(node, { name: `task ${number}`, key: `k${number}`, schedule: '0 0 1 1 *', callback }),
+      await createTaskOn(node, { name: `task ${number}`, key: `k${number}`, schedule: NEVER_DUE, callback }),
     );
   await node.stop();
   return { directory, taskIds, state: groupPaths(directory).state };
@@ -71,7 +72,7 @@ describe('xcron store defrag', () => {
 
     const failures: Error[] = [];
     const restarted = await startReadyNode(directory, failures);
-    const added = await createTaskOn(restarted, { schedule: '0 0 1 1 *' });
+    const added = await createTaskOn(restarted, { schedule: NEVER_DUE });
     const tasks = await restarted.read(
       'tasks',
       { filter: {}, after: null, limit: TASKS + 2 },
@@ -117,7 +118,7 @@ describe('xcron store defrag', () => {
       assert.match(err, /is in use by another xcron process/);
       assert.match((await defrag(directory, '--disk-full')).err, /is in use by another xcron process/);
       assert.deepEqual([statSync(state).ino, existsSync(`${state}.new`)], [ino, false]);
-      await createTaskOn(node, { schedule: '0 0 1 1 *' });
+      await createTaskOn(node, { schedule: NEVER_DUE });
     } finally {
       await node.stop();
     }
@@ -177,7 +178,7 @@ describe('xcron store defrag --disk-full', () => {
     assert.equal(backup.code, 0, backup.err);
     const olderState = readFileSync(state);
     const node = await startReadyNode(directory);
-    taskIds.push(await createTaskOn(node, { name: 'unapplied', schedule: '0 0 1 1 *' }));
+    taskIds.push(await createTaskOn(node, { name: 'unapplied', schedule: NEVER_DUE }));
     await node.stop();
     const newerState = join(directory, 'newer.db');
     copyFileSync(state, newerState);

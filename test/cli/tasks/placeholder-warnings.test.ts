@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { removeOwn } from '../../../ops/tools/remove-own.mjs';
 import { listPlaceholderWarnings } from '../../../src/tasks/callbacks/literal-placeholders.ts';
 import { startNodeProcess } from '../../harness/node-process.ts';
-import { NEVER_DUE } from '../../harness/running-node.ts';
+import { NEVER_DUE } from '../../harness/schedules.ts';
 import { runCliInProcess } from '../cli-harness.ts';
 
 const SECRET = `\${secret:crm}`;

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { startNode } from '../../../src/embedded/embedded.ts';
+import { NEVER_DUE } from '../../harness/schedules.ts';
 import { runCliInProcess, startFakeNode } from '../cli-harness.ts';
 
 async function start(t: TestContext) {
@@ -9,7 +10,7 @@ async function start(t: TestContext) {
   const cli = (...args: string[]) => runCliInProcess([...args, '--server', url]);
   const task = (...args: string[]) => cli('task', ...args);
   const create = async (...args: string[]): Promise<string> =>
-    JSON.parse((await task('create', '--schedule', '@yearly', '--url', 'xcron://shop/mail', '--json', ...args)).out).id;
+    JSON.parse((await task('create', '--schedule', NEVER_DUE, '--url', 'xcron://shop/mail', '--json', ...args)).out).id;
   return { url, cli, task, create };
 }
 

@@ -5,6 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { connect } from '../../../src/client/client.ts';
 import { startNode } from '../../../src/embedded/embedded.ts';
+import { NEVER_DUE } from '../../harness/schedules.ts';
 import { problemResponse, runCliInProcess, sampleTaskJson, startFakeNode } from '../cli-harness.ts';
 
 async function startHangingTask(t: TestContext) {
@@ -16,7 +17,7 @@ async function startHangingTask(t: TestContext) {
     return stop();
   });
   const callback = { url: `http://127.0.0.1:${(target.address() as AddressInfo).port}/` };
-  const { id } = await client.create({ key: 'import', schedule: '@yearly', overlap: 'allow', callback });
+  const { id } = await client.create({ key: 'import', schedule: NEVER_DUE, overlap: 'allow', callback });
   const startRun = async () => (await Promise.all([once(target, 'request'), client.run(id)]))[0][1];
   return { client, url, id, startRun };
 }

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { test } from 'node:test';
 import { connect, defineJob, type JobRun } from '../../../src/client/client.ts';
 import { movableClock, startNode } from '../../../src/embedded/embedded.ts';
+import { DISTANT_CRON } from '../../harness/schedules.ts';
 
 test('a handle cancels only the job of its call', async (t) => {
   const { url, stop } = await startNode({ log() {} });
@@ -52,8 +53,8 @@ test('a handle cancels only the job of its call', async (t) => {
 
   await t.test('a schedule, and a job that has become one', async () => {
     const edited = await mail.schedule(1, { delay: '1h' });
-    await client.update(edited.id, { schedule: '@yearly' });
-    for (const job of [edited, await mail.schedule(1, { key: 'c', cron: '@yearly' })])
+    await client.update(edited.id, { schedule: DISTANT_CRON });
+    for (const job of [edited, await mail.schedule(1, { key: 'c', cron: DISTANT_CRON })])
       assert.deepEqual([await job.cancel(), (await client.get(job.id))?.state], [false, 'scheduled']);
   });
 

@@ -3,6 +3,7 @@ import type { LookupFunction } from 'node:net';
 import { test } from 'node:test';
 import { startWorker } from '../../../src/client/worker/worker.ts';
 import { startNode } from '../../../src/embedded/embedded.ts';
+import { NEVER_DUE } from '../../harness/schedules.ts';
 import { until } from '../../harness/wait.ts';
 
 for (const useFetch of [false, true])
@@ -17,7 +18,7 @@ for (const useFetch of [false, true])
     const onError = (message: string): void => void errors.push(message);
     const options = { url: url.replace('127.0.0.1', 'slow.test'), token, name: 'app', useFetch, onError };
     await using _ = { [Symbol.asyncDispose]: startWorker(options, async () => ({ status: 200 })).stop };
-    const { task } = await client.put('a', { schedule: '@yearly', callback: { url: 'xcron://app/a' } });
+    const { task } = await client.put('a', { schedule: NEVER_DUE, callback: { url: 'xcron://app/a' } });
     await client.run(task.id);
     await until(
       async () => (await client.get(task.id))?.last_run?.state === 'succeeded',

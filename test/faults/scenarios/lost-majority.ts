@@ -1,10 +1,11 @@
 import { type CallResult, call } from '../../harness/call.ts';
+import { DISTANT_CRON } from '../../harness/schedules.ts';
 import { until } from '../../harness/wait.ts';
 import { type Scenario, withScenarioFixture } from './scenario.ts';
 
 const REFUSED_MS_MAX = 5_000;
 const RECOVERY_TIMEOUT_MS = 60_000;
-const TASK = { schedule: '0 0 1 1 *', callback: { url: 'http://127.0.0.1:9/' } };
+const TASK = { schedule: DISTANT_CRON, callback: { url: 'http://127.0.0.1:9/' } };
 
 export const lostQuorumScenario: Scenario = {
   name: 'lost-majority',

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import { call } from '../../harness/call.ts';
 import { openCluster } from '../../harness/chaos-cluster.ts';
+import { DISTANT_CRON } from '../../harness/schedules.ts';
 import { until } from '../../harness/wait.ts';
 import { corruptLog } from '../disk-corruption.ts';
 import { collectDiagnostics, createWarningCollector, type NodeDiagnostics } from '../node-diagnostics.ts';
@@ -15,7 +16,6 @@ const ELECTION_TIMEOUT_MS = 60_000;
  * unrelated to this fault.
  */
 const DUE_MS = 30_000;
-const NEVER = '0 0 1 1 *';
 
 /**
  * Rolls a member's log back to an older version that has a different entry at an index that the cluster has since
@@ -46,7 +46,7 @@ export const lostWalScenario: Scenario = {
 
         proxy.cut('both');
         const phantom = `phantom-${round}`;
-        const body = { name: phantom, schedule: NEVER, callback: { url: sink.url } };
+        const body = { name: phantom, schedule: DISTANT_CRON, callback: { url: sink.url } };
         const response = await call({ method: 'POST', url: `${node.url}/v1/tasks`, body });
         if (response.kind === 'answered')
           broken.push(`a node that was partitioned returned ${response.status} for a create request`);

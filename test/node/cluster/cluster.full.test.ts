@@ -14,6 +14,7 @@ import {
   withCluster,
 } from '../../harness/cluster-actions.ts';
 import type { ClusterNode, MemoryCluster } from '../../harness/memory-cluster.ts';
+import { NEVER_DUE } from '../../harness/schedules.ts';
 import { withSteppedCluster } from '../../harness/stepped-cluster.ts';
 import { until } from '../../harness/wait.ts';
 import { draft } from '../../tasks/scenario.ts';
@@ -49,7 +50,7 @@ test('after a leader failover, committed tasks survive, writes succeed and no du
     );
     const killed = leaderOf(cluster);
     killed.kill();
-    const later = committedTaskIdOf(await submitCreateTask(followerOf(cluster), '0 0 1 1 *'));
+    const later = committedTaskIdOf(await submitCreateTask(followerOf(cluster), NEVER_DUE));
     assert.ok(BigInt(later) > BigInt(taskId));
     const before = cluster.sent.length;
     await until(
@@ -131,7 +132,7 @@ test('a member that lost the last entries of its log does not vote until it has 
   withCluster(async (cluster) => {
     const ids: TaskId[] = [];
     for (let count = 0; count < 20; count += 1)
-      ids.push(committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '0 0 1 1 *')));
+      ids.push(committedTaskIdOf(await submitCreateTask(leaderOf(cluster), NEVER_DUE)));
     const { nodeId, kill } = followerOf(cluster);
     kill();
     cluster.loseTail(nodeId, 7);
@@ -265,8 +266,7 @@ test('a join request with an invalid node id is ignored and crashes no node', ()
       () => cluster.failures.length > 0 || members().length > 3,
       () => members().join(),
     );
-    for (let count = 0; count < 5; count += 1)
-      committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '0 0 1 1 *'));
+    for (let count = 0; count < 5; count += 1) committedTaskIdOf(await submitCreateTask(leaderOf(cluster), NEVER_DUE));
     assert.deepEqual(members(), ['n1', 'n2', 'n3', 'n5']);
     await nonMember.close();
   }));
@@ -279,7 +279,7 @@ test('a stale join request with the node id of a live member does not change the
     const before = members().map(({ instance }) => instance);
     for (let count = 0; count < 5; count += 1) {
       nonMember.broadcast({ ...broadcast, nodeId, instance: 'i-of-before' as InstanceId });
-      committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '0 0 1 1 *'));
+      committedTaskIdOf(await submitCreateTask(leaderOf(cluster), NEVER_DUE));
     }
     assert.deepEqual(
       members().map(({ instance }) => instance),
@@ -292,7 +292,7 @@ test('every node records the leadership history with causes, and keeps it across
   withCluster(async (cluster) => {
     const first = leaderOf(cluster);
     first.kill();
-    committedTaskIdOf(await submitCreateTask(followerOf(cluster), '0 0 1 1 *'));
+    committedTaskIdOf(await submitCreateTask(followerOf(cluster), NEVER_DUE));
     cluster.restart(first.nodeId);
     await waitUntilClusterReady(cluster);
     const second = leaderOf(cluster);

@@ -11,6 +11,7 @@ import {
   withCluster,
 } from '../../harness/cluster-actions.ts';
 import type { ClusterNode, MemoryCluster } from '../../harness/memory-cluster.ts';
+import { NEVER_DUE } from '../../harness/schedules.ts';
 import { type VirtualTime, withSteppedCluster } from '../../harness/stepped-cluster.ts';
 import { until } from '../../harness/wait.ts';
 import { draft } from '../../tasks/scenario.ts';
@@ -57,7 +58,7 @@ test('a stopping leader transfers leadership before it waits for its callbacks, 
     const follower = followerOf(cluster);
     const { term } = leader.node.status();
     await whileStopping(cluster, leader, async () => {
-      committedTaskIdOf(await submitCreateTask(follower, '0 0 1 1 *'));
+      committedTaskIdOf(await submitCreateTask(follower, NEVER_DUE));
       assert.ok(findOtherLeader(cluster, leader) !== undefined);
       assert.equal(follower.node.status().term, term + 1, 'one election, by transfer');
       assert.equal(leader.node.status().role, 'follower');
@@ -109,7 +110,7 @@ test('a drained leader transfers leadership, stays a member, and can lead again 
       () => findOtherLeader(cluster, drained) !== undefined && drained.node.health().ready,
       () => 'no new leader',
     );
-    committedTaskIdOf(await submitCreateTask(drained, '0 0 1 1 *'));
+    committedTaskIdOf(await submitCreateTask(drained, NEVER_DUE));
     const undrain = { type: 'undrain-node', nodeId } as const;
     assert.deepEqual(await drained.node.operate(undrain, by, null), done);
     const { node } = leaderOf(cluster);
@@ -127,7 +128,7 @@ test('a follower that stops under write load writes nothing while it closes its 
       let stopped = false;
       // Enough writes to keep the node busy until its last moment.
       const writing = Array.from({ length: 8 }, async () => {
-        while (!stopped) await submitCreateTask(leaderOf(cluster), '0 0 1 1 *');
+        while (!stopped) await submitCreateTask(leaderOf(cluster), NEVER_DUE);
       });
       await one.node.stop();
       stopped = true;

@@ -5,12 +5,13 @@ import { FEATURE_LEVELS } from '../../../src/tasks/log/entry-version.ts';
 import { createTestServer } from '../../api/http/test-server.ts';
 import { followerOf, waitUntilClusterReady } from '../../harness/cluster-actions.ts';
 import { startMemoryCluster } from '../../harness/memory-cluster.ts';
+import { NEVER_DUE } from '../../harness/schedules.ts';
 import { until } from '../../harness/wait.ts';
 
 const url = 'http://127.0.0.1:9000/';
 /** Each of these bytes takes six in a request, and seven in a log entry. */
 const worstBody = (code: number): string => String.fromCharCode(code).repeat(128 * 1_024);
-const taskWith = (body: string, schedule = '0 0 1 1 *') => ({ schedule, callback: { url, body } });
+const taskWith = (body: string, schedule = NEVER_DUE) => ({ schedule, callback: { url, body } });
 
 async function serveFollower(t: TestContext, level: number) {
   const cluster = startMemoryCluster(['n1', 'n2', 'n3'], systemClock, 0, level);

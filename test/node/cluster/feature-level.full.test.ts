@@ -14,6 +14,7 @@ import {
   waitUntilClusterReady,
 } from '../../harness/cluster-actions.ts';
 import { type MemoryCluster, startMemoryCluster } from '../../harness/memory-cluster.ts';
+import { DISTANT_CRON } from '../../harness/schedules.ts';
 import { until } from '../../harness/wait.ts';
 import { draft } from '../../tasks/scenario.ts';
 
@@ -34,7 +35,7 @@ const NEWER_EVENT_TYPES = ['TasksLookedThrough', 'LeaderElected', 'ClockJumped']
 test('a cluster with an older member writes no entries that the member cannot read', () =>
   withClusterOfLevel(FIRST_RELEASED_ENTRY_VERSION, async (cluster) => {
     const taskId = committedTaskIdOf(await submitCreateTask(followerOf(cluster), '* * * * * *'));
-    committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '0 0 1 1 *'));
+    committedTaskIdOf(await submitCreateTask(leaderOf(cluster), DISTANT_CRON));
     await until(
       () => cluster.sent.length > 2,
       () => 'it does not fire',
@@ -73,7 +74,7 @@ test('a follower rejects operations that need a higher cluster feature level, wi
       assert.equal(outcome.outcome === 'refused' && outcome.code, 'feature_level_too_low', JSON.stringify(outcome));
     const put = {
       type: 'PutTask',
-      draft: { ...draft({ schedule: '0 0 1 1 *' }), key: 'report' },
+      draft: { ...draft({ schedule: DISTANT_CRON }), key: 'report' },
       version: null,
     } as const;
     assert.equal((await follower.node.submit(put, by)).outcome, 'refused');
@@ -131,7 +132,7 @@ test('at feature level 9, health checks are rejected, while target concurrency a
     const { node } = followerOf(cluster);
     const concurrency = { type: 'set-target', target: 'http://a', concurrency: 400 } as const;
     assert.equal((await node.operate(concurrency, by, null)).outcome, 'done');
-    const namespaced = { ...draft({ schedule: '0 0 1 1 *' }), key: 'report', namespace: 'shop' };
+    const namespaced = { ...draft({ schedule: DISTANT_CRON }), key: 'report', namespace: 'shop' };
     committedTaskIdOf(await node.submit({ type: 'PutTask', draft: namespaced, version: null }, by));
   }));
 
@@ -140,7 +141,7 @@ test('at feature level 9, retention settings and the history field are rejected'
     for (const { node } of [leaderOf(cluster), followerOf(cluster)]) {
       const set = await node.operate({ type: 'set-retention', changes: { runs: 5 } }, by, null);
       assert.equal(set.outcome === 'refused' && set.code, 'feature_level_too_low');
-      const limited = draft({ schedule: '0 0 1 1 *', history: { runs: 5 } });
+      const limited = draft({ schedule: DISTANT_CRON, history: { runs: 5 } });
       const created = await node.submit({ type: 'CreateTask', draft: limited, idempotency: null }, by);
       assert.equal(created.outcome === 'refused' && created.refusal.code, 'feature_level_too_low');
     }
@@ -167,7 +168,7 @@ test('a new cluster accepts task keys before its leader knows the feature level 
       () => cluster.leader() !== undefined,
       () => 'there is no leader',
     );
-    const named = { ...draft({ schedule: '0 0 1 1 *' }), key: 'report' };
+    const named = { ...draft({ schedule: DISTANT_CRON }), key: 'report' };
     committedTaskIdOf(await leaderOf(cluster).node.submit({ type: 'PutTask', draft: named, version: null }, by));
   } finally {
     await cluster.stop();

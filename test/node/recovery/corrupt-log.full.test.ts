@@ -8,6 +8,7 @@ import type { SchedulerNode } from '../../../src/node/api.ts';
 import { checkStore } from '../../../src/store/repair/store-check.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import { createTaskOn, startReadyNode } from '../../harness/running-node.ts';
+import { NEVER_DUE } from '../../harness/schedules.ts';
 import { until } from '../../harness/wait.ts';
 import { collectFailures } from '../../support/ignored-events.ts';
 
@@ -33,7 +34,7 @@ describe('startup with one corrupt byte in the log of a killed node', () => {
       // the next entry.
       const body = name === 'task 5' ? `"${' '.repeat(9_000)}${OVERFLOW_MARKER}"` : null;
       const callback = { url: 'http://127.0.0.1:9/', method: 'POST', headers: {}, body } as const;
-      await createTaskOn(node, { name, schedule: '@yearly', callback });
+      await createTaskOn(node, { name, schedule: NEVER_DUE, callback });
     }
     await until(
       () => node.metrics().durableIndex === node.metrics().appliedIndex,
@@ -67,7 +68,7 @@ describe('startup with one corrupt byte in the log of a killed node', () => {
     const node = await startReadyNode(directory, failures, undefined, { events });
     try {
       assert.deepEqual(await listTaskNames(node), names);
-      await createTaskOn(node, { name: 'later', schedule: '@yearly' });
+      await createTaskOn(node, { name: 'later', schedule: NEVER_DUE });
     } finally {
       await node.stop();
     }
@@ -88,7 +89,7 @@ describe('startup with one corrupt byte in the log of a killed node', () => {
     const node = await startReadyNode(directory);
     const body = JSON.stringify(' '.repeat(9_000));
     const callback = { url: 'http://127.0.0.1:9/', method: 'POST', headers: {}, body } as const;
-    for (const name of names) await createTaskOn(node, { name, schedule: '@yearly', callback });
+    for (const name of names) await createTaskOn(node, { name, schedule: NEVER_DUE, callback });
     assert.equal(await node.compactLog(), null);
     await node.stop();
     const { log } = groupPaths(directory);
@@ -98,7 +99,7 @@ describe('startup with one corrupt byte in the log of a killed node', () => {
     writeFileSync(log, bytes);
     const failures: Error[] = [];
     const again = await startReadyNode(directory, failures);
-    await createTaskOn(again, { name: 'later', schedule: '@yearly' });
+    await createTaskOn(again, { name: 'later', schedule: NEVER_DUE });
     assert.deepEqual(await listTaskNames(again), [...names, 'later']);
     await again.stop();
     assert.deepEqual(failures, []);

@@ -12,6 +12,7 @@ import { checkStore } from '../../../src/store/repair/store-check.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { by, createTaskOn, startReadyNode } from '../../harness/running-node.ts';
+import { NEVER_DUE } from '../../harness/schedules.ts';
 import { until } from '../../harness/wait.ts';
 import { collectFailures } from '../../support/ignored-events.ts';
 
@@ -81,7 +82,7 @@ describe('state transfer to a member with no intact copy of its state', () => {
     cluster += 1;
     fetched.length = 0;
     await Promise.all(NAMES.map(start));
-    first = await createTaskOn(nodeOf('n1'), { name: 'first', schedule: '0 0 1 1 *', callback });
+    first = await createTaskOn(nodeOf('n1'), { name: 'first', schedule: NEVER_DUE, callback });
     await until(
       async () => (await listTaskNames(nodeOf('n2'))).length === 1,
       () => 'the task did not come to n2',
@@ -99,7 +100,7 @@ describe('state transfer to a member with no intact copy of its state', () => {
   test('a member that cannot open its state file fetches the state from the only remaining peer, and the two elect a leader', async () => {
     const before = nodeOf('n2').status().members;
     await stop('n2');
-    await createTaskOn(nodeOf('n1'), { name: 'second', schedule: '0 0 1 1 *', callback });
+    await createTaskOn(nodeOf('n1'), { name: 'second', schedule: NEVER_DUE, callback });
     await until(
       async () => (await listTaskNames(nodeOf('n3'))).length === 2,
       () => 'the task did not come to n3',
@@ -132,7 +133,7 @@ describe('state transfer to a member with no intact copy of its state', () => {
       },
       () => JSON.stringify(node.health()),
     );
-    const later = await createTaskOn(node, { name: 'later', schedule: '0 0 1 1 *', callback });
+    const later = await createTaskOn(node, { name: 'later', schedule: NEVER_DUE, callback });
     assert.ok((await node.read('task', later)).ok);
     assert.deepEqual(fetched, ['n2']);
     assert.deepEqual(node.health(), { state: 'serving', ready: true, reason: null });

@@ -15,20 +15,20 @@ import {
   withCluster,
 } from '../../harness/cluster-actions.ts';
 import { type ClusterNode, type MemoryCluster, startMemoryCluster } from '../../harness/memory-cluster.ts';
+import { NEVER_DUE } from '../../harness/schedules.ts';
 import { until } from '../../harness/wait.ts';
 import { draft } from '../../tasks/scenario.ts';
 
 /** Bulk writes that are submitted to a follower. */
 
-const YEARLY = '0 0 1 1 *';
 const createCommand = (name: string, more = {}): CreateTask => ({
   type: 'CreateTask',
-  draft: draft({ schedule: YEARLY, name, ...more }),
+  draft: draft({ schedule: NEVER_DUE, name, ...more }),
   idempotency: null,
 });
 const put = (key: string): WriteCommand => ({
   type: 'PutTask',
-  draft: { ...draft({ schedule: YEARLY, name: key }), key },
+  draft: { ...draft({ schedule: NEVER_DUE, name: key }), key },
   version: null,
 });
 const namesFrom = (count: number): readonly string[] => Array.from({ length: count }, (_, at) => `t${at}`);
@@ -36,7 +36,7 @@ const namesFrom = (count: number): readonly string[] => Array.from({ length: cou
 /** A follower learns from the leader's first response that the leader supports bulk RPCs. */
 async function getBulkReadyFollower(cluster: MemoryCluster): Promise<ClusterNode> {
   const follower = followerOf(cluster);
-  committedTaskIdOf(await submitCreateTask(follower, YEARLY));
+  committedTaskIdOf(await submitCreateTask(follower, NEVER_DUE));
   return follower;
 }
 

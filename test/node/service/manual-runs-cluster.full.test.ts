@@ -11,6 +11,7 @@ import {
   withCluster,
 } from '../../harness/cluster-actions.ts';
 import type { MemoryCluster } from '../../harness/memory-cluster.ts';
+import { NEVER_DUE } from '../../harness/schedules.ts';
 import { withSteppedCluster } from '../../harness/stepped-cluster.ts';
 import { until } from '../../harness/wait.ts';
 import { draft } from '../../tasks/scenario.ts';
@@ -93,7 +94,7 @@ test('skipping a run that the leader has claimed in advance prevents it from bei
 
 test('a manual run with an idempotency key executes once across all nodes, with its own body', () =>
   withCluster(async (cluster) => {
-    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '@yearly'));
+    const taskId = committedTaskIdOf(await submitCreateTask(leaderOf(cluster), NEVER_DUE));
     const idempotency = { key: 'once', fingerprint: 'f' };
     const run = {
       type: 'RunTask',

@@ -4,6 +4,7 @@ import type { SchedulerNode } from '../../../src/node/api.ts';
 import type { TaskDraft } from '../../../src/tasks/decide/command.ts';
 import { FINISHED_TASK_RETENTION_MS } from '../../../src/tasks/limits.ts';
 import { by, createShiftableClock, createTaskOn, withFastHousekeeping, withNode } from '../../harness/running-node.ts';
+import { DISTANT_CRON } from '../../harness/schedules.ts';
 import { openSink } from '../../harness/sink.ts';
 import { until } from '../../harness/wait.ts';
 import { draft } from '../../tasks/scenario.ts';
@@ -58,7 +59,7 @@ test('a put does not restart a purged task that used up maxRuns, unless maxRuns 
       );
       clock.pass(FINISHED_TASK_RETENTION_MS + 60_000);
       // Retention uses log time, which advances only with a new entry.
-      await createTaskOn(node, { schedule: '@yearly', callback });
+      await createTaskOn(node, { schedule: DISTANT_CRON, callback });
       await until(
         async () => (await taskOf('k')) === undefined,
         () => 'it is still kept',

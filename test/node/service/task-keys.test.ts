@@ -13,6 +13,7 @@ import {
   withCluster,
 } from '../../harness/cluster-actions.ts';
 import { type ClusterNode, startMemoryCluster } from '../../harness/memory-cluster.ts';
+import { NEVER_DUE } from '../../harness/schedules.ts';
 import { draft } from '../../tasks/scenario.ts';
 
 const put = (
@@ -20,7 +21,7 @@ const put = (
   changes: Partial<TaskDraft> = {},
   version: PutTask['version'] = null,
 ): Promise<SubmitOutcome> =>
-  node.submit({ type: 'PutTask', draft: { ...draft({ schedule: '0 0 1 1 *', ...changes }), key: 'k' }, version }, by);
+  node.submit({ type: 'PutTask', draft: { ...draft({ schedule: NEVER_DUE, ...changes }), key: 'k' }, version }, by);
 const resultOf = (outcome: SubmitOutcome) =>
   outcome.outcome === 'committed' ? outcome.put?.result : JSON.stringify(outcome);
 
@@ -80,7 +81,7 @@ test('creating or renaming a task with a key in use is rejected with the holderâ
   withCluster(async (cluster) => {
     const { node } = followerOf(cluster);
     const create = (changes: Partial<TaskDraft>) =>
-      node.submit({ type: 'CreateTask', draft: draft({ schedule: '0 0 1 1 *', ...changes }), idempotency: null }, by);
+      node.submit({ type: 'CreateTask', draft: draft({ schedule: NEVER_DUE, ...changes }), idempotency: null }, by);
     const keyed = committedTaskIdOf(await create({ key: 'k' }));
     const other = committedTaskIdOf(await create({ key: 'other' }));
     const change = { type: 'UpdateTask', taskId: other, version: null, changes: { key: 'k' } } as const;

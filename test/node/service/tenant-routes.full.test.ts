@@ -5,6 +5,7 @@ import {
   sendExampleRequests,
   sendMembershipRequests,
 } from '../../../ops/tools/manual/example-requests.ts';
+import { NEVER_DUE } from '../../harness/schedules.ts';
 import {
   LAST_EVENT_MARKER,
   ROOT_TOKEN,
@@ -146,7 +147,7 @@ for (const [own, other] of [TENANTS, TENANTS.toReversed()] as readonly (readonly
     await call(operator, 'POST', '/v1/notifications/test', { task: ownTask?.id });
     await call(operator, 'POST', `/v1/namespaces/${own}/notifications/test`, { task: 'key:report' });
     await clock.advance('1s');
-    const last = { name: LAST_EVENT_MARKER, schedule: '@yearly', callback: { url: target } };
+    const last = { name: LAST_EVENT_MARKER, schedule: NEVER_DUE, callback: { url: target } };
     await call(editor, 'PUT', `/v1/namespaces/${own}/tasks/key:${LAST_EVENT_MARKER}`, last);
 
     const tasks = (await call<Items>(operator, 'GET', '/v1/tasks?limit=100')).items

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { formatSecretReference as reference } from '../../../src/node/delivery/http/credentials/redact-secrets.ts';
 import { signCallback } from '../../../src/node/delivery/http/credentials/signatures.ts';
+import { NEVER_DUE } from '../../harness/schedules.ts';
 import { ROOT_TOKEN, startTenantNode } from '../../support/tenant-node.ts';
 
 const SIGNING_KEY = Buffer.alloc(32, 7);
@@ -41,7 +42,7 @@ test("a task cannot name another namespace's secret in any field", async (t) => 
       { signature: name },
       { on_failure: { url } },
       { on_success: { url: target, headers } },
-    ].map((fields) => ({ schedule: '@yearly', callback: { url: target }, ...fields }));
+    ].map((fields) => ({ schedule: NEVER_DUE, callback: { url: target }, ...fields }));
   };
   for (const body of tasksWith('private')) {
     const { id } = await call<{ id: string }>(ROOT_TOKEN, 'POST', '/v1/namespaces/mail/tasks', body);
@@ -83,7 +84,7 @@ test('the internal directories of a Kubernetes volume are not namespaces', async
   symlinkSync('..2027_01_04', join(secretsDir, '..data'));
   for (const name of ['api', 'mail']) symlinkSync(`..data/${name}`, join(secretsDir, name));
   const isAccepted = async (namespace: string, name: string) => {
-    const body = { schedule: '@yearly', callback: { url: `${target}/${reference(name)}` } };
+    const body = { schedule: NEVER_DUE, callback: { url: `${target}/${reference(name)}` } };
     return (await send(ROOT_TOKEN, { method: 'POST', path: `/v1/namespaces/${namespace}/tasks`, body })).status === 201;
   };
   assert.deepEqual([await isAccepted('billing', 'api'), await isAccepted('mail', 'own')], [true, true]);

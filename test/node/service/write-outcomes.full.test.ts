@@ -20,6 +20,7 @@ import {
   withCluster,
 } from '../../harness/cluster-actions.ts';
 import { startMemoryCluster } from '../../harness/memory-cluster.ts';
+import { NEVER_DUE } from '../../harness/schedules.ts';
 import { withSteppedCluster } from '../../harness/stepped-cluster.ts';
 import { until } from '../../harness/wait.ts';
 import { openMemoryProjection } from '../../sim/memory/memory-projection.ts';
@@ -29,7 +30,7 @@ test('a delayed response to a task update contains the version that this update 
   withCluster(async (cluster) => {
     const leader = leaderOf(cluster);
     const follower = followerOf(cluster);
-    const taskId = committedTaskIdOf(await submitCreateTask(leader, '0 0 1 1 *'));
+    const taskId = committedTaskIdOf(await submitCreateTask(leader, NEVER_DUE));
     const rename = (name: string) => ({ type: 'UpdateTask', taskId, version: null, changes: { name } }) as const;
     const leaderVersion = async () => {
       const read = await leader.node.read('task', taskId);
@@ -130,7 +131,7 @@ test('while a member runs an older version, task timeouts are rejected and text 
     const callback = { ...draft().callback, body: '"hello"', isText: true } as const;
     for (const { node } of cluster.nodes()) {
       const submit = (changes: Parameters<typeof draft>[0]) =>
-        node.submit({ type: 'CreateTask', draft: draft({ schedule: '0 0 1 1 *', ...changes }), idempotency: null }, by);
+        node.submit({ type: 'CreateTask', draft: draft({ schedule: NEVER_DUE, ...changes }), idempotency: null }, by);
       const refused = await submit({ timeoutMs: 120_000 });
       assert.ok(refused.outcome === 'refused' && refused.refusal.code === 'feature_level_too_low');
       const created = await submit({ callback, timeoutMs: 30_000 });

@@ -7,7 +7,8 @@ import { systemClock } from '../../../../src/lib/base/clock.ts';
 import type { SchedulerNode } from '../../../../src/node/api.ts';
 import { type ProjectionThread, startProjectionThread } from '../../../../src/store/state/projection-client.ts';
 import { SEARCH_DEFINITIONS_MAX } from '../../../../src/store/state/projection-limits.ts';
-import { by, createTaskOn, NEVER_DUE, withNode } from '../../../harness/running-node.ts';
+import { by, createTaskOn, withNode } from '../../../harness/running-node.ts';
+import { NEVER_DUE } from '../../../harness/schedules.ts';
 import { draft } from '../../../tasks/scenario.ts';
 import { createTestServer } from '../test-server.ts';
 

@@ -13,6 +13,7 @@ import {
   withCluster,
 } from '../../../harness/cluster-actions.ts';
 import type { ClusterNode, MemoryCluster } from '../../../harness/memory-cluster.ts';
+import { NEVER_DUE } from '../../../harness/schedules.ts';
 import { until } from '../../../harness/wait.ts';
 
 const requestId = (id: string): CommandId => id as CommandId;
@@ -109,7 +110,7 @@ test('an operation has no outcome in the audit log if the leader dies before rec
     leader.kill();
     cluster.network.heal();
     await waitUntilClusterReady(cluster);
-    committedTaskIdOf(await submitCreateTask(leaderOf(cluster), '0 0 1 1 *'));
+    committedTaskIdOf(await submitCreateTask(leaderOf(cluster), NEVER_DUE));
     await waitForAudit(cluster, ['pause-scheduling open']);
   }));
 
@@ -131,7 +132,7 @@ test('only the node named in the audit log records the result of a node-local op
       }),
     );
     assert.deepEqual(other, { audited: true, result: 'made' });
-    committedTaskIdOf(await submitCreateTask(second, '0 0 1 1 *'));
+    committedTaskIdOf(await submitCreateTask(second, NEVER_DUE));
     assert.deepEqual(readAudit(leaderOf(cluster)), ['back-up open']);
     await first.node.operateLocally(backUp, by, requestId('b'), async () => ({ result: null, end: refused }));
     await until(

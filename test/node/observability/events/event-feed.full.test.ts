@@ -15,6 +15,7 @@ import type { NodeId } from '../../../../src/raft/types.ts';
 import { openDataDirectory } from '../../../../src/store/data-directory.ts';
 import { openLogStore } from '../../../../src/store/log/sqlite-log-store.ts';
 import { by, createTaskOn, startReadyNode } from '../../../harness/running-node.ts';
+import { NEVER_DUE } from '../../../harness/schedules.ts';
 import { until } from '../../../harness/wait.ts';
 
 /** One node, which some tests restart on the same directory. */
@@ -36,7 +37,7 @@ async function restart(): Promise<void> {
 }
 
 /** Creates a task that does not fire during a test. Otherwise its executions could add events at a minute boundary. */
-const createIdleTask = () => createTaskOn(node, { schedule: '0 0 1 1 *' });
+const createIdleTask = () => createTaskOn(node, { schedule: NEVER_DUE });
 
 interface Recording {
   readonly subscription: EventSubscription;
@@ -117,7 +118,7 @@ test('the event feed emits no events for writes whose preconditions failed when 
 test('the TaskCreated event includes the namespace if the task has one', async () => {
   const now = subscribe('now');
   const mail = createScopedNode(node, { namespace: 'mail' }, 'mail');
-  await createTaskOn(mail, { schedule: '0 0 1 1 *' });
+  await createTaskOn(mail, { schedule: NEVER_DUE });
   await createIdleTask();
   await waitForEvents(now, 2);
   assert.deepEqual(

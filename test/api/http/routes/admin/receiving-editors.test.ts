@@ -3,7 +3,7 @@ import { type TestContext, test } from 'node:test';
 import { connect } from '../../../../../src/client/client.ts';
 import { startNode } from '../../../../../src/embedded/embedded.ts';
 import { sendJson } from '../../../../harness/client.ts';
-import { NEVER_DUE } from '../../../../harness/running-node.ts';
+import { NEVER_DUE } from '../../../../harness/schedules.ts';
 import { waitFor } from '../../../../harness/wait.ts';
 
 const ADMIN = 'the-token-of-the-node';

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { startNode } from '../../../../../src/embedded/embedded.ts';
 import { applyFeatureGates } from '../../../../../src/tasks/decide/feature-gates.ts';
 import { sendJson } from '../../../../harness/client.ts';
-import { NEVER_DUE } from '../../../../harness/running-node.ts';
+import { NEVER_DUE } from '../../../../harness/schedules.ts';
 import { createTestServer, jsonBodyOf } from '../../test-server.ts';
 
 const TASK = { schedule: '@daily', callback: { url: 'https://example.com/hook' } };
