@@ -1,11 +1,11 @@
 import { join } from 'node:path';
-import { API, SymbolFlags, type Type, type Symbol as TypeSymbol } from 'typescript/unstable/sync';
+import { API, SymbolFlags, type Type, type Symbol as TypeSymbol } from 'typescript/sync';
 import { ROOT } from '../support/project-files.ts';
 
 /** Reads exports and property names from the compiler, because types do not exist at run time. */
 export function openTypeReader() {
   const api = new API({ cwd: ROOT });
-  const [project] = api.updateSnapshot({ openProjects: [join(import.meta.dirname, 'tsconfig.json')] }).getProjects();
+  const [project] = api.createSnapshot({ openProjects: [join(import.meta.dirname, 'tsconfig.json')] }).getProjects();
   if (project === undefined) throw new Error('the compiler did not load test/compatibility/tsconfig.json');
   const { checker, program } = project;
 
