@@ -21,7 +21,6 @@ import { checkStore } from '../../../src/store/repair/store-check.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { by, createTaskOn, startReadyNode } from '../../harness/running-node.ts';
-import { DISTANT_CRON } from '../../harness/schedules.ts';
 import { openSink, type Sink } from '../../harness/sink.ts';
 import { until } from '../../harness/wait.ts';
 import { randomizedTest } from '../../support/randomized.ts';
@@ -56,7 +55,7 @@ describe('startup with one corrupt byte in the state', () => {
         const callback = { url: `${sink.url}/${name}/${nth}`, method: 'POST', headers: {}, body: `"${nth}"` } as const;
         const named = nth % 3 === 0 ? { name: `Task ${nth}`, tags: ['a'] } : {};
         created.push(
-          await createTaskOn(node, { ...named, schedule: nth % 2 === 0 ? DISTANT_CRON : String(DUE_MS), callback }),
+          await createTaskOn(node, { ...named, schedule: nth % 2 === 0 ? '0 0 1 1 *' : String(DUE_MS), callback }),
         );
       }
       await node.stop();
