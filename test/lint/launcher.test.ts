@@ -181,6 +181,7 @@ describe('tools on a supported Node', () => {
     if (pinnedProgram === null) return fixture;
     fixture.write(PINNED_NODE, pinnedProgram);
     chmodSync(join(fixture.root, PINNED_NODE), 0o755);
+    fixture.write('node_modules/.bin/node', pinnedProgram);
     return fixture;
   };
 
@@ -191,9 +192,10 @@ describe('tools on a supported Node', () => {
     ['lacks a library', '#!/bin/sh\nexit 127', 'system'],
   ] as const) {
     test(`if the pinned Node ${state}, the first script and the build use the ${expected} one`, async (t) => {
-      const { run } = createClone(t, program);
+      const { run, root } = createClone(t, program);
       const script = await run([RUN, 'ops/script.ts'], AS_NPM_SCRIPT);
       assert.deepEqual([script.code, script.stdout], [0, `${expected}\n`]);
+      assert.equal(existsSync(join(root, 'node_modules/.bin/node')), expected === 'pinned', 'on the PATH of scripts');
       assert.deepEqual(await run([XCRON, 'serve'], AS_NPM_SCRIPT), {
         code: 0,
         stdout: 'system\n',

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmdirSync, rmSync, sta
 import { basename, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { runChild, runNode, runPreparation } from './child.mjs';
-import { readJson } from './runtime.mjs';
+import { readJson, unlinkUnusableNode } from './runtime.mjs';
 
 const LOCK_POLL_MS = 100;
 /**
@@ -56,7 +56,8 @@ export async function install(root, isDone, print) {
       if (isDone()) return 0;
       print('installing the packages of package-lock.json (npm ci) …');
       const code = await npmCi(root);
-      if (code !== 0 && code < 128) print('npm ci failed: see above');
+      if (code === 0) unlinkUnusableNode(root);
+      else if (code < 128) print('npm ci failed: see above');
       return code;
     } finally {
       removeLock(lock);

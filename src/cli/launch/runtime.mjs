@@ -1,7 +1,7 @@
 // Selects the Node binary that runs this project. This file is plain JavaScript, because an unsupported Node version
 // must be able to run the check.
 import { spawnSync } from 'node:child_process';
-import { existsSync, readFileSync, realpathSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 
 /**
@@ -48,8 +48,16 @@ export function pinnedNode(root) {
 export function developmentNode(root) {
   const pinned = pinnedNode(root);
   if (pinned === undefined || realpathSync(pinned) === process.execPath) return process.execPath;
-  return spawnSync(pinned, ['--version'], { stdio: 'ignore' }).status === 0 ? pinned : process.execPath;
+  return canRun(pinned) ? pinned : process.execPath;
 }
+
+/** npm puts the pinned Node first on the PATH of later scripts, which could then not even start the launcher. */
+export function unlinkUnusableNode(root) {
+  const pinned = pinnedNode(root);
+  if (pinned !== undefined && !canRun(pinned)) rmSync(join(root, 'node_modules', '.bin', 'node'), { force: true });
+}
+
+const canRun = (node) => spawnSync(node, ['--version'], { stdio: 'ignore' }).status === 0;
 
 export function isPinned(root) {
   return readJson(join(root, 'package-lock.json')).packages[`node_modules/${pinnedPackage()}`] !== undefined;
