@@ -32,9 +32,11 @@ export function runShard(files: Shard, durationsPath: string, journal: string): 
         if (!process.getActiveResourcesInfo().includes('Timeout')) lastStartWithoutTimers = file;
       });
       recordStep(journal, 'start', file);
-      await import(pathToFileURL(file).href).finally(() => recordStep(journal, 'end', file));
-      // Declared last, so that it follows the file's own hooks.
-      after(() => recordStep(journal, 'end', file));
+      await import(pathToFileURL(file).href).finally(() => {
+        recordStep(journal, 'end', file);
+        // Declared last, so that it follows the file's own hooks.
+        after(() => recordStep(journal, 'end', file));
+      });
     });
 }
 

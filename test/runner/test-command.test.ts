@@ -203,8 +203,11 @@ describe('npm test', () => {
       const root = createProject(t, {
         'a.test.ts': IMPORT_TEST + hangs,
         'b.test.ts': `${IMPORT_TEST}test('one', () => {});`,
+        'c.test.ts': "throw new Error('does not load');",
         'fast.cjs': 'const real = setInterval; globalThis.setInterval = (run, ms) => real(run, ms / 500);',
       });
+      // The hanging file gets a process of its own.
+      writeFileSync(join(root, 'test/runner/durations.tsv'), '9\ttest/a.test.ts\n');
       const child = startIn(t, root, args, { NODE_OPTIONS: `--require "${join(root, 'test/fast.cjs')}"` });
       const end = waitForExit(child);
       let timesInRow = 0;
