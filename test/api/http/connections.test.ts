@@ -112,8 +112,9 @@ const malformed: readonly (readonly [string, string, RegExp])[] = [
   ],
   [
     'a head with 128 headers',
-    `GET / HTTP/1.1\r\nhost: localhost\r\n${'x: 1\r\n'.repeat(128)}\r\n`,
-    /^HTTP\/1\.1 431 [\s\S]*more than 100 headers/,
+    `GET / HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n${'x: 1\r\n'.repeat(128)}\r\n`,
+    // The parser of recent Node versions rejects the request. On older ones, xcron's own check does.
+    /^HTTP\/1\.1 431 [\s\S]*(?:more than|at most) 100 headers/,
   ],
   [
     'a space in the URL',
