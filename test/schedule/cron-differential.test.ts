@@ -208,7 +208,7 @@ describe('the differences from cron-parser that decision 0001 lists', () => {
 
   const rejected = [
     '0 22-2 * * *',
-    '0 0 * * FRI-SUN',
+    '0 0 * * FRI-MON',
     '1-5,3 * * * *',
     '0 0 15W * *',
     '0 0 L-3 * *',
