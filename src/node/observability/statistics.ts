@@ -125,6 +125,8 @@ class BucketSeries {
   }
 }
 
+type AttemptEnd = Extract<TaskEvent, { readonly startedAtMs: number | null }>;
+
 export class StatisticsCollector {
   readonly #entities: Pick<EntityStore, 'meta' | 'task' | 'execution'>;
   readonly #health: Pick<TargetHealthTracker, 'breakerOf'> | null;
@@ -167,9 +169,11 @@ export class StatisticsCollector {
   #count(event: TaskEvent, buckets: readonly Bucket[]): void {
     const counters = countersOf(event);
     if (counters.length === 0) return;
-    const lateMs = this.#latenessOf(event);
-    const slow = this.#slowResponseOf(event);
-    const isNotification = this.#definitionOf(event)?.tags.includes(NOTIFICATION_TAG) === true;
+    const definition = this.#definitionOf(event);
+    const endsAttempt = definition !== undefined && 'startedAtMs' in event;
+    const lateMs = endsAttempt ? this.#latenessOf(event, definition) : null;
+    const slow = endsAttempt ? this.#slowResponseOf(event, definition) : null;
+    const isNotification = definition?.tags.includes(NOTIFICATION_TAG) === true;
     for (const own of buckets) {
       const bucket = isNotification ? own.openNotifications() : own;
       for (const name of counters) bucket.counts[name] += 1;
@@ -187,14 +191,16 @@ export class StatisticsCollector {
    * Returns the target and duration of a slow response, or null. A timeout counts as a response. Jobs that report their
    * completion later are excluded, because their end time measures the work and not the response.
    */
-  #slowResponseOf(event: TaskEvent): { readonly target: string; readonly tookMs: number } | null {
-    if (!('startedAtMs' in event) || event.startedAtMs === null) return null;
+  #slowResponseOf(
+    event: AttemptEnd,
+    definition: TaskDefinition,
+  ): { readonly target: string; readonly tookMs: number } | null {
+    if (event.startedAtMs === null) return null;
     const tookMs = event.endedAtMs - event.startedAtMs;
     if (tookMs < SLOW_RESPONSE_THRESHOLD_MS) return null;
     const didRespond = event.status !== null || event.error === RESPONSE_REJECTED_ERROR;
     if (!didRespond && event.error?.endsWith('_timeout') !== true) return null;
-    const definition = this.#entities.task(event.taskId)?.definition;
-    if (definition === undefined || definition.completion === 'report') return null;
+    if (definition.completion === 'report') return null;
     return { target: destinationOf(definition).target, tookMs };
   }
 
@@ -202,11 +208,10 @@ export class StatisticsCollector {
    * Returns how late a first attempt was sent. Retries are late by design, and so are runs that waited for their
    * target.
    */
-  #latenessOf(event: TaskEvent): number | null {
-    if (!('startedAtMs' in event) || event.startedAtMs === null || event.attempt !== 1) return null;
+  #latenessOf(event: AttemptEnd, definition: TaskDefinition): number | null {
+    if (event.startedAtMs === null || event.attempt !== 1) return null;
     const execution = this.#entities.execution(event.taskId, event.run);
-    const definition = this.#entities.task(event.taskId)?.definition;
-    if (execution === undefined || execution.trigger === 'backfill' || definition === undefined) return null;
+    if (execution === undefined || execution.trigger === 'backfill') return null;
     return (this.#health?.breakerOf(definition) ?? null) === null ? event.startedAtMs - execution.scheduledAtMs : null;
   }
 }

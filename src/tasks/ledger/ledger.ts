@@ -235,6 +235,7 @@ const isRestorable = ({ records }: Task, span: PackedSpan): boolean =>
 
 /** Returns the spans that fill a page: those of earlier days whose next time has passed, unless they are restorable. */
 function selectClosedSpans(task: Task, spans: readonly PackedSpan[], writtenMs: number): readonly PackedSpan[] {
+  if (spans.length < PAGE_SPANS_MIN) return [];
   const day = dayOf(writtenMs);
   const isClosed = (span: PackedSpan): boolean =>
     spans.length > ROW_SPANS_MAX
