@@ -1066,6 +1066,11 @@ export interface Target {
   readonly oldest_scheduled_at: string | null;
   /** The concurrency limit of the target. Null for the default. */
   readonly concurrency: number | null;
+  /**
+   * The slots to which xcron has lowered the default concurrency, because requests timed out in the queue of the
+   * target. Absent if it is not lowered. A concurrency that you set overrides it.
+   */
+  readonly lowered_concurrency?: number;
   /** The connected workers of `xcron://NAME`. Absent if there are none. */
   readonly connected?: {
     /** The total number of concurrency slots of the connected workers. */

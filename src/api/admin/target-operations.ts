@@ -26,6 +26,12 @@ export const jobQueueFields = {
   ),
 };
 
+export const loweredConcurrencyField = Type.Optional(
+  countSchema(
+    'The slots to which xcron has lowered the default concurrency, because requests timed out in the queue of the target. Absent if it is not lowered. A concurrency that you set overrides it.',
+  ),
+);
+
 const queueSchema = closedObject({
   namespace: nullable('string', 'The namespace of its tasks. Null if they have none.'),
   limit: nullable('string', 'The limit that its tasks share. Null if they have none.'),
@@ -63,6 +69,7 @@ const targetSchema = closedObject({
   ),
   oldest_scheduled_at: nullable('string', 'When the oldest waiting run was due.'),
   concurrency: nullable('integer', 'The concurrency limit of the target. Null for the default.'),
+  lowered_concurrency: loweredConcurrencyField,
   connected: Type.Optional(
     closedObject(
       {
@@ -150,6 +157,7 @@ const toTargetJson = ({ connected, worker, backlog, ...status }: TargetStatus): 
   waiting: status.waiting,
   oldest_scheduled_at: formatTimestamp(status.oldestDueAtMs),
   concurrency: status.concurrency,
+  lowered_concurrency: status.loweredConcurrency,
   connected: connected && { places: connected.places, since: new Date(connected.sinceMs).toISOString() },
   worker: worker && toWorkerJson(worker),
   queued: backlog?.queued,
@@ -168,7 +176,7 @@ export const listTargetsOperation = defineOperation({
   exposesAllTasks: true,
   scope: 'cluster',
   summary:
-    'List the targets that are down, have a backlog or have their own concurrency, with their queues, and the health checks',
+    'List the targets that are down, have a backlog or have a set or lowered concurrency, with their queues, and the health checks',
   input: closedObject({}),
   output: listSchema,
   errors: [],

@@ -71,6 +71,8 @@ export interface TargetStatus {
   readonly oldestDueAtMs: number | null;
   /** The target's concurrency limit, or null if it uses the default. */
   readonly concurrency: number | null;
+  /** Set while the default is lowered, because requests have timed out in the target's queue. */
+  readonly loweredConcurrency?: number | undefined;
   /**
    * For connected receivers: the total number of callbacks that they accept concurrently, and since when they are
    * connected.

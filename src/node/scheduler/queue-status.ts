@@ -99,6 +99,13 @@ export class QueueStatus {
     };
   }
 
+  /** Returns the slots of the targets whose default concurrency is lowered. */
+  loweredTargets(): ReadonlyMap<string, number> {
+    const { targets } = this.#projection.entities.meta();
+    const lowered = this.#parts.adaptive.listLowered();
+    return new Map(lowered.filter(([target]) => targets?.[target] === undefined));
+  }
+
   /** Counts the due runs in the leader's queues, of one namespace or, if it is null, of all. */
   queueDepth(namespace: string | null): number | null {
     if (this.#parts.term.phase !== 'active') return null;
@@ -204,9 +211,9 @@ function findLongRequestCause(
 
   function causeOf({ slot, definition }: DueClaim): LongRequestCause {
     const hasLongExplicitTimeout =
-      definition === undefined
-        ? slot.overtimeAtMs === Infinity && hasRunFor(slot, DEFAULT_ATTEMPT_TIMEOUT_MS)
-        : (definition.timeoutMs ?? 0) > DEFAULT_ATTEMPT_TIMEOUT_MS && !hasAutomaticTimeout(definition);
+      definition !== undefined &&
+      (definition.timeoutMs ?? 0) > DEFAULT_ATTEMPT_TIMEOUT_MS &&
+      !hasAutomaticTimeout(definition);
     if (hasLongExplicitTimeout) return 'explicit_timeout';
     return usage.capacity.targets?.[slot.key.target] === undefined ? 'slow_tasks' : 'explicit_concurrency';
   }

@@ -71,9 +71,16 @@ export class TargetQueries {
   /** Executes the query on the leader. */
   queryLocally(retry: string | null, scope?: UsageScope): TargetStatusList {
     const { health, meta, scheduler } = this.#options;
-    if (scope !== undefined) return buildScopedList(health.outages, meta(), scheduler.status, scope);
+    const { status } = scheduler;
+    if (scope !== undefined) return buildScopedList(health.outages, meta(), status, scope);
     if (retry === null)
-      return buildTargetList(health.outages, meta(), scheduler.status.connectedWorkers, scheduler.status.queueStats());
+      return buildTargetList(
+        health.outages,
+        meta(),
+        status.connectedWorkers,
+        status.queueStats(),
+        status.loweredTargets(),
+      );
     return retryTargets(scheduler, retry);
   }
 }
@@ -85,6 +92,7 @@ export function buildTargetList(
   { targets: settings = {} }: StateMeta,
   connectedWorkers: ConnectedWorkers = {},
   queues: readonly QueueStats[] = [],
+  lowered: ReadonlyMap<string, number> = new Map(),
 ): TargetStatusList {
   const trippedNames = new Set(tripped.map(({ name }) => name));
   const isUp = (target: string | null): target is string => target !== null && !trippedNames.has(target);
@@ -103,7 +111,7 @@ export function buildTargetList(
   );
   // A worker name is listed even if only its paths have queues.
   const workerNames = [...workerBacklogs.keys()].filter((name) => connected.has(name) || !queuesByTarget.has(name));
-  const configured = [...new Set([...workerNames, ...Object.keys(settings)])].filter(isUp);
+  const configured = [...new Set([...workerNames, ...Object.keys(settings), ...lowered.keys()])].filter(isUp);
   const backlogged: { readonly target: string; readonly depth: number }[] = [];
   for (const [target, own] of queuesByTarget) if (isUp(target)) backlogged.push({ target, depth: sumDepths(own) });
   backlogged.sort((one, other) => other.depth - one.depth);
@@ -120,6 +128,7 @@ export function buildTargetList(
       return {
         ...one,
         concurrency: settings[one.target]?.concurrency ?? null,
+        ...(lowered.has(one.target) && { loweredConcurrency: lowered.get(one.target) }),
         ...(worker === undefined ? {} : { connected: worker }),
         ...(workerBacklog === undefined ? {} : { worker: workerBacklog }),
         backlog: { queued: getDepth(one.target), queues: [] },
@@ -148,7 +157,7 @@ export function buildTargetList(
 export function buildScopedList(
   tripped: readonly TrackedTarget[],
   { targets: _settings, ...meta }: StateMeta,
-  status: Pick<Scheduler['status'], 'connectedWorkers' | 'queueStats' | 'queuedAtSenders'>,
+  status: Pick<Scheduler['status'], 'connectedWorkers' | 'queueStats' | 'queuedAtSenders' | 'loweredTargets'>,
   { namespace, target, limit }: UsageScope,
 ): TargetStatusList {
   const isTargetInScope = (name: string | null): boolean =>
@@ -174,6 +183,8 @@ export function buildScopedList(
       tripped.filter(({ name }) => isTargetInScope(name)),
       meta,
       Object.fromEntries(workers),
+      [],
+      new Map([...status.loweredTargets()].filter(([name]) => isTargetInScope(name))),
     ),
     usage: {
       queues: listed,

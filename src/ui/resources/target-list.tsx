@@ -58,7 +58,7 @@ const buildColumns = (terms: TargetTerms): readonly Column<TargetUsageResponse>[
   OLDEST_COLUMN,
   {
     ...countColumn(terms.inFlight, ({ in_flight }: TargetUsageResponse) => in_flight),
-    cell: ({ in_flight, concurrency }) => <SlotUsage used={in_flight} slots={concurrency} />,
+    cell: (usage) => <SlotUsage used={usage.in_flight} slots={usage.lowered_concurrency ?? usage.concurrency} />,
   },
   countColumn(terms.requests, ({ requests }) => requests),
   countColumn('Failed', ({ failures }) => failures, 'bad'),

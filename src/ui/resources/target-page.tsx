@@ -1,4 +1,5 @@
 import { Timer } from 'lucide-preact';
+import { shellQuote } from '../../lib/text/shell-quote.ts';
 import { MAIL_TARGET } from '../../tasks/callbacks/mail-url.ts';
 import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { formatTarget } from '../../tasks/callbacks/target-filter.ts';
@@ -72,6 +73,7 @@ export function TargetPage({ page, target }: { readonly page: PageContext; reado
       {usage && (
         <>
           <Outages usage={usage} />
+          <LoweredSlots usage={usage} />
           <KeyFigures label="Key figures" figures={isRelay ? listBacklogFigures(usage) : listFigures(usage, terms)} />
           {isApp ? <WorkerProcesses page={page} target={target} /> : null}
           <QueuesPanel backlog={usage} hasNoWorker={hasNoWorker(usage)} />
@@ -124,8 +126,23 @@ function Outages({ usage }: { readonly usage: TargetUsageResponse }) {
   );
 }
 
+function LoweredSlots({ usage }: { readonly usage: TargetUsageResponse }) {
+  const { target, concurrency, lowered_concurrency: slots } = usage;
+  if (slots === undefined) return null;
+  return (
+    <Alert kind="warn" title={`Slots lowered from ${concurrency} to ${slots}`}>
+      Requests have timed out in the host’s queue. The slots return as it responds. To override them, an operator can
+      set a little more than its number of workers:
+      <div class="resource-name">
+        <code>xcron target set {shellQuote(target)} --concurrency N</code>
+      </div>
+    </Alert>
+  );
+}
+
 function listFigures(usage: TargetUsageResponse, terms: TargetTerms): readonly KeyFigure[] {
-  const { in_flight: inFlight, concurrency, requests, failures, p50_ms: p50, p99_ms: p99 } = usage;
+  const { in_flight: inFlight, requests, failures, p50_ms: p50, p99_ms: p99 } = usage;
+  const concurrency = usage.lowered_concurrency ?? usage.concurrency;
   return [
     ...listBacklogFigures(usage),
     {

@@ -192,7 +192,14 @@ export function createFakeNode(clock = createManualClock(), history = HISTORY): 
     readKey: async (key: string) => state.key(key),
     taskUsage: { get: reads.countUnfinishedTasks },
   } as unknown as Projection;
-  const scheduler = { status: { connectedWorkers: {}, queueStats: () => queues, queuedAtSenders: () => [] } };
+  const scheduler = {
+    status: {
+      connectedWorkers: {},
+      queueStats: () => queues,
+      queuedAtSenders: () => [],
+      loweredTargets: () => new Map(),
+    },
+  };
   const common = {
     projection,
     clock: { ...clock, nextTurn: queueMicrotask },

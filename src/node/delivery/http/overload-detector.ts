@@ -1,13 +1,12 @@
 import { setNewest } from '../../../lib/collections/recent-map.ts';
 import { CRON_TIMEOUT_MAX_MS } from '../../../tasks/limits.ts';
 import { isResponseTimeout, OVERLOAD_DETAIL } from '../../../tasks/runs/attempt-errors.ts';
-import { QUEUED_RESPONSE_MS } from '../target-progress.ts';
+import { QUEUED_RESPONSE_MS, TRACKED_TARGETS_MAX } from '../target-progress.ts';
 import type { CallbackOutcome } from './callback.ts';
 
 /** This many timeouts within the window count as many. */
 const OVERLOAD_TIMEOUTS = 8;
 const WINDOW_MS = 120_000;
-const TRACKED_TARGETS_MAX = 2_000;
 
 interface TargetLoad {
   /** The last slow response, or timeout under overload: with a long queue, a target responds to nothing in time. */

@@ -45,6 +45,7 @@ export interface TargetStats {
   readonly backlog: ResourceBacklog | null;
   readonly inFlight: number | null;
   readonly concurrency: number | null;
+  readonly loweredConcurrency: number | undefined;
   readonly connectedSinceMs: number | null;
   readonly total: RequestSummary;
   /** Slowest first. */
@@ -208,6 +209,7 @@ function buildTargetStats(snapshot: ResourceSnapshot, latency: PathLatencyReport
         ? workerSlots
         : (meta.targets?.[target]?.concurrency ??
           (target === MAIL_TARGET ? MAIL_CONCURRENCY : DEFAULT_TARGET_CONCURRENCY)),
+      loweredConcurrency: status?.loweredConcurrency,
       connectedSinceMs: status?.connected?.sinceMs ?? null,
       total: summarize(series),
       paths: [...Map.groupBy(series, ({ path }) => path)]

@@ -30,6 +30,7 @@ export function createPools({ limits = {}, queues = {}, workers = {}, assigner =
       hasSlowJobs: () => false,
       ...queues,
     },
+    adaptive: { slotsOf: () => undefined },
     workers: {
       of: () => 3,
       at: () => 3,

@@ -176,3 +176,44 @@ test('senders can share their failures, as those of the alert about a full disk 
   assert.equal(await send(), 502);
   assert.deepEqual(failedAddresses.order(origin, ['127.0.0.2', '127.0.0.1']), ['127.0.0.1', '127.0.0.2']);
 });
+
+/** Responds with these statuses in turn, and then repeats the last. */
+const createScripted = (...statuses: number[]): Server =>
+  createHttpsServer(CERTIFICATE, (_request, response) =>
+    response.writeHead(statuses.length > 1 ? statuses.shift() : statuses[0]).end(),
+  );
+
+for (const [title, scripts, expected] of [
+  ...[401, 403, 404, 421].map((status) => [
+    `a ${status} from a substitute restores the earlier order`,
+    [[502, 200], [status]],
+    [502, status, ...Array(20).fill(200)],
+  ]),
+  ['a substitute that has succeeded stays first after a 404', [[502], [200, 404, 200]], [502, 200, 404, 200]],
+  ['an untried address precedes one that has refused', [[502], [403], [200]], [502, 403, 502, 200, 200]],
+  ['a 404 from the restored address changes nothing', [[502, 404, 200], [403]], [502, 403, 404, 200]],
+  ['a refusal undoes every failure since the last success', [[502, 200], [503], [403]], [502, 503, 403, 200]],
+  ['a refusal keeps the failures before the last success', [[503], [200, 502, 200], [403]], [503, 200, 502, 403, 200]],
+  [
+    'if the restored order fails again, an address that failed long ago gets its turn',
+    [[503, 204], [200, 502], [403]],
+    [503, 200, 502, 403, 502, 204],
+  ],
+])
+  test(title, async (t) => {
+    const { send, origin } = await setUp(
+      t,
+      scripts.map((script) => createScripted(...script)),
+    );
+    const statuses = [];
+    // A first attempt reuses an idle connection, if there is one.
+    while (statuses.length < expected.length) statuses.push(await send(origin, 1));
+    assert.deepEqual(statuses, expected);
+  });
+
+test('a passing health check does not keep tasks on an address that refuses them', async (t) => {
+  const { sender, send, origin } = await setUp(t, [createScripted(502, 200), createScripted(204, 403)]);
+  assert.equal(await send(), 502);
+  assert.equal((await sendAndWait(sender, createCallbackRequest(origin, { taskId: '' }))).status, 204);
+  assert.deepEqual([await send(), await send()], [403, 200]);
+});
