@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -25,6 +25,7 @@ import { until } from '../harness/wait.ts';
 import { collectFailures } from '../support/ignored-events.ts';
 
 const FIXTURES = fileURLToPath(new URL('../fixtures/data-directories', import.meta.url));
+const FIXTURE_AGE_MAX_MS = 10 * 24 * 3_600_000;
 
 interface TaskResponse {
   readonly id: string;
@@ -89,13 +90,18 @@ describe('upgrading the data of an earlier version', () => {
     test(`${name}: after an upgrade, tasks survive, an interrupted run resumes, and new entries are written`, async () => {
       const dataDirectory = join(directory, name);
       await unpack(name, dataDirectory);
+      // In the oldest directories, the interrupted task is yearly. After New Year, it would have a second run.
+      const clock = createShiftableClock();
+      clock.shift(
+        Math.min(0, Math.round(statSync(join(dataDirectory, 'identity')).mtimeMs) + FIXTURE_AGE_MAX_MS - Date.now()),
+      );
       assert.equal((await runCliInProcess(['store', 'check', '--data-dir', dataDirectory])).code, 0);
       const version = Number(/\d+/.exec(name)?.[0]);
       assert.equal(
         readIdentity(dataDirectory)?.format,
         selectStoreFormatVersion({ members: [], featureLevel: version }),
       );
-      const node = await startReadyNode(dataDirectory);
+      const node = await startReadyNode(dataDirectory, [], clock);
       const { inject } = createTestServer({ node });
       const read = async <T>(url: string): Promise<T> => (await inject('GET', url)).json as T;
       try {
