@@ -45,11 +45,11 @@ test('a writer that is faster than the copy waits for it, so the WAL stays below
 });
 
 /** A state of 12 MiB. The disk reports the values of `freeMib` in turn, and then repeats the last. */
-function openFilledState(t: TestContext, freeMib: number[]) {
+function openFilledState(t: TestContext, freeMib: number[], totalBytes = 1e9) {
   const directory = temporaryDirectory();
   const { state } = groupPaths(directory);
   const database = openStateFile(state);
-  const readSpace = () => ({ freeBytes: (freeMib.length > 1 ? freeMib.shift() : freeMib[0]) * MIB, totalBytes: 1e9 });
+  const readSpace = () => ({ freeBytes: (freeMib.length > 1 ? freeMib.shift() : freeMib[0]) * MIB, totalBytes });
   const copier = createStateCopier(database, state, readSpace);
   t.after(() => {
     database.close();
@@ -98,3 +98,10 @@ for (const [name, offset] of [
       await assert.rejects(copier.copyTo(copy, true), /is corrupt/);
     }
   });
+
+test('a copy that is larger than the reserve leaves half of the reserve free', async (t) => {
+  // The reserve is 10 MB.
+  const { copier, copy } = openFilledState(t, [16.5, 17.5], 1e8);
+  await assert.rejects(copier.copyTo(copy, true), /no space left/);
+  await copier.copyTo(copy, true);
+});
